@@ -90,6 +90,7 @@ export function runQueries(
   machine: StateMachine,
   queries: readonly Uint8Array[],
   context: ReadContext,
+  replyBytesFull = REPLY_BYTES_FULL,
 ): Uint8Array[] | undefined {
   const results: Uint8Array[] = [];
   let sizeBytes = 0;
@@ -98,7 +99,7 @@ export function runQueries(
     if (result === undefined) return undefined;
     results.push(result);
     sizeBytes += result.length;
-    if (sizeBytes >= REPLY_BYTES_FULL) break;
+    if (sizeBytes >= replyBytesFull) break;
   }
   return results;
 }

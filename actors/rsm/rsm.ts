@@ -114,6 +114,8 @@ export interface RsmHost {
    * replica read the clock.
    */
   readonly readClock?: (now: Micros) => ClockReading;
+  /** The version of the entries that this replica may propose; default: the newest. */
+  readonly clusterVersion?: (() => number) | undefined;
   /** Further work of the leader, such as moving shards. */
   readonly work?: LeaderWork;
 }
@@ -486,7 +488,7 @@ export class Rsm implements RaftService {
     }
     const proposals = this.#held.length === 0 ? fresh : [...this.#takeHeld(), ...fresh];
     if (proposals.length === 0 && !this.#mustRecordClock()) return proposals;
-    const entry = time.prepare(logger);
+    const entry = time.prepare(logger, this.#host.clusterVersion?.());
     if (entry !== undefined) proposals.unshift({ ...TIME_CALLER, entry });
     return proposals;
   }

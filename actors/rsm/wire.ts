@@ -96,7 +96,7 @@ export function encodeWallRelation({ offsetMicros, lagMicros }: WallRelation): U
   return writer.number(offsetMicros).number(lagMicros).finish();
 }
 
-/** A clock entry of data format 1, for tests of old logs; see `afterReading`. */
+/** A clock entry of cluster version 1; see `afterReading`. */
 export function encodeClock(unixMicros: number, awayMicrosMax: number): Uint8Array {
   const writer = new ByteWriter(HEAD_BYTES + 16).u8(CLOCK).number(0);
   return writer.number(unixMicros).number(awayMicrosMax).finish();

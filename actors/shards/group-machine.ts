@@ -3,6 +3,7 @@
  * each shard. Every change to a shard is an entry in the group's log, including requests from other
  * groups. Ownership is checked when an operation is applied, not when it is received (J1).
  */
+
 import {
   emptyConfiguration,
   type GroupId,
@@ -18,12 +19,13 @@ import {
   type ShardEffect,
   type ShardEvent,
 } from '../../machines/shards/shard.js';
+import { CLUSTER_VERSION_1 } from '../cluster-version.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { Replicated } from '../rsm/replicated.js';
 import { Sessions } from '../rsm/sessions.js';
 import type { ApplyContext, ReadContext, StateMachine } from '../rsm/state-machine.js';
-import { decodeQueries, encodeRefused, encodeResults } from '../rsm/wire.js';
+import { decodeQueries, encodeRefused, encodeResults, REPLY_BYTES_FULL } from '../rsm/wire.js';
 import {
   decodeGroupCommand,
   decodeGroupQuery,
@@ -51,6 +53,8 @@ export interface GroupOptions {
   readonly shards: number;
   readonly sessionTtlMicros: number;
   readonly create: CreateContent;
+  /** The cluster version; default: the newest. It affects only replies, never the state. */
+  readonly clusterVersion?: (() => number) | undefined;
 }
 
 const NOT_EXECUTED = encodeRefused('expired', null);
@@ -227,6 +231,7 @@ export class GroupMachine implements StateMachine {
   #operate(shard: Shard, entry: Uint8Array, outer: ApplyContext): Uint8Array {
     const content = this.slots[shard]?.serving;
     if (content === undefined) return this.#misrouted(shard);
+    content.replyBytesFull = this.#replyBytesFull;
     const context = timeIn(content, outer);
     const slot = this.slots[shard] as ShardSlot;
     slot.note(context, entry);
@@ -252,10 +257,17 @@ export class GroupMachine implements StateMachine {
   #ask(shard: Shard, queries: Uint8Array, context: ReadContext): Uint8Array | undefined {
     const content = this.slots[shard]?.serving;
     if (content === undefined) return this.#misrouted(shard);
+    content.replyBytesFull = this.#replyBytesFull;
     const whole = this.times.wholeAt(unixMicrosAt(context));
     const results = resultsOf(content, decodeQueries(queries), context, whole);
     (this.slots[shard] as ShardSlot).operations += results?.length ?? 0;
     return results && encodeResults(results);
+  }
+
+  /** A client of release 0.1.0 fails a request whose result is omitted from a shard's reply. */
+  get #replyBytesFull(): number {
+    const isOld = this.#options.clusterVersion?.() === CLUSTER_VERSION_1;
+    return isOld ? Number.POSITIVE_INFINITY : REPLY_BYTES_FULL;
   }
 
   /** Rejects an operation. For a moving shard, the reply names the other group in the move. */

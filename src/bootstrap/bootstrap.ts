@@ -6,6 +6,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import type { StoreLayout } from '../../machines/topology/layout.js';
 import { Certificates } from '../gateway/certificates.js';
 import { IdentityFile } from '../gateway/identity-file.js';
@@ -30,6 +31,7 @@ import {
   type StoreSize,
   type Workload,
   whyIncompatible,
+  withVersionChecked,
 } from './introduction.js';
 import { assertNamed, type JoinOptions } from './join-check.js';
 
@@ -218,6 +220,7 @@ class Bootstrap {
       list: [...places.keys()],
       wishes: given.wishes,
       ...given.workload,
+      clusterVersion: CLUSTER_VERSION,
       consent: agreed?.cluster ?? null,
       cluster: hasStore ? randomUUID().slice(0, 8) : null,
     };
@@ -302,7 +305,10 @@ class Bootstrap {
   async #step(replies: ReadonlyMap<string, PeerReply>): Promise<Membership | undefined> {
     const problem = whyIncompatible(this.#self, replies, ({ cluster }) => cluster !== null);
     if (problem !== undefined) throw usage(problem);
-    const decision = decide(this.#self, replies, clusterOf);
+    const checked = [...replies].map(
+      ([at, it]) => [at, withVersionChecked(this.#self, it)] as const,
+    );
+    const decision = decide(this.#self, new Map(checked), clusterOf);
     switch (decision.type) {
       case 'wait':
         this.#reportWaiting(`waiting for other servers: ${decision.reasons.join('; ')}`);

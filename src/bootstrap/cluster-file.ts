@@ -2,8 +2,10 @@
  * Reads and writes `cluster.json`, which records the cluster that this server belongs to (or has
  * agreed to create) and its members. The identity of the disk itself is in `server.json`.
  */
+
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import { CLUSTER_FILE } from '../storage/data-directory.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
 import type { AddressFlags } from './flag-check.js';
 import type { Member } from './introduction.js';
@@ -23,7 +25,6 @@ interface ClusterLayout extends Versioned, Membership {
   readonly isMember: boolean;
 }
 
-const FILE = 'cluster.json';
 const VERSION = 1;
 
 /** The cluster id: a hash of the initial members' names and disk ids. */
@@ -34,7 +35,7 @@ export function clusterOf(founders: readonly Member[]): string {
 
 /** Returns undefined if the file does not exist. Throws the errors of `readLayoutFile`. */
 export function readClusterFile(dataDir: string): ClusterLayout | undefined {
-  return readLayoutFile<ClusterLayout>(join(dataDir, FILE), VERSION, (found) => {
+  return readLayoutFile<ClusterLayout>(join(dataDir, CLUSTER_FILE), VERSION, (found) => {
     const { cluster, name, members } = found;
     if (typeof cluster === 'string' && typeof name === 'string' && Array.isArray(members)) {
       return found as ClusterLayout;
@@ -57,5 +58,5 @@ export function writeClusterFile(
     isMember,
     ...(firstFlags && { firstFlags }),
   };
-  writeLayoutFile(join(dataDir, FILE), layout);
+  writeLayoutFile(join(dataDir, CLUSTER_FILE), layout);
 }

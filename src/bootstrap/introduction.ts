@@ -4,6 +4,7 @@
  * recorded its consent. Partitions, differing lists and erased disks therefore cannot create two
  * clusters.
  */
+import { CLUSTER_VERSION, CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 
 /** A server of a cluster. */
 export interface Member {
@@ -32,6 +33,8 @@ export interface Workload {
 export interface Introduction extends Workload {
   /** The server has finished its start. */
   readonly isServing?: boolean;
+  /** The cluster version that the server uses. Release 0.1.0 does not send it. */
+  readonly clusterVersion?: number;
   /** Random at each start. A server uses it to recognize its own reply. */
   readonly instance: string;
   readonly disk: string;
@@ -178,6 +181,22 @@ export function whyIncompatible(
   return found && `cannot form a cluster with ${found.place}, because ${found.why}`;
 }
 
+/**
+ * Turns the reply of a server with another cluster version into a failure. A new data directory has
+ * this release's version, so its server can neither create a cluster with such a server nor join
+ * one. The exception is a cluster that `self` agreed to create before it was upgraded.
+ */
+export function withVersionChecked(self: Introduction, reply: PeerReply): PeerReply {
+  if ('failure' in reply || (reply.cluster !== null && reply.cluster === self.consent))
+    return reply;
+  const { clusterVersion = CLUSTER_VERSION_1, cluster } = reply;
+  if (clusterVersion === CLUSTER_VERSION) return reply;
+  const versions = `it uses cluster version ${clusterVersion}, and this server ${CLUSTER_VERSION}`;
+  const isUpgrading = cluster !== null && clusterVersion < CLUSTER_VERSION;
+  const remedy = isUpgrading ? "finish the cluster's upgrade first" : 'run the same release';
+  return { failure: `${versions}: ${remedy}` };
+}
+
 function wait(reason: string): Decision {
   return { type: 'wait', reasons: [reason] };
 }
@@ -186,7 +205,7 @@ function wait(reason: string): Decision {
 export function introductionOf(cluster: string, name: string, place: string): Introduction {
   const wishes = { groups: 0, replicas: 0, shards: 0 };
   const nothing = { instance: '', disk: '', list: [], wishes };
-  return { ...nothing, name, place, consent: cluster, cluster };
+  return { ...nothing, name, place, consent: cluster, cluster, clusterVersion: CLUSTER_VERSION };
 }
 
 /** Validates a reply. Returns undefined if it is not an introduction. */

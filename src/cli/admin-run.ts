@@ -1,4 +1,5 @@
 /** Runs `conclave admin`: sends a command to a running server and prints the reply. */
+import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import { askServer } from '../redis/admin/admin-client.js';
 import { parseAdminRequest } from '../redis/admin/admin-request.js';
 import type { MeasuredServer } from '../shards/peers.js';
@@ -35,6 +36,7 @@ function show<T>(output: Output, document: T, print: (output: Output, document: 
 
 interface Status {
   readonly servers?: readonly MeasuredServer[];
+  readonly unfinishedUpgrade?: string;
   readonly lostShards?: readonly number[];
   readonly disk: { readonly isShort: boolean } | null;
   readonly configuration: number | null;
@@ -87,6 +89,7 @@ function showStatus(output: Output, status: Status): void {
   if (disk?.isShort === true) {
     output.print('the disk is nearly full: commands that add data are refused');
   }
+  if (status.unfinishedUpgrade !== undefined) output.print(status.unfinishedUpgrade);
   if (servers === undefined) return;
   output.print('');
   showServers(output, servers);
@@ -100,14 +103,19 @@ function showServers(output: Output, servers: readonly MeasuredServer[]): void {
     state: 'left',
     'round trip': 'right',
     'clock offset': 'right',
+    release: 'left',
     replicas: 'left',
   } as const;
   const ms = (value: number | null) => (value === null ? '' : `${value.toFixed(1)} ms`);
   const rows = servers.map(({ server, place, isConnected, isLeaving, ...it }) => {
     const state = isConnected ? (isLeaving ? 'draining' : 'up') : 'unreachable';
-    return [server, place, state, ms(it.roundTripMs), ms(it.clockAheadMs), it.replicas.join(', ')];
+    const times = [ms(it.roundTripMs), ms(it.clockAheadMs)];
+    return [server, place, state, ...times, it.release ?? '', it.replicas.join(', ')];
   });
   output.print(renderTable(columns, rows, output.colours));
+  // A server of release 0.1.0 reports no version.
+  const version = servers.find(({ isConnected }) => isConnected)?.clusterVersion;
+  output.print(`cluster version ${version ?? CLUSTER_VERSION_1}`);
   for (const { server, reason, certificateEnd, isNeeded } of servers) {
     if (isNeeded) output.print(`${server} must not stop: a group would lose its majority`);
     if (reason !== null) output.print(`${server} cannot be reached: ${reason}`);

@@ -34,7 +34,10 @@ export const actor: EndpointBinding = {
         else if (message.type === 'add') gateway?.add(message.server, message.place);
         else if (message.type === 'remove') gateway?.remove(message.server);
         else if (message.type === 'know') gateway?.know(message.server, message.disk);
-        else if (gateway !== undefined) post(port, { type: 'stats', stats: gateway.stats() });
+        else if (message.type === 'useVersion') {
+          gateway?.useVersion(message.version);
+          post(port, { type: 'usingVersion', version: message.version, at: context.now() });
+        } else if (gateway !== undefined) post(port, { type: 'stats', stats: gateway.stats() });
       });
     });
   },
@@ -61,7 +64,16 @@ class Questions {
 }
 
 function open(
-  { cluster, settings, server, place, certs, disk }: Extract<ToGateway, { type: 'open' }>,
+  {
+    cluster,
+    settings,
+    server,
+    place,
+    certs,
+    disk,
+    protocol,
+    build,
+  }: Extract<ToGateway, { type: 'open' }>,
   relay: Relay,
   context: EndpointContext,
   port: MessagePort,
@@ -81,7 +93,7 @@ function open(
   try {
     const certificates = certs === undefined ? undefined : new Certificates(certs);
     const gateway = new Gateway({
-      self: { cluster, settings, server, instance: randomUUID(), disk },
+      self: { cluster, settings, server, instance: randomUUID(), disk, protocol, build },
       transport: new SocketTransport(certificates),
       relay,
       now: context.now,
@@ -90,6 +102,7 @@ function open(
         post(port, { type: 'changed', server: name, isConnected, reason }),
       onNotice: (notice) => context.notices.publish(notice, false),
       onMet: (name, met) => post(port, { type: 'met', server: name, disk: met, at: context.now() }),
+      onNewerVersion: () => post(port, { type: 'newerVersion', at: context.now() }),
       onClock: (agreed, message) => {
         post(port, { type: 'clock', agreed });
         if (message !== undefined) post(port, { type: 'warning', at: context.now(), message });

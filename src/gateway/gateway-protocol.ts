@@ -4,6 +4,7 @@ import type { Micros } from '../../actors/ports.js';
 import type { ServerIdentity } from '../router/server-identity.js';
 import type { ErrorCode } from '../support/errors.js';
 import type { GatewayStats } from './gateway.js';
+import type { Build } from './hello.js';
 import type { ClockSample } from './majority-clock.js';
 import type { Place } from './transport.js';
 
@@ -18,7 +19,12 @@ export type ToGateway =
       /** The directory of certificates. Without it, only servers on this machine can connect. */
       readonly certs: string | undefined;
       readonly disk: ServerIdentity | undefined;
+      /** The cluster version. */
+      readonly protocol: number;
+      readonly build: Build;
     }
+  /** Switches to a cluster version that is already stored. The gateway replies `usingVersion`. */
+  | { readonly type: 'useVersion'; readonly version: number }
   /** Sets a peer's disk identity. With undefined, the next disk that it presents is accepted. */
   | { readonly type: 'know'; readonly server: string; readonly disk: ServerIdentity | undefined }
   | { readonly type: 'add'; readonly server: string; readonly place: Place }
@@ -37,6 +43,10 @@ export type FromGateway =
     }
   /** See `GatewayOptions.onClock`. */
   | { readonly type: 'clock'; readonly agreed: ClockSample | undefined }
+  /** No connection with an older cluster version is left. */
+  | { readonly type: 'usingVersion'; readonly version: number; readonly at: Micros }
+  /** See `GatewayOptions.onNewerVersion`. */
+  | { readonly type: 'newerVersion'; readonly at: Micros }
   /** A warning for the operator. */
   | { readonly type: 'warning'; readonly at: Micros; readonly message: string }
   | {

@@ -4,6 +4,7 @@
  * of `b` passes it to the thread of `counter`. This is transparent to machines and actors.
  */
 
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../actors/ports.js';
 import type { Relay } from '../host/binding.js';
 import type { Notice } from '../host/notices.js';
@@ -13,9 +14,11 @@ import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '..
 import {
   answerMismatch,
   diskMismatch,
+  type Hello,
   type Identity,
   type KnownPeers,
   refusalOf,
+  SWITCHING,
 } from './hello.js';
 import { IncomingConnection } from './incoming-connection.js';
 import { type ClockSample, MajorityClock } from './majority-clock.js';
@@ -46,6 +49,8 @@ export interface GatewayOptions {
   readonly onNotice: (notice: Notice) => void;
   /** Called when a peer presents a new disk identity or incarnation, so that it can be stored. */
   readonly onMet: (server: string, disk: ServerIdentity) => void;
+  /** Called when a member uses a newer cluster version. It is refused until `useVersion`. */
+  readonly onNewerVersion: () => void;
   /** Called when the time that a majority of servers agree on changes, or with a clock warning. */
   readonly onClock: (agreed: ClockSample | undefined, warning: string | undefined) => void;
 }
@@ -73,12 +78,14 @@ export class Gateway implements KnownPeers {
   readonly #incoming = new Set<IncomingConnection>();
   readonly #timer: NodeJS.Timeout;
   readonly #clock = new MajorityClock();
+  #self: Identity;
   #listener: Listener | undefined;
   #rejectedCount = 0;
   #unknownCount = 0;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
+    this.#self = options.self;
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
   }
 
@@ -107,7 +114,8 @@ export class Gateway implements KnownPeers {
   add(server: string, place: Place): void {
     const address = serverAddress(server);
     void this.#peers.get(address)?.close();
-    const { self, transport, now, onChange, onNotice } = this.#options;
+    const { transport, now, onChange, onNotice } = this.#options;
+    const self = this.#self;
     const peer = new Peer({
       self,
       transport,
@@ -120,6 +128,17 @@ export class Gateway implements KnownPeers {
       onClockSample: () => this.#compareClocks(),
     });
     this.#peers.set(address, peer);
+  }
+
+  /**
+   * Switches to a newer cluster version. All connections are opened again, so that every later
+   * message goes only to a peer that has switched too.
+   */
+  useVersion(protocol: number): void {
+    if (protocol === this.#self.protocol) return;
+    this.#self = { ...this.#self, protocol };
+    for (const { options } of [...this.#peers.values()]) this.add(options.server, options.place);
+    for (const incoming of [...this.#incoming]) incoming.destroy();
   }
 
   /** Closes a peer's connections and refuses new ones. */
@@ -175,7 +194,8 @@ export class Gateway implements KnownPeers {
   }
 
   #accept(accepted: Accepted): IncomingConnection {
-    const { self, relay } = this.#options;
+    const { relay } = this.#options;
+    const self = this.#self;
     const { connection } = accepted;
     const incoming: IncomingConnection = new IncomingConnection({
       connection,
@@ -184,7 +204,8 @@ export class Gateway implements KnownPeers {
         accepted.refusal ??
         refusalOf(hello, self, this) ??
         this.#checkCaller(hello, accepted) ??
-        this.#checkDisk(hello),
+        this.#checkDisk(hello) ??
+        this.#checkVersion(hello),
       asked: (question) => {
         const { refusal } = accepted;
         const refuse = () => Promise.reject(new Error(refusal));
@@ -222,6 +243,12 @@ export class Gateway implements KnownPeers {
     if (mismatch !== undefined || !hasChanged) return mismatch;
     this.#remember(server, disk);
     return undefined;
+  }
+
+  #checkVersion({ protocol }: Hello): string | undefined {
+    if (protocol === (this.#self.protocol ?? CLUSTER_VERSION)) return undefined;
+    this.#options.onNewerVersion();
+    return SWITCHING;
   }
 
   #remember(server: string, disk: ServerIdentity): void {

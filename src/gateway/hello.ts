@@ -3,12 +3,28 @@
  * hello first. A refusal is one line that says what to do. It appears in the dialling server's log
  * after the peer's name, so "it" in these messages is the server that refuses.
  */
+import {
+  CLUSTER_VERSION,
+  CLUSTER_VERSION_1,
+  isSupportedVersion,
+} from '../../actors/cluster-version.js';
 import { LANES, type Lane } from '../router/lanes.js';
 import { identityMismatch, type ServerIdentity } from '../router/server-identity.js';
 import { BadFrame } from './frames.js';
 
-/** The version of the protocol after the hello. A peer with another version is refused. */
-const PROTOCOL = 2;
+/** The software that a server runs. */
+export interface Build {
+  /** The version of its package. */
+  readonly release: string;
+  /** The newest cluster version that it supports. */
+  readonly clusterVersionMax: number;
+}
+
+/** Release 0.1.0 does not send its build. */
+const BUILD_1: Build = { release: '0.1.0', clusterVersionMax: CLUSTER_VERSION_1 };
+
+/** The refusal between two servers of which only one has raised its cluster version so far. */
+export const SWITCHING = 'the servers are switching to a newer cluster version';
 
 /** The identity that a server presents in the handshake. */
 export interface Identity {
@@ -24,6 +40,12 @@ export interface Identity {
   readonly instance: string;
   /** The identity stored in the data directory. Absent if the server has none. */
   readonly disk?: ServerIdentity | undefined;
+  /**
+   * The cluster version that the server uses now; default: the newest. Two servers connect only if
+   * they use the same version.
+   */
+  readonly protocol?: number;
+  readonly build?: Build;
 }
 
 /** The dialling server's first frame on each lane. */
@@ -38,7 +60,11 @@ export interface Hello extends Identity {
 export type Answer = Identity | { readonly refused: string };
 
 export function helloOf(self: Identity, to: string, lane: Lane): Hello {
-  return { protocol: PROTOCOL, ...self, to, lane };
+  return { protocol: CLUSTER_VERSION, ...self, to, lane };
+}
+
+export function buildOf({ build }: Identity): Build {
+  return build ?? BUILD_1;
 }
 
 export function encodeGreeting(greeting: Hello | Answer): Uint8Array {
@@ -59,7 +85,7 @@ export function decodeHello(body: Uint8Array): Hello {
     typeof hello['protocol'] === 'number' &&
     isIdentity(hello) &&
     isText(hello['to']) &&
-    (hello['protocol'] !== PROTOCOL || LANES.includes(hello['lane'] as Lane));
+    (!isSupportedVersion(hello['protocol']) || LANES.includes(hello['lane'] as Lane));
   if (!isHello) throw new BadFrame('invalid hello');
   return hello as unknown as Hello;
 }
@@ -72,12 +98,15 @@ export function decodeAnswer(body: Uint8Array): Answer {
   return answer as unknown as Identity;
 }
 
-/** Returns the reason for refusing a hello, or undefined to accept it. */
+/**
+ * Returns the reason for refusing a hello, or undefined to accept it. A hello with a newer cluster
+ * version that this release supports passes: the caller must then raise its own version.
+ */
 export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): string | undefined {
   const { protocol, cluster, server, instance, to } = hello;
-  if (protocol !== PROTOCOL) {
-    const versions = `version ${PROTOCOL} of the peer protocol, not ${protocol}`;
-    return `it uses ${versions}: run compatible releases`;
+  if (!isSupportedVersion(protocol)) {
+    const versions = `cluster version ${CLUSTER_VERSION} at most, not ${protocol}`;
+    return `it runs release ${buildOf(self).release}, which supports ${versions}: upgrade it`;
   }
   if (instance === self.instance) {
     return 'that is the address of this server itself: correct it or remove it';
@@ -86,7 +115,15 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
     const remedy = `correct the address or the 'cluster' option`;
     return `it belongs to cluster '${self.cluster}', not '${cluster}': ${remedy}`;
   }
-  if ((hello.settings ?? '') !== (self.settings ?? '')) {
+  const { protocol: version = CLUSTER_VERSION } = self;
+  if (protocol < version) {
+    if (buildOf(hello).clusterVersionMax >= version) return SWITCHING;
+    const remedy = `upgrade this server to release ${buildOf(self).release}`;
+    return `the cluster was upgraded to version ${version}: ${remedy}`;
+  }
+  // Release 0.1.0 sends no settings. No leader uses a lease at its version, so that is safe.
+  const hasSettings = version > CLUSTER_VERSION_1 || hello.build !== undefined;
+  if (hasSettings && (hello.settings ?? '') !== (self.settings ?? '')) {
     const [its, ours] = [self, hello].map((it) => (it.settings ? `'${it.settings}'` : 'defaults'));
     return `it runs with ${its} and this server with ${ours}: give all servers the same options`;
   }
@@ -139,7 +176,12 @@ function isIdentity(it: Readonly<Record<string, unknown>>): boolean {
   const hasMarks = [disk?.marks, disk?.twins].every(
     (list) => list === undefined || Array.isArray(list),
   );
-  return hasDisk && hasMarks && [it['cluster'], it['server'], it['instance']].every(isText);
+  const build = it['build'] as Partial<Build> | null | undefined;
+  const hasBuild =
+    build === undefined || (isText(build?.release) && Number.isInteger(build?.clusterVersionMax));
+  return (
+    hasDisk && hasMarks && hasBuild && [it['cluster'], it['server'], it['instance']].every(isText)
+  );
 }
 
 function isText(value: unknown): boolean {

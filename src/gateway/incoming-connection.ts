@@ -16,7 +16,14 @@ import {
   QUESTION,
   receivedFrame,
 } from './frames.js';
-import { decodeHello, encodeGreeting, type Hello, type Identity } from './hello.js';
+import {
+  type Build,
+  buildOf,
+  decodeHello,
+  encodeGreeting,
+  type Hello,
+  type Identity,
+} from './hello.js';
 import { MessageReader } from './messages.js';
 import type { Connection, ConnectionHandler } from './transport.js';
 import { ReceiverWatch } from './watch.js';
@@ -65,6 +72,11 @@ export class IncomingConnection implements ConnectionHandler {
 
   get instance(): string | undefined {
     return this.#hello?.instance;
+  }
+
+  /** The software that the peer runs. */
+  get build(): Build | undefined {
+    return this.#hello && buildOf(this.#hello);
   }
 
   get lane(): Lane | undefined {

@@ -2,6 +2,7 @@
 
 import type { Address, Envelope } from '../../actors/ports.js';
 import { LANES, type Lane } from '../router/lanes.js';
+import type { Build } from './hello.js';
 import type { IncomingConnection } from './incoming-connection.js';
 import type { ClockSample } from './majority-clock.js';
 import { type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoing-lane.js';
@@ -26,6 +27,8 @@ export interface PeerStats {
   /** Why the peer is disconnected. Undefined if it is connected or no attempt has failed yet. */
   readonly reason: string | undefined;
   readonly lanes: Readonly<Record<Lane, LaneStats>>;
+  /** The software that the peer runs. Undefined while the peer has no connection to this server. */
+  readonly build?: Build | undefined;
 }
 
 /** Long enough for the connections of a dead process to time out. */
@@ -75,7 +78,8 @@ export class Peer {
   stats(): PeerStats {
     const { control, log, bulk } = this.#lanes;
     const lanes = { control: control.stats(), log: log.stats(), bulk: bulk.stats() };
-    return { isConnected: this.#isConnected, reason: this.#reason, lanes };
+    const build = this.#incoming.get('control')?.build;
+    return { isConnected: this.#isConnected, reason: this.#reason, lanes, build };
   }
 
   /** Whether a message on the control lane would be sent now instead of being queued. */

@@ -55,6 +55,8 @@ export interface ThreadContext {
   unixMs(): number;
   /** The time on which a majority of servers agree. */
   clusterClock(): ClusterClock;
+  /** The version of the formats that the actor may write and send. It never decreases. */
+  clusterVersion(): number;
   /** Reports of dead actors and new leaders, from all threads and servers. */
   readonly notices: NoticeBoard;
   /** Reads back the actor's records. Undefined if the log does not support that. */

@@ -52,6 +52,8 @@ export interface LocalActorOptions {
   readonly now: () => Micros;
   /** See `ThreadContext.clusterClock`. */
   readonly clusterClock: () => ClusterClock;
+  /** See `ThreadContext.clusterVersion`. */
+  readonly clusterVersion: () => number;
   readonly notices: NoticeBoard;
   /** The loop that runs this actor's turns. */
   readonly host: Pick<ThreadHost, 'ready' | 'soon' | 'guard' | 'pausedMicros'>;
@@ -123,6 +125,7 @@ export class LocalActor implements Mailbox, Resident {
         now: options.now,
         unixMs: () => clusterUnixMs(options),
         clusterClock: options.clusterClock,
+        clusterVersion: options.clusterVersion,
         notices: options.notices,
         // A recording reads all records up front, so it cannot use the archive's positions.
         archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,

@@ -147,6 +147,7 @@ class ThreadMain {
       seed: this.#boot.seed,
       now: this.#now,
       clusterClock: () => this.#directory.clusterClock(),
+      clusterVersion: () => this.#directory.clusterVersion(),
       notices: this.#notices,
       host: this.#host,
       observer: this.#observer,

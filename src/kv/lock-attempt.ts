@@ -25,6 +25,8 @@ import type { LockClaim, LockSession } from './lock-session.js';
 const PLACE_MS_MIN = 1_500;
 const PLACE_MS_MAX = 6_000;
 const HEARTBEATS_PER_PLACE = 3;
+/** How often a waiter tries again while it cannot queue; see `LockHub.canQueue`. */
+const POLL_MICROS = 50_000;
 /** An attempt waits at least this long for each reply, even if the caller's timeout is shorter. */
 export const ANSWER_MS_MIN = 1_000;
 
@@ -68,6 +70,7 @@ export class LockAttempt<Held> implements LockClaim {
   #endPause: (() => void) | undefined;
   /** A notification has arrived since the last request was sent. */
   #isNotified = false;
+  #hasQueued = false;
 
   constructor(options: AttemptOptions<Held>) {
     const { name, signal, session, client, timeoutMs, ttlMicros } = options;
@@ -120,6 +123,7 @@ export class LockAttempt<Held> implements LockClaim {
       if (performance.now() >= this.#endMs) {
         this.#cancel(new ConclaveError('TIMEOUT', `'${name}' was not free within ${timeoutMs} ms`));
       }
+      if (this.#isSettled && !this.#hasQueued) return;
       if (this.#isSettled) return void (await client.ask('once', encodeLeave(name, this.#ticket)));
       this.#armTimeout();
     }
@@ -127,11 +131,12 @@ export class LockAttempt<Held> implements LockClaim {
 
   async #ask(): Promise<WaitOutcome> {
     const { name, owner, ttlMicros, client, session, isWaiting } = this.#options;
-    if (!isWaiting) {
+    if (!isWaiting || !session.hub.canQueue) {
       const command = encodeAcquire(name, owner, ttlMicros);
       const { isHeld, holder } = await client.result('once', command, decodeAcquired);
-      return isHeld ? { isHeld, holder } : { isHeld, expiresInMicros: 0 };
+      return isHeld ? { isHeld, holder } : { isHeld, expiresInMicros: POLL_MICROS };
     }
+    this.#hasQueued = true;
     const place = { ticket: this.#ticket, address: session.hub.address };
     const placeMicros = 1000 * this.#placeMs;
     const command = encodeWait(name, { ...place, placeMicros, owner, ttlMicros });

@@ -12,6 +12,8 @@ const RELEASE_MS_MAX = 2_000;
 const PRUNE_SIZE_MIN = 64;
 const ENDPOINT = 'lock-waiters';
 
+type LockSystem = Pick<ActorSystem, 'endpoint' | 'addressOf' | 'isUpgraded'>;
+
 /** A held lock, or a pending attempt to get one. */
 export interface LockClaim {
   /** When the claim expires, by `performance.now()`. After that it needs no release. */
@@ -25,18 +27,23 @@ export class LockHub {
   /** The sessions that have claims. */
   readonly sessions = new Set<LockSession>();
   readonly #waiters = new Map<string, () => void>();
-  readonly #system: Pick<ActorSystem, 'endpoint' | 'addressOf'> | undefined;
+  readonly #system: LockSystem | undefined;
   #address: string | undefined;
   #pruneSize = PRUNE_SIZE_MIN;
   #isClosed = false;
 
   /** Without a system, waiters receive no notifications and rely on their heartbeats. */
-  constructor(system?: Pick<ActorSystem, 'endpoint' | 'addressOf'>) {
+  constructor(system?: LockSystem) {
     this.#system = system;
   }
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  /** Whether all replicas know the commands of a lock's queue. Those of release 0.1.0 do not. */
+  get canQueue(): boolean {
+    return this.#system?.isUpgraded ?? true;
   }
 
   /** Where the leader sends notifications. The endpoint is opened for the first waiter. */

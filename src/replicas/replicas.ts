@@ -40,6 +40,7 @@ import {
   rsmOptions,
   sharedSettings,
   type TimingOptions,
+  withoutLease,
 } from './options.js';
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
 
@@ -198,10 +199,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const configuration = founders.includes(name)
       ? simpleConfiguration({ voters: founders, learners: [] })
       : NO_MEMBERS;
+    const options = this.system.isUpgraded ? this.raft : withoutLease(this.raft);
     return this.system.spawn({
       name,
       module,
-      input: { options: this.raft, configuration, rsm: this.rsm, beginTogether: true, ...input },
+      input: { options, configuration, rsm: this.rsm, beginTogether: true, ...input },
       // Without a disk, a restarted replica could vote twice in one term, so it must stay dead.
       supervision: { restart: this.#given.dataDir === undefined ? 'never' : 'onFailure' },
       ...thread,

@@ -6,6 +6,7 @@
  * A slot may be reassigned during a read. The writer invalidates the slot's id first and sets the
  * new id last. A reader that sees the same id before and after its read has consistent data.
  */
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import type { Address } from '../../actors/ports.js';
 import { SLOTS_MAX, slotOf } from './address-id.js';
 import { isServerAddress } from './server-address.js';
@@ -24,7 +25,9 @@ const CAPACITY = 2;
 const HOME = 3;
 /** Two words, read as one: the `ClusterClock` as `epochMs << 16 | errorMs`, or a constant below. */
 const CLOCK = 4;
-const HEADER_WORDS = 6;
+/** The cluster version, or 0 for this release's. */
+const CLUSTER = 6;
+const HEADER_WORDS = 8;
 const CLOCK_ALONE = 0n;
 const CLOCK_UNKNOWN = 0xffffn;
 /** After the header come three arrays by slot (id, thread, incarnation), and then the names. */
@@ -116,6 +119,11 @@ export class Directory {
     return this.#clock.value;
   }
 
+  /** The version of the formats that actors may write and send. */
+  clusterVersion(): number {
+    return Atomics.load(this.words, CLUSTER) || CLUSTER_VERSION;
+  }
+
   /** The id of this server's own name, or undefined if it has none. */
   get home(): number | undefined {
     const home = Atomics.load(this.words, HOME);
@@ -172,6 +180,11 @@ export class Directory {
 
   incarnationOf(id: number): number {
     return this.#incarnations[slotOf(id)] as number;
+  }
+
+  /** Main thread only. */
+  setClusterVersion(version: number): void {
+    Atomics.store(this.words, CLUSTER, version);
   }
 
   /** Main thread only. */

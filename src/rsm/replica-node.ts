@@ -55,6 +55,7 @@ export function workingReplicaBinding(
         snapshot: (index, take) => !taker.isTaking && taker.take(index, take()),
         snapshotBytes: () => snapshots.latest?.source.sizeBytes ?? 0,
         ...(clockWatch && { readClock: () => clockWatch.read() }),
+        clusterVersion: context.thread?.clusterVersion,
         ...work,
       } satisfies RsmHost;
       const pace = { ...DEFAULT_PACE, yieldsAtStartup: beginTogether && context.incarnation === 1 };

@@ -1,4 +1,5 @@
 /** Reports the connections to other servers, and warns only of real outages. */
+import { SWITCHING } from '../gateway/hello.js';
 import type { ServerEvent } from '../host/system-options.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
 
@@ -31,6 +32,8 @@ export class ConnectionLog {
       this.#endStartup(server);
       // The end of an outage is logged at the same level as its start.
       this.#log(server, 'is connected', this.#warned.delete(server) ? 'warn' : 'info');
+    } else if (reason === SWITCHING) {
+      this.#log(server, message, 'info');
     } else if (this.#started.has(server) || !STARTING.test(reason ?? '')) {
       this.#warn(server, message);
     } else {

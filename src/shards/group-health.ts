@@ -70,7 +70,9 @@ export async function untilReady(store: StartingStore, quietMs: number): Promise
     for (; ; await sleep(POLL_MS)) {
       try {
         const { current } = store.placement;
-        const isOwned = current.version === LAYOUT_VERSION && !isRepairing(current);
+        // The controller adopts the layout only once the cluster is upgraded.
+        const isAdopted = current.version === LAYOUT_VERSION || !store.replicas.system.isUpgraded;
+        const isOwned = isAdopted && !isRepairing(current);
         const { newest, complete } = await store.progress.now(REQUEST_MS);
         if (!isOwned) continue;
         wanted ??= newest;

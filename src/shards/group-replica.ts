@@ -65,7 +65,8 @@ export function groupReplica<S extends Speaker | undefined = undefined>(
     return workingReplicaBinding(input, ({ thread }) => {
       const speaker = newSpeaker();
       const create = (shard: Shard): StateMachine => createOne(shard, shards, speaker);
-      const options = { gid, shards, sessionTtlMicros, create };
+      const clusterVersion = thread?.clusterVersion;
+      const options = { gid, shards, sessionTtlMicros, create, clusterVersion };
       const machine = new SecureGroup(options, () => thread?.secureLog(), speaker);
       const work = new Mover(machine, mover);
       return {

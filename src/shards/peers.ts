@@ -22,6 +22,7 @@ import { parsePlace } from '../gateway/place.js';
 import { askPlace } from '../gateway/questions.js';
 import { SocketTransport } from '../gateway/socket-transport.js';
 import type { ServerEvent } from '../host/system-options.js';
+import { packageVersion } from '../platform/package-version.js';
 import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
@@ -57,6 +58,10 @@ export interface LinkReport {
 export interface MeasuredServer extends ServerReport, LinkReport {
   /** The certificate's expiry as ISO 8601. Set only for the queried server, if it has one. */
   readonly certificateEnd: string | null;
+  /** The version of the package that the server runs, or null if the server is unreachable. */
+  readonly release: string | null;
+  /** The cluster version that the server uses, or null if the server is unreachable. */
+  readonly clusterVersion: number | null;
 }
 
 type LaneReport = Pick<LaneStats, 'isUp' | 'sentCount' | 'droppedCount' | 'waitingBytes'>;
@@ -223,11 +228,15 @@ export class Peers {
   /** Like `report`, with statistics of the connection to each server. */
   async measure(): Promise<readonly MeasuredServer[]> {
     const { name, certificateEnd } = this.#member;
-    const { servers } = await this.#store.replicas.system.servers.stats();
+    const { system } = this.#store.replicas;
+    const { servers } = await system.servers.stats();
     return this.report().map((it) => ({
       ...it,
       ...linkReport(servers[it.server]),
       certificateEnd: it.server === name ? certificateEnd() : null,
+      release: it.server === name ? packageVersion() : (servers[it.server]?.build?.release ?? null),
+      // Servers connect only if they use the same version.
+      clusterVersion: it.isConnected ? system.clusterVersion : null,
     }));
   }
 
@@ -330,7 +339,8 @@ export class Peers {
       return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
     }
     if (question['type'] === 'replica') return this.#perform(question);
-    return { ...introduction, isServing: this.#isServing };
+    const { clusterVersion } = this.#store.replicas.system;
+    return { ...introduction, clusterVersion, isServing: this.#isServing };
   }
 
   async #perform({ cluster, node, action }: Readonly<Record<string, unknown>>): Promise<object> {

@@ -3,7 +3,9 @@
  * the command, and watches the layout until the change is finished. Nothing is undone when the
  * caller stops waiting. The simulator runs this class unchanged.
  */
+
 import { type OperatorCommand, TopologyRefusal } from '../../machines/topology/commands.js';
+import { LAYOUT_VERSION } from '../../machines/topology/layout.js';
 import {
   commandFor,
   isFinished,
@@ -54,8 +56,20 @@ export class PendingRequest {
     this.#guarded(() => {
       const problem = isFresh ? undefined : whyCutOff(reconciler.current, reconciler.unreachable);
       if (problem !== undefined) throw new TopologyRefusal('USAGE', problem);
-      if (isFresh) this.#submit(commandFor(request, reconciler.current, reconciler.unreachable));
-      else reconciler.refresh((hasAnswered) => this.#prepare(request, hasAnswered));
+      const { current, unreachable } = reconciler;
+      if (!isFresh) reconciler.refresh((hasAnswered) => this.#prepare(request, hasAnswered));
+      else if (current.version < LAYOUT_VERSION) this.#adoptFirst(request);
+      else this.#submit(commandFor(request, current, unreachable));
+    });
+  }
+
+  /** The controller accepts no other command until it has adopted the layout. */
+  #adoptFirst(request: TopologyRequest): void {
+    this.#reconciler.submit({ type: 'adopt', layout: this.#reconciler.current }, (result) => {
+      this.#guarded(() => {
+        if (result?.ok === false) throw new TopologyRefusal(result.code, result.detail);
+        this.#prepare(request, false);
+      });
     });
   }
 

@@ -54,6 +54,8 @@ export interface ReconcilerHost {
   /** Asks the other servers for their layouts, and passes their answers to `learn`. */
   askPeers(): void;
   isReachable(server: string): boolean;
+  /** Returns a reason while some replicas of the controller may not know topology commands. */
+  whyNotUpgraded?(): string | undefined;
   /** Stores the layout durably. If it returns false, the reconciler keeps the previous layout. */
   save(layout: StoreLayout): boolean;
   /** Starts a replica, and calls `failed` if it cannot boot. */
@@ -171,6 +173,11 @@ export class Reconciler {
 
   /** Submits a command. `done` receives undefined if the outcome is unknown. */
   submit(command: TopologyCommand, done: (result: TopologyResult | undefined) => void): void {
+    const problem = this.#host.whyNotUpgraded?.();
+    if (problem !== undefined) {
+      done({ ok: false, code: 'REFUSED', detail: problem });
+      return;
+    }
     // Operator commands use a session. Without one, a duplicated message could apply a command
     // again after a later command has undone it. Other commands need no session, because they name
     // the state that they apply to.

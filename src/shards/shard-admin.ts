@@ -46,6 +46,7 @@ import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { clearTimeout, setTimeout, sleep } from '../support/timers.js';
+import type { ClusterUpgrade } from './cluster-upgrade.js';
 import { assertMemoryFor, type ChangeOfHolders } from './memory-check.js';
 import type { MeasuredServer } from './peers.js';
 import { PendingRequest } from './pending-request.js';
@@ -87,6 +88,8 @@ export interface StoreReport {
   readonly configuration: number;
   readonly complete: number;
   readonly shards: number;
+  /** The version of the formats that the store uses. It rises at the end of a rolling upgrade. */
+  readonly clusterVersion: number;
   readonly controller: Omit<GroupReport, 'gid' | 'shards'>;
   readonly groups: readonly GroupReport[];
   /** Shards that an earlier release deleted and that were recreated empty. Usually absent. */
@@ -140,6 +143,8 @@ export interface AdminStore {
   readonly content: Content;
   /** Undefined on a single server. */
   servers(): Promise<readonly MeasuredServer[]> | undefined;
+  /** Undefined on a single server. */
+  readonly upgrade: ClusterUpgrade | undefined;
   /** Why a replica on this server last failed to boot. */
   lastFailure(): unknown;
   /** Resolves when the replicas that this server is stopping have ended. */
@@ -332,6 +337,19 @@ export class ShardAdmin {
     return this.#changeServers({ type: 'replace', server, by }, options);
   }
 
+  /**
+   * Finishes a rolling upgrade without the named servers, which must be unreachable. A cluster
+   * finishes by itself once all its servers run the new release, so only a lost server makes this
+   * call necessary. Rejects with `REFUSED` if another server is down or runs the old release.
+   *
+   * @example
+   * await admin.finishUpgrade(['c']);
+   * await admin.replace('c', 'c');
+   */
+  finishUpgrade(without: readonly string[] = [], options?: Abortable): Promise<void> {
+    return this.#call('finishUpgrade', options, async () => this.#store.upgrade?.finish(without));
+  }
+
   /** @deprecated The controller keeps the addresses of all groups up to date. */
   readdress(): Promise<void> {
     return this.#store.progress.complete(undefined, this.#timeoutMs);
@@ -403,6 +421,7 @@ export class ShardAdmin {
       configuration: newest,
       complete,
       shards,
+      clusterVersion: replicas.system.clusterVersion,
       controller: await this.#report(controllers),
       groups: await Promise.all(reports),
       ...(lostShards.length > 0 && { lostShards }),
@@ -468,7 +487,9 @@ export class ShardAdmin {
 
   /** Resolves with false if an earlier command had already asked for the same change. */
   async #request(request: TopologyRequest, { signal, isFresh }: Call = {}): Promise<boolean> {
-    const { placement, lastFailure, stopped } = this.#store;
+    const { placement, lastFailure, stopped, replicas, upgrade } = this.#store;
+    // The last server may have been upgraded since the latest periodic check.
+    if (!replicas.system.isUpgraded) await upgrade?.check();
     const failureBefore = lastFailure();
     const timeoutMs = this.#timeoutMs;
     let pending: PendingRequest | undefined;

@@ -37,6 +37,7 @@ import {
   systemOptionsOf,
   withPortAdvice,
 } from './cluster-member.js';
+import { ClusterUpgrade } from './cluster-upgrade.js';
 import { untilReady } from './group-health.js';
 import { Peers } from './peers.js';
 import { ProgressClient } from './progress.js';
@@ -96,6 +97,8 @@ export class ShardedSystem {
   });
   /** The other servers of the cluster. Undefined on a single server. */
   readonly fleet: Peers | undefined;
+  /** Finishes a rolling upgrade. Undefined on a single server, which is always upgraded. */
+  readonly upgrade: ClusterUpgrade | undefined;
   readonly #given: ShardedOptions;
   readonly #layout: ShardedLayout;
   readonly #client: ShardEndpoint;
@@ -172,6 +175,7 @@ export class ShardedSystem {
     this.progress = new ProgressClient(this.#client, (nodes) => {
       return groupClient(replicas, nodes, replicas.nextName('group-client'));
     });
+    this.upgrade = given.member && new ClusterUpgrade(this, given.member);
     this.admin = this.adminWith({});
     this.fleet = given.member && new Peers(this, given.member);
     replicas.onCompaction = () => this.deleteRetired(0);
@@ -179,13 +183,23 @@ export class ShardedSystem {
 
   /** Returns an admin with its own options, such as a timeout. */
   adminWith(options: AdminOptions): ShardAdmin {
-    const { replicas, placement, progress, stopped } = this;
+    const { replicas, placement, progress, stopped, upgrade } = this;
     const { controller } = this.#client;
     const lastFailure = () => this.#lastFailure;
     const servers = () => this.fleet?.measure();
     const { content } = this.#given;
     return new ShardAdmin(
-      { replicas, placement, progress, controller, content, servers, lastFailure, stopped },
+      {
+        replicas,
+        placement,
+        progress,
+        controller,
+        content,
+        servers,
+        lastFailure,
+        stopped,
+        upgrade,
+      },
       options,
     );
   }
@@ -345,6 +359,7 @@ export class ShardedSystem {
       if (member !== undefined) this.#moveAside(name + serverAddress(member.name));
     }
     this.placement.start();
+    void this.upgrade?.watch();
     const notice = removalNotice(member?.name ?? '');
     const removed = this.removed.then(() => Promise.reject(usage(notice)));
     const quietMs = member === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
@@ -444,6 +459,7 @@ export class ShardedSystem {
       },
       askPeers: () => this.fleet?.askPeers(),
       isReachable: (server) => this.fleet?.isReachable(server) ?? true,
+      whyNotUpgraded: () => this.upgrade?.whyUnfinished,
       save: (layout) => this.#save(layout),
       start: (group, node, failed) => this.#start(group, node, failed),
       removed: () => this.#resolveRemoved(),

@@ -3,9 +3,11 @@
  * out, and a subdirectory for each actor. The main thread opens it and gives each worker thread the
  * paths of its actors.
  */
+
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { CLUSTER_VERSION, isSupportedVersion } from '../../actors/cluster-version.js';
 import type { Address } from '../../actors/ports.js';
 import { OF_DESKTOP, OF_VOLUME } from '../platform/system.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
@@ -14,13 +16,8 @@ import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
 import { makeDirectories } from './make-directories.js';
 import { holdDirectory, isLockName } from './process-lock.js';
 
-/**
- * The version of everything in a data directory. It is raised whenever an earlier release could not
- * read what this one writes. An older directory gets the current version when it is opened.
- */
-export const DATA_VERSION = 2;
-const OLDER_VERSIONS: readonly unknown[] = [1];
-
+/** The file that makes a directory the member of a cluster; see `src/bootstrap/cluster-file.ts`. */
+export const CLUSTER_FILE = 'cluster.json';
 const VERSION_FILE = 'conclave-data.json';
 export const ACTORS = 'actors';
 /** Longer encoded names are shortened with a hash. File systems allow 255 bytes. */
@@ -33,10 +30,12 @@ const OF_SYSTEM = [...OF_VOLUME, ...OF_DESKTOP];
 export class DataDirectory {
   readonly path: string;
   readonly #release: () => void;
+  #version: number;
   #isOpen = true;
 
-  private constructor(path: string, release: () => void) {
+  private constructor(path: string, version: number, release: () => void) {
     this.path = path;
+    this.#version = version;
     this.#release = release;
   }
 
@@ -51,15 +50,30 @@ export class DataDirectory {
       makeDirectory(absolute);
       const release = await holdDirectory(absolute);
       try {
-        checkVersion(absolute);
+        const version = checkVersion(absolute);
         makeDirectory(join(absolute, ACTORS));
-        return new DataDirectory(absolute, release);
+        return new DataDirectory(absolute, version, release);
       } catch (error) {
         release();
         throw error;
       }
     } catch (error) {
       throw asStorageError(absolute, error);
+    }
+  }
+
+  /** The cluster version of the data. A release that does not support it refuses the directory. */
+  get version(): number {
+    return this.#version;
+  }
+
+  /** Durably marks the directory with this release's cluster version. Throws `STORAGE`. */
+  raiseVersion(): void {
+    if (!this.#isOpen) throw new ConclaveError('CLOSED', `${this.path} has been closed`);
+    try {
+      this.#version = writeVersion(join(this.path, VERSION_FILE));
+    } catch (error) {
+      throw asStorageError(this.path, error);
     }
   }
 
@@ -112,20 +126,23 @@ export function directoryNameOf(name: Address): string {
   return `${encoded.slice(0, NAME_LENGTH_MAX - hash.length - 1)}~${hash}`;
 }
 
-function checkVersion(directory: string): void {
+/**
+ * Returns the directory's version. An older directory is upgraded at once, unless it belongs to a
+ * cluster: a member keeps its version, and can be downgraded, until the whole cluster is upgraded.
+ */
+function checkVersion(directory: string): number {
   const path = join(directory, VERSION_FILE);
   const names = readdirSync(directory).filter((name) => !OF_SYSTEM.includes(name));
   if (names.includes(VERSION_FILE)) {
     const version = readVersion(path);
-    if (version === DATA_VERSION) return;
-    if (OLDER_VERSIONS.includes(version)) {
-      writeVersion(path);
-      return;
+    if (isSupportedVersion(version)) {
+      const isKept = version === CLUSTER_VERSION || names.includes(CLUSTER_FILE);
+      return isKept ? version : writeVersion(path);
     }
     throw new ConclaveError(
       'DATA_VERSION',
       `${directory} was written by version ${version} of the data format, this release has ` +
-        `${DATA_VERSION}; use the release that wrote it, or another directory`,
+        `${CLUSTER_VERSION}; use the release that wrote it, or another directory`,
     );
   }
   if (names.some((name) => !isLockName(name) && !name.endsWith(TEMPORARY_SUFFIX))) {
@@ -137,12 +154,13 @@ function checkVersion(directory: string): void {
   }
   // An empty directory that was prepared for us, by systemd for example, is usually 0755.
   makePrivate(directory);
-  writeVersion(path);
+  return writeVersion(path);
 }
 
-function writeVersion(path: string): void {
-  const content = JSON.stringify({ format: 'conclave-data', version: DATA_VERSION });
+function writeVersion(path: string): number {
+  const content = JSON.stringify({ format: 'conclave-data', version: CLUSTER_VERSION });
   writeFileAtomic(path, [Buffer.from(`${content}\n`)], PRIVATE_FILE);
+  return CLUSTER_VERSION;
 }
 
 function readVersion(path: string): unknown {

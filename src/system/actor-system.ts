@@ -6,6 +6,7 @@
 
 import { stat } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import type { Address, Micros } from '../../actors/ports.js';
 import { ActorThread, type ThreadDeath } from '../host/actor-thread.js';
 import { ActorThreadPool } from '../host/actor-thread-pool.js';
@@ -169,7 +170,20 @@ export class ActorSystem {
       nameOf: (id) => this.#directory.nameOf(id),
       threads: () => this.#threads.values(),
     });
-    this.#servers = Servers.of(options, this.#directory);
+    this.#servers = Servers.of(options, this.#directory, data);
+  }
+
+  /**
+   * The version of the formats that this system writes and sends. It is older than this release's
+   * only in a cluster whose rolling upgrade is not finished.
+   */
+  get clusterVersion(): number {
+    return this.#directory.clusterVersion();
+  }
+
+  /** Whether the formats of this release may be used. Once true, it stays true. */
+  get isUpgraded(): boolean {
+    return this.clusterVersion === CLUSTER_VERSION;
   }
 
   /** The connections to other servers. Throws `USAGE` if the `server` option was not set. */

@@ -2,7 +2,9 @@
  * Manages the peers from the main thread. It registers each peer in the directory as a name hosted
  * by the gateway's thread. It also sends the list of peers to each incarnation of that thread.
  */
+
 import type { MessagePort } from 'node:worker_threads';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import type { Address, Micros } from '../../actors/ports.js';
 import type { GatewayStats } from '../gateway/gateway.js';
 import type { FromGateway, ToGateway } from '../gateway/gateway-protocol.js';
@@ -14,7 +16,9 @@ import type { Place } from '../gateway/transport.js';
 import type { ActorThread } from '../host/actor-thread.js';
 import type { Registrar } from '../host/registrar.js';
 import type { ActorSpec, ActorSystemOptions } from '../host/system-options.js';
+import { packageVersion } from '../platform/package-version.js';
 import { serverAddress } from '../router/server-address.js';
+import type { DataDirectory } from '../storage/data-directory.js';
 import { type Abortable, abortableCall } from '../support/aborted.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 
@@ -34,6 +38,7 @@ export type ServerOptions = Pick<
 interface ServersOptions extends ServerOptions {
   readonly server: string;
   readonly directory: Registrar;
+  readonly data: DataDirectory | undefined;
 }
 
 /** The actor system, which runs the gateway as one of its actors. */
@@ -70,6 +75,9 @@ export class Servers {
   readonly #waiting = new Map<string, Waiter<void>[]>();
   readonly #questions: Waiter<GatewayStats>[] = [];
   readonly #identity: IdentityFile | undefined;
+  /** The callers of `raiseVersion` that wait for the gateway to switch. */
+  readonly #raising: Waiter<void>[] = [];
+  #hasRaiseFailed = false;
   #place: Place;
   #agreedClock: ClockSample | undefined;
   #thread: ActorThread | undefined;
@@ -81,9 +89,13 @@ export class Servers {
    * Returns undefined for a system without a server name. Throws `USAGE` if a name or address is
    * invalid or needs certificates, and the errors of `IdentityFile`.
    */
-  static of(options: ServerOptions, directory: Registrar): Servers | undefined {
+  static of(
+    options: ServerOptions,
+    directory: Registrar,
+    data?: DataDirectory,
+  ): Servers | undefined {
     const { server } = options;
-    return server === undefined ? undefined : new Servers({ ...options, server, directory });
+    return server === undefined ? undefined : new Servers({ ...options, server, directory, data });
   }
 
   private constructor(options: ServersOptions) {
@@ -95,6 +107,7 @@ export class Servers {
     if (port !== undefined) this.#place = { ...everywhere, port: Number(port) };
     else this.#place = listen === undefined ? everywhere : this.#checkedPlace(listen);
     options.directory.claimHome(this.address);
+    options.directory.setClusterVersion(this.#storedVersion);
     for (const [peer, place] of Object.entries(options.peers ?? {})) this.add(peer, place);
     const { dataDir } = options;
     this.#identity = dataDir === undefined ? undefined : new IdentityFile(dataDir, server);
@@ -175,6 +188,25 @@ export class Servers {
     });
   }
 
+  /**
+   * Irreversibly moves this server to this release's cluster version. The order matters. First the
+   * data directory gets the version, so that an earlier release refuses it. Then the gateway drops
+   * its connections of the old version. Only then may the actors use the new version. Rejects with
+   * `STORAGE` or `CLOSED`.
+   *
+   * @internal
+   */
+  async raiseVersion(): Promise<void> {
+    const { directory, data } = this.#options;
+    if (this.#closed !== undefined) throw this.#closed;
+    if (directory.clusterVersion() === CLUSTER_VERSION) return;
+    if (this.#storedVersion < CLUSTER_VERSION) data?.raiseVersion();
+    await new Promise<void>((resolve, reject) => {
+      this.#raising.push({ resolve, reject });
+      this.#post({ type: 'useVersion', version: CLUSTER_VERSION });
+    });
+  }
+
   /** Returns the state and counters of the connections to each peer. */
   stats(): Promise<GatewayStats> {
     return new Promise((resolve, reject) => {
@@ -217,7 +249,12 @@ export class Servers {
     gateway.on('message', (message: FromGateway) => this.#handle(message));
     gateway.once('close', () => this.#ended(gateway));
     const disk = this.#identity?.identity;
-    this.#post({ type: 'open', cluster, settings, server, place: this.#place, certs, disk });
+    const protocol = this.#storedVersion;
+    const build = { release: packageVersion(), clusterVersionMax: CLUSTER_VERSION };
+    const identity = { cluster, settings, server, disk, protocol, build };
+    this.#post({ type: 'open', ...identity, place: this.#place, certs });
+    // The previous gateway may have died before it confirmed a new version.
+    this.#post({ type: 'useVersion', version: protocol });
     for (const [peer, known] of Object.entries(this.#identity?.known ?? {})) {
       this.#post({ type: 'know', server: peer, disk: known });
     }
@@ -234,6 +271,7 @@ export class Servers {
       for (const { reject } of waiting) reject(this.#closed);
     }
     this.#waiting.clear();
+    for (const { reject } of this.#raising.splice(0)) reject(this.#closed);
   }
 
   #handle(message: FromGateway): void {
@@ -258,6 +296,12 @@ export class Servers {
       case 'clock':
         this.#publishClock(message.agreed);
         break;
+      case 'usingVersion':
+        this.#publishVersion(message.version, message.at);
+        break;
+      case 'newerVersion':
+        this.#followPeer(message.at);
+        break;
       case 'warning':
         this.#warn(message);
         break;
@@ -265,6 +309,29 @@ export class Servers {
         this.#changed(message.server, message.isConnected, message.reason);
         break;
     }
+  }
+
+  get #storedVersion(): number {
+    return this.#options.data?.version ?? CLUSTER_VERSION;
+  }
+
+  /** Lets the actors use a cluster version that is stored and that the gateway has switched to. */
+  #publishVersion(version: number, at: Micros): void {
+    const { directory } = this.#options;
+    if (version <= directory.clusterVersion()) return;
+    directory.setClusterVersion(version);
+    for (const { resolve } of this.#raising.splice(0)) resolve();
+    const message = `the cluster version is now ${version}: earlier releases can no longer join`;
+    this.#warn({ at, message }, 'info');
+  }
+
+  /** Raises the version because a peer has. The peer keeps dialling, which retries a failure. */
+  #followPeer(at: Micros): void {
+    this.raiseVersion().catch((error: unknown) => {
+      if (this.#closed !== undefined || this.#hasRaiseFailed) return;
+      this.#hasRaiseFailed = true;
+      this.#warn({ at, message: `cannot follow the cluster's upgrade: ${messageOf(error)}` });
+    });
   }
 
   /**
@@ -291,8 +358,11 @@ export class Servers {
   }
 
   /** Logs a warning for the operator. */
-  #warn({ at, message }: { readonly at: Micros; readonly message: string }): void {
-    const line = { type: 'log', actor: this.address, level: 'warn', fields: undefined } as const;
+  #warn(
+    { at, message }: { readonly at: Micros; readonly message: string },
+    level: 'info' | 'warn' = 'warn',
+  ): void {
+    const line = { type: 'log', actor: this.address, level, fields: undefined } as const;
     this.#options.onEvent?.({ ...line, at, message });
   }
 

@@ -109,7 +109,7 @@ test('port: the commands of a connection', async (t) => {
   t.same((await client.ask('HELLO', '3')) as readonly Shown[], [
     ...['server', 'redis', 'version', '7.0.15', 'proto', 3, 'id'],
     await client.ask('CLIENT', 'ID'),
-    ...['mode', 'standalone', 'role', 'master', 'modules', [], 'conclave', '0.1.0'],
+    ...['mode', 'standalone', 'role', 'master', 'modules', [], 'conclave', '0.2.0'],
   ]);
   t.same(await client.ask('CONFIG', 'GET', 'append*'), [
     ...['appendfsync', 'always', 'appendonly', 'no'],

@@ -1,4 +1,5 @@
 import { test } from 'tap';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { commandOf, packCommands } from '../../actors/raft/entries.js';
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import type { RsmPorts } from '../../actors/rsm/rsm-actor.js';
@@ -16,6 +17,7 @@ async function timersOf(...counts: readonly number[]): Promise<string[]> {
     archive: { position: 0, has: () => false, read: () => [] },
     ...{ openSnapshots: ignore, onShow: ignore, onTurn: ignore, onChannel: ignore },
     ...{ now: () => 0, clusterClock: () => 'alone', notices: { subscribe: ignore } },
+    clusterVersion: () => CLUSTER_VERSION,
   };
   const onStop = (cleanup: () => unknown) => cleanups.push(cleanup);
   const context = { incarnation: 1, complete: ignore, onStop, thread } as unknown as PortContext;

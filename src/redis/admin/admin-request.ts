@@ -15,6 +15,7 @@ export type AdminRequest =
   | { readonly verb: 'servers' }
   | { readonly verb: 'drain' | 'undrain' | 'remove'; readonly server: string }
   | { readonly verb: 'replace'; readonly server: string; readonly by: string }
+  | { readonly verb: 'finish-upgrade'; readonly without: readonly string[] }
   /** `number` selects a configuration. If undefined, the latest is returned. */
   | { readonly verb: 'query'; readonly number: number | undefined };
 
@@ -57,6 +58,7 @@ export const ADMIN_VERBS: readonly VerbRow[] = [
   row('undrain', 'SERVER', [1, 1], 'cancel a drain or a replace'),
   row('remove', 'SERVER', [1, 1], 'remove a drained server from the cluster; it then exits'),
   row('replace', 'SERVER BY', [2, 2], 'drain and remove SERVER; name it twice if it lost its disk'),
+  row('finish-upgrade', '[SERVER…]', [0, MANY], 'end a rolling upgrade without these lost servers'),
   row('query', '[N]', [0, 1], 'show the owner of each shard, now or in configuration N'),
   row('stop', '', [0, 0], 'stop this server cleanly, like SIGTERM'),
 ];
@@ -102,6 +104,8 @@ export function parseAdminRequest(words: readonly string[]): AdminRequest {
       return { verb, server: first };
     case 'replace':
       return { verb, server: first, by: second };
+    case 'finish-upgrade':
+      return { verb, without: distinct(rest) };
     case 'query':
       return { verb, number: first === '' ? undefined : whole(first, 'a configuration') };
   }

@@ -69,13 +69,20 @@ export class ServerAdmin {
         return this.#admin.remove(request.server);
       case 'replace':
         return this.#admin.replace(request.server, request.by);
+      case 'finish-upgrade':
+        return this.#admin.finishUpgrade(request.without);
     }
   }
 
   /** The status fields that only the main thread knows. The Redis thread adds the rest. */
   #status(): object {
     const { lostShards = [] } = this.#store.placement.current.damage ?? {};
-    return lostShards.length > 0 ? { lostShards } : {};
+    const unfinishedUpgrade = this.#store.upgrade?.whyUnfinished;
+    return {
+      clusterVersion: this.#store.system.clusterVersion,
+      ...(unfinishedUpgrade !== undefined && { unfinishedUpgrade }),
+      ...(lostShards.length > 0 && { lostShards }),
+    };
   }
 
   get #fleet(): Peers {

@@ -1,0 +1,23 @@
+/**
+ * The cluster version numbers everything that servers exchange or store: messages, log entries,
+ * snapshots and files. A cluster stays at its version until every member supports a newer one.
+ * `docs/inside/upgrades.md` explains the mechanism, and how to add a version.
+ */
+
+/** The newest version that this release supports. A new store starts at this version. */
+export const CLUSTER_VERSION = 2;
+
+/**
+ * The version of release 0.1.0. Every code path that exists only for a cluster at this version
+ * mentions this constant or `isUpgraded`.
+ */
+export const CLUSTER_VERSION_1 = 1;
+
+/** The oldest version that this release supports. */
+export const CLUSTER_VERSION_MIN = CLUSTER_VERSION_1;
+
+/** Whether this release can read the data of this version, and work in a cluster that uses it. */
+export function isSupportedVersion(version: unknown): version is number {
+  if (typeof version !== 'number' || !Number.isInteger(version)) return false;
+  return version >= CLUSTER_VERSION_MIN && version <= CLUSTER_VERSION;
+}
