@@ -3,14 +3,14 @@
  * Bootstrap stores these options, so a mistake would be hard to correct later.
  */
 
-import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { Certificates, certificateNames } from '../gateway/certificates.js';
+import { Certificates } from '../gateway/certificates.js';
 import { parsePlace } from '../gateway/place.js';
 import { ConclaveError, usage } from '../support/errors.js';
 import type { NamesOf } from '../support/misspelt.js';
 import { unixMs } from '../support/timers.js';
 import { checkedName } from '../system/servers.js';
+import { certificateNames } from '../tls/tls-files.js';
 
 /** The options that make a server part of a cluster. */
 export interface JoinOptions {
@@ -40,8 +40,6 @@ export const JOIN_OPTIONS: NamesOf<JoinOptions> = {
   advertise: 0,
 };
 
-const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
-
 /** Throws `USAGE`, or `INPUT` for an unusable certificate. */
 export function checkJoinOptions({ join: list = [], name, advertise, certs }: JoinOptions): void {
   if (name !== undefined) checkedName(name);
@@ -60,7 +58,7 @@ export function checkJoinOptions({ join: list = [], name, advertise, certs }: Jo
  * this server.
  */
 export function assertNamed(folder: string, host: string): void {
-  const own = new X509Certificate(new Certificates(folder).credentials.cert);
+  const own = new Certificates(folder).current.certificate;
   if (certificateNames(own, host)) return;
   const what = `${join(folder, 'server.crt')} does not name ${host}`;
   const remedy = `give --advertise a host that it names (${own.subjectAltName ?? 'none'})`;
@@ -70,7 +68,7 @@ export function assertNamed(folder: string, host: string): void {
 /** The certificate's expiry as ISO 8601, or null if it is unreadable, as during a rotation. */
 export function certificateEnd(folder: string): string | null {
   try {
-    const { validTo } = new X509Certificate(new Certificates(folder).credentials.cert);
+    const { validTo } = new Certificates(folder).current.certificate;
     return new Date(validTo).toISOString();
   } catch {
     return null;
@@ -79,12 +77,11 @@ export function certificateEnd(folder: string): string | null {
 
 /** Each file may hold several certificates: a chain, or the old and new CA during a rotation. */
 function troubleIn(folder: string): string | undefined {
-  const { ca, cert } = new Certificates(folder).credentials;
-  const all = (pem: Buffer) => (String(pem).match(PEM) ?? []).map((it) => new X509Certificate(it));
+  const { certificate, chain, authorities } = new Certificates(folder).current;
   const remedy = "make a new one with 'conclave cert server HOST'";
-  if (!all(cert).some((own) => all(ca).some(({ publicKey }) => own.verify(publicKey)))) {
+  if (!chain.some((own) => authorities.some(({ publicKey }) => own.verify(publicKey)))) {
     return `was issued by another authority than ca.crt: ${remedy}, and copy its whole folder`;
   }
-  const { validTo } = new X509Certificate(cert);
+  const { validTo } = certificate;
   return Date.parse(validTo) < unixMs() ? `has expired on ${validTo}: ${remedy}` : undefined;
 }

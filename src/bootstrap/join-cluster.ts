@@ -1,5 +1,6 @@
 /** Validates the cluster options and finds the server's cluster, before the store starts. */
 
+import { Certificates } from '../gateway/certificates.js';
 import type { Content } from '../replicas/options.js';
 import { checkReplicasOptions, type ReplicasOptions } from '../replicas/replicas.js';
 import { type ClusterMember, removalNotice } from '../shards/cluster-member.js';
@@ -60,6 +61,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   // The first check comes before any replica can replay its log with the wrong code.
   await checkCode();
   const listen = listenPlace(options);
+  const certificates = certs === undefined ? undefined : new Certificates(certs);
   return {
     name: found.name,
     cluster: found.cluster,
@@ -73,6 +75,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
       }
     },
     certificateEnd: () => (certs === undefined ? null : certificateEnd(certs)),
+    certificates,
     ...(certs !== undefined && { certs }),
   };
 }

@@ -1,7 +1,8 @@
 /** Runs `conclave admin`: sends a command to a running server and prints the reply. */
 import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
-import { askServer } from '../redis/admin/admin-client.js';
+import { askServer, type ServerAddress } from '../redis/admin/admin-client.js';
 import { parseAdminRequest } from '../redis/admin/admin-request.js';
+import { isLoopback, plainHost } from '../redis/server/addresses.js';
 import type { MeasuredServer } from '../shards/peers.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
@@ -16,9 +17,8 @@ export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
   // Report invalid arguments before connecting.
   const { verb } = parseAdminRequest(operands);
-  const { host, port, passwordFile } = values;
-  const password = passwordIn(passwordFile);
-  const text = await askServer({ host, port, password }, operands, signal).catch((error) => {
+  const address = addressOf(values, output);
+  const text = await askServer(address, operands, signal).catch((error) => {
     if (signal.aborted && !READ_ONLY.includes(verb)) output.note(CONTINUES);
     throw error;
   });
@@ -27,6 +27,19 @@ export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
   else if (verb === 'query') show(output, JSON.parse(text), showConfiguration);
   else show(output, { ok: true }, () => output.print('done'));
   return 0;
+}
+
+/** Reads the connection options, and warns if they would send the password in clear text. */
+function addressOf(values: AdminInvocation['values'], output: Output): ServerAddress {
+  const { host, port, cacert, cert, key, sni } = values;
+  const password = passwordIn(values.passwordFile);
+  const usesTls = values.tls || [cacert, cert, key, sni].some((it) => it !== undefined);
+  if (password !== undefined && !usesTls && !isLoopback(plainHost(host))) {
+    output.warn(
+      'the password crosses the network in clear text: use --tls, here and on the server',
+    );
+  }
+  return { host, port, password, tls: usesTls ? { cacert, cert, key, sni } : undefined };
 }
 
 function show<T>(output: Output, document: T, print: (output: Output, document: T) => void): void {

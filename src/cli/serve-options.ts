@@ -41,7 +41,7 @@ export const serveOptions = {
     shown: '16',
   }),
   host: text('--host <host>', {
-    text: 'the address to listen on; a non-loopback address requires a password',
+    text: 'the address to listen on; a non-loopback one needs a password or --tls-client-ca',
     shown: '127.0.0.1',
   }),
   port: integer('--port <port>', {
@@ -69,6 +69,19 @@ export const serveOptions = {
   passwordFile: text('--password-file <file>', {
     text: 'a file whose first line is the password for AUTH',
     shown: 'no password',
+  }),
+  tls: toggle('--tls', 'serve clients over TLS only (rediss://), with the certificate in --certs'),
+  tlsCert: text('--tls-cert <file>', {
+    text: 'another certificate for clients, with its chain; implies --tls',
+    shown: 'server.crt in --certs',
+  }),
+  tlsKey: text('--tls-key <file>', {
+    text: 'the private key of --tls-cert',
+    shown: 'server.key in --certs',
+  }),
+  tlsClientCa: text('--tls-client-ca <file>', {
+    text: 'require client certificates signed by a CA in this file; implies --tls',
+    shown: 'no client certificates',
   }),
   adminTrustLoopback: toggle(
     '--admin-trust-loopback',

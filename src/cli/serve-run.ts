@@ -115,6 +115,11 @@ function serverOptions(values: Values): RedisServerOptions {
     ...(values.leaseReads !== undefined && { leaseReads: values.leaseReads }),
   };
   const password = passwordIn(values.passwordFile);
+  const tls = {
+    ...(values.tlsCert !== undefined && { certFile: values.tlsCert }),
+    ...(values.tlsKey !== undefined && { keyFile: values.tlsKey }),
+    ...(values.tlsClientCa !== undefined && { clientCaFile: values.tlsClientCa }),
+  };
   const dataDir = memory ? undefined : (data ?? DATA);
   return {
     cluster,
@@ -127,6 +132,7 @@ function serverOptions(values: Values): RedisServerOptions {
     ...(host !== undefined && { host }),
     ...(port !== undefined && { port }),
     ...(password !== undefined && { password }),
+    ...((values.tls || Object.keys(tls).length > 0) && { tls }),
     ...(join !== undefined && { join: join.split(',') }),
     ...(certs !== undefined && { certs }),
     ...(peerPort !== undefined && { peerPort }),
@@ -159,6 +165,9 @@ const PATHS: ReadonlySet<string> = new Set<keyof Values>([
   'passwordFile',
   'httpSocket',
   'certs',
+  'tlsCert',
+  'tlsKey',
+  'tlsClientCa',
 ]);
 
 /** Merges the config file into `values`. Options `given` on the command line take precedence. */

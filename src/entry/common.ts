@@ -55,7 +55,12 @@ export type {
   RaftClusterOptions,
 } from '../raft/index.js';
 export { RaftCluster } from '../raft/raft-cluster.js';
-export type { RedisServer, RedisServerOptions } from '../redis/index.js';
+export type {
+  CertificateExpiry,
+  RedisServer,
+  RedisServerOptions,
+  RedisTlsOptions,
+} from '../redis/index.js';
 export type { Delay, LinkSettings } from '../router/link-settings.js';
 export { Network, type NetworkTotals } from '../router/network.js';
 export { PRESETS, type PresetName } from '../router/presets.js';

@@ -1,112 +1,60 @@
 /**
- * Loads a server's TLS files from a directory: `ca.crt` is the trusted certificate authority, and
- * `server.crt` and `server.key` identify this server. The files are reloaded when they change, so
- * replacing them needs no restart.
+ * The TLS files of the peer port, in one folder: `ca.crt` holds the trusted certificate
+ * authorities, and `server.crt` and `server.key` identify this server.
  */
-import { X509Certificate } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
-import { isIP } from 'node:net';
+import type { X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkServerIdentity, createSecureContext } from 'node:tls';
-import { ConclaveError, messageOf } from '../support/errors.js';
-
-const FILES = ['ca.crt', 'server.crt', 'server.key'] as const;
-
-const WARNING_MS = 30 * 86_400_000;
-
-/** Node's default TLS 1.3 suites. */
-const CIPHERS = 'TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256';
+import { ConclaveError } from '../support/errors.js';
+import { expiryWarning, type TlsContents, TlsFiles } from '../tls/tls-files.js';
 
 /** Options for `node:tls`. All are explicit, so that `NODE_OPTIONS` cannot weaken them. */
-export interface Credentials {
-  readonly ca: Buffer;
-  readonly cert: Buffer;
-  readonly key: Buffer;
-  readonly minVersion: 'TLSv1.3';
-  readonly maxVersion: 'TLSv1.3';
-  readonly ciphers: string;
-}
+export const PEER_TLS = {
+  minVersion: 'TLSv1.3',
+  maxVersion: 'TLSv1.3',
+  ciphers: 'TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256',
+} as const;
 
-export class Certificates {
-  readonly #directory: string;
-  #version = '';
-  #credentials: Credentials;
+/** The object identifier of the extended key usage `serverAuth`. */
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 
-  /** Throws `INPUT` if a file is missing or does not match the others. */
+export class Certificates extends TlsFiles {
+  /** Throws `INPUT` if a file is missing, is invalid or does not match the others. */
   constructor(directory: string) {
-    this.#directory = directory;
-    try {
-      this.#version = this.#readVersion();
-      this.#credentials = this.#read();
-    } catch (cause) {
-      const message = `certificates in ${directory}: ${reasonOf(cause)}`;
-      throw new ConclaveError('INPUT', message, { cause });
-    }
+    const path = (file: string): string => {
+      if (existsSync(join(directory, file))) return join(directory, file);
+      const needed = 'a server needs ca.crt, server.crt and server.key';
+      throw new ConclaveError('INPUT', `${join(directory, file)} does not exist; ${needed}`);
+    };
+    super({ ca: path('ca.crt'), cert: path('server.crt'), key: path('server.key') });
   }
 
-  /** The credentials for the next connection: the current files, or else the last valid set. */
-  get credentials(): Credentials {
-    try {
-      const version = this.#readVersion();
-      if (version === this.#version) return this.#credentials;
-      this.#credentials = this.#read();
-      this.#version = version;
-    } catch {
-      // The files are probably being replaced one at a time, so keep the previous set.
-    }
-    return this.#credentials;
+  /** The options of `node:tls` for the next connection. */
+  get credentials(): TlsContents['pem'] & typeof PEER_TLS {
+    return { ...this.current.pem, ...PEER_TLS };
   }
 
   /** Returns a warning if a certificate expires within 30 days of `now` (Unix milliseconds). */
   warning(now: number): string | undefined {
-    const { ca, cert } = this.credentials;
-    const ends = { 'server.crt': cert, 'ca.crt': ca };
-    for (const [file, pem] of Object.entries(ends)) {
-      const end = new X509Certificate(pem).validTo;
-      if (Date.parse(end) - now > WARNING_MS) continue;
-      return `${join(this.#directory, file)} expires on ${end}: renew it before then`;
-    }
-    return undefined;
-  }
-
-  #readVersion(): string {
-    const files = FILES.map((file) => statSync(join(this.#directory, file)));
-    return files.map(({ mtimeMs, size, ino }) => `${mtimeMs} ${size} ${ino}`).join();
-  }
-
-  #read(): Credentials {
-    const read = (file: (typeof FILES)[number]) => readFileSync(join(this.#directory, file));
-    const credentials = {
-      ca: read('ca.crt'),
-      cert: read('server.crt'),
-      key: read('server.key'),
-      minVersion: 'TLSv1.3',
-      maxVersion: 'TLSv1.3',
-      ciphers: CIPHERS,
-    } as const;
-    createSecureContext(credentials);
-    return credentials;
+    return expiryWarning(this.expiries('peer'), now);
   }
 }
 
 /**
- * Whether a certificate is valid for a host name or IP address. Addresses go through `checkIP`,
- * because `checkServerIdentity` fails to match IPv6 addresses in some versions of Node.
+ * Whether a peer's certificate is a server certificate. One CA may sign both servers and Redis
+ * clients, and a client must not be able to act as a server.
+ *
+ * A certificate without an extended key usage must list a host as a subject alternative name. The
+ * exception is a cluster that names its hosts only in the common name, as `own` shows.
  */
-export function certificateNames(certificate: X509Certificate, host: string): boolean {
-  if (isIP(host) === 0)
-    return checkServerIdentity(host, certificate.toLegacyObject()) === undefined;
-  const withoutZone = host.replace(/%.*$/, '');
-  return certificate.checkIP(withoutZone) !== undefined;
+export function isServerCertificate(peer: X509Certificate, own: X509Certificate): boolean {
+  // Despite its name, `keyUsage` lists the extended key usages.
+  if (peer.keyUsage !== undefined) return peer.keyUsage.includes(SERVER_AUTH);
+  return listsHost(peer) || !listsHost(own);
 }
 
-function reasonOf(error: unknown): string {
-  const { code, path } = error as NodeJS.ErrnoException;
-  if (code === 'ENOENT') return `${path} does not exist; a server needs ${FILES.join(', ')}`;
-  if (code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH') {
-    return 'server.key does not match server.crt: copy the two files that were created together';
-  }
-  return messageOf(error);
+function listsHost({ subjectAltName = '' }: X509Certificate): boolean {
+  return /(^|, )(DNS|IP Address):/.test(subjectAltName);
 }
 
 /** Explanations for the operator, by verification error code. */

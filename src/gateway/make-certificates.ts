@@ -1,26 +1,54 @@
 /**
- * Creates the certificates for mutual TLS between servers: a private certificate authority for the
- * cluster, and a certificate signed by it for each server.
+ * Creates a private certificate authority (CA), and the certificates that it signs for servers and
+ * Redis clients. No function here overwrites a private key.
  */
 import { unixMs } from '../support/timers.js';
 import 'reflect-metadata';
-import { createPrivateKey, randomBytes, webcrypto } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import {
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  webcrypto,
+  X509Certificate,
+} from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
 import { writeFileAtomic } from '../storage/atomic-file.js';
 import { makeDirectories } from '../storage/make-directories.js';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { ConclaveError, messageOf, usage } from '../support/errors.js';
+import { readCertificates, readPrivateKey } from '../tls/tls-files.js';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
-const SIGNS = ['sign', 'verify'] as const;
 const DAY_MS = 86_400_000;
 /** Certificates are backdated by this much, because another server's clock may be behind. */
 const EARLIER_MS = 3_600_000;
 /** Only the owner may read a private key. */
 const PRIVATE = 0o600;
 const HOST = /^[a-z0-9*]([a-z0-9.-]*[a-z0-9])?$/i;
+const CLIENT_NAME = /^\w[\w.@-]{0,63}$/;
+/** The object identifiers of the subject key identifier and the authority key identifier. */
+const [SUBJECT_KEY_ID, AUTHORITY_KEY_ID] = ['2.5.29.14', '2.5.29.35'];
+
+/** The subfolder of a CA's folder that holds the folders of clients. */
+export const CLIENTS_FOLDER = 'clients';
+
+export interface Authority {
+  /** All certificates in `ca.crt`. There are two during a rotation. */
+  readonly bundle: readonly X509Certificate[];
+  /** The certificate in the bundle that belongs to `ca.key`. */
+  readonly certificate: X509Certificate;
+  readonly signingKey: webcrypto.CryptoKey;
+}
+
+/** The parts of a certificate that describe its holder. */
+interface Holder {
+  readonly subject: string | x509.Name;
+  readonly publicKey: KeyObject;
+  readonly extensions: readonly x509.Extension[];
+}
 
 /**
  * Writes `ca.crt` and `ca.key`. Rejects with `USAGE` if either exists, because servers with
@@ -29,31 +57,17 @@ const HOST = /^[a-z0-9*]([a-z0-9.-]*[a-z0-9])?$/i;
 export async function makeAuthority(directory: string, days: number): Promise<void> {
   const known = ['ca.crt', 'ca.key'].map((file) => join(directory, file)).find(existsSync);
   if (known !== undefined) {
-    const remedy = 'all servers must share one authority; to create a new one, use another folder';
-    throw new ConclaveError('USAGE', `${known} already exists: ${remedy}`);
+    const remedy = "to replace it, run 'conclave cert rotate'; for another cluster, use --dir";
+    throw usage(`${known} already exists, and all servers must share one authority: ${remedy}`);
   }
-  const keys = await makeKeys();
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    ...common(days),
-    name: 'CN=Conclave authority',
-    keys,
-    extensions: [
-      new x509.BasicConstraintsExtension(true, 0, true),
-      new x509.KeyUsagesExtension(
-        x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign,
-        true,
-      ),
-      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
-    ],
-  });
   makeDirectories(directory);
-  await writeKey(join(directory, 'ca.key'), keys.privateKey);
-  write(join(directory, 'ca.crt'), certificate.toString('pem'));
+  const key = readOrCreateKey(join(directory, 'ca.key'));
+  writeCertificates(join(directory, 'ca.crt'), [await selfSigned(key, days)]);
 }
 
 /**
- * Writes a server's files to `folder`: `server.crt` for these hosts, `server.key`, and a copy of
- * `ca.crt`. Replaces existing files. Rejects with `INPUT` if `directory` has no authority.
+ * Writes a server's files to `folder`: `server.crt` for these hosts, a copy of `ca.crt`, and
+ * `server.key` unless it exists. Rejects with `INPUT` if `directory` has no authority.
  */
 export async function makeServerCertificate(
   directory: string,
@@ -61,28 +75,105 @@ export async function makeServerCertificate(
   { hosts, days }: { readonly hosts: readonly string[]; readonly days: number },
 ): Promise<void> {
   const wrong = hosts.find((host) => isIP(host) === 0 && !HOST.test(host));
-  if (wrong !== undefined) throw new ConclaveError('USAGE', `'${wrong}' is not a valid host name`);
-  const { pem, signingKey } = await readAuthority(directory);
-  const keys = await makeKeys();
+  if (wrong !== undefined) throw usage(`'${wrong}' is not a valid host name`);
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   const names = hosts.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
+  const extensions = [
+    new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
+    new x509.SubjectAlternativeNameExtension(names),
+  ];
+  await issue(directory, folder, { stem: 'server', subject: `CN=${hosts[0]}`, extensions, days });
+}
+
+/**
+ * Like `makeServerCertificate`, but writes `client.crt` and `client.key` for a Redis client. The
+ * certificate does not allow `serverAuth`, so the peer port refuses it.
+ */
+export async function makeClientCertificate(
+  directory: string,
+  folder: string,
+  { name, days }: { readonly name: string; readonly days: number },
+): Promise<void> {
+  if (!CLIENT_NAME.test(name)) {
+    throw usage(`invalid client name '${name}': use 1 to 64 letters, digits, '.', '@', '-' or '_'`);
+  }
+  const extensions = [new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth])];
+  await issue(directory, folder, { stem: 'client', subject: `CN=${name}`, extensions, days });
+}
+
+async function issue(
+  directory: string,
+  folder: string,
+  request: Omit<Holder, 'publicKey'> & { readonly stem: string; readonly days: number },
+): Promise<void> {
+  const { stem, subject, days } = request;
+  const authority = await readAuthority(directory);
+  makeDirectories(folder);
+  const publicKey = createPublicKey(readOrCreateKey(join(folder, `${stem}.key`)));
+  const extensions = [
+    new x509.BasicConstraintsExtension(false, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    ...request.extensions,
+  ];
+  const certificate = await sign(authority, { subject, publicKey, extensions }, days);
+  writeCertificates(join(folder, 'ca.crt'), authority.bundle);
+  writeCertificates(join(folder, `${stem}.crt`), [certificate]);
+}
+
+/** Returns a certificate from `authority` with the same key, names and usages as `old`. */
+export function reissue(
+  authority: Authority,
+  old: X509Certificate,
+  days: number,
+): Promise<X509Certificate> {
+  const parsed = new x509.X509Certificate(old.toString());
+  const extensions = parsed.extensions.filter(({ type }) => {
+    return type !== SUBJECT_KEY_ID && type !== AUTHORITY_KEY_ID;
+  });
+  const holder = { subject: parsed.subjectName, publicKey: old.publicKey, extensions };
+  return sign(authority, holder, days);
+}
+
+/**
+ * Creates the certificate of a CA. Its name is unique, because TLS libraries look up an issuer by
+ * name and may try only the first match in a bundle.
+ */
+export async function selfSigned(key: KeyObject, days: number): Promise<X509Certificate> {
+  const name = `CN=Conclave authority ${randomBytes(6).toString('hex')}`;
+  const publicKey = spkiOf(createPublicKey(key));
+  const { keyCertSign, cRLSign } = x509.KeyUsageFlags;
   const certificate = await x509.X509CertificateGenerator.create({
     ...common(days),
-    subject: `CN=${hosts[0]}`,
-    issuer: new x509.X509Certificate(pem).subject,
-    publicKey: keys.publicKey,
-    signingKey,
+    subject: name,
+    issuer: name,
+    publicKey,
+    signingKey: await signingKeyOf(key),
     extensions: [
-      new x509.BasicConstraintsExtension(false, undefined, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
-      new x509.SubjectAlternativeNameExtension(names),
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(keyCertSign | cRLSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
     ],
   });
-  makeDirectories(folder);
-  write(join(folder, 'ca.crt'), pem);
-  await writeKey(join(folder, 'server.key'), keys.privateKey);
-  write(join(folder, 'server.crt'), certificate.toString('pem'));
+  return new X509Certificate(certificate.toString('pem'));
+}
+
+async function sign(authority: Authority, holder: Holder, days: number): Promise<X509Certificate> {
+  const issuer = new x509.X509Certificate(authority.certificate.toString());
+  const keyId = issuer.extensions.find(({ type }) => type === SUBJECT_KEY_ID)?.keyId;
+  const publicKey = spkiOf(holder.publicKey);
+  const certificate = await x509.X509CertificateGenerator.create({
+    ...common(days),
+    subject: holder.subject,
+    issuer: issuer.subjectName,
+    publicKey,
+    signingKey: authority.signingKey,
+    extensions: [
+      ...holder.extensions,
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
+      ...(keyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(keyId)]),
+    ],
+  });
+  return new X509Certificate(certificate.toString('pem'));
 }
 
 function common(days: number) {
@@ -96,29 +187,38 @@ function common(days: number) {
   };
 }
 
-function makeKeys(): Promise<webcrypto.CryptoKeyPair> {
-  return webcrypto.subtle.generateKey(ALGORITHM, true, SIGNS);
-}
-
-async function readAuthority(directory: string) {
+/** Reads `ca.crt` and `ca.key`. Rejects with `INPUT`. */
+export async function readAuthority(directory: string): Promise<Authority> {
   try {
-    const pem = readFileSync(join(directory, 'ca.crt'), 'utf8');
-    const key = createPrivateKey(readFileSync(join(directory, 'ca.key')));
-    const bytes = key.export({ type: 'pkcs8', format: 'der' });
-    const signingKey = await webcrypto.subtle.importKey('pkcs8', bytes, ALGORITHM, false, ['sign']);
-    return { pem, signingKey };
+    const bundle = readCertificates(join(directory, 'ca.crt')).certificates;
+    const { key } = readPrivateKey(join(directory, 'ca.key'));
+    const certificate = bundle.find((it) => it.checkPrivateKey(key));
+    if (certificate === undefined) throw new Error('ca.crt has no certificate for ca.key');
+    return { bundle, certificate, signingKey: await signingKeyOf(key) };
   } catch (cause) {
     const message = `cannot read the certificate authority in ${directory}: ${messageOf(cause)}`;
     throw new ConclaveError('INPUT', `${message}; create one with 'conclave cert ca'`, { cause });
   }
 }
 
-async function writeKey(path: string, key: webcrypto.CryptoKey): Promise<void> {
-  const bytes = Buffer.from(await webcrypto.subtle.exportKey('pkcs8', key));
-  const lines = bytes.toString('base64').replace(/.{64}(?=.)/g, '$&\n');
-  write(path, `-----BEGIN PRIVATE KEY-----\n${lines}\n-----END PRIVATE KEY-----\n`, PRIVATE);
+/** Returns the private key in a file, and first creates the file if there is none. */
+export function readOrCreateKey(path: string): KeyObject {
+  if (existsSync(path)) return readPrivateKey(path).key;
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: ALGORITHM.namedCurve });
+  const pem = privateKey.export({ type: 'pkcs8', format: 'pem' });
+  writeFileAtomic(path, [Buffer.from(pem)], PRIVATE);
+  return privateKey;
 }
 
-function write(path: string, text: string, mode?: number): void {
-  writeFileAtomic(path, [Buffer.from(text)], mode);
+export function writeCertificates(path: string, certificates: readonly X509Certificate[]): void {
+  writeFileAtomic(path, [Buffer.from(certificates.map((it) => it.toString()).join(''))]);
+}
+
+function signingKeyOf(key: KeyObject): Promise<webcrypto.CryptoKey> {
+  const bytes = key.export({ type: 'pkcs8', format: 'der' });
+  return webcrypto.subtle.importKey('pkcs8', bytes, ALGORITHM, false, ['sign']);
+}
+
+function spkiOf(publicKey: KeyObject): Uint8Array {
+  return Uint8Array.from(publicKey.export({ type: 'spki', format: 'der' }));
 }

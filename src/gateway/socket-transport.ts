@@ -4,16 +4,18 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { createServer, isIP, connect as netConnect, type Socket } from 'node:net';
-import {
-  createServer as createTlsServer,
-  type PeerCertificate,
-  type TLSSocket,
-  connect as tlsConnect,
-} from 'node:tls';
+import { type PeerCertificate, type TLSSocket, connect as tlsConnect } from 'node:tls';
 import { ConnectionLimit } from '../platform/connection-limit.js';
 import { ConclaveError } from '../support/errors.js';
-import { clearTimeout, setTimeout } from '../support/timers.js';
-import { type Certificates, certificateNames, describeCertificateError } from './certificates.js';
+import { isTlsHandshake, TlsAcceptor } from '../tls/tls-acceptor.js';
+import { certificateNames, type TlsContents } from '../tls/tls-files.js';
+import { TrustWatch } from '../tls/trust-watch.js';
+import {
+  type Certificates,
+  describeCertificateError,
+  isServerCertificate,
+  PEER_TLS,
+} from './certificates.js';
 import { describeSocketError, SocketConnection } from './socket-connection.js';
 import type {
   Accepted,
@@ -33,6 +35,8 @@ const ADDRESS_TIMEOUT_MS = 1_500;
 const NEEDS_TLS =
   'it uses TLS certificates and this server does not: start both with --certs, or neither';
 const NEEDS_CERTIFICATE = 'it requires a client certificate on every connection';
+const NOT_A_SERVER =
+  "it accepts only server certificates on this port: create one with 'conclave cert server HOST'";
 
 type Accept = (accepted: Accepted) => ConnectionHandler;
 /** What the transport knows about the other end of an incoming connection. */
@@ -40,10 +44,12 @@ type Caller = Omit<Accepted, 'connection'>;
 
 export class SocketTransport implements Transport {
   readonly #certificates: Certificates | undefined;
+  readonly #trust: TrustWatch | undefined;
   #rejectedCount = 0;
 
   constructor(certificates: Certificates | undefined) {
     this.#certificates = certificates;
+    this.#trust = certificates && new TrustWatch(certificates);
   }
 
   get strangerCount(): number {
@@ -60,17 +66,22 @@ export class SocketTransport implements Transport {
         connection.abortSelfConnection();
       } else if (this.#certificates === undefined) handler.opened();
       else {
+        const contents = this.#certificates.current;
         const secure = tlsConnect({
           socket,
           host,
           // Server Name Indication allows host names only, not IP addresses.
           ...(isIP(host) === 0 && { servername: host }),
-          ...this.#certificates.credentials,
+          ...contents.pem,
+          ...PEER_TLS,
           // Explicit, because NODE_TLS_REJECT_UNAUTHORIZED=0 changes the default.
           rejectUnauthorized: true,
           checkServerIdentity: (_, certificate) => hostMismatch(certificate, host),
         });
-        secure.once('secureConnect', () => handler.opened());
+        secure.once('secureConnect', () => {
+          this.#trust?.add(secure, contents);
+          handler.opened();
+        });
         connection.use(secure);
       }
     });
@@ -104,47 +115,21 @@ export class SocketTransport implements Transport {
     return { port, close: () => server.close() };
   }
 
-  /**
-   * Returns the handler for new TCP connections on a TLS port. It waits for the first bytes before
-   * it starts TLS, so idle connections are cheap and a peer without TLS gets a readable refusal.
-   */
+  /** Returns the handler for new TCP connections on a TLS port. */
   #tlsAcceptor(certificates: Certificates, limit: ConnectionLimit, accept: Accept) {
-    let credentials = certificates.credentials;
-    const tls = createTlsServer({
-      ...credentials,
-      requestCert: true,
-      // `whyUntrusted` checks the certificate instead, so that the peer can be told why it was
-      // refused.
-      rejectUnauthorized: false,
-      handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-    });
-    /** The TCP socket under each TLS socket, by `endpointsOf`. */
-    const tcpSockets = new Map<string, Socket>();
-    tls.on('secureConnection', (socket) => {
-      const tcp = tcpSockets.get(endpointsOf(socket));
-      const caller = tlsCaller(socket);
-      if (tcp !== undefined && caller.refusal === undefined) limit.markAuthenticated(tcp);
-      take(socket, caller, accept);
-    });
-    tls.on('tlsClientError', (_, socket) => {
-      this.#rejectedCount++;
-      // Node reports a handshake timeout but leaves the socket open.
-      socket.destroy();
-    });
-    const startTls = (socket: Socket): void => {
-      const latest = certificates.credentials;
-      if (latest !== credentials) tls.setSecureContext(latest);
-      credentials = latest;
-      const key = endpointsOf(socket);
-      tcpSockets.set(key, socket);
-      socket.once('close', () => tcpSockets.delete(key));
-      tls.emit('connection', socket);
-    };
-    return (socket: Socket): void =>
-      peek(socket, (bytes) => {
-        if (bytes === undefined) this.#rejectedCount++;
-        else if (isTlsHandshake(bytes)) startTls(socket);
-        else take(socket.resume(), rejectedCaller(NEEDS_TLS), accept);
+    const acceptor = new TlsAcceptor(certificates, PEER_TLS, HANDSHAKE_TIMEOUT_MS);
+    return (tcp: Socket): void =>
+      acceptor.accept(tcp, {
+        secured: (socket, contents) => {
+          const caller = tlsCaller(socket, contents);
+          if (caller.refusal === undefined) {
+            limit.markAuthenticated(tcp);
+            this.#trust?.add(socket, contents);
+          }
+          take(socket, caller, accept);
+        },
+        plain: () => take(tcp.resume(), rejectedCaller(NEEDS_TLS), accept),
+        failed: () => this.#rejectedCount++,
       });
   }
 }
@@ -163,44 +148,17 @@ function take(socket: Socket, caller: Caller, accept: Accept): void {
   connection.handler = accept({ ...caller, connection });
 }
 
-/**
- * Calls `done` once with the first bytes of a connection, and leaves them unread on the paused
- * socket. Passes undefined if the connection closes or times out first.
- */
-function peek(socket: Socket, done: (bytes: Buffer | undefined) => void): void {
-  const timer = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS).unref();
-  const onClose = (): void => {
-    clearTimeout(timer);
-    done(undefined);
-  };
-  socket.on('error', () => {}).once('close', onClose);
-  socket.once('data', (bytes: Buffer) => {
-    clearTimeout(timer);
-    socket.off('close', onClose).pause().unshift(bytes);
-    done(bytes);
-  });
-}
-
-/**
- * A TLS handshake record starts with 0x16, 0x03 and a minor version from 1 up. Our first frame
- * starts with a little-endian length of at most 4 KiB, so its third byte is always 0.
- */
-function isTlsHandshake([type, major = 3, minor = 1]: Buffer): boolean {
-  return type === 0x16 && major === 3 && minor > 0;
-}
-
-function endpointsOf({ remoteAddress, remotePort, localAddress }: Socket): string {
-  return `${remoteAddress} ${remotePort} ${localAddress}`;
-}
-
 function rejectedCaller(reason: string): Caller {
   return { refusal: reason, checkHost: () => reason };
 }
 
-function tlsCaller(socket: TLSSocket): Caller {
+function tlsCaller(socket: TLSSocket, contents: TlsContents): Caller {
   const certificate = socket.getPeerCertificate();
   const untrusted = whyUntrusted(socket, certificate);
   if (untrusted !== undefined) return rejectedCaller(untrusted);
+  if (!isServerCertificate(new X509Certificate(certificate.raw), contents.certificate)) {
+    return rejectedCaller(NOT_A_SERVER);
+  }
   return {
     refusal: undefined,
     checkHost: (host) => {

@@ -5,7 +5,9 @@ declare module '@peculiar/x509' {
   import type { webcrypto } from 'node:crypto';
 
   type Algorithm = { readonly name: string; readonly namedCurve: string; readonly hash: string };
-  type Extension = { readonly type: string };
+  export type Extension = { readonly type: string };
+  /** A distinguished name. */
+  export type Name = { toString(): string };
 
   export interface Lifetime {
     readonly notBefore: Date;
@@ -14,7 +16,9 @@ declare module '@peculiar/x509' {
 
   export class X509Certificate {
     constructor(pem: string);
-    readonly subject: string;
+    readonly subjectName: Name;
+    /** Only the key identifiers have a `keyId`, in hexadecimal. */
+    readonly extensions: readonly (Extension & { readonly keyId?: string })[];
     toString(format: 'pem'): string;
   }
 
@@ -26,14 +30,12 @@ declare module '@peculiar/x509' {
   }
 
   export const X509CertificateGenerator: {
-    createSelfSigned(
-      options: Common & { readonly name: string; readonly keys: webcrypto.CryptoKeyPair },
-    ): Promise<X509Certificate>;
     create(
       options: Common & {
-        readonly subject: string;
-        readonly issuer: string;
-        readonly publicKey: webcrypto.CryptoKey;
+        readonly subject: string | Name;
+        readonly issuer: string | Name;
+        /** In SPKI format. */
+        readonly publicKey: Uint8Array;
         readonly signingKey: webcrypto.CryptoKey;
       },
     ): Promise<X509Certificate>;
@@ -57,8 +59,12 @@ declare module '@peculiar/x509' {
     constructor(names: readonly { readonly type: 'dns' | 'ip'; readonly value: string }[]);
     readonly type: string;
   }
+  export class AuthorityKeyIdentifierExtension implements Extension {
+    constructor(keyId: string);
+    readonly type: string;
+  }
   export const SubjectKeyIdentifierExtension: {
-    create(key: webcrypto.CryptoKey): Promise<Extension>;
+    create(spki: Uint8Array): Promise<Extension>;
   };
 
   export const KeyUsageFlags: {

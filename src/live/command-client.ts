@@ -4,9 +4,11 @@
  */
 
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { ReplyReader } from '../redis/protocol/reply-reader.js';
 import { ConclaveError } from '../support/errors.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
+import { TlsFiles } from '../tls/tls-files.js';
 import type { CommandPort } from './live-protocol.js';
 
 const REPLY_MS_MAX = 15_000;
@@ -47,8 +49,8 @@ export class CommandClient {
   }
 
   #ask(bytes: string): Promise<string> {
-    const socket = this.#connected();
     return new Promise((resolve, reject) => {
+      const socket = this.#connected();
       const late = () =>
         socket.destroy(new ConclaveError('TIMEOUT', 'the store did not reply in time'));
       const timer = setTimeout(late, REPLY_MS_MAX);
@@ -59,8 +61,8 @@ export class CommandClient {
 
   #connected(): Socket {
     if (this.#socket !== undefined) return this.#socket;
-    const { host, port, password } = this.#port;
-    const socket = connect({ host, port, noDelay: true });
+    const { password } = this.#port;
+    const socket = dial(this.#port);
     this.#socket = socket;
     this.#replies = new ReplyReader();
     socket.on('data', (chunk: Buffer) => {
@@ -97,6 +99,21 @@ export class CommandClient {
       else asked.resolve(text);
     }
   }
+}
+
+/**
+ * With TLS, both ends use the server's own certificate. That certificate need not name the loopback
+ * address, so the client compares the certificate itself, and sends nothing until it matches.
+ */
+function dial({ host, port, tls }: CommandPort): Socket {
+  if (tls === undefined) return connect({ host, port, noDelay: true });
+  const { pem, certificate } = new TlsFiles({ ...tls, ca: undefined }).current;
+  const socket = connectTls({ host, port, ...pem, rejectUnauthorized: false });
+  socket.setNoDelay().cork();
+  return socket.once('secureConnect', () => {
+    if (socket.getPeerCertificate().raw?.equals(certificate.raw)) socket.uncork();
+    else socket.destroy(new ConclaveError('REFUSED', "the store's certificate has just changed"));
+  });
 }
 
 interface Reply {

@@ -1,6 +1,7 @@
 /** The plain-data messages between the visualizer's thread and the owner of the system. */
 import type { Address, Micros } from '../../actors/ports.js';
 import type { SimAction } from '../sim/actions.js';
+import type { TlsPaths } from '../tls/tls-files.js';
 import type { EventBatch } from '../trace/event-ring.js';
 import type { TraceBody, TraceHeader } from '../trace/record.js';
 
@@ -9,6 +10,8 @@ export interface CommandPort {
   readonly host: string;
   readonly port: number;
   readonly password: string | undefined;
+  /** The server's own TLS files, if its port uses TLS. */
+  readonly tls?: TlsPaths | undefined;
   /** The number of shards in the store. */
   readonly shards: number;
 }

@@ -6,5 +6,8 @@
  * // redis-cli -p 6380 set k v
  * await server.close();
  */
+
+export type { CertificateExpiry } from '../tls/tls-files.js';
 export { DEFAULT_TIMES, type PortTimes } from './server/port-thread-protocol.js';
 export { type RedisServer, type RedisServerOptions, startServer } from './server/serve-redis.js';
+export type { RedisTlsOptions } from './server/tls-option.js';

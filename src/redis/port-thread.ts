@@ -39,6 +39,7 @@ import { KeyListener } from './pubsub/key-listener.js';
 import { Monitors } from './pubsub/monitors.js';
 import { Subscriptions } from './pubsub/subscriptions.js';
 import { Tracking } from './pubsub/tracking.js';
+import { ClientTls } from './server/client-tls.js';
 import type { PortCounters, PortServices } from './server/port-services.js';
 import type {
   Administered,
@@ -71,6 +72,7 @@ export const portThread: EndpointBinding = {
 class PortThread implements PortServices {
   readonly input: PortThreadInput;
   readonly startedMs = unixMs();
+  readonly tls: ClientTls | undefined;
   readonly counters: PortCounters = {
     connections: 0,
     refusedConnections: 0,
@@ -122,6 +124,7 @@ class PortThread implements PortServices {
     this.input = context.input as PortThreadInput;
     this.#endpoint = endpoint;
     const { controllers, sessionTtlMicros, times, isCluster, about, server } = this.input;
+    this.tls = this.input.tls && new ClientTls(this.input.tls, times.authMs);
     const isDead = (node: string): boolean => this.#dead.has(node);
     const isMoreNear = (): boolean => this.clients.size > 1;
     const options = { nodes: controllers, sessionTtlMicros, isDead, isMoreNear };

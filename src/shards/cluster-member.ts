@@ -1,6 +1,7 @@
 /** The identity of this server within a multi-server cluster. */
 
 import type { StoreServer } from '../../machines/topology/layout.js';
+import type { Certificates } from '../gateway/certificates.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
 import { ConclaveError, hasCode, messageOf } from '../support/errors.js';
 
@@ -12,6 +13,8 @@ export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'cert
   readonly members: readonly StoreServer[];
   /** The reply to a bootstrapping server that requests this server's identity. */
   readonly introduction: object;
+  /** The TLS files of the peer port. Undefined without `certs`. */
+  readonly certificates: Certificates | undefined;
   /** The expiry of this server's certificate as ISO 8601, or null if it has no readable one. */
   certificateEnd(): string | null;
   /** Rejects if the cluster turns out to run other code. Resolves once `signal` is aborted. */

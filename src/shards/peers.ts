@@ -15,7 +15,6 @@ import {
   serverOf,
   stayingServers,
 } from '../../machines/topology/layout.js';
-import { Certificates } from '../gateway/certificates.js';
 import type { LaneStats } from '../gateway/outgoing-lane.js';
 import type { PeerStats } from '../gateway/peer.js';
 import { parsePlace } from '../gateway/place.js';
@@ -299,12 +298,10 @@ export class Peers {
   }
 
   async #ask(server: string | undefined, question: object, timeoutMs: number) {
-    const { cluster, certs } = this.#member;
+    const { cluster, certificates } = this.#member;
     const place = this.#servers.find(({ name }) => name === server)?.place;
     if (place === undefined) throw new ConclaveError('NO_SUCH_ACTOR', 'there is no such server');
-    const transport = new SocketTransport(
-      certs === undefined ? undefined : new Certificates(certs),
-    );
+    const transport = new SocketTransport(certificates);
     return askPlace(transport, parsePlace(place), { ...question, cluster }, timeoutMs);
   }
 

@@ -26,6 +26,7 @@ const DECLARATIONS = new Declarations(ROOT, [
   'src/raft/cluster-options.ts',
   'src/redis/server/port-thread-protocol.ts',
   'src/redis/server/serve-redis.ts',
+  'src/redis/server/tls-option.ts',
   'src/replicas/options.ts',
   'src/rsm/start-replicated.ts',
   'src/shards/sharded-system.ts',

@@ -10,8 +10,9 @@ import { pathToFileURL } from 'node:url';
 import { t as file, type Test, test } from 'tap';
 import { isInstalled } from '../../bench/systems/installed.js';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
-import { freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
+import { askOn, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
 import { install, ROOT } from '../libraries/install.js';
+import { WireClient } from '../redis/wire-client.js';
 
 file.setTimeout(0);
 
@@ -53,7 +54,11 @@ async function serveWith(t: Test, words: readonly string[], paths: readonly stri
     t.teardown(() => server.end('SIGKILL'));
     return server;
   });
-  await Promise.all(servers.map((it) => it.ready()));
+  const [port = 0] = await Promise.all(servers.map((it) => it.ready()));
+  const auth = ['AUTH', 'secret'];
+  const ca = readFileSync(join(folder, 'ca.crt'));
+  t.equal(await askOn(new WireClient(port, '127.0.0.1', { ca }), auth), 'OK');
+  t.match(await askOn(new WireClient(port), auth), { message: /requires TLS/ });
   for (const url of servers.flatMap(({ stdout }) => paths.map((it) => healthIn(stdout) + it))) {
     let status = 0;
     // There may be an election.
@@ -69,6 +74,12 @@ async function serveWith(t: Test, words: readonly string[], paths: readonly stri
 function healthIn(readyLine: string): string {
   return `http://127.0.0.1:${/health=127\.0\.0\.1:(\d+)/.exec(readyLine)?.[1]}`;
 }
+
+test('docs/servers.md: no example sends the password in clear text', async (t) => {
+  const lines = PAGE.replaceAll('\\\n', '').match(/conclave serve .*--password-file.*/g) ?? [];
+  t.ok(lines.length >= 3);
+  for (const line of lines) t.match(line, / --tls\b/);
+});
 
 test('docs/servers.md: systemd reads its unit, whose command serves', { skip }, async (t) => {
   const unit = blockOf('ini');
@@ -106,7 +117,10 @@ test('docs/servers.md: its manifest is by the schema, and its probes are answere
     return `${metadata.name}-${at}.${spec.serviceName}`;
   });
   t.same([...command, args[0]], ['conclave', 'serve', `--join=${pods}`]);
-  t.ok(PAGE.includes(`cert server ${pods.join(' ')}`), 'the certificate names the pods');
+  t.ok(
+    PAGE.includes(`cert server ${pods.join(' ')} conclave-redis`),
+    'the certificate names the pods and the Service',
+  );
   const probes = [livenessProbe.httpGet, readinessProbe.httpGet];
   for (const { port } of probes) t.ok(args.includes(`--health-port=${port}`));
   const words = args.flatMap((it) => it.split('='));

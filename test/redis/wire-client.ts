@@ -1,5 +1,6 @@
 /** A raw Redis client for tests. It sends the given bytes and exposes the bytes received. */
 import { connect, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 
 /** A reply of RESP2 or RESP3 as plain data; an error is `Error`. */
 export type Shown = string | number | null | Error | readonly Shown[];
@@ -21,8 +22,8 @@ export class WireClient {
   #waiting: (() => void)[] = [];
   isClosed = false;
 
-  constructor(port: number, host = '127.0.0.1') {
-    this.socket = connect({ port, host, noDelay: true });
+  constructor(port: number, host = '127.0.0.1', tls?: ConnectionOptions) {
+    this.socket = tls ? connectTls({ port, host, ...tls }) : connect({ port, host, noDelay: true });
     this.socket.on('data', (chunk) => {
       this.#text += chunk.toString('latin1');
       this.#tell();

@@ -1,7 +1,7 @@
 /** `conclave admin`: inspects or changes a running store. */
 import { ADMIN_VERBS } from '../../redis/admin/admin-request.js';
 import type { CommandHelp, Invocation } from '../command.js';
-import { integer, text, type ValuesOf } from '../options.js';
+import { integer, text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
   host: text('--host <host>', { text: "the server's host name or address", initial: '127.0.0.1' }),
@@ -14,6 +14,17 @@ const options = {
   passwordFile: text('--password-file <file>', {
     text: "a file whose first line is the password; not needed by the server's own OS user",
     shown: 'no password',
+  }),
+  tls: toggle('--tls', "connect with TLS and verify the server's certificate"),
+  cacert: text('--cacert <file>', {
+    text: 'the certificate authorities to trust; implies --tls',
+    shown: "Node's public authorities",
+  }),
+  cert: text('--cert <file>', { text: 'the client certificate; implies --tls', shown: 'none' }),
+  key: text('--key <file>', { text: 'the private key of --cert', shown: 'none' }),
+  sni: text('--sni <host>', {
+    text: "the name that the server's certificate must have; implies --tls",
+    shown: '--host',
   }),
 };
 

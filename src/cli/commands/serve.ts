@@ -24,6 +24,9 @@ export const serve = {
     { line: 'serve --allow-faults', does: 'allow fault injection from the visualizer' },
     { line: 'serve --memory --port 0', does: 'for tests: any free port, no files' },
     { line: 'serve --cluster --port 7000', does: 'Redis Cluster mode, on ports 7000 and 7001' },
-    { line: 'serve --host 0.0.0.0 --password-file secret.txt', does: 'accept remote clients' },
+    {
+      line: 'serve --host 0.0.0.0 --password-file secret.txt --tls --certs certs/a.example',
+      does: 'accept remote clients',
+    },
   ],
 } satisfies CommandHelp;

@@ -1,5 +1,5 @@
 /** The client behind `conclave admin`. It sends one command to a running server. */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import {
   ConclaveError,
   codeOf,
@@ -8,12 +8,11 @@ import {
   messageOf,
 } from '../../support/errors.js';
 import { ReplyReader } from '../protocol/reply-reader.js';
-import { hostAndPort, hostIn, isLoopback, plainHost } from '../server/addresses.js';
+import { hostAndPort, hostIn, isLoopback } from '../server/addresses.js';
+import { connected, dial, type SocketAddress } from './admin-socket.js';
 import { readAdminToken, TOKEN_FILE_VERB, TOKEN_USER, tokenProof } from './admin-token.js';
 
-export interface ServerAddress {
-  readonly host: string;
-  readonly port: number;
+export interface ServerAddress extends SocketAddress {
   readonly password?: string | undefined;
 }
 
@@ -28,8 +27,8 @@ export async function askServer(
   signal: AbortSignal,
 ): Promise<string> {
   signal.throwIfAborted();
-  const { host, port, password } = address;
-  const socket = connect({ host: plainHost(host), port });
+  const { password } = address;
+  const socket = dial(address);
   const abort = (): void => void socket.destroy(signal.reason);
   signal.addEventListener('abort', abort);
   try {
@@ -73,17 +72,6 @@ async function authenticateWithToken(line: Line, socket: Socket): Promise<void> 
   await line.ask(['AUTH', TOKEN_USER, proof]).catch((cause: unknown) => {
     const message = `${required}, or connect to the server directly instead of through a proxy`;
     throw new ConclaveError('REFUSED', message, { cause });
-  });
-}
-
-function connected(socket: Socket, { host, port }: ServerAddress): Promise<void> {
-  return new Promise((resolve, reject) => {
-    socket.once('connect', resolve);
-    socket.once('error', (cause) => {
-      const where = hostAndPort(plainHost(host), port);
-      const how = "start one with 'conclave serve', or say where it is with --host and --port";
-      reject(new ConclaveError('UNREACHABLE', `no server answers at ${where}: ${how}`, { cause }));
-    });
   });
 }
 

@@ -97,6 +97,7 @@ const shards: LocalCommand = (call) => {
       map: [
         [bulk('id'), bulk(id)],
         [bulk('port'), port],
+        ...(call.services.tls === undefined ? [] : [[bulk('tls-port'), port] as const]),
         [bulk('ip'), bulk(host)],
         [bulk('endpoint'), bulk(host)],
         [bulk('role'), bulk('master')],

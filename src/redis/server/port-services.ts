@@ -21,6 +21,7 @@ import type { Monitors } from '../pubsub/monitors.js';
 import type { Subscriptions } from '../pubsub/subscriptions.js';
 import type { Tracking } from '../pubsub/tracking.js';
 import type { Publication } from '../store/reply.js';
+import type { ClientTls } from './client-tls.js';
 import type { Administered, PortFacts, PortThreadInput } from './port-thread-protocol.js';
 
 /** Totals since the server started, or since `CONFIG RESETSTAT`. */
@@ -74,6 +75,8 @@ export interface ClientServices {
 export interface PortServices extends ClientServices {
   readonly input: PortThreadInput;
   readonly startedMs: number;
+  /** Undefined if the ports do not use TLS. */
+  readonly tls: ClientTls | undefined;
   readonly slowLog: SlowLog;
   readonly sentinel: Sentinel;
   readonly cluster: ClusterMap | undefined;

@@ -5,6 +5,7 @@
 import type { Micros } from '../../../actors/ports.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import type { DiskSpace, MemorySpace } from '../../replicas/shortage.js';
+import type { TlsPaths } from '../../tls/tls-files.js';
 import type { AdminToken } from '../admin/admin-token.js';
 import type { Announced } from '../cluster/announced.js';
 
@@ -17,7 +18,7 @@ export interface PortTimes {
   readonly requestMs: number;
   /** How long a client may take to finish sending a request before it is disconnected. */
   readonly partialMs: number;
-  /** How long a client may take to authenticate, if the server has a password. */
+  /** How long a client may take to authenticate, and to start or finish a TLS handshake. */
   readonly authMs: number;
   /** How long a client may leave its replies unread before it is disconnected. */
   readonly stalledMs: number;
@@ -52,6 +53,8 @@ export interface PortThreadInput {
   readonly sessionTtlMicros: number;
   /** The SHA-256 digest of the password. Undefined if no password is required. */
   readonly passwordDigest: Uint8Array | undefined;
+  /** The files for TLS. Absent if the ports do not use TLS. */
+  readonly tls?: TlsPaths | undefined;
   /** Authenticates the server's own OS user. Absent if there is no password. */
   readonly adminToken?: AdminToken | undefined;
   /** Loopback clients may run `CONCLAVE.ADMIN` without authenticating. */

@@ -11,6 +11,7 @@ import {
   setTimeout,
   unixMs,
 } from '../../support/timers.js';
+import { isTlsHandshake } from '../../tls/tls-acceptor.js';
 import { LOCAL_COMMANDS } from '../commands/local-commands.js';
 import { ClientState } from '../connection/client-state.js';
 import { Connection } from '../connection/connection.js';
@@ -25,6 +26,7 @@ const DRAIN_MS_MAX = 3_000;
 const DRAIN_AGAIN_MS = 5;
 
 const TOO_MANY = '-ERR max number of clients reached\r\n';
+const NO_TLS = '-ERR this port does not use TLS: connect with redis://\r\n';
 
 export class RespServer {
   readonly #services: PortServices;
@@ -63,6 +65,7 @@ export class RespServer {
   /** Stops accepting requests. Resolves when the pending ones are answered, or after a timeout. */
   async drain(): Promise<void> {
     for (const server of this.#servers) server.close();
+    this.#services.tls?.abortHandshakes();
     for (const connection of this.#own()) connection.end();
     const endMs = performance.now() + DRAIN_MS_MAX;
     while (performance.now() < endMs) {
@@ -75,6 +78,7 @@ export class RespServer {
   close(): void {
     clearInterval(this.#sweeper);
     for (const server of this.#servers) server.close();
+    this.#services.tls?.abortHandshakes();
     for (const connection of this.#own()) connection.cut();
   }
 
@@ -84,13 +88,32 @@ export class RespServer {
   }
 
   #accept(socket: Socket): void {
-    const { counters, input } = this.#services;
+    const { counters, input, tls } = this.#services;
     counters.connections++;
-    if (this.#clients.size >= input.clientsMax && !this.#evictUnauthenticated()) {
+    const isFull = this.#clients.size + (tls?.pendingCount ?? 0) >= input.clientsMax;
+    if (isFull && this.#evictUnauthenticated()) counters.cutConnections++;
+    // A full server still runs one handshake at a time, so that the client can read the refusal.
+    if (tls !== undefined) {
+      tls.accept(socket, (secure) => this.#admit(secure));
+      return;
+    }
+    const connection = this.#admit(socket);
+    // Any reply that is not TLS makes the client's handshake fail immediately.
+    socket.prependOnceListener('data', (bytes: Buffer) => {
+      if (connection === undefined || bytes.length < 3 || !isTlsHandshake(bytes)) return;
+      socket.write(NO_TLS);
+      connection.end();
+    });
+  }
+
+  /** Adds a client, or refuses it and returns undefined if the server is full. */
+  #admit(socket: Socket): Connection | undefined {
+    const { counters, input } = this.#services;
+    if (this.#clients.size >= input.clientsMax) {
       counters.refusedConnections++;
       socket.on('error', () => socket.destroy());
       socket.end(TOO_MANY, () => socket.destroy());
-      return;
+      return undefined;
     }
     const state = new ClientState({
       id: this.#services.nextClientId(),
@@ -107,19 +130,28 @@ export class RespServer {
       onClose: () => this.#clients.delete(state.id),
     });
     this.#clients.set(state.id, connection);
+    return connection;
   }
 
-  /** Frees a slot by closing the oldest unauthenticated client. Returns false if there is none. */
+  /**
+   * Frees a slot by closing the oldest connection that is unauthenticated or still in its TLS
+   * handshake. Returns false if there is none.
+   */
   #evictUnauthenticated(): boolean {
-    if (this.#services.input.passwordDigest === undefined) return false;
-    for (const [id, connection] of this.#clients) {
-      if (connection.state.isAuthenticated || connection.isWaiting) continue;
-      this.#clients.delete(id);
-      connection.cut();
-      this.#services.counters.cutConnections++;
-      return true;
+    const oldest = this.#oldestUnauthenticated();
+    if (this.#services.tls?.evict(oldest?.state.connectedMs ?? Infinity) === true) return true;
+    if (oldest === undefined) return false;
+    this.#clients.delete(oldest.state.id);
+    oldest.cut();
+    return true;
+  }
+
+  #oldestUnauthenticated(): Connection | undefined {
+    if (this.#services.input.passwordDigest === undefined) return undefined;
+    for (const connection of this.#clients.values()) {
+      if (!connection.state.isAuthenticated && !connection.isWaiting) return connection;
     }
-    return false;
+    return undefined;
   }
 
   #sweep(): void {

@@ -17,8 +17,14 @@ import { type ShardedOptions, ShardedSystem } from '../../shards/sharded-system.
 import { type Abortable, abortableCall, aborted } from '../../support/aborted.js';
 import { messageOf, usage } from '../../support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../support/misspelt.js';
-import { setImmediate } from '../../support/timers.js';
+import { clearInterval, setImmediate, setInterval, unixMs } from '../../support/timers.js';
 import type { ActorSystem } from '../../system/actor-system.js';
+import {
+  type CertificateExpiry,
+  expiryWarning,
+  type TlsFiles,
+  type TlsPaths,
+} from '../../tls/tls-files.js';
 import { type AdminToken, createAdminToken, removeAdminToken } from '../admin/admin-token.js';
 import { ServerAdmin } from '../admin/server-admin.js';
 import type { Announced } from '../cluster/announced.js';
@@ -35,6 +41,7 @@ import {
   type PortTimes,
 } from './port-thread-protocol.js';
 import { assertLayout, groupsOfNew } from './server-layout.js';
+import { openTlsFiles, type RedisTlsOptions } from './tls-option.js';
 
 /** The options of `startServer`. All of them are optional. */
 export interface RedisServerOptions
@@ -48,7 +55,7 @@ export interface RedisServerOptions
   readonly groups?: number;
   /**
    * The address to listen on. Default: 127.0.0.1. `localhost` listens on ::1 too. Any address other
-   * than loopback requires a `password`.
+   * than loopback requires a `password` or client certificates.
    */
   readonly host?: string;
   /**
@@ -71,6 +78,11 @@ export interface RedisServerOptions
   readonly sentinelNames?: readonly string[];
   /** The password that clients must send with `AUTH`. Default: none. */
   readonly password?: string;
+  /**
+   * Serves clients over TLS only. `true` uses the certificate in `certs`. See `RedisTlsOptions`.
+   * Default: false.
+   */
+  readonly tls?: boolean | RedisTlsOptions;
   /**
    * Lets any loopback client run `CONCLAVE.ADMIN` without the password. That includes every client
    * that connects through a local proxy. Default: false.
@@ -101,6 +113,7 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
   announce: 0,
   sentinelNames: 0,
   password: 0,
+  tls: 0,
   adminTrustLoopback: 0,
   clientsMax: 0,
   times: 0,
@@ -110,6 +123,8 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
 type BoundedOptions = RedisServerOptions & {
   readonly announced: Announced;
   readonly adminToken?: AdminToken | undefined;
+  readonly tlsFiles: TlsFiles | undefined;
+  readonly member?: ShardedOptions['member'];
   readonly sentinelNames: readonly string[];
 };
 
@@ -117,6 +132,10 @@ const CONTENT = { name: 'redis', module: new URL('../redis-group.js', import.met
 const OPEN_PEER_PORT =
   'the password does not protect the peer port: without --certs, any user of this machine can ' +
   'join the cluster and read its data';
+const CLEAR_TEXT =
+  'the password and all data cross the network in clear text: pass --tls, unless the network or ' +
+  'a proxy encrypts them';
+const DAY_MS = 86_400_000;
 export const DEFAULT_HOST = '127.0.0.1';
 export const DEFAULT_PORT = 6380;
 
@@ -135,15 +154,20 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   refuseMisspelt('times', options.times, DEFAULT_TIMES);
   const { password, dataDir, signal, replicas, shards, cluster } = options;
   const host = plainHost(options.host ?? DEFAULT_HOST);
-  if (!isLoopback(host) && password === undefined) {
-    throw usage(`'${host}' can be reached from other machines: give a password`);
+  const tlsFiles = openTlsFiles(options.tls, options.certs);
+  if (!isLoopback(host) && password === undefined && tlsFiles?.paths.ca === undefined) {
+    const remedy = 'give a password, or require client certificates';
+    throw usage(`'${host}' can be reached from other machines: ${remedy}`);
   }
   const sentinelNames = masterNamesOf(options.sentinelNames);
   if (password === '') throw usage('a password must not be empty');
   if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
   await assertFree(host, options.port ?? DEFAULT_PORT);
   const groupsNow = () => options.groups ?? groupsOfNew(dataDir, cluster, options.join?.length);
-  const member = await joinCluster({ ...options, content: CONTENT, groups: groupsNow() });
+  // A single server uses `certs` only for its clients.
+  const { certs: _, ...withoutCerts } = options;
+  const joining = options.join === undefined && tlsFiles !== undefined ? withoutCerts : options;
+  const member = await joinCluster({ ...joining, content: CONTENT, groups: groupsNow() });
   // Joining a cluster writes its layout to the data directory, so read the layout again.
   const groups = groupsNow();
   const announced = announcedAs(
@@ -151,7 +175,7 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
     host,
     member?.members.find(({ name }) => name === member.name)?.place,
   );
-  const bounded = { ...options, host, announced, sentinelNames };
+  const bounded = { ...options, host, announced, sentinelNames, tlsFiles };
   let server: RedisServer | undefined;
   const onEvent = (event: SystemEvent): void => {
     server?.hear(event);
@@ -167,9 +191,10 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   const warn = (message: string): void => store.replicas.warn(PORT_THREAD_NAME, message);
   if (password !== undefined && member !== undefined && member.certs === undefined)
     warn(OPEN_PEER_PORT);
+  if (!isLoopback(host) && tlsFiles === undefined) warn(CLEAR_TEXT);
   const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
   try {
-    server = new RedisServer(store, { ...bounded, adminToken });
+    server = new RedisServer(store, { ...bounded, adminToken, member });
     await Promise.race([server.open(), aborted(signal)]);
     return server;
   } catch (error) {
@@ -208,6 +233,7 @@ export class RedisServer {
   readonly #portThread: PortThreadLink;
   readonly #admin: ServerAdmin;
   #closing: Promise<void> | undefined;
+  #expiryTimer: NodeJS.Timeout | undefined;
   #tellStopped = (): void => {};
   /** Resolves when the server has stopped, whether by `close()` or by `conclave admin stop`. */
   readonly stopped = new Promise<void>((resolve) => {
@@ -250,6 +276,24 @@ export class RedisServer {
   /** All open ports, ordered by group. There are several only in single-server cluster mode. */
   get ports(): readonly PortOfGroup[] {
     return [...this.#portThread.ports].sort((a, b) => (a.gid ?? 0) - (b.gid ?? 0));
+  }
+
+  /** The files that the Redis port uses for TLS, or undefined if it does not use TLS. */
+  get tls(): TlsPaths | undefined {
+    return this.#options.tlsFiles?.paths;
+  }
+
+  /**
+   * The expiry of every certificate that this server currently uses or trusts, on the peer port and
+   * on the Redis port.
+   *
+   * @example
+   * const first = Math.min(...server.certificates().map(({ expiresMs }) => expiresMs));
+   */
+  certificates(): readonly CertificateExpiry[] {
+    const { member, tlsFiles } = this.#options;
+    const ofPeerPort = member?.certificates?.expiries('peer') ?? [];
+    return [...ofPeerPort, ...(tlsFiles?.expiries('redis') ?? [])];
   }
 
   /** The sharded store behind the server. */
@@ -344,6 +388,14 @@ export class RedisServer {
       onMemory: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
       onDisk: (space) => this.#portThread.reportSpace(space),
     });
+    this.#checkExpiry();
+    this.#expiryTimer = setInterval(() => this.#checkExpiry(), DAY_MS).unref();
+  }
+
+  /** Warns of the Redis port's certificates. The gateway warns of the peer port's. */
+  #checkExpiry(): void {
+    const warning = expiryWarning(this.#options.tlsFiles?.expiries('redis') ?? [], unixMs());
+    if (warning !== undefined) this.#store.replicas.warn(PORT_THREAD_NAME, warning);
   }
 
   /** Internal. Forwards an actor lifecycle event to the Redis thread. */
@@ -368,6 +420,7 @@ export class RedisServer {
   }
 
   async #close(): Promise<void> {
+    clearInterval(this.#expiryTimer);
     const { adminToken } = this.#options;
     if (adminToken !== undefined) removeAdminToken(adminToken);
     const { replicas, fleet } = this.#store;
@@ -421,6 +474,7 @@ export class RedisServer {
       isCluster: this.#options.cluster ?? false,
       sessionTtlMicros: this.#store.sessionTtlMicros,
       passwordDigest: digest === undefined || digest === '' ? undefined : Uint8Array.from(digest),
+      tls: this.tls,
       adminToken: this.#options.adminToken,
       adminTrustLoopback: this.#options.adminTrustLoopback === true,
       clientsMax,

@@ -1,0 +1,66 @@
+/**
+ * Closes open connections whose certificate authority (CA) has been removed from the CA file. TLS
+ * verifies a certificate only during the handshake, so such a connection would otherwise stay
+ * trusted for as long as it is open.
+ */
+import { X509Certificate } from 'node:crypto';
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
+import { clearInterval, setInterval } from '../support/timers.js';
+import type { TlsContents, TlsFiles } from './tls-files.js';
+
+const CHECK_MS = 500;
+const REMOVED = 'the authority that issued its certificate is no longer in ca.crt';
+
+export class TrustWatch {
+  readonly #files: TlsFiles;
+  /** The CAs that signed a certificate in each connection's chain. */
+  readonly #issuers = new Map<TLSSocket, readonly X509Certificate[]>();
+  /** The version of the files against which all open connections have been checked. */
+  #checked: TlsContents | undefined;
+  /** Runs only while a connection is open. */
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(files: TlsFiles) {
+    this.#files = files;
+  }
+
+  /** Watches a connection whose other end was verified against `contents`. */
+  add(socket: TLSSocket, contents: TlsContents): void {
+    if (socket.destroyed) return;
+    const chain = chainOf(socket);
+    const issuers = contents.authorities.filter((authority) => {
+      return chain.some((it) => it.issuer === authority.subject && it.verify(authority.publicKey));
+    });
+    this.#issuers.set(socket, issuers);
+    // The files may have changed during the handshake.
+    if (contents !== this.#checked) this.#checked = undefined;
+    this.#timer ??= setInterval(() => this.#check(), CHECK_MS).unref();
+    socket.once('close', () => {
+      this.#issuers.delete(socket);
+      if (this.#issuers.size > 0) return;
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+    });
+  }
+
+  #check(): void {
+    const { current } = this.#files;
+    if (current === this.#checked) return;
+    this.#checked = current;
+    // Compare keys, because a CA's certificate may be renewed with the same key.
+    const isTrusted = ({ publicKey }: X509Certificate): boolean =>
+      current.authorities.some((it) => it.publicKey.equals(publicKey));
+    for (const [socket, issuers] of this.#issuers) {
+      if (!issuers.every(isTrusted)) socket.destroy(new Error(REMOVED));
+    }
+  }
+}
+
+/** The other end's certificate and its issuers. A root certificate is its own issuer. */
+function chainOf(socket: TLSSocket): readonly X509Certificate[] {
+  const chain = new Set<DetailedPeerCertificate>();
+  let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
+  for (; next?.raw !== undefined && !chain.has(next); next = next.issuerCertificate)
+    chain.add(next);
+  return [...chain].map(({ raw }) => new X509Certificate(raw));
+}

@@ -1,0 +1,45 @@
+import { X509Certificate } from 'node:crypto';
+import { readdirSync, readFileSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'tap';
+import { makeServerCertificate } from '../../src/gateway/make-certificates.js';
+import { finishRotation, reissueAll, startRotation } from '../../src/gateway/rotate-authority.js';
+import { readCertificates } from '../../src/tls/tls-files.js';
+import { makeCertificates } from './fixtures.js';
+
+test('cert rotate: steps run in order, can be repeated, and keep every key', async (t) => {
+  const root = t.testdir();
+  const { server, client } = await makeCertificates(root);
+  const keys = () =>
+    readdirSync(root, { recursive: true, encoding: 'utf8' })
+      .filter((path) => path.endsWith('.key'))
+      .map((path) => readFileSync(join(root, path), 'utf8'));
+  const trusted = () => readCertificates(join(client, 'ca.crt')).certificates;
+  const issued = () =>
+    [join(server, 'server.crt'), join(client, 'client.crt')].map((path) => {
+      return new X509Certificate(readFileSync(path));
+    });
+  const described = () => issued().map((it) => [it.subject, it.subjectAltName, it.keyUsage]);
+  const [keysBefore, before] = [keys(), described()];
+
+  await t.rejects(reissueAll(root, 1), /rotate start/);
+  for (const _ of [1, 2]) t.same(await startRotation(root, 1), [client, server]);
+  const [old, next] = trusted();
+  t.equal(trusted().length, 2);
+  t.not(old.subject, next?.subject);
+  await t.rejects(finishRotation(root), /rotate reissue/);
+  // A crash between the two renames of the second step leaves no ca.key.
+  renameSync(join(root, 'ca.key'), join(root, 'ca-retired-1.key'));
+  for (const _ of [1, 2]) await reissueAll(root, 1);
+  await t.rejects(startRotation(root, 1), /rotate finish/);
+  for (const _ of [1, 2]) await finishRotation(root);
+
+  t.same(
+    trusted().map(({ subject }) => subject),
+    [next?.subject],
+  );
+  t.ok(issued().every((it) => it.checkIssued(trusted()[0]) && it.verify(trusted()[0].publicKey)));
+  t.same(described(), before);
+  await makeServerCertificate(root, server, { hosts: ['renewed'], days: 1 });
+  t.same(keys().filter((key) => keysBefore.includes(key)).length, keysBefore.length);
+});
