@@ -145,6 +145,7 @@ export class ActorSystem {
     this.network = new Network(table, known, (...fault) => this.#observation?.faulted(...fault));
     if (options.network?.preset !== undefined) this.network.preset(options.network.preset);
     this.#data = data;
+    if (data !== undefined) this.#directory.setClusterVersion(data.version);
     this.#host = new ThreadHost({
       now,
       flags: new Int32Array(new SharedArrayBuffer(FLAG_WORDS * 4)),

@@ -107,7 +107,6 @@ export class Servers {
     if (port !== undefined) this.#place = { ...everywhere, port: Number(port) };
     else this.#place = listen === undefined ? everywhere : this.#checkedPlace(listen);
     options.directory.claimHome(this.address);
-    options.directory.setClusterVersion(this.#storedVersion);
     for (const [peer, place] of Object.entries(options.peers ?? {})) this.add(peer, place);
     const { dataDir } = options;
     this.#identity = dataDir === undefined ? undefined : new IdentityFile(dataDir, server);

@@ -148,15 +148,18 @@ export class Fleet {
       list = this.list,
       nodeOptions,
       words = this.#words,
+      main = MAIN,
     }: {
       readonly list?: string;
       readonly nodeOptions?: string;
       readonly words?: readonly string[];
+      /** The entry point of the CLI, to run another release. */
+      readonly main?: string;
     } = {},
   ): ServerProcess {
     const who = ['--join', list, '--name', name, '--peer-port', `${this.peerPorts.get(name)}`];
     const where = ['--data', this.dataOf(name), '--port', '0', '--no-http'];
-    const process = new ServerProcess([...who, ...where, ...words], nodeOptions);
+    const process = new ServerProcess([...who, ...where, ...words], nodeOptions, [], main);
     this.#processes.set(name, process);
     return process;
   }

@@ -1,0 +1,55 @@
+/** Builds the previous release from the git history, and keeps the build in `dist/releases`. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const COMMIT = 'ee09b06';
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+/** It is inside the project, so that the release finds our `node_modules`. */
+const RELEASES = join(ROOT, 'dist', 'releases');
+const SOURCES = ['machines', 'actors', 'src', 'build', 'tsconfig.json', 'package*.json'];
+
+/** The reason to skip a test that needs the release, or false. */
+export const skip: string | false =
+  spawnSync('git', ['cat-file', '-e', `${COMMIT}^{commit}`], { cwd: ROOT }).status !== 0 &&
+  `needs git and a clone that has commit ${COMMIT}: run git fetch --unshallow`;
+
+/** Returns the path of a built file of the release, such as `src/index.js`. */
+export function previousRelease(file: string): string {
+  const folder = join(RELEASES, COMMIT);
+  if (!existsSync(folder)) build(folder);
+  return join(folder, 'dist', file);
+}
+
+function build(folder: string): void {
+  mkdirSync(RELEASES, { recursive: true });
+  const cwd = mkdtempSync(`${folder}-`);
+  const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd });
+  try {
+    execFileSync('git', ['archive', '-o', join(cwd, 'sources.tar'), COMMIT, ...SOURCES], {
+      cwd: ROOT,
+    });
+    run('tar', '-xf', 'sources.tar');
+    if (!hasSameDependencies(cwd)) run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund');
+    const tsc = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
+    run(process.execPath, tsc, '--noCheck', '--declaration', 'false', '--sourceMap', 'false');
+    run(process.execPath, 'build/lua.mjs');
+    run(process.execPath, 'build/bundles.mjs');
+    renameSync(cwd, folder);
+  } catch (error) {
+    // Another test file may have finished the same build first.
+    if (!existsSync(folder)) throw error;
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+}
+
+/** Whether we still use every package that the release runs with, in the same version. */
+function hasSameDependencies(folder: string): boolean {
+  const [theirs, ours] = [folder, ROOT].map((it) => {
+    const manifest = JSON.parse(readFileSync(join(it, 'package.json'), 'utf8'));
+    return { ...manifest.dependencies, lua: manifest.devDependencies['wasmoon-lua5.1'] };
+  });
+  return Object.keys(theirs).every((name) => theirs[name] === ours[name]);
+}

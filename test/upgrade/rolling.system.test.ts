@@ -1,0 +1,205 @@
+/** Follows "Upgrading" in the operations guide, from the previous release and under load. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import { checkLinearizable, models } from '../../src/checker/public.js';
+import type { MeasuredServer } from '../../src/shards/peers.js';
+import { ask, Fleet, until } from '../bootstrap/fleet.js';
+import { conclave, MAIN } from '../cli/child.js';
+import { commandLinesOf } from '../docs/examples.js';
+import { Load } from './load.js';
+import { previousRelease, skip } from './previous-release.js';
+
+file.setTimeout(0);
+
+const NAMES = ['a', 'b', 'c'];
+const HOUR_MS = 3_600_000;
+/** Release 0.1.0 lets log time differ from the wall clock by up to a second. */
+const CLOCK_SLACK_MS = 2_000;
+/** How either release reports a replica that has crashed. */
+const CRASH = /^.*(MalformedMessage|entry (of )?kind|snapshot (of )?version|TypeError).*$/m;
+
+const GUIDE = readFileSync(new URL('../../../docs/operations.md', import.meta.url), 'utf8');
+const [SERVERS = [], STOP = [], STATUS = [], FINISH = []] = commandLinesOf(
+  /^## Upgrading\n.*?^## /ms.exec(GUIDE)?.[0] ?? '',
+);
+
+interface Status {
+  readonly clusterVersion?: number;
+  readonly groups: readonly {
+    readonly group: number;
+    readonly replicas: readonly { readonly node: string; readonly snapshotIndex: number | null }[];
+  }[];
+}
+
+class Cluster {
+  readonly fleet: Fleet;
+  readonly load: Load;
+  readonly #running = new Set<string>();
+
+  constructor(t: Test, fleet: Fleet) {
+    this.fleet = fleet;
+    this.load = new Load(NAMES, (name) => (this.#running.has(name) ? fleet.get(name).port : 0));
+    t.teardown(() => Promise.all([this.load.stop(), fleet.killAll()]));
+  }
+
+  async start(release: 'old' | 'new', ...names: string[]): Promise<void> {
+    const main = release === 'new' ? MAIN : previousRelease('src/cli/main.js');
+    for (const name of names) this.fleet.start(name, { main });
+    for (const name of names) this.#running.add(name);
+    await this.until(async () => names.every((name) => this.fleet.get(name).port > 0));
+    await this.progress();
+  }
+
+  /** Stops a server as the guide says. */
+  async stop(name: string): Promise<void> {
+    const { code, stderr } = await this.run(name, STOP);
+    if (code !== 0) throw new Error(stderr);
+    this.#running.delete(name);
+    await this.fleet.get(name).ended;
+  }
+
+  async kill(name: string): Promise<void> {
+    this.#running.delete(name);
+    await this.fleet.get(name).end('SIGKILL');
+  }
+
+  /** Runs a command line of this release against a server. */
+  run(name: string, words: readonly string[]) {
+    return conclave([...words, '--port', String(this.fleet.get(name).port)]);
+  }
+
+  async admin(name: string, ...words: string[]): Promise<string> {
+    return String(await ask(this.fleet.get(name).port, 'CONCLAVE.ADMIN', ...words));
+  }
+
+  async status(name: string): Promise<Status> {
+    return JSON.parse(await this.admin(name, 'status'));
+  }
+
+  dataVersion(name: string): number {
+    const path = join(this.fleet.dataOf(name), 'conclave-data.json');
+    return JSON.parse(readFileSync(path, 'utf8')).version;
+  }
+
+  /** Like `until`, but fails as soon as a server or one of its replicas crashes. */
+  until(isSo: () => Promise<boolean>): Promise<void> {
+    return until(async () => {
+      for (const name of this.#running) {
+        const { stderr, hasEnded } = this.fleet.get(name);
+        if (hasEnded || CRASH.test(stderr)) throw new Error(`${name} has crashed: ${stderr}`);
+      }
+      return isSo();
+    });
+  }
+
+  /** Waits until the clients of every running server have completed more operations. */
+  progress(): Promise<void> {
+    const count = (name: string) => this.load.counts.get(name) ?? 0;
+    const goals = [...this.#running].map((name) => [name, count(name) + 30] as const);
+    return this.until(async () => goals.every(([name, goal]) => count(name) >= goal));
+  }
+
+  /** Makes a server lead a group, and waits for writes and for an expiry. */
+  async lead(name: string, gid: number): Promise<void> {
+    const servers: MeasuredServer[] = JSON.parse(await this.admin(name, 'servers'));
+    const { replicas = [] } = servers.find(({ server }) => server === name) ?? {};
+    const node = replicas.find((it) => it.startsWith(gid === 0 ? 'c' : `g${gid}`)) ?? '';
+    await this.until(async () => (await this.admin(name, 'transfer', `${gid}`, node)) === 'OK');
+    const { port } = this.fleet.get(name);
+    await this.until(async () => (await ask(port, 'SET', 'brief', 'x', 'PX', '100')) === 'OK');
+    await this.progress();
+    await this.until(async () => (await ask(port, 'GET', 'brief')) === null);
+  }
+
+  /** Starts a stopped server after the other two have compacted the entries that it lacks. */
+  async startBehind(release: 'old' | 'new', name: string): Promise<void> {
+    await this.progress();
+    let index = Number.POSITIVE_INFINITY;
+    for (const other of this.#running) {
+      for (const gid of ['0', '1', '2']) await this.admin(other, 'snapshot', gid);
+      index = Math.min(index, await this.#snapshotIndex(other));
+    }
+    if (index === 0) throw new Error('a replica has written no snapshot');
+    await this.start(release, name);
+    await this.until(async () => (await this.#snapshotIndex(name)) >= index);
+  }
+
+  /** The last entry in the snapshot of the server's replica of group 1. */
+  async #snapshotIndex(name: string): Promise<number> {
+    const replicas = (await this.status(name)).groups[0]?.replicas;
+    return replicas?.find(({ node }) => node.endsWith(`@${name}`))?.snapshotIndex ?? 0;
+  }
+}
+
+async function upgradeFirstServerAndRollBack(t: Test, cluster: Cluster): Promise<void> {
+  t.match((await cluster.run('a', SERVERS)).stdout, /cluster version 1/);
+  await cluster.stop('a');
+  await cluster.startBehind('new', 'a');
+  await cluster.lead('a', 1);
+  await cluster.lead('a', 0);
+  const waiting = /version 1: finish the upgrade of b \(release 0.1.0\), c \(release 0.1.0\)/;
+  t.match(await cluster.admin('a', 'join', '3'), waiting, 'a new server refuses topology changes');
+  t.match((await cluster.run('a', STATUS)).stdout, waiting);
+  t.match((await cluster.run('a', FINISH)).stderr, waiting, 'a running server cannot be skipped');
+  t.equal(await cluster.admin('a', 'move', '0,15', '1'), 'OK', 'shards move between releases');
+  t.equal(await cluster.admin('b', 'add-replica', '2'), 'OK', 'an old server changes the topology');
+  await cluster.until(async () => (await cluster.status('a')).groups[1]?.replicas.length === 4);
+  const added = (await cluster.status('a')).groups[1]?.replicas[3]?.node ?? '';
+  t.equal(await cluster.admin('b', 'remove-replica', '2', added), 'OK');
+  for (const gid of ['0', '1']) t.equal(await cluster.admin('a', 'snapshot', gid), 'OK');
+  await cluster.stop('a');
+  t.equal(cluster.dataVersion('a'), 1);
+  await cluster.start('old', 'a');
+  await cluster.lead('a', 1);
+}
+
+async function upgradeAllServers(t: Test, cluster: Cluster): Promise<void> {
+  for (const name of ['a', 'b']) {
+    await cluster.stop(name);
+    await cluster.start('new', name);
+  }
+  await cluster.kill('c');
+  const waiting = /version 1: finish the upgrade of c \(unreachable\).*finish-upgrade c'/;
+  await cluster.until(async () => waiting.test(await cluster.admin('a', 'join', '3')));
+  await cluster.startBehind('old', 'c');
+  await cluster.lead('c', 1);
+  const servers: MeasuredServer[] = JSON.parse(await cluster.admin('a', 'servers'));
+  const releases = servers.map(({ server, release }) => `${server} ${release}`);
+  t.same(releases, ['a 0.2.0', 'b 0.2.0', 'c 0.1.0']);
+  t.same(
+    NAMES.map((it) => cluster.dataVersion(it)),
+    [1, 1, 1],
+  );
+  await cluster.stop('c');
+  await cluster.start('new', 'c');
+  for (const name of NAMES) {
+    await cluster.until(async () => (await cluster.status(name)).clusterVersion === 2);
+    t.equal(cluster.dataVersion(name), 2);
+  }
+  t.match((await cluster.run('c', STATUS)).stdout, /cluster version 2/);
+}
+
+test('upgrade: servers are upgraded one at a time while clients work', { skip }, async (t) => {
+  const cluster = new Cluster(t, await Fleet.of(t, NAMES, '--groups', '2'));
+  await cluster.start('old', ...NAMES);
+  const setAt = Date.now();
+  t.equal(await ask(cluster.fleet.get('a').port, 'SET', 'lasting', 'x', 'PX', `${HOUR_MS}`), 'OK');
+  await upgradeFirstServerAndRollBack(t, cluster);
+  await upgradeAllServers(t, cluster);
+  t.equal(await cluster.admin('b', 'leave', '2'), 'OK');
+  await cluster.progress();
+
+  await Promise.all(NAMES.map((name) => cluster.kill(name)));
+  const old = cluster.fleet.start('a', { main: previousRelease('src/cli/main.js') });
+  t.not(await old.ended, 0);
+  t.match(old.stderr, /written by version 2.* this release has 1/);
+  await cluster.start('new', ...NAMES);
+  await cluster.load.stop();
+
+  const leftMs = Number(await ask(cluster.fleet.get('c').port, 'PTTL', 'lasting'));
+  const earliestMs = HOUR_MS - (Date.now() - setAt) - CLOCK_SLACK_MS;
+  t.ok(leftMs >= earliestMs && leftMs < HOUR_MS, `a TTL has ${leftMs} ms left`);
+  const { history } = cluster.load;
+  t.equal(checkLinearizable(history, models.kv).verdict, 'linearizable', `${history.length} calls`);
+});
