@@ -29,7 +29,7 @@ interface UpgradedStore {
 export class ClusterUpgrade {
   readonly #store: UpgradedStore;
   readonly #member: ClusterMember;
-  /** The result of the latest check. */
+  /** The result of the latest check. Empty if only the controller's answer was missing. */
   #blockers: readonly Blocker[] = [];
   #reported = '';
 
@@ -43,7 +43,7 @@ export class ClusterUpgrade {
     const { isUpgraded, clusterVersion } = this.#store.replicas.system;
     if (isUpgraded) return undefined;
     const state = `the cluster is still at version ${clusterVersion}`;
-    if (this.#blockers.length === 0) return `${state}: the upgrade needs the controller to answer`;
+    if (this.#blockers.length === 0) return `${state}: the controller did not answer; try again`;
     const names = this.#blockers.map(({ server, release }) => {
       return `${server} (${release === undefined ? 'unreachable' : `release ${release}`})`;
     });
@@ -81,7 +81,9 @@ export class ClusterUpgrade {
       .filter(({ name }) => name !== this.#member.name)
       .flatMap(({ name }) => blockerOf(name, peers[name]) ?? []);
     const isExcused = (it: Blocker) => it.release === undefined && without.includes(it.server);
-    if (isFresh && this.#blockers.every(isExcused)) await system.servers.raiseVersion();
+    if (!this.#blockers.every(isExcused)) return;
+    if (isFresh) await system.servers.raiseVersion();
+    else this.#blockers = [];
   }
 
   /** See `ShardAdmin.finishUpgrade`. */

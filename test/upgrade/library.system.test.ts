@@ -56,9 +56,13 @@ async function serversOf(t: Test) {
 
 async function lead(store: KvStore, name: string): Promise<void> {
   const node = store.nodes.find((it) => it.startsWith('g1') && it.endsWith(`@${name}`)) ?? '';
-  const transfer = () => store.admin().transfer(1, node);
-  await until(() =>
-    transfer().then(
+  await untilDone(() => store.admin().transfer(1, node));
+}
+
+/** Repeats a command that is refused while a server is still connecting. */
+function untilDone(command: () => Promise<void>): Promise<void> {
+  return until(() =>
+    command().then(
       () => true,
       () => false,
     ),
@@ -95,10 +99,7 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
   b = await start('new', 'b');
   await t.rejects(a.admin().finishUpgrade(), { code: 'REFUSED', message: /c \(unreachable\)/ });
   await t.rejects(a.admin().finishUpgrade(['x']), { code: 'USAGE' });
-  await until(async () =>
-    (await a.admin().servers()).some((it) => it.server === 'b' && it.isConnected),
-  );
-  await a.admin().finishUpgrade(['c']);
+  await untilDone(() => a.admin().finishUpgrade(['c']));
   await b.clerk().put('after', 'upgrade');
   t.equal((await b.admin().status()).clusterVersion, 2, 'the other server follows');
   t.ok(log.some((it) => /^b: the cluster version is now 2/.test(it)));

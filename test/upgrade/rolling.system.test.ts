@@ -1,5 +1,5 @@
 /** Follows "Upgrading" in the operations guide, from the previous release and under load. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { checkLinearizable, models } from '../../src/checker/public.js';
@@ -7,6 +7,7 @@ import type { MeasuredServer } from '../../src/shards/peers.js';
 import { ask, Fleet, until } from '../bootstrap/fleet.js';
 import { conclave, MAIN } from '../cli/child.js';
 import { commandLinesOf } from '../docs/examples.js';
+import { WireClient } from '../redis/wire-client.js';
 import { Load } from './load.js';
 import { previousRelease, skip } from './previous-release.js';
 
@@ -77,17 +78,20 @@ class Cluster {
     return JSON.parse(await this.admin(name, 'status'));
   }
 
-  dataVersion(name: string): number {
-    const path = join(this.fleet.dataOf(name), 'conclave-data.json');
-    return JSON.parse(readFileSync(path, 'utf8')).version;
+  dataVersion(name: string, fileName = 'conclave-data.json'): number {
+    const path = join(this.fleet.dataOf(name), fileName);
+    return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')).version : 1;
   }
 
-  /** Like `until`, but fails as soon as a server or one of its replicas crashes. */
+  /** Like `until`, but fails as soon as a server crashes or writes a new format too early. */
   until(isSo: () => Promise<boolean>): Promise<void> {
     return until(async () => {
       for (const name of this.#running) {
         const { stderr, hasEnded } = this.fleet.get(name);
         if (hasEnded || CRASH.test(stderr)) throw new Error(`${name} has crashed: ${stderr}`);
+        if (this.dataVersion(name, 'shards.json') > this.dataVersion(name)) {
+          throw new Error(`${name} has written a new layout to an old data directory`);
+        }
       }
       return isSo();
     });
@@ -110,6 +114,20 @@ class Cluster {
     await this.until(async () => (await ask(port, 'SET', 'brief', 'x', 'PX', '100')) === 'OK');
     await this.progress();
     await this.until(async () => (await ask(port, 'GET', 'brief')) === null);
+  }
+
+  /** Repeats a command at one server until a subscriber at another receives its message. */
+  async deliver(from: string, command: string[], to: string, channel: string): Promise<void> {
+    const subscriber = new WireClient(this.fleet.get(to).port);
+    try {
+      await subscriber.ask('SUBSCRIBE', channel);
+      await this.until(async () => {
+        await ask(this.fleet.get(from).port, ...command);
+        return subscriber.rest.includes(channel);
+      });
+    } finally {
+      subscriber.close();
+    }
   }
 
   /** Starts a stopped server after the other two have compacted the entries that it lacks. */
@@ -138,6 +156,15 @@ async function upgradeFirstServerAndRollBack(t: Test, cluster: Cluster): Promise
   await cluster.startBehind('new', 'a');
   await cluster.lead('a', 1);
   await cluster.lead('a', 0);
+  await ask(cluster.fleet.get('b').port, 'CONFIG', 'SET', 'notify-keyspace-events', 'K$');
+  for (const [from, to] of [
+    ['a', 'b'],
+    ['b', 'a'],
+  ] as const) {
+    await cluster.deliver(from, ['PUBLISH', 'news', 'x'], to, 'news');
+    for (const key of ['a', 'b'])
+      await cluster.deliver(from, ['SET', key, 'x'], to, `__keyspace@0__:${key}`);
+  }
   const waiting = /version 1: finish the upgrade of b \(release 0.1.0\), c \(release 0.1.0\)/;
   t.match(await cluster.admin('a', 'join', '3'), waiting, 'a new server refuses topology changes');
   t.match((await cluster.run('a', STATUS)).stdout, waiting);
