@@ -5,6 +5,7 @@ import type { Workflow } from '../durable/sim/workflow.js';
 import { isMachine } from '../durable/xstate/internals.js';
 import type { Scenario } from '../sim/index.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
+import { isNear } from '../support/misspelt.js';
 import { moduleUrl, UserModule } from '../support/user-module.js';
 import runSeed, { type SeedOutcome, type SeedTask } from './sim-worker.js';
 
@@ -22,12 +23,22 @@ export async function loadScenario(path: string): Promise<Scenario> {
 function workflowOf(module: UserModule): Workflow | (() => Workflow) {
   const whole = module.whole((it) => typeof it === 'function' || isMachine(it) || 'machines' in it);
   if (typeof whole === 'function') return whole as () => Workflow;
+  refuseMisspeltExports(module);
   const fields = Object.keys(WORKFLOW_FIELDS).map((name) => [name, module.named(name)]);
   const exported = module.entries().filter(([name, it]) => name !== 'default' && isMachine(it));
   if (isMachine(whole) && exported.length === 0) exported.push([whole.id, whole]);
   const machines = module.named('machines') ?? Object.fromEntries(exported);
   if (Object.keys(machines).length === 0) throw new Error('it exports no XState machine');
   return { ...Object.fromEntries(fields), machines: machines as Machines };
+}
+
+/** A misspelt check would never run, and every seed would pass. */
+function refuseMisspeltExports(module: UserModule): void {
+  for (const field of ['stubs', 'workload', 'invariant', 'finalCheck']) {
+    if (module.named(field) !== undefined) continue;
+    const [name] = module.entries().find(([it]) => it !== field && isNear(it, field)) ?? [];
+    if (name !== undefined) throw new Error(`it exports '${name}'; did you mean '${field}'?`);
+  }
 }
 
 /** The worker's entry point. The task's `scenario` is the path of the module. */

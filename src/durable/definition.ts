@@ -6,6 +6,7 @@ import type {
   AnyStateMachine,
   StateValue,
 } from 'xstate';
+import type { Constants } from './constants.js';
 
 /**
  * The stored state of a machine that has changed, as `migrate` receives it.
@@ -44,6 +45,7 @@ export interface Definition {
   readonly migrate: Migrate | undefined;
   /** Names for the actor logic that no `setup()` names. */
   readonly actors: ReadonlyMap<string, AnyActorLogic>;
+  readonly constants: Constants;
 }
 
 /** An event for an actor that arises outside a step: from a job, or from a plain action. */

@@ -16,9 +16,11 @@ import {
   type ShownInstance,
   type StateCounts,
 } from '../viz/live/durable-protocol.js';
+import { displayNameOf } from './constants.js';
 import { leavesOf } from './definition.js';
 import type { DurableRef } from './durable-ref.js';
 import type { Machines } from './options.js';
+import { addressOf, replaced } from './values.js';
 
 /** The part of a `Durable` that the inspector reads. */
 export interface Inspected {
@@ -134,8 +136,13 @@ async function draw(name: string, machine: AnyStateMachine, isNarrow: boolean): 
   return overviewSvg(layout, { embedded: true });
 }
 
-/** Prefers JSON, which shows an actor reference as its id and not as its internals. */
+/** Prefers JSON. Actors and constants appear as their names, and not as their internals. */
 function textOf(context: unknown): string {
+  const named = replaced(context, (it) => {
+    const name = displayNameOf(it);
+    if (name !== undefined) return `[constant ${name}]`;
+    return addressOf(it) === undefined ? it : `[actor ${(it as { id: string }).id}]`;
+  });
   const replace = (_: string, value: unknown): unknown => {
     if (value instanceof Map || value instanceof Set) return [...value];
     if (typeof value === 'bigint') return `${value}n`;
@@ -143,9 +150,9 @@ function textOf(context: unknown): string {
     return isLost || value instanceof Error || value instanceof RegExp ? String(value) : value;
   };
   try {
-    return JSON.stringify(context, replace, 2) ?? 'undefined';
+    return JSON.stringify(named, replace, 2) ?? 'undefined';
   } catch {
     // JSON cannot show a context that contains a cycle.
-    return inspect(context, { depth: 4 });
+    return inspect(named, { depth: 4 });
   }
 }

@@ -347,8 +347,11 @@ export class Instance implements Tenant {
     }
     if (this.#subscribers.size === 0 && this.#jobs.size === 0 && !this.#isOwner) return;
     const { record, committedMicros } = this.#view;
+    let events: readonly LocalEvent[] = NONE;
     try {
       if (record !== '') this.#tree ??= loadTree(this.#options, record, committedMicros);
+      // An event may refer to a constant that this process lacks.
+      events = encodedEvents.flatMap((it) => this.#tree?.decodeEvent(it) ?? []);
     } catch (error) {
       this.#failSubscribers(loadFailure(this.key, error));
       if (this.#isOwner) this.#host.ports.onError(loadFailure(this.key, error));
@@ -357,7 +360,6 @@ export class Instance implements Tenant {
     const tree = this.#tree;
     // An instance that does not exist yet may be created by a call in the queue.
     if (tree === undefined && known.record === '') return;
-    const events = tree === undefined ? NONE : encodedEvents.map((it) => tree.decodeEvent(it));
     this.#publish(isNewer && tree !== undefined ? [tree.snapshot] : NONE, events);
   }
 

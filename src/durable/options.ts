@@ -5,7 +5,7 @@ import { type ConclaveError, usage } from '../support/errors.js';
 import type { NamesOf } from '../support/misspelt.js';
 import type { Migrate } from './definition.js';
 import type { HostSettings } from './ports.js';
-import { isMachine } from './xstate/internals.js';
+import { constantsOf, isMachine } from './xstate/internals.js';
 
 /**
  * XState machines by name.
@@ -19,8 +19,10 @@ export type Machines = Readonly<Record<string, AnyStateMachine>>;
 export interface MachineOptions<M extends Machines = Machines> {
   /** The machines that this process runs, by name. The name is stored with each instance. */
   readonly machines: M;
-  /** Names for actor logic that a machine passes to `spawn` as an object; default: none. */
+  /** Names for spawned actor logic that is not in a machine's `setup`; default: none. */
   readonly actors?: Readonly<Record<string, AnyActorLogic>>;
+  /** The classes, functions and shared objects that contexts may hold, by name; default: none. */
+  readonly constants?: Readonly<Record<string, unknown>>;
   /** For each machine, a function that converts the states of its earlier versions. */
   readonly migrate?: { readonly [Name in keyof M]?: Migrate };
   /** How long finished instances are kept, in general or per machine; default: forever. */
@@ -42,6 +44,7 @@ export interface MachineOptions<M extends Machines = Machines> {
 export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
   machines: 0,
   actors: 0,
+  constants: 0,
   migrate: 0,
   expireAfterMs: 0,
   leaseMs: 0,
@@ -82,6 +85,11 @@ export function settingsOf(options: MachineOptions): HostSettings {
   for (const [name, logic] of actors) {
     if (typeof logic?.transition !== 'function') throw usage(`actors.${name} is not actor logic`);
   }
+  const { constants: named = {} } = options;
+  if (typeof named !== 'object' || named === null || Array.isArray(named)) {
+    throw usage("the option 'constants' must be an object, such as { constants: { Money } }");
+  }
+  const constants = constantsOf(named, actors);
   const migrations = perMachine('migrate', migrate, machines, 'a function', (it) => {
     return typeof it === 'function';
   });
@@ -91,7 +99,10 @@ export function settingsOf(options: MachineOptions): HostSettings {
       : expireAfterMs;
   return {
     definitions: new Map(
-      entries.map(([name, machine]) => [name, { machine, actors, migrate: migrations.get(name) }]),
+      entries.map(([name, machine]) => [
+        name,
+        { machine, actors, constants, migrate: migrations.get(name) },
+      ]),
     ),
     expireAfterMs: perMachine('expireAfterMs', expiries, machines, 'a number from 0', (it) => {
       return typeof it === 'number' && it >= 0;
@@ -153,7 +164,7 @@ export function checkEvent(event: unknown): asserts event is AnyEventObject {
   if (typeof type !== 'string') {
     throw usage("an event must be an object with a string type, such as { type: 'pay' }");
   }
-  if (type === '*' || type.startsWith('xstate.')) {
+  if (type === '*' || (type.startsWith('xstate.') && type !== 'xstate.route')) {
     throw usage(`the event type '${type}' is reserved for XState; choose another type`);
   }
 }

@@ -72,7 +72,8 @@ function unknownOptions(options: unknown, names: object): UnknownOption[] {
     });
 }
 
-function isNear(name: string, option: string): boolean {
+/** Whether a name is probably a misspelling of the option. */
+export function isNear(name: string, option: string): boolean {
   const [a, b] = [name, option].map((it) => it.toLowerCase().replace(UNSAID, '')) as [
     string,
     string,

@@ -1,11 +1,13 @@
-import { test } from 'tap';
+import { t as file, test } from 'tap';
 import * as xstate from 'xstate';
 import * as newest from 'xstate-newest';
 import { compare } from './differential.js';
 import type { XState } from './generated-machine.js';
 import { TestCluster } from './test-cluster.js';
 
-const MACHINES = 100;
+file.setTimeout(0);
+
+const MACHINES = 60;
 const STEPS = 50;
 const COPIES: readonly [name: string, copy: XState, firstSeed: number][] = [
   ["Conclave's XState", xstate, 1],

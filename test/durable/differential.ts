@@ -2,11 +2,12 @@
 import { deepStrictEqual } from 'node:assert';
 import { setImmediate } from 'node:timers/promises';
 import type { AnyActorRef } from 'xstate';
-import type { RunningJob, Signal } from '../../src/durable/definition.js';
+import type { Definition, RunningJob, Signal } from '../../src/durable/definition.js';
+import { settingsOf } from '../../src/durable/options.js';
 import { ActorTree, deadlineOf, type TreeOptions } from '../../src/durable/xstate/actor-tree.js';
 import { loadTree, saveTree } from '../../src/durable/xstate/record.js';
 import { stream } from '../../src/random/prng.js';
-import { EVENTS, generateMachine, type Outside, type XState } from './generated-machine.js';
+import { EVENTS, generateMachine, type Outside, Total, type XState } from './generated-machine.js';
 
 const INPUT = { name: 'root' };
 
@@ -73,7 +74,9 @@ class Restored extends Subject {
   constructor(x: XState, seed: number) {
     super();
     const machine = generateMachine(x, stream(seed, 'machine'), this.outside);
-    const definition = { machine, migrate: undefined, actors: new Map() };
+    const definition = settingsOf({ machines: { machine }, constants: { Total } }).definitions.get(
+      'machine',
+    ) as Definition;
     this.#options = { key: 'm/1', definition, post: (_, signal) => this.#signals.push(signal) };
     this.#tree = new ActorTree(this.#options, 'test');
     this.#step((tree) => tree.start(INPUT));
@@ -125,9 +128,10 @@ class Restored extends Subject {
 function describe(actor: AnyActorRef): unknown {
   const { status, value, output, error, context, children = {} } = actor.getSnapshot();
   if (value === undefined) return { status, output, error, context };
-  const { refs, parent, ...data } = context;
+  const { refs, parent, held, ...data } = context;
   return {
     ...{ status, value, output, error, data, parent: parent?.getSnapshot().context.name },
+    held: held && [held.status, held.value, held.matches?.('p'), held.can?.({ type: 'a' })],
     refs: refs.map(describe),
     children: Object.values<AnyActorRef>(children).map(describe),
   };

@@ -13,6 +13,19 @@ export interface Outside {
   readonly pending: Map<string, (isSuccess: boolean) => void>;
 }
 
+/** A class that the contexts hold. */
+export class Total {
+  readonly sum: number;
+
+  constructor(sum: number) {
+    this.sum = sum;
+  }
+
+  plus(amount: number): Total {
+    return new Total(this.sum + amount);
+  }
+}
+
 interface Node {
   readonly id: string;
   readonly config: Record<string, any>;
@@ -30,6 +43,8 @@ class Generator {
   readonly #level: number;
   readonly #nodes: Node[] = [];
   #labels = 0;
+  /** Logic that the machine spawns as an object, and that its setup does not name. */
+  #unnamed: Record<string, unknown> = {};
 
   constructor(x: XState, random: Prng, outside: Outside, level: number) {
     this.#x = x;
@@ -40,21 +55,25 @@ class Generator {
 
   machine(): AnyStateMachine {
     const x = this.#x;
+    this.#unnamed = this.#actors(this.#level === 0 ? 1 : 0);
     const root = this.#node('m', 0);
     for (const node of this.#nodes.slice(1)) this.#addBehavior(node);
     const delays = { dynamic: ({ context }: any) => 5 + 10 * (context.n % 4) };
-    return x.setup({ actors: this.#actors(), delays }).createMachine({
+    const spawnsAtStart = this.#random.chance(1, 3);
+    return x.setup({ actors: this.#actors(2), delays }).createMachine({
       ...root,
-      context: ({ input }: any) => {
-        const rich = { when: new Date(0), seen: new Map(), tags: new Set() };
-        return { n: 0, trail: [], refs: [], ...input, ...rich };
+      context: ({ input, spawn }: any) => {
+        const rich = { when: new Date(0), seen: new Map(), tags: new Set(), total: new Total(0) };
+        const refs = spawnsAtStart ? [spawn(this.#closure(input.name.length))] : [];
+        return { n: 0, trail: [], refs, ...input, ...rich };
       },
       output: ({ context }: any) => context.n,
       on: { note: { actions: this.#note() }, 'xstate.error.*': { actions: this.#note() } },
     });
   }
 
-  #actors(): Record<string, unknown> {
+  /** Includes a child machine if this machine's level is below `levels`. */
+  #actors(levels: number): Record<string, unknown> {
     const x = this.#x;
     const { pending } = this.#outside;
     const child = () => new Generator(x, this.#random, this.#outside, this.#level + 1).machine();
@@ -81,9 +100,23 @@ class Generator {
           return { unsubscribe: () => pending.delete(input.name) };
         },
       })),
+      events: x.fromEventObservable(({ input }: any) => ({
+        subscribe: (observer: any) => {
+          pending.set(input.name, (isNext) => {
+            if (!isNext) pending.delete(input.name);
+            return isNext ? observer.next({ type: 'b' }) : observer.complete();
+          });
+          return { unsubscribe: () => pending.delete(input.name) };
+        },
+      })),
       reducer: x.fromTransition((count: number) => count + 1, 0),
-      ...(this.#level < 2 && { child: child() }),
+      ...(this.#level < levels && { child: child() }),
     };
+  }
+
+  /** New logic that captures a value of the transition that spawns it. */
+  #closure(step: number): unknown {
+    return this.#x.fromTransition((count: number) => count + step, 0);
   }
 
   #node(id: string, depth: number): Record<string, any> {
@@ -124,9 +157,10 @@ class Generator {
     }
     if (!random.chance(1, 3)) return;
     const src = this.#source();
+    const hold = this.#x.assign({ held: ({ event }: any) => event.snapshot });
     config['invoke'] = {
       ...{ id, src, input: this.#input(), onDone: this.#transition(), onError: this.#transition() },
-      ...(random.chance(1, 2) && { onSnapshot: { actions: this.#note() } }),
+      ...(random.chance(1, 2) && { onSnapshot: { actions: [this.#note(), hold] } }),
     };
     if (src === 'child' || src === 'reducer') {
       config['on'][random.pick(EVENTS)] = { actions: this.#x.forwardTo(id) };
@@ -134,7 +168,7 @@ class Generator {
   }
 
   #source(): string {
-    const sources = ['promise', 'callback', 'observable', 'reducer'];
+    const sources = ['promise', 'callback', 'observable', 'events', 'reducer'];
     return this.#random.pick(this.#level < 2 ? [...sources, 'child', 'child'] : sources);
   }
 
@@ -166,6 +200,11 @@ class Generator {
       when: new Date(context.when.getTime() + 1),
       seen: new Map(context.seen).set(label % 3, context.n),
       tags: new Set(context.tags).add(label % 4),
+      total: context.total.plus(label),
+      ...(label % 20 === 0 && {
+        url: new URL(`${context.n}`, context.url ?? 'file:///'),
+        error: Object.assign(new RangeError('kept'), { count: (context.error?.count ?? 0) + 1 }),
+      }),
     }));
   }
 
@@ -177,6 +216,12 @@ class Generator {
     const [src, input, label] = [this.#source(), this.#input(), this.#labels++];
     const isActive = (ref: any) => ref?.getSnapshot().status === 'active';
     const enqueued = (collect: (args: any) => void) => x.enqueueActions(collect);
+    const spawning = (logicOf: (context: any) => unknown) =>
+      x.assign((args: any) => {
+        const { refs } = args.context;
+        if (refs.length > 2) return {};
+        return { refs: [...refs, args.spawn(logicOf(args.context), { input: input(args) })] };
+      });
     return random.pick(
       [
         x.raise(note),
@@ -190,11 +235,12 @@ class Generator {
           ({ context, enqueue }) =>
             context.parent && enqueue.sendTo(context.parent, note, { delay: 7 }),
         ),
-        x.assign((args: any) => {
-          const { refs } = args.context;
-          return refs.length > 2
-            ? {}
-            : { refs: [...refs, args.spawn(src, { input: input(args) })] };
+        spawning(() => src),
+        spawning(() => this.#unnamed[src] ?? this.#unnamed['reducer']),
+        spawning(({ n }) => this.#closure(n)),
+        enqueued(({ context, enqueue, system }) => {
+          if (system.get('steps')) enqueue.sendTo(system.get('steps'), event);
+          else enqueue.spawnChild(this.#closure(context.n), { id: 'steps', systemId: 'steps' });
         }),
         enqueued(
           ({ context, enqueue }) =>

@@ -64,12 +64,12 @@ test('send: two processes lose no event, and deduplicate by idempotency key', as
 test('send: a failed step rejects alone and stores nothing', async (t) => {
   const cluster = new TestCluster();
   const ref = await cluster.start(list, { maxRecordBytes: 500 }).create('1');
-  const bad = [{ type: 'throw' }, add(() => {}), add(new URL('a:b')), add('x'.repeat(500))];
+  const bad = [{ type: 'throw' }, add(() => {}), add(new WeakMap()), add('x'.repeat(500))];
   const results = await Promise.allSettled([add(1), ...bad, add(2)].map((it) => ref.send(it)));
   t.match(results.slice(1, -1), [
     { reason: { code: 'STEP_FAILED', cause: { message: 'boom' } } },
     { reason: { code: 'STEP_FAILED', message: /a function at 'items' cannot be stored/ } },
-    { reason: { code: 'STEP_FAILED', message: /an instance of URL/ } },
+    { reason: { code: 'STEP_FAILED', message: /an instance of WeakMap/ } },
     { reason: { code: 'LIMIT', message: /maxRecordBytes is 500/ } },
   ]);
   t.same((await cluster.start(list).get('1').getSnapshot()).context.items, [1, 2]);

@@ -55,17 +55,13 @@ test('restore: children without ids, and children spawned from an object, contin
     entry: [spawnChild(child), spawnChild(child)],
     on: { more: { actions: assign(({ spawn }) => ({ ref: spawn(inline) })) }, tick: counting },
   });
-  const cluster = new TestCluster();
-  const unnamed = await cluster.start(machine, UNCACHED).create('1');
-  await cluster.advance(10);
-  await t.rejects(unnamed.send({ type: 'more' }), { message: /to the option 'actors'/ });
-  t.equal((await unnamed.getSnapshot()).context.n, 2);
-
-  const other = new TestCluster();
-  const ref = await other.start(machine, { ...UNCACHED, actors: { inline } }).create('1');
-  for (const type of ['more', 'more']) await ref.send({ type });
-  await other.advance(10);
-  t.equal((await ref.getSnapshot()).context.n, 4);
+  for (const actors of [{}, { inline }]) {
+    const cluster = new TestCluster();
+    const ref = await cluster.start(machine, { ...UNCACHED, actors }).create('1');
+    for (const type of ['more', 'more']) await ref.send({ type });
+    await cluster.advance(10);
+    t.equal((await ref.getSnapshot()).context.n, 4);
+  }
 });
 
 test('restore: history states survive', async (t) => {

@@ -252,6 +252,7 @@ test('conclave sim MODULE: a failure prints the command that replays it', async 
     'good.mjs': `export { order } from '${machines}'; export const stubs = { charge: () => 'ok' };`,
     'bad.mjs': `export * from './good.mjs';
       export const invariant = (all) => all.some((it) => it.snapshot.matches('paid')) ? 'paid!' : true;`,
+    'typo.mjs': "export * from './good.mjs'; export const invariants = () => false;",
     'empty.mjs': 'export const n = 1;',
   });
   const main = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
@@ -263,5 +264,6 @@ test('conclave sim MODULE: a failure prints the command that replays it', async 
   t.match(failed, { status: 1, stderr: /paid!; last commits: / });
   const [line = '', replay = ''] = /SEED=.* conclave sim (.*)/.exec(failed.stdout) ?? [];
   t.match(sim(...replay.split(' ')), { status: 1, stdout: line });
+  t.match(sim('./typo.mjs').stderr, /exports 'invariants'; did you mean 'invariant'/);
   t.match(sim('./empty.mjs').stderr, /exports no XState machine/);
 });

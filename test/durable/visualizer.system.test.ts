@@ -9,14 +9,19 @@ import { order } from './machines.js';
 file.setTimeout(0);
 
 const MARKUP = '<img src=x onerror=alert(1)>';
+const database = new URL('postgres://user:secret@db');
 const marked = createMachine({
-  context: { note: MARKUP, sizes: new Map([['big', 10n]]) },
+  context: { database, note: MARKUP, sizes: new Map([['big', 10n]]) },
   initial: 'outer',
   states: { outer: { initial: MARKUP, states: { [MARKUP]: {} } } },
 });
 
 test('visualizer: shows the counts, and follows an instance', inChromium, async (t) => {
-  const durable = await startDurable({ machines: { order, marked }, visualize: true });
+  const durable = await startDurable({
+    machines: { order, marked },
+    constants: { database },
+    visualize: true,
+  });
   t.teardown(() => durable.close());
   const input = { cents: 1999 };
   for (const id of ['a', 'b', 'c']) await durable.create('order', id, { input });
@@ -34,7 +39,7 @@ test('visualizer: shows the counts, and follows an instance', inChromium, async 
   await page.locator('[data-id="c"]').waitFor({ state: 'detached' });
   await page.click('[data-id="b"]');
   await shown('.durable-details pre', '"cents": 1999');
-  await shown('.durable-timers', /after timeout.*in (29|30) d/);
+  await shown('.durable-timers', /after timeout in \S*unpaid.*in (29|30) d/);
   await durable.get('order', 'b').send({ type: 'pay' });
   await shown('.durable-details pre', '"receipt": "paid 1999"');
   await shown('.durable-timers', 'None');
@@ -48,7 +53,7 @@ test('visualizer: shows the counts, and follows an instance', inChromium, async 
   await shown('[data-state="outer"] .instances', /^1$/);
   await shown('.durable-chart .title', MARKUP);
   await page.locator('.durable-list button', { hasText: MARKUP }).click();
-  await shown('.durable-details pre', /<img src=x.*"10n"/s);
+  await shown('.durable-details pre', /"\[constant database\]".*<img src=x.*"10n"/s);
   t.equal(await page.locator('img').count(), 0, "the user's text is not parsed as HTML");
   await page.close();
 });

@@ -49,6 +49,8 @@ const SKIPPED_MICROS_MAX = 100 * 365 * 86_400 * SECOND;
 const HISTORY_LENGTH = 5;
 /** A failed check shows the states of this many instances. */
 const INSTANCES_SHOWN_MAX = 10;
+const DEFAULT_WORKLOAD_HINT =
+  " (the default workload sends inputs and events without data; define 'workload' to add data)";
 
 const { onError: _onError, migrate: _migrate, ...SHARED_OPTIONS } = MACHINE_OPTIONS;
 export const WORKFLOW_FIELDS: NamesOf<Workflow> = {
@@ -165,7 +167,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
 
   fail(invariant: string, detail: string): void {
     const history = this.#history.length > 0 ? `; last commits: ${this.#history.join(', ')}` : '';
-    this.sim.violate(invariant, detail + history);
+    const lacksData = invariant === 'durable.error' && this.#workflow.workload === undefined;
+    this.sim.violate(invariant, detail + (lacksData ? DEFAULT_WORKLOAD_HINT : '') + history);
   }
 
   /** Subscribes to some instances, so that the run also covers notices. */
@@ -202,7 +205,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
       const lost = tree.jobs.find((job) => job.isPromise || !this.isRunning(job.idempotencyKey));
       if (lost !== undefined) return `no process has taken over the job '${lost.src}' of ${key}`;
       const seen = this.#seen.get(key);
-      if (seen !== undefined && digestOf(seen) !== digestOf(tree.snapshot)) {
+      if (seen !== undefined && digestOf(seen, tree) !== digestOf(tree.snapshot, tree)) {
         return `a subscriber has missed the last state of ${key}`;
       }
     }
@@ -342,6 +345,8 @@ function summaryOf(instances: readonly SimulatedInstance[]): string {
   return (shown.join(', ') || 'no instances') + (more > 0 ? ` and ${more} more` : '');
 }
 
-function digestOf({ value, context }: AnyMachineSnapshot): string {
-  return encode(flattener()([value, context]));
+function digestOf(state: AnyMachineSnapshot, { options }: ActorTree): string {
+  const { constants } = options.definition;
+  const snapshot = ({ value, context }: AnyMachineSnapshot): unknown => [value, context];
+  return encode(flattener({ constants, reference: (it) => it, snapshot })(state));
 }

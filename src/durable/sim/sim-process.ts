@@ -150,7 +150,7 @@ export class SimProcess {
     const { idempotencyKey, input, isPromise, src, id } = job;
     const [key, stub] = Object.entries(world.stubs).find(([it]) => it === src || it === id) ?? [];
     if (stub === undefined) {
-      const name = src.startsWith('xstate.') ? id : src;
+      const name = /^xstate\.|#\d+$/.test(src) && !/^x:\d+$/.test(id) ? id : src;
       if (isPromise) world.fail('durable.stub', missingStub(name, Object.keys(world.stubs)));
       return;
     }

@@ -9,17 +9,20 @@ import {
   ADDRESS,
   type Address,
   addressOf,
+  type Convert,
   decode,
   encode,
   flattener,
   rebind,
-  revive,
+  reviver,
 } from '../values.js';
 import {
   type Action,
   type Actor,
   type ActorOptions,
+  catalogOf,
   type Inspection,
+  isInTransition,
   isMachine,
   isRunning,
   kindOf,
@@ -28,6 +31,9 @@ import {
   type System,
 } from './internals.js';
 import { JOB_UPDATE, PlaceholderJob, placeholderFor } from './jobs.js';
+import { Origins } from './origins.js';
+import { runPlainAction } from './plain-actions.js';
+import { heldSnapshotOf, restoreHeldSnapshot } from './snapshots.js';
 
 /** A step fails after this many transitions and events, because it is probably an endless loop. */
 export const MICROSTEPS_MAX = 100_000;
@@ -72,6 +78,7 @@ export class ActorTree {
   nextNumber = 0;
   /** Whether loading adapted the instance to a changed machine, and that is not yet committed. */
   isUpgraded = false;
+  #origins: Origins | undefined;
   #effects: Effect[] = [];
   #isStepping = false;
   #isRestoring = false;
@@ -89,6 +96,11 @@ export class ActorTree {
 
   get snapshot(): AnyMachineSnapshot {
     return machineSnapshotOf(this.root);
+  }
+
+  get origins(): Origins {
+    this.#origins ??= new Origins(this);
+    return this.#origins;
   }
 
   get isFinished(): boolean {
@@ -196,8 +208,33 @@ export class ActorTree {
     return due.sort((a, b) => deadlineOf(a) - deadlineOf(b)).map(({ number }) => number);
   }
 
+  /** `reference` sees each address that is stored, and may shorten it. */
+  flattener(reference = (address: Address): Partial<Address> => address): Convert {
+    const { constants } = this.options.definition;
+    const snapshot = (it: AnyMachineSnapshot): unknown => heldSnapshotOf(it, this.actors.values());
+    return flattener({ constants, reference, snapshot });
+  }
+
+  reviver(): Convert {
+    const { constants } = this.options.definition;
+    return reviver({ constants, resolve: this.resolve, snapshot: restoreHeldSnapshot });
+  }
+
+  /** The named logic that a parent can spawn, in the order of precedence. */
+  catalogsOf({ logic }: Actor): readonly ReadonlyMap<string, AnyActorLogic>[] {
+    const { actors } = this.options.definition;
+    return isMachine(logic) ? [catalogOf(logic), actors] : [actors];
+  }
+
+  nameOf(parent: Actor, logic: unknown): string | undefined {
+    for (const catalog of this.catalogsOf(parent)) {
+      for (const [name, it] of catalog) if (it === logic) return name;
+    }
+    return undefined;
+  }
+
   encodeEvent({ job, event }: LocalEvent): string {
-    return encode(flattener()([job, event]));
+    return encode(this.flattener()([job, event]));
   }
 
   decodeEvent(encoded: string): LocalEvent {
@@ -234,7 +271,7 @@ export class ActorTree {
   }
 
   #decode(encoded: string): unknown {
-    return revive(decode(encoded), this.resolve);
+    return this.reviver()(decode(encoded));
   }
 
   #newActor(logic: AnyActorLogic, options: ActorOptions): Actor {
@@ -260,11 +297,19 @@ export class ActorTree {
 
   #adopt(actor: Actor): void {
     const number = this.nextNumber++;
-    const { logic, _actorScope: scope } = actor;
+    const { logic, _actorScope: scope, _parent: parent } = actor;
     actor[ADDRESS] = this.#addressOf(number);
     actor.sessionId = `x:${number}`;
-    actor.getSnapshot = () => (this.#latest.actors.get(number) ?? actor)._snapshot;
-    this.actors.set(number, actor);
+    actor.getSnapshot = () => {
+      if (this.#origins?.isReplaying) return this.#origins.snapshotOf(actor);
+      return (this.#latest.actors.get(number) ?? actor)._snapshot;
+    };
+    // A replayed actor never starts. In a closure, it refers to the original by its address.
+    const isReplayed = this.#origins?.isReplaying;
+    if (!isReplayed) this.actors.set(number, actor);
+    if (parent !== undefined && (isReplayed || (isInTransition(parent) && !this.#isRestoring))) {
+      this.origins.created(actor, parent);
+    }
     if (isMachine(logic)) actor.machineVersion = logic.version;
     if (kindOf(logic) === 'job') this.makeJob(actor, logic);
     const execute = scope.actionExecutor;
@@ -289,9 +334,9 @@ export class ActorTree {
   }
 
   #postponed(action: Action): Action {
-    const { type, exec, info, params } = action;
+    const { type, exec } = action;
     if (exec === undefined || TREE_ACTIONS.has(type)) return action;
-    const run = (): void => exec(info, params);
+    const run = (): unknown => runPlainAction(this.options.key, action);
     return { ...action, exec: () => this.#effects.push({ type: 'action', run }) };
   }
 
@@ -341,7 +386,7 @@ export class ActorTree {
       const incarnation = isLocal ? this.incarnation : address.incarnation;
       this.options.post(address.key, { incarnation, to: address.actor, event });
     } else if (!isLocal) {
-      const body = encode(flattener()([address.actor, event, address.incarnation]));
+      const body = encode(this.flattener()([address.actor, event, address.incarnation]));
       this.#effects.push({ type: 'message', key: address.key, body });
     } else if (++this.#microsteps <= MICROSTEPS_MAX) this.actors.get(address.actor)?._send(event);
   }

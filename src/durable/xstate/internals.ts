@@ -11,6 +11,7 @@ import {
   type AnyStateNode,
   createActor,
 } from 'xstate';
+import { Constants } from '../constants.js';
 import type { ADDRESS, Address } from '../values.js';
 
 export const RUNNING = 1;
@@ -37,7 +38,11 @@ export interface Actor {
   logic: AnyActorLogic;
   readonly systemId: string | undefined;
   readonly system: System;
-  readonly mailbox: { start(): void };
+  readonly options: { readonly src?: unknown; readonly input?: unknown };
+  /** `_current` holds the event that the actor is handling. */
+  readonly mailbox: { start(): void; readonly _current: { readonly value: AnyEventObject } | null };
+  /** The functions that run when the current transition is complete. */
+  readonly _deferred: (() => void)[];
   readonly _parent: Actor | undefined;
   readonly _syncSnapshot: boolean | undefined;
   readonly _actorScope: { actionExecutor(action: Action): void };
@@ -61,6 +66,32 @@ export interface Actor {
   machineVersion?: string | undefined;
   /** Set on the actor that runs a job's real logic. */
   idempotencyKey?: string;
+  /** How a restore finds logic that has no name, or why it cannot. */
+  origin?: Origin | undefined;
+  originProblem?: string;
+}
+
+/** The arguments of a transition that spawned actors. A record stores them. */
+export interface Transition {
+  /** The number of the first actor that the transition created. */
+  readonly first: number;
+  /** Undefined for the initial transition, which has an input instead. */
+  readonly event: AnyEventObject | undefined;
+  readonly input: unknown;
+  /** The actors that had a `systemId`. */
+  readonly system: readonly (readonly [systemId: string, actor: Actor])[];
+  /** By actor number: the snapshot of the parent, and the other snapshots that it read. */
+  readonly reads: Map<number, Snapshot>;
+}
+
+export interface Origin {
+  readonly transition: Transition;
+  /** The actor's position among the `count` unnamed actors that the transition spawned. */
+  readonly position: number;
+  readonly count: number;
+  /** The machine's id or the kind of the logic, and a hash of the logic. */
+  readonly label: string;
+  readonly digest: number;
 }
 
 export interface Inspection {
@@ -71,6 +102,8 @@ export interface Inspection {
 export interface System {
   get(systemId: string): Actor | undefined;
   getAll(): Record<string, Actor>;
+  _set(systemId: string, actor: Actor): void;
+  _unregister(actor: Actor): void;
   _bookId(): string;
   _sendInspectionEvent(inspection: Inspection): void;
   _relay(source: Actor | undefined, target: Actor, event: AnyEventObject): void;
@@ -84,6 +117,7 @@ export interface System {
 export interface ActorOptions {
   readonly id: string;
   readonly input?: unknown;
+  readonly snapshot?: Snapshot;
   readonly src?: string;
   readonly parent?: Actor | undefined;
   readonly systemId?: string | undefined;
@@ -96,9 +130,12 @@ export const newActor = createActor as unknown as (
   options: ActorOptions,
 ) => Actor;
 
+/** Also true for a wrapper such as `{ ...machine, transition }`, which has no prototype methods. */
 export function isMachine(logic: unknown): logic is AnyStateMachine {
-  const { resolveState, getInitialSnapshot } = (logic ?? {}) as Partial<AnyStateMachine>;
-  return typeof resolveState === 'function' && typeof getInitialSnapshot === 'function';
+  const { root, getInitialSnapshot } = (logic ?? {}) as Partial<AnyStateMachine>;
+  return (
+    typeof root?.machine?.resolveState === 'function' && typeof getInitialSnapshot === 'function'
+  );
 }
 
 /** Promises, callbacks and observables have side effects in `start`. Reducers have no `start`. */
@@ -109,6 +146,11 @@ export function kindOf(logic: AnyActorLogic): 'machine' | 'job' | 'reducer' {
 
 export function isRunning(actor: Actor): boolean {
   return actor._processingStatus === RUNNING;
+}
+
+/** Whether the actor is computing its initial snapshot, or handling an event. */
+export function isInTransition(actor: Actor): boolean {
+  return actor._snapshot === undefined || actor.mailbox._current !== null;
 }
 
 export function machineSnapshotOf(actor: Actor): AnyMachineSnapshot {
@@ -150,4 +192,26 @@ export function catalogOf(machine: AnyStateMachine): ReadonlyMap<string, AnyActo
   }
   catalogs.set(machine, catalog);
   return catalog;
+}
+
+/** The given constants, and the code in the context and input objects of the machines. */
+export function constantsOf(
+  given: Readonly<Record<string, unknown>>,
+  logics: ReadonlyMap<string, AnyActorLogic>,
+): Constants {
+  const constants = new Constants();
+  for (const [name, value] of Object.entries(given)) constants.add(name, value);
+  const seen = new Set<unknown>();
+  const visit = (name: string, logic: AnyActorLogic): void => {
+    if (!isMachine(logic) || seen.has(logic)) return;
+    seen.add(logic);
+    const { context } = logic.config;
+    if (typeof context === 'object') constants.addCodeOf(`${name}.context`, context);
+    for (const { id, input } of [...nodesOf(logic).values()].flatMap((node) => node.invoke)) {
+      if (typeof input === 'object') constants.addCodeOf(`${name}/${id}.input`, input);
+    }
+    for (const [src, child] of catalogOf(logic)) visit(`${name}/${src}`, child);
+  };
+  for (const [name, logic] of logics) visit(name, logic);
+  return constants;
 }

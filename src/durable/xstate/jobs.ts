@@ -16,7 +16,9 @@ export function placeholderFor(
   forward: (event: AnyEventObject) => void,
 ): AnyActorLogic {
   return {
-    getInitialSnapshot: (scope, input) => ({ ...logic.getInitialSnapshot(scope, input), input }),
+    getInitialSnapshot: (scope, input) => {
+      return { ...logic.getPersistedSnapshot(logic.getInitialSnapshot(scope, input)), input };
+    },
     getPersistedSnapshot: (snapshot) => snapshot,
     transition: (snapshot, event) => {
       if (event.type === 'xstate.stop') return { ...snapshot, status: 'stopped', input: undefined };
@@ -100,7 +102,9 @@ export class PlaceholderJob implements Job {
       },
     };
     const parent = Object.create(placeholder._parent as Actor, { system: { value: system } });
-    const actor = newActor(this.#logic, { id, input, parent });
+    // As in XState, custom logic continues from its last stored snapshot.
+    const snapshot = { ...placeholder._snapshot };
+    const actor = newActor(this.#logic, { id, input, parent, snapshot });
     actor.idempotencyKey = this.idempotencyKey;
     actor[ADDRESS] = placeholder[ADDRESS];
     let last = actor._snapshot;

@@ -3,24 +3,24 @@
  * to parents and children without ids. A record therefore has its own table of actors, and each
  * reference is an actor's number.
  */
-import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine, AnyStateNode } from 'xstate';
+import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { idOf } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../support/errors.js';
-import type { Definition } from '../definition.js';
-import { ADDRESS, decode, encode, flattener, revive } from '../values.js';
+import { ADDRESS, decode, encode, warnOfLoss } from '../values.js';
 import { ActorTree, type Timer, type TreeOptions } from './actor-tree.js';
 import {
   type Actor,
-  catalogOf,
   childrenOf,
   isMachine,
   isRunning,
   kindOf,
   machineSnapshotOf,
+  type Origin,
   RUNNING,
   type Snapshot,
   STOPPED,
 } from './internals.js';
+import { historyOf, orderOf } from './snapshots.js';
 import { declarationsOf, type MachineState, Upgrade } from './upgrade.js';
 
 /** The first item of a record. The tuples below keep records small; only append to them. */
@@ -34,6 +34,8 @@ type StoredRecord = readonly [
   nextNumber: number,
   actors: readonly StoredActor[],
   timers: readonly StoredTimer[],
+  /** The flattened `Origin` of each actor whose logic has no name. */
+  origins?: readonly (readonly [actor: number, origin: unknown])[],
 ];
 
 type StoredActor = readonly [
@@ -88,11 +90,11 @@ const MISSING: AnyActorLogic = {
 
 /** Throws if a value cannot be stored. */
 export function saveTree(tree: ActorTree): string {
-  const { actors, options } = tree;
+  const { actors } = tree;
   const kept = new Set([tree.root]);
   for (const actor of actors.values()) if (isRunning(actor)) kept.add(actor);
   for (const { source } of tree.timers) kept.add(source);
-  const flatten = flattener((address) => {
+  const flatten = tree.flattener((address) => {
     if (!tree.contains(address)) return address;
     const actor = actors.get(address.actor);
     if (actor !== undefined) kept.add(actor);
@@ -101,10 +103,22 @@ export function saveTree(tree: ActorTree): string {
   const timers = tree.timers.map((timer) => saveTimer(timer, flatten));
   const stored: StoredActor[] = [];
   // The loop also visits the actors that are added to the set while it runs.
-  for (const actor of kept) stored.push(saveActor(actor, options.definition, flatten, kept));
+  for (const actor of kept) stored.push(saveActor(tree, actor, flatten, kept));
+  const origins: [number, unknown][] = [];
+  for (const actor of kept.size > 1 ? [...kept] : []) {
+    if (actor.origin === undefined || !(isRunning(actor) || isMachine(actor.logic))) continue;
+    origins.push([actor[ADDRESS].actor, flatten(actor.origin)]);
+  }
+  if (kept.size > stored.length) {
+    // These stopped actors occur only in origins. Their own origins would form an endless chain.
+    let skipped = stored.length;
+    for (const actor of kept)
+      if (skipped-- <= 0) stored.push(saveActor(tree, actor, flatten, kept));
+  }
   for (const actor of actors.values()) if (!kept.has(actor)) actors.delete(actor[ADDRESS].actor);
   if (stored.length > 1) stored.sort((a, b) => a[0] - b[0]);
-  return encode([FORMAT, tree.incarnation, tree.nextNumber, stored, timers] satisfies StoredRecord);
+  const record = [FORMAT, tree.incarnation, tree.nextNumber, stored, timers] as const;
+  return encode((origins.length > 0 ? [...record, origins] : record) satisfies StoredRecord);
 }
 
 function saveTimer(timer: Timer, flatten: Flatten): StoredTimer {
@@ -118,29 +132,32 @@ function saveTimer(timer: Timer, flatten: Flatten): StoredTimer {
   return [number, from, delayMicros, startMicros, id, storedEvent, storedTarget, isDetached];
 }
 
-function saveActor(
-  actor: Actor,
-  definition: Definition,
-  flatten: Flatten,
-  kept: Set<Actor>,
-): StoredActor {
+function saveActor(tree: ActorTree, actor: Actor, flatten: Flatten, kept: Set<Actor>): StoredActor {
   const kind = kindOf(actor.jobLogic ?? actor.logic);
   let state: unknown;
-  if (kind === 'machine') state = saveMachine(actor, flatten, kept);
+  if (kind === 'machine') state = saveMachine(tree, actor, flatten, kept);
   else if (isRunning(actor)) state = flatten(actor.getPersistedSnapshot());
-  else state = flattenOr(flatten, actor.getPersistedSnapshot(), { status: actor._snapshot.status });
+  else
+    state = flattenOr(tree, flatten, actor.getPersistedSnapshot(), {
+      status: actor._snapshot.status,
+    });
   const head = [actor[ADDRESS].actor, KINDS.indexOf(kind), isRunning(actor), state] as const;
   const { _parent: parent, id, systemId, system } = actor;
   if (parent === undefined) return head;
   kept.add(parent);
   const registered = systemId && system.get(systemId) === actor ? systemId : undefined;
-  const src = nameOf(actor, definition);
+  const src = nameOf(tree, actor);
   return [...head, parent[ADDRESS].actor, id, src, registered, actor._syncSnapshot === true];
 }
 
-function saveMachine(actor: Actor, flatten: Flatten, kept: Set<Actor>): StoredMachine {
+function saveMachine(
+  tree: ActorTree,
+  actor: Actor,
+  flatten: Flatten,
+  kept: Set<Actor>,
+): StoredMachine {
   const snapshot = machineSnapshotOf(actor);
-  const { value, context, status, output, error, historyValue, _nodes: nodes = [] } = snapshot;
+  const { value, context, status, output, error, _nodes: nodes = [] } = snapshot;
   const children: [string, number][] = [];
   for (const [id, child] of Object.entries(childrenOf(actor) ?? {})) {
     if (child === undefined) continue;
@@ -150,56 +167,51 @@ function saveMachine(actor: Actor, flatten: Flatten, kept: Set<Actor>): StoredMa
   const result =
     status === 'active'
       ? undefined
-      : { status, output: flatten(output), error: flattenOr(flatten, error, messageOf(error)) };
-  const history = Object.entries<AnyStateNode[]>(historyValue ?? {}).map(
-    ([id, states]) => [id, states.map((it) => it.id)] as const,
-  );
-  const order = isOnePath(nodes) ? [] : nodes.map((it) => it.id);
+      : {
+          status,
+          output: flatten(output),
+          error: flattenOr(tree, flatten, error, messageOf(error)),
+        };
   const { delays, invokes, completed } = declarationsOf(nodes);
   const [state, data] = [flatten(value) as MachineState['value'], flatten(context)];
   const version = actor.machineVersion;
-  return [state, data, version, result, children, history, order, delays, invokes, completed];
-}
-
-/** Whether the states lead from the root to one leaf, so that the state value determines them. */
-function isOnePath(nodes: readonly AnyStateNode[]): boolean {
-  const type = nodes.at(-1)?.type;
-  const endsInLeaf = type === 'atomic' || type === 'final';
-  return endsInLeaf && nodes.every((node, at) => node.parent === nodes[at - 1]);
+  return [
+    state,
+    data,
+    version,
+    result,
+    children,
+    historyOf(snapshot),
+    orderOf(nodes),
+    delays,
+    invokes,
+    completed,
+  ];
 }
 
 /** The results of jobs often hold sockets and the like. They must not block the instance. */
-function flattenOr(flatten: Flatten, value: unknown, fallback: unknown): unknown {
+function flattenOr(tree: ActorTree, flatten: Flatten, value: unknown, fallback: unknown): unknown {
   try {
     // A failed attempt would leave partial copies in `flatten`, so try with a new function first.
-    flattener()(value);
-  } catch {
+    tree.flattener()(value);
+  } catch (error) {
+    warnOfLoss(`a finished actor is restored without its result: ${messageOf(error)}`);
     return fallback;
   }
   return flatten(value);
 }
 
 /** The name under which a restore finds the logic of a child. */
-function nameOf(actor: Actor, definition: Definition): string {
+function nameOf(tree: ActorTree, actor: Actor): string {
   if (typeof actor.src === 'string') return actor.src;
-  for (const catalog of catalogsOf(actor._parent as Actor, definition)) {
-    for (const [name, logic] of catalog) {
-      if (logic !== actor.src) continue;
-      actor.src = name;
-      return name;
-    }
-  }
-  if (!isRunning(actor)) return '';
+  const name = tree.nameOf(actor._parent as Actor, actor.src);
+  if (name !== undefined) actor.src = name;
+  if (name !== undefined || !isRunning(actor)) return name ?? '';
+  const { id, originProblem = 'no transition spawned it' } = actor;
   throw new TypeError(
-    `the actor '${actor.id}' was spawned from logic without a name, which a restart could not ` +
-      "find; add the logic to the machine's setup({ actors }) or to the option 'actors'",
+    `the logic of the actor '${id}' has no name: ${originProblem}; define the logic once, add it ` +
+      "to setup({ actors }) or to the option 'actors', and pass its data as 'input'",
   );
-}
-
-function catalogsOf(parent: Actor, definition: Definition): ReadonlyMap<string, AnyActorLogic>[] {
-  return isMachine(parent.logic)
-    ? [catalogOf(parent.logic), definition.actors]
-    : [definition.actors];
 }
 
 /**
@@ -211,16 +223,21 @@ export function loadTree(
   record: string,
   committedMicros: number | undefined,
 ): ActorTree {
-  const [format, incarnation, nextNumber, actors, timers] = decode(record) as StoredRecord;
+  const [format, incarnation, nextNumber, actors, timers, origins] = decode(record) as StoredRecord;
   if (format !== FORMAT) {
     const problem = `${options.key} is stored in format ${format}, which this release cannot read`;
     throw new ConclaveError('INCOMPATIBLE', `${problem}; upgrade Conclave`);
   }
   const tree = new ActorTree(options, incarnation);
-  for (const stored of actors) createActor(tree, stored);
+  // One function revives everything, so that objects stay shared between actors.
+  const revive = tree.reviver();
+  const originOf = origins && new Map(origins);
+  for (const stored of actors) {
+    // An origin refers only to actors with lower numbers, which already exist.
+    createActor(tree, stored, revive(originOf?.get(stored[0])) as Origin | undefined);
+  }
   tree.nextNumber = nextNumber;
-  // One call revives everything, so that objects stay shared between actors.
-  const [revivedActors, revivedTimers] = revive([actors, timers] as const, tree.resolve);
+  const [revivedActors, revivedTimers] = revive([actors, timers]) as [typeof actors, typeof timers];
   const upgrade = new Upgrade(tree, (actor) => actor.logic === MISSING);
   for (const stored of revivedActors) restoreState(tree, stored, upgrade);
   tree.timers = revivedTimers.map((stored) => {
@@ -233,7 +250,7 @@ export function loadTree(
   return tree;
 }
 
-function createActor(tree: ActorTree, stored: StoredActor): void {
+function createActor(tree: ActorTree, stored: StoredActor, origin: Origin | undefined): void {
   const { definition, key } = tree.options;
   const [number, kind, , , parentNumber, id = '', src = '', systemId, syncSnapshot = false] =
     stored;
@@ -242,11 +259,11 @@ function createActor(tree: ActorTree, stored: StoredActor): void {
     return;
   }
   const parent = tree.resolve({ actor: parentNumber });
-  const found = catalogsOf(parent, definition)
-    .find((it) => it.has(src))
-    ?.get(src);
+  const named = tree.catalogsOf(parent).find((it) => it.has(src));
+  const found = named?.get(src) ?? (origin && tree.origins.find(parent, origin));
   const logic = found !== undefined && kindOf(found) === KINDS[kind] ? found : MISSING;
-  tree.restoreActor(number, logic, { id, src, parent, systemId, syncSnapshot });
+  const actor = tree.restoreActor(number, logic, { id, src, parent, systemId, syncSnapshot });
+  if (origin !== undefined) actor.origin = origin;
 }
 
 /** Sets an actor's state, and activates the actor without the side effects of `start()`. */

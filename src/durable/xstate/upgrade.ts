@@ -24,6 +24,7 @@ import {
   nodesOf,
   STOPPED,
 } from './internals.js';
+import { type SnapshotData, snapshotOf } from './snapshots.js';
 
 /** The timers and actors that the active states declare. A record stores them for comparison. */
 export interface Declarations {
@@ -36,14 +37,8 @@ export interface Declarations {
 
 type Invoke = readonly [id: string, src: string];
 
-export interface MachineState extends Declarations {
-  readonly value: StateValue;
-  readonly context: unknown;
+export interface MachineState extends Declarations, SnapshotData {
   readonly version: string | undefined;
-  readonly children: Readonly<Record<string, Actor>>;
-  readonly history: readonly (readonly [id: string, states: readonly string[]])[];
-  /** The ids of the active states in XState's order, or empty if `value` determines them. */
-  readonly order: readonly string[];
 }
 
 type InvokeDefinition = AnyStateNode['invoke'][number];
@@ -149,7 +144,7 @@ export class Upgrade {
     for (const actor of tree.actors.values()) {
       if (!this.#isLost(actor)) continue;
       const problem = `the logic '${actor.src}' of its actor '${actor.id}' no longer exists`;
-      const advice = "keep the old name in the option 'actors'";
+      const advice = "list the logic under that name in the option 'actors'";
       throw this.#refusal(tree.root, tree.snapshot.value, problem, advice);
     }
   }
@@ -274,48 +269,6 @@ export class Upgrade {
     const remedy = `The record is kept: deploy the previous machine, or ${advice}`;
     return new ConclaveError('INCOMPATIBLE', `cannot load ${what}: ${problem}. ${remedy}`);
   }
-}
-
-/** Returns undefined if the machine does not have the state. */
-function snapshotOf(
-  machine: AnyStateMachine,
-  stored: MachineState,
-): AnyMachineSnapshot | undefined {
-  const { value, context, children, history, order } = stored;
-  const nodes = nodesOf(machine);
-  const historyValue: Record<string, AnyStateNode[]> = {};
-  for (const [id, ids] of history) {
-    const states = ids.flatMap((it) => nodes.get(it) ?? []);
-    if (states.length === ids.length) historyValue[id] = states;
-  }
-  let snapshot: AnyMachineSnapshot;
-  try {
-    snapshot = machine.resolveState({ value, context, historyValue });
-  } catch {
-    return undefined;
-  }
-  const active = order.flatMap((id) => nodes.get(id) ?? []);
-  if (order.length > 0 && active.length === order.length) {
-    const exact = withStates(snapshot, active);
-    if (isSameState(exact.value, value)) snapshot = exact;
-  }
-  return Object.assign(snapshot, { children });
-}
-
-/**
- * Returns a snapshot with exactly these active states. `resolveState` would reorder them, and add
- * the parallel regions that some history transitions skip. Stopping a snapshot without children
- * runs no action, and makes XState compute the value and the tags.
- */
-function withStates(snapshot: AnyMachineSnapshot, nodes: AnyStateNode[]): AnyMachineSnapshot {
-  const scope = { system: { _sendInspectionEvent: () => {} } } as never;
-  const given = { ...snapshot, _nodes: nodes };
-  const stopped = snapshot.machine.transition(given, { type: 'xstate.stop' }, scope);
-  return Object.assign(stopped, { status: snapshot.status });
-}
-
-function isSameState(a: StateValue, b: StateValue): boolean {
-  return leavesOf(a).toSorted().join('\n') === leavesOf(b).toSorted().join('\n');
 }
 
 function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {

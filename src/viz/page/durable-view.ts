@@ -231,11 +231,19 @@ export class DurableView {
     setText(this.#summary, `${id} ${summary}`);
     setText(this.#context, context);
     const rows = timers.map(({ event, remainingMs }) => {
-      const name = event.replace(/^xstate\.after\./, 'after ');
+      const name = timerText(event);
       return h('p', {}, h('code', {}, name), h('span', {}, remainingText(remainingMs)));
     });
     this.#timers.replaceChildren(...(rows.length > 0 ? rows : ['None.']));
   }
+}
+
+/** Turns `xstate.after.500.(machine).paying` into `after 500 ms in paying`. */
+function timerText(event: string): string {
+  const [, delay, state] =
+    /^xstate\.after\.(\d+\.\d+|[^.]+)\.(?:\(machine\)\.)?(.+)$/.exec(event) ?? [];
+  if (delay === undefined) return event;
+  return `after ${delay}${Number.isNaN(Number(delay)) ? '' : ' ms'} in ${state}`;
 }
 
 function whereText(leaves: readonly string[]): string {

@@ -1,0 +1,106 @@
+/** Converts the snapshots of machines to data and back. */
+import {
+  type AnyMachineSnapshot,
+  type AnyStateMachine,
+  type AnyStateNode,
+  matchesState,
+  type StateValue,
+} from 'xstate';
+import { leavesOf } from '../definition.js';
+import { type Actor, isMachine, nodesOf } from './internals.js';
+
+export interface SnapshotData {
+  readonly value: StateValue;
+  readonly context: unknown;
+  readonly children: Readonly<Record<string, Actor>>;
+  readonly history: readonly (readonly [id: string, states: readonly string[]])[];
+  /** The ids of the active states in XState's order, or empty if `value` determines them. */
+  readonly order: readonly string[];
+}
+
+/** A snapshot that a context or an event holds, for example after an `onSnapshot`. */
+interface HeldSnapshot extends SnapshotData {
+  /** An actor that runs the snapshot's machine. */
+  readonly actor: Actor | undefined;
+  readonly result: object;
+  readonly tags: ReadonlySet<string>;
+}
+
+export function heldSnapshotOf(
+  snapshot: AnyMachineSnapshot,
+  actors: Iterable<Actor>,
+): HeldSnapshot {
+  const { value, context, children, tags, status, output, error, machine } = snapshot;
+  const actor = [...actors].find(({ logic }) => isMachine(logic) && logic.root.machine === machine);
+  const states = { value, history: historyOf(snapshot), order: orderOf(snapshot._nodes) };
+  return { actor, ...states, context, children, tags, result: { status, output, error } };
+}
+
+/** Without its machine, as in another instance, a snapshot lacks `can` and `getMeta`. */
+export function restoreHeldSnapshot(held: HeldSnapshot): unknown {
+  const { actor, value, context, children, tags, result } = held;
+  const snapshot = isMachine(actor?.logic) ? snapshotOf(actor.logic, held) : undefined;
+  if (snapshot !== undefined) return Object.assign(snapshot, result);
+  const matches = (state: StateValue): boolean => matchesState(state, value);
+  const hasTag = (tag: string): boolean => tags.has(tag);
+  return { ...result, value, context, children, tags, matches, hasTag, _nodes: [] };
+}
+
+export function historyOf({ historyValue }: AnyMachineSnapshot): SnapshotData['history'] {
+  return Object.entries<AnyStateNode[]>(historyValue ?? {}).map(
+    ([id, states]) => [id, states.map((it) => it.id)] as const,
+  );
+}
+
+export function orderOf(nodes: readonly AnyStateNode[]): SnapshotData['order'] {
+  return isOnePath(nodes) ? [] : nodes.map((it) => it.id);
+}
+
+/** Whether the states lead from the root to one leaf, so that the state value determines them. */
+function isOnePath(nodes: readonly AnyStateNode[]): boolean {
+  const type = nodes.at(-1)?.type;
+  const endsInLeaf = type === 'atomic' || type === 'final';
+  return endsInLeaf && nodes.every((node, at) => node.parent === nodes[at - 1]);
+}
+
+/** Returns undefined if the machine does not have the state. */
+export function snapshotOf(
+  machine: AnyStateMachine,
+  stored: SnapshotData,
+): AnyMachineSnapshot | undefined {
+  const { value, context, children, history, order } = stored;
+  const nodes = nodesOf(machine);
+  const historyValue: Record<string, AnyStateNode[]> = {};
+  for (const [id, ids] of history) {
+    const states = ids.flatMap((it) => nodes.get(it) ?? []);
+    if (states.length === ids.length) historyValue[id] = states;
+  }
+  let snapshot: AnyMachineSnapshot;
+  try {
+    snapshot = machine.root.machine.resolveState({ value, context, historyValue });
+  } catch {
+    return undefined;
+  }
+  const active = order.flatMap((id) => nodes.get(id) ?? []);
+  if (order.length > 0 && active.length === order.length) {
+    const exact = withStates(snapshot, active);
+    if (isSameState(exact.value, value)) snapshot = exact;
+  }
+  return Object.assign(snapshot, { children });
+}
+
+/**
+ * Returns a snapshot with exactly these active states. `resolveState` would reorder them, and add
+ * the parallel regions that some history transitions skip. Stopping a snapshot without children
+ * runs no action, and makes XState compute the value and the tags.
+ */
+function withStates(snapshot: AnyMachineSnapshot, nodes: AnyStateNode[]): AnyMachineSnapshot {
+  const scope = { system: { _sendInspectionEvent: () => {} } } as never;
+  const given = { ...snapshot, _nodes: nodes };
+  const stopped = snapshot.machine.transition(given, { type: 'xstate.stop' }, scope);
+  return Object.assign(stopped, { status: snapshot.status });
+}
+
+function isSameState(a: StateValue, b: StateValue): boolean {
+  return leavesOf(a).toSorted().join('\n') === leavesOf(b).toSorted().join('\n');
+}
