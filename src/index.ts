@@ -10,3 +10,5 @@ export { startKvServer, startReplicated, startStore } from './kv/index.js';
 export { mapReduce } from './mapreduce/job/job.js';
 export { startServer } from './redis/index.js';
 export { simulate } from './sim/simulate.js';
+export type { LogRecord } from './telemetry/log.js';
+export { startTelemetry, type Telemetry, type TelemetryOptions } from './telemetry/telemetry.js';

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { openHealthPort } from '../src/cli/health-port.js';
 import { Certificates } from '../src/gateway/certificates.js';
 import { askPlace } from '../src/gateway/questions.js';
 import { SocketTransport } from '../src/gateway/socket-transport.js';
 import type { ServerEvent } from '../src/index.js';
 import { LivePage } from '../src/live/live-page.js';
 import { startServer } from '../src/redis/index.js';
+import { openHealthPort } from '../src/telemetry/health-port.js';
 import { Authority, NO_OPENSSL } from './gateway/certificates.js';
 import { serverOf } from './gateway/pair.js';
 import { scene } from './integration/host-actors.js';
@@ -37,7 +37,10 @@ async function flood(t: Test, port: number, text = ''): Promise<void> {
 }
 
 test('the health port answers during a flood', async (t) => {
-  const health = await openHealthPort(host, 0, async () => undefined);
+  const health = await openHealthPort(host, 0, {
+    whyNotReady: async () => undefined,
+    metrics: async () => '',
+  });
   t.teardown(() => health.close());
   const address = new URL(`http://${health.address}`);
   for (const text of ['', 'GET /li']) {

@@ -85,6 +85,7 @@ export class Client {
       pending.requests--;
       pending.bytes -= sizeBytes;
       pending.onRequestEnded?.();
+      this.#host.requestEnded?.(kind, outcome, shard);
       done(outcome);
     });
     if (this.#isClosed || sizeBytes > COMMAND_BYTES_MAX) {

@@ -1,6 +1,8 @@
 /** The settings of a `Client`, and the ports that a thread, an actor or the simulator gives it. */
 import type { RsmClientOptions } from '../../machines/rsm/client.js';
+import type { Shard } from '../../machines/shards/configuration.js';
 import type { Address, Micros } from '../ports.js';
+import type { Outcome, RequestKind } from '../rsm/requests.js';
 
 /** `nodes` are the replicas of an unsharded group, or of a sharded store's controller. */
 export interface ClientSettings extends RsmClientOptions {
@@ -20,6 +22,8 @@ export interface ClientHost {
   setTimer(delayMicros: Micros, fire: () => void): void;
   /** Asks the host to call `Client.flush` soon. */
   wantFlush(): void;
+  /** Called just before a request's callback, for statistics. */
+  readonly requestEnded?: ((kind: RequestKind, outcome: Outcome, shard: Shard) => void) | undefined;
 }
 
 /** One network request. The host calls exactly one of `answered` and `noReply`, once. */

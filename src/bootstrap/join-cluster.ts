@@ -2,7 +2,11 @@
 
 import { Certificates } from '../gateway/certificates.js';
 import type { Content } from '../replicas/options.js';
-import { checkReplicasOptions, type ReplicasOptions } from '../replicas/replicas.js';
+import {
+  checkReplicasOptions,
+  handleEarlyEvent,
+  type ReplicasOptions,
+} from '../replicas/replicas.js';
 import { type ClusterMember, removalNotice } from '../shards/cluster-member.js';
 import { type AskedSize, CLUSTER_SIZE, readStoreLayout, sizeOf } from '../shards/sharded-layout.js';
 import { usage } from '../support/errors.js';
@@ -51,7 +55,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     wishes: sizeOf(options, CLUSTER_SIZE),
     warn: (message) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;
-      options.onEvent?.({ ...line, fields: undefined });
+      handleEarlyEvent(options, { ...line, fields: undefined });
     },
   });
   const members = readStoreLayout(dataDir)?.servers ?? found.members;

@@ -21,6 +21,13 @@ export interface Streams {
   readonly env: NodeJS.ProcessEnv;
 }
 
+/** Takes over the messages that would go to standard error, to add timestamps and levels. */
+export interface LogRedirection {
+  message(level: 'debug' | 'info' | 'warn', text: string): void;
+  /** Returns false if the failure should be printed as usual. */
+  failure(error: unknown): boolean;
+}
+
 export class Output {
   readonly settings: OutputSettings;
   /** Colours for text on standard output. */
@@ -28,6 +35,7 @@ export class Output {
   readonly #streams: Streams;
   readonly #errorColours: Colours;
   #progress: Progress | undefined;
+  #redirection: LogRedirection | undefined;
 
   constructor(streams: Streams, settings: OutputSettings) {
     this.#streams = streams;
@@ -65,23 +73,37 @@ export class Output {
 
   /** Logs a line to standard error, unless `--quiet` is set. */
   note(text: string): void {
-    if (!this.settings.quiet) this.#log(text);
+    if (this.#redirection) this.#redirection.message('info', text);
+    else if (!this.settings.quiet) this.#log(text);
   }
 
   /** Logs a line to standard error if `--verbose` is set. */
   detail(text: string): void {
-    if (this.settings.verbose) this.#log(this.#errorColours.dim(text));
+    if (this.#redirection) this.#redirection.message('debug', text);
+    else if (this.settings.verbose) this.#log(this.#errorColours.dim(text));
   }
 
   warn(text: string): void {
-    this.#log(`${this.#errorColours.yellow('warning:')} ${text}`);
+    if (this.#redirection) this.#redirection.message('warn', text);
+    else this.#log(`${this.#errorColours.yellow('warning:')} ${text}`);
+  }
+
+  redirect(redirection: LogRedirection): void {
+    this.#redirection = redirection;
+  }
+
+  /** Writes a formatted line to standard error, whatever the settings. */
+  log(line: string): void {
+    this.#log(line);
   }
 
   /** Prints an error, with its stack trace if `--verbose` is set. */
   fail(error: unknown): void {
     const failure = describeFailure(error);
-    this.#log(`${this.#errorColours.red('error:')} ${failure.message}`);
-    if (this.settings.verbose) this.#log(this.#errorColours.dim(stackOf(error)));
+    if (this.#redirection?.failure(error) !== true) {
+      this.#log(`${this.#errorColours.red('error:')} ${failure.message}`);
+      if (this.settings.verbose) this.#log(this.#errorColours.dim(stackOf(error)));
+    }
     this.report({ error: failure });
   }
 

@@ -99,10 +99,20 @@ export const serveOptions = {
   }),
   http,
   healthPort: integer('--health-port <port>', {
-    text: 'a port on --host for the /livez and /readyz health checks; 0 picks a free port',
+    text: 'a port on --host for /metrics, /livez and /readyz; 0 picks a free port',
     min: 0,
     max: PORT_MAX,
     shown: 'none',
+  }),
+  logLevel: oneOf('--log-level <level>', {
+    text: 'debug, info, warn or error; --verbose means debug, and --quiet means error',
+    words: ['debug', 'info', 'warn', 'error'],
+    initial: 'info',
+  }),
+  logFormat: oneOf('--log-format <format>', {
+    text: 'text or json; the log goes to standard error, one line per event',
+    words: ['text', 'json'],
+    initial: 'text',
   }),
   allowFaults: toggle('--allow-faults', 'let the visualizer inject faults and change the store'),
   cluster: toggle(

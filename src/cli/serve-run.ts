@@ -8,7 +8,7 @@ import { assertPortFree, DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.j
 import { exhibitOf } from '../live/redis-exhibit.js';
 import { feedPages } from '../live/server-feed.js';
 import { slashed } from '../platform/system.js';
-import { hostAndPort, plainHost } from '../redis/server/addresses.js';
+import { hostAndPort } from '../redis/server/addresses.js';
 import { PORT_THREAD_NAME } from '../redis/server/port-thread-link.js';
 import {
   DEFAULT_HOST,
@@ -20,21 +20,21 @@ import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../replicas/options.js';
 import { untilAborted } from '../support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import type { ExitCode } from './command.js';
-import { type HealthPort, openHealthPort } from './health-port.js';
 import { passwordIn, readInputText } from './input-text.js';
 import { longFlag } from './options.js';
 import type { Output } from './output.js';
+import { openLog } from './serve-log.js';
 import { serveOptions as options, type ServeInvocation } from './serve-options.js';
 
 type Values = ServeInvocation['values'];
 
 const DATA = './conclave-data';
-const STARTING = 'the server is starting or waiting for its peers';
 
 export async function runServer(invocation: ServeInvocation): Promise<ExitCode> {
   const { output, signal } = invocation;
   const values = withFile(invocation.values, invocation.given);
-  const watch = new ReplicaWatch(output);
+  const telemetry = openLog(invocation, values);
+  const watch = new RedisThreadWatch();
   const options = serverOptions(values);
   // Check the port first, so that a conflict is reported before anything starts.
   const { http, httpPort = DEFAULT_HTTP_PORT, httpSocket } = values;
@@ -44,14 +44,11 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
   opening.catch(() => {});
   if (httpSocket !== undefined) await opening;
   let server: RedisServer | undefined;
-  let health: HealthPort | undefined;
   try {
     if (values.healthPort !== undefined) {
-      const whyNot = async () => (server === undefined ? watch.starting : server.whyNotReady());
-      const host = plainHost(values.host ?? DEFAULT_HOST);
-      health = await openHealthPort(host, values.healthPort, whyNot);
+      await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
     }
-    server = await startServer({ ...options, signal, onEvent: (event) => watch.handle(event) });
+    server = await startServer({ ...options, signal, telemetry, onEvent: watch.handle });
     feedPages(server.store, { password: options.password, allowFaults: values.allowFaults });
     const page = await opening;
     page?.show(exhibitOf(server, options.password));
@@ -59,7 +56,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
     const addresses = {
       resp: ports.map(({ port }) => hostAndPort(host, port)).join(','),
       ...(page !== undefined && { http: page.address }),
-      ...(health !== undefined && { health: health.address }),
+      ...(telemetry.address !== undefined && { health: telemetry.address }),
     };
     output.write(readyLine(addresses, output.settings.json));
     await Promise.race([untilAborted(signal), server.stopped, server.lost, watch.lost]);
@@ -69,7 +66,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
     throw error;
   } finally {
     await opening.then((page) => page?.close()).catch(() => {});
-    await Promise.resolve(server?.close()).finally(() => health?.close());
+    await Promise.resolve(server?.close()).finally(() => telemetry.close());
   }
 }
 
@@ -233,35 +230,20 @@ function readConfig(file: string): Record<string, unknown> {
   throw usage(`'${file}' is not a JSON object of options`);
 }
 
-/** Prints log events and thread failures. */
-class ReplicaWatch {
-  /** Rejects if the Redis front end's thread fails and will not be restarted. */
-  readonly lost: Promise<never>;
-  /** The reason that `/readyz` reports during startup. */
-  starting = STARTING;
-  readonly #output: Output;
+class RedisThreadWatch {
   #reject: (error: unknown) => void = () => {};
+  /** Rejects if the Redis front end's thread fails and will not be restarted. */
+  readonly lost = new Promise<never>((_, reject) => {
+    this.#reject = reject;
+  });
 
-  constructor(output: Output) {
-    this.#output = output;
-    this.lost = new Promise((_, reject) => {
-      this.#reject = reject;
-    });
+  constructor() {
     this.lost.catch(() => {});
   }
 
-  handle(event: SystemEvent): void {
-    if (event.type === 'log') {
-      const line = `${event.actor}: ${event.message}`;
-      if (event.actor === 'server')
-        this.starting = `${STARTING}; last log message: ${event.message}`;
-      if (event.level === 'warn' || event.level === 'error') this.#output.note(line);
-      else this.#output.detail(line);
-    } else if (event.type === 'exited' && event.death.cause === 'failed') {
-      const { actor, death, restartInMs } = event;
-      const what = restartInMs === undefined ? 'will not restart' : `restarts in ${restartInMs} ms`;
-      this.#output.warn(`'${actor}' failed and ${what}: ${messageOf(death.error)}`);
-      if (restartInMs === undefined && actor === PORT_THREAD_NAME) this.#reject(death.error);
-    }
-  }
+  readonly handle = (event: SystemEvent): void => {
+    if (event.type !== 'exited' || event.actor !== PORT_THREAD_NAME) return;
+    const { death, restartInMs } = event;
+    if (death.cause === 'failed' && restartInMs === undefined) this.#reject(death.error);
+  };
 }

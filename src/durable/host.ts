@@ -52,6 +52,11 @@ export class Host implements InstanceOwner {
     return Math.max(0, this.#settings.maxInstances - this.#active.size);
   }
 
+  /** The work in this process, for the metrics. */
+  get usage(): { readonly activeInstances: number; readonly pendingCalls: number } {
+    return { activeInstances: this.#active.size, pendingCalls: this.#pendingCalls };
+  }
+
   link(shard: number): ShardLink {
     return this.links[shard] as ShardLink;
   }

@@ -13,6 +13,7 @@ import { THREAD_LOOP } from '../support/event-loop.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
 import { sleep } from '../support/timers.js';
 import { FAILED, indexPathsOf } from './definition.js';
+import { durableMetrics } from './durable-metrics.js';
 import {
   type Backend,
   CALL_OPTIONS,
@@ -160,13 +161,14 @@ export class Durable<M extends Machines = Machines> {
         (sharded ? client.shard(shard) : client).requestWithin(kind, bytes, undefined, done);
       },
       startJob: (job) => job.start(),
-      onError: errorReporter(onError),
+      onError: errorReporter(onError, replicas),
     };
     const host = new Host(ports, settings);
     endpoint.onMessage = ({ payload }) => host.notified(Number.parseInt(stringOf(payload), 10));
     this.machines = machines;
     this.store = store;
     this.#backend = { host, timeoutMs, assertCapacity: () => replicas.capacity?.assert() };
+    replicas.health.collectors.push(durableMetrics(host, (...call) => this.count(...call)));
     this.visualizerAddress = visualizer?.address;
     visualizer?.show(this as Durable<Machines>);
     this.#closeStore = async () => {
@@ -296,7 +298,10 @@ function listed<Snapshot>(host: Host, view: View): { id: string; readonly snapsh
 }
 
 /** Wraps the user's `onError`, so that an error in that function cannot stop the host. */
-function errorReporter(onError: DurableOptions['onError']): HostPorts['onError'] {
+function errorReporter(
+  onError: DurableOptions['onError'],
+  replicas: Replicas,
+): HostPorts['onError'] {
   const warned = new Set<string>();
   const warn = ({ code, message }: Pick<ConclaveError, 'code' | 'message'>): void => {
     if (warned.has(message)) return;
@@ -305,6 +310,11 @@ function errorReporter(onError: DurableOptions['onError']): HostPorts['onError']
     process.emitWarning(message, { type: 'ConclaveWarning', code: `CONCLAVE_${code}` });
   };
   return (error) => {
+    // The error's message names the instance and may quote its data, so the log has only the code.
+    const { code } = error;
+    const message = `an instance reported the error ${code}; onError has the details`;
+    const logged = { event: 'statechart_failed', level: 'warn', source: 'durable' } as const;
+    replicas.health.report({ ...logged, message, fields: { code } });
     try {
       (onError ?? warn)(error);
     } catch (thrown) {

@@ -37,6 +37,10 @@ export const startServer: typeof Conclave.startServer = lazily(
   async () => (await import('../redis/index.js')).startServer,
 );
 
+export const startTelemetry: typeof Conclave.startTelemetry = lazily(
+  async () => (await import('../telemetry/telemetry.js')).startTelemetry,
+);
+
 export const mapReduce: typeof Conclave.mapReduce = lazily(
   async () => (await import('../mapreduce/job/job.js')).mapReduce,
 );

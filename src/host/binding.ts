@@ -6,11 +6,13 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { AnyActorDefinition } from '../../actors/define-actor.js';
-import type { Address, Envelope, Micros, RecordArchive } from '../../actors/ports.js';
+import type { Address, Envelope, LogLevel, Micros, RecordArchive } from '../../actors/ports.js';
 import type { SnapshotFiles } from '../../actors/raft/snapshot-store.js';
 import type { ClusterClock } from '../router/thread-directory.js';
 import type { Endpoint } from './endpoint.js';
 import type { NoticeBoard } from './notices.js';
+
+type LogFields = Readonly<Record<string, unknown>>;
 
 /** The host facilities that an actor's custom ports can use. */
 export interface PortContext {
@@ -28,8 +30,15 @@ export interface PortContext {
 
 /** The thread facilities that an actor's custom ports can use, also during their construction. */
 export interface ThreadContext {
-  /** Calls the listener with the machine's snapshot after each turn. An exception is a crash. */
-  onTurn(listener: (state: unknown, now: Micros) => void): void;
+  /**
+   * Calls the listener after each turn, with the machine's snapshot and the times at which the turn
+   * ended and started. An exception is a crash.
+   */
+  onTurn(listener: (state: unknown, now: Micros, startedAt: Micros) => void): void;
+  /** Calls the listener with the duration of each fsync of the log. */
+  onSync(listener: (micros: Micros) => void): void;
+  /** Logs a structured event. Unlike the `logger` port, this also works between turns. */
+  report(level: LogLevel, event: string, message: string, fields: LogFields): void;
   /**
    * Calls the listener with each port that `ActorSystem.channel` opens. Such a port lets another
    * thread reach the actor without the network. The listener must close the port.

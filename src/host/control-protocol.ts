@@ -110,6 +110,8 @@ export interface LogLine {
   readonly level: LogLevel;
   readonly message: string;
   readonly fields: Readonly<Record<string, unknown>> | undefined;
+  /** The name of a structured event (`ThreadContext.report`). Absent in an actor's own lines. */
+  readonly event?: string;
 }
 
 /** The index of the word in `flags` that is 1 while the thread should pause between turns. */

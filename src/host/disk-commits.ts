@@ -30,6 +30,8 @@ export interface DiskCommitsOptions {
   readonly ticks: LivenessTicks;
   /** Schedules a call of `takeDurable`, after an fsync or a pause has ended. */
   readonly wake: () => void;
+  /** Called with the duration of each sync. */
+  readonly onSync?: (micros: Micros) => void;
 }
 
 export class DiskCommits {
@@ -139,6 +141,8 @@ export class DiskCommits {
     const micros = now - started;
     // Switch to background syncs even if a process pause caused the delay. They cost little.
     if (micros > SLOW_MICROS) this.#slowUntil = Math.max(this.#slowUntil, now + SLOW_FOR * micros);
-    return this.#meter.note(micros, (this.#options.ticks.count() - ticksBefore) >>> 0);
+    const running = this.#meter.note(micros, (this.#options.ticks.count() - ticksBefore) >>> 0);
+    this.#options.onSync?.(running);
+    return running;
   }
 }

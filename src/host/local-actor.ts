@@ -26,7 +26,7 @@ import { TokenSequences } from '../storage/token-sequences.js';
 import { setImmediate, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
-import type { ActorBinding } from './binding.js';
+import type { ActorBinding, ThreadContext } from './binding.js';
 import type { ActorSeat, ActorStats, LogLine } from './control-protocol.js';
 import { DiskCommits } from './disk-commits.js';
 import { livenessTicks } from './liveness-ticks.js';
@@ -86,7 +86,8 @@ export class LocalActor implements Mailbox, Resident {
   readonly #requests = new PendingRequests();
   readonly #commits: DiskCommits;
   readonly #cleanups: (() => void | Promise<void>)[] = [];
-  readonly #turnListeners: ((state: unknown, now: Micros) => void)[] = [];
+  readonly #turnListeners: Parameters<ThreadContext['onTurn']>[0][] = [];
+  #syncListener: ((micros: Micros) => void) | undefined;
   #channelListener: ((port: MessagePort) => void) | undefined;
   #show: (() => unknown) | undefined;
   #inbox: Input[] = [];
@@ -111,36 +112,20 @@ export class LocalActor implements Mailbox, Resident {
         options.host.soon(this);
       },
       onStop: (cleanup) => this.#cleanups.push(cleanup),
-      thread: {
-        onTurn: (listener) => this.#turnListeners.push(listener),
-        onChannel: (listener) => {
-          this.#channelListener = listener;
-        },
-        onShow: (show) => {
-          this.#show = show;
-        },
-        guard: (work) => options.host.guard(this, work),
-        secureLog: () => log.secure?.(),
-        syncMicros: () => this.#commits.syncMicros,
-        now: options.now,
-        unixMs: () => clusterUnixMs(options),
-        clusterClock: options.clusterClock,
-        clusterVersion: options.clusterVersion,
-        notices: options.notices,
-        // A recording reads all records up front, so it cannot use the archive's positions.
-        archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
-        openSnapshots: () => {
-          if (seat.storageDir === undefined) {
-            return options.isRecorded ? undefined : new MemorySnapshots();
-          }
-          return openDiskSnapshots(seat.storageDir, options.fsync && !this.#hasStarted);
-        },
-      },
+      thread: this.#threadContext(),
     });
     const wake = (): void => options.host.soon(this);
     // A paused thread sees the end of a background fsync late. That is not a slow disk.
     const runningMicros = (): Micros => options.now() - options.host.pausedMicros;
-    const commits = new DiskCommits({ log, now: runningMicros, ticks: livenessTicks, wake });
+    const isSynced = options.fsync && seat.storageDir !== undefined;
+    const onSync = (micros: Micros): void => (isSynced ? this.#syncListener?.(micros) : undefined);
+    const commits = new DiskCommits({
+      log,
+      now: runningMicros,
+      ticks: livenessTicks,
+      wake,
+      onSync,
+    });
     this.#commits = commits;
     const tokens = new TokenSequences();
     const host: ActorHost<ActorPorts> = {
@@ -180,6 +165,43 @@ export class LocalActor implements Mailbox, Resident {
     );
     this.#recorder = options.isRecorded ? recordActor(observed) : undefined;
     this.#actor = new Actor(binding.definition, this.#recorder?.host ?? observed);
+  }
+
+  #threadContext(): ThreadContext {
+    const options = this.#options;
+    const { seat, log } = options;
+    return {
+      onTurn: (listener) => this.#turnListeners.push(listener),
+      onSync: (listener) => {
+        this.#syncListener = listener;
+      },
+      report: (level, event, message, fields) => {
+        const at = options.now();
+        options.onLog({ type: 'log', actor: seat.name, at, level, message, fields, event });
+      },
+      onChannel: (listener) => {
+        this.#channelListener = listener;
+      },
+      onShow: (show) => {
+        this.#show = show;
+      },
+      guard: (work) => options.host.guard(this, work),
+      secureLog: () => log.secure?.(),
+      syncMicros: () => this.#commits.syncMicros,
+      now: options.now,
+      unixMs: () => clusterUnixMs(options),
+      clusterClock: options.clusterClock,
+      clusterVersion: options.clusterVersion,
+      notices: options.notices,
+      // A recording reads all records up front, so it cannot use the archive's positions.
+      archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
+      openSnapshots: () => {
+        if (seat.storageDir === undefined) {
+          return options.isRecorded ? undefined : new MemorySnapshots();
+        }
+        return openDiskSnapshots(seat.storageDir, options.fsync && !this.#hasStarted);
+      },
+    };
   }
 
   get name(): Address {
@@ -223,7 +245,7 @@ export class LocalActor implements Mailbox, Resident {
     this.#recorder?.booted({ name, incarnation, input, records });
     this.#hasStarted = true;
     this.#actor.start({ name, incarnation, input, records });
-    this.#notifyTurn();
+    this.#notifyTurn(this.#options.now());
   }
 
   /** Passes a new channel to the actor's ports, or closes it if they have no listener. */
@@ -260,7 +282,7 @@ export class LocalActor implements Mailbox, Resident {
     this.#turnCount++;
     this.#inputCount += batch.length;
     this.#actor.turn(batch);
-    this.#notifyTurn();
+    this.#notifyTurn(now);
     if (this.isFinished) this.#options.onFinished();
     return this.#inbox.length > 0;
   }
@@ -299,8 +321,10 @@ export class LocalActor implements Mailbox, Resident {
     else this.#obsoleteBefore = 0;
   }
 
-  #notifyTurn(): void {
-    for (const listener of this.#turnListeners) listener(this.#actor.state, this.#options.now());
+  #notifyTurn(startedAt: Micros): void {
+    if (this.#turnListeners.length === 0) return;
+    const now = this.#options.now();
+    for (const listener of this.#turnListeners) listener(this.#actor.state, now, startedAt);
   }
 
   #send(message: Outgoing): void {

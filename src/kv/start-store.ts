@@ -200,7 +200,7 @@ export class KvStore {
 
   /** Releases the clerks' locks and stops cleanly. Pending operations reject with `CLOSED`. */
   async close(): Promise<void> {
-    this.#capacity.close();
+    this.#replicas.beginClose();
     const hasLocks = this.#locks.sessions.size > 0;
     const released = this.#locks.close();
     if (hasLocks) await released;

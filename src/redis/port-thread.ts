@@ -40,6 +40,7 @@ import { Monitors } from './pubsub/monitors.js';
 import { Subscriptions } from './pubsub/subscriptions.js';
 import { Tracking } from './pubsub/tracking.js';
 import { ClientTls } from './server/client-tls.js';
+import { CommandStats } from './server/command-stats.js';
 import type { PortCounters, PortServices } from './server/port-services.js';
 import type {
   Administered,
@@ -94,7 +95,8 @@ class PortThread implements PortServices {
   space: DiskSpace | undefined;
   memory: MemorySpace | undefined;
   readonly growth = new HiddenGrowth();
-  readonly errors = new ErrorCounts();
+  readonly stats: CommandStats;
+  readonly errors = new ErrorCounts((code, words) => this.stats.countError(code, words));
   readonly scripts = new ScriptTexts();
   readonly slowLog = new SlowLog();
   readonly sentinel: Sentinel;
@@ -122,6 +124,7 @@ class PortThread implements PortServices {
 
   constructor(endpoint: Endpoint, context: EndpointContext) {
     this.input = context.input as PortThreadInput;
+    this.stats = new CommandStats(this.input.stats);
     this.#endpoint = endpoint;
     const { controllers, sessionTtlMicros, times, isCluster, about, server } = this.input;
     this.tls = this.input.tls && new ClientTls(this.input.tls, times.authMs);
@@ -355,6 +358,7 @@ class PortThread implements PortServices {
   }
 
   #enforceClientMemory(): void {
+    this.stats.setClients(this.clients.size);
     const maxBytes = clientBytesMax(this.input.about.maxMemoryBytes);
     for (const client of clientsToEvict(this.clients.values(), maxBytes)) {
       client.cut();

@@ -75,6 +75,8 @@ export class CapacityMonitor {
   #compactAtMs = 0;
   #isClosed = false;
   #space: MemorySpace | undefined;
+  /** The last reading of the free disk space. */
+  disk: DiskSpace | undefined;
 
   constructor(options: CapacityMonitorOptions) {
     this.#options = options;
@@ -179,6 +181,7 @@ export class CapacityMonitor {
     // A failed reading leaves the previous state in place.
     if (space === undefined) return;
     const { onDisk, warn, compact, remedy } = this.#options;
+    this.disk = space;
     onDisk?.(space);
     if (isShort(space) !== (this.#diskMessage !== undefined)) {
       this.#diskMessage = isShort(space) ? adviceOn(space, remedy) : undefined;

@@ -7,6 +7,7 @@ import type { SystemEvent } from '../host/system-options.js';
 import type { PresetName } from '../router/presets.js';
 import { usage } from '../support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../support/misspelt.js';
+import type { Telemetry } from '../telemetry/telemetry.js';
 import type { DiskSpace } from './shortage.js';
 
 /** The state machine that replicas run. This is all that a new kind of content has to provide. */
@@ -52,6 +53,8 @@ export interface ReplicaGroupOptions {
   };
   /** Called when a replica starts, exits or logs a line, and with the store's warnings. */
   readonly onEvent?: (event: SystemEvent) => void;
+  /** The result of `startTelemetry`, for logs, metrics and health checks; default: none. */
+  readonly telemetry?: Telemetry | undefined;
   /** Aborts the start, which rejects once all threads have stopped. It has no effect later. */
   readonly signal?: AbortSignal;
   /**
@@ -72,6 +75,7 @@ export const GROUP_OPTIONS: NamesOf<ReplicaGroupOptions> = {
   options: 0,
   network: 0,
   onEvent: 0,
+  telemetry: 0,
   maxRaftState: 0,
   sessionTtlMs: 0,
   signal: 0,

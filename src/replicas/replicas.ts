@@ -27,6 +27,7 @@ import { type Abortable, abortableOn } from '../support/aborted.js';
 import { ConclaveError, hasCode, isDiskFull, messageOf, usage } from '../support/errors.js';
 import { performance, sleep, unixMs } from '../support/timers.js';
 import { ActorSystem } from '../system/actor-system.js';
+import type { LogEvent } from '../telemetry/events.js';
 import { CapacityMonitor, type CapacityMonitorOptions } from './capacity.js';
 import { diskSpaceReader } from './disk-space.js';
 import { takeLastSnapshots } from './last-snapshots.js';
@@ -43,6 +44,7 @@ import {
   withoutLease,
 } from './options.js';
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
+import { ReplicaHealth } from './replica-health.js';
 
 /**
  * A client that is notified when a replica dies, so that it can retry without waiting for a
@@ -60,6 +62,8 @@ export interface ReplicaLayout {
   readonly voters: readonly (readonly string[])[];
   /** The groups that hold the user's data. */
   readonly groups: readonly { readonly nodes: readonly string[] }[];
+  /** The replicas of the controller, in a sharded store. */
+  readonly controllers?: readonly string[];
   readonly serverCount: number;
   /** Whether a replica belongs to this server. */
   readonly isHere: (node: string) => boolean;
@@ -107,6 +111,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   readonly rsm: RsmOptions;
   /** The limit on the data in this server's replicas. */
   readonly maxMemory: number;
+  /** The log events, metrics and readiness of these replicas. */
+  readonly health: ReplicaHealth;
   /** Undefined until `monitor` is called. */
   capacity: CapacityMonitor | undefined;
   /** Called when disk space is low, before the logs are compacted. */
@@ -152,7 +158,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       ...(network !== undefined && { network }),
       ...given.gateway,
       settings: sharedSettings(raftOptions(given, given.deployment ?? 'group')),
-      onEvent: (event) => (made ? made.handleEvent(event) : given.onEvent?.(event)),
+      onEvent: (event) => (made ? made.handleEvent(event) : handleEarlyEvent(given, event)),
       fsync,
     });
     try {
@@ -164,7 +170,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       }
       return made;
     } catch (error) {
-      await system.close();
+      await (made ?? system).close();
       throw asItsCause(error);
     }
   }
@@ -184,6 +190,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       epochMicros: unixMs() * 1000 - system.now(),
     };
     this.lost.catch(() => {});
+    this.health = new ReplicaHealth(this, given.telemetry);
   }
 
   /**
@@ -200,17 +207,21 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       ? simpleConfiguration({ voters: founders, learners: [] })
       : NO_MEMBERS;
     const options = this.system.isUpgraded ? this.raft : withoutLease(this.raft);
+    const stats = this.health.add(name);
     return this.system.spawn({
       name,
       module,
-      input: { options, configuration, rsm: this.rsm, beginTogether: true, ...input },
+      input: { options, configuration, rsm: this.rsm, stats, beginTogether: true, ...input },
       // Without a disk, a restarted replica could vote twice in one term, so it must stay dead.
       supervision: { restart: this.#given.dataDir === undefined ? 'never' : 'onFailure' },
       ...thread,
     });
   }
 
-  /** Starts to monitor memory and disk space. Its warnings name `actor` as their source. */
+  /**
+   * Ends the startup, and starts to monitor memory and disk space. Its warnings name `actor` as
+   * their source.
+   */
   monitor(actor: string, overrides: Partial<CapacityMonitorOptions> = {}): CapacityMonitor {
     const { dataDir, diskSpace } = this.#given;
     const groups = () => this.layout.groups.map(({ nodes }) => nodes.filter(this.layout.isHere));
@@ -223,9 +234,10 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
         this.onCompaction();
         return this.snapshot(groups().flat()).catch(() => {});
       },
-      warn: (message) => this.warn(actor, message),
+      warn: (message) => this.warn(actor, message, 'warn', { event: 'capacity', source: 'server' }),
       ...overrides,
     });
+    this.health.started();
     return this.capacity;
   }
 
@@ -241,14 +253,29 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
 
   /** Stops all replicas cleanly. */
   close(): Promise<void> {
-    this.capacity?.close();
-    return this.system.close();
+    this.beginClose();
+    return this.system.close().finally(() => this.health.stopped());
   }
 
-  /** Reports a line to the operator, through `onEvent`. */
-  readonly warn = (actor: string, message: string, level: LogLine['level'] = 'warn'): void => {
+  /** The first step of a shutdown: the server is no longer ready, and monitoring stops. */
+  beginClose(): void {
+    this.health.stopping();
+    this.capacity?.close();
+  }
+
+  /**
+   * Reports a line to the operator, through `onEvent` and the log. `logged` overrides parts of the
+   * log event, for example to name it, or to keep a user's data out of the log.
+   */
+  readonly warn = (
+    actor: string,
+    message: string,
+    level: LogLine['level'] = 'warn',
+    logged: Partial<LogEvent> = {},
+  ): void => {
     const at = this.system.now();
-    this.handleEvent({ type: 'log', actor, at, level, message, fields: undefined });
+    this.health.report({ event: 'notice', level, source: actor, message, ...logged });
+    this.#given.onEvent?.({ type: 'log', actor, at, level, message, fields: undefined });
   };
 
   /**
@@ -283,7 +310,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   /** Handles an event of the actor system, and forwards it to `onEvent`. */
   handleEvent(event: SystemEvent): void {
     this.#track(event);
-    this.#given.onEvent?.(event);
+    this.health.handleEvent(event);
+    // Structured events go only to the telemetry. Listeners treat each line as a warning.
+    if (event.type !== 'log' || event.event === undefined) this.#given.onEvent?.(event);
   }
 
   #track(event: SystemEvent): void {
@@ -478,8 +507,20 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   }
 }
 
+/** Passes on an event that occurs before the `Replicas` exist, such as during bootstrap. */
+export function handleEarlyEvent(given: ReplicasOptions, event: SystemEvent): void {
+  if (event.type === 'log') {
+    const { level, actor: source, message } = event;
+    given.telemetry?.record({ event: 'notice', level, source, message });
+  }
+  given.onEvent?.(event);
+}
+
 /** Throws `USAGE`. Call it before anything is written to the data directory. */
 export function checkReplicasOptions(given: ReplicasOptions): void {
+  if (given.telemetry !== undefined && typeof given.telemetry?.record !== 'function') {
+    throw usage('telemetry must be the result of await startTelemetry()');
+  }
   rsmOptions(given);
   raftOptions(given, given.deployment ?? 'group');
 }

@@ -40,15 +40,20 @@ export async function startGroup(
   }
 }
 
-/** Creates a client of one group in this thread, with its own endpoint. */
+/**
+ * Creates a client of one group in this thread, with its own endpoint. The store's own clients
+ * have a `name`, and the metrics do not count their requests.
+ */
 export function groupClient(
   replicas: Replicas,
   nodes = replicas.layout.nodes,
-  name = replicas.nextName('client'),
+  name?: string,
 ): RsmEndpoint {
   const { system, isDead, rsm } = replicas;
-  const options = { nodes, sessionTtlMicros: rsm.sessionTtlMicros, isDead };
-  const client = new RsmEndpoint(system.endpoint(name), () => system.now(), options);
+  const requestEnded = name === undefined ? replicas.health.requestEnded : undefined;
+  const options = { nodes, sessionTtlMicros: rsm.sessionTtlMicros, isDead, requestEnded };
+  const endpoint = system.endpoint(name ?? replicas.nextName('client'));
+  const client = new RsmEndpoint(endpoint, () => system.now(), options);
   replicas.addDeathListener(client);
   return client;
 }

@@ -14,6 +14,8 @@ import type { ActorBinding, PortContext } from '../host/binding.js';
 import { connectFailureHints } from '../raft/failure-hints.js';
 import { laterIn, SnapshotTaker } from '../raft/snapshot-taker.js';
 import { WATCH_MEMORY } from '../replicas/memory-space.js';
+import { type ProbedReplica, type RaftState, ReplicaProbe } from '../telemetry/replica-probe.js';
+import { ReplicaStats } from '../telemetry/replica-stats.js';
 import { ClockWatch } from './clock-watch.js';
 import { MemoryGauge } from './memory-gauge.js';
 
@@ -35,7 +37,7 @@ export function replicaBinding(input: unknown, create: () => StateMachine): Acto
 
 export function workingReplicaBinding(
   input: unknown,
-  create: (context: PortContext) => ReplicaParts,
+  create: (context: PortContext, probe: ReplicaProbe | undefined) => ReplicaParts,
 ): ActorBinding {
   const { rsm, beginTogether = false } = input as RsmSpawnInput;
   return {
@@ -45,15 +47,25 @@ export function workingReplicaBinding(
       const snapshots = new SnapshotStore({ files: context.thread?.openSnapshots() });
       const done = (event: SnapshotTaken) => context.complete('service', event);
       const taker = new SnapshotTaker({ snapshots, log, later: laterIn(context), done });
-      const { machine, selfCheck, ...work } = create(context);
+      const snapshotBytes = (): number => snapshots.latest?.source.sizeBytes ?? 0;
+      const probe = attachProbe(context, {
+        snapshotBytes,
+        appliedIndex: () => replicated.lastApplied,
+        logBytes: () => log.sizeBytes,
+      });
+      const { machine, selfCheck, ...work } = create(context, probe);
       context.thread?.onShow(() => machine.show?.());
-      const replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
+      const replicated: Replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
       const clockWatch = watchClocks(context);
       const host = {
         log,
         complete: (port: string, event: unknown) => context.complete(port, event),
-        snapshot: (index, take) => !taker.isTaking && taker.take(index, take()),
-        snapshotBytes: () => snapshots.latest?.source.sizeBytes ?? 0,
+        snapshot: (index, take) => {
+          if (taker.isTaking) return false;
+          probe?.snapshotStarted(index, context.thread?.now() ?? 0);
+          return taker.take(index, take());
+        },
+        snapshotBytes,
         ...(clockWatch && { readClock: () => clockWatch.read() }),
         clusterVersion: context.thread?.clusterVersion,
         ...work,
@@ -86,6 +98,20 @@ export function workingReplicaBinding(
       return { log, snapshots, service };
     },
   };
+}
+
+/** Returns undefined in the simulator, and if the replica was spawned without statistics. */
+function attachProbe(
+  { input, thread }: PortContext,
+  replica: Omit<ProbedReplica, 'stats' | 'report'>,
+): ReplicaProbe | undefined {
+  const buffer = (input as { readonly stats?: SharedArrayBuffer } | undefined)?.stats;
+  if (thread === undefined || buffer === undefined) return undefined;
+  const stats = new ReplicaStats(buffer);
+  const probe = new ReplicaProbe({ ...replica, stats, report: thread.report });
+  thread.onTurn((state, now, startedAt) => probe.turn(state as RaftState, startedAt, now));
+  thread.onSync((micros) => probe.synced(micros));
+  return probe;
 }
 
 function watchClocks({ complete, thread }: PortContext): ClockWatch | undefined {

@@ -28,6 +28,8 @@ export interface RsmEndpointOptions {
   readonly isDead?: (node: string) => boolean;
   /** Whether other callers are likely to send requests soon (see `Gathering`); default false. */
   readonly isMoreNear?: () => boolean;
+  /** See `ClientHost.requestEnded`. */
+  readonly requestEnded?: ClientHost['requestEnded'];
   /** Default: the event loop of this thread. */
   readonly loop?: EventLoop;
 }
@@ -98,6 +100,7 @@ class ThreadClientHost implements ClientHost {
   readonly client: Client;
   readonly endpoint: CallingEndpoint;
   readonly now: () => number;
+  readonly requestEnded: ClientHost['requestEnded'];
   readonly #isDead: (node: string) => boolean;
   readonly #loop: EventLoop;
   readonly #gathering: Gathering;
@@ -111,6 +114,7 @@ class ThreadClientHost implements ClientHost {
     this.client = new Client({ nodes, sessionTtlMicros, ...BACKOFF, ...timeout }, this);
     this.endpoint = endpoint;
     this.now = now;
+    this.requestEnded = options.requestEnded;
     this.#isDead = options.isDead ?? (() => false);
     this.#loop = loop;
     this.#gathering = new Gathering(this.client, loop, options.isMoreNear ?? (() => false));

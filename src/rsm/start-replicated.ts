@@ -352,7 +352,7 @@ export class ReplicatedMachine {
     const [code, cluster] = [this.#code, this.#cluster];
     const timeout = new AbortController();
     const timer = setTimeout(() => timeout.abort(), this.#timeoutMs(LAST_SNAPSHOT_MS));
-    this.#capacity.close();
+    this.#replicas.beginClose();
     this.#endpoint.close();
     try {
       await cluster?.fleet?.handOver();
@@ -364,8 +364,10 @@ export class ReplicatedMachine {
       const why = timeout.signal.aborted
         ? 'it took too long'
         : messageOf(this.#replicas.crash ?? error);
-      const message = `close() took no complete snapshot: ${why}. The next start replays the log.`;
-      this.#replicas.warn(ACTOR, message);
+      const [what, next] = ['close() took no complete snapshot', 'The next start replays the log.'];
+      // The reason may quote the state or an exception of the user's code, so the log omits it.
+      const logged = { message: `${what}; onEvent has the reason. ${next}` };
+      this.#replicas.warn(ACTOR, `${what}: ${why}. ${next}`, 'warn', logged);
     } finally {
       clearTimeout(timer);
       await (cluster ?? this.#replicas).close();

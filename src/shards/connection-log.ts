@@ -8,7 +8,7 @@ const STARTUP_MS = 5_000;
 /** The reasons that occur while a healthy server starts. Any other reason is a warning at once. */
 const STARTING = /connection refused|closed the connection|still bootstrapping/;
 
-type Log = (server: string, message: string, level: 'info' | 'warn') => void;
+type Log = (server: string, message: string, level: 'info' | 'warn', isConnected: boolean) => void;
 
 export class ConnectionLog {
   readonly #log: Log;
@@ -31,9 +31,9 @@ export class ConnectionLog {
     if (isConnected) {
       this.#endStartup(server);
       // The end of an outage is logged at the same level as its start.
-      this.#log(server, 'is connected', this.#warned.delete(server) ? 'warn' : 'info');
+      this.#log(server, 'is connected', this.#warned.delete(server) ? 'warn' : 'info', true);
     } else if (reason === SWITCHING) {
-      this.#log(server, message, 'info');
+      this.#log(server, message, 'info', false);
     } else if (this.#started.has(server) || !STARTING.test(reason ?? '')) {
       this.#warn(server, message);
     } else {
@@ -41,7 +41,7 @@ export class ConnectionLog {
       const warn = () => this.#warn(server, this.#starting.get(server)?.message ?? message);
       const timer = this.#starting.get(server)?.timer ?? setTimeout(warn, this.#startupMs);
       this.#starting.set(server, { message, timer });
-      this.#log(server, message, 'info');
+      this.#log(server, message, 'info', false);
     }
   }
 
@@ -53,7 +53,7 @@ export class ConnectionLog {
   #warn(server: string, message: string): void {
     this.#endStartup(server);
     this.#warned.add(server);
-    this.#log(server, message, 'warn');
+    this.#log(server, message, 'warn', false);
   }
 
   #endStartup(server: string): void {

@@ -9,6 +9,7 @@ import type { ShardEffect } from '../../machines/shards/shard.js';
 import type { ActorBinding } from '../host/binding.js';
 import { workingReplicaBinding } from '../rsm/replica-node.js';
 import { PublishingWork, type Speaker } from './publishing-work.js';
+import { ShardMoveWatch } from './shard-move-watch.js';
 
 /** The plain data that a group replica is spawned with. */
 export interface GroupReplicaInput extends RsmSpawnInput {
@@ -23,6 +24,8 @@ export interface GroupReplicaInput extends RsmSpawnInput {
  * therefore survive a power failure.
  */
 class SecureGroup extends GroupMachine {
+  /** Called after each entry that may be a step of a shard move. */
+  onStep: (index: number) => void = () => {};
   readonly #secure: () => void;
   readonly #speaker: Speaker | undefined;
 
@@ -34,7 +37,9 @@ class SecureGroup extends GroupMachine {
 
   protected override execute(command: GroupCommand, context: ApplyContext): Uint8Array {
     const result = super.execute(command, context);
-    if (command.type !== 'operate') this.#secure();
+    if (command.type === 'operate') return result;
+    this.#secure();
+    this.onStep(context.index);
     return result;
   }
 
@@ -62,12 +67,16 @@ export function groupReplica<S extends Speaker | undefined = undefined>(
   return (input) => {
     const { gid, shards, mover, rsm } = input as GroupReplicaInput;
     const { sessionTtlMicros } = rsm;
-    return workingReplicaBinding(input, ({ thread }) => {
+    return workingReplicaBinding(input, ({ thread }, probe) => {
       const speaker = newSpeaker();
       const create = (shard: Shard): StateMachine => createOne(shard, shards, speaker);
       const clusterVersion = thread?.clusterVersion;
       const options = { gid, shards, sessionTtlMicros, create, clusterVersion };
       const machine = new SecureGroup(options, () => thread?.secureLog(), speaker);
+      if (thread !== undefined && probe !== undefined) {
+        const moves = new ShardMoveWatch(thread.report);
+        machine.onStep = (index) => moves.stepped(machine.slots, probe.isReplayed(index));
+      }
       const work = new Mover(machine, mover);
       return {
         machine,

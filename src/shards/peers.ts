@@ -94,8 +94,14 @@ export class Peers {
   readonly #partition: PartitionWatch;
   readonly #member: ClusterMember;
   readonly #connected = new Set<string>();
-  readonly #log = new ConnectionLog((server, message, level) => {
-    this.#store.replicas.warn(`server ${server}`, message, level);
+  readonly #log = new ConnectionLog((server, message, level, isConnected) => {
+    // A failure is expected while the peer is still starting (`info`), or this server is stopping.
+    const isExpected = level === 'info' || this.#isClosed;
+    this.#store.replicas.warn(`server ${server}`, message, level, {
+      event: isConnected ? 'peer_connected' : 'peer_unreachable',
+      level: isConnected ? 'info' : isExpected ? 'debug' : 'warn',
+      fields: { server },
+    });
   });
   /** The servers that have been asked for their layout and have not answered yet. */
   readonly #asked = new Set<string>();

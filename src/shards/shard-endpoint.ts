@@ -1,4 +1,5 @@
 /** An `RsmEndpoint` whose `nodes` are the controller of a sharded store. */
+import { UNSHARDED } from '../../actors/client/request.js';
 import { type CallingEndpoint, RsmEndpoint, type RsmEndpointOptions } from '../rsm/rsm-endpoint.js';
 
 export interface ShardEndpointOptions extends Omit<RsmEndpointOptions, 'nodes'> {
@@ -10,7 +11,14 @@ export class ShardEndpoint extends RsmEndpoint {
   readonly controller: RsmEndpoint = this;
 
   constructor(endpoint: CallingEndpoint, now: () => number, options: ShardEndpointOptions) {
-    super(endpoint, now, { ...options, nodes: options.controllers });
+    super(endpoint, now, {
+      ...options,
+      nodes: options.controllers,
+      // Requests to the controller are the store's own, so they are not reported.
+      requestEnded: (kind, outcome, shard) => {
+        if (shard !== UNSHARDED) options.requestEnded?.(kind, outcome, shard);
+      },
+    });
   }
 
   readdress(controllers: readonly string[]): void {

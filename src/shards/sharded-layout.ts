@@ -133,6 +133,10 @@ export class ShardedLayout implements ReplicaLayout {
     return started.map(committedVoters);
   }
 
+  get controllers(): readonly string[] {
+    return this.#layout.controllers;
+  }
+
   get serverCount(): number {
     return this.#layout.servers?.length ?? 1;
   }

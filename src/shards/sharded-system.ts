@@ -37,6 +37,7 @@ import {
   systemOptionsOf,
   withPortAdvice,
 } from './cluster-member.js';
+import { clusterMetrics, layoutEvents } from './cluster-telemetry.js';
 import { ClusterUpgrade } from './cluster-upgrade.js';
 import { untilReady } from './group-health.js';
 import { Peers } from './peers.js';
@@ -178,6 +179,9 @@ export class ShardedSystem {
     this.upgrade = given.member && new ClusterUpgrade(this, given.member);
     this.admin = this.adminWith({});
     this.fleet = given.member && new Peers(this, given.member);
+    if (this.fleet && given.member) {
+      replicas.health.collectors.push(...clusterMetrics(this.fleet, given.member));
+    }
     replicas.onCompaction = () => this.deleteRetired(0);
   }
 
@@ -253,7 +257,8 @@ export class ShardedSystem {
     const controllers = this.#layout.controllerAddresses;
     const { isDead } = this.replicas;
     const endpoint = this.system.endpoint(name);
-    const options = { controllers, sessionTtlMicros, isDead };
+    const { requestEnded } = this.replicas.health;
+    const options = { controllers, sessionTtlMicros, isDead, requestEnded };
     const client = new ShardEndpoint(endpoint, () => this.system.now(), options);
     this.replicas.addDeathListener(client);
     this.#clients.add(client);
@@ -478,6 +483,7 @@ export class ShardedSystem {
       return false;
     }
     this.#hasSaveFailed = false;
+    for (const event of layoutEvents(before, layout)) this.replicas.health.report(event);
     const { damage } = layout;
     if (damage?.phase === 'done' && before.damage?.phase !== 'done') this.#warn(textOf(damage));
     this.#changed();

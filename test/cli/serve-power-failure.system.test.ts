@@ -56,7 +56,7 @@ test('serve --fsync never: after a power failure it has what the best disk had',
   t.equal(await second.client.ask('SET', 'k30', 'new'), 'OK');
   const { stderr } = await second.stop('SIGKILL');
   const cut = stderr.split('\n').filter((line) => line.includes('a power failure lost'));
-  t.same(cut.map((line) => line.split(':')[0]).sort(), ['c2', 'g1n1', 'g1n2'], stderr);
+  t.same(cut.map((line) => /\] (\w+): /.exec(line)?.[1]).sort(), ['c2', 'g1n1', 'g1n2'], stderr);
 
   for (const node of ['g1n1', 'g1n2', 'g1n3']) lose(node, 4);
   const third = await start();

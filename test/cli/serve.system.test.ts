@@ -25,7 +25,10 @@ test('serve: what was acknowledged is there after a clean stop', async (t) => {
   t.match(locked, { code: 1, stdout: '', stderr: /^error: .*another process|in use/ });
   t.match(taken, { code: 1, stderr: /cannot be opened: another program uses it/ });
   t.match(JSON.parse(taken.stdout), { error: { code: 'LISTEN' } });
-  t.same(await first.stop('SIGTERM'), { code: 0, stdout: `${first.line}\n`, stderr: stopping });
+  const ended = await first.stop('SIGTERM');
+  t.same([ended.code, ended.stdout], [0, `${first.line}\n`]);
+  t.match(ended.stderr, stopping);
+  t.notMatch(ended.stderr, / ERROR /);
   await client.closed();
 
   const second = await served([...words, '--json', '--no-http']);
@@ -49,7 +52,7 @@ test('serve: what was acknowledged is there after a clean stop', async (t) => {
   t.match(await third.ended(), { code: 0 }, 'as an operator does where there are no signals');
 });
 
-const stopping = 'stopping; interrupt again to exit immediately\n';
+const stopping = /stopping; interrupt again to exit immediately\n.*\[stopped\] server: stopped\n$/s;
 
 const serveHere = (words: readonly string[]) => runHere(['serve', '--no-http', ...words]);
 

@@ -8,6 +8,8 @@ import { DEFAULT_SUPERVISION } from '../../src/host/supervision.js';
 import { DEFAULT_TIMES } from '../../src/redis/server/port-thread-protocol.js';
 import { LABS, SCENARIOS } from '../../src/sim/index.js';
 import { ERROR_CODES } from '../../src/support/errors.js';
+import { EVENTS } from '../../src/telemetry/events.js';
+import { METRICS } from '../../src/telemetry/metrics.js';
 import { Declarations } from './declared-options.js';
 import { DOCUMENTS, ROOT, unpadded } from './documents.js';
 import { injectedFaults, namedFaults } from './fault-codes.js';
@@ -32,6 +34,7 @@ const DECLARATIONS = new Declarations(ROOT, [
   'src/shards/sharded-system.ts',
   'src/sim/prepared-run.ts',
   'src/sim/simulate.ts',
+  'src/telemetry/telemetry.ts',
 ]);
 /** Defaults that are constants of the code. */
 const CONSTANTS: Readonly<Record<string, object>> = {
@@ -45,6 +48,16 @@ const MADE: Readonly<Record<string, () => string>> = {
   errors: () => {
     const rows = Object.entries(ERROR_CODES).map(([code, when]) => [`\`${code}\``, when]);
     return table(['code', 'when'], rows);
+  },
+  'log events': () => {
+    const rows = Object.entries(EVENTS).map(([name, text]) => [`\`${name}\``, text]);
+    return table(['event', 'meaning'], rows);
+  },
+  metrics: () => {
+    const rows = Object.entries(METRICS).map(([name, [type, labels, help]]) => {
+      return [`\`conclave_${name}\``, type, labels.replaceAll(' ', ', '), help];
+    });
+    return table(['metric', 'type', 'labels', 'meaning'], rows);
   },
   benchmarks: () => {
     const rows = BENCHMARKS.map((it) => [`\`${it.name}\``, it.description]);

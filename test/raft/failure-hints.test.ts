@@ -5,7 +5,7 @@ import { connectFailureHints } from '../../src/raft/failure-hints.js';
 function node() {
   const [hints, published]: [unknown[], Notice[]] = [[], []];
   const notices = new NoticeBoard((notice) => published.push(notice));
-  let afterTurn = (_state: unknown, _now: number): void => {};
+  let afterTurn = (_state: unknown, _now: number, _startedAt: number): void => {};
   const onTurn = (listener: typeof afterTurn): void => {
     afterTurn = listener;
   };
@@ -14,7 +14,7 @@ function node() {
     hints,
     published,
     follow: (leaderId: string, currentTerm: number, now: number) =>
-      afterTurn({ context: { id: 'n1@a', leaderId, currentTerm } }, now),
+      afterTurn({ context: { id: 'n1@a', leaderId, currentTerm } }, now, now),
     down: (name: string, at: number, isCertain: boolean) =>
       notices.deliver({ type: 'down', node: name, at, isCertain }, true),
   };

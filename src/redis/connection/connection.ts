@@ -295,6 +295,7 @@ export class Connection implements ConnectedClient {
       return false;
     }
     services.counters.commands++;
+    services.stats?.countCommand(spec?.name);
     if (services.slowLog !== undefined && state.isAuthenticated) {
       if (this.#pending.push(argv) === 1) this.#pendingSinceMs = this.#loop.elapsedMs();
     }

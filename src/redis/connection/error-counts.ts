@@ -7,13 +7,20 @@ const CODE_BYTES_MAX = 64;
 
 export class ErrorCounts {
   readonly #counts = new Map<string, number>();
+  readonly #onCode: ((code: string, words: string) => void) | undefined;
   total = 0;
+
+  /** `onCode` is called with the prefix and the text of each error. */
+  constructor(onCode?: (code: string, words: string) => void) {
+    this.#onCode = onCode;
+  }
 
   add(words: string): void {
     this.total++;
     const [first = ''] = words.slice(0, CODE_BYTES_MAX).split(' ', 1);
     // Copy the prefix, because a substring would keep the whole message in memory.
     const code = stringOf(bytesOf(first));
+    this.#onCode?.(code, words);
     const count = this.#counts.get(code);
     if (count !== undefined || this.#counts.size < CODES_MAX)
       this.#counts.set(code, 1 + (count ?? 0));

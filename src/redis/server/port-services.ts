@@ -22,6 +22,7 @@ import type { Subscriptions } from '../pubsub/subscriptions.js';
 import type { Tracking } from '../pubsub/tracking.js';
 import type { Publication } from '../store/reply.js';
 import type { ClientTls } from './client-tls.js';
+import type { CommandStats } from './command-stats.js';
 import type { Administered, PortFacts, PortThreadInput } from './port-thread-protocol.js';
 
 /** Totals since the server started, or since `CONFIG RESETSTAT`. */
@@ -41,6 +42,8 @@ export interface ClientServices {
     readonly about: Pick<PortFacts, 'version' | 'hasSeveralGroups'>;
   };
   readonly counters: PortCounters;
+  /** The counts behind `/metrics`. The simulator has none. */
+  readonly stats?: Pick<CommandStats, 'countCommand'>;
   readonly clients: ReadonlyMap<number, ConnectedClient>;
   readonly store: Store;
   readonly subscriptions: Subscriptions;

@@ -63,6 +63,8 @@ export interface PortThreadInput {
   readonly times: PortTimes;
   /** `requestMs` was not set explicitly, so it may be extended when disk syncs are slow. */
   readonly waitsForDisks: boolean;
+  /** The memory of a `CommandStats`, shared with the main thread. */
+  readonly stats?: SharedArrayBuffer;
   /** Static facts that `INFO`, `CONFIG GET` and `CONCLAVE.STATUS` report. */
   readonly about: PortFacts;
 }

@@ -12,13 +12,13 @@ import { packageVersion } from '../../platform/package-version.js';
 import { GROUP_OPTIONS } from '../../replicas/options.js';
 import type { DiskSpace } from '../../replicas/shortage.js';
 import type { Network } from '../../router/network.js';
-import { whyUnserved } from '../../shards/group-health.js';
 import { type ShardedOptions, ShardedSystem } from '../../shards/sharded-system.js';
 import { type Abortable, abortableCall, aborted } from '../../support/aborted.js';
 import { messageOf, usage } from '../../support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../support/misspelt.js';
 import { clearInterval, setImmediate, setInterval, unixMs } from '../../support/timers.js';
 import type { ActorSystem } from '../../system/actor-system.js';
+import { certificateMetrics } from '../../telemetry/certificate-metrics.js';
 import {
   type CertificateExpiry,
   expiryWarning,
@@ -31,6 +31,7 @@ import type { Announced } from '../cluster/announced.js';
 import { masterNamesOf } from '../cluster/sentinel.js';
 import { isLoopback, plainHost } from './addresses.js';
 import { announcedAs } from './announce-option.js';
+import { CommandStats } from './command-stats.js';
 import { assertFree } from './listening.js';
 import { PORT_THREAD_NAME, PortThreadLink } from './port-thread-link.js';
 import {
@@ -232,6 +233,7 @@ export class RedisServer {
   readonly #options: BoundedOptions;
   readonly #portThread: PortThreadLink;
   readonly #admin: ServerAdmin;
+  readonly #stats = new CommandStats();
   #closing: Promise<void> | undefined;
   #expiryTimer: NodeJS.Timeout | undefined;
   #tellStopped = (): void => {};
@@ -255,6 +257,8 @@ export class RedisServer {
       dead: () => store.nodes.filter((node) => store.replicas.isDead(node)),
       administer: (words) => this.#admin.execute(words),
     });
+    const certificates = certificateMetrics(() => options.tlsFiles?.expiries('redis'));
+    store.replicas.health.collectors.push(this.#stats, certificates);
     void store.removed.then(() => this.#stopSoon());
     store.onControllers = (controllers) => this.#portThread.readdress(controllers);
     if (store.fleet !== undefined) {
@@ -343,13 +347,13 @@ export class RedisServer {
 
   /**
    * A readiness check. Resolves with the reason why this server cannot serve clients, or with
-   * undefined if it can serve all groups.
+   * undefined if it reaches every leader and its replicas have caught up.
    *
    * @example
    * console.log((await server.whyNotReady()) ?? 'ready');
    */
-  async whyNotReady(): Promise<string | undefined> {
-    return this.#closing === undefined ? await whyUnserved(this.#store) : 'it is stopping';
+  whyNotReady(): Promise<string | undefined> {
+    return this.#store.replicas.health.whyNotReady();
   }
 
   /**
@@ -424,7 +428,7 @@ export class RedisServer {
     const { adminToken } = this.#options;
     if (adminToken !== undefined) removeAdminToken(adminToken);
     const { replicas, fleet } = this.#store;
-    replicas.capacity?.close();
+    replicas.beginClose();
     try {
       await fleet?.handOver();
       await this.#portThread.close();
@@ -480,6 +484,7 @@ export class RedisServer {
       clientsMax,
       times: { ...DEFAULT_TIMES, ...times },
       waitsForDisks: times?.requestMs === undefined,
+      stats: this.#stats.buffer,
       about: {
         version: packageVersion(),
         pid: process.pid,

@@ -1,7 +1,7 @@
 /**
- * Serves `/livez` and `/readyz` for supervisors and load balancers. Unlike the visualizer, this
- * port exposes no data, so it may listen beyond loopback. A server that is waiting for its peers
- * counts as alive, because a restart would not help it.
+ * Serves `/livez`, `/readyz` and `/metrics`. Unlike the visualizer, this port exposes no keys or
+ * values, so it may listen beyond loopback. A server that is waiting for its peers counts as alive,
+ * because a restart would not help it.
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { ConnectionLimit } from '../platform/connection-limit.js';
@@ -11,18 +11,21 @@ import { codeOf, messageOf } from '../support/errors.js';
 
 const TIMES = { headersTimeout: 5_000, requestTimeout: 5_000, connectionsCheckingInterval: 1_000 };
 const CONNECTIONS_MAX = 256;
+const TEXT = 'text/plain; charset=utf-8';
+const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8';
 const HEADERS = {
-  'Content-Type': 'text/plain; charset=utf-8',
   'Cache-Control': 'no-store',
   Connection: 'close',
   Allow: 'GET, HEAD',
 };
 
-/**
- * Resolves with the reason why the server is not ready, or with undefined if it is ready. Never
- * rejects.
- */
-type WhyNotReady = () => Promise<string | undefined>;
+export interface HealthChecks {
+  /** Resolves with the reason why the server is not ready, or with undefined if it is ready. */
+  whyNotReady(): Promise<string | undefined>;
+  metrics(): Promise<string>;
+}
+
+type Answer = readonly [status: number, text: string, contentType?: string];
 
 export interface HealthPort {
   readonly address: string;
@@ -33,21 +36,18 @@ export interface HealthPort {
 export async function openHealthPort(
   host: string,
   port: number,
-  whyNotReady: WhyNotReady,
+  checks: HealthChecks,
+  option = '--health-port',
 ): Promise<HealthPort> {
-  // Concurrent probes share one readiness check, which bounds the load on the replicas.
-  let asking: ReturnType<WhyNotReady> | undefined;
-  const ask: WhyNotReady = () => {
-    asking ??= whyNotReady().finally(() => {
-      asking = undefined;
-    });
-    return asking;
+  const shared = {
+    whyNotReady: oneAtATime(() => checks.whyNotReady()),
+    metrics: oneAtATime(() => checks.metrics()),
   };
   const limit = new ConnectionLimit(CONNECTIONS_MAX);
   const make = (): Server => {
     const server = createServer(TIMES, async (request, response) => {
-      const [status, text] = await answerTo(request, ask);
-      response.writeHead(status, HEADERS).end(`${text}\n`);
+      const [status, text, type = TEXT] = await answerTo(request, shared).catch(failed);
+      response.writeHead(status, { ...HEADERS, 'Content-Type': type }).end(`${text}\n`);
     });
     server.on('connection', (socket) => limit.add(socket));
     // Ignore accept errors, such as running out of file descriptors. A later accept may succeed.
@@ -55,7 +55,7 @@ export async function openHealthPort(
   };
   const servers = (await listenAt(host, port, make).catch((error: unknown) => {
     const failure = { port, code: codeOf(error) ?? 'UNKNOWN', message: messageOf(error) };
-    throw listenError(host, failure, '--health-port');
+    throw listenError(host, failure, option);
   })) as readonly Server[];
   return {
     address: hostAndPort(host, portOf(servers[0] as Server)),
@@ -65,13 +65,31 @@ export async function openHealthPort(
   };
 }
 
+/** Concurrent requests share one call, which bounds the load on the replicas. */
+function oneAtATime<T>(call: () => Promise<T>): () => Promise<T> {
+  let pending: Promise<T> | undefined;
+  return () => {
+    pending ??= call().finally(() => {
+      pending = undefined;
+    });
+    return pending;
+  };
+}
+
 async function answerTo(
   { method, url = '' }: IncomingMessage,
-  whyNotReady: WhyNotReady,
-): Promise<readonly [status: number, text: string]> {
-  const [path] = url.split('?');
-  if (path !== '/livez' && path !== '/readyz') return [404, 'not found: use /livez or /readyz'];
+  checks: HealthChecks,
+): Promise<Answer> {
+  const [path = ''] = url.split('?');
+  if (!['/livez', '/readyz', '/metrics'].includes(path)) {
+    return [404, 'not found: use /livez, /readyz or /metrics'];
+  }
   if (method !== 'GET' && method !== 'HEAD') return [405, 'method not allowed: use GET or HEAD'];
-  const why = path === '/livez' ? undefined : await whyNotReady();
+  if (path === '/metrics') return [200, (await checks.metrics()).trimEnd(), PROMETHEUS];
+  const why = path === '/livez' ? undefined : await checks.whyNotReady();
   return why === undefined ? [200, 'ok'] : [503, why];
+}
+
+function failed(error: unknown): Answer {
+  return [500, `internal error: ${messageOf(error)}`];
 }

@@ -1,0 +1,102 @@
+# Prometheus alert rules for Conclave. ConclaveDown assumes that the scrape job is named conclave.
+groups:
+  - name: conclave
+    rules:
+      - alert: ConclaveDown
+        expr: up{job="conclave"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+      - alert: ConclaveNotServing
+        expr: conclave_serving == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} is stuck starting or stopping. Its /readyz says why."
+      - alert: ConclaveNoLeader
+        expr: conclave_has_leader == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader of group {{ $labels.group }}."
+      - alert: ConclaveFrequentElections
+        expr: increase(conclave_leader_changes_total[15m]) > 4
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Group {{ $labels.group }} keeps changing leaders. Check disks, network and --election."
+      - alert: ConclaveReplicaDown
+        expr: conclave_replica_up == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Replica {{ $labels.replica }} is down or stalled."
+      - alert: ConclaveThreadCrashed
+        expr: increase(conclave_events_total{event="thread_failed"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A thread of {{ $labels.instance }} crashed. See its log."
+      - alert: ConclaveReplicaLagging
+        expr: conclave_replica_lag_entries > 1000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Replica {{ $labels.replica }} is {{ $value }} entries behind."
+      - alert: ConclavePeerUnreachable
+        expr: conclave_peer_up == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach server {{ $labels.peer }}."
+      - alert: ConclaveSlowCommits
+        expr: histogram_quantile(0.99, rate(conclave_commit_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The p99 commit latency of group {{ $labels.group }} is above 250 ms."
+      - alert: ConclaveSlowDisk
+        expr: histogram_quantile(0.99, rate(conclave_fsync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The p99 fsync latency of {{ $labels.replica }} is above 250 ms."
+      - alert: ConclaveCommandsFailing
+        expr: >-
+          sum without (code) (rate(conclave_command_errors_total{code=~"TIMEOUT|TRYAGAIN|CLUSTERDOWN|OOM|DISKFULL"}[5m]))
+          > 0.01 * sum without (command) (rate(conclave_commands_total[5m]))
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve more than 1% of its commands."
+      - alert: ConclaveMemoryLow
+        expr: >-
+          conclave_memory_used_bytes > 0.9 * conclave_memory_limit_bytes
+          or conclave_heap_used_bytes > 0.9 * conclave_heap_limit_bytes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse writes. Delete data or raise its memory limit."
+      - alert: ConclaveDiskLow
+        expr: conclave_disk_free_bytes < 2 * conclave_disk_reserve_bytes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse writes. Free space on its disk."
+      - alert: ConclaveClockSkew
+        expr: abs(conclave_peer_clock_offset_seconds) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ. Check NTP."
+      - alert: ConclaveCertificateExpiring
+        expr: conclave_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate in {{ $labels.file }} on {{ $labels.instance }} expires within 14 days."
+      - alert: ConclaveStatechartsFailed
+        expr: conclave_durable_failed_instances > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} instances of {{ $labels.machine }} have failed."

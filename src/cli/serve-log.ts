@@ -1,0 +1,44 @@
+/** The log of `conclave serve`: its level and format, and the command's own messages in it. */
+import { messageOf } from '../support/errors.js';
+import { describeForLog } from '../telemetry/events.js';
+import { formatRecord } from '../telemetry/log.js';
+import { Telemetry } from '../telemetry/telemetry.js';
+import { describeFailure, stackOf } from './failures.js';
+import type { ServeInvocation } from './serve-options.js';
+
+/**
+ * Creates the server's telemetry, and sends everything that the command would write to standard
+ * error through it. `--verbose` and `--quiet` override a level in the config file.
+ */
+export function openLog(
+  { output, given }: ServeInvocation,
+  { logLevel: chosen, logFormat }: ServeInvocation['values'],
+): Telemetry {
+  const { verbose, quiet } = output.settings;
+  const implied = verbose ? 'debug' : quiet ? 'error' : undefined;
+  const logLevel = given.has('logLevel') ? chosen : (implied ?? chosen);
+  let hasLogged = false;
+  const telemetry = new Telemetry({
+    logLevel,
+    onLog: (record) => {
+      hasLogged = true;
+      output.log(formatRecord(record, logFormat));
+    },
+  });
+  const source = 'server';
+  output.redirect({
+    message: (level, message) => telemetry.record({ event: 'notice', level, source, message }),
+    failure: (error) => {
+      // A text log has not begun if the server refuses to start, so print a plain error then.
+      if (logFormat === 'text' && !hasLogged) return false;
+      const { code, message: whole } = describeFailure(error);
+      const message = whole.replace(messageOf(error), () => describeForLog(error));
+      telemetry.record({ event: 'fatal', level: 'error', source, message, fields: { code } });
+      const frames = stackOf(error).match(/^ +at .*$/gm) ?? [];
+      const trace = frames.map((it) => it.trim()).join(', ');
+      telemetry.record({ event: 'notice', level: 'debug', source, message: `thrown ${trace}` });
+      return true;
+    },
+  });
+  return telemetry;
+}

@@ -1,0 +1,68 @@
+/** The metrics that Conclave exports, and the samples of one scrape. */
+
+type Definition = readonly [type: 'counter' | 'gauge' | 'histogram', labels: string, help: string];
+
+/** The names lack the prefix `conclave_`. The operations guide shows this table. */
+export const METRICS = {
+  build_info: ['gauge', 'version', 'Always 1.'],
+  serving: ['gauge', '', '1 after startup and before shutdown.'],
+  events_total: ['counter', 'event level', 'Log events, including those not logged.'],
+  has_leader: ['gauge', 'group', '1 if a local replica knows a leader.'],
+  leader_changes_total: ['counter', 'group', 'New leaders that this server has seen.'],
+  election_duration_seconds: ['histogram', 'group', 'Time without a known leader, per election.'],
+  replica_up: ['gauge', 'group replica', '1 if the replica runs and answers within 1 s.'],
+  replica_is_leader: ['gauge', 'group replica', '1 if the replica is the leader.'],
+  replica_term: ['gauge', 'group replica', 'The current Raft term.'],
+  replica_commit_index: ['gauge', 'group replica', 'The last entry known to be committed.'],
+  replica_applied_index: ['gauge', 'group replica', 'The last entry applied.'],
+  replica_lag_entries: ['gauge', 'group replica', 'Entries that the group committed, not applied.'],
+  replica_log_bytes: ['gauge', 'group replica', 'The size of the uncompacted log.'],
+  commit_duration_seconds: ['histogram', 'group replica', 'From append to commit, on a leader.'],
+  fsync_duration_seconds: ['histogram', 'group replica', 'Syncs of the write-ahead log.'],
+  commands_total: ['counter', 'command', "Redis commands, or the library's reads and writes."],
+  command_errors_total: ['counter', 'code', 'Error replies, or failed requests of the library.'],
+  connected_clients: ['gauge', '', 'Open Redis connections.'],
+  memory_used_bytes: ['gauge', '', 'The data in all local replicas.'],
+  memory_limit_bytes: ['gauge', '', 'The size at which writes that add data are refused.'],
+  heap_used_bytes: ['gauge', '', "The fullest replica's live JavaScript heap."],
+  heap_limit_bytes: ['gauge', '', 'The heap size at which writes that add data are refused.'],
+  disk_free_bytes: ['gauge', '', 'Free space for the data directory.'],
+  disk_reserve_bytes: ['gauge', '', 'With less free space, writes that add data are refused.'],
+  process_resident_memory_bytes: ['gauge', '', 'The resident set size of the process.'],
+  process_cpu_seconds_total: ['counter', '', 'User and system CPU time of all threads.'],
+  peer_up: ['gauge', 'peer', '1 if the other server is connected.'],
+  peer_round_trip_seconds: ['gauge', 'peer', 'The round-trip time to the other server.'],
+  peer_clock_offset_seconds: ['gauge', 'peer', "How far the other server's clock is ahead."],
+  certificate_expiry_timestamp_seconds: ['gauge', 'port kind file serial', 'Unix time.'],
+  durable_instances: ['gauge', 'machine', 'Stored instances, in the whole cluster.'],
+  durable_failed_instances: ['gauge', 'machine', 'Failed instances, in the whole cluster.'],
+  durable_active_instances: ['gauge', '', 'Instances with calls, jobs or subscribers here.'],
+  durable_pending_calls: ['gauge', '', 'Calls from this process that have not finished.'],
+} as const satisfies Record<string, Definition>;
+
+export type MetricName = keyof typeof METRICS;
+export type Labels = Readonly<Record<string, string | number>>;
+
+export interface Sample {
+  readonly name: MetricName;
+  /** For a histogram, an array as described in `buckets.ts`. */
+  readonly value: number | Float64Array;
+  readonly labels: Labels;
+}
+
+/** Adds one sample to a scrape. An undefined value is left out. */
+export type AddSample = (
+  name: MetricName,
+  value: number | boolean | Float64Array | null | undefined,
+  labels?: Labels,
+) => void;
+
+/** One source of samples. */
+export interface Collector {
+  /**
+   * Fetches values from other threads or servers, and caches them. A scrape waits only briefly for
+   * this, and then uses the values that are in the cache.
+   */
+  refresh?(): Promise<unknown>;
+  collect(add: AddSample): void;
+}

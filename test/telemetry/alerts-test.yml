@@ -1,0 +1,54 @@
+# Input for `promtool test rules`. Every series is healthy for 30 minutes, and then shows the
+# problem of one alert.
+rule_files: [../../docs/monitoring/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="conclave"}', values: "1x30 0x30" }
+      - { series: "conclave_serving", values: "0 1x29 0x30" }
+      - { series: "conclave_has_leader", values: "1x30 0x30" }
+      - { series: "conclave_leader_changes_total", values: "1x20 2x9 3+1x30" }
+      - { series: "conclave_replica_up", values: "1x30 0x30" }
+      - { series: 'conclave_events_total{event="thread_failed"}', values: "0x55 1x5" }
+      - { series: "conclave_replica_lag_entries", values: "50x30 5000x30" }
+      - { series: "conclave_peer_up", values: "1x30 0x30" }
+      - { series: 'conclave_commit_duration_seconds_bucket{le="0.1"}', values: "0+10x30 300x30" }
+      - { series: 'conclave_commit_duration_seconds_bucket{le="1"}', values: "0+10x61" }
+      - { series: 'conclave_commit_duration_seconds_bucket{le="+Inf"}', values: "0+10x61" }
+      - { series: 'conclave_fsync_duration_seconds_bucket{le="0.1"}', values: "0+10x30 300x30" }
+      - { series: 'conclave_fsync_duration_seconds_bucket{le="1"}', values: "0+10x61" }
+      - { series: 'conclave_fsync_duration_seconds_bucket{le="+Inf"}', values: "0+10x61" }
+      - { series: 'conclave_commands_total{command="set"}', values: "0+100x61" }
+      - { series: 'conclave_command_errors_total{code="ERR"}', values: "0+50x61" }
+      - { series: 'conclave_command_errors_total{code="OOM"}', values: "0x30 0+5x30" }
+      - { series: "conclave_memory_limit_bytes", values: "100x61" }
+      - { series: "conclave_memory_used_bytes", values: "50x30 95x30" }
+      - { series: "conclave_disk_reserve_bytes", values: "100x61" }
+      - { series: "conclave_disk_free_bytes", values: "900x30 150x30" }
+      - { series: "conclave_peer_clock_offset_seconds", values: "0.01x30 -2x30" }
+      - { series: "conclave_certificate_expiry_timestamp_seconds", values: "1212000x61" }
+      - { series: "conclave_durable_failed_instances", values: "0x30 2x30" }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
+        eval_time: 30m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - { labels: '{alertname="ConclaveDown"}', value: 1 }
+          - { labels: '{alertname="ConclaveNotServing"}', value: 1 }
+          - { labels: '{alertname="ConclaveNoLeader"}', value: 1 }
+          - { labels: '{alertname="ConclaveFrequentElections"}', value: 1 }
+          - { labels: '{alertname="ConclaveReplicaDown"}', value: 1 }
+          - { labels: '{alertname="ConclaveThreadCrashed"}', value: 1 }
+          - { labels: '{alertname="ConclaveReplicaLagging"}', value: 1 }
+          - { labels: '{alertname="ConclavePeerUnreachable"}', value: 1 }
+          - { labels: '{alertname="ConclaveSlowCommits"}', value: 1 }
+          - { labels: '{alertname="ConclaveSlowDisk"}', value: 1 }
+          - { labels: '{alertname="ConclaveCommandsFailing"}', value: 1 }
+          - { labels: '{alertname="ConclaveMemoryLow"}', value: 1 }
+          - { labels: '{alertname="ConclaveDiskLow"}', value: 1 }
+          - { labels: '{alertname="ConclaveClockSkew"}', value: 1 }
+          - { labels: '{alertname="ConclaveCertificateExpiring"}', value: 1 }
+          - { labels: '{alertname="ConclaveStatechartsFailed"}', value: 1 }
