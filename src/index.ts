@@ -4,6 +4,8 @@
  *
  * TypeScript and bundlers read this file. Node.js loads the equivalent `entry/lazy.ts`.
  */
+export { recover } from './backup/recover.js';
+export { restore, verifyBackup } from './backup/restore.js';
 export { startDurable } from './durable/index.js';
 export * from './entry/common.js';
 export { startKvServer, startReplicated, startStore } from './kv/index.js';

@@ -180,6 +180,31 @@ export class DurableMachine implements StateMachine {
     };
   }
 
+  raiseVersions(floor: number): void {
+    this.#counter = Math.max(this.#counter, floor);
+  }
+
+  /**
+   * Repairs the message sequence numbers of shards whose states are from different moments, as
+   * after a recovery. Otherwise a destination would wait forever for messages that the source has
+   * deleted, or drop new messages as duplicates. Returns the number of messages that the source has
+   * deleted and the destination lacks, and the number that only the destination knows of.
+   */
+  static reconnect(shards: readonly DurableMachine[]): { lost: number; unsent: number } {
+    const counts = { lost: 0, unsent: 0 };
+    const lanes = shards.map((it) => new Map(it.#outbox.lanes.map((lane) => [lane.to, lane])));
+    for (const [to, destination] of shards.entries()) {
+      for (const from of shards.keys()) {
+        const { first = 0, messages = NONE } = lanes[from]?.get(to) ?? {};
+        const received = destination.#received.get(from) ?? 0;
+        const next = Math.min(Math.max(received, first), first + messages.length);
+        if (next !== received) destination.#received.set(from, next);
+        counts[next > received ? 'lost' : 'unsent'] += Math.abs(next - received);
+      }
+    }
+    return counts;
+  }
+
   /** Returns the number of rows that follow. */
   #readHead(reader: ByteReader): number {
     const version = reader.u8();

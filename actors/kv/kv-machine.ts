@@ -185,6 +185,13 @@ export class KvMachine implements StateMachine {
     };
   }
 
+  raiseVersions(floor: number): void {
+    this.#locks.raiseTokens(floor);
+    for (const [key, item] of this.#items.freeze()) {
+      this.#items.set(key, { ...item, version: Math.max(item.version, floor) + 1 });
+    }
+  }
+
   /** Returns the number of items that follow. */
   #readHead(reader: ByteReader): number {
     const version = reader.u8();

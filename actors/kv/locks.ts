@@ -111,6 +111,11 @@ export class Locks {
     return true;
   }
 
+  /** Makes all later tokens exceed `floor`. The current holders keep their tokens. */
+  raiseTokens(floor: number): void {
+    this.#tokens = Math.max(this.#tokens, floor);
+  }
+
   /** When the next holder or first waiter expires. */
   due(): number | undefined {
     if (this.#due !== null) return this.#due;

@@ -24,7 +24,7 @@ import type { LogArchive, LogCache } from '../log-cache.js';
 import type { RecordArchive, StoragePort } from '../ports.js';
 import { fromConfiguration, readEntries, toConfiguration } from './entries.js';
 import { headerOf, splitHeader } from './framing.js';
-import type { SnapshotStore } from './snapshot-store.js';
+import type { SnapshotFile, SnapshotStore } from './snapshot-store.js';
 import { toRuns } from './wire.js';
 
 const HARD_STATE = 0;
@@ -80,6 +80,13 @@ export function writeSnapshot(
   writeEntries({ log: effect.log, cache: log, first: index + 1, last }, (record, isLast) => {
     storage.write(record, isLast ? effect.token : token++);
   });
+}
+
+/** The only record of a log that starts with a snapshot in a file, as after a restore. */
+export function firstSnapshotRecord(snapshot: SnapshotMetadata, bytes: SnapshotFile): Uint8Array {
+  const { index, term, configuration } = snapshot;
+  const members = fromConfiguration(configuration);
+  return headerOf([MARKER, index, term, members, bytes.sizeBytes, true, term, null, bytes.file]);
 }
 
 interface EntriesRange {

@@ -20,15 +20,20 @@ interface Batch {
 
 type Reply = (caller: Caller, answer: Outgoing['payload']) => void;
 
+type QueryReader = Pick<StateMachine, 'read'>;
+
 export class Reads {
   readonly #replicated: Replicated;
+  readonly #reader: QueryReader;
   readonly #open = new Map<number, Batch>();
   /** Confirmed batches that wait for log time to advance. */
   readonly #overdue: Batch[] = [];
   #count = 0;
 
-  constructor(replicated: Replicated) {
+  /** `reader` answers the queries; default: the replicated state machine. */
+  constructor(replicated: Replicated, reader: QueryReader = replicated.machine) {
     this.#replicated = replicated;
+    this.#reader = reader;
   }
 
   get size(): number {
@@ -77,9 +82,9 @@ export class Reads {
   }
 
   #answer(batch: Batch, nowMicros: number, reply: Reply): void {
-    const { machine, timeMicros, offsetMicros, lastApplied: index } = this.#replicated;
+    const { timeMicros, offsetMicros, lastApplied: index } = this.#replicated;
     const context = { index, timeMicros, nowMicros, offsetMicros };
-    const results = runQueries(machine, batch.queries, context);
+    const results = runQueries(this.#reader, batch.queries, context);
     if (results === undefined) this.#overdue.push(batch);
     else reply(batch.caller, payloadOfResults(results));
   }
@@ -87,7 +92,7 @@ export class Reads {
 
 /** Runs queries until the reply is full. Returns undefined if one must wait for log time. */
 export function runQueries(
-  machine: StateMachine,
+  machine: QueryReader,
   queries: readonly Uint8Array[],
   context: ReadContext,
   replyBytesFull = REPLY_BYTES_FULL,

@@ -8,7 +8,7 @@ import { UnitReader } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from './closing.js';
 import { afterReading, type LogTime, type WallRelation } from './log-time.js';
-import type { Session, Sessions } from './sessions.js';
+import { type Session, Sessions } from './sessions.js';
 import type { ApplyContext, StateMachine, Whole } from './state-machine.js';
 import {
   type CommandResult,
@@ -27,6 +27,20 @@ export const SESSION_WINDOW = 65_536;
 const SNAPSHOT_VERSION = 1;
 const SNAPSHOT_VERSION_OFFSET = 2;
 const SNAPSHOT_VERSION_LAG = 3;
+/** Precedes a snapshot that comes from a backup. A version floor and the snapshot follow. */
+const RESTORED = 4;
+
+/** The bytes before a snapshot from a backup; see `StateMachine.raiseVersions`. */
+export function restoredHead(versionFloor: number): Uint8Array {
+  return new ByteWriter().u8(RESTORED).number(versionFloor).finish();
+}
+
+/** The bytes before the state machine's own, in a snapshot that has this time and no sessions. */
+export function snapshotHeadAt(unixMicros: number, lagMicros: number): Uint8Array {
+  const head = new ByteWriter().u8(SNAPSHOT_VERSION_LAG).number(unixMicros).number(0);
+  new Sessions(0).write(head.number(lagMicros));
+  return head.finish();
+}
 
 export class Replicated implements LogTime {
   readonly machine: StateMachine;
@@ -142,9 +156,9 @@ export class Replicated implements LogTime {
 
   restore(index: number, bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
-    this.#readHead(reader);
+    const versionFloor = this.#readHead(reader);
     this.machine.restore(reader.rest());
-    this.#lastApplied = index;
+    this.#endRestore(index, versionFloor);
   }
 
   /** Restores a snapshot in pieces. The state is inconsistent until `end` is called. */
@@ -152,13 +166,14 @@ export class Replicated implements LogTime {
     const state = this.machine.beginRestore?.() ?? bufferedRestore(this.machine);
     const head = new UnitReader();
     let isHeadRead = false;
+    let versionFloor: number | undefined;
     const take = (bytes: Uint8Array): void => {
       if (isHeadRead) {
         state.take(bytes);
         return;
       }
       head.take(bytes, (reader) => {
-        this.#readHead(reader);
+        versionFloor = this.#readHead(reader);
         isHeadRead = true;
         return false;
       });
@@ -167,13 +182,21 @@ export class Replicated implements LogTime {
     const end = (): void => {
       if (!isHeadRead) throw new MalformedMessage('the snapshot is truncated');
       state.end();
-      this.#lastApplied = index;
+      this.#endRestore(index, versionFloor);
     };
     return { take, end };
   }
 
-  #readHead(reader: ByteReader): void {
-    const version = reader.u8();
+  #endRestore(index: number, versionFloor: number | undefined): void {
+    this.#lastApplied = index;
+    if (versionFloor !== undefined) this.machine.raiseVersions?.(versionFloor);
+  }
+
+  /** Returns the version floor if the snapshot comes from a backup. */
+  #readHead(reader: ByteReader): number | undefined {
+    const first = reader.u8();
+    const versionFloor = first === RESTORED ? reader.count() : undefined;
+    const version = first === RESTORED ? reader.u8() : first;
     if (version < SNAPSHOT_VERSION || version > SNAPSHOT_VERSION_LAG) {
       throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
@@ -181,6 +204,7 @@ export class Replicated implements LogTime {
     this.#offsetMicros = version === SNAPSHOT_VERSION ? 0 : reader.number();
     this.#lagMicros = version === SNAPSHOT_VERSION_LAG ? reader.number() : undefined;
     this.#sessions.read(reader);
+    return versionFloor;
   }
 }
 

@@ -26,6 +26,8 @@ import { Backlog } from '../raft/backlog.js';
 import type { Caller } from '../raft/clients.js';
 import type { RaftService } from '../raft/raft-actor.js';
 import type { SnapshotSource } from '../raft/snapshot-store.js';
+import { isBackupQuery } from './backup-protocol.js';
+import { BackupSource } from './backup-source.js';
 import type { LeaderWork } from './leader-work.js';
 import { PACKED_HEAD_BYTES, type Proposal, proposeEvents } from './proposals.js';
 import { Reads, type ReadWaiter } from './reads.js';
@@ -84,6 +86,9 @@ const ENTRY_BYTES = 64;
 const PAUSE_MICROS = 30_000;
 const PAUSES_FOR_MICROS = 20_000_000;
 const SLICE_TIMER = 'slice';
+/** While a backup is in progress, this timer ends it if its reader has disappeared. */
+const BACKUP_TIMER = 'backup';
+const BACKUP_CHECK_MICROS = 100_000;
 
 /** The timer that checks for expiries, and its minimum interval. */
 export const DUE_TIMER = 'due';
@@ -152,6 +157,7 @@ export class Rsm implements RaftService {
   readonly #host: RsmHost;
   readonly #waiters: Waiters;
   readonly #reads: Reads;
+  readonly #backups: BackupSource;
   #router: RouterPort | undefined;
   #leads = false;
   #ledTerm = 0;
@@ -178,7 +184,15 @@ export class Rsm implements RaftService {
     this.#rule = new SnapshotRule(options.maxRaftState);
     this.#host = host;
     this.#waiters = parts.waiters ?? new Waiters();
-    this.#reads = new Reads(replicated);
+    this.#backups = new BackupSource(replicated);
+    this.#reads = new Reads(replicated, {
+      read: (query, context) => {
+        if (!isBackupQuery(query)) return replicated.machine.read(query, context);
+        // The next turn sets the backup timer, and proposes the entries that a pause has held.
+        host.complete('clock', 'backup');
+        return this.#backups.read(query, context);
+      },
+    });
     this.#time = parts.time ?? new TimeKeeper(replicated, options);
     this.#pace = parts.pace ?? DEFAULT_PACE;
     this.#backlog = new Backlog(host.log, (...entry) => this.#execute(...entry));
@@ -221,6 +235,8 @@ export class Rsm implements RaftService {
     events: RaftEvent[],
   ): readonly Input[] {
     this.beginTurn(turn.now);
+    this.#backups.expire(turn.now);
+    if (this.#backups.isActive) timers.set(BACKUP_TIMER, BACKUP_CHECK_MICROS);
     this.#pauseLimit ??= { until: turn.now + PAUSES_FOR_MICROS, upTo: this.#host.log.lastIndex };
     if (this.#nextSlice !== 'none' && inputs.some(isSlice)) this.#runSlice(turn.now, timers);
     const { sliceBytes, acknowledgesFirst } = this.#pace;
@@ -228,6 +244,7 @@ export class Rsm implements RaftService {
     const taken: SortedInputs = { rest: [], proposals: [], reads: [] };
     const { work } = this.#host;
     for (const input of inputs) {
+      if (input.type === 'timer' && input.timer === BACKUP_TIMER) continue;
       if (isSlice(input) || work?.take(input, turn.now) === true) continue;
       if (input.type === 'message') this.#takeMessage(input.envelope, input, logger, taken);
       else if (input.type === 'timer' && input.timer === DUE_TIMER)
@@ -300,6 +317,7 @@ export class Rsm implements RaftService {
     this.#leads = false;
     this.#confirmed = [];
     this.#host.work?.resigned();
+    this.#backups.clear();
     this.#time.resigned();
     this.#refuse(this.#takeHeld(), 'notLeader');
     this.#refuse(this.#waiters.takeAll(), 'lost');
@@ -479,10 +497,13 @@ export class Rsm implements RaftService {
     proposals.push({ ...TIME_CALLER, entry: encodeTime() });
   }
 
-  /** Returns the proposals for this turn. They are held until the leader knows the log time. */
+  /**
+   * Returns the proposals for this turn. They are held until the leader knows the log time, and
+   * while a backup has paused the group.
+   */
   #stampable(fresh: Proposal[], logger: LoggerPort): readonly Proposal[] {
     const time = this.#time;
-    if (!time.canStamp) {
+    if (!time.canStamp || this.#backups.isPaused) {
       for (const proposal of fresh) this.#hold(proposal);
       return [];
     }

@@ -52,6 +52,22 @@ export interface MemoryUse {
   readonly bufferBytes: number;
 }
 
+/**
+ * `owned`: the group serves the shard. `leaving`: the shard is moving to another group. `arriving`:
+ * the group has a snapshot of the shard, but not the latest entries.
+ */
+export type CopyStage = 'owned' | 'leaving' | 'arriving';
+
+/** A group's copy of a shard. */
+export interface HeldShard {
+  readonly shard: number;
+  /** The configuration in which the shard last moved to or from this group. */
+  readonly configuration: number;
+  readonly stage: CopyStage;
+  /** The shard's `Replicated` state. */
+  readonly content: Pick<StateMachine, 'snapshot'> & { readonly machine: StateMachine };
+}
+
 export interface StateMachine {
   /** Applies a command. `command` is a view, so copy what you keep. Never mutate the result. */
   apply(command: Uint8Array, context: ApplyContext): Uint8Array;
@@ -90,4 +106,11 @@ export interface StateMachine {
    * byte. A new restore may start before this one has ended.
    */
   beginRestore?(): RestoreSink;
+  /**
+   * Called after a restore from a backup. All later versions and fencing tokens must exceed
+   * `floor`, because the cluster that the backup came from has issued more of them since.
+   */
+  raiseVersions?(floor: number): void;
+  /** Only for the state machine of a group: the shards that it has a copy of. */
+  heldShards?(): readonly HeldShard[];
 }

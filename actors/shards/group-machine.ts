@@ -18,13 +18,20 @@ import {
   isSettled,
   type ShardEffect,
   type ShardEvent,
+  type ShardValue,
 } from '../../machines/shards/shard.js';
 import { CLUSTER_VERSION_1 } from '../cluster-version.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { Replicated } from '../rsm/replicated.js';
 import { Sessions } from '../rsm/sessions.js';
-import type { ApplyContext, ReadContext, StateMachine } from '../rsm/state-machine.js';
+import type {
+  ApplyContext,
+  CopyStage,
+  HeldShard,
+  ReadContext,
+  StateMachine,
+} from '../rsm/state-machine.js';
 import { decodeQueries, encodeRefused, encodeResults, REPLY_BYTES_FULL } from '../rsm/wire.js';
 import {
   decodeGroupCommand,
@@ -58,6 +65,13 @@ export interface GroupOptions {
 }
 
 const NOT_EXECUTED = encodeRefused('expired', null);
+
+/** The states in which a shard's copy is incomplete, or is about to be replaced by a newer one. */
+const MOVING_STAGES: Partial<Record<ShardValue, CopyStage>> = {
+  installing: 'arriving',
+  offered: 'leaving',
+  frozen: 'leaving',
+};
 
 export class GroupMachine implements StateMachine {
   readonly gid: GroupId;
@@ -175,6 +189,14 @@ export class GroupMachine implements StateMachine {
     return this.#hasDropped && this.isSettled;
   }
 
+  heldShards(): readonly HeldShard[] {
+    return this.slots.flatMap(({ content, state }, shard) => {
+      if (content === undefined) return [];
+      const stage = MOVING_STAGES[state.value] ?? 'owned';
+      return [{ shard, configuration: state.context.number, stage, content }];
+    });
+  }
+
   snapshot(): Iterable<Uint8Array> {
     this.#hasDropped = false;
     return writeGroupSnapshot(this.#configuration, this.#before, this.slots);
@@ -192,6 +214,9 @@ export class GroupMachine implements StateMachine {
     return groupRestoring(this.slots, emptyOf, ({ configuration, before }) => {
       this.#configuration = configuration;
       this.#before = before;
+      // Only a group restored from a backup has shards in configuration 0. They may come from
+      // several groups.
+      if (configuration.number === 0) this.times.align();
       this.#recount();
     });
   }
@@ -393,8 +418,12 @@ export class GroupMachine implements StateMachine {
 
   /** Each shard has its own session table, which moves with the shard (J3). */
   #empty(shard: Shard): Replicated {
-    const { create, shards, sessionTtlMicros } = this.#options;
-    return new Replicated(create(shard, shards), new Sessions(sessionTtlMicros));
+    const { create, shards } = this.#options;
+    return new Replicated(create(shard, shards), this.newSessions());
+  }
+
+  protected newSessions(): Sessions {
+    return new Sessions(this.#options.sessionTtlMicros);
   }
 
   #recount(): void {

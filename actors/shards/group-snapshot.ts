@@ -17,10 +17,15 @@ const SNAPSHOT_VERSION = 1;
 const END = 0xffff_ffff;
 const SMALL_BYTES = 4096;
 
+/** The parts of a slot that a snapshot holds. */
+type StoredSlot = Pick<ShardSlot, 'state' | 'staged'> & {
+  readonly content: Pick<Replicated, 'snapshot'> | undefined;
+};
+
 export function writeGroupSnapshot(
   configuration: ShardConfiguration,
   before: ShardConfiguration,
-  slots: readonly ShardSlot[],
+  slots: readonly StoredSlot[],
 ): Iterable<Uint8Array> {
   const head = new ByteWriter(4096).u8(SNAPSHOT_VERSION);
   writeConfiguration(head, configuration);

@@ -68,7 +68,7 @@ export class ShardTimes {
       if (hasTime && (awayMicros > 0 || awayMicros <= -SET_MICROS)) {
         content.shift(millisUp(awayMicros));
       }
-      this.#align();
+      this.align();
       return;
     }
     const isFar = awayMicros <= -SET_MICROS || awayMicros > MOVE_MICROS_MAX;
@@ -117,7 +117,7 @@ export class ShardTimes {
    * pauses the shard's clock, and lowering it would make the clock jump ahead. All shards therefore
    * take the largest offset.
    */
-  #align(): void {
+  align(): void {
     const all = this.#serving();
     if (all.length < this.#slots.length) return;
     const largest = all.reduce((most, it) => Math.max(most, it.offsetMicros), -Infinity);

@@ -27,6 +27,7 @@ import {
   knownGroup,
   newGroup,
   nodesOn,
+  RECOVERY_HINT,
   replicaNumber,
   replicaState,
   type StoreLayout,
@@ -276,7 +277,10 @@ function admitServer(layout: StoreLayout, server: StoreServer): StoreLayout {
         ? 'restore that directory or, if it'
         : `give this server a name of its own (--name) or, if the server at ${known.place}`;
     const remedy = `${first} is lost for good, run: conclave admin replace ${name} ${name}`;
-    refuse(`server '${name}' is known with another data directory: ${remedy}`, 'REFUSED');
+    refuse(
+      `server '${name}' is known with another data directory: ${remedy}; ${RECOVERY_HINT}`,
+      'REFUSED',
+    );
   }
   if (known.disk === disk && known.place === place) return layout;
   // The server may have received replicas after its disk was declared lost. Those replicas may also
@@ -361,7 +365,12 @@ export function whyNoMajority(
     return isLost(layout, node) || unreachable.includes(serverOf(layout, node) ?? '');
   });
   if (2 * down.length < voters.length) return undefined;
-  return `${groupTitle(gid)} has no majority without ${down.join(', ')}: start their servers first`;
+  const problem = `${groupTitle(gid)} has no majority without ${down.join(', ')}`;
+  // A group that is only starting holds no data, and wanted voters are not needed to serve.
+  const group = groupOf(layout, gid);
+  const isDown =
+    group?.state !== 'starting' && group && `${committedVoters(group)}` === `${voters}`;
+  return `${problem}: start their servers first${isDown ? `; ${RECOVERY_HINT}` : ''}`;
 }
 
 /**

@@ -16,6 +16,9 @@ export const CONTROLLER_GROUP: GroupId = 0;
  */
 export const LAYOUT_VERSION = 2;
 
+/** Ends the messages about a group without a majority. */
+export const RECOVERY_HINT = "if most servers are lost for good, see 'conclave recover --help'";
+
 export interface GroupLayout {
   readonly gid: GroupId;
   /** The initial voters of this generation. The first name identifies the generation. */

@@ -8,6 +8,13 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import type { StoreLayout } from '../../machines/topology/layout.js';
+import {
+  assertRestoreFits,
+  type PendingRestore,
+  pendingRestoreFor,
+  readPendingRestore,
+  writePendingRestore,
+} from '../backup/pending-restore.js';
 import { Certificates } from '../gateway/certificates.js';
 import { IdentityFile } from '../gateway/identity-file.js';
 import { isLoopback, PEER_PORT, parsePlace } from '../gateway/place.js';
@@ -28,16 +35,20 @@ import {
   introductionIn,
   type Member,
   type PeerReply,
+  restoreToAdopt,
   type StoreSize,
   type Workload,
   whyIncompatible,
   withVersionChecked,
 } from './introduction.js';
 import { assertNamed, type JoinOptions } from './join-check.js';
+import { answerRestoreQuestion, copyRestore, RESTORE_QUESTION } from './restore-transfer.js';
 
 export interface BootstrapOptions extends JoinOptions {
   readonly dataDir: string;
   readonly wishes: StoreSize;
+  /** The number of shards, if it was given. A restored backup overrides only the default. */
+  readonly shards?: number | undefined;
   readonly workload?: Workload;
   /** Aborts the bootstrap, which then rejects with the signal's reason. */
   readonly signal: AbortSignal | undefined;
@@ -91,7 +102,8 @@ function transportOf({ certs }: JoinOptions): Transport {
 }
 
 /** Throws `USAGE` before the directory is changed, so that it still opens as it did before. */
-function assertUsable({ dataDir, workload }: BootstrapOptions): void {
+function assertUsable({ dataDir, workload, shards }: BootstrapOptions): void {
+  pendingRestoreFor(dataDir, { content: workload?.content, shards });
   if (hasLayout(dataDir, 'group')) {
     throw usage(
       `${dataDir} holds one unsharded group, which cannot span servers. It is unchanged: open it ` +
@@ -194,6 +206,8 @@ class Bootstrap {
   #self: Introduction;
   #reported = '';
   #askedAt = 0;
+  /** Whether this server has tried to copy a peer's backup. */
+  #hasCopied = false;
   /** The latest reason for waiting, and when it first appeared. */
   #waiting = { message: '', since: 0 };
 
@@ -225,12 +239,15 @@ class Bootstrap {
       cluster: hasStore ? randomUUID().slice(0, 8) : null,
     };
     if (own !== undefined) this.#find(own.place, own.name);
+    this.#announce(readPendingRestore(given.dataDir));
   }
 
   async run(): Promise<Membership> {
     const { signal } = this.#given;
-    const answerer: Answerer = async ({ type }) => {
+    const answerer: Answerer = async (question) => {
+      const { type } = question;
       if (type === 'join') throw new Error('it is still starting');
+      if (type === RESTORE_QUESTION) return answerRestoreQuestion(this.#given.dataDir, question);
       return this.#self;
     };
     const listener = await openBootstrapListener(
@@ -305,6 +322,8 @@ class Bootstrap {
   async #step(replies: ReadonlyMap<string, PeerReply>): Promise<Membership | undefined> {
     const problem = whyIncompatible(this.#self, replies, ({ cluster }) => cluster !== null);
     if (problem !== undefined) throw usage(problem);
+    const offer = restoreToAdopt(this.#self, replies);
+    if (offer !== undefined) return this.#adopt(offer.place, offer.restore as PendingRestore);
     const checked = [...replies].map(
       ([at, it]) => [at, withVersionChecked(this.#self, it)] as const,
     );
@@ -322,6 +341,36 @@ class Bootstrap {
       case 'join':
         return await this.#join(decision.cluster, decision.place);
     }
+  }
+
+  /** Takes over a peer's pending restore, and copies the backup unless this server has it. */
+  async #adopt(from: string, restore: PendingRestore): Promise<undefined> {
+    const { dataDir, workload, shards, signal, warn } = this.#given;
+    assertRestoreFits(dataDir, restore, { content: workload?.content, shards });
+    if (this.#self.restore !== undefined) writePendingRestore(dataDir, restore);
+    else {
+      if (!this.#hasCopied) warn(`copying the restored backup from ${from}`);
+      this.#hasCopied = true;
+      const source = {
+        transport: this.#transport,
+        place: this.#places.get(from) as Place,
+        restore,
+      };
+      try {
+        await copyRestore(dataDir, source, signal);
+      } catch (error) {
+        this.#reportWaiting(`cannot copy the restored backup from ${from}: ${messageOf(error)}`);
+        return undefined;
+      }
+    }
+    this.#announce(restore);
+    return undefined;
+  }
+
+  #announce(restore: PendingRestore | undefined): void {
+    if (restore === undefined) return;
+    const wishes = { ...this.#self.wishes, shards: restore.shards };
+    this.#self = { ...this.#self, restore, wishes };
   }
 
   /**

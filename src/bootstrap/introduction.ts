@@ -30,7 +30,15 @@ export interface Workload {
   readonly code?: string | undefined;
 }
 
+/** The part of a `PendingRestore` on which all initial members must agree. */
+export interface RestoreIdentity {
+  readonly checksum: string;
+  readonly versionFloor: number;
+}
+
 export interface Introduction extends Workload {
+  /** The backup from which the server wants to create the cluster, if any. */
+  readonly restore?: RestoreIdentity | undefined;
   /** The server has finished its start. */
   readonly isServing?: boolean;
   /** The cluster version that the server uses. Release 0.1.0 does not send it. */
@@ -79,6 +87,12 @@ export function decide(
     else if (it.instance !== self.instance) others.push([place, it]);
   }
   const member = others.find(([, { cluster }]) => cluster !== null);
+  if (member !== undefined && self.restore !== undefined && member[1].cluster !== self.consent) {
+    return wait(
+      `this server is restored from a backup, but ${member[0]} already belongs to a cluster: ` +
+        "stop that server and empty its data directory, or empty this server's to join it",
+    );
+  }
   if (member !== undefined) return joining(member, others);
   for (const [at, other] of others) {
     const why = whyApart(self, other);
@@ -141,12 +155,43 @@ function whyApart(self: Introduction, other: Introduction): string | undefined {
   if (other.list.join() !== self.list.join()) {
     return `it was started with another list, ${other.list.join(',')}: use the same --join`;
   }
+  const backups = restoreDifference(self.restore, other.restore);
+  if (backups !== undefined) return backups;
   for (const what of ['groups', 'replicas', 'shards'] as const) {
     const [own, its] = [self.wishes[what], other.wishes[what]];
     if (own !== its)
       return `it was started with --${what} ${its}, not ${own}: use the same value on every server`;
   }
   return other.name === null ? 'it has not yet matched its own address in --join' : undefined;
+}
+
+function restoreDifference(own?: RestoreIdentity, its?: RestoreIdentity): string | undefined {
+  if (own?.checksum === its?.checksum && own?.versionFloor === its?.versionFloor) return undefined;
+  if (own !== undefined && its !== undefined && own.checksum !== its.checksum) {
+    return 'it is restored from other data: keep one restored directory, and empty the others';
+  }
+  return 'the restored backup is still being copied between the two servers';
+}
+
+/**
+ * Finds the peer whose pending restore this server should take over. A server without a backup
+ * copies one, and servers with the same backup adopt the highest version floor among them.
+ */
+export function restoreToAdopt(
+  self: Introduction,
+  replies: ReadonlyMap<string, PeerReply>,
+): { readonly place: string; readonly restore: RestoreIdentity } | undefined {
+  const offers = [...replies].flatMap(([place, it]) => {
+    if ('failure' in it || it.restore === undefined || `${it.list}` !== `${self.list}`) return [];
+    return [{ place, restore: it.restore }];
+  });
+  const [best] = offers.toSorted((a, b) => b.restore.versionFloor - a.restore.versionFloor);
+  const hasCluster = [...replies.values()].some((it) => 'cluster' in it && it.cluster !== null);
+  if (best === undefined || hasCluster || self.consent !== null) return undefined;
+  if (offers.some(({ restore }) => restore.checksum !== best.restore.checksum)) return undefined;
+  if (self.restore === undefined) return best;
+  const isSame = self.restore.checksum === best.restore.checksum;
+  return isSame && self.restore.versionFloor < best.restore.versionFloor ? best : undefined;
 }
 
 function workloadDifference(self: Workload, other: Workload): string | undefined {

@@ -1,5 +1,6 @@
 /** Validates the cluster options and finds the server's cluster, before the store starts. */
 
+import { RECOVERY_HINT } from '../../machines/topology/layout.js';
 import { Certificates } from '../gateway/certificates.js';
 import type { Content } from '../replicas/options.js';
 import {
@@ -33,7 +34,8 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   if (join === undefined) {
     const known = dataDir === undefined ? undefined : readClusterFile(dataDir);
     if (known !== undefined) {
-      throw usage(`${dataDir} belongs to cluster member '${known.name}': give the same --join`);
+      const remedy = `give the same --join; ${RECOVERY_HINT}`;
+      throw usage(`${dataDir} belongs to cluster member '${known.name}': ${remedy}`);
     }
     if ([certs, peerPort, name, advertise].every((it) => it === undefined)) return undefined;
     throw usage('--certs, --peer-port, --name and --advertise need --join, the list of servers');

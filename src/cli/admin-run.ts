@@ -1,5 +1,6 @@
 /** Runs `conclave admin`: sends a command to a running server and prints the reply. */
 import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
+import { RECOVERY_HINT } from '../../machines/topology/layout.js';
 import { askServer, type ServerAddress } from '../redis/admin/admin-client.js';
 import { parseAdminRequest } from '../redis/admin/admin-request.js';
 import { isLoopback, plainHost } from '../redis/server/addresses.js';
@@ -16,8 +17,12 @@ const CONTINUES = 'a change that has begun continues: repeat the command to wait
 export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
   // Report invalid arguments before connecting.
-  const { verb } = parseAdminRequest(operands);
+  const request = parseAdminRequest(operands);
+  const { verb } = request;
   const address = addressOf(values, output);
+  if (request.verb === 'backup') {
+    return (await import('./backup-run.js')).runBackup(address, request.file, invocation);
+  }
   const text = await askServer(address, operands, signal).catch((error) => {
     if (signal.aborted && !READ_ONLY.includes(verb)) output.note(CONTINUES);
     throw error;
@@ -93,6 +98,7 @@ function showStatus(output: Output, status: Status): void {
     const aliveCount = replicas.filter(({ isAlive }) => isAlive).length;
     const answering = `${aliveCount} of ${replicas.length} replicas are up`;
     output.print(`no leader of group ${group} is reachable from this server: ${answering}`);
+    if (servers !== undefined && 2 * aliveCount <= replicas.length) output.print(RECOVERY_HINT);
   }
   if (lostShards !== undefined) {
     output.print(

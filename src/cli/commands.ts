@@ -12,7 +12,9 @@ import { check } from './commands/check.js';
 import { demo } from './commands/demo.js';
 import { type MapReduceInvocation, mapreduce } from './commands/mapreduce.js';
 import { proof } from './commands/proof.js';
+import { recover } from './commands/recover.js';
 import { replay } from './commands/replay.js';
+import { restore } from './commands/restore.js';
 import { serve } from './commands/serve.js';
 import { sim } from './commands/sim.js';
 import { viz } from './commands/viz.js';
@@ -22,6 +24,14 @@ export const COMMANDS: readonly CommandSpec[] = [
   defineCommand({ ...mapreduce, run: runMapReduceMode }),
   defineCommand({ ...serve, run: async (it) => (await import('./serve-run.js')).runServer(it) }),
   defineCommand({ ...admin, run: async (it) => (await import('./admin-run.js')).runAdmin(it) }),
+  defineCommand({
+    ...restore,
+    run: async (it) => (await import('./restore-run.js')).runRestore(it),
+  }),
+  defineCommand({
+    ...recover,
+    run: async (it) => (await import('./recover-run.js')).runRecover(it),
+  }),
   defineCommand({ ...cert, run: async (it) => (await import('./cert-run.js')).runCert(it) }),
   defineCommand({ ...sim, run: async (it) => (await import('./sim-run.js')).runSim(it) }),
   defineCommand({

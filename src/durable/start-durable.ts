@@ -2,12 +2,14 @@
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import { COUNT, idOf, LIST, type View } from '../../actors/durable/protocol.js';
+import type { BackupInfo } from '../backup/backup-file.js';
+import type { BackupDestination } from '../backup/save-backup.js';
 import { KvStore, openStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import type { Replicas } from '../replicas/replicas.js';
 import type { RequestOptions } from '../rsm/asker.js';
 import { groupClient } from '../rsm/replica-group.js';
 import type { ShardedSystem } from '../shards/sharded-system.js';
-import { abortableStart, signalOf } from '../support/aborted.js';
+import { type Abortable, abortableStart, signalOf } from '../support/aborted.js';
 import { type ConclaveError, messageOf, usage } from '../support/errors.js';
 import { THREAD_LOOP } from '../support/event-loop.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
@@ -140,6 +142,7 @@ export class Durable<M extends Machines = Machines> {
   /** The URL of the visualizer, with the option `visualize`. It contains a secret token. */
   readonly visualizerAddress: string | undefined;
   readonly #backend: Backend;
+  readonly #backup: KvStore['backup'];
   readonly #closeStore: () => Promise<void>;
   #closing: Promise<void> | undefined;
 
@@ -167,6 +170,7 @@ export class Durable<M extends Machines = Machines> {
     endpoint.onMessage = ({ payload }) => host.notified(Number.parseInt(stringOf(payload), 10));
     this.machines = machines;
     this.store = store;
+    this.#backup = (destination, options) => store.backup(destination, options);
     this.#backend = { host, timeoutMs, assertCapacity: () => replicas.capacity?.assert() };
     replicas.health.collectors.push(durableMetrics(host, (...call) => this.count(...call)));
     this.visualizerAddress = visualizer?.address;
@@ -251,6 +255,16 @@ export class Durable<M extends Machines = Machines> {
     }
     states.delete('');
     return { total, failed, states: Object.fromEntries(states) };
+  }
+
+  /**
+   * Writes a backup of all instances to a file or a stream; see `KvStore.backup`.
+   *
+   * @example
+   * await durable.backup('durable.backup');
+   */
+  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
+    return this.#backup(destination, options);
   }
 
   /**

@@ -1,4 +1,9 @@
 /** The classes, constants and types that `src/index.ts` and `lazy.ts` both export. */
+export type { BackupInfo } from '../backup/backup-file.js';
+export type { RecoverOptions, RecoveryResult } from '../backup/recover.js';
+export type { RestoreOptions, VerifyOptions } from '../backup/restore.js';
+export type { BackupDestination } from '../backup/save-backup.js';
+export type { RecoveryReport } from '../backup/stopped-store.js';
 export {
   type CheckOptions,
   type CheckResult,

@@ -41,6 +41,18 @@ export const startTelemetry: typeof Conclave.startTelemetry = lazily(
   async () => (await import('../telemetry/telemetry.js')).startTelemetry,
 );
 
+export const restore: typeof Conclave.restore = lazily(
+  async () => (await import('../backup/restore.js')).restore,
+);
+
+export const verifyBackup: typeof Conclave.verifyBackup = lazily(
+  async () => (await import('../backup/restore.js')).verifyBackup,
+);
+
+export const recover: typeof Conclave.recover = lazily(
+  async () => (await import('../backup/recover.js')).recover,
+);
+
 export const mapReduce: typeof Conclave.mapReduce = lazily(
   async () => (await import('../mapreduce/job/job.js')).mapReduce,
 );

@@ -1,5 +1,9 @@
 /** `startStore()`: the key/value store, replicated on worker threads, in one group or in shards. */
 
+import type { BackupInfo } from '../backup/backup-file.js';
+import { readPendingRestore } from '../backup/pending-restore.js';
+import type { BackupDestination } from '../backup/save-backup.js';
+import { backUp, subjectOf } from '../backup/take-backup.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../bootstrap/join-check.js';
 import { joinCluster } from '../bootstrap/join-cluster.js';
 import type { CapacityMonitor } from '../replicas/capacity.js';
@@ -90,7 +94,8 @@ export async function openStore(
 ): Promise<{ readonly replicas: Replicas; readonly sharded: ShardedSystem | undefined }> {
   const { replicas, ...rest } = options;
   const { groups, shards, join, dataDir, balanceMs, certs, peerPort, name, advertise } = rest;
-  const isAsked = (groups ?? shards ?? join) !== undefined;
+  const isAsked =
+    (groups ?? shards ?? join) !== undefined || readPendingRestore(dataDir)?.isSharded === true;
   if (!isAsked && (dataDir === undefined || !hasLayout(dataDir, 'shards'))) {
     const unused = { balanceMs, certs, peerPort, name, advertise };
     warnOfUnknownOptions('a store without groups, shards or join', unused as object, GROUP_OPTIONS);
@@ -196,6 +201,18 @@ export class KvStore {
   /** Restarts a replica from its data on disk. Requires `dataDir`. */
   restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return this.#replicas.restart(node, options);
+  }
+
+  /**
+   * Writes a consistent backup of the whole store to a file or a stream, while the store serves.
+   * The backup has every write that was acknowledged before the call. Rejects with `OUTPUT` if it
+   * cannot be written, and with `TIMEOUT` if a group has no leader.
+   *
+   * @example
+   * await store.backup('store.backup');
+   */
+  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
+    return backUp(subjectOf(this.#replicas, this.#sharded), destination, options);
   }
 
   /** Releases the clerks' locks and stops cleanly. Pending operations reject with `CLOSED`. */

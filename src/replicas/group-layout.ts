@@ -5,6 +5,8 @@
  */
 
 import { join } from 'node:path';
+import { installRestore } from '../backup/install-restore.js';
+import { pendingRestoreFor } from '../backup/pending-restore.js';
 import {
   assertContent,
   assertLayoutKind,
@@ -29,6 +31,8 @@ interface Layout {
 
 export class SingleGroupLayout implements ReplicaLayout {
   readonly serverCount = 1;
+  /** See `Content.name`. */
+  readonly content: string;
   readonly #dataDir: string | undefined;
   #layout: Layout;
 
@@ -39,17 +43,15 @@ export class SingleGroupLayout implements ReplicaLayout {
    */
   constructor(dataDir: string | undefined, names: readonly string[], content: string) {
     this.#dataDir = dataDir;
-    const found = dataDir === undefined ? undefined : read(dataDir);
+    this.content = content;
+    const restore = pendingRestoreFor(dataDir, { content, shards: 1 });
+    const found = dataDir === undefined ? undefined : readGroupLayout(dataDir);
     this.#layout = found ?? { version: VERSION, founders: names, nodes: names, content };
-    if (dataDir === undefined || found === undefined) {
-      this.setNodes(names);
-      return;
-    }
-    assertContent(dataDir, found.content, content);
-    if (isSame(names, found.nodes) || isSame(names, found.founders)) return;
-    const change = content === 'raft' ? ', then use addNode, changeMembership and removeNode' : '';
-    const message = `${dataDir} has the nodes ${found.nodes.join(', ')}, not ${names.join(', ')}`;
-    throw usage(`${message}: start it with those${change}`);
+    if (dataDir === undefined || found === undefined) this.setNodes(names);
+    else assertIs(dataDir, found, names, content);
+    if (dataDir === undefined || restore === undefined) return;
+    const groups = [{ gid: 1, founders: this.founders }];
+    installRestore(dataDir, restore, { isSharded: false, groups, isHere: this.isHere });
   }
 
   get nodes(): readonly string[] {
@@ -78,13 +80,22 @@ export class SingleGroupLayout implements ReplicaLayout {
   }
 }
 
-function read(dataDir: string): Layout | undefined {
+/** Returns undefined if the directory is new. Throws the errors of `readLayoutFile`. */
+export function readGroupLayout(dataDir: string): Layout | undefined {
   assertLayoutKind(dataDir, 'group');
   const path = join(dataDir, LAYOUT_FILES.group);
   return readLayoutFile<Layout>(path, VERSION, ({ founders, nodes, content }) => {
     if (!Array.isArray(founders) || !Array.isArray(nodes)) throw new Error('it names no nodes');
     return { version: VERSION, founders, nodes, ...(content !== undefined && { content }) };
   });
+}
+
+function assertIs(dataDir: string, found: Layout, names: readonly string[], content: string): void {
+  assertContent(dataDir, found.content, content);
+  if (isSame(names, found.nodes) || isSame(names, found.founders)) return;
+  const change = content === 'raft' ? ', then use addNode, changeMembership and removeNode' : '';
+  const message = `${dataDir} has the nodes ${found.nodes.join(', ')}, not ${names.join(', ')}`;
+  throw usage(`${message}: start it with those${change}`);
 }
 
 function isSame(a: readonly string[], b: readonly string[]): boolean {

@@ -4,7 +4,7 @@
  * acknowledged results can change too, and the user must be warned.
  */
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readLayoutFile, writeLayoutFile } from '../storage/layout-file.js';
 import { localPath } from '../support/user-module.js';
@@ -18,6 +18,11 @@ interface Recorded {
   readonly sha256: string;
   /** Every replica closed with a snapshot of all operations, so a restart replays none. */
   readonly isSnapshotted: boolean;
+}
+
+/** Whether `startReplicated` has run in this directory. */
+export function hasCodeRecord(dataDir: string): boolean {
+  return existsSync(join(dataDir, FILE));
 }
 
 export class CodeRecord {

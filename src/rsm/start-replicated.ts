@@ -4,6 +4,9 @@
  */
 
 import { once } from 'node:events';
+import type { BackupInfo } from '../backup/backup-file.js';
+import type { BackupDestination } from '../backup/save-backup.js';
+import { backUp, subjectOf } from '../backup/take-backup.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../bootstrap/join-check.js';
 import { joinCluster } from '../bootstrap/join-cluster.js';
 import type { CapacityMonitor } from '../replicas/capacity.js';
@@ -306,6 +309,16 @@ export class ReplicatedMachine {
    */
   snapshot(options?: Abortable): Promise<void> {
     return abortableCall('snapshot', options, () => this.#withCause(this.#snapshotWholeLog()));
+  }
+
+  /**
+   * Writes a backup of the state to a file or a stream; see `KvStore.backup`.
+   *
+   * @example
+   * await bank.backup('bank.backup');
+   */
+  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
+    return backUp(subjectOf(this.#replicas, this.#cluster), destination, options);
   }
 
   /** The name of the current leader. Rejects with `TIMEOUT` if there is none for 30 s. */

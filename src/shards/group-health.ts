@@ -11,6 +11,7 @@ import {
   groupTitle,
   hasJoined,
   LAYOUT_VERSION,
+  RECOVERY_HINT,
 } from '../../machines/topology/layout.js';
 import { isRepairing } from '../../machines/topology/repair.js';
 import type { Replicas } from '../replicas/replicas.js';
@@ -120,5 +121,7 @@ async function whyWaiting({ placement, replicas }: StartingStore): Promise<strin
     return `${groupTitle(gid)} (${why})`;
   });
   const awaited = reasons.join(' and for ') || 'the groups to receive their shards';
-  return `not ready: waiting for ${awaited}`;
+  const lacksMajority = leaderless.some(({ nodes, answers }) => 2 * answers.length <= nodes.length);
+  const hint = lacksMajority && placement.isInCluster ? `; ${RECOVERY_HINT}` : '';
+  return `not ready: waiting for ${awaited}${hint}`;
 }

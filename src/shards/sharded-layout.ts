@@ -19,6 +19,8 @@ import {
   type StoreServer,
 } from '../../machines/topology/layout.js';
 import { serversForGroup } from '../../machines/topology/placement.js';
+import { installRestore } from '../backup/install-restore.js';
+import { pendingRestoreFor } from '../backup/pending-restore.js';
 import { REPLICAS } from '../replicas/options.js';
 import type { ReplicaLayout } from '../replicas/replicas.js';
 import {
@@ -106,11 +108,14 @@ export class ShardedLayout implements ReplicaLayout {
     this.#dataDir = dataDir;
     this.#server = asked.member?.name;
     if (dataDir !== undefined) assertLayoutKind(dataDir, 'shards');
+    const restore = pendingRestoreFor(dataDir, asked);
     const found = dataDir === undefined ? undefined : readStoreLayout(dataDir);
-    this.#layout = found ?? made(asked);
+    this.#layout = found ?? made({ ...asked, shards: asked.shards ?? restore?.shards });
     this.isNew = found === undefined;
     if (found === undefined) this.replace(this.#layout);
     else assertIs(dataDir as string, found, asked);
+    if (dataDir === undefined || restore === undefined) return;
+    installRestore(dataDir, restore, { isSharded: true, groups: this.groups, isHere: this.isHere });
   }
 
   get current(): StoreLayout {

@@ -18,7 +18,7 @@ import { holdDirectory, isLockName } from './process-lock.js';
 
 /** The file that makes a directory the member of a cluster; see `src/bootstrap/cluster-file.ts`. */
 export const CLUSTER_FILE = 'cluster.json';
-const VERSION_FILE = 'conclave-data.json';
+export const VERSION_FILE = 'conclave-data.json';
 export const ACTORS = 'actors';
 /** Longer encoded names are shortened with a hash. File systems allow 255 bytes. */
 const NAME_LENGTH_MAX = 160;
@@ -134,16 +134,9 @@ function checkVersion(directory: string): number {
   const path = join(directory, VERSION_FILE);
   const names = readdirSync(directory).filter((name) => !OF_SYSTEM.includes(name));
   if (names.includes(VERSION_FILE)) {
-    const version = readVersion(path);
-    if (isSupportedVersion(version)) {
-      const isKept = version === CLUSTER_VERSION || names.includes(CLUSTER_FILE);
-      return isKept ? version : writeVersion(path);
-    }
-    throw new ConclaveError(
-      'DATA_VERSION',
-      `${directory} was written by version ${version} of the data format, this release has ` +
-        `${CLUSTER_VERSION}; use the release that wrote it, or another directory`,
-    );
+    const version = supportedVersionOf(directory);
+    const isKept = version === CLUSTER_VERSION || names.includes(CLUSTER_FILE);
+    return isKept ? version : writeVersion(path);
   }
   if (names.some((name) => !isLockName(name) && !name.endsWith(TEMPORARY_SUFFIX))) {
     throw new ConclaveError(
@@ -157,7 +150,25 @@ function checkVersion(directory: string): number {
   return writeVersion(path);
 }
 
-function writeVersion(path: string): number {
+/** Reads a directory's version without changing it. Throws `DATA_VERSION` or `DATA_CORRUPT`. */
+export function supportedVersionOf(directory: string): number {
+  const version = readVersion(join(directory, VERSION_FILE));
+  if (isSupportedVersion(version)) return version;
+  throw new ConclaveError(
+    'DATA_VERSION',
+    `${directory} was written by version ${version} of the data format, this release has ` +
+      `${CLUSTER_VERSION}; use the release that wrote it, or another directory`,
+  );
+}
+
+/** Whether an entry can exist in a directory that has never held any data. */
+export function isUnusedEntry(directory: string, name: string): boolean {
+  if (name === ACTORS) return readdirSync(join(directory, name)).length === 0;
+  const isOurs = name === VERSION_FILE || isLockName(name) || name.endsWith(TEMPORARY_SUFFIX);
+  return isOurs || OF_SYSTEM.includes(name);
+}
+
+export function writeVersion(path: string): number {
   const content = JSON.stringify({ format: 'conclave-data', version: CLUSTER_VERSION });
   writeFileAtomic(path, [Buffer.from(`${content}\n`)], PRIVATE_FILE);
   return CLUSTER_VERSION;

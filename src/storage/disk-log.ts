@@ -63,7 +63,11 @@ const SNAPSHOT_SYNC_BYTES = 256 * 1024;
  * to be recovered in the same directory. Log recovery syncs the directory, so this function can
  * skip that sync. Throws `STORAGE`.
  */
-export function openDiskSnapshots(directory: string, isLogAhead = false): StoredSnapshots {
+export function openDiskSnapshots(
+  directory: string,
+  isLogAhead = false,
+  syncBytes = SNAPSHOT_SYNC_BYTES,
+): StoredSnapshots {
   const path = join(directory, SNAPSHOTS);
   try {
     mkdirSync(path, { recursive: true, mode: PRIVATE_DIRECTORY });
@@ -78,7 +82,7 @@ export function openDiskSnapshots(directory: string, isLogAhead = false): Stored
     files: new NodeFiles(path, SNAPSHOT_NAME),
     crc: crc32,
     randomId: () => randomBytes(SNAPSHOT_ID_BYTES),
-    syncBytes: SNAPSHOT_SYNC_BYTES,
+    syncBytes,
     writeBehind: (path) => new WriteBehind(path),
   });
 }

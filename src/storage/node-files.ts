@@ -31,7 +31,7 @@ import { removeFile, renameFile } from './held-files.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { SyncThread } from './sync-thread.js';
 
-const SEGMENT_NAME = /^\d{8,}\.log$/;
+export const SEGMENT_NAME = /^\d{8,}\.log$/;
 const UNNAMED = /^segment-[0-9a-f]+\.tmp$/;
 /**
  * Preallocation writes chunks of this size. After each chunk it pauses for `PAUSE_FACTOR` times the

@@ -51,9 +51,12 @@ export const admin = {
       'shard pauses briefly. Redis clients can send the same verbs with CONCLAVE.ADMIN.',
     'Ctrl-C does not cancel a change that has started. It is safe to repeat a change at any ' +
       'server, except add-replica without COUNT, which may add a second replica.',
+    "'conclave restore' creates a new cluster from a backup. If a majority of the servers is lost " +
+      "for good, no change can succeed: see 'conclave recover --help'.",
   ],
   examples: [
     { line: 'admin status', does: 'show leaders and shard assignments' },
+    { line: 'admin backup store.backup', does: 'back up the store while it serves' },
     { line: 'admin join 3', does: 'add group 3 and rebalance the shards' },
     { line: 'admin move 4,5 1', does: 'move shards 4 and 5 to group 1' },
   ],

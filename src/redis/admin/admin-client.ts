@@ -21,11 +21,20 @@ export interface ServerAddress extends SocketAddress {
  * Conclave server listens at the address, with `CLOSED` if the connection closes before the reply,
  * and with the signal's reason if aborted. An error reply rejects with its own code, or `REFUSED`.
  */
-export async function askServer(
+export function askServer(
   address: ServerAddress,
   words: readonly string[],
   signal: AbortSignal,
 ): Promise<string> {
+  return withServer(address, signal, (ask) => ask(words));
+}
+
+/** Like `askServer`, for several commands in sequence on one connection. */
+export async function withServer<T>(
+  address: ServerAddress,
+  signal: AbortSignal,
+  use: (ask: (words: readonly string[]) => Promise<string>) => Promise<T>,
+): Promise<T> {
   signal.throwIfAborted();
   const { password } = address;
   const socket = dial(address);
@@ -35,11 +44,13 @@ export async function askServer(
     await connected(socket, address);
     const line = new Line(socket, address);
     if (password !== undefined) await line.ask(['AUTH', password]);
-    const command = ['CONCLAVE.ADMIN', ...words];
-    return await line.ask(command).catch(async (error: unknown) => {
-      if (!messageOf(error).startsWith('NOAUTH ')) throw error;
-      await authenticateWithToken(line, socket);
-      return line.ask(command);
+    return await use((words) => {
+      const command = ['CONCLAVE.ADMIN', ...words];
+      return line.ask(command).catch(async (error: unknown) => {
+        if (!messageOf(error).startsWith('NOAUTH ')) throw error;
+        await authenticateWithToken(line, socket);
+        return line.ask(command);
+      });
     });
   } catch (error) {
     signal.throwIfAborted();
@@ -101,6 +112,7 @@ class Line {
 
   ask(words: readonly string[]): Promise<string> {
     return new Promise((resolve, reject) => {
+      if (this.#socket.destroyed) throw new ConclaveError('CLOSED', GONE);
       this.#asked = { resolve, reject };
       const parts = words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`);
       this.#socket.write(`*${parts.length}\r\n${parts.join('')}`);

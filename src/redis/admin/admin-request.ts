@@ -12,6 +12,7 @@ export type AdminRequest =
   | { readonly verb: 'add-replica'; readonly gid: GroupId; readonly count: number | undefined }
   | { readonly verb: 'remove-replica'; readonly gid: GroupId; readonly node: string }
   | { readonly verb: 'snapshot'; readonly gid: GroupId }
+  | { readonly verb: 'backup'; readonly file: string }
   | { readonly verb: 'servers' }
   | { readonly verb: 'drain' | 'undrain' | 'remove'; readonly server: string }
   | { readonly verb: 'replace'; readonly server: string; readonly by: string }
@@ -53,6 +54,7 @@ export const ADMIN_VERBS: readonly VerbRow[] = [
   row('add-replica', 'GID [COUNT]', [1, 2], 'add a replica, unless the group already has COUNT'),
   row('remove-replica', 'GID NODE', [2, 2], 'take a replica out of its group and stop it'),
   row('snapshot', 'GID', [1, 1], "make this server's replicas of a group write snapshots"),
+  row('backup', 'FILE', [1, 1], 'write a backup of the store to FILE, or with - to stdout'),
   row('servers', '', [0, 0], 'show the servers and their replicas'),
   row('drain', 'SERVER', [1, 1], "move a server's replicas to the other servers"),
   row('undrain', 'SERVER', [1, 1], 'cancel a drain or a replace'),
@@ -96,6 +98,8 @@ export function parseAdminRequest(words: readonly string[]): AdminRequest {
     }
     case 'snapshot':
       return { verb, gid: groupOrController(first) };
+    case 'backup':
+      return { verb, file: first };
     case 'servers':
       return { verb };
     case 'drain':

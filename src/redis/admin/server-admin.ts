@@ -5,11 +5,13 @@ import {
   type ShardConfiguration,
   shardsOf,
 } from '../../../machines/shards/configuration.js';
+import { subjectOf, takeBackup } from '../../backup/take-backup.js';
 import type { Peers } from '../../shards/peers.js';
 import { ALONE, type ShardAdmin } from '../../shards/shard-admin.js';
 import type { ShardedSystem } from '../../shards/sharded-system.js';
 import { usage } from '../../support/errors.js';
 import { type AdminRequest, type JoiningGroup, parseAdminRequest } from './admin-request.js';
+import { BackupDownloads } from './backup-download.js';
 
 export interface ServerOwner {
   /** Opens a port for the group if each group has its own. Otherwise does nothing. */
@@ -22,15 +24,19 @@ export class ServerAdmin {
   readonly #store: ShardedSystem;
   readonly #admin: ShardAdmin;
   readonly #owner: ServerOwner;
+  readonly #downloads: BackupDownloads;
 
   constructor(store: ShardedSystem, owner: ServerOwner) {
     this.#store = store;
     this.#admin = store.adminWith({ idempotent: true });
     this.#owner = owner;
+    this.#downloads = new BackupDownloads(() => takeBackup(subjectOf(store.replicas, store)));
   }
 
   /** Resolves with `OK` or a JSON document. Rejects with `USAGE` or an error of `ShardAdmin`. */
   async execute(words: readonly string[]): Promise<string> {
+    const download = this.#downloads.execute(words);
+    if (download !== undefined) return download;
     const request = parseAdminRequest(words);
     if (request.verb === 'query') return JSON.stringify(await this.#query(request.number));
     if (request.verb === 'servers') return JSON.stringify(await this.#fleet.measure());
@@ -43,6 +49,8 @@ export class ServerAdmin {
     switch (request.verb) {
       case 'status':
         return;
+      case 'backup':
+        throw usage("the server writes no files for a client: run 'conclave admin backup FILE'");
       case 'stop':
         this.#owner.stopSoon();
         return;

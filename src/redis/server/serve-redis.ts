@@ -5,6 +5,9 @@
 
 import { createHash } from 'node:crypto';
 import type { GroupId } from '../../../machines/shards/configuration.js';
+import type { BackupInfo } from '../../backup/backup-file.js';
+import type { BackupDestination } from '../../backup/save-backup.js';
+import { backUp, subjectOf } from '../../backup/take-backup.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../bootstrap/join-check.js';
 import { joinCluster } from '../../bootstrap/join-cluster.js';
 import type { SystemEvent } from '../../host/system-options.js';
@@ -377,6 +380,16 @@ export class RedisServer {
    */
   restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return this.#store.replicas.restart(node, options);
+  }
+
+  /**
+   * Writes a backup of all keys to a file or a stream; see `KvStore.backup`.
+   *
+   * @example
+   * await server.backup('server.backup');
+   */
+  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
+    return backUp(subjectOf(this.#store.replicas, this.#store), destination, options);
   }
 
   /** Internal. Called once, by `startServer`. */

@@ -66,6 +66,8 @@ export interface Databases {
  * to database 0.
  */
 const DATABASE = PARTS;
+/** The kind of snapshot record that holds the version floor. Only a restored store has it. */
+const VERSION_FLOOR = PARTS + 1;
 
 export class ShardDatabases implements Databases {
   readonly isWhole = false;
@@ -78,6 +80,8 @@ export class ShardDatabases implements Databases {
   #used: Keyspace[] = [];
   /** While a snapshot is restored, the database that the next records belong to. */
   #loading = 0;
+  /** The versions of a new keyspace start above this number. A restore from a backup raises it. */
+  #versionFloor = 0;
 
   constructor(options: KeyspaceOptions) {
     this.#options = { ...options, warm: this.warm };
@@ -91,6 +95,7 @@ export class ShardDatabases implements Databases {
     const isHidden = index >= DATABASES;
     const space = new Keyspace(isHidden ? { ...this.#options, events: undefined } : this.#options);
     space.index = index;
+    space.raiseVersions(this.#versionFloor);
     this.#spaces[index] = space;
     this.#used.push(space);
     return space;
@@ -158,6 +163,12 @@ export class ShardDatabases implements Databases {
     this.#spaces[b] = one;
   }
 
+  /** See `StateMachine.raiseVersions`. */
+  raiseVersions(floor: number): void {
+    this.#versionFloor = Math.max(this.#versionFloor, floor);
+    for (const space of this.#used) space.raiseVersions(floor);
+  }
+
   /** See `Keyspace.sweep`. */
   sweep(nowMs: number, countMax: number): void {
     for (const space of this.#used) space.sweep(nowMs, countMax);
@@ -166,10 +177,10 @@ export class ShardDatabases implements Databases {
   /** Returns a point-in-time snapshot. Later changes do not affect the chunks. */
   snapshot(): Iterable<Uint8Array> {
     const walks = this.#spaces.flatMap((space, index) => {
-      const isWritten = space !== undefined && (index === 0 || !space.isBlank);
+      const isWritten = space !== undefined && (index === 0 || !space.isBlank(this.#versionFloor));
       return isWritten ? [{ index, chunks: space.snapshot()[Symbol.iterator]() }] : [];
     });
-    return closing(chunksOf(walks), () => {
+    return closing(chunksOf(walks, this.#versionFloor), () => {
       for (const { chunks } of walks) chunks.return?.();
     });
   }
@@ -203,6 +214,7 @@ export class ShardDatabases implements Databases {
   #loadPart(reader: ByteReader): void {
     const kind = reader.u8();
     if (kind === DATABASE) this.#loading = numberOf(reader);
+    else if (kind === VERSION_FLOOR) this.#versionFloor = reader.count();
     else this.at(this.#loading).loadPart(kind, reader);
   }
 
@@ -211,6 +223,7 @@ export class ShardDatabases implements Databases {
     this.#spaces = [];
     this.#used = [];
     this.#loading = 0;
+    this.#versionFloor = 0;
     this.at(0);
   }
 
@@ -231,9 +244,11 @@ type Chunks = Iterator<Uint8Array, unknown, Uint8Array | undefined>;
 
 function* chunksOf(
   walks: readonly { readonly index: number; readonly chunks: Chunks }[],
+  versionFloor: number,
 ): Generator<Uint8Array, void, Uint8Array | undefined> {
   for (const { index, chunks } of walks) {
     if (index > 0) yield new ByteWriter(2).u8(DATABASE).u8(index).finish();
     yield* { [Symbol.iterator]: () => chunks };
   }
+  if (versionFloor > 0) yield new ByteWriter(9).u8(VERSION_FLOOR).number(versionFloor).finish();
 }

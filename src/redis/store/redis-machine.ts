@@ -210,6 +210,10 @@ export class RedisMachine implements StateMachine {
     return this.databases.beginRestore();
   }
 
+  raiseVersions(floor: number): void {
+    this.databases.raiseVersions(floor);
+  }
+
   #executionAt(
     times: CallTimes,
     request: Request | undefined,

@@ -109,9 +109,18 @@ export class Keyspace {
     return { keys: this.size, heapBytes: 0, bufferBytes: dataBytes + this.sessions.replyBytes };
   }
 
-  /** True if nothing has ever been written to this keyspace. */
-  get isBlank(): boolean {
-    return this.#versionMax === 0 && this.#floor === 0 && this.sessions.size === 0;
+  /** True if nothing has ever been written to this keyspace, whose versions began at `first`. */
+  isBlank(first: number): boolean {
+    return this.#versionMax === first && this.#floor === first && this.sessions.size === 0;
+  }
+
+  /** Makes the version of every key, present or future, exceed `floor`. */
+  raiseVersions(floor: number): void {
+    const by = Math.max(0, floor - this.#lift);
+    this.#lift += by;
+    this.#floor += by;
+    this.#versionMax += by;
+    for (const [bucket, version] of this.#floors) this.#floors.set(bucket, version + by);
   }
 
   versionOf(item: Item): number {

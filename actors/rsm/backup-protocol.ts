@@ -1,0 +1,107 @@
+/**
+ * The queries with which a server reads a backup from the leader of a group. They are ordinary
+ * linearizable reads, so a backup adds nothing to any log. Every query is idempotent.
+ */
+import { ByteReader, ByteWriter } from '../codec/bytes.js';
+import { MalformedMessage } from '../codec/fields.js';
+import type { CopyStage } from './state-machine.js';
+
+/** No state machine's own query starts with these bytes. */
+const PREFIX = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0x62, 0x61, 0x63, 0x6b);
+
+const OPERATIONS = ['keepAlive', 'pause', 'capture', 'chunk', 'release'] as const;
+const STAGES: readonly CopyStage[] = ['arriving', 'leaving', 'owned'];
+const STATUSES = ['ok', 'gone', 'busy', 'failed'] as const;
+/** Status bytes start here, so that they differ from an older release's reply to the query. */
+const FIRST_STATUS = 0x80;
+
+export interface BackupQuery {
+  readonly operation: (typeof OPERATIONS)[number];
+  /** Identifies one attempt to take a backup. */
+  readonly id: string;
+  /** For `capture`, the reply to `pause`, or 0 if there was no pause. For `chunk`, its number. */
+  readonly number?: number;
+  /** For `chunk`. */
+  readonly shard?: number;
+}
+
+export interface BackupReply {
+  /** `gone`: the leader has no such pause or capture. `failed`: the body is an error message. */
+  readonly status: (typeof STATUSES)[number];
+  readonly body: Uint8Array;
+}
+
+export interface CapturedShard {
+  readonly shard: number;
+  /** See `HeldShard`. */
+  readonly configuration: number;
+  readonly stage: CopyStage;
+}
+
+/** A group's state at one log index. */
+export interface Capture {
+  /** The Unix time of the last entry, and the most by which it was behind the wall clock. */
+  readonly unixMicros: number;
+  readonly lagMicros: number;
+  readonly shards: readonly CapturedShard[];
+}
+
+export function isBackupQuery(query: Uint8Array): boolean {
+  return query[0] === PREFIX[0] && PREFIX.every((byte, at) => query[at] === byte);
+}
+
+export function encodeBackupQuery({ operation, id, number, shard }: BackupQuery): Uint8Array {
+  const writer = new ByteWriter().raw(PREFIX).u8(OPERATIONS.indexOf(operation)).text(id);
+  writer.number(number ?? 0).u32(shard ?? 0);
+  return writer.finish();
+}
+
+/** Throws `MalformedMessage`. */
+export function decodeBackupQuery(query: Uint8Array): Required<BackupQuery> {
+  const reader = new ByteReader(query.subarray(PREFIX.length));
+  const operation = OPERATIONS[reader.u8()];
+  if (operation === undefined) throw new MalformedMessage('unknown backup operation');
+  return { operation, id: reader.text(), number: reader.count(), shard: reader.u32() };
+}
+
+/** Starts a reply. The caller appends the body. */
+export function backupReply(status: BackupReply['status'], bodyBytes = 0): ByteWriter {
+  return new ByteWriter(1 + bodyBytes).u8(FIRST_STATUS + STATUSES.indexOf(status));
+}
+
+/** Returns undefined for the reply of a release that has no backups. */
+export function decodeBackupReply(reply: Uint8Array): BackupReply | undefined {
+  const status = STATUSES[(reply[0] ?? 0) - FIRST_STATUS];
+  return status && { status, body: reply.subarray(1) };
+}
+
+export function writeCapture(writer: ByteWriter, capture: Capture): ByteWriter {
+  writer.number(capture.unixMicros).number(capture.lagMicros);
+  for (const { shard, configuration, stage } of capture.shards) {
+    writer.u32(shard).number(configuration).u8(STAGES.indexOf(stage));
+  }
+  return writer;
+}
+
+export function decodeCapture(body: Uint8Array): Capture {
+  const reader = new ByteReader(body);
+  const time = { unixMicros: reader.number(), lagMicros: reader.number() };
+  const shards: CapturedShard[] = [];
+  while (!reader.isAtEnd) {
+    const [shard, configuration] = [reader.u32(), reader.count()];
+    shards.push({ shard, configuration, stage: STAGES[reader.u8()] as CopyStage });
+  }
+  return { ...time, shards };
+}
+
+/**
+ * Selects the most recent copy of each shard. Two groups have a copy while a shard moves. The
+ * source's copy is the recent one until the destination has received all of the shard.
+ */
+export function newestCopies<T extends CapturedShard>(copies: readonly T[]): Map<number, T> {
+  const rank = ({ stage }: T): number => STAGES.indexOf(stage);
+  const oldestFirst = copies.toSorted(
+    (a, b) => a.configuration - b.configuration || rank(a) - rank(b),
+  );
+  return new Map(oldestFirst.map((copy) => [copy.shard, copy]));
+}

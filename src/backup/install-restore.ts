@@ -1,0 +1,112 @@
+/**
+ * Turns a pending restore into the first snapshot of each local replica, before any replica starts.
+ * The shards' bytes are copied without being decoded. Every server computes the same snapshots from
+ * the same file, so a restored cluster is fully replicated from its first moment.
+ */
+import { dirname, join } from 'node:path';
+import { firstSnapshotRecord } from '../../actors/raft/records.js';
+import { restoredHead, snapshotHeadAt } from '../../actors/rsm/replicated.js';
+import { writeGroupSnapshot } from '../../actors/shards/group-snapshot.js';
+import { simpleConfiguration } from '../../machines/raft/configuration.js';
+import { emptyConfiguration, type GroupId } from '../../machines/shards/configuration.js';
+import { rebalance } from '../../machines/shards/rebalance.js';
+import { ABSENT } from '../../machines/shards/shard.js';
+import { syncDirectory } from '../storage/atomic-file.js';
+import { actorPath } from '../storage/data-directory.js';
+import { openDiskLog, openDiskSnapshots } from '../storage/disk-log.js';
+import { PRIVATE_DIRECTORY } from '../storage/file-modes.js';
+import { removeTree } from '../storage/held-files.js';
+import { makeDirectories } from '../storage/make-directories.js';
+import { BackupReader, USER_CONTENT, type VerifiedBackup } from './backup-file.js';
+import { BACKUP_FILE, type PendingRestore, removePendingRestore } from './pending-restore.js';
+
+/** No client waits for the disk yet, so the snapshots are synced rarely. */
+const SYNC_BYTES = 16 * 1024 * 1024;
+
+/** The data groups of the new store. */
+export interface NewStore {
+  readonly isSharded: boolean;
+  readonly groups: readonly { readonly gid: GroupId; readonly founders: readonly string[] }[];
+  readonly isHere: (node: string) => boolean;
+}
+
+/**
+ * This process must hold the directory's lock. After a crash, the next start repeats this function.
+ * Throws `STORAGE` and the errors of `BackupReader`.
+ */
+export function installRestore(dataDir: string, restore: PendingRestore, store: NewStore): void {
+  const reader = new BackupReader(join(dataDir, BACKUP_FILE));
+  try {
+    const backup = completed(reader.verify());
+    function* shardOf(shard: number): Generator<Uint8Array> {
+      yield restoredHead(restore.versionFloor);
+      yield* reader.shardAt(backup.offsets[shard] as number);
+    }
+    // A user's state machine may use the log index as a fencing token.
+    const index = restore.content === USER_CONTENT ? restore.versionFloor : 1;
+    for (const { gid, founders } of store.groups) {
+      const directories = founders.filter(store.isHere).map((node) => actorPath(dataDir, node));
+      const snapshot = store.isSharded ? groupSnapshot(backup, store, gid, shardOf) : shardOf(0);
+      if (directories.length > 0) writeReplicas(directories, { index, founders }, snapshot);
+    }
+  } finally {
+    reader.close();
+  }
+  removePendingRestore(dataDir);
+}
+
+function completed<T>(steps: Iterator<void, T>): T {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/**
+ * A group starts in configuration 0, and already serves the shards that the controller will assign
+ * to it in configuration 1.
+ */
+function* groupSnapshot(
+  { header }: VerifiedBackup,
+  { groups }: NewStore,
+  gid: GroupId,
+  shardOf: (shard: number) => Iterable<Uint8Array>,
+): Generator<Uint8Array> {
+  const empty = emptyConfiguration(header.shards);
+  const specs = groups.map((it) => ({ gid: it.gid, servers: it.founders, weight: 1 }));
+  const slots = rebalance(empty.owners, specs).map((owner, shard) => {
+    if (owner !== gid) return { state: ABSENT, staged: [], content: undefined };
+    const state = { ...ABSENT, value: 'serving' } as const;
+    return { state, staged: [], content: { snapshot: () => shardOf(shard) } };
+  });
+  yield snapshotHeadAt(header.unixMicros, header.lagMicros);
+  yield* writeGroupSnapshot(empty, empty, slots);
+}
+
+function writeReplicas(
+  directories: readonly string[],
+  { index, founders }: { readonly index: number; readonly founders: readonly string[] },
+  snapshot: Iterable<Uint8Array>,
+): void {
+  const replicas = directories.map((directory) => {
+    removeTree(directory);
+    makeDirectories(directory, (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
+    return { directory, writer: openDiskSnapshots(directory, false, SYNC_BYTES).create() };
+  });
+  try {
+    for (const piece of snapshot) for (const { writer } of replicas) writer.append(piece);
+  } catch (error) {
+    for (const { writer } of replicas) writer.discard();
+    throw error;
+  }
+  const configuration = simpleConfiguration({ voters: founders, learners: [] });
+  for (const { directory, writer } of replicas) {
+    const record = firstSnapshotRecord({ index, term: 1, configuration }, writer.finish());
+    const log = openDiskLog({ directory });
+    try {
+      log.append(record, 1);
+    } finally {
+      log.close();
+    }
+  }
+}

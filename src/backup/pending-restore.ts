@@ -1,0 +1,109 @@
+/**
+ * A backup that waits in a data directory for the first start. `restore` and `recover` only put it
+ * there, because the replicas of the new cluster are not known until its servers have met.
+ *
+ * | `restore.backup` | `restore.json` | meaning                                              |
+ * | ---------------- | -------------- | ---------------------------------------------------- |
+ * | absent           | any            | nothing is pending                                   |
+ * | present          | absent         | `restore` or `recover` was interrupted; do not start |
+ * | present          | present        | the next start installs the backup                   |
+ */
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { syncDirectory, TEMPORARY_SUFFIX } from '../storage/atomic-file.js';
+import { removeFile } from '../storage/held-files.js';
+import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
+import { usage } from '../support/errors.js';
+import { unixMs } from '../support/timers.js';
+import type { VerifiedBackup } from './backup-file.js';
+
+export const BACKUP_FILE = 'restore.backup';
+export const RESTORE_FILE = 'restore.json';
+const VERSION = 1;
+
+export interface PendingRestore extends Versioned {
+  readonly content: string;
+  readonly shards: number;
+  readonly isSharded: boolean;
+  readonly sizeBytes: number;
+  readonly checksum: string;
+  /** Versions and fencing tokens continue above this number. All servers must use the same one. */
+  readonly versionFloor: number;
+}
+
+/**
+ * The version floor is the Unix time in microseconds. An earlier cluster started from zero or from
+ * an earlier floor, and no counter advances a million times per second, so it has not reached this
+ * number. Unlike a fixed increment, this also holds when one backup is restored twice.
+ */
+export function newRestore({ header, info }: VerifiedBackup): PendingRestore {
+  const { content, shards, isSharded, createdMs } = header;
+  const { sizeBytes, checksum } = info;
+  const versionFloor = 1000 * Math.ceil(Math.max(unixMs(), createdMs));
+  return { version: VERSION, content, shards, isSharded, sizeBytes, checksum, versionFloor };
+}
+
+export function writePendingRestore(dataDir: string, restore: PendingRestore): void {
+  writeLayoutFile(join(dataDir, RESTORE_FILE), restore);
+}
+
+export function isInterrupted(dataDir: string): boolean {
+  return existsSync(join(dataDir, BACKUP_FILE)) && !existsSync(join(dataDir, RESTORE_FILE));
+}
+
+/** Throws `USAGE` if a `restore` or `recover` has not finished. */
+export function readPendingRestore(dataDir: string | undefined): PendingRestore | undefined {
+  if (dataDir === undefined || !existsSync(join(dataDir, BACKUP_FILE))) return undefined;
+  const path = join(dataDir, RESTORE_FILE);
+  const found = readLayoutFile<PendingRestore>(path, VERSION, (it) => it as PendingRestore);
+  if (found !== undefined) return found;
+  throw usage(
+    `'conclave restore' or 'conclave recover' has not finished in ${dataDir}: run it again`,
+  );
+}
+
+/** Throws `USAGE` unless a store with these options can hold the backup. */
+export function assertRestoreFits(
+  dataDir: string,
+  restore: PendingRestore,
+  { content = restore.content, shards = restore.shards }: WantedStore,
+): void {
+  const backup = `the backup that ${dataDir} is restored from`;
+  if (content !== restore.content) {
+    const remedy = 'start the same kind of store that the backup was taken of';
+    throw usage(`${backup} holds '${restore.content}', not '${content}': ${remedy}`);
+  }
+  if (shards !== restore.shards) {
+    throw usage(`${backup} has ${restore.shards} shards, not ${shards}: leave 'shards' out`);
+  }
+}
+
+export interface WantedStore {
+  readonly content?: string | undefined;
+  readonly shards?: number | undefined;
+}
+
+/** `readPendingRestore`, followed by `assertRestoreFits`. */
+export function pendingRestoreFor(
+  dataDir: string | undefined,
+  wanted: WantedStore,
+): PendingRestore | undefined {
+  const restore = readPendingRestore(dataDir);
+  if (restore !== undefined) assertRestoreFits(dataDir as string, restore, wanted);
+  return restore;
+}
+
+/** Deletes the backup, its description, and the partial copies that a crash has left. */
+export function removePendingRestore(dataDir: string): void {
+  removeFile(join(dataDir, BACKUP_FILE));
+  syncDirectory(dataDir);
+  removeLeftovers(dataDir);
+}
+
+/** Like `removePendingRestore`, but keeps the backup. The caller must hold the directory's lock. */
+export function removeLeftovers(dataDir: string): void {
+  for (const name of readdirSync(dataDir)) {
+    if (name === RESTORE_FILE || name.endsWith(TEMPORARY_SUFFIX)) removeFile(join(dataDir, name));
+  }
+  syncDirectory(dataDir);
+}

@@ -1,0 +1,15 @@
+/** The text that the commands `admin backup`, `restore` and `recover` have in common. */
+import type { BackupInfo } from '../backup/backup-file.js';
+
+export function describeBackup({ content, shards, createdAt, sizeBytes }: BackupInfo): string {
+  const size = `${sizeBytes.toLocaleString('en-US')} bytes`;
+  const count = shards === 1 ? '1 shard' : `${shards} shards`;
+  return `a backup of '${content}' with ${count}, taken at ${createdAt} (${size})`;
+}
+
+export function nextSteps(dataDir: string): string {
+  return (
+    `Start the server with ${dataDir}. For a cluster, start the other servers with empty ` +
+    'directories and the same --join list; they copy the data from this one.'
+  );
+}

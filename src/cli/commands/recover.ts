@@ -1,0 +1,37 @@
+/** `conclave recover`: starts over from one server's data after a majority is lost. */
+import type { CommandHelp, Invocation } from '../command.js';
+import { text, toggle, type ValuesOf } from '../options.js';
+
+const options = {
+  data: text('--data <dir>', { text: 'the data directory of a stopped server', shown: 'none' }),
+  yes: toggle('--yes', 'do not ask for confirmation; required without a terminal'),
+  output: text('--output <file>', {
+    text: 'write the data as a backup to this file, and leave the directory unchanged',
+    shown: 'none',
+  }),
+  stateMachine: text('--state-machine <file>', {
+    text: 'for a directory of startReplicated: the module of the state machine',
+    shown: 'none',
+  }),
+};
+
+export type RecoverInvocation = Invocation<ValuesOf<typeof options>>;
+
+export const recover = {
+  name: 'recover',
+  summary: "create a new cluster from one server's data, after a majority is lost",
+  usage: '[options]',
+  operands: {},
+  options,
+  notes: [
+    'Use this only if most servers are lost for good: writes that did not reach this server are ' +
+      'lost. Stop all servers, run this on one survivor, give the others empty directories, and ' +
+      'start them all.',
+    'The old files are kept in a folder of the data directory. Members of the old cluster cannot ' +
+      'connect to the new one.',
+  ],
+  examples: [
+    { line: 'recover --data data', does: 'show what may be lost, and ask for confirmation' },
+    { line: 'recover --data data --output data.backup', does: 'back up a stopped server' },
+  ],
+} satisfies CommandHelp;
