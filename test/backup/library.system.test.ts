@@ -1,0 +1,168 @@
+/** Backup, restore and recovery of the library's stores, state machines and durable statecharts. */
+import { createReadStream, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, test } from 'tap';
+import { assign, createMachine, fromPromise, sendTo } from 'xstate';
+import { type Durable, instanceRef } from '../../src/durable/index.js';
+import { recover, restore, startDurable, startReplicated, startStore } from '../../src/index.js';
+import { freePorts } from '../bootstrap/fleet.js';
+import { copyDirectory } from './directories.js';
+
+file.setTimeout(0);
+
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+
+for (const [name, layout] of [['unsharded', {}], ['sharded', { groups: 2, shards: 4 }]] as const) {
+  test(`restore: versions and fencing tokens of the ${name} store never go back`, async (t) => {
+    const root = t.testdir();
+    const [path, dataDir] = [join(root, 'backup'), join(root, 'data')];
+    await using old = await startStore({ replicas: 1, ...layout });
+    const clerk = old.clerk();
+    await Promise.all(range(50).map((at) => clerk.put(`k${at}`, `v${at}`)));
+    const held = await clerk.lock('held').acquire({ ttlMs: 600_000, releaseOnClose: false });
+    await old.backup(path);
+    const version = await clerk.put('k1', 'lost');
+    const { token } = await clerk.lock('free').acquire();
+    await restore({ from: createReadStream(path), dataDir });
+    await t.rejects(startDurable({ machines: { account }, dataDir }), /holds 'kv', not 'durable'/);
+    await using store = await startStore({ dataDir });
+    const restored = store.clerk();
+    const values = await Promise.all(range(50).map((at) => restored.get(`k${at}`)));
+    t.same(values, range(50).map((at) => `v${at}`));
+    t.ok(((await restored.getVersioned('k1'))?.version ?? 0) > version);
+    t.ok((await restored.lock('free').acquire()).token > token);
+    t.match(await restored.lock('held').holder(), { token: held.token });
+  });
+}
+
+const TICKETS = `export default class {
+  issued = [];
+  apply(_, { index }) { this.issued.push(index); return index; }
+  read() { return this.issued; }
+  snapshot() { return this.issued; }
+  restore(issued) { this.issued = issued; }
+}`;
+
+test('startReplicated: a backup starts a cluster, and one of its servers is recovered', async (t) => {
+  const root = t.testdir();
+  const [stateMachine, from] = [join(root, 'tickets.mjs'), join(root, 'backup')];
+  writeFileSync(stateMachine, TICKETS);
+  await using old = await startReplicated({ stateMachine, replicas: 1 });
+  const first = await old.submit<number>('ticket');
+  await old.backup(from);
+  const lost = await old.submit<number>('ticket');
+  const peerPorts = await freePorts(2);
+  const list = peerPorts.map((port) => `127.0.0.1:${port}`);
+  const dataDir = join(root, '0');
+  // The two directories get different version floors, and must agree on one.
+  for (const at of range(2)) await restore({ from, dataDir: join(root, `${at}`) });
+  const servers = await Promise.all(
+    peerPorts.map((peerPort, at) => {
+      const member = { join: list, peerPort, dataDir: join(root, `${at}`), maxRaftState: -1 };
+      return startReplicated({ stateMachine, replicas: 2, ...member });
+    }),
+  );
+  const second = await servers[1]?.submit<number>('ticket').finally(() => Promise.all(servers.map((it) => it.close())));
+  t.ok((second ?? 0) > lost, 'the log index does not go back');
+  await t.rejects(recover({ dataDir, confirm: () => true }), /--state-machine/);
+  await recover({ dataDir, stateMachine, confirm: () => true });
+  await using recovered = await startReplicated({ stateMachine, dataDir });
+  t.same(await recovered.read(), [first, second]);
+  t.ok((await recovered.submit<number>('ticket')) > (second ?? 0));
+});
+
+const ACCOUNTS = 12;
+
+const account = createMachine({
+  types: {} as { events: { type: 'transfer'; to: string } | { type: 'credit' } },
+  context: { cents: 0, credits: 0 },
+  on: {
+    transfer: {
+      actions: [
+        assign({ cents: ({ context }) => context.cents - 1 }),
+        sendTo(({ event }) => instanceRef('account', event.to), { type: 'credit' }),
+      ],
+    },
+    credit: { actions: assign(({ context }) => ({ cents: context.cents + 1, credits: context.credits + 1 })) },
+  },
+});
+
+/** Its promise and its timer finish only in a process in which `isRestored` is true. */
+function jobOf(isRestored: boolean) {
+  const work = fromPromise(() => (isRestored ? Promise.resolve() : new Promise<void>(() => {})));
+  return createMachine({
+    type: 'parallel',
+    states: {
+      promise: { initial: 'busy', states: { busy: { invoke: { src: work, onDone: 'done' } }, done: {} } },
+      timer: { initial: 'busy', states: { busy: { after: { 1500: 'done' } }, done: {} } },
+    },
+  });
+}
+
+type Bank = Durable<{ account: typeof account; job: ReturnType<typeof jobOf> }>;
+
+function startBank(options: { dataDir?: string; groups?: number }): Promise<Bank> {
+  const machines = { account, job: jobOf(options.groups === undefined) };
+  return startDurable({ machines, replicas: 1, shards: 4, leaseMs: 1_000, ...options });
+}
+
+/**
+ * Sends one cent between all pairs of accounts, and resolves with the total once all have arrived.
+ * Lanes keep their order, so all earlier messages have arrived by then too.
+ */
+async function totalAfterRound(bank: Bank): Promise<number> {
+  const names = range(ACCOUNTS).map((at) => `probe ${at}`);
+  const probes = await Promise.all(names.map((name) => bank.create('account', name)));
+  const contextOf = async (name: string) => (await bank.get('account', name).waitFor(() => true)).context;
+  const before = await Promise.all(names.map(contextOf));
+  await Promise.all(probes.flatMap((it) => names.map((to) => it.send({ type: 'transfer', to }))));
+  for (const [at, probe] of probes.entries()) {
+    await probe.waitFor(({ context }) => context.credits >= (before[at]?.credits ?? 0) + ACCOUNTS);
+  }
+  let total = 0;
+  for (const name of names) {
+    // An instance consumes its inbox before it handles a call.
+    await bank.get('account', name).send({ type: 'credit' });
+    total += (await contextOf(name)).cents - 1;
+  }
+  return total;
+}
+
+test('startDurable: transfers keep their total, and timers and promises resume', async (t) => {
+  const root = t.testdir();
+  await using old = await startBank({ groups: 2 });
+  const names = range(ACCOUNTS).map((at) => `probe ${at}`);
+  const accounts = await Promise.all(names.map((name) => old.create('account', name)));
+  let [sent, isSending] = [0, true];
+  const sending = accounts.map(async (it) => {
+    while (isSending) await it.send({ type: 'transfer', to: names[sent++ % ACCOUNTS] as string });
+  });
+  await accounts[0]?.waitFor(({ context }) => context.credits > 20);
+  await old.create('job', 'j');
+  for (const at of range(2)) await old.backup(join(root, `${at}.backup`));
+  isSending = false;
+  await Promise.all(sending);
+  for (const at of range(2)) {
+    const dataDir = join(root, `${at}`);
+    await restore({ from: `${dataDir}.backup`, dataDir });
+    await using bank = await startBank({ dataDir });
+    t.equal(await totalAfterRound(bank), 0);
+    await bank.get('job', 'j').waitFor((it) => it.matches({ promise: 'done', timer: 'done' }));
+  }
+});
+
+test('recover: durable groups from different moments exchange messages again', async (t) => {
+  const root = t.testdir();
+  const [dataDir, early] = [join(root, 'data'), join(root, 'early')];
+  for (const isFirst of [true, false]) {
+    const bank = await startBank({ dataDir, groups: 2 });
+    await totalAfterRound(bank).finally(() => bank.close());
+    if (isFirst) copyDirectory(join(dataDir, 'actors', 'g2n1'), early);
+  }
+  rmSync(join(dataDir, 'actors', 'g2n1'), { recursive: true });
+  copyDirectory(early, join(dataDir, 'actors', 'g2n1'));
+  const { report } = await recover({ dataDir, confirm: () => true });
+  t.match(report?.warnings, [/were sent, but their effects are lost/, /steps that sent them are lost/]);
+  await using bank = await startBank({ dataDir });
+  await t.resolves(totalAfterRound(bank));
+});
