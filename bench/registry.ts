@@ -1,4 +1,5 @@
 /** All benchmarks, in the order in which `conclave bench` lists and runs them. */
+import { backupBenchmark } from './backup.js';
 import { checkerBenchmark } from './checker.js';
 import { diskLog } from './disk-log.js';
 import { durableBenchmark } from './durable.js';
@@ -38,6 +39,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   durableBenchmark,
   recovery,
   restart,
+  backupBenchmark,
   soak,
   memory,
   migration,

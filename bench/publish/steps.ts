@@ -52,5 +52,6 @@ export const STEPS: readonly Step[] = [
   sized('restart', 50, '--quick --runs 2', '--quick'),
   sized('scripts', 50, '--against redis --option operations=30000 --runs 1'),
   sized('watching', 60, '--quick --runs 1'),
+  sized('backup', 150, '--runs 1', '--quick'),
   sized('memory', 100, '--option keys=100000', '--option keys=20000'),
 ];

@@ -3,7 +3,6 @@
  * result can be written as a backup.
  */
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { DurableMachine } from '../../actors/durable/durable-machine.js';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import { newestCopies } from '../../actors/rsm/backup-protocol.js';
@@ -20,7 +19,7 @@ import { CODE_TAG_BYTES, hasCodeRecord } from '../rsm/code-record.js';
 import { loadStateMachine, PlainMachine } from '../rsm/plain-machine.js';
 import { readStoreLayout } from '../shards/sharded-layout.js';
 import { actorPath } from '../storage/data-directory.js';
-import { hasLayout, LAYOUT_FILES } from '../storage/layout-file.js';
+import { hasLayout } from '../storage/layout-file.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { unixMs } from '../support/timers.js';
 import { moduleUrl } from '../support/user-module.js';

@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { ask, Fleet } from '../bootstrap/fleet.js';
 import { conclave, type Ended, MAIN } from '../cli/child.js';
-import { procedureOf } from '../docs/procedures.js';
+import { commandsUnder } from '../docs/procedures.js';
 import { copyDirectory } from './directories.js';
 
 file.setTimeout(0);
@@ -18,13 +18,15 @@ const LARGE = 'x'.repeat(500_000);
 /** Runs the `conclave` commands under a heading. `serve` starts all servers, the others run on a. */
 async function follow(t: Test, fleet: Fleet, commands: readonly string[]): Promise<void> {
   for (const command of commands) {
-    const words = command.replace(/\s+#.*/, '').split(/\s+/).slice(1);
+    const words = command.split(/\s+/).slice(1);
     if (words[0] === 'serve') {
       await fleet.startAll();
       continue;
     }
     const local = words.map((word) => (word === '/var/lib/conclave' ? fleet.dataOf('a') : word));
-    const more = { admin: ['--port', `${fleet.get('a').port}`], recover: ['--yes'] }[words[0] ?? ''];
+    const more = { admin: ['--port', `${fleet.get('a').port}`], recover: ['--yes'] }[
+      words[0] ?? ''
+    ];
     t.match(await run(fleet, [...local, ...(more ?? [])]), { code: 0 }, command);
   }
 }
@@ -64,15 +66,18 @@ test('a cluster loses two of three disks and recovers, then loses all and restor
     stderr: /no majority.*conclave recover/,
   });
   await fleet.killAll();
-  await follow(t, fleet, procedureOf('Recovering from a lost majority'));
+  await follow(t, fleet, commandsUnder('Recovering from a lost majority'));
   version = await check(t, portOf('b'), version);
 
-  const commands = procedureOf('Backup and restore');
+  const commands = commandsUnder('Backup and restore');
   const restoreAt = commands.findIndex((it) => it.includes('--data'));
   await follow(t, fleet, commands.slice(0, restoreAt));
   const pipe = '"$0" "$1" admin backup - --port "$2" | "$0" "$1" restore - --verify';
   const words = ['-c', pipe, process.execPath, MAIN, `${portOf('c')}`];
-  t.match(execFileSync('sh', words, { encoding: 'utf8', stdio: 'pipe' }), /^valid: a backup of 'redis'/);
+  t.match(
+    execFileSync('sh', words, { encoding: 'utf8', stdio: 'pipe' }),
+    /^valid: a backup of 'redis'/,
+  );
   version = await check(t, portOf('c'), version);
   await fleet.get('c').end('SIGKILL');
   wipe(fleet, ['c']);

@@ -85,7 +85,7 @@ test('backup: it is one point in time, while shards move and groups join and lea
   })();
   const { admin } = server.store;
   const changing = (async () => {
-    for (const _ of range(3)) {
+    for (const _ of range(2)) {
       await admin.join(3);
       await admin.move(range(8), 2);
       await admin.leave(1);

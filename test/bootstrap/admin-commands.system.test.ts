@@ -141,7 +141,7 @@ async function sayWhatIsMissing(t: Test, cluster: Cluster): Promise<void> {
   await fleet.killAll();
   for (const server of others.map((name) => cluster.start(name))) {
     await server.until(() =>
-      /waiting for group 3 \(no answer from g3n\d+@.\)\n/.test(server.stderr),
+      /waiting for group 3 \(no answer from g3n\d+@.\);/.test(server.stderr),
     );
   }
   await Promise.all([cluster.start(down).ready(), ...others.map((it) => fleet.get(it).ready())]);

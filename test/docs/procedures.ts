@@ -1,0 +1,32 @@
+/** Extracts the procedures from `docs/operations.md`, and runs their commands as a user would. */
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { MAIN } from '../cli/child.js';
+import { ROOT } from './documents.js';
+
+/**
+ * The commands in the `sh` blocks of a `##` section, including its subsections. Each command is one
+ * line without its comment.
+ */
+export function commandsUnder(heading: string): readonly string[] {
+  const guide = readFileSync(join(ROOT, 'docs/operations.md'), 'utf8');
+  const section = guide.split(/^## /m).find((it) => it.startsWith(`${heading}\n`)) ?? '';
+  const blocks = [...section.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, body = '']) => body);
+  const lines = blocks
+    .join('')
+    .replace(/\\\n\s*/g, '')
+    .split('\n');
+  const commands = lines.map((line) => line.replace(/(^|\s)#.*/, '').trim()).filter(Boolean);
+  if (commands.length === 0) throw new Error(`the guide has no commands under '${heading}'`);
+  return commands;
+}
+
+/** Runs a command in a shell, and resolves with its output. Rejects unless it exits with 0. */
+export async function runCommand(command: string, cwd: string): Promise<string> {
+  const script = `conclave() { "$NODE" "$MAIN" "$@"; }; ${command}`;
+  const env = { ...process.env, NODE: process.execPath, MAIN, NODE_OPTIONS: '' };
+  const { stdout } = await promisify(execFile)('sh', ['-c', script], { cwd, env });
+  return stdout;
+}
