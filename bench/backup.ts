@@ -104,14 +104,18 @@ async function measure(folder: string, context: RunContext): Promise<Row[]> {
     await writesDuring('warm-up', load, () => sleep(WARM_UP_MS));
     return [
       ...(await writesDuring('clients alone', load, () => sleep(1000 * option('seconds')))),
-      ...(await writesDuring('clients during a backup', load, () => command('backup, busy store', ...backup))),
+      ...(await writesDuring('clients during a backup', load, () =>
+        command('backup, busy store', ...backup),
+      )),
     ];
   });
   await command('restore --verify', 'restore', file, '--verify');
   await command('restore', 'restore', file, '--data', restored);
   const startedMs = performance.now();
   await withServer(restored, async (port) => {
-    rows.push(rowOf('first start after restore', 'time', 's', (performance.now() - startedMs) / 1000));
+    rows.push(
+      rowOf('first start after restore', 'time', 's', (performance.now() - startedMs) / 1000),
+    );
     const count = await ask(port, ['DBSIZE']);
     if (count !== `:${option('keys')}\r\n`) throw new Error(`DBSIZE is ${count} after the restore`);
   });
@@ -123,18 +127,38 @@ export const backupBenchmark: Benchmark = {
   name: 'backup',
   description: "backup and restore of a million keys, and the effect on clients' latency",
   options: [
-    { name: 'keys', unit: 'keys', value: 1_000_000, quick: 50_000, range: [1, 1e8], description: 'keys in the store' },
+    {
+      name: 'keys',
+      unit: 'keys',
+      value: 1_000_000,
+      quick: 50_000,
+      range: [1, 1e8],
+      description: 'keys in the store',
+    },
     { name: 'size', unit: 'bytes', value: 100, range: [1, 1e6], description: 'value size' },
-    { name: 'clients', unit: 'clients', value: 10, range: [1, 1000], description: 'clients that write' },
-    { name: 'seconds', unit: 's', value: 4, quick: 1, range: [1, 600], description: 'duration of the load without a backup' },
+    {
+      name: 'clients',
+      unit: 'clients',
+      value: 10,
+      range: [1, 1000],
+      description: 'clients that write',
+    },
+    {
+      name: 'seconds',
+      unit: 's',
+      value: 4,
+      quick: 1,
+      range: [1, 600],
+      description: 'duration of the load without a backup',
+    },
   ],
   runs: { full: 3, quick: 1 },
   warmUp: false,
   comparisons: [{ of: 'clients during a backup, p99', to: 'clients alone, p99' }],
   notes: ({ option }) => [
     `One server with three replicas holds ${option('keys').toLocaleString('en-US')} keys of ` +
-      `${option('size')} bytes, and ${option('clients')} clients write. Memory is the peak of the ` +
-      'command. The backup file is on the same disk as the logs.',
+      `${option('size')} bytes, and ${option('clients')} clients write. Memory is the peak of ` +
+      'the command. The backup file is on the same disk as the logs.',
   ],
   async run(context) {
     const folder = mkdtempSync(join(tmpdir(), 'conclave-bench-'));

@@ -229,9 +229,7 @@ function reconnectDurable(machines: readonly StateMachine[]): string[] {
       ? [`${lost} messages between instances were sent, but their effects are lost.`]
       : []),
     ...(unsent > 0
-      ? [
-          `${unsent} messages between instances were received, but the steps that sent them are lost.`,
-        ]
+      ? [`${unsent} messages between instances arrived, but the steps that sent them are lost.`]
       : []),
   ];
 }

@@ -55,7 +55,7 @@ function textOf(dataDir: string, report: RecoveryReport): string {
   return [
     `${dataDir} holds a '${content}' store:`,
     ...groups.map(({ gid, replica, lastIndex, lastEntryAt }) => {
-      return `  group ${gid}: the log of ${replica} ends with entry ${lastIndex}, at ${lastEntryAt}`;
+      return `  group ${gid}: ${replica} ends with log entry ${lastIndex}, at ${lastEntryAt}`;
     }),
     'Acknowledged writes after that point may be lost. Writes that were in flight may take effect.',
     ...lineAbout(missingGroups, (list) => `This server has no usable replica of group ${list}.`),

@@ -39,7 +39,10 @@ test('backup file: every truncation, flipped byte and added byte is refused', as
     return new Set([...file.keys()].map((at) => verdictOn(path, change(at))));
   };
   t.equal(verdictOn(path, file), 'valid');
-  t.same(verdicts((at) => file.subarray(0, at)), new Set(['DATA_CORRUPT']));
+  t.same(
+    verdicts((at) => file.subarray(0, at)),
+    new Set(['DATA_CORRUPT']),
+  );
   t.same(
     verdicts((at) => file.map((byte, place) => (place === at ? byte ^ (1 << (at % 8)) : byte))),
     new Set(['INPUT', 'DATA_VERSION', 'DATA_CORRUPT']),

@@ -13,6 +13,8 @@ export function filesOf(directory: string, prefix = ''): string[] {
     const path = join(directory, entry.name);
     if (entry.isDirectory()) return filesOf(path, `${prefix}${entry.name}/`);
     if (!entry.isFile()) return [];
-    return [`${prefix}${entry.name} ${createHash('sha1').update(readFileSync(path)).digest('hex')}`];
+    return [
+      `${prefix}${entry.name} ${createHash('sha1').update(readFileSync(path)).digest('hex')}`,
+    ];
   });
 }

@@ -15,7 +15,7 @@ const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`);
 /** Larger than the pieces in which servers copy a backup from each other. */
 const LARGE = 'x'.repeat(500_000);
 
-/** Runs the `conclave` commands under a heading. `serve` starts all servers, the others run on a. */
+/** Runs commands of the guide. `serve` starts all servers, and the others run on server a. */
 async function follow(t: Test, fleet: Fleet, commands: readonly string[]): Promise<void> {
   for (const command of commands) {
     const words = command.split(/\s+/).slice(1);

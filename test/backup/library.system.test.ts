@@ -4,7 +4,14 @@ import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { assign, createMachine, fromPromise, sendTo } from 'xstate';
 import { type Durable, instanceRef } from '../../src/durable/index.js';
-import { recover, restore, startDurable, startReplicated, startStore } from '../../src/index.js';
+import {
+  type KvStore,
+  recover,
+  restore,
+  startDurable,
+  startReplicated,
+  startStore,
+} from '../../src/index.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { copyDirectory } from './directories.js';
 
@@ -12,7 +19,10 @@ file.setTimeout(0);
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 
-for (const [name, layout] of [['unsharded', {}], ['sharded', { groups: 2, shards: 4 }]] as const) {
+for (const [name, layout] of [
+  ['unsharded', {}],
+  ['sharded', { groups: 2, shards: 4 }],
+] as const) {
   test(`restore: versions and fencing tokens of the ${name} store never go back`, async (t) => {
     const root = t.testdir();
     const [path, dataDir] = [join(root, 'backup'), join(root, 'data')];
@@ -28,12 +38,42 @@ for (const [name, layout] of [['unsharded', {}], ['sharded', { groups: 2, shards
     await using store = await startStore({ dataDir });
     const restored = store.clerk();
     const values = await Promise.all(range(50).map((at) => restored.get(`k${at}`)));
-    t.same(values, range(50).map((at) => `v${at}`));
+    t.same(
+      values,
+      range(50).map((at) => `v${at}`),
+    );
     t.ok(((await restored.getVersioned('k1'))?.version ?? 0) > version);
     t.ok((await restored.lock('free').acquire()).token > token);
     t.match(await restored.lock('held').holder(), { token: held.token });
   });
 }
+
+test('backup: a server without a replica takes it, and an empty server copies it', async (t) => {
+  const root = t.testdir();
+  const from = join(root, 'backup');
+  const startCluster = async (name: string, size: object) => {
+    const peerPorts = await freePorts(2);
+    const list = peerPorts.map((port) => `127.0.0.1:${port}`);
+    const stores = await Promise.all(
+      peerPorts.map((peerPort, at) => {
+        const dataDir = join(root, `${name}-${at}`);
+        return startStore({ join: list, peerPort, dataDir, replicas: 1, ...size });
+      }),
+    );
+    t.teardown(() => Promise.all(stores.map((it) => it.close())));
+    return stores as [KvStore, KvStore];
+  };
+  const [a, b] = await startCluster('old', { groups: 2, shards: 5 });
+  await Promise.all(range(50).map((at) => a.clerk().put(`k${at}`, `v${at}`)));
+  await b.backup(from);
+  await restore({ from, dataDir: join(root, 'new-1') });
+  const [restored] = await startCluster('new', { groups: 3 });
+  const values = await Promise.all(range(50).map((at) => restored.clerk().get(`k${at}`)));
+  t.same(
+    values,
+    range(50).map((at) => `v${at}`),
+  );
+});
 
 const TICKETS = `export default class {
   issued = [];
@@ -62,7 +102,9 @@ test('startReplicated: a backup starts a cluster, and one of its servers is reco
       return startReplicated({ stateMachine, replicas: 2, ...member });
     }),
   );
-  const second = await servers[1]?.submit<number>('ticket').finally(() => Promise.all(servers.map((it) => it.close())));
+  const second = await servers[1]
+    ?.submit<number>('ticket')
+    .finally(() => Promise.all(servers.map((it) => it.close())));
   t.ok((second ?? 0) > lost, 'the log index does not go back');
   await t.rejects(recover({ dataDir, confirm: () => true }), /--state-machine/);
   await recover({ dataDir, stateMachine, confirm: () => true });
@@ -83,7 +125,12 @@ const account = createMachine({
         sendTo(({ event }) => instanceRef('account', event.to), { type: 'credit' }),
       ],
     },
-    credit: { actions: assign(({ context }) => ({ cents: context.cents + 1, credits: context.credits + 1 })) },
+    credit: {
+      actions: assign(({ context }) => ({
+        cents: context.cents + 1,
+        credits: context.credits + 1,
+      })),
+    },
   },
 });
 
@@ -93,7 +140,10 @@ function jobOf(isRestored: boolean) {
   return createMachine({
     type: 'parallel',
     states: {
-      promise: { initial: 'busy', states: { busy: { invoke: { src: work, onDone: 'done' } }, done: {} } },
+      promise: {
+        initial: 'busy',
+        states: { busy: { invoke: { src: work, onDone: 'done' } }, done: {} },
+      },
       timer: { initial: 'busy', states: { busy: { after: { 1500: 'done' } }, done: {} } },
     },
   });
@@ -113,7 +163,8 @@ function startBank(options: { dataDir?: string; groups?: number }): Promise<Bank
 async function totalAfterRound(bank: Bank): Promise<number> {
   const names = range(ACCOUNTS).map((at) => `probe ${at}`);
   const probes = await Promise.all(names.map((name) => bank.create('account', name)));
-  const contextOf = async (name: string) => (await bank.get('account', name).waitFor(() => true)).context;
+  const contextOf = async (name: string) =>
+    (await bank.get('account', name).waitFor(() => true)).context;
   const before = await Promise.all(names.map(contextOf));
   await Promise.all(probes.flatMap((it) => names.map((to) => it.send({ type: 'transfer', to }))));
   for (const [at, probe] of probes.entries()) {
@@ -162,7 +213,10 @@ test('recover: durable groups from different moments exchange messages again', a
   rmSync(join(dataDir, 'actors', 'g2n1'), { recursive: true });
   copyDirectory(early, join(dataDir, 'actors', 'g2n1'));
   const { report } = await recover({ dataDir, confirm: () => true });
-  t.match(report?.warnings, [/were sent, but their effects are lost/, /steps that sent them are lost/]);
+  t.match(report?.warnings, [
+    /were sent, but their effects are lost/,
+    /steps that sent them are lost/,
+  ]);
   await using bank = await startBank({ dataDir });
   await t.resolves(totalAfterRound(bank));
 });

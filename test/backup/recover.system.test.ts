@@ -1,5 +1,12 @@
-/** `recover` on old, incomplete and busy directories, and crashes during `recover` and `restore`. */
-import { readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+/** `recover` on old, incomplete and busy directories, and crashes in `recover` and `restore`. */
+import {
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, test } from 'tap';
 import { recover, restore, startReplicated, startServer, startStore } from '../../src/index.js';
@@ -39,12 +46,18 @@ test('recover: it reads the directories of earlier releases, and keeps their fil
   await restore({ from: join(root, 'backup'), dataDir: join(root, 'restored') });
   t.equal(await askRedis(join(root, 'restored'), 'DBSIZE'), 1007);
   const { keptIn = '' } = await recover({ dataDir, confirm });
-  t.same(filesOf(keptIn), before.filter((it) => !it.startsWith('lock')));
+  t.same(
+    filesOf(keptIn),
+    before.filter((it) => !it.startsWith('lock')),
+  );
   t.same(await askRedis(dataDir, 'MGET', 'a', 'scripted', 'k999'), ['42', 'hi!', 'v999']);
 
   await recover({ dataDir: join(first, 'serve-data'), confirm });
   t.equal(await askRedis(join(first, 'serve-data'), 'DBSIZE'), 457);
-  for (const [path, count] of [[join(first, 'store-data'), 300], [join(second, 'shard-data'), 400]] as const) {
+  for (const [path, count] of [
+    [join(first, 'store-data'), 300],
+    [join(second, 'shard-data'), 400],
+  ] as const) {
     await recover({ dataDir: path, confirm });
     t.equal(await keysIn(path, count), count);
   }
@@ -63,14 +76,19 @@ test('recover: it names missing groups and moving shards, and needs confirmation
   t.match(running, { code: 1, stderr: /a running server uses .*: stop it/ });
   // Group 1 offers shard 0 to group 2, which is down and cannot take it.
   await store.kill('g2n1');
-  store.admin().move(0, 2).catch(() => {});
+  store
+    .admin()
+    .move(0, 2)
+    .catch(() => {});
   const isOffered = async () => {
     const copy = `${dataDir}-copy`;
     rmSync(copy, { recursive: true, force: true });
     for (const name of ['conclave-data.json', 'shards.json', 'actors/g1n1']) {
       copyDirectory(join(dataDir, name), join(copy, name));
     }
-    return (await recover({ dataDir: copy, output: `${copy}.backup` })).report?.movingShards.length === 1;
+    return (
+      (await recover({ dataDir: copy, output: `${copy}.backup` })).report?.movingShards.length === 1
+    );
   };
   while (!(await isOffered().catch(() => false)));
   await store.close();
@@ -118,7 +136,10 @@ test('recover and restore: after a crash no server starts, and a repeat finishes
   const pending = ['restore.json', 'restore.backup'].map((name) => join(dataDir, name));
   const contents = pending.map((path) => readFileSync(path));
   t.equal(await keysIn(dataDir, 300), 300);
-  t.same(readdirSync(dataDir).filter((name) => pending.some((it) => basename(it) === name)), []);
+  t.same(
+    readdirSync(dataDir).filter((name) => pending.some((it) => basename(it) === name)),
+    [],
+  );
   for (const [at, path] of pending.entries()) writeFileSync(path, contents[at] as Buffer);
   t.equal(await keysIn(dataDir, 300), 300);
 });

@@ -11,7 +11,12 @@ import { Replicated } from '../../actors/rsm/replicated.js';
 import { Sessions } from '../../actors/rsm/sessions.js';
 import { BackupReader, verifyFile } from '../../src/backup/backup-file.js';
 import { type BackupSubject, backUp, subjectOf } from '../../src/backup/take-backup.js';
-import { type RedisServer, type RedisServerOptions, restore, startServer } from '../../src/index.js';
+import {
+  type RedisServer,
+  type RedisServerOptions,
+  restore,
+  startServer,
+} from '../../src/index.js';
 import { RedisMachine } from '../../src/redis/store/redis-machine.js';
 import { conclave } from '../cli/child.js';
 import { WireClient } from '../redis/wire-client.js';
@@ -60,7 +65,8 @@ function withSlowGroup({ store }: RedisServer): BackupSubject {
         return (
           client && {
             ask: async (kind, bytes, ...limits) => {
-              if (group.gid === 2 && decodeBackupQuery(bytes).operation === 'capture') await delay(30);
+              if (group.gid === 2 && decodeBackupQuery(bytes).operation === 'capture')
+                await delay(30);
               return client.ask(kind, bytes, ...limits);
             },
           }
@@ -110,7 +116,7 @@ test('restore: keys, expiry times and functions are kept, and versions only grow
   const root = t.testdir();
   const from = join(root, 'backup');
   const old = await serverWith(t, { groups: 2, shards: 8 });
-  const large = 'x'.repeat(3_000_000);
+  const large = 'x'.repeat(1_100_000);
   const library = "#!lua name=l\nredis.register_function('f', function() return 7 end)";
   for (const at of range(40)) await old.wire.ask('SET', `k${at}`, `v${at}`);
   await old.wire.ask('SET', 'large', large);
@@ -126,7 +132,11 @@ test('restore: keys, expiry times and functions are kept, and versions only grow
   /** Rewrites an old key, a new key and a key of an unused database, and returns the versions. */
   const versionsIn = async (wire: WireClient): Promise<number[]> => {
     const versions: number[] = [];
-    for (const [database, key] of [['0', 'k1'], ['5', 'new'], ['0', 'new']] as const) {
+    for (const [database, key] of [
+      ['0', 'k1'],
+      ['5', 'new'],
+      ['0', 'new'],
+    ] as const) {
       await wire.ask('SELECT', database);
       for (const _ of range(3)) await wire.ask('SET', key, 'later');
       versions.push(((await wire.ask('CONCLAVE.GET', key)) as [string, number])[1]);
@@ -141,7 +151,10 @@ test('restore: keys, expiry times and functions are kept, and versions only grow
     const started = await serverWith(t, { dataDir });
     const keys = range(40).map((at) => `k${at}`);
     const script = "return redis.call('MGET', unpack(KEYS))";
-    t.same(await started.wire.ask('EVAL', script, '40', ...keys), range(40).map((at) => `v${at}`));
+    t.same(
+      await started.wire.ask('EVAL', script, '40', ...keys),
+      range(40).map((at) => `v${at}`),
+    );
     t.ok((await started.wire.ask('GET', 'large')) === large);
     t.equal(await started.wire.ask('GET', 'brief'), null, 'the downtime counts');
     const expiry = (await started.wire.ask('EXPIRETIME', 'lasting')) as number;
@@ -150,7 +163,10 @@ test('restore: keys, expiry times and functions are kept, and versions only grow
     await started.server.store.admin.snapshot(1);
     await started.server.close();
     const versions = await versionsIn((await serverWith(t, { dataDir })).wire);
-    t.ok(versions.every((it, at) => it - 3 > (highest[at] as number)), `${versions} > ${highest}`);
+    t.ok(
+      versions.every((it, at) => it - 3 > (highest[at] as number)),
+      `${versions} > ${highest}`,
+    );
     highest = versions;
   }
 });
@@ -180,8 +196,16 @@ test('backup: a stalled reader blocks no write, and a failover restarts the back
     await t.rejects(server.backup(broken), { code: 'OUTPUT', message: /broken/ });
   }
   t.match(await wire.ask('CONCLAVE.ADMIN', 'backup', path), { message: /writes no files/ });
-  const cut = await conclave(['admin', 'backup', '-', '--port', `${server.port}`], { closeStdout: true });
+  const cut = await conclave(['admin', 'backup', '-', '--port', `${server.port}`], {
+    closeStdout: true,
+  });
   t.not(cut.code, 0, 'an incomplete backup is a failure');
+  // Clients that vanish fill the server's limit, but only for a moment.
+  for (const _ of range(8)) await wire.ask('CONCLAVE.ADMIN', 'backup-start');
+  const download = () => conclave(['admin', 'backup', path, '--port', `${server.port}`]);
+  let ended = await download();
+  while (/in progress/.test(ended.stderr)) ended = await download();
+  t.match(ended, { code: 0, stdout: /^wrote / });
   await server.close();
   await t.rejects(server.backup(path), { code: 'CLOSED' });
 });

@@ -51,8 +51,8 @@ export const admin = {
       'shard pauses briefly. Redis clients can send the same verbs with CONCLAVE.ADMIN.',
     'Ctrl-C does not cancel a change that has started. It is safe to repeat a change at any ' +
       'server, except add-replica without COUNT, which may add a second replica.',
-    "'conclave restore' creates a new cluster from a backup. If a majority of the servers is lost " +
-      "for good, no change can succeed: see 'conclave recover --help'.",
+    "'conclave restore' creates a new cluster from a backup. If most servers are lost for " +
+      "good, no change can succeed: see 'conclave recover --help'.",
   ],
   examples: [
     { line: 'admin status', does: 'show leaders and shard assignments' },

@@ -11,14 +11,18 @@ import { CAPTURES_MAX, IDLE_MICROS_MAX } from '../../../actors/rsm/backup-source
 import type { BackupInfo, BackupStream } from '../../backup/backup-file.js';
 import { tooManyBackups } from '../../backup/take-backup.js';
 import { ConclaveError } from '../../support/errors.js';
-import { clearTimeout, setTimeout } from '../../support/timers.js';
+import { clearTimeout, performance, setTimeout } from '../../support/timers.js';
 
 export const [START, NEXT, CANCEL] = ['backup-start', 'backup-next', 'backup-cancel'];
 const IDLE_MS = IDLE_MICROS_MAX / 1000;
+/** At the limit, a new download replaces one that has been idle this long. */
+const EVICT_MS = 1_000;
 
 interface Download {
   readonly stream: BackupStream;
   readonly timer: NodeJS.Timeout;
+  /** When the last piece was sent. Infinity while the next one is being fetched. */
+  idleSinceMs: number;
 }
 
 /** The downloads of one server. A download is cancelled when its client has been idle too long. */
@@ -40,24 +44,29 @@ export class BackupDownloads {
   }
 
   async #start(): Promise<string> {
-    if (this.#open.size >= CAPTURES_MAX) throw tooManyBackups();
+    if (this.#open.size >= CAPTURES_MAX) {
+      const limitMs = performance.now() - EVICT_MS;
+      const [idle] = [...this.#open].find(([, it]) => it.idleSinceMs <= limitMs) ?? [];
+      if (idle === undefined) throw tooManyBackups();
+      this.#cancel(idle);
+    }
     const id = randomUUID();
     const timer = setTimeout(() => this.#cancel(id), IDLE_MS).unref();
-    this.#open.set(id, { stream: this.#take(), timer });
+    this.#open.set(id, { stream: this.#take(), timer, idleSinceMs: performance.now() });
     return id;
   }
 
   async #next(id: string): Promise<string> {
     const download = this.#open.get(id);
-    download?.timer.refresh();
-    const step = await download?.stream.next().catch((error: unknown) => {
+    if (download === undefined) throw cancelled();
+    download.timer.refresh();
+    download.idleSinceMs = Number.POSITIVE_INFINITY;
+    const step = await download.stream.next().catch((error: unknown) => {
       this.#cancel(id);
       throw error;
     });
-    if (step?.value === undefined) {
-      const why = `the server cancelled the backup, because it was not read for ${IDLE_MS / 1000} s`;
-      throw new ConclaveError('TIMEOUT', `${why}: repeat it with a faster destination`);
-    }
+    if (!this.#open.has(id)) throw cancelled();
+    download.idleSinceMs = performance.now();
     if (step.done !== true) {
       const { buffer, byteOffset, length } = step.value;
       return Buffer.from(buffer, byteOffset, length).toString('base64');
@@ -72,4 +81,9 @@ export class BackupDownloads {
     clearTimeout(download?.timer);
     download?.stream.return(undefined as unknown as BackupInfo).catch(() => {});
   }
+}
+
+function cancelled(): ConclaveError {
+  const why = 'the server cancelled the backup, because its reader had stalled';
+  return new ConclaveError('TIMEOUT', `${why}: repeat it with a faster destination`);
 }
