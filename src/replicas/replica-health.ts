@@ -5,6 +5,7 @@
 import type { Status } from '../../actors/raft/clients.js';
 import type { Outcome, RequestKind } from '../../actors/rsm/requests.js';
 import { CONTROLLER_GROUP, groupTitle } from '../../machines/topology/layout.js';
+import type { GroupState } from '../../machines/topology/lifecycle.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { packageVersion } from '../platform/package-version.js';
@@ -24,6 +25,7 @@ import type { CapacityMonitor } from './capacity.js';
 interface Group {
   /** Absent in a store without shards, whose only group counts as group 1. */
   readonly gid?: number;
+  readonly state?: GroupState | undefined;
   readonly nodes: readonly string[];
 }
 
@@ -96,9 +98,9 @@ export class ReplicaHealth implements ObservedStore {
     this.#telemetry?.record(event);
   }
 
-  /** Allocates the statistics of a replica that is about to be spawned. */
+  /** Returns the statistics of a replica that is about to be spawned, for the first time or not. */
   add(node: string): SharedArrayBuffer {
-    const stats = new ReplicaStats();
+    const stats = this.#local.get(node)?.stats ?? new ReplicaStats();
     this.#local.set(node, { stats, groupCommitIndex: 0, isStalled: false, reported: new Map() });
     return stats.buffer;
   }
@@ -162,7 +164,9 @@ export class ReplicaHealth implements ObservedStore {
    */
   async whyNotReady(): Promise<string | undefined> {
     if (this.phase !== 'serving') return `the server is ${this.phase}`;
-    const surveys = this.#groups().map(async (group) => {
+    // A new group has no shards yet. Its first election must not make every server unready.
+    const joined = this.#groups().filter(({ state }) => state !== 'starting' && state !== 'ready');
+    const surveys = joined.map(async (group) => {
       const answers = [...(await this.#replicas.survey(group.nodes)).answers.values()];
       const term = Math.max(...answers.map((it) => it.currentTerm));
       const leader = answers.find((it) => it.isLeader && it.currentTerm === term);
@@ -201,10 +205,10 @@ export class ReplicaHealth implements ObservedStore {
     return `${replica} is ${lag} ${lag === 1 ? 'entry' : 'entries'} behind`;
   }
 
-  #groups(): readonly Required<Group>[] {
+  #groups(): readonly (Group & { readonly gid: number })[] {
     const { controllers, groups } = this.#replicas.layout;
     const controller = controllers ? [{ gid: CONTROLLER_GROUP, nodes: controllers }] : [];
-    return [...controller, ...groups.map(({ gid = 1, nodes }) => ({ gid, nodes }))];
+    return [...controller, ...groups.map(({ gid = 1, nodes, state }) => ({ gid, nodes, state }))];
   }
 
   #reportPhase(event: EventName, message: string, fields?: EventFields): void {

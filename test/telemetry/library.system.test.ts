@@ -112,7 +112,7 @@ test('startServer: a stalled replica makes it unready, and does not block a scra
 });
 
 test('startStore: shard moves, membership changes and snapshots are logged', async (t) => {
-  const { telemetry, all, logged } = await observed(t);
+  const { telemetry, all, logged, ready } = await observed(t);
   const options = { telemetry, groups: 1, shards: 4, dataDir: t.testdir(), maxRaftState: 10_000 };
   const store = await startStore(options);
   t.teardown(() => store.close());
@@ -122,7 +122,14 @@ test('startStore: shard moves, membership changes and snapshots are logged', asy
   await store.admin().addReplica(1);
   t.match(await logged('snapshot_installed', ({ source }) => source === 'g1n4'), { group: 1 });
   await logged('membership_changed', ({ message }) => /now g1n1, g1n2, g1n3, g1n4$/.test(message));
-  await store.admin().join(2);
+  store.network.disconnect('g2n1');
+  store.network.disconnect('g2n2');
+  const joined = store.admin().join(2);
+  await logged('thread_started', ({ source }) => source === 'g2n3');
+  await t.resolves(ready(), 'a group without shards and without a leader does not matter');
+  store.network.connect('g2n1');
+  store.network.connect('g2n2');
+  await joined;
   await logged('group_changed', ({ group, state }) => group === 2 && state === 'serving');
   await until(async () => all('shard_moved').length >= 2);
   const moved = { source: 'group 2', from: 1, shard: Number, durationMs: Number };
