@@ -74,6 +74,13 @@ export type ServerCommand =
   | { readonly type: 'admitServer'; readonly server: StoreServer }
   /** A server whose disk was declared lost is now running with this disk. */
   | { readonly type: 'claimDisk'; readonly server: string; readonly disk: string }
+  /** The server with this disk now runs at this address. Ignored if it is no longer a member. */
+  | {
+      readonly type: 'moveServer';
+      readonly server: string;
+      readonly disk: string;
+      readonly place: string;
+    }
   /** The group has committed the voters that the layout specified for this epoch. */
   | {
       readonly type: 'membersCommitted';
@@ -147,6 +154,8 @@ export function execute(
       const isUnclaimed = serverIn(layout, server)?.disk === null;
       return isUnclaimed ? withServerFields(layout, server, { disk }) : layout;
     }
+    case 'moveServer':
+      return moveServer(layout, command);
     case 'membersCommitted':
       return membersCommitted(layout, command);
     case 'startFailed':
@@ -287,6 +296,13 @@ function admitServer(layout: StoreLayout, server: StoreServer): StoreLayout {
   // have run on the lost disk, so mark them as lost too.
   const from = known.disk === null ? withLostDisk(layout, name) : layout;
   return withServerFields(from, name, { disk, place });
+}
+
+function moveServer(layout: StoreLayout, command: Command<'moveServer'>): StoreLayout {
+  const { server, disk, place } = command;
+  const known = serverIn(layout, server);
+  if (known?.disk !== disk || known.place === place) return layout;
+  return withServerFields(layout, server, { place });
 }
 
 function drain(layout: StoreLayout, name: string, unreachable: Unreachable): StoreLayout {

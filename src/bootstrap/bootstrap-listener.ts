@@ -1,6 +1,6 @@
 /**
- * Listens on the peer port while the server is bootstrapping. It answers bootstrap queries, and
- * refuses gateway connections until the server belongs to a cluster.
+ * Listens on the peer port while the server bootstraps or checks its own address. It answers
+ * queries, and refuses gateway connections.
  */
 
 import { BadFrame, FrameReader, frameOf, HELLO, QUESTION } from '../gateway/frames.js';
@@ -17,7 +17,7 @@ import { clearTimeout, setTimeout } from '../support/timers.js';
 
 /** Every connection is closed after this long, even if it has not finished its query. */
 const CONNECTION_TIMEOUT_MS = 5_000;
-const REFUSED = 'it is still bootstrapping and does not belong to a cluster yet';
+const REFUSED = 'it is still bootstrapping, or checking its own address';
 
 /** Rejects with `LISTEN`. */
 export function openBootstrapListener(

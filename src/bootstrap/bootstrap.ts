@@ -1,7 +1,7 @@
 /**
- * Cluster bootstrap. A server whose data directory names a cluster simply restarts. Any other
- * server polls the addresses in `--join`, until one of them has a cluster that it can join or all
- * of them agree to create one.
+ * Cluster bootstrap. A server whose data directory names a cluster only checks its address. Any
+ * other server polls the addresses in `--join`, until one of them has a cluster that it can join or
+ * all of them agree to create one.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -17,10 +17,11 @@ import {
 } from '../backup/pending-restore.js';
 import { Certificates } from '../gateway/certificates.js';
 import { IdentityFile } from '../gateway/identity-file.js';
-import { isLoopback, PEER_PORT, parsePlace } from '../gateway/place.js';
+import { isLoopback, PEER_PORT, parsePlace, placeText } from '../gateway/place.js';
 import { type Answerer, askPlace } from '../gateway/questions.js';
 import { SocketTransport } from '../gateway/socket-transport.js';
 import type { Place, Transport } from '../gateway/transport.js';
+import { withPortAdvice } from '../shards/cluster-member.js';
 import { readStoreLayout, writeStoreLayout } from '../shards/sharded-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
 import { assertContent, hasLayout } from '../storage/layout-file.js';
@@ -28,7 +29,6 @@ import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { performance, sleep } from '../support/timers.js';
 import { openBootstrapListener } from './bootstrap-listener.js';
 import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
-import { type AddressFlags, assertSameName, checkAddressFlags } from './flag-check.js';
 import {
   decide,
   type Introduction,
@@ -42,6 +42,12 @@ import {
   withVersionChecked,
 } from './introduction.js';
 import { assertNamed, type JoinOptions } from './join-check.js';
+import {
+  type AddressFlags,
+  assertSameName,
+  findOwnAddress,
+  type ProbeResult,
+} from './own-address.js';
 import { answerRestoreQuestion, copyRestore, RESTORE_QUESTION } from './restore-transfer.js';
 
 export interface BootstrapOptions extends JoinOptions {
@@ -54,6 +60,11 @@ export interface BootstrapOptions extends JoinOptions {
   readonly signal: AbortSignal | undefined;
   /** Receives warnings, and the reason for waiting whenever it changes. */
   readonly warn: (message: string) => void;
+}
+
+export interface FoundCluster extends Membership {
+  /** This server's address, if it is not the one that the cluster has recorded. */
+  readonly movedTo?: string;
 }
 
 /** Long enough to skip one dead IP address of a host name and reach a distant server. */
@@ -80,17 +91,14 @@ function isOnOneMachine({ certs, join = [], advertise }: JoinOptions): boolean {
  * Resolves once this server's membership in a cluster is on disk. Rejects with `USAGE`, `INPUT`,
  * `LISTEN` or the errors of `DataDirectory.open`.
  */
-export async function bootstrap(given: BootstrapOptions): Promise<Membership> {
+export async function bootstrap(given: BootstrapOptions): Promise<FoundCluster> {
   const places = placesOf(given);
   const data = await DataDirectory.open(given.dataDir);
   try {
     assertUsable(given);
     const known = readClusterFile(given.dataDir);
     if (known !== undefined) assertSameName(given.dataDir, known.name, given.name);
-    if (known?.isMember === true) {
-      checkRestart(given, known);
-      return known;
-    }
+    if (known?.isMember === true) return await restart(given, known);
     return await new Bootstrap(given, places, transportOf(given), known).run();
   } finally {
     data.close();
@@ -132,40 +140,93 @@ async function introductionsAt(
 
 /**
  * Rejects with `USAGE` if a member's code differs from that of its cluster. A server that is
- * already serving is right, and among starting servers the majority is.
+ * already serving is right, and among starting servers the majority is. Members may have moved, so
+ * each is identified by its reply from one of `places`.
  */
 export async function assertSameCode(
   options: JoinOptions,
   workload: Workload,
-  members: readonly Pick<Member, 'place'>[],
+  {
+    cluster,
+    members,
+    places,
+  }: Omit<Membership, 'name' | 'members'> & {
+    readonly members: readonly Pick<Member, 'name'>[];
+    readonly places: readonly string[];
+  },
 ): Promise<void> {
-  const places = new Map(members.map(({ place }) => [place, parsePlace(place)]));
-  const replies = await introductionsAt(transportOf(options), places);
+  const parsed = new Map(places.map((place) => [place, parsePlace(place)]));
+  const all = [...(await introductionsAt(transportOf(options), parsed))];
+  const replyOf = ({ name }: Pick<Member, 'name'>): [string, PeerReply] =>
+    all.find(([, it]) => 'name' in it && it.name === name && it.consent === cluster) ?? [
+      name,
+      { failure: 'it does not answer' },
+    ];
+  const replies = new Map(members.map(replyOf));
   const problem = whyIncompatible(workload, replies, ({ isServing }) => isServing === true);
   if (problem !== undefined) throw usage(problem);
 }
 
-/** Throws `USAGE` if the options of a member contradict its data directory. */
-function checkRestart(given: BootstrapOptions, known: Membership): void {
-  const { dataDir } = given;
-  const { name, firstFlags: first } = known;
+/** Finds the current address of a server that is already a member. */
+async function restart(given: BootstrapOptions, known: Membership): Promise<FoundCluster> {
+  const { dataDir, certs, signal, warn } = given;
+  const { cluster, name } = known;
   const members = readStoreLayout(dataDir)?.servers ?? known.members;
-  // A server that was removed from the cluster is missing from the current members.
-  const own = [...members, ...known.members].find((it) => it.name === name);
-  if (own === undefined) return;
-  const peers = members.filter((it) => it.name !== name).map(({ place }) => place);
+  const own = members.find((it) => it.name === name);
+  // The caller reports that this server was removed from the cluster.
+  if (own === undefined) return known;
+  const peers = members.filter((it) => it !== own).map(({ place }) => place);
+  const stored = { dataDir, cluster, place: own.place, peers };
   const flags = addressFlagsOf(given);
-  const warning = checkAddressFlags(flags, { dataDir, name, place: own.place, peers, first });
-  if (warning !== undefined) given.warn(warning);
-  else if (first === undefined) writeClusterFile(dataDir, { ...known, firstFlags: flags }, true);
+  const prober = await openProber(given);
+  try {
+    for (let reported = ''; ; await sleep(AGAIN_MS, { signal })) {
+      signal?.throwIfAborted();
+      const found = await findOwnAddress(flags, stored, prober.probe);
+      const message = 'waiting' in found ? found.waiting : found.warning;
+      if (message !== undefined && message !== reported) warn(message);
+      reported = message ?? '';
+      if ('waiting' in found) continue;
+      if (found.place === own.place) return known;
+      const { host } = parsePlace(found.place);
+      if (certs !== undefined) assertNamed(certs, host);
+      else if (!isLoopback(host)) throw usage(`${host} is not on this machine: pass --certs`);
+      warn(`server '${name}' has moved from ${own.place} to ${found.place}`);
+      return { ...known, movedTo: found.place };
+    }
+  } finally {
+    prober.close();
+  }
 }
 
-function addressFlagsOf(options: JoinOptions): AddressFlags {
+/** Listens on the peer port, to find out which addresses reach it. Rejects with `LISTEN`. */
+async function openProber(options: JoinOptions) {
+  const transport = transportOf(options);
+  const question = { ...WHO, nonce: randomUUID() };
+  const listener = await openBootstrapListener(transport, listenPlace(options), async (asked) => {
+    if (asked['nonce'] === question.nonce) return { isSelf: true };
+    throw new Error('it is still starting');
+  }).catch(withPortAdvice);
+  const probe = async (text: string): Promise<ProbeResult> => {
+    const place = parsePlace(text);
+    if (options.certs === undefined && !isLoopback(place.host)) {
+      return { failure: 'it is not on this machine, so it needs --certs' };
+    }
+    return askPlace(transport, place, question, ASK_MS).then(
+      (it) => (it['isSelf'] === true ? 'self' : { cluster: introductionIn(it)?.cluster ?? null }),
+      (error: unknown) => ({ failure: messageOf(error) }),
+    );
+  };
+  return { probe, close: () => listener.close() };
+}
+
+/** Throws `USAGE`. */
+export function addressFlagsOf(options: JoinOptions): AddressFlags {
   const { advertise, peerPort = PEER_PORT } = options;
   return {
     join: [...placesOf(options).keys()],
     peerPort,
-    ...(advertise !== undefined && { advertise: textOf(parsePlace(advertise, peerPort)) }),
+    ...(advertise !== undefined && { advertise: placeText(parsePlace(advertise, peerPort)) }),
   };
 }
 
@@ -177,17 +238,12 @@ function placesOf({ join = [], certs }: JoinOptions): ReadonlyMap<string, Place>
     if (certs === undefined && !isLoopback(place.host)) {
       throw usage(`${text} is not on this machine: pass --certs, a folder of certificates`);
     }
-    const name = textOf(place);
+    const name = placeText(place);
     if (places.has(name)) throw usage(`--join names ${name} twice: list each server once`);
     places.set(name, place);
   }
   if (places.size === 0) throw usage('--join names no server: list at least one');
   return new Map([...places].sort(([a], [b]) => (a < b ? -1 : 1)));
-}
-
-function textOf({ host, port }: Place): string {
-  const plain = host.toLowerCase();
-  return `${plain.includes(':') ? `[${plain}]` : plain}:${port}`;
 }
 
 /** The default server name: the host, plus the port unless it is the default port. */
@@ -306,7 +362,7 @@ class Bootstrap {
       const place =
         advertise === undefined ? { host, port: peerPort } : parsePlace(advertise, peerPort);
       if (certs !== undefined) assertNamed(certs, place.host);
-      this.#find(textOf(place), given ?? nameOf(place));
+      this.#find(placeText(place), given ?? nameOf(place));
     }
     const { name, place, disk } = this.#self;
     return { name: name as string, place: place as string, disk };
@@ -395,8 +451,7 @@ class Bootstrap {
   }
 
   #write(cluster: string, members: readonly Member[], isMember: boolean): Membership {
-    const firstFlags = addressFlagsOf(this.#given);
-    const membership = { cluster, name: this.#self.name as string, members, firstFlags };
+    const membership = { cluster, name: this.#self.name as string, members };
     writeClusterFile(this.#given.dataDir, membership, isMember);
     return membership;
   }

@@ -7,7 +7,6 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { CLUSTER_FILE } from '../storage/data-directory.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
-import type { AddressFlags } from './flag-check.js';
 import type { Member } from './introduction.js';
 
 export interface Membership {
@@ -16,8 +15,6 @@ export interface Membership {
   readonly name: string;
   /** All servers of the cluster, this one included. */
   readonly members: readonly Member[];
-  /** The options with which this server became a member. Older releases did not record them. */
-  readonly firstFlags?: AddressFlags;
 }
 
 interface ClusterLayout extends Versioned, Membership {
@@ -47,7 +44,7 @@ export function readClusterFile(dataDir: string): ClusterLayout | undefined {
 /** Writes the file durably. Call this before notifying other servers. Throws `STORAGE`. */
 export function writeClusterFile(
   dataDir: string,
-  { cluster, name, members, firstFlags }: Membership,
+  { cluster, name, members }: Membership,
   isMember: boolean,
 ): void {
   const layout: ClusterLayout = {
@@ -56,7 +53,6 @@ export function writeClusterFile(
     name,
     members,
     isMember,
-    ...(firstFlags && { firstFlags }),
   };
   writeLayoutFile(join(dataDir, CLUSTER_FILE), layout);
 }

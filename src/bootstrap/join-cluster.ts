@@ -12,7 +12,7 @@ import { type ClusterMember, removalNotice } from '../shards/cluster-member.js';
 import { type AskedSize, CLUSTER_SIZE, readStoreLayout, sizeOf } from '../shards/sharded-layout.js';
 import { usage } from '../support/errors.js';
 import { sleep } from '../support/timers.js';
-import { assertSameCode, bootstrap, listenPlace } from './bootstrap.js';
+import { addressFlagsOf, assertSameCode, bootstrap, listenPlace } from './bootstrap.js';
 import { readClusterFile } from './cluster-file.js';
 import { introductionOf } from './introduction.js';
 import { certificateEnd, checkJoinOptions, type JoinOptions } from './join-check.js';
@@ -60,20 +60,29 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
       handleEarlyEvent(options, { ...line, fields: undefined });
     },
   });
-  const members = readStoreLayout(dataDir)?.servers ?? found.members;
+  const { cluster, movedTo } = found;
+  const members = (readStoreLayout(dataDir)?.servers ?? found.members).map((it) => {
+    return it.name === found.name && movedTo !== undefined ? { ...it, place: movedTo } : it;
+  });
   const own = members.find((it) => it.name === found.name);
   if (own === undefined) throw usage(removalNotice(found.name));
-  const checkCode = async () => workload.code && assertSameCode(options, workload, members);
+  const listed = addressFlagsOf(options).join;
+  // If this server has moved, the other members may have moved too.
+  const places = [...members.map(({ place }) => place), ...(movedTo === undefined ? [] : listed)];
+  const checkCode = async () =>
+    workload.code && assertSameCode(options, workload, { cluster, members, places });
   // The first check comes before any replica can replay its log with the wrong code.
   await checkCode();
   const listen = listenPlace(options);
   const certificates = certs === undefined ? undefined : new Certificates(certs);
   return {
     name: found.name,
-    cluster: found.cluster,
+    cluster,
+    place: own.place,
     members,
+    join: listed,
     listen: `${listen.host}:${listen.port}`,
-    introduction: { ...introductionOf(found.cluster, own.name, own.place), ...workload },
+    introduction: { ...introductionOf(cluster, own.name, own.place), ...workload },
     watchCode: async (over) => {
       while (workload.code !== undefined && !over.aborted) {
         await sleep(CODE_CHECK_MS, { signal: over });

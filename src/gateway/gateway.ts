@@ -259,9 +259,9 @@ export class Gateway implements KnownPeers {
   /** Returns a reason if the caller cannot be the peer that it claims to be. */
   #checkCaller({ server, instance, disk }: Identity, accepted: Accepted): string | undefined {
     const peer = this.#peers.get(serverAddress(server)) as Peer;
-    const why = accepted.checkHost(peer.options.place.host);
-    if (why !== undefined) return why;
-    if (!peer.hasOther(instance)) return undefined;
+    // Record a copy even if it runs on another host. It could otherwise later pass as a server that
+    // has moved there.
+    if (!peer.hasOther(instance)) return accepted.checkHost(peer.options.place.host);
     peer.suspectDuplicate(() => {
       const known = this.#disks.get(server);
       if (known !== undefined && disk !== undefined) this.#remember(server, withTwin(known, disk));

@@ -9,7 +9,11 @@ import {
   isSupportedVersion,
 } from '../../actors/cluster-version.js';
 import { LANES, type Lane } from '../router/lanes.js';
-import { identityMismatch, type ServerIdentity } from '../router/server-identity.js';
+import {
+  identityMismatch,
+  isServerIdentity,
+  type ServerIdentity,
+} from '../router/server-identity.js';
 import { BadFrame } from './frames.js';
 
 /** The software that a server runs. */
@@ -171,17 +175,11 @@ function decode(body: Uint8Array): Readonly<Record<string, unknown>> {
 }
 
 function isIdentity(it: Readonly<Record<string, unknown>>): boolean {
-  const disk = it['disk'] as Partial<ServerIdentity> | null | undefined;
-  const hasDisk = disk === undefined || (isText(disk?.id) && Number.isSafeInteger(disk?.life));
-  const hasMarks = [disk?.marks, disk?.twins].every(
-    (list) => list === undefined || Array.isArray(list),
-  );
+  const hasDisk = it['disk'] === undefined || isServerIdentity(it['disk']);
   const build = it['build'] as Partial<Build> | null | undefined;
   const hasBuild =
     build === undefined || (isText(build?.release) && Number.isInteger(build?.clusterVersionMax));
-  return (
-    hasDisk && hasMarks && hasBuild && [it['cluster'], it['server'], it['instance']].every(isText)
-  );
+  return hasDisk && hasBuild && [it['cluster'], it['server'], it['instance']].every(isText);
 }
 
 function isText(value: unknown): boolean {

@@ -16,6 +16,12 @@ export function parsePlace(text: string, defaultPort = PEER_PORT): Place {
   throw new ConclaveError('USAGE', `'${text}' is not a valid HOST:PORT`);
 }
 
+/** Formats an address as a normalized `HOST:PORT`. */
+export function placeText({ host, port }: Place): string {
+  const plain = host.toLowerCase();
+  return `${plain.includes(':') ? `[${plain}]` : plain}:${port}`;
+}
+
 /** Avoids `node:net`, because this file is bundled into the visualizer with the simulator. */
 function isIPv6(text: string): boolean {
   const address = text.replace(/%[\w.-]+$/, '');

@@ -22,6 +22,13 @@ export interface ServerIdentity {
 /** After more restarts than this without contact, only the id and the incarnation are checked. */
 const MARKS_MAX = 64;
 
+/** Validates an identity that a peer has sent. */
+export function isServerIdentity(value: unknown): value is ServerIdentity {
+  const { id, life, marks = [], twins = [] } = (value ?? {}) as Partial<ServerIdentity>;
+  const hasLists = Array.isArray(marks) && Array.isArray(twins);
+  return typeof id === 'string' && id !== '' && Number.isSafeInteger(life) && hasLists;
+}
+
 /** Returns the identity after one more start, with the new random `mark`. */
 export function nextIncarnation(
   { id, life, marks = [] }: ServerIdentity,

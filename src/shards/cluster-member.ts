@@ -9,6 +9,10 @@ export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'cert
   /** This server's name in the cluster. */
   readonly name: string;
   readonly cluster: string;
+  /** The address at which the other servers reach this one. The layout may have an older one. */
+  readonly place: string;
+  /** The addresses in the `join` option. */
+  readonly join: readonly string[];
   /** All servers, this one included. */
   readonly members: readonly StoreServer[];
   /** The reply to a bootstrapping server that requests this server's identity. */
@@ -38,11 +42,10 @@ export function systemOptionsOf(
   };
 }
 
-/** Rethrows, adding advice to a `LISTEN` error: a member cannot simply choose another port. */
+/** Rethrows, adding advice to a `LISTEN` error: a member usually keeps its port. */
 export function withPortAdvice(cause: unknown): never {
   if (!hasCode(cause, 'LISTEN')) throw cause;
-  const remedy =
-    'the other servers expect this one on that port, so stop the program that is using it';
+  const remedy = 'choose another with --peer-port, or stop the program that is using it';
   throw new ConclaveError('LISTEN', `${messageOf(cause)}; ${remedy}`, { cause });
 }
 

@@ -25,6 +25,7 @@ import { packageVersion } from '../platform/package-version.js';
 import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
+import { AddressDiscovery, LOCATE } from './address-discovery.js';
 import type { ClusterMember } from './cluster-member.js';
 import { ConnectionLog } from './connection-log.js';
 import type { AskedStore } from './group-health.js';
@@ -92,6 +93,7 @@ export class Peers {
   onCutOff: (why: string | undefined) => void = () => {};
   readonly #store: PeerStore;
   readonly #partition: PartitionWatch;
+  readonly #addresses: AddressDiscovery;
   readonly #member: ClusterMember;
   readonly #connected = new Set<string>();
   readonly #log = new ConnectionLog((server, message, level, isConnected) => {
@@ -124,6 +126,20 @@ export class Peers {
       whyUnserved: () => whyUnserved(store),
       electionMs: store.replicas.raft.electionMaxMicros / 1000,
       report: (why) => this.onCutOff(why),
+    });
+    this.#addresses = new AddressDiscovery({
+      member,
+      gateway: store.replicas.system.servers,
+      servers: () => this.#servers,
+      isReachable: (server) => this.isReachable(server),
+      onMoved: (server, address) => {
+        const details = {
+          event: 'peer_moved',
+          level: 'info',
+          fields: { server, address },
+        } as const;
+        store.replicas.warn(`server ${server}`, `has moved to ${address}`, 'warn', details);
+      },
     });
     store.replicas.system.servers.answerer = (question) => this.#answer(question);
   }
@@ -200,12 +216,15 @@ export class Peers {
     const isPeer = ({ name }: StoreServer): boolean => name !== this.#member.name;
     for (const { name, place } of this.#servers.filter(isPeer)) {
       if (oldServers.some((it) => it.name === name && it.place === place)) continue;
+      // Keep the connection if this server has already found the member at its new address.
+      if (this.#addresses.forget(name) === place) continue;
       gateway.add(name, place);
       this.#connected.delete(name);
     }
     for (const { name } of oldServers.filter(isPeer)) {
       if (this.#servers.some((it) => it.name === name)) continue;
       gateway.remove(name);
+      this.#addresses.forget(name);
       this.#connected.delete(name);
     }
     this.#expectDisks();
@@ -222,7 +241,7 @@ export class Peers {
   report(): readonly ServerReport[] {
     return this.#servers.map(({ name, place, isLeaving = false }) => ({
       server: name,
-      place,
+      place: this.#addresses.placeOf({ name, place }),
       isConnected: this.isReachable(name),
       isLeaving,
       isNeeded: isNeeded(this.#layout, name),
@@ -263,6 +282,7 @@ export class Peers {
   close(): void {
     this.#isClosed = true;
     this.#log.close();
+    this.#addresses.close();
     clearTimeout(this.#leaderTimer);
     clearTimeout(this.#partitionTimer);
   }
@@ -305,8 +325,9 @@ export class Peers {
 
   async #ask(server: string | undefined, question: object, timeoutMs: number) {
     const { cluster, certificates } = this.#member;
-    const place = this.#servers.find(({ name }) => name === server)?.place;
-    if (place === undefined) throw new ConclaveError('NO_SUCH_ACTOR', 'there is no such server');
+    const peer = this.#servers.find(({ name }) => name === server);
+    if (peer === undefined) throw new ConclaveError('NO_SUCH_ACTOR', 'there is no such server');
+    const place = this.#addresses.placeOf(peer);
     const transport = new SocketTransport(certificates);
     return askPlace(transport, parsePlace(place), { ...question, cluster }, timeoutMs);
   }
@@ -341,6 +362,7 @@ export class Peers {
     if (question['type'] === 'layout' && question['cluster'] === cluster) {
       return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
     }
+    if (question['type'] === LOCATE) return this.#addresses.answer(question);
     if (question['type'] === 'replica') return this.#perform(question);
     const { clusterVersion } = this.#store.replicas.system;
     return { ...introduction, clusterVersion, isServing: this.#isServing };

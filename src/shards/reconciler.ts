@@ -269,6 +269,8 @@ export class Reconciler {
     if (this.#layout.servers === undefined) this.#report({ type: 'formCluster', server: self });
     else if (serverIn(this.#layout, self.name)?.disk === null) {
       this.#report({ type: 'claimDisk', server: self.name, disk: self.disk });
+    } else if (serverIn(this.#layout, self.name)?.place !== self.place) {
+      this.#report({ type: 'moveServer', server: self.name, disk: self.disk, place: self.place });
     }
   }
 

@@ -18,6 +18,11 @@ import type { Registrar } from '../host/registrar.js';
 import type { ActorSpec, ActorSystemOptions } from '../host/system-options.js';
 import { packageVersion } from '../platform/package-version.js';
 import { serverAddress } from '../router/server-address.js';
+import {
+  identityMismatch,
+  isServerIdentity,
+  type ServerIdentity,
+} from '../router/server-identity.js';
 import type { DataDirectory } from '../storage/data-directory.js';
 import { type Abortable, abortableCall } from '../support/aborted.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
@@ -160,6 +165,24 @@ export class Servers {
   /** The id of this server's data directory, or undefined if it has none. */
   get diskId(): string | undefined {
     return this.#identity?.identity.id;
+  }
+
+  /**
+   * The identity that this server presents to its peers, or undefined without a data directory.
+   *
+   * @internal
+   */
+  get diskIdentity(): ServerIdentity | undefined {
+    return this.#identity?.identity;
+  }
+
+  /**
+   * Whether the handshake would accept a peer that presents this disk identity.
+   *
+   * @internal
+   */
+  acceptsDisk(server: string, disk: unknown): boolean {
+    return isServerIdentity(disk) && !identityMismatch(this.#identity?.known[server], disk);
   }
 
   /** Accepts a peer only with the data directory that has this id, replacing any earlier one. */

@@ -24,6 +24,7 @@ export const EVENTS = {
   capacity: 'Memory or disk space has run low, or there is enough again.',
   peer_connected: 'Another server is connected.',
   peer_unreachable: 'Another server cannot be reached.',
+  peer_moved: 'Another server was found at a new address.',
   thread_started: 'A thread has started or restarted.',
   thread_stopped: 'A thread was stopped or killed.',
   thread_failed: 'A thread has crashed.',

@@ -68,7 +68,7 @@ test('bootstrap: two that have found each other belong to one cluster', async (t
     ports.map((port) => `127.0.0.1-${port}`),
   );
   const again = new Seeker(t, join(folder, '0'), { join: list, peerPort: ports[0] as number });
-  t.match(await again.found, first, 'the next start asks nobody');
+  await t.rejects(again.found, { code: 'LISTEN' }, 'the first process still has the port');
   const restart = (options: JoinOptions) => {
     return new Seeker(t, join(folder, '0'), {
       join: list,
@@ -77,8 +77,8 @@ test('bootstrap: two that have found each other belong to one cluster', async (t
     }).found;
   };
   await t.rejects(restart({ name: 'other' }), { code: 'USAGE', message: /--name is 'other'/ });
-  await t.rejects(restart({ peerPort: 1 }), { code: 'USAGE', message: /--peer-port is 1,/ });
-  await t.rejects(restart({ join: ['127.0.0.1:1'] }), { code: 'USAGE', message: /--join/ });
+  const [peerPort = 0] = await freePorts(1);
+  t.match(await restart({ peerPort }), { movedTo: `127.0.0.1:${peerPort}` });
 });
 
 test('bootstrap: a list, a name or a port that cannot be is told in a line', async (t) => {

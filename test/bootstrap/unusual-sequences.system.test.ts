@@ -76,9 +76,7 @@ async function otherPlace(t: Test, fleet: Fleet, list: string): Promise<void> {
     ...['--data', fleet.dataOf('d'), '--port', '0', '--no-http'],
   ]);
   t.teardown(() => moved.end('SIGKILL'));
-  t.equal(await moved.ended, 2);
-  t.match(moved.stderr, `--advertise is 127.0.0.1:${port}, but`);
-  t.match(moved.stderr, `know 'd' at 127.0.0.1:${fleet.peerPorts.get('d')}`);
+  t.equal(await ask(await moved.ready(), 'GET', 'key'), 'value');
 }
 
 test('serve --join: odd orders', async (t) => {
@@ -88,7 +86,7 @@ test('serve --join: odd orders', async (t) => {
     'a store grows whose new servers were started before it': emptyOnesFirst,
     'a disk that was given up is found again, and lost again': foundAgain,
     'a server that was removed joins anew under its name': joinTwice,
-    'a member at another address exits and names the mismatch': otherPlace,
+    'a member that is not in its own --join list moves to another address': otherPlace,
   };
   for (const [claim, step] of Object.entries(steps)) {
     await t.test(claim, (t) => step(t, fleet, list));

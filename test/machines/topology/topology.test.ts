@@ -172,6 +172,18 @@ test('topology: join works with one server down, and is refused without a majori
   t.throws(() => store.ask({ type: 'removeReplica', gid: 1, node }), { message: /no majority/ });
 });
 
+test('servers: only a current member with its own disk can change its address', async (t) => {
+  const store = new Store('a', 'b', 'c');
+  const move = (name: string, disk: string): readonly string[] | undefined => {
+    store.apply({ type: 'moveServer', server: name, disk, place: 'new:1' });
+    return store.layout.servers?.map(({ place }) => place);
+  };
+  const [a, b, c] = [server('a'), server('b'), server('c')];
+  t.same(move('a', 'another disk'), [a.place, b.place, c.place]);
+  t.same(move('removed', `${a.disk}`), [a.place, b.place, c.place]);
+  t.same(move('a', `${a.disk}`), ['new:1', b.place, c.place]);
+});
+
 test('placement: a new cluster is balanced, and nothing moves', async (t) => {
   const store = new Store('a', 'b', 'c');
   t.ok(store.isSpread);
