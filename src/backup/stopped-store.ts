@@ -75,7 +75,7 @@ export async function readStoppedStore(
   stateMachine: string | URL | undefined,
 ): Promise<StoppedStore> {
   const warnings: string[] = [];
-  const { groups, ...description } = layoutIn(dataDir, stateMachine !== undefined);
+  const { groups, ...description } = layoutIn(dataDir, stateMachine !== undefined, warnings);
   const { content, shards, isSharded } = description;
   const create = await contentFactory(dataDir, description, stateMachine);
   const found = groups.flatMap(({ gid, nodes }) => {
@@ -130,7 +130,7 @@ export function hasStore(dataDir: string): boolean {
   return hasLayout(dataDir, 'shards') || hasLayout(dataDir, 'group');
 }
 
-function layoutIn(dataDir: string, hasStateMachine: boolean): StoredLayout {
+function layoutIn(dataDir: string, hasStateMachine: boolean, warnings: string[]): StoredLayout {
   const sharded = readStoreLayout(dataDir);
   if (sharded !== undefined) {
     const { content, shards } = sharded;
@@ -140,6 +140,11 @@ function layoutIn(dataDir: string, hasStateMachine: boolean): StoredLayout {
   // The first release did not record the content of an unsharded store.
   const isUsers = hasStateMachine || hasCodeRecord(dataDir);
   const content = layout?.content ?? (isUsers ? USER_CONTENT : 'kv');
+  if (layout?.content === undefined && !isUsers) {
+    warnings.push(
+      'This old directory is read as a store. For startReplicated, add --state-machine.',
+    );
+  }
   return { content, shards: 1, isSharded: false, groups: [{ gid: 1, nodes: layout?.nodes ?? [] }] };
 }
 

@@ -9,7 +9,7 @@ export function describeBackup({ content, shards, createdAt, sizeBytes }: Backup
 
 export function nextSteps(dataDir: string): string {
   return (
-    `Start the server with ${dataDir}. For a cluster, start the other servers with empty ` +
-    'directories and the same --join list; they copy the data from this one.'
+    `Next, start the server that uses ${dataDir}. For a cluster, start the other servers with ` +
+    'empty directories and the same --join list; they copy the data from this one.'
   );
 }
