@@ -20,7 +20,7 @@ export type CertInvocation = Invocation<ValuesOf<typeof options>>;
 export const cert = {
   name: 'cert',
   summary: 'create and rotate the TLS certificates of servers and Redis clients',
-  usage: '[options] ca | server <host…> | client <name> | rotate <step>',
+  usage: '[options] ca|server <host…>|client <name>|rotate <step>',
   operands: {
     '<what>': 'ca, server or client: create that certificate; rotate: replace the CA',
     '[words...]': "a server's host names and IP addresses, a client's name, or a step",

@@ -25,7 +25,7 @@ export const serve = {
     { line: 'serve --memory --port 0', does: 'for tests: any free port, no files' },
     { line: 'serve --cluster --port 7000', does: 'Redis Cluster mode, on ports 7000 and 7001' },
     {
-      line: 'serve --host 0.0.0.0 --password-file secret.txt --tls --certs certs/a.example',
+      line: 'serve --host 0.0.0.0 --password-file secret.txt --tls --certs certs',
       does: 'accept remote clients',
     },
   ],
