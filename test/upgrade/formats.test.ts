@@ -21,7 +21,7 @@ const CODES = {
   'actors/raft/entries.ts': 3,
   'actors/raft/records.ts': 5,
   'actors/rsm/wire.ts': 5,
-  'actors/rsm/replicated.ts': 2,
+  'actors/rsm/replicated.ts': 3,
   'actors/kv/commands.ts': 19,
   'actors/kv/kv-machine.ts': 2,
   'actors/shards/controller-commands.ts': 9,
