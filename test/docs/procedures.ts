@@ -6,15 +6,19 @@ import { promisify } from 'node:util';
 import { MAIN } from '../cli/child.js';
 import { ROOT } from './documents.js';
 
-/**
- * The commands in the `sh` blocks of a `##` section, including its subsections. Each command is one
- * line without its comment.
- */
-export function commandsUnder(heading: string): readonly string[] {
+/** The code blocks in one language in a `##` section, including its subsections and lists. */
+export function blocksUnder(heading: string, language: string): readonly string[] {
   const guide = readFileSync(join(ROOT, 'docs/operations.md'), 'utf8');
   const section = guide.split(/^## /m).find((it) => it.startsWith(`${heading}\n`)) ?? '';
-  const blocks = [...section.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, body = '']) => body);
-  const lines = blocks
+  const blocks = [...section.matchAll(/^( *)```(.*)\n([\s\S]*?)^\1```$/gm)];
+  return blocks.flatMap(([, indent = '', tag, body = '']) => {
+    return tag === language ? [body.replace(new RegExp(`^${indent}`, 'gm'), '')] : [];
+  });
+}
+
+/** The commands in the `sh` blocks of a section. Each command is one line without its comment. */
+export function commandsUnder(heading: string): readonly string[] {
+  const lines = blocksUnder(heading, 'sh')
     .join('')
     .replace(/\\\n\s*/g, '')
     .split('\n');

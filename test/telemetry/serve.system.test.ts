@@ -11,23 +11,16 @@ import type { LogRecord } from '../../src/index.js';
 import { ask, Fleet, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
 import { conclave } from '../cli/child.js';
 import { ROOT } from '../docs/documents.js';
+import { blocksUnder, commandsUnder } from '../docs/procedures.js';
 import { sumIn, valuesIn } from './scrape.js';
 
 file.setTimeout(0);
 
 const skip = !isInstalled('promtool') && 'no promtool: install the package prometheus';
-const GUIDE = readFileSync(join(ROOT, 'docs/operations.md'), 'utf8');
 const ALERTS = join(ROOT, 'docs/monitoring/alerts.yml');
 const SLOW_SYNCS = `--import=${new URL('../fixtures/slow-syncs.js', import.meta.url)}`;
 const TEXT_LINE = /^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z (DEBUG|INFO |WARN |ERROR) \[\w+\] .+: .+$/;
 const run = promisify(execFile);
-
-/** The lines of the code blocks in one language under a heading of the guide. */
-function linesOf(heading: string, language: string): string[] {
-  const section = GUIDE.split(`\n## ${heading}\n`)[1]?.split('\n## ')[0] ?? '';
-  const blocks = section.split(`\`\`\`${language}\n`).slice(1);
-  return blocks.flatMap((it) => (it.split('```')[0] ?? '').trimEnd().split('\n'));
-}
 
 function recordsIn(text: string): LogRecord[] {
   const lines = text.split('\n').slice(0, -1);
@@ -40,7 +33,7 @@ async function get(port: number | undefined, path: string): Promise<string> {
 
 test('Logs: the procedure finds the elections in a JSON log', async (t) => {
   const cwd = t.testdir();
-  const [serve = '', grep = ''] = linesOf('Logs', 'sh');
+  const [serve = '', grep = ''] = commandsUnder('Logs');
   const [, words = '', log = ''] = /^conclave serve (.*) 2> (\S+)$/.exec(serve) ?? [];
   const data = ['--data', join(cwd, 'data'), '--port', '0', '--no-http'];
   const server = new ServerProcess([...words.split(' '), ...data]);
@@ -57,7 +50,8 @@ test('Logs: the procedure finds the elections in a JSON log', async (t) => {
     found.find(({ group }) => group === 1),
     { term: Number, leader: /^g1n/, durationMs: Number },
   );
-  for (const line of linesOf('Logs', 'text')) t.match(line, TEXT_LINE);
+  const sample = blocksUnder('Logs', 'text').join('').trimEnd();
+  for (const line of sample.split('\n')) t.match(line, TEXT_LINE);
 });
 
 test('Logs: the level comes from the flag, --verbose, --quiet or the config file', async (t) => {
@@ -89,10 +83,10 @@ test('Monitoring: each alert fires on its problem, and not before', { skip }, as
 async function monitor(t: Test, cwd: string, ports: readonly number[]) {
   const here = (text: string) =>
     text.replace(/([abc])\.example:6390/g, (_, name) => `127.0.0.1:${ports['abc'.indexOf(name)]}`);
-  const config = linesOf('Monitoring', 'yaml').join('\n').replaceAll('15s', '1s');
+  const config = blocksUnder('Monitoring', 'yaml').join('').replaceAll('15s', '1s');
   writeFileSync(join(cwd, 'prometheus.yml'), here(config));
   copyFileSync(ALERTS, join(cwd, 'alerts.yml'));
-  const commands = linesOf('Monitoring', 'sh');
+  const commands = commandsUnder('Monitoring');
   t.equal(commands.length, 3);
   const env = { ...process.env, no_proxy: '127.0.0.1' };
   for (const command of commands) {

@@ -6,7 +6,7 @@ import { checkLinearizable, models } from '../../src/checker/public.js';
 import type { MeasuredServer } from '../../src/shards/peers.js';
 import { ask, Fleet, until } from '../bootstrap/fleet.js';
 import { conclave, MAIN } from '../cli/child.js';
-import { commandLinesOf } from '../docs/examples.js';
+import { commandsUnder } from '../docs/procedures.js';
 import { WireClient } from '../redis/wire-client.js';
 import { Load } from './load.js';
 import { previousRelease, skip } from './previous-release.js';
@@ -20,9 +20,8 @@ const CLOCK_SLACK_MS = 2_000;
 /** How either release reports a replica that has crashed. */
 const CRASH = /^.*(MalformedMessage|entry (of )?kind|snapshot (of )?version|TypeError).*$/m;
 
-const GUIDE = readFileSync(new URL('../../../docs/operations.md', import.meta.url), 'utf8');
-const [SERVERS = [], STOP = [], STATUS = [], FINISH = []] = commandLinesOf(
-  /^## Upgrading\n.*?^## /ms.exec(GUIDE)?.[0] ?? '',
+const [SERVERS = [], STOP = [], STATUS = [], FINISH = []] = commandsUnder('Upgrading').map(
+  (command) => command.split(' ').slice(1),
 );
 
 interface Status {
