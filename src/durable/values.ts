@@ -41,11 +41,12 @@ export type Convert = (value: unknown) => unknown;
 
 export interface FlattenOptions {
   readonly constants: Constants;
-  /** Returns the address to store, which may be shortened. */
-  reference(address: Address): Partial<Address>;
   /** Returns the data of a machine's snapshot. */
-  snapshot(snapshot: never): unknown;
+  dataOf(snapshot: never): unknown;
 }
+
+/** Returns the address to store, which may be shortened. */
+type Shorten = (address: Address) => Partial<Address>;
 
 export interface ReviveOptions {
   readonly constants: Constants;
@@ -60,40 +61,41 @@ export function addressOf(value: unknown): Address | undefined {
 
 /** Copies plain data, and keeps everything else. The caller may then change the original. */
 export function copyOf<T>(value: T): T {
-  return new Copier((it) => it).copy(value) as T;
+  return isFlat(value) ? { ...value } : (replaced(value, (it) => it) as T);
 }
 
 /** Copies plain data like `copyOf`, and replaces everything else. */
 export function replaced(value: unknown, replace: Convert): unknown {
-  return new Copier(replace).copy(value);
+  return new ReplacingCopier(replace).copy(value);
 }
 
 /** Copies plain data like `copyOf`, and replaces each actor or reference. */
 export function rebind<T>(value: T, resolve: (address: Address) => unknown): T {
-  return new Copier((it) => {
+  if (isFlat(value)) return { ...value };
+  return replaced(value, (it) => {
     const address = addressOf(it);
     return address === undefined ? it : resolve(address);
-  }).copy(value) as T;
+  }) as T;
 }
 
 /**
  * Returns a function that makes storable copies. That function throws a TypeError for a value that
  * would not work after a restore.
  */
-export function flattener(options: FlattenOptions): Convert {
-  const { copier } = new Flattener(options);
+export function flattener(options: FlattenOptions, shorten: Shorten): Convert {
+  const copier = new Flattener(options, shorten);
   return (value) => copier.copy(value);
 }
 
 /** Returns a function that reverses `flattener`. Objects stay shared between its calls. */
 export function reviver(options: ReviveOptions): Convert {
-  const copier: Copier = new Copier((it) => revived(it as Fields, options, copier));
+  const copier: Copier = new ReplacingCopier((it) => revived(it as Fields, options, copier));
   return (value) => copier.copy(value);
 }
 
 /** Compares two flattened values, and ignores the stack traces of their errors. */
 export function isEquivalent(a: unknown, b: unknown): boolean {
-  const copier: Copier = new Copier((it) => {
+  const copier: Copier = new ReplacingCopier((it) => {
     if (!(MARK in (it as Fields))) return it;
     const copy = copier.copyFields(it as Fields);
     if (copy[MARK] === 'error') delete (copy['data'] as Fields[])[1]?.['stack'];
@@ -111,8 +113,8 @@ export function decode(encoded: string): unknown {
   return decodeStructured(bytesOf(encoded));
 }
 
-/** Reports, once per process, that a restore will lose a detail of a value. */
-export function warnOfLoss(message: string): void {
+/** Emits a process warning about a stored value, unless this process has already emitted it. */
+export function warnOnce(message: string): void {
   if (warned.has(message)) return;
   if (warned.size === WARNINGS_MAX) warned.clear();
   warned.add(message);
@@ -120,32 +122,29 @@ export function warnOfLoss(message: string): void {
 }
 
 /** Makes deep copies that keep cycles and shared objects. */
-class Copier {
-  /** Returns the replacement for a value that is not plain data. */
-  readonly #replace: (value: unknown, place: string) => unknown;
+abstract class Copier {
   readonly #copies = new Map<unknown, unknown>();
 
-  constructor(replace: (value: unknown, place: string) => unknown) {
-    this.#replace = replace;
-  }
+  /** Returns the replacement for a value that is not plain data. */
+  protected abstract replace(value: unknown, place: string): unknown;
 
   /** `place` is the name of the enclosing field. */
   copy(value: unknown, place = ''): unknown {
     if (typeof value === 'function' || typeof value === 'symbol') {
-      return this.#replace(value, place);
+      return this.replace(value, place);
     }
     if (typeof value !== 'object' || value === null) return value;
     const known = this.#copies.get(value);
     if (known !== undefined) return known;
     if (Array.isArray(value)) {
-      if (value.constructor !== Array && !isNative(value)) return this.#replace(value, place);
+      if (value.constructor !== Array && !isNative(value)) return this.replace(value, place);
       const copy = this.begin(value, value.slice());
       value.forEach((item, at) => {
         copy[at] = this.copy(item, place);
       });
       return copy;
     }
-    if (ADDRESS in value || MARK in value || isSnapshot(value)) return this.#replace(value, place);
+    if (ADDRESS in value || MARK in value || isSnapshot(value)) return this.replace(value, place);
     return isPlain(value) ? this.copyFields(value as Fields) : this.#copyInstance(value, place);
   }
 
@@ -165,7 +164,7 @@ class Copier {
   #copyInstance(value: object, place: string): unknown {
     const kind = kindOf(value);
     const isEncodable = (NATIVE.has(kind) || ArrayBuffer.isView(value)) && isNative(value);
-    if (!isEncodable) return this.#replace(value, place);
+    if (!isEncodable) return this.replace(value, place);
     if (kind === 'Map') {
       const copy = this.begin(value, new Map());
       for (const [key, item] of value as Map<unknown, unknown>) {
@@ -180,22 +179,33 @@ class Copier {
   }
 }
 
-class Flattener {
-  readonly copier = new Copier((value, place) => this.#replace(value, place));
+class ReplacingCopier extends Copier {
+  protected readonly replace: Convert;
+
+  constructor(replace: Convert) {
+    super();
+    this.replace = replace;
+  }
+}
+
+class Flattener extends Copier {
   readonly #options: FlattenOptions;
+  readonly #shorten: Shorten;
   /** The error whose fields are being copied. */
   #error: Error | undefined;
   /** Describes the outermost class instance whose fields are being copied. */
   #owner: string | undefined;
 
-  constructor(options: FlattenOptions) {
+  constructor(options: FlattenOptions, shorten: Shorten) {
+    super();
+    this.#shorten = shorten;
     this.#options = options;
   }
 
-  #replace(value: unknown, place: string): unknown {
+  protected replace(value: unknown, place: string): unknown {
     const options = this.#options;
     const address = addressOf(value);
-    if (address !== undefined) return { [MARK]: { ...options.reference(address) } };
+    if (address !== undefined) return { [MARK]: { ...this.#shorten(address) } };
     const name = options.constants.nameOf(value);
     if (name !== undefined) return { [MARK]: 'constant', name };
     if (typeof value === 'symbol' && Symbol.keyFor(value) !== undefined) {
@@ -205,7 +215,7 @@ class Flattener {
       return this.#refuse(`a ${typeof value}`, place, "list it in the option 'constants'");
     }
     if (MARK in value) return this.#refuse(`the reserved field '${MARK}'`, place, 'rename it');
-    if (isSnapshot(value)) return this.#mark(value, 'snapshot', options.snapshot(value as never));
+    if (isSnapshot(value)) return this.#mark(value, 'snapshot', options.dataOf(value as never));
     if (Buffer.isBuffer(value)) return this.#mark(value, 'Buffer', new Uint8Array(value));
     const kind = kindOf(value);
     if (TEXTUAL.has(kind)) return this.#mark(value, kind, String(value));
@@ -214,8 +224,8 @@ class Flattener {
   }
 
   #mark(value: object, type: string, data: unknown, name?: string): Fields {
-    const marked = this.copier.begin<Fields>(value, { [MARK]: type, name });
-    marked['data'] = this.copier.copy(data);
+    const marked = this.begin<Fields>(value, { [MARK]: type, name });
+    marked['data'] = this.copy(data);
     return marked;
   }
 
@@ -238,8 +248,8 @@ class Flattener {
       return marked;
     }
     if (name === undefined && prototypes.every((it) => Reflect.ownKeys(it).length === 1)) {
-      warnOfLoss(`a restored ${className} is a plain object; to keep its class, list ${listed}`);
-      return this.copier.copyFields(value as Fields);
+      warnOnce(`a restored ${className} is a plain object; to keep its class, list ${listed}`);
+      return this.copyFields(value as Fields);
     }
     const advice = isOpaque
       ? `it has private state, so add toJSON() and a static fromJSON(), and list ${listed}`
@@ -255,7 +265,7 @@ class Flattener {
     if (!isBuiltIn && name === undefined) {
       const className = error.constructor.name;
       const advice = `to keep its class, list { ${className} } in the option 'constants'`;
-      warnOfLoss(`a restored ${className} is a plain error with the same fields; ${advice}`);
+      warnOnce(`a restored ${className} is a plain error with the same fields; ${advice}`);
     }
     const hidden: Fields = { name: error.name, message: error.message };
     for (const key of Object.getOwnPropertyNames(error)) hidden[key] = error[key as keyof Error];
@@ -276,7 +286,7 @@ class Flattener {
       const owner = this.#owner ? `, or list ${this.#owner} that holds it` : '';
       throw new TypeError(`${problem}; ${advice}${owner}`);
     }
-    warnOfLoss(`${problem}, so a restored ${this.#error.constructor.name} lacks that field`);
+    warnOnce(`${problem}, so a restored ${this.#error.constructor.name} lacks that field`);
     return undefined;
   }
 }
@@ -326,6 +336,14 @@ function define<T>(target: T, fields: unknown, enumerable: boolean): T {
   return target;
 }
 
+/** Whether the value is a plain object without nested objects, as most events are. */
+function isFlat(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || ADDRESS in value) return false;
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
+  for (const name in value) if (typeof (value as Fields)[name] === 'object') return false;
+  return true;
+}
+
 function kindOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
@@ -337,7 +355,9 @@ function isNative(value: object): boolean {
 
 /** Whether the value is the snapshot of a machine. */
 function isSnapshot(value: object): boolean {
-  return '_nodes' in value && 'matches' in value;
+  return (
+    '_nodes' in value && 'matches' in value && typeof (value as Fields)['hasTag'] === 'function'
+  );
 }
 
 /** The prototypes of an instance, without `Object.prototype`. */

@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: these machines are written as in JavaScript.
 import { test } from 'tap';
 import * as xstate from 'xstate';
-import type { MachineOptions } from '../../src/durable/index.js';
+import { instanceRef, type MachineOptions } from '../../src/durable/index.js';
 import { TestCluster } from './test-cluster.js';
 
 const { assign, createMachine, enqueueActions, fromCallback, fromPromise } = xstate as any;
@@ -100,7 +100,7 @@ test('spawn: a restore repeats no action, and ignores later changes to other act
 });
 
 test('spawn: logic that a restart could not reproduce is refused at once', async (t) => {
-  const [left, right] = [toggle('left'), toggle('right')];
+  const [left, right, variant] = [toggle('left'), toggle('right'), toggle('left')];
   const capturing = (next: () => unknown) => ({
     actions: assign(({ spawn }: any) => {
       const token = next();
@@ -112,6 +112,7 @@ test('spawn: logic that a restart could not reproduce is refused at once', async
     date: capturing(() => new Date()),
     uuid: capturing(() => crypto.randomUUID()),
     choice: spawning(() => (Math.random() < 0.999 ? left : right)),
+    variant: spawning(() => (Math.random() < 0.999 ? left : variant)),
   };
   const ref = await create(createMachine({ context: {}, on }));
   for (const type of Object.keys(on)) {
@@ -143,8 +144,89 @@ test('spawn: after a deploy, unnamed logic is found again or refused', async (t)
   };
   t.equal(await go(machine(double, add)), 6, 'reordered');
   t.equal(await go(machine(subtract, double)), 5, 'edited');
+  await t.rejects(go(machine(double, subtract)), { code: 'INCOMPATIBLE' }, 'reordered and edited');
   await t.rejects(go(machine(double)), { code: 'INCOMPATIBLE', message: /'reducer@start#0'/ });
   t.equal(await go(machine(double), { actors: { 'reducer@start#0': add } }), 6, 'named');
+  t.equal(await go(machine(add, double), { actors: { add } }), 7, 'given a new name');
+});
+
+test('spawn: ids from the clock or from random values work, and no clock runs ahead', async (t) => {
+  const [child, wait] = [toggle(), () => new Promise(() => {})];
+  const globals = [Date, Math.random];
+  // Like a generator of version 7 UUIDs, this function never returns an earlier time.
+  let lastMs = 0;
+  const nextId = () => {
+    lastMs = Math.max(lastMs + 1, Date.now());
+    return `${lastMs}-${crypto.randomUUID()}`;
+  };
+  const adding = (logicOf: () => unknown) => ({
+    actions: assign({
+      items: ({ context, spawn }: any) => [...context.items, spawn(logicOf(), { id: nextId() })],
+    }),
+  });
+  const ref = await create(
+    createMachine({
+      context: ({ spawn }: any) => ({ items: [spawn(fromPromise(() => wait()))] }),
+      on: { machine: adding(() => child), promise: adding(() => fromPromise(wait)) },
+    }),
+  );
+  for (const type of ['machine', 'promise', 'machine', 'promise']) await ref.send({ type });
+  t.equal(Object.keys((await ref.getSnapshot()).children).length, 5);
+  t.ok(lastMs < Date.now() + 1_000);
+  t.ok(Date === globals[0] && Math.random === globals[1]);
+});
+
+test('spawn: a restore replays the transition at its original time', async (t) => {
+  const [early, late, deadlineMs] = [toggle('early'), toggle('late'), Date.now() + 3_600_000];
+  const open = spawning(() => (Date.now() < deadlineMs ? early : late));
+  const ref = await create(createMachine({ context: {}, on: { open } }));
+  await ref.send({ type: 'open' });
+  t.capture(Date, 'now', () => deadlineMs);
+  t.equal((await ref.getSnapshot()).context.ref.getSnapshot().machine.id, 'early');
+});
+
+test('spawn: a replay sends no message to another instance', async (t) => {
+  const child = toggle();
+  const open = enqueueActions(({ context, enqueue }: any) => {
+    context.peer.send({ type: 'count' });
+    enqueue.spawnChild(child);
+  });
+  const count = assign({ n: ({ context }: any) => context.n + 1 });
+  const machine = createMachine({
+    context: { n: 0, peer: instanceRef('m', '2') },
+    on: { open: { actions: open }, count: { actions: count } },
+  });
+  const cluster = new TestCluster();
+  const host = cluster.start(machine, { cacheSize: 0 });
+  const [ref, peer] = [await host.create('1'), await host.create('2')];
+  await ref.getSnapshot();
+  await ref.send({ type: 'open' });
+  await ref.getSnapshot();
+  await cluster.advance(10_000);
+  t.equal((await peer.getSnapshot()).context.n, 1);
+});
+
+test("spawn: a child's own child survives when an older sibling stops", async (t) => {
+  const leaf = toggle();
+  const worker = createMachine({ context: {}, on: { go: spawning(() => leaf) } });
+  const machine = createMachine({
+    context: {},
+    entry: enqueueActions(({ enqueue }: any) => {
+      for (const id of ['old', 'new']) enqueue.spawnChild(worker, { id });
+    }),
+    on: { go: { actions: sendTo('new', { type: 'go' }) }, stop: { actions: stopChild('old') } },
+  });
+  const ref = await create(machine);
+  for (const type of ['go', 'stop']) await ref.send({ type });
+  const { context } = (await ref.getSnapshot()).children['new'].getSnapshot();
+  t.equal(context.ref.getSnapshot().value, 'a');
+});
+
+test('spawn: a warning reports a record with many copies of the context', async (t) => {
+  const warnings = t.capture(process, 'emitWarning', () => {});
+  const ref = await create(createMachine({ context: {}, on: { add: spawning(() => toggle()) } }));
+  await Promise.all(Array.from({ length: 21 }, () => ref.send({ type: 'add' })));
+  t.match(warnings(), [{ args: [/'toggle'.*copy of the context.*define the logic once/] }]);
 });
 
 class Money {
@@ -201,6 +283,11 @@ test('values: built-in classes and the functions of the initial context survive'
     t.same([copy.constructor.name, String(copy)], [value.constructor.name, String(value)]);
   }
   t.equal((await (await create(holder)).getSnapshot()).context.format(1), '#1');
+});
+
+test('values: data with the field names of a snapshot stays data', async (t) => {
+  const graph = { _nodes: [], matches: 2, edges: 3 };
+  t.strictSame(await restored(graph), graph);
 });
 
 test('values: constants keep classes, functions and shared objects', async (t) => {

@@ -11,7 +11,11 @@ import {
   setup,
   spawnChild,
 } from 'xstate';
+import type { Definition } from '../../src/durable/definition.js';
 import { idempotencyKeyOf, type MachineOptions, type Migrate } from '../../src/durable/index.js';
+import { settingsOf } from '../../src/durable/options.js';
+import { deadlineOf } from '../../src/durable/xstate/actor-tree.js';
+import { loadTree } from '../../src/durable/xstate/record.js';
 import { TestCluster } from './test-cluster.js';
 
 /** Without a cache, each call restores the instance from its bytes. */
@@ -62,6 +66,36 @@ test('restore: children without ids, and children spawned from an object, contin
     await cluster.advance(10);
     t.equal((await ref.getSnapshot()).context.n, 4);
   }
+});
+
+/** A record from commit 6f58f206, which stored errors without a mark. Never regenerate it. */
+const OLD_RECORD = `
+  wQoFAAAABAEAAAAHAQAAAGkEBAAAAAoDAAAACgQAAAAEAAAAAAQAAAAAAwoKAAAABwQAAABidXN5DAMAAAAHAwAAAHJlZgwB
+  AAAABwwAAABjb25jbGF2ZSRyZWYMAQAAAAcFAAAAYWN0b3IEAQAAAAcFAAAAZXJyb3IRCgAAAFJhbmdlRXJyb3IHCgAAAFJh
+  bmdlRXJyb3ICAAAABwAAAG1lc3NhZ2UHBAAAAGxhdGUFAAAAc3RhY2sHAAAAAAcEAAAAc2Vlbg0BAAAABgEAAAAxDwAAAAAA
+  ABRAAQEKAgAAAAoCAAAABwMAAAB4OjEEAQAAAAoCAAAABwMAAABqb2IEAgAAAAoAAAAACgAAAAAKAQAAAAcfAAAAeHN0YXRl
+  LmFmdGVyLjEwMC4obWFjaGluZSkuYnVzeQoBAAAACgIAAAAHAwAAAGpvYgcDAAAAam9iCgAAAAAKCQAAAAQBAAAABAAAAAAD
+  CgoAAAAHAQAAAGEMAAAAAAEBCgAAAAAKAAAAAAoAAAAACgAAAAAKAAAAAAoAAAAABAAAAAAHAwAAAHg6MQcFAAAAY2hpbGQB
+  AgoJAAAABAIAAAAEAQAAAAMMBAAAAAcGAAAAc3RhdHVzBwYAAABhY3RpdmUHBgAAAG91dHB1dAEHBQAAAGVycm9yAQcFAAAA
+  aW5wdXQEBwAAAAQAAAAABwMAAABqb2IHAwAAAGpvYgECCgEAAAAKCAAAAAQDAAAABAAAAAAEoIYBAAToAwAABx8AAAB4c3Rh
+  dGUuYWZ0ZXIuMTAwLihtYWNoaW5lKS5idXN5AQEC`;
+
+test('restore: an old record keeps its values, its child, its promise and its timer', async (t) => {
+  const child = createMachine({ initial: 'a', states: { a: { on: { go: 'b' } }, b: {} } });
+  const m = setup({ actors: { child, job: fromPromise(async () => 1) } }).createMachine({
+    initial: 'busy',
+    states: { busy: { invoke: { id: 'job', src: 'job' }, after: { 100: 'late' } }, late: {} },
+    on: { go: { actions: sendTo('x:1', { type: 'go' }) } },
+  });
+  const definition = settingsOf({ machines: { m } }).definitions.get('m') as Definition;
+  const record = Buffer.from(OLD_RECORD, 'base64').toString('latin1');
+  const tree = loadTree({ key: 'm/1', definition, post: () => {} }, record, undefined);
+  tree.send({ type: 'go' });
+  const { ref, error, seen } = tree.snapshot.context;
+  t.strictSame([ref.getSnapshot().value, String(error)], ['b', 'RangeError: late']);
+  t.strictSame(seen, new Map([[1n, new Date(5)]]));
+  t.match(tree.jobs, [{ idempotencyKey: 'm/1/i/2', input: 7 }]);
+  t.strictSame(tree.timers.map(deadlineOf), [101_000]);
 });
 
 test('restore: history states survive', async (t) => {

@@ -345,8 +345,7 @@ function summaryOf(instances: readonly SimulatedInstance[]): string {
   return (shown.join(', ') || 'no instances') + (more > 0 ? ` and ${more} more` : '');
 }
 
-function digestOf(state: AnyMachineSnapshot, { options }: ActorTree): string {
-  const { constants } = options.definition;
-  const snapshot = ({ value, context }: AnyMachineSnapshot): unknown => [value, context];
-  return encode(flattener({ constants, reference: (it) => it, snapshot })(state));
+function digestOf(state: AnyMachineSnapshot, { constants }: ActorTree): string {
+  const dataOf = ({ value, context }: AnyMachineSnapshot): unknown => [value, context];
+  return encode(flattener({ constants, dataOf }, (it) => it)(state));
 }

@@ -4,6 +4,7 @@
  */
 import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { idOf } from '../../../actors/durable/protocol.js';
+import type { Constants } from '../constants.js';
 import type { Definition, Effect, Job, LocalEvent, Signal } from '../definition.js';
 import {
   ADDRESS,
@@ -210,14 +211,23 @@ export class ActorTree {
 
   /** `reference` sees each address that is stored, and may shorten it. */
   flattener(reference = (address: Address): Partial<Address> => address): Convert {
-    const { constants } = this.options.definition;
-    const snapshot = (it: AnyMachineSnapshot): unknown => heldSnapshotOf(it, this.actors.values());
-    return flattener({ constants, reference, snapshot });
+    return flattener(this, reference);
+  }
+
+  get constants(): Constants {
+    return this.options.definition.constants;
+  }
+
+  dataOf(snapshot: AnyMachineSnapshot): unknown {
+    return heldSnapshotOf(snapshot, this.actors.values());
   }
 
   reviver(): Convert {
-    const { constants } = this.options.definition;
-    return reviver({ constants, resolve: this.resolve, snapshot: restoreHeldSnapshot });
+    return reviver({
+      constants: this.constants,
+      resolve: this.resolve,
+      snapshot: restoreHeldSnapshot,
+    });
   }
 
   /** The named logic that a parent can spawn, in the order of precedence. */
@@ -377,6 +387,7 @@ export class ActorTree {
   }
 
   #relay(target: Actor, event: AnyEventObject): void {
+    if (this.#origins?.isReplaying) return;
     const address = addressOf(target);
     const isLocal = address !== undefined && this.contains(address);
     if (address === undefined) {

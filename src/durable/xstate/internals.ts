@@ -82,6 +82,9 @@ export interface Transition {
   readonly system: readonly (readonly [systemId: string, actor: Actor])[];
   /** By actor number: the snapshot of the parent, and the other snapshots that it read. */
   readonly reads: Map<number, Snapshot>;
+  /** The time of the transition, and the hash of each unnamed logic. Older records lack both. */
+  readonly timeMs?: number;
+  readonly digests?: readonly number[];
 }
 
 export interface Origin {

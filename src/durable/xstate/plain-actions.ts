@@ -1,6 +1,6 @@
 /** Runs plain actions after the commit, and reports an action that modifies the context. */
 import { isDeepStrictEqual } from 'node:util';
-import { copyOf, warnOfLoss } from '../values.js';
+import { copyOf, warnOnce } from '../values.js';
 import type { Action } from './internals.js';
 
 /** Actions are no longer checked after this many different ones. */
@@ -17,7 +17,7 @@ export function runPlainAction(key: string, { type, exec, info, params }: Action
   const result = exec(info, params);
   if (!isDeepStrictEqual(before, copyOf(context))) {
     const problem = `the action '${type}' of ${key} modified the context after the commit`;
-    warnOfLoss(`${problem}, so a restart may lose the change; use assign instead`);
+    warnOnce(`${problem}, so a restart may lose the change; use assign instead`);
   }
   return result;
 }

@@ -6,7 +6,7 @@
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { idOf } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../support/errors.js';
-import { ADDRESS, decode, encode, warnOfLoss } from '../values.js';
+import { ADDRESS, decode, encode, warnOnce } from '../values.js';
 import { ActorTree, type Timer, type TreeOptions } from './actor-tree.js';
 import {
   type Actor,
@@ -104,21 +104,26 @@ export function saveTree(tree: ActorTree): string {
   const stored: StoredActor[] = [];
   // The loop also visits the actors that are added to the set while it runs.
   for (const actor of kept) stored.push(saveActor(tree, actor, flatten, kept));
-  const origins: [number, unknown][] = [];
-  for (const actor of kept.size > 1 ? [...kept] : []) {
-    if (actor.origin === undefined || !(isRunning(actor) || isMachine(actor.logic))) continue;
-    origins.push([actor[ADDRESS].actor, flatten(actor.origin)]);
-  }
-  if (kept.size > stored.length) {
-    // These stopped actors occur only in origins. Their own origins would form an endless chain.
-    let skipped = stored.length;
-    for (const actor of kept)
-      if (skipped-- <= 0) stored.push(saveActor(tree, actor, flatten, kept));
-  }
+  const origins = kept.size > 1 ? saveOrigins(tree, flatten, kept, stored) : undefined;
   for (const actor of actors.values()) if (!kept.has(actor)) actors.delete(actor[ADDRESS].actor);
   if (stored.length > 1) stored.sort((a, b) => a[0] - b[0]);
   const record = [FORMAT, tree.incarnation, tree.nextNumber, stored, timers] as const;
-  return encode((origins.length > 0 ? [...record, origins] : record) satisfies StoredRecord);
+  return encode((origins ? [...record, origins] : record) satisfies StoredRecord);
+}
+
+/** Also adds the stopped actors that only origins refer to. Their own origins are not stored. */
+function saveOrigins(
+  tree: ActorTree,
+  flatten: Flatten,
+  kept: Set<Actor>,
+  stored: StoredActor[],
+): StoredRecord[5] {
+  const origins = [...kept]
+    .filter((it) => it.origin !== undefined && (isRunning(it) || isMachine(it.logic)))
+    .map((it) => [it[ADDRESS].actor, flatten(it.origin)] as const);
+  let skipped = stored.length;
+  for (const actor of kept) if (skipped-- <= 0) stored.push(saveActor(tree, actor, flatten, kept));
+  return origins.length > 0 ? origins : undefined;
 }
 
 function saveTimer(timer: Timer, flatten: Flatten): StoredTimer {
@@ -195,7 +200,7 @@ function flattenOr(tree: ActorTree, flatten: Flatten, value: unknown, fallback: 
     // A failed attempt would leave partial copies in `flatten`, so try with a new function first.
     tree.flattener()(value);
   } catch (error) {
-    warnOfLoss(`a finished actor is restored without its result: ${messageOf(error)}`);
+    warnOnce(`a finished actor is restored without its result: ${messageOf(error)}`);
     return fallback;
   }
   return flatten(value);

@@ -7,7 +7,7 @@ import {
   type StateValue,
 } from 'xstate';
 import { leavesOf } from '../definition.js';
-import { type Actor, isMachine, nodesOf } from './internals.js';
+import { type Actor, isMachine, isRunning, nodesOf } from './internals.js';
 
 export interface SnapshotData {
   readonly value: StateValue;
@@ -31,7 +31,11 @@ export function heldSnapshotOf(
   actors: Iterable<Actor>,
 ): HeldSnapshot {
   const { value, context, children, tags, status, output, error, machine } = snapshot;
-  const actor = [...actors].find(({ logic }) => isMachine(logic) && logic.root.machine === machine);
+  const users = [...actors].filter(
+    ({ logic }) => isMachine(logic) && logic.root.machine === machine,
+  );
+  // A restore may not find the logic of a stopped actor.
+  const actor = users.find(isRunning) ?? users[0];
   const states = { value, history: historyOf(snapshot), order: orderOf(snapshot._nodes) };
   return { actor, ...states, context, children, tags, result: { status, output, error } };
 }
@@ -47,9 +51,9 @@ export function restoreHeldSnapshot(held: HeldSnapshot): unknown {
 }
 
 export function historyOf({ historyValue }: AnyMachineSnapshot): SnapshotData['history'] {
-  return Object.entries<AnyStateNode[]>(historyValue ?? {}).map(
-    ([id, states]) => [id, states.map((it) => it.id)] as const,
-  );
+  const history: [string, string[]][] = [];
+  for (const id in historyValue) history.push([id, (historyValue[id] ?? []).map((it) => it.id)]);
+  return history;
 }
 
 export function orderOf(nodes: readonly AnyStateNode[]): SnapshotData['order'] {
