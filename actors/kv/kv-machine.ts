@@ -39,7 +39,7 @@ import { type Claim, Locks, type Waiter } from './locks.js';
 interface Item {
   readonly buffer: Uint8Array;
   readonly length: number;
-  /** The number of writes to the key since it was created. */
+  /** The number of writes to the key since it was created, plus the version floor. */
   readonly version: number;
 }
 
@@ -69,6 +69,8 @@ const SNAPSHOT_VERSION = 1;
  * has waiters.
  */
 const SNAPSHOT_VERSION_WAITERS = 2;
+/** Only in a store that was restored from a backup. The version floor and a snapshot follow. */
+const VERSION_FLOOR = 3;
 
 export class KvMachine implements StateMachine {
   readonly #items = new FrozenTable<Item>();
@@ -77,6 +79,8 @@ export class KvMachine implements StateMachine {
   readonly #chunkBytes: number;
   /** The size of all items in a snapshot. */
   #sizeBytes = 0;
+  /** The versions of a new key start above this number. A restore from a backup raises it. */
+  #versionFloor = 0;
 
   constructor(options: KvMachineOptions = {}) {
     const { wholeBytesMax = WHOLE_BYTES_MAX, chunkBytes = CHUNK_BYTES } = options;
@@ -130,8 +134,9 @@ export class KvMachine implements StateMachine {
 
   snapshot(): Uint8Array | Iterable<Uint8Array> {
     const version = this.#locks.hasWaiters ? SNAPSHOT_VERSION_WAITERS : SNAPSHOT_VERSION;
-    const head = new ByteWriter(4096).u8(version);
-    this.#locks.write(head);
+    const head = new ByteWriter(4096);
+    if (this.#versionFloor > 0) head.u8(VERSION_FLOOR).number(this.#versionFloor);
+    this.#locks.write(head.u8(version));
     head.u32(this.#items.size);
     const items = this.#items.freeze();
     if (this.#sizeBytes > this.#wholeBytesMax) {
@@ -185,7 +190,12 @@ export class KvMachine implements StateMachine {
     };
   }
 
+  get versionFloor(): number {
+    return this.#versionFloor;
+  }
+
   raiseVersions(floor: number): void {
+    this.#versionFloor = Math.max(this.#versionFloor, floor);
     this.#locks.raiseTokens(floor);
     for (const [key, item] of this.#items.freeze()) {
       this.#items.set(key, { ...item, version: Math.max(item.version, floor) + 1 });
@@ -194,7 +204,9 @@ export class KvMachine implements StateMachine {
 
   /** Returns the number of items that follow. */
   #readHead(reader: ByteReader): number {
-    const version = reader.u8();
+    const first = reader.u8();
+    this.#versionFloor = first === VERSION_FLOOR ? reader.count() : 0;
+    const version = first === VERSION_FLOOR ? reader.u8() : first;
     if (version !== SNAPSHOT_VERSION && version !== SNAPSHOT_VERSION_WAITERS) {
       throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
@@ -269,7 +281,7 @@ export class KvMachine implements StateMachine {
   #put(key: string, value: Uint8Array): Item {
     const item = this.#items.get(key);
     const length = value.byteLength;
-    const version = (item?.version ?? 0) + 1;
+    const version = (item?.version ?? this.#versionFloor) + 1;
     // Reuse the buffer: allocating costs about 25 times as much as copying a few hundred bytes.
     if (item !== undefined && this.#canReuseBuffer(item, length) && this.#items.isOpen(key)) {
       item.buffer.set(value);

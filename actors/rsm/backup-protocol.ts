@@ -38,11 +38,17 @@ export interface CapturedShard {
   readonly stage: CopyStage;
 }
 
-/** A group's state at one log index. */
-export interface Capture {
+/** How far the clock and the counters of a group have advanced. */
+export interface Watermarks {
   /** The Unix time of the last entry, and the most by which it was behind the wall clock. */
   readonly unixMicros: number;
   readonly lagMicros: number;
+  /** The version floor of the last restore, or the log index if that is higher. */
+  readonly versionFloor: number;
+}
+
+/** A group's state at one log index. */
+export interface Capture extends Watermarks {
   readonly shards: readonly CapturedShard[];
 }
 
@@ -76,7 +82,7 @@ export function decodeBackupReply(reply: Uint8Array): BackupReply | undefined {
 }
 
 export function writeCapture(writer: ByteWriter, capture: Capture): ByteWriter {
-  writer.number(capture.unixMicros).number(capture.lagMicros);
+  writer.number(capture.unixMicros).number(capture.lagMicros).number(capture.versionFloor);
   for (const { shard, configuration, stage } of capture.shards) {
     writer.u32(shard).number(configuration).u8(STAGES.indexOf(stage));
   }
@@ -85,13 +91,13 @@ export function writeCapture(writer: ByteWriter, capture: Capture): ByteWriter {
 
 export function decodeCapture(body: Uint8Array): Capture {
   const reader = new ByteReader(body);
-  const time = { unixMicros: reader.number(), lagMicros: reader.number() };
+  const [unixMicros, lagMicros, versionFloor] = [reader.number(), reader.number(), reader.count()];
   const shards: CapturedShard[] = [];
   while (!reader.isAtEnd) {
     const [shard, configuration] = [reader.u32(), reader.count()];
     shards.push({ shard, configuration, stage: STAGES[reader.u8()] as CopyStage });
   }
-  return { ...time, shards };
+  return { unixMicros, lagMicros, versionFloor, shards };
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   backupReply,
   type Capture,
   decodeBackupQuery,
+  type Watermarks,
   writeCapture,
 } from './backup-protocol.js';
 import type { Replicated } from './replicated.js';
@@ -44,10 +45,13 @@ export function heldShards(replicated: Replicated): readonly HeldShard[] {
   return replicated.machine.heldShards?.() ?? [whole];
 }
 
-/** The time of a replica's last entry, as a backup records it. */
-export function timeOf(replicated: Replicated): Omit<Capture, 'shards'> {
-  const { timeMicros, offsetMicros, lagMicros = 0 } = replicated;
-  return { unixMicros: timeMicros + offsetMicros, lagMicros };
+export function watermarksOf(replicated: Replicated): Watermarks {
+  const { timeMicros, offsetMicros, lagMicros = 0, lastApplied } = replicated;
+  const versionFloor = heldShards(replicated).reduce(
+    (highest, { content }) => Math.max(highest, content.machine.versionFloor ?? 0),
+    lastApplied,
+  );
+  return { unixMicros: timeMicros + offsetMicros, lagMicros, versionFloor };
 }
 
 export class BackupSource {
@@ -132,7 +136,7 @@ export class BackupSource {
     if (this.#captures.size >= CAPTURES_MAX) return backupReply('busy');
     const held = heldShards(this.#replicated).filter(({ stage }) => stage !== 'arriving');
     const description = {
-      ...timeOf(this.#replicated),
+      ...watermarksOf(this.#replicated),
       shards: held.map(({ shard, configuration, stage }) => ({ shard, configuration, stage })),
     };
     const shards = new Map(

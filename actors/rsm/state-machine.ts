@@ -111,6 +111,8 @@ export interface StateMachine {
    * `floor`, because the cluster that the backup came from has issued more of them since.
    */
   raiseVersions?(floor: number): void;
+  /** The last argument of `raiseVersions`, or 0. A backup records it for the next restore. */
+  readonly versionFloor?: number;
   /** Only for the state machine of a group: the shards that it has a copy of. */
   heldShards?(): readonly HeldShard[];
 }

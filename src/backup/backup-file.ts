@@ -7,8 +7,9 @@
  */
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readSync } from 'node:fs';
-import type { Capture } from '../../actors/rsm/backup-protocol.js';
-import { interrupted } from '../support/aborted.js';
+import { PassThrough, pipeline } from 'node:stream';
+import type { Watermarks } from '../../actors/rsm/backup-protocol.js';
+import { interrupted, onAbort } from '../support/aborted.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { nextTurn } from '../support/timers.js';
 
@@ -31,16 +32,14 @@ const END = 4;
 /** The `content` of a store that `startReplicated` runs. */
 export const USER_CONTENT = 'state machine';
 
-export interface BackupHeader {
+/** A restored store counts its downtime from `unixMicros`. */
+export interface BackupHeader extends Watermarks {
   /** See `Content.name`. */
   readonly content: string;
   readonly shards: number;
   readonly isSharded: boolean;
   /** The Unix time in milliseconds at which the backup was taken. */
   readonly createdMs: number;
-  /** See `Capture`. A restored store counts its downtime from this time. */
-  readonly unixMicros: number;
-  readonly lagMicros: number;
 }
 
 /**
@@ -69,14 +68,15 @@ export interface VerifiedBackup {
   readonly offsets: readonly number[];
 }
 
-/** The header's time, from the times of all groups. */
-export function latestTime(groups: readonly Omit<Capture, 'shards'>[]): Omit<Capture, 'shards'> {
+export function highestWatermarks(groups: readonly Watermarks[]): Watermarks {
   // JSON cannot represent an infinite lag.
-  const lagMicros = Math.min(
-    Number.MAX_SAFE_INTEGER,
-    Math.max(...groups.map((it) => it.lagMicros)),
-  );
-  return { unixMicros: Math.max(0, ...groups.map((it) => it.unixMicros)), lagMicros };
+  const highest = (name: keyof Watermarks): number =>
+    Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, ...groups.map((it) => it[name])));
+  return {
+    unixMicros: highest('unixMicros'),
+    lagMicros: highest('lagMicros'),
+    versionFloor: highest('versionFloor'),
+  };
 }
 
 function infoOf(header: BackupHeader, sizeBytes: number, digest: Buffer): BackupInfo {
@@ -140,11 +140,64 @@ function recordOf(kind: number, body: Uint8Array): Buffer {
   return record;
 }
 
+/**
+ * Checks a whole backup. The generator yields the number of bytes that it needs next, and receives
+ * them. It receives fewer only at the end of the input. `name` is the backup's name in messages.
+ */
+function* check(name: string): Generator<number, VerifiedBackup, Buffer> {
+  const corrupt = (why: string): ConclaveError => {
+    const message = `${name} is corrupt: ${why}. Use another copy, or another backup`;
+    return new ConclaveError('DATA_CORRUPT', message);
+  };
+  function* take(length: number): Generator<number, Buffer, Buffer> {
+    const bytes = yield length;
+    if (bytes.length < length) throw corrupt('it is truncated');
+    return bytes;
+  }
+  const magic = yield MAGIC.length;
+  if (!magic.equals(MAGIC.subarray(0, magic.length))) {
+    const remedy = "use a file that 'conclave admin backup' or backup() wrote";
+    throw new ConclaveError('INPUT', `${name} is not a Conclave backup: ${remedy}`);
+  }
+  const version = (yield* take(FILE_HEAD_BYTES - MAGIC.length)).readUInt32LE();
+  if (version !== VERSION) {
+    throw new ConclaveError(
+      'DATA_VERSION',
+      `${name} has version ${version} of the backup format, and this release reads ` +
+        `version ${VERSION}: use the release that wrote it`,
+    );
+  }
+  const hash = createHash('sha256').update(fileHead());
+  let headerText: string | undefined;
+  let offsets: number[] = [];
+  for (let at = FILE_HEAD_BYTES; ; ) {
+    const head = yield* take(RECORD_HEAD_BYTES);
+    const [kind, length] = [head.readUInt8(0), head.readUInt32LE(1)];
+    if (kind < HEADER || kind > END || length > RECORD_BYTES_MAX) {
+      throw corrupt(`the record at byte ${at} is invalid`);
+    }
+    if (kind !== END) hash.update(head);
+    const body = yield* take(length);
+    at += RECORD_HEAD_BYTES + length;
+    if (kind === END) {
+      const digest = hash.digest();
+      if (!digest.equals(body)) throw corrupt('its checksum does not match');
+      if ((yield 1).length > 0) throw corrupt('other data follows its checksum');
+      const header = JSON.parse(headerText ?? '{}') as BackupHeader;
+      if (header.shards !== offsets.length) throw corrupt('it lacks shards');
+      return { header, offsets, info: infoOf(header, at, digest) };
+    }
+    hash.update(body);
+    if (kind === HEADER) [headerText, offsets] = [body.toString(), []];
+    else if (kind === SHARD) offsets.push(at);
+  }
+}
+
 /** An open backup file. Methods throw `INPUT`, `DATA_CORRUPT` or `DATA_VERSION`. */
 export class BackupReader {
   readonly #name: string;
   readonly #fd: number;
-  readonly #buffer = Buffer.allocUnsafe(RECORD_HEAD_BYTES + RECORD_BYTES_MAX);
+  readonly #buffer = Buffer.allocUnsafe(RECORD_BYTES_MAX);
 
   /** `name` is the file's name in messages. */
   constructor(path: string, name = path) {
@@ -152,36 +205,26 @@ export class BackupReader {
     this.#fd = this.#guard(() => openSync(path, 'r'));
   }
 
-  /** Checks the whole file. It yields after each record, so that the caller can do other work. */
+  /** Checks the whole file. It yields after each read, so that the caller can do other work. */
   *verify(): Generator<void, VerifiedBackup> {
-    const hash = createHash('sha256').update(this.#checkHead());
-    let headerText: string | undefined;
-    let offsets: number[] = [];
-    for (let at = FILE_HEAD_BYTES; ; yield) {
-      const record = this.#recordAt(at);
-      const body = record.subarray(RECORD_HEAD_BYTES);
-      at += record.length;
-      if (record[0] === END) {
-        const digest = hash.digest();
-        if (!digest.equals(body)) throw this.#corrupt('its checksum does not match');
-        if (this.#read(at, 0, 1) > 0) throw this.#corrupt('other data follows its checksum');
-        const header = JSON.parse(headerText ?? '{}') as BackupHeader;
-        if (header.shards !== offsets.length) throw this.#corrupt('it lacks shards');
-        return { header, offsets, info: infoOf(header, at, digest) };
-      }
-      hash.update(record);
-      if (record[0] === HEADER) [headerText, offsets] = [body.toString(), []];
-      else if (record[0] === SHARD) offsets.push(at);
+    const checker = check(this.#name);
+    let step = checker.next();
+    for (let at = 0; step.done !== true; yield) {
+      const bytes = this.#read(at, step.value);
+      at += bytes.length;
+      step = checker.next(bytes);
     }
+    return step.value;
   }
 
-  /** Reads a shard's snapshot. Each piece is valid until the next one is read. */
+  /** Reads a shard's snapshot from a verified file. Each piece is valid until the next is read. */
   *shardAt(offset: number): Generator<Uint8Array> {
     for (let at = offset; ; ) {
-      const record = this.#recordAt(at);
-      if (record[0] !== DATA) return;
-      at += record.length;
-      yield record.subarray(RECORD_HEAD_BYTES);
+      const head = this.#read(at, RECORD_HEAD_BYTES);
+      const [kind, length] = [head.readUInt8(0), head.readUInt32LE(1)];
+      if (kind !== DATA) return;
+      yield this.#read(at + RECORD_HEAD_BYTES, length);
+      at += RECORD_HEAD_BYTES + length;
     }
   }
 
@@ -189,61 +232,62 @@ export class BackupReader {
     closeSync(this.#fd);
   }
 
-  #checkHead(): Buffer {
-    const head = this.#buffer.subarray(0, this.#read(0, 0, FILE_HEAD_BYTES));
-    const magic = head.subarray(0, MAGIC.length);
-    if (!magic.equals(MAGIC.subarray(0, magic.length))) {
-      const remedy = "use a file that 'conclave admin backup' or backup() wrote";
-      throw new ConclaveError('INPUT', `${this.#name} is not a Conclave backup: ${remedy}`);
-    }
-    if (head.length < FILE_HEAD_BYTES) throw this.#corrupt('it is truncated');
-    const version = head.readUInt32LE(MAGIC.length);
-    if (version === VERSION) return head;
-    throw new ConclaveError(
-      'DATA_VERSION',
-      `${this.#name} has version ${version} of the backup format, and this release reads ` +
-        `version ${VERSION}: use the release that wrote it`,
-    );
-  }
-
-  #recordAt(at: number): Buffer {
-    const buffer = this.#buffer;
-    if (this.#read(at, 0, RECORD_HEAD_BYTES) < RECORD_HEAD_BYTES) {
-      throw this.#corrupt('it is truncated');
-    }
-    const [kind, length] = [buffer.readUInt8(0), buffer.readUInt32LE(1)];
-    if (kind < HEADER || kind > END || length > RECORD_BYTES_MAX) {
-      throw this.#corrupt(`the record at byte ${at} is invalid`);
-    }
-    if (this.#read(at + RECORD_HEAD_BYTES, RECORD_HEAD_BYTES, length) < length) {
-      throw this.#corrupt('it is truncated');
-    }
-    return buffer.subarray(0, RECORD_HEAD_BYTES + length);
-  }
-
-  /** Reads into the buffer. Returns less than `length` only at the end of the file. */
-  #read(position: number, offset: number, length: number): number {
+  /** Returns fewer than `length` bytes only at the end of the file. The next read reuses them. */
+  #read(position: number, length: number): Buffer {
     let done = 0;
     for (let count = 1; done < length && count > 0; done += count) {
       const from = done;
       count = this.#guard(() => {
-        return readSync(this.#fd, this.#buffer, offset + from, length - from, position + from);
+        return readSync(this.#fd, this.#buffer, from, length - from, position + from);
       });
     }
-    return done;
+    return this.#buffer.subarray(0, done);
   }
 
   #guard<T>(run: () => T): T {
     try {
       return run();
     } catch (cause) {
-      throw new ConclaveError('INPUT', `cannot read ${this.#name}: ${messageOf(cause)}`, { cause });
+      throw unreadable(this.#name, cause);
     }
   }
+}
 
-  #corrupt(why: string): ConclaveError {
-    const message = `${this.#name} is corrupt: ${why}. Use another copy, or another backup`;
-    return new ConclaveError('DATA_CORRUPT', message);
+function unreadable(name: string, cause: unknown): ConclaveError {
+  return new ConclaveError('INPUT', `cannot read ${name}: ${messageOf(cause)}`, { cause });
+}
+
+/** Passes a stream's bytes on, and checks them. Throws the errors of `verifyFile`. */
+export async function* verifyStream(
+  source: AsyncIterable<Uint8Array | string>,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Uint8Array, VerifiedBackup> {
+  const name = 'the backup';
+  // Destroying this stream ends the loop below, even if the source has stalled.
+  const pieces = pipeline(source, new PassThrough(), () => {});
+  const unsubscribe = onAbort(signal, () => pieces.destroy());
+  const checker = check(name);
+  let step = checker.next();
+  let rest = Buffer.alloc(0);
+  try {
+    signal?.throwIfAborted();
+    for await (const piece of pieces) {
+      rest = Buffer.concat([rest, piece]);
+      while (step.done !== true && step.value <= rest.length) {
+        const length = step.value;
+        step = checker.next(rest.subarray(0, length));
+        rest = rest.subarray(length);
+      }
+      yield piece;
+    }
+    for (; step.done !== true; rest = Buffer.alloc(0)) step = checker.next(rest);
+    return step.value;
+  } catch (cause) {
+    if (signal?.aborted) throw interrupted(`the check of ${name} was aborted`, signal);
+    throw cause instanceof ConclaveError ? cause : unreadable(name, cause);
+  } finally {
+    unsubscribe();
+    pieces.destroy();
   }
 }
 

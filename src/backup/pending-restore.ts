@@ -15,11 +15,15 @@ import { removeFile } from '../storage/held-files.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
 import { usage } from '../support/errors.js';
 import { unixMs } from '../support/timers.js';
-import type { VerifiedBackup } from './backup-file.js';
+import type { BackupHeader, VerifiedBackup } from './backup-file.js';
 
 export const BACKUP_FILE = 'restore.backup';
 export const RESTORE_FILE = 'restore.json';
 const VERSION = 1;
+/** If the clock is behind the last version floor, the new floor is this much above the last one. */
+const FLOOR_STEP = 2 ** 40;
+/** A clock that is further behind the data than this causes a warning. */
+const CLOCK_SKEW_MS_MAX = 60_000;
 
 export interface PendingRestore extends Versioned {
   readonly content: string;
@@ -34,13 +38,30 @@ export interface PendingRestore extends Versioned {
 /**
  * The version floor is the Unix time in microseconds. An earlier cluster started from zero or from
  * an earlier floor, and no counter advances a million times per second, so it has not reached this
- * number. Unlike a fixed increment, this also holds when one backup is restored twice.
+ * number. Unlike a fixed increment, this also holds when one backup is restored twice. A fixed
+ * increment is the fallback after a restore on a machine whose clock was ahead.
  */
 export function newRestore({ header, info }: VerifiedBackup): PendingRestore {
-  const { content, shards, isSharded, createdMs } = header;
+  const { content, shards, isSharded, versionFloor: lastFloor } = header;
   const { sizeBytes, checksum } = info;
-  const versionFloor = 1000 * Math.ceil(Math.max(unixMs(), createdMs));
+  const nowMicros = 1000 * Math.ceil(Math.max(unixMs(), latestMsOf(header)));
+  const versionFloor = nowMicros > lastFloor ? nowMicros : lastFloor + FLOOR_STEP;
   return { version: VERSION, content, shards, isSharded, sizeBytes, checksum, versionFloor };
+}
+
+function latestMsOf({ createdMs, unixMicros }: BackupHeader): number {
+  return Math.max(createdMs, unixMicros / 1000);
+}
+
+/** Returns a warning for the operator if this machine's clock is earlier than the data. */
+export function clockWarnings(header: BackupHeader): string[] {
+  const [nowMs, latestMs] = [unixMs(), latestMsOf(header)];
+  if (nowMs + CLOCK_SKEW_MS_MAX >= latestMs) return [];
+  const [now, latest] = [nowMs, latestMs].map((ms) => new Date(ms).toISOString());
+  return [
+    `This machine's clock (${now}) is behind the data (${latest}), so fencing tokens may repeat. ` +
+      'If this clock is wrong, set it and start over.',
+  ];
 }
 
 export function writePendingRestore(dataDir: string, restore: PendingRestore): void {

@@ -1,18 +1,17 @@
 /** `restore()` and `verifyBackup()`, which `conclave restore` calls. */
-import { createReadStream, createWriteStream, mkdtempSync, readdirSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { createReadStream, existsSync, readdirSync, rmdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { writeFileAtomic } from '../storage/atomic-file.js';
-import { DataDirectory, isUnusedEntry } from '../storage/data-directory.js';
+import { ACTORS, DataDirectory, isUnusedEntry, VERSION_FILE } from '../storage/data-directory.js';
 import { PRIVATE_FILE } from '../storage/file-modes.js';
 import { removeTree } from '../storage/held-files.js';
 import { type Abortable, interrupted, signalOf } from '../support/aborted.js';
-import { ConclaveError, codeOf, messageOf, usage } from '../support/errors.js';
+import { ConclaveError, codeOf, hasCode, messageOf, usage } from '../support/errors.js';
 import { refuseMisspelt } from '../support/misspelt.js';
-import { type BackupInfo, verifyFile } from './backup-file.js';
+import { type BackupInfo, type VerifiedBackup, verifyFile, verifyStream } from './backup-file.js';
 import {
   BACKUP_FILE,
+  clockWarnings,
   isInterrupted,
   newRestore,
   removeLeftovers,
@@ -21,6 +20,8 @@ import {
 import { saveToFile } from './save-backup.js';
 
 const READ_BYTES = 1024 * 1024;
+/** The errors that mean that the backup is unusable. */
+const BAD_BACKUP = ['INPUT', 'DATA_CORRUPT', 'DATA_VERSION'] as const;
 
 /**
  * The options of `verifyBackup`.
@@ -29,7 +30,7 @@ const READ_BYTES = 1024 * 1024;
  * await verifyBackup({ from: 'store.backup' });
  */
 export interface VerifyOptions extends Abortable {
-  /** The path of a backup, or a stream of one. A stream is first saved in `os.tmpdir()`. */
+  /** The path of a backup, or a stream of one. */
   readonly from: string | AsyncIterable<Uint8Array | string>;
 }
 
@@ -53,14 +54,19 @@ export interface RestoreOptions extends VerifyOptions {
  */
 export async function verifyBackup(options: VerifyOptions): Promise<BackupInfo> {
   refuseMisspelt('verifyBackup', options, { from: 0, signal: 0 });
-  return withVerifiedFile(options, async (_, info) => info);
+  const [source, signal] = [sourceOf(options), signalOf(options)];
+  if (typeof source === 'string') return (await verifyFile(source, { signal })).info;
+  for (const pieces = verifyStream(source, signal); ; ) {
+    const step = await pieces.next();
+    if (step.done === true) return step.value.info;
+  }
 }
 
 /**
  * Creates a data directory from a backup. The store that starts in this directory is a new one,
  * with the backup's data. In a cluster, restore on one server or on all; servers with an empty
  * directory copy the backup from the others. Rejects with `USAGE` if the directory is not empty,
- * and with the errors of `verifyBackup`. In both cases nothing is written.
+ * and with the errors of `verifyBackup`. In both cases the directory is left as it was.
  *
  * @example
  * await restore({ from: 'store.backup', dataDir: './restored' });
@@ -74,26 +80,51 @@ export async function restore(options: RestoreOptions): Promise<BackupInfo> {
     throw usage('restore() needs dataDir, the directory to restore into');
   }
   assertUnused(dataDir);
-  return withVerifiedFile(options, async (path) => {
-    const directory = await DataDirectory.open(dataDir);
-    try {
-      assertUnused(dataDir);
-      removeLeftovers(dataDir);
-      const target = join(dataDir, BACKUP_FILE);
-      // This placeholder keeps a server from starting an empty store after a crash.
-      writeFileAtomic(target, [], PRIVATE_FILE);
-      const backup = await saveToFile(contentsOf(path), target, { signal });
-      writePendingRestore(dataDir, newRestore(backup));
-      return backup.info;
-    } catch (cause) {
-      if (signal?.aborted) throw interrupted('the restore was aborted: run it again', signal);
-      if (cause instanceof ConclaveError) throw cause;
-      const message = `cannot restore into ${dataDir}: ${messageOf(cause)}; fix that and repeat it`;
-      throw new ConclaveError('STORAGE', message, { cause });
-    } finally {
-      directory.close();
+  const source = sourceOf(options);
+  if (typeof source === 'string') await verifyFile(source, { signal });
+  const bytes = typeof source === 'string' ? contentsOf(source) : verifyStream(source, signal);
+  try {
+    const { header, info } = await savePending(dataDir, bytes, signal);
+    for (const warning of clockWarnings(header)) {
+      process.emitWarning(warning, { type: 'ConclaveWarning', code: 'CONCLAVE_CLOCK' });
     }
-  });
+    return info;
+  } catch (cause) {
+    if (signal?.aborted) throw interrupted('the restore was aborted: run it again', signal);
+    if (cause instanceof ConclaveError) throw cause;
+    const message = `cannot restore into ${dataDir}: ${messageOf(cause)}; fix that and repeat it`;
+    throw new ConclaveError('STORAGE', message, { cause });
+  }
+}
+
+/** Leaves the backup in the directory for the first start. */
+async function savePending(
+  dataDir: string,
+  bytes: AsyncIterable<Uint8Array>,
+  signal: AbortSignal | undefined,
+): Promise<VerifiedBackup> {
+  const before = existsSync(dataDir) ? readdirSync(dataDir) : undefined;
+  const directory = await DataDirectory.open(dataDir);
+  let isRefused = false;
+  try {
+    assertUnused(dataDir);
+    removeLeftovers(dataDir);
+    const target = join(dataDir, BACKUP_FILE);
+    // This placeholder keeps a server from starting an empty store after a crash.
+    writeFileAtomic(target, [], PRIVATE_FILE);
+    const backup = await saveToFile(bytes, target, { signal });
+    writePendingRestore(dataDir, newRestore(backup));
+    return backup;
+  } catch (error) {
+    // A stream can be read only once, so its corruption is found only while it is being saved.
+    isRefused = BAD_BACKUP.some((code) => hasCode(error, code));
+    const created = [BACKUP_FILE, ACTORS, VERSION_FILE].filter((name) => !before?.includes(name));
+    if (isRefused) for (const name of created) removeTree(join(dataDir, name));
+    throw error;
+  } finally {
+    directory.close();
+    if (isRefused && before === undefined && readdirSync(dataDir).length === 0) rmdirSync(dataDir);
+  }
 }
 
 async function* contentsOf(path: string): AsyncGenerator<Uint8Array> {
@@ -114,32 +145,12 @@ function assertUnused(dataDir: string): void {
   throw usage(`${dataDir} is not empty, and was not changed: restore into an empty directory`);
 }
 
-/** Calls `use` with a valid file. A stream can be read only once, so it is saved first. */
-async function withVerifiedFile(
-  options: VerifyOptions,
-  use: (path: string, info: BackupInfo) => Promise<BackupInfo>,
-): Promise<BackupInfo> {
-  const [from, signal] = [options?.from, signalOf(options)];
-  if (typeof from === 'string' && !isPipe(from)) {
-    return use(from, (await verifyFile(from, { signal })).info);
-  }
-  if (typeof from !== 'string' && typeof from?.[Symbol.asyncIterator] !== 'function') {
-    throw usage("'from' must be the path of a backup, or a readable stream");
-  }
-  const folder = mkdtempSync(join(tmpdir(), 'conclave-restore-'));
-  try {
-    const path = join(folder, BACKUP_FILE);
-    const source = typeof from === 'string' ? contentsOf(from) : from;
-    const file = createWriteStream(path, { mode: PRIVATE_FILE });
-    await pipeline(source, file, signal ? { signal } : {}).catch((cause: unknown) => {
-      if (signal?.aborted) throw interrupted('reading the backup was aborted', signal);
-      const message = `cannot save the backup stream in ${tmpdir()}: ${messageOf(cause)}`;
-      throw new ConclaveError('INPUT', message, { cause });
-    });
-    return await use(path, (await verifyFile(path, { name: 'the backup', signal })).info);
-  } finally {
-    removeTree(folder);
-  }
+/** Returns the path of a regular file, or a stream. */
+function sourceOf(options: VerifyOptions): VerifyOptions['from'] {
+  const from = options?.from;
+  if (typeof from === 'string') return isPipe(from) ? contentsOf(from) : from;
+  if (typeof from?.[Symbol.asyncIterator] === 'function') return from;
+  throw usage("'from' must be the path of a backup, or a readable stream");
 }
 
 function isPipe(path: string): boolean {

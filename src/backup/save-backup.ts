@@ -1,6 +1,6 @@
 /** Writes the bytes of a backup to a file or a stream, with backpressure. */
 import { randomBytes } from 'node:crypto';
-import { createWriteStream, realpathSync, statSync } from 'node:fs';
+import { createWriteStream, existsSync, realpathSync, statSync } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -43,6 +43,7 @@ export async function saveBackup(
     if (found?.isFile() === false) {
       return await saveToStream(bytes, createWriteStream(destination), signal);
     }
+    if (!existsSync(dirname(destination))) throw new Error('its directory does not exist');
     const path = found === undefined ? destination : realpathSync(destination);
     return (await saveToFile(bytes, path, { signal })).info;
   } catch (cause) {

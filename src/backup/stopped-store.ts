@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { DurableMachine } from '../../actors/durable/durable-machine.js';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import { newestCopies } from '../../actors/rsm/backup-protocol.js';
-import { heldShards, timeOf } from '../../actors/rsm/backup-source.js';
+import { heldShards, watermarksOf } from '../../actors/rsm/backup-source.js';
 import { Replicated } from '../../actors/rsm/replicated.js';
 import type { ApplyContext, StateMachine } from '../../actors/rsm/state-machine.js';
 import { type CreateContent, GroupMachine } from '../../actors/shards/group-machine.js';
@@ -15,7 +15,7 @@ import { dataGroups } from '../../machines/topology/layout.js';
 import { scriptEngine } from '../redis/script-engine.js';
 import { RedisMachine } from '../redis/store/redis-machine.js';
 import { readGroupLayout } from '../replicas/group-layout.js';
-import { CODE_TAG_BYTES, hasCodeRecord } from '../rsm/code-record.js';
+import { CODE_TAG_BYTES, hasCodeRecord, wouldReplayWithOtherCode } from '../rsm/code-record.js';
 import { loadStateMachine, PlainMachine } from '../rsm/plain-machine.js';
 import { readStoreLayout } from '../shards/sharded-layout.js';
 import { actorPath } from '../storage/data-directory.js';
@@ -27,9 +27,10 @@ import {
   BackupEncoder,
   type BackupHeader,
   type BackupStream,
-  latestTime,
+  highestWatermarks,
   USER_CONTENT,
 } from './backup-file.js';
+import { clockWarnings } from './pending-restore.js';
 import { LastingSessions, StoppedReplica } from './stopped-replica.js';
 
 /**
@@ -78,6 +79,9 @@ export async function readStoppedStore(
   const { groups, ...description } = layoutIn(dataDir, stateMachine !== undefined, warnings);
   const { content, shards, isSharded } = description;
   const create = await contentFactory(dataDir, description, stateMachine);
+  if (stateMachine !== undefined && wouldReplayWithOtherCode(dataDir, moduleUrl(stateMachine))) {
+    warnings.push(`${stateMachine} is not the code that wrote the log, so the state may differ.`);
+  }
   const found = groups.flatMap(({ gid, nodes }) => {
     const newMachine = () => (isSharded ? new ReplayedGroup(gid, shards, create) : create(0, 1));
     const best = replayBest(dataDir, nodes, newMachine, warnings);
@@ -96,11 +100,14 @@ export async function readStoppedStore(
     );
   });
   warnings.push(...reconnectDurable(contents.map(({ machine }) => machine)));
+  const watermarks = highestWatermarks(found.map(({ replicated }) => watermarksOf(replicated)));
+  const header = { ...description, createdMs: unixMs(), ...watermarks };
+  warnings.push(...clockWarnings(header));
   const report: RecoveryReport = {
     content,
     shards,
     groups: found.map(({ gid, replica, replicated }) => {
-      const lastEntryAt = new Date(timeOf(replicated).unixMicros / 1000).toISOString();
+      const lastEntryAt = new Date(watermarksOf(replicated).unixMicros / 1000).toISOString();
       return { gid, replica, lastIndex: replicated.lastApplied, lastEntryAt };
     }),
     missingGroups: groups
@@ -110,10 +117,9 @@ export async function readStoppedStore(
     movingShards: numbers.filter((shard) => (copies.get(shard)?.stage ?? 'owned') !== 'owned'),
     warnings,
   };
-  const time = latestTime(found.map(({ replicated }) => timeOf(replicated)));
   async function* backup(): BackupStream {
     const encoder = new BackupEncoder();
-    yield encoder.begin({ ...description, createdMs: unixMs(), ...time });
+    yield encoder.begin(header);
     for (const shard of contents) {
       yield encoder.shard();
       const snapshot = shard.snapshot();

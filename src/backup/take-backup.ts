@@ -31,7 +31,7 @@ import {
   type BackupHeader,
   type BackupInfo,
   type BackupStream,
-  latestTime,
+  highestWatermarks,
 } from './backup-file.js';
 import { type BackupDestination, saveBackup } from './save-backup.js';
 
@@ -189,7 +189,10 @@ class Attempt {
     const now = await this.#currentGroups();
     const hasJoined = now.some((it) => groups.every((old) => old.generation !== it.generation));
     if (hasJoined || sources.size < description.shards) throw new AttemptFailed('a group joined');
-    return { header: { ...description, createdMs: unixMs(), ...latestTime(captures) }, sources };
+    return {
+      header: { ...description, createdMs: unixMs(), ...highestWatermarks(captures) },
+      sources,
+    };
   }
 
   async #pause(group: SubjectGroup): Promise<number> {

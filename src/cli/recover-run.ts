@@ -7,12 +7,16 @@ import { nextSteps } from './backup-text.js';
 import type { ExitCode } from './command.js';
 import type { RecoverInvocation } from './commands/recover.js';
 
+const OLD_CLUSTER =
+  'Make sure that the other servers never start with their old data. A majority of them would ' +
+  'still form the old cluster, and accept writes.';
+
 export async function runRecover({ values, output, signal }: RecoverInvocation): Promise<ExitCode> {
   const { data: dataDir, yes, output: file, stateMachine } = values;
   if (dataDir === undefined) throw usage('give --data, the data directory of a surviving server');
   if (file === '-') throw usage('--output must be the path of a file');
   const confirm = async (report: RecoveryReport): Promise<boolean> => {
-    output.print(textOf(dataDir, report));
+    output.print(`${textOf(dataDir, report)}\n${OLD_CLUSTER}`);
     if (yes) return true;
     if (!process.stdin.isTTY || output.settings.json) {
       throw usage('nothing was changed: add --yes to confirm the recovery without a terminal');

@@ -25,6 +25,16 @@ export function hasCodeRecord(dataDir: string): boolean {
   return existsSync(join(dataDir, FILE));
 }
 
+/** Whether the module would replay operations that other code executed first. */
+export function wouldReplayWithOtherCode(dataDir: string, module: string): boolean {
+  const last = readRecord(dataDir);
+  return last !== undefined && !last.isSnapshotted && last.sha256 !== hashOf(module);
+}
+
+function readRecord(dataDir: string): Recorded | undefined {
+  return readLayoutFile<Recorded>(join(dataDir, FILE), VERSION, (found) => found as Recorded);
+}
+
 export class CodeRecord {
   /** The last run left nothing to replay. */
   readonly wasSnapshotted: boolean;
@@ -39,10 +49,8 @@ export class CodeRecord {
     this.#path = join(dataDir, FILE);
     this.#module = module;
     this.#sha256 = hashOf(module);
-    const last = readLayoutFile<Recorded>(this.#path, VERSION, (found) => found as Recorded);
-    this.wasSnapshotted = last?.isSnapshotted === true;
-    this.replaysWithOtherCode =
-      last !== undefined && !this.wasSnapshotted && last.sha256 !== this.#sha256;
+    this.wasSnapshotted = readRecord(dataDir)?.isSnapshotted === true;
+    this.replaysWithOtherCode = wouldReplayWithOtherCode(dataDir, module);
     this.write(false);
   }
 

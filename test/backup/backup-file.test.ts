@@ -1,12 +1,14 @@
 /** The backup format: a valid file is read back, and no damaged file is accepted. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { test } from 'tap';
 import { BackupEncoder, BackupReader, verifyFile } from '../../src/backup/backup-file.js';
-import { restore } from '../../src/backup/restore.js';
+import { restore, verifyBackup } from '../../src/backup/restore.js';
 import type { ConclaveError } from '../../src/support/errors.js';
 
-const HEADER = { content: 'kv', isSharded: true, createdMs: 0, unixMicros: 0, lagMicros: 0 };
+const WATERMARKS = { unixMicros: 0, lagMicros: 0, versionFloor: 0 };
+const HEADER = { content: 'kv', isSharded: true, createdMs: 0, ...WATERMARKS };
 
 /** Each attempt is a list of shards. */
 function fileOf(...attempts: readonly (readonly string[])[]): Buffer {
@@ -72,4 +74,38 @@ test('restore: a damaged file or a used directory is refused, and nothing is wri
   await t.rejects(restore({ from, dataDir }), { code: 'USAGE', message: /is not empty/ });
   t.same(readdirSync(dataDir), ['notes']);
   t.equal(readFileSync(join(dataDir, 'notes'), 'utf8'), 'mine');
+});
+
+test('restore: a stream needs no temporary directory, and a bad one leaves nothing', async (t) => {
+  const root = t.testdir({ empty: {} });
+  const missing = join(root, 'missing');
+  t.intercept(process, 'env', { value: { ...process.env, TMPDIR: missing, TEMP: missing } });
+  const file = fileOf(['a', 'b']);
+  const bytewise = (bytes: Buffer) => Readable.from([...bytes].map((byte) => Buffer.of(byte)));
+  t.match(await verifyBackup({ from: bytewise(file) }), { sizeBytes: file.length });
+  for (const dataDir of [join(root, 'empty'), join(root, 'new')]) {
+    for (const bytes of [file.subarray(0, -1), Buffer.concat([file, Buffer.of(0)])]) {
+      await t.rejects(restore({ from: bytewise(bytes), dataDir }), { code: 'DATA_CORRUPT' });
+    }
+  }
+  t.same(readdirSync(root, { recursive: true }), ['empty']);
+  const endless = () => new Readable({ read: () => {} });
+  const other = endless();
+  other.push('a file of another kind');
+  await t.rejects(verifyBackup({ from: other }), /is not a Conclave backup/);
+  const abort = new AbortController();
+  const stalled = verifyBackup({ from: endless(), signal: abort.signal });
+  abort.abort();
+  await t.rejects(stalled, { code: 'INTERRUPTED' });
+  await restore({ from: Readable.from([file]), dataDir: join(root, 'new') });
+  t.same(readFileSync(join(root, 'new', 'restore.backup')), file);
+});
+
+test('restore: it warns if the clock is behind the time of the backup', async (t) => {
+  const encoder = new BackupEncoder();
+  const header = { ...HEADER, shards: 1, createdMs: Date.parse('2200-01-01') };
+  const from = Readable.from([encoder.begin(header), encoder.shard(), ...encoder.end()]);
+  const warnings = t.capture(process, 'emitWarning');
+  await restore({ from, dataDir: join(t.testdir(), 'data') });
+  t.match(warnings.args(), [[/clock .* is behind .*2200-01-01/]]);
 });

@@ -1,6 +1,7 @@
 /** Backup, restore and recovery of the library's stores, state machines and durable statecharts. */
-import { createReadStream, rmSync, writeFileSync } from 'node:fs';
+import { createReadStream, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import { assign, createMachine, fromPromise, sendTo } from 'xstate';
 import { type Durable, instanceRef } from '../../src/durable/index.js';
@@ -10,9 +11,11 @@ import {
   restore,
   startDurable,
   startReplicated,
+  startServer,
   startStore,
 } from '../../src/index.js';
-import { freePorts } from '../bootstrap/fleet.js';
+import { CodeRecord } from '../../src/rsm/code-record.js';
+import { ask, freePorts } from '../bootstrap/fleet.js';
 import { copyDirectory } from './directories.js';
 
 file.setTimeout(0);
@@ -32,6 +35,7 @@ for (const [name, layout] of [
     const held = await clerk.lock('held').acquire({ ttlMs: 600_000, releaseOnClose: false });
     await old.backup(path);
     const version = await clerk.put('k1', 'lost');
+    const newVersion = await clerk.put('new', 'lost');
     const { token } = await clerk.lock('free').acquire();
     await restore({ from: createReadStream(path), dataDir });
     await t.rejects(startDurable({ machines: { account }, dataDir }), /holds 'kv', not 'durable'/);
@@ -43,6 +47,7 @@ for (const [name, layout] of [
       range(50).map((at) => `v${at}`),
     );
     t.ok(((await restored.getVersioned('k1'))?.version ?? 0) > version);
+    t.ok((await restored.put('new', 'again')) > newVersion);
     t.ok((await restored.lock('free').acquire()).token > token);
     t.match(await restored.lock('held').holder(), { token: held.token });
   });
@@ -107,10 +112,61 @@ test('startReplicated: a backup starts a cluster, and one of its servers is reco
     .finally(() => Promise.all(servers.map((it) => it.close())));
   t.ok((second ?? 0) > lost, 'the log index does not go back');
   await t.rejects(recover({ dataDir, confirm: () => true }), /--state-machine/);
-  await recover({ dataDir, stateMachine, confirm: () => true });
+  // After a crash, the code record says that the log has operations to replay.
+  new CodeRecord(dataDir, pathToFileURL(stateMachine).href);
+  const edited = join(root, 'edited.mjs');
+  writeFileSync(edited, `${TICKETS}\n`);
+  const { report } = await recover({ dataDir, stateMachine: edited, output: from });
+  t.match(report?.warnings, [/is not the code that wrote the log/]);
+  t.same((await recover({ dataDir, stateMachine, confirm: () => true })).report?.warnings, []);
   await using recovered = await startReplicated({ stateMachine, dataDir });
   t.same(await recovered.read(), [first, second]);
   t.ok((await recovered.submit<number>('ticket')) > (second ?? 0));
+});
+
+test('restore: versions also grow after a restore on a machine with a fast clock', async (t) => {
+  const root = t.testdir();
+  const stateMachine = join(root, 'tickets.mjs');
+  writeFileSync(stateMachine, TICKETS);
+  /** Each function starts a store, and returns it with a function that gets its next version. */
+  const kinds = {
+    kv: async (options: object) => {
+      const store = await startStore(options);
+      return [store, () => store.clerk().put('k', 'v')] as const;
+    },
+    redis: async (options: object) => {
+      const server = await startServer({ ...options, port: 0 });
+      const next = async () => {
+        await ask(server.port, 'SET', 'k', 'v');
+        return ((await ask(server.port, 'CONCLAVE.GET', 'k')) as [string, number])[1];
+      };
+      return [server, next] as const;
+    },
+    tickets: async (options: object) => {
+      const machine = await startReplicated({ ...options, stateMachine });
+      return [machine, () => machine.submit<number>('ticket')] as const;
+    },
+  };
+  const checks = Object.entries(kinds).map(async ([name, start]) => {
+    const from = join(root, `${name}.backup`);
+    let highest = 0;
+    for (const clock of ['none', 'fast', 'correct']) {
+      const dataDir = join(root, `${name}-${clock}`);
+      if (clock !== 'none') await restore({ from, dataDir });
+      if (clock === 'fast') {
+        const path = join(dataDir, 'restore.json');
+        const versionFloor = 1000 * Date.parse('2200-01-01');
+        const pending = { ...JSON.parse(readFileSync(path, 'utf8')), versionFloor };
+        writeFileSync(path, JSON.stringify(pending));
+      }
+      const [started, next] = await start({ dataDir, replicas: 1 });
+      await using store = started;
+      await store.backup(from);
+      t.ok((await next()) > highest, `${name}, clock: ${clock}`);
+      for (const _ of range(10)) highest = await next();
+    }
+  });
+  await Promise.all(checks);
 });
 
 const ACCOUNTS = 12;

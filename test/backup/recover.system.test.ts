@@ -9,6 +9,7 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, test } from 'tap';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { recover, restore, startReplicated, startServer, startStore } from '../../src/index.js';
 import { conclave } from '../cli/child.js';
 import { WireClient } from '../redis/wire-client.js';
@@ -46,6 +47,10 @@ test('recover: it reads the directories of earlier releases, and keeps their fil
   await restore({ from: join(root, 'backup'), dataDir: join(root, 'restored') });
   t.equal(await askRedis(join(root, 'restored'), 'DBSIZE'), 1007);
   const { keptIn = '' } = await recover({ dataDir, confirm });
+  for (const path of [dataDir, join(root, 'restored')]) {
+    const { version } = JSON.parse(readFileSync(join(path, 'conclave-data.json'), 'utf8'));
+    t.equal(version, CLUSTER_VERSION, 'earlier releases refuse the directory');
+  }
   t.same(
     filesOf(keptIn),
     before.filter((it) => !it.startsWith('lock')),
@@ -98,6 +103,7 @@ test('recover: it names missing groups and moving shards, and needs confirmation
   t.match(unconfirmed, { code: 2, stderr: /add --yes/ });
   t.match(unconfirmed.stdout, /no usable replica of group 3\.\nDATA LOSS: shards 2 will be empty/);
   t.match(unconfirmed.stdout, /Shards 0 were moving/);
+  t.match(unconfirmed.stdout, /would still form the old cluster/);
   t.same(filesOf(dataDir), before);
   t.match(await conclave(['recover', '--data', dataDir, '--yes']), { code: 0 });
   const count = await keysIn(dataDir, 90);

@@ -137,13 +137,16 @@ test('a client needs both its certificate and the password', async (t) => {
     '--key',
     join(theirs.client, 'client.key'),
   ];
-  const [local, plain, unknown, misnamed] = await Promise.all([
+  const backup = ['admin', 'backup', join(theirs.client, 'backup'), '--port', `${port}`];
+  const [saved, local, plain, unknown, misnamed] = await Promise.all([
+    conclave([...backup, '--cacert', ours.caFile, ...own]),
     admin('--cacert', ours.caFile, ...own),
     admin(),
     admin('--cacert', theirs.caFile, ...own),
     admin('--cacert', ours.caFile, '--sni', 'b.example', ...own),
   ]);
   t.match(local, { code: 0, stdout: /leader/ }, 'the admin token replaces the password');
+  t.match(saved, { code: 0, stdout: /^wrote / });
   t.match(plain.stderr, /requires TLS/);
   t.match(unknown.stderr, /unknown authority .*--cacert/);
   t.match(misnamed.stderr, /names .*127\.0\.0\.1.*, not b\.example/);

@@ -28,7 +28,7 @@ export const recover = {
       'lost. Stop all servers, run this on one survivor, give the others empty directories, and ' +
       'start them all.',
     'The old files are kept in a folder of the data directory. Members of the old cluster cannot ' +
-      'connect to the new one.',
+      'connect to the new one, but a majority of them would still form the old cluster.',
   ],
   examples: [
     { line: 'recover --data data', does: 'show what may be lost, and ask for confirmation' },

@@ -22,8 +22,8 @@ export const restore = {
     'Stop all servers of the old cluster first. Restore on one server, give the others empty ' +
       'directories, and start them all as a new cluster. Restoring the same file on every server ' +
       'works too.',
-    'The whole backup is checked before anything is written. Standard input is first saved in ' +
-      'the temporary directory (TMPDIR).',
+    'A file is checked before anything is written. Standard input is checked while it is copied, ' +
+      'and the copy is removed if it is corrupt.',
   ],
   examples: [
     { line: 'restore store.backup --data data', does: 'create the directory data' },

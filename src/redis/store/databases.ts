@@ -163,6 +163,10 @@ export class ShardDatabases implements Databases {
     this.#spaces[b] = one;
   }
 
+  get versionFloor(): number {
+    return this.#versionFloor;
+  }
+
   /** See `StateMachine.raiseVersions`. */
   raiseVersions(floor: number): void {
     this.#versionFloor = Math.max(this.#versionFloor, floor);

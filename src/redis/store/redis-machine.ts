@@ -210,6 +210,10 @@ export class RedisMachine implements StateMachine {
     return this.databases.beginRestore();
   }
 
+  get versionFloor(): number {
+    return this.databases.versionFloor;
+  }
+
   raiseVersions(floor: number): void {
     this.databases.raiseVersions(floor);
   }

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { concatenate } from '../../../actors/codec/bytes.js';
+import { ByteReader, concatenate } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import { encodeAcquire, encodePut } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
-import { Replicated } from '../../../actors/rsm/replicated.js';
+import { Replicated, restoredHead } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { encodeCommands, encodeOpenSession, stamp } from '../../../actors/rsm/wire.js';
@@ -80,5 +80,17 @@ test('rsm: a snapshot without its end is refused', (t) => {
     sink.take(bytes.subarray(0, length));
     t.throws(() => sink.end(), MalformedMessage, `${length} of ${bytes.byteLength} bytes`);
   }
+  t.end();
+});
+
+test('rsm: later snapshots keep the version floor of a restore', (t) => {
+  const [restored, machine] = [made(), new KvMachine()];
+  restored.restore(1, concatenate([restoredHead(2 ** 50), bytesOf(filled([10]))]));
+  const sink = made(machine).beginRestore(1);
+  for (const byte of bytesOf(restored)) sink.take(Uint8Array.of(byte));
+  sink.end();
+  const put = encodePut('new', new Uint8Array());
+  const reply = machine.apply(put, { index: 2, timeMicros: 0 });
+  t.equal(new ByteReader(reply.subarray(1)).number(), 2 ** 50 + 1);
   t.end();
 });
