@@ -45,6 +45,7 @@ import { assertNamed, type JoinOptions } from './join-check.js';
 import {
   type AddressFlags,
   assertSameName,
+  DNS_WAIT_MS,
   findOwnAddress,
   type ProbeResult,
 } from './own-address.js';
@@ -179,6 +180,7 @@ async function restart(given: BootstrapOptions, known: Membership): Promise<Foun
   const stored = { dataDir, cluster, place: own.place, peers };
   const flags = addressFlagsOf(given);
   const prober = await openProber(given);
+  const deadlineMs = performance.now() + DNS_WAIT_MS;
   try {
     for (let reported = ''; ; await sleep(AGAIN_MS, { signal })) {
       signal?.throwIfAborted();
@@ -186,7 +188,7 @@ async function restart(given: BootstrapOptions, known: Membership): Promise<Foun
       const message = 'waiting' in found ? found.waiting : found.warning;
       if (message !== undefined && message !== reported) warn(message);
       reported = message ?? '';
-      if ('waiting' in found) continue;
+      if ('waiting' in found && performance.now() < deadlineMs) continue;
       if (found.place === own.place) return known;
       const { host } = parsePlace(found.place);
       if (certs !== undefined) assertNamed(certs, host);

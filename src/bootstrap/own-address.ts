@@ -3,8 +3,12 @@
  * cannot tell: two servers that swap machines keep the same command line. The server therefore
  * dials its possible addresses, and uses the first one at which it reaches itself.
  */
-import { parsePlace, placeText } from '../gateway/place.js';
+import { isIP } from 'node:net';
+import { isLoopback, parsePlace, placeText } from '../gateway/place.js';
 import { usage } from '../support/errors.js';
+
+/** How long a member waits for DNS records to be updated. Kubernetes caches them for 30 s. */
+export const DNS_WAIT_MS = 60_000;
 
 /** The options that say where the servers are. Every address is a normalized `HOST:PORT`. */
 export interface AddressFlags {
@@ -31,8 +35,8 @@ export type ProbeResult =
 
 export type OwnAddress =
   | { readonly place: string; readonly warning?: string }
-  /** The server seems to have moved, but it cannot find its new address yet. */
-  | { readonly waiting: string };
+  /** Stale DNS records could explain the probes. Use `place` only after `DNS_WAIT_MS`. */
+  | { readonly place: string; readonly waiting: string };
 
 /** Throws `USAGE` if `--name` is given and is not the stored name. */
 export function assertSameName(dataDir: string, stored: string, given: string | undefined): void {
@@ -59,10 +63,19 @@ export async function findOwnAddress(
   }
   // This needs no probe, so it also works behind a NAT that a server cannot dial from the inside.
   if (advertise === stored.place) return { place: advertise };
-  const candidates = candidatesOf(flags, stored.place, unknown.length > 0);
+  // A list that is shorter than the cluster only says where to find it, and may be a load balancer.
+  const isFullList = join.length > stored.peers.length;
+  const isReplaced = isFullList && unknown.length > 0 && !join.includes(stored.place);
+  const candidates = candidatesOf(flags, stored.place, isReplaced);
   for (const place of candidates) {
     if ((await ask(place)) === 'self') {
-      if (advertise === undefined || advertise === place) return { place };
+      if (place === advertise) return { place };
+      if (!isReplaced && stored.peers.includes(place) && usesDns(place)) {
+        const problem = `${place} belongs to another member, but it reaches this server`;
+        const remedy = `if DNS is up to date, pass --advertise ${place}`;
+        return { place, waiting: `${problem}: ${remedy}; ${fallback(place)}` };
+      }
+      if (advertise === undefined) return { place };
       const problem = `--advertise ${advertise} ${failureOf(await ask(advertise))}`;
       return { place, warning: `using the address ${place}, because ${problem}` };
     }
@@ -70,23 +83,31 @@ export async function findOwnAddress(
     for (const other of candidates) void ask(other);
   }
   const place = advertise ?? stored.place;
-  if (advertise !== undefined || join.includes(place) || unknown.length === 0) {
+  if (advertise !== undefined || !isReplaced) {
     const remedy = 'if the server has moved, list its new address in --join or --advertise';
     return { place, warning: `its address ${place} ${failureOf(await ask(place))}; ${remedy}` };
   }
   const failures = unknown.map(async (it) => `${it} ${failureOf(await ask(it))}`);
   const details = (await Promise.all(failures)).join('; ');
-  const remedy = 'add its address and --peer-port, or give --advertise';
-  return { waiting: `--join does not name this server (${details}): ${remedy}` };
+  const remedy = `add its address and --peer-port, or give --advertise; ${fallback(place)}`;
+  return { place, waiting: `--join does not name this server (${details}): ${remedy}` };
 }
 
-/** The possible addresses, best first. The stored one wins unless `--join` may have replaced it. */
-function candidatesOf(flags: AddressFlags, stored: string, hasUnknown: boolean): string[] {
+/** The possible addresses, best first. The stored one wins unless `--join` has replaced it. */
+function candidatesOf(flags: AddressFlags, stored: string, isReplaced: boolean): string[] {
   const { join, advertise, peerPort } = flags;
   const withPeerPort = placeText({ host: parsePlace(stored).host, port: peerPort });
-  const preferred = join.includes(stored) || !hasUnknown ? stored : undefined;
-  const all = [advertise, preferred, ...join, stored, withPeerPort];
+  const all = [advertise, isReplaced ? undefined : stored, ...join, stored, withPeerPort];
   return [...new Set(all.filter((it) => it !== undefined))];
+}
+
+function usesDns(place: string): boolean {
+  const { host } = parsePlace(place);
+  return isIP(host) === 0 && !isLoopback(host);
+}
+
+function fallback(place: string): string {
+  return `otherwise this server waits ${DNS_WAIT_MS / 1000} s and then uses ${place}`;
 }
 
 function assertSameCluster(

@@ -59,14 +59,17 @@ export class AddressDiscovery {
     return place;
   }
 
-  /** Answers another server's search. */
+  /** Answers another server's search, with the addresses of the members connected to this one. */
   answer(question: Message): object {
     const { cluster, name, place } = question;
     const isMissing = this.#missing().some((it) => it.name === name);
     if (cluster === this.#options.member.cluster && isMissing && typeof place === 'string') {
       this.#claimed.set(name as string, place);
     }
-    return this.#identity();
+    const { servers, isReachable } = this.#options;
+    const connected = servers().filter((it) => isReachable(it.name));
+    const places = Object.fromEntries(connected.map((it) => [it.name, this.placeOf(it)]));
+    return { ...this.#identity(), connected: places };
   }
 
   close(): void {
@@ -93,15 +96,14 @@ export class AddressDiscovery {
     this.#timer = setTimeout(() => void this.#search(), SEARCH_MS);
   }
 
-  /** The addresses at which an unreachable member may be. */
+  /** The addresses at which an unreachable member may be, and those of the other members. */
   #candidates(): readonly string[] {
-    const { member, servers, isReachable } = this.#options;
-    const missing = this.#missing().map((it) => this.placeOf(it));
-    if (missing.length === 0) return [];
-    const taken = servers().flatMap((it) => (isReachable(it.name) ? [this.placeOf(it)] : []));
-    const known = [...member.join, ...servers().map(({ place }) => place)];
-    const free = known.filter((place) => !taken.includes(place));
-    return [...new Set([...missing, ...this.#claimed.values(), ...free])];
+    if (this.#missing().length === 0) return [];
+    const { member, servers } = this.#options;
+    const ofMembers = servers().flatMap((it) => [this.placeOf(it), it.place]);
+    const all = new Set([...ofMembers, ...this.#claimed.values(), ...member.join]);
+    all.delete(member.place);
+    return [...all];
   }
 
   /** Resolves with undefined unless a member of this cluster answers. */
@@ -121,12 +123,16 @@ export class AddressDiscovery {
 
   /** Points the gateway at the address where a member has answered. */
   #follow(server: StoreServer, replies: ReadonlyMap<string, Message | undefined>): void {
-    const { gateway, onMoved } = this.#options;
+    const { member, gateway, onMoved } = this.#options;
     const { name } = server;
     const current = this.placeOf(server);
-    if (!replies.has(current)) return;
-    // A member that still answers at its address has not moved. Any other claimant is a copy.
+    // This server does not ask itself. It may have taken over the member's address.
+    if (!replies.has(current) && current !== member.place) return;
+    // A member has not moved if it still answers at its address, or if another member is connected
+    // to it there. Any other claimant is a copy, and following it would let one replica vote twice.
     if (replies.get(current)?.['name'] === name) return;
+    const connections = [...replies.values()].map((it) => it?.['connected'] as Message | undefined);
+    if (connections.some((it) => it?.[name] === current)) return;
     const matches = [...replies].filter(([, it]) => {
       return it?.['name'] === name && gateway.acceptsDisk(name, it['identity']);
     });

@@ -186,7 +186,7 @@ test('stores, state machines and durable statecharts move too', async (t) => {
       return { add, close: () => durable.close() };
     },
   };
-  for (const [kind, start] of Object.entries(kinds)) {
+  const moves = Object.entries(kinds).map(async ([kind, start]) => {
     for (const count of [1, 2]) {
       const ports = await freePorts(2);
       const both = await Promise.all(
@@ -199,5 +199,6 @@ test('stores, state machines and durable statecharts move too', async (t) => {
       t.equal(await both[0]?.add(), count, kind);
       await Promise.all(both.map((it) => it.close()));
     }
-  }
+  });
+  await Promise.all(moves);
 });
