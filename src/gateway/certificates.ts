@@ -6,7 +6,13 @@ import type { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ConclaveError } from '../support/errors.js';
-import { expiryWarning, type TlsContents, TlsFiles } from '../tls/tls-files.js';
+import {
+  assertPath,
+  certificateNames,
+  expiryWarning,
+  type TlsContents,
+  TlsFiles,
+} from '../tls/tls-files.js';
 
 /** Options for `node:tls`. All are explicit, so that `NODE_OPTIONS` cannot weaken them. */
 export const PEER_TLS = {
@@ -21,6 +27,7 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 export class Certificates extends TlsFiles {
   /** Throws `INPUT` if a file is missing, is invalid or does not match the others. */
   constructor(directory: string) {
+    assertPath(directory);
     const path = (file: string): string => {
       if (existsSync(join(directory, file))) return join(directory, file);
       const needed = 'a server needs ca.crt, server.crt and server.key';
@@ -44,13 +51,19 @@ export class Certificates extends TlsFiles {
  * Whether a peer's certificate is a server certificate. One CA may sign both servers and Redis
  * clients, and a client must not be able to act as a server.
  *
- * A certificate without an extended key usage must list a host as a subject alternative name. The
- * exception is a cluster that names its hosts only in the common name, as `own` shows.
+ * A certificate without an extended key usage must list a host as a subject alternative name, or
+ * have one of the `knownHosts` as its common name. Any common name passes in a cluster that names
+ * its hosts only in that way, as `own` shows.
  */
-export function isServerCertificate(peer: X509Certificate, own: X509Certificate): boolean {
+export function isServerCertificate(
+  peer: X509Certificate,
+  own: X509Certificate,
+  knownHosts: Iterable<string>,
+): boolean {
   // Despite its name, `keyUsage` lists the extended key usages.
   if (peer.keyUsage !== undefined) return peer.keyUsage.includes(SERVER_AUTH);
-  return listsHost(peer) || !listsHost(own);
+  if (listsHost(peer) || !listsHost(own)) return true;
+  return [...knownHosts].some((host) => certificateNames(peer, host));
 }
 
 function listsHost({ subjectAltName = '' }: X509Certificate): boolean {

@@ -45,6 +45,8 @@ type Caller = Omit<Accepted, 'connection'>;
 export class SocketTransport implements Transport {
   readonly #certificates: Certificates | undefined;
   readonly #trust: TrustWatch | undefined;
+  /** The hosts that this server has dialled: its peers, or the `--join` list during bootstrap. */
+  readonly #knownHosts = new Set<string>();
   #rejectedCount = 0;
 
   constructor(certificates: Certificates | undefined) {
@@ -58,6 +60,7 @@ export class SocketTransport implements Transport {
 
   dial(place: Place, handler: ConnectionHandler & { opened(): void }): Connection {
     const { host, port } = place;
+    this.#knownHosts.add(host);
     const where = { host, port, noDelay: true, autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS };
     const socket = netConnect(where);
     const connection = new SocketConnection(socket, handler);
@@ -121,7 +124,7 @@ export class SocketTransport implements Transport {
     return (tcp: Socket): void =>
       acceptor.accept(tcp, {
         secured: (socket, contents) => {
-          const caller = tlsCaller(socket, contents);
+          const caller = tlsCaller(socket, contents, this.#knownHosts);
           if (caller.refusal === undefined) {
             limit.markAuthenticated(tcp);
             this.#trust?.add(socket, contents);
@@ -152,11 +155,13 @@ function rejectedCaller(reason: string): Caller {
   return { refusal: reason, checkHost: () => reason };
 }
 
-function tlsCaller(socket: TLSSocket, contents: TlsContents): Caller {
+function tlsCaller(socket: TLSSocket, contents: TlsContents, knownHosts: Iterable<string>): Caller {
   const certificate = socket.getPeerCertificate();
   const untrusted = whyUntrusted(socket, certificate);
   if (untrusted !== undefined) return rejectedCaller(untrusted);
-  if (!isServerCertificate(new X509Certificate(certificate.raw), contents.certificate)) {
+  if (
+    !isServerCertificate(new X509Certificate(certificate.raw), contents.certificate, knownHosts)
+  ) {
     return rejectedCaller(NOT_A_SERVER);
   }
   return {

@@ -172,7 +172,13 @@ function readContents(paths: TlsPaths): TlsContents {
   return { pem, certificate, chain, authorities: ca?.certificates ?? [] };
 }
 
+/** Throws `INPUT` if PEM text was given instead of a path. Other errors would print that text. */
+export function assertPath(path: string): void {
+  if (path.includes('-----BEGIN ')) throw invalid('give the path of a PEM file, not its contents');
+}
+
 function readPem(path: string): Buffer {
+  assertPath(path);
   try {
     return readFileSync(path);
   } catch (cause) {

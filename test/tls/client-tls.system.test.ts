@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
+import { inspect } from 'node:util';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster, createSentinel } from 'redis';
 import { t as file, type Test, test } from 'tap';
@@ -14,6 +15,7 @@ import { exhibitOf } from '../../src/live/redis-exhibit.js';
 import { freePorts, until } from '../bootstrap/fleet.js';
 import { conclave } from '../cli/child.js';
 import { NO_OPENSSL } from '../gateway/certificates.js';
+import { serverOf } from '../gateway/pair.js';
 import { credentialsIn, HOST, makeCertificates, wireTo } from './fixtures.js';
 
 file.setTimeout(0);
@@ -26,11 +28,13 @@ async function serve(t: Test, options: RedisServerOptions) {
   return server;
 }
 
-/** Signs `NAME.crt` with `openssl`, or self-signs it if there is no issuer. Keys are RSA. */
+/** Signs `NAME.crt` with `openssl`, or self-signs it if there is no issuer. */
 function sign(cwd: string, name: string, issuer: string | undefined, extensions: string): string {
   const run = (line: string) => execFileSync('openssl', line.split(' '), { cwd, stdio: 'pipe' });
   writeFileSync(join(cwd, 'extensions'), extensions);
-  run(`req -new -newkey rsa:2048 -nodes -subj /CN=${name} -keyout ${name}.key -out request`);
+  // RSA keys are slow to generate, so only one certificate has one.
+  const key = name === 'first' ? 'rsa:2048' : 'ec -pkeyopt ec_paramgen_curve:P-256';
+  run(`req -new -newkey ${key} -nodes -subj /CN=${name} -keyout ${name}.key -out request`);
   const by = issuer ? `-CA ${issuer}.crt -CAkey ${issuer}.key` : `-signkey ${name}.key`;
   run(`x509 -req -in request ${by} -days 60 -extfile extensions -out ${name}.crt`);
   return readFileSync(join(cwd, `${name}.crt`), 'utf8');
@@ -202,6 +206,27 @@ test('another CA: chains, RSA, CRLF, and renewal', { skip: NO_OPENSSL }, async (
   await t.resolves(before.wire.closed(), 'removing the root closes the connections of its chain');
 });
 
+test('peers that name their host in different ways connect', { skip: NO_OPENSSL }, async (t) => {
+  const folder = t.testdir({ a: {}, b: {} });
+  const ca = sign(folder, 'root', undefined, 'basicConstraints=critical,CA:true');
+  const start = (server: string, commonName: string, extensions: string) => {
+    const certs = join(folder, server);
+    writeFileSync(join(certs, 'ca.crt'), ca);
+    writeFileSync(join(certs, 'server.crt'), sign(folder, commonName, 'root', extensions));
+    writeFileSync(join(certs, 'server.key'), readFileSync(join(folder, `${commonName}.key`)));
+    return serverOf(t, server, { certs });
+  };
+  const a = await start('a', 'localhost', 'basicConstraints=CA:false');
+  const b = await start('b', 'b', `subjectAltName=IP:${HOST}`);
+  b.system.servers.add('a', a.place.replace(HOST, 'localhost'));
+  const outcome = a.next(
+    ({ isConnected, reason }) => isConnected || /certificate/.test(`${reason}`),
+  );
+  await b.system.servers.stats();
+  a.system.servers.add('b', b.place);
+  t.match(await outcome, { isConnected: true });
+});
+
 test('handshakes count toward the client limit, and time out', async (t) => {
   const { server: certs, client } = await makeCertificates(t.testdir());
   const tls = credentialsIn(client);
@@ -235,8 +260,18 @@ test('a port without TLS warns the operator, and fails a TLS client at once', as
       .find((it) => 'message' in it && /clear text/.test(it.message)),
     { level: 'warn' },
   );
-  const { stderr } = await conclave(['admin', 'status', '--port', `${port}`, '--tls']);
-  t.match(stderr, /that port does not use TLS/);
+  const passwordFile = join(t.testdir({ password }), 'password');
+  const admin = (...words: string[]) =>
+    conclave(['admin', 'status', '--port', `${port}`, '--password-file', passwordFile, ...words]);
+  // 0.0.0.0 is not a loopback address, but connecting to it reaches this machine.
+  const [withTls, remote, local] = await Promise.all([
+    admin('--host', '0.0.0.0', '--tls'),
+    admin('--host', '0.0.0.0'),
+    admin(),
+  ]);
+  t.match(withTls.stderr, /that port does not use TLS/);
+  t.match(remote.stderr, /the password crosses the network in clear text/);
+  t.notMatch(withTls.stderr + local.stderr, /clear text/);
 });
 
 test('unusable TLS options are refused before anything starts', async (t) => {
@@ -254,6 +289,12 @@ test('unusable TLS options are refused before anything starts', async (t) => {
     [{ certFile, keyFile, clientCaFile: join(folder, 'none') }, /does not exist/],
   ];
   for (const [tls, message] of cases) await t.rejects(serve(t, { tls: tls as true }), { message });
+  const pem = readFileSync(keyFile, 'utf8');
+  for (const options of [{ tls: { certFile, keyFile: pem } }, { tls: true, certs: pem }]) {
+    const shown = await serve(t, options).then(String, inspect);
+    t.match(shown, /path of a PEM file/);
+    t.notMatch(shown, 'PRIVATE KEY', 'a key given as a path is not printed');
+  }
   const open = serve(t, { host: '0.0.0.0', tls: { certFile, keyFile } });
   await t.rejects(open, /give a password, or require client certificates/);
 });

@@ -5,7 +5,7 @@ import { t as file, test } from 'tap';
 import { isInstalled } from '../../bench/systems/installed.js';
 import { ServerProcess } from '../bootstrap/fleet.js';
 import { commandsUnder, runCommand } from '../docs/procedures.js';
-import { HOST } from './fixtures.js';
+import { credentialsIn, HOST, wireTo } from './fixtures.js';
 
 file.setTimeout(0);
 
@@ -31,4 +31,22 @@ test('operations guide: TLS for clients', { skip }, async (t) => {
       t.match(await runCommand(`${command} --port ${server?.port}`, folder), /leader/, line);
     } else await runCommand(command, folder);
   }
+
+  await server?.end('SIGTERM');
+  const own = `certs/${HOST}`;
+  const tls = {
+    'tls-cert': `${own}/server.crt`,
+    'tls-key': `${own}/server.key`,
+    'tls-client-ca': `${own}/ca.crt`,
+  };
+  writeFileSync(join(folder, 'tls.json'), JSON.stringify({ ...small, ...tls }));
+  server = new ServerProcess(['--config', 'tls.json'], '', ['env', '-C', folder]);
+  const wire = wireTo(t, await server.ready(), {
+    ca: credentialsIn(join(folder, own), 'server').ca,
+  });
+  t.match(
+    await wire.ask('PING'),
+    { message: /requires a client certificate/ },
+    '--config accepts the TLS options',
+  );
 });

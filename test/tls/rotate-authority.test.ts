@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { readdirSync, readFileSync, renameSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { makeServerCertificate } from '../../src/gateway/make-certificates.js';
@@ -10,10 +10,11 @@ import { makeCertificates } from './fixtures.js';
 test('cert rotate: steps run in order, can be repeated, and keep every key', async (t) => {
   const root = t.testdir();
   const { server, client } = await makeCertificates(root);
-  const keys = () =>
+  const keyPaths = () =>
     readdirSync(root, { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.key'))
-      .map((path) => readFileSync(join(root, path), 'utf8'));
+      .map((path) => join(root, path));
+  const keys = () => keyPaths().map((path) => readFileSync(path, 'utf8'));
   const trusted = () => readCertificates(join(client, 'ca.crt')).certificates;
   const issued = () =>
     [join(server, 'server.crt'), join(client, 'client.crt')].map((path) => {
@@ -42,4 +43,11 @@ test('cert rotate: steps run in order, can be repeated, and keep every key', asy
   t.same(described(), before);
   await makeServerCertificate(root, server, { hosts: ['renewed'], days: 1 });
   t.same(keys().filter((key) => keysBefore.includes(key)).length, keysBefore.length);
+  // Windows has no permission bits.
+  const exposed = process.platform === 'win32' ? 0 : 0o077;
+  t.same(
+    keyPaths().filter((path) => statSync(path).mode & exposed),
+    [],
+    'keys are private',
+  );
 });

@@ -1,7 +1,6 @@
 /** Validates the `tls` option of `startServer`. */
 import { join, resolve } from 'node:path';
 import { ConclaveError, usage } from '../../support/errors.js';
-import { refuseMisspelt } from '../../support/misspelt.js';
 import { unixMs } from '../../support/timers.js';
 import { TlsFiles } from '../../tls/tls-files.js';
 
@@ -35,7 +34,6 @@ export function openTlsFiles(
   // An ignored `ca` or `requestCert` would leave the port open to clients without a certificate.
   const isValid = ([name, path]: [string, unknown]): boolean =>
     path === undefined || (Object.hasOwn(OPTIONS, name) && typeof path === 'string');
-  refuseMisspelt('tls', given, OPTIONS);
   if (typeof given !== 'object' || given === null || !Object.entries(given).every(isValid)) {
     throw usage('tls must be true, or an object with the paths certFile, keyFile and clientCaFile');
   }
