@@ -83,6 +83,9 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
   await held.release();
   t.ok((await waiting).token > held.token, 'a new waiter gets a lock from an old leader');
 
+  const backup = join(t.testdirName, 'backup');
+  await t.rejects(a.backup(backup), { code: 'REFUSED', message: /upgrade all servers first/ });
+
   await lead(a, 'a');
   const value = 'x'.repeat(1024 * 1024);
   await a.clerk().put('large', value);
@@ -91,6 +94,15 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
     reads.every((it) => it === value),
     'an old client gets every result of a large reply',
   );
+
+  await lead(a, 'a');
+  const reader = a.clerk();
+  await reader.get('large');
+  const leader = a.nodes.find((it) => /^g1.*@a$/.test(it)) ?? '';
+  for (const peer of ['@b', '@c']) a.network.cut(leader, peer);
+  const isolated = reader.get('large', { timeoutMs: 300 });
+  await t.rejects(isolated, { code: 'TIMEOUT' }, 'an isolated leader has no lease at version 1');
+  a.network.heal();
 
   await refused('new', 'd', /finish the cluster's upgrade first/);
   await c.close();
