@@ -26,6 +26,7 @@ import { type Abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { performance, sleep, unixMs } from '../support/timers.js';
+import type { LogEvent } from '../telemetry/events.js';
 import {
   BackupEncoder,
   type BackupHeader,
@@ -33,6 +34,7 @@ import {
   type BackupStream,
   highestWatermarks,
 } from './backup-file.js';
+import { withLog } from './backup-log.js';
 import { type BackupDestination, saveBackup } from './save-backup.js';
 
 /** The timeout of one query. The query is then sent again, to the group's current replicas. */
@@ -49,6 +51,7 @@ const BACKOFF_MS = 100;
 export interface BackupSubject {
   readonly description: Pick<BackupHeader, 'content' | 'shards' | 'isSharded'>;
   isClosed(): boolean;
+  report(event: LogEvent): void;
   /** The groups that may hold shards. Undefined if the controller did not answer in time. */
   groups(): Promise<readonly SubjectGroup[] | undefined>;
 }
@@ -69,14 +72,15 @@ const CLIENTS = new WeakMap<Replicas, Asker>();
 
 export function subjectOf(replicas: Replicas, sharded: ShardedSystem | undefined): BackupSubject {
   const isClosed = () => replicas.operator.isClosed;
+  const report = (event: LogEvent) => replicas.health.report(event);
   if (sharded === undefined) {
     const { content } = replicas.layout as SingleGroupLayout;
     const client = (): Asker => {
-      if (!CLIENTS.has(replicas)) CLIENTS.set(replicas, groupClient(replicas));
+      if (!CLIENTS.has(replicas)) CLIENTS.set(replicas, groupClient(replicas, undefined, 'backup'));
       return CLIENTS.get(replicas) as Asker;
     };
     const groups = async () => [{ gid: 1, generation: '', client }];
-    return { description: { content, shards: 1, isSharded: false }, isClosed, groups };
+    return { description: { content, shards: 1, isSharded: false }, isClosed, report, groups };
   }
   const { placement, progress } = sharded;
   const clientOf = (gid: number, generation: string): Asker | undefined => {
@@ -93,7 +97,7 @@ export function subjectOf(replicas: Replicas, sharded: ShardedSystem | undefined
       });
   };
   const { content, shards } = placement.current;
-  return { description: { content, shards, isSharded: true }, isClosed, groups };
+  return { description: { content, shards, isSharded: true }, isClosed, report, groups };
 }
 
 /** The `backup` method of every kind of store. */
@@ -108,7 +112,11 @@ export function backUp(
 }
 
 /** Throws `TIMEOUT`, `BUSY`, `REFUSED`, `APP`, `CLOSED` or `INTERRUPTED`. */
-export async function* takeBackup(subject: BackupSubject, signal?: AbortSignal): BackupStream {
+export function takeBackup(subject: BackupSubject, signal?: AbortSignal): BackupStream {
+  return withLog(withRetries(subject, signal), subject.report);
+}
+
+async function* withRetries(subject: BackupSubject, signal?: AbortSignal): BackupStream {
   const encoder = new BackupEncoder();
   for (let count = 1; ; count++) {
     const attempt = new Attempt(subject, signal);

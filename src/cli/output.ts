@@ -24,6 +24,8 @@ export interface Streams {
 /** Takes over the messages that would go to standard error, to add timestamps and levels. */
 export interface LogRedirection {
   message(level: 'debug' | 'info' | 'warn', text: string): void;
+  /** Reports the first signal. */
+  interrupted(text: string): void;
   /** Returns false if the failure should be printed as usual. */
   failure(error: unknown): boolean;
 }
@@ -75,6 +77,15 @@ export class Output {
   note(text: string): void {
     if (this.#redirection) this.#redirection.message('info', text);
     else if (!this.settings.quiet) this.#log(text);
+  }
+
+  /** Reports the first signal, which starts a clean shutdown. */
+  interrupted(): void {
+    const text = 'stopping; interrupt again to exit immediately';
+    // Overwrite the `^C` that the terminal has echoed.
+    if (this.#streams.stderr.isTTY && !this.settings.quiet) this.#streams.stderr.write('\r');
+    if (this.#redirection) this.#redirection.interrupted(text);
+    else this.note(text);
   }
 
   /** Logs a line to standard error if `--verbose` is set. */

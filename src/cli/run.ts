@@ -35,7 +35,7 @@ export async function runToExit(words: readonly string[]): Promise<never> {
   }
   interruption.listen(process, {
     hasTerminal: process.stdout.isTTY === true || process.stderr.isTTY === true,
-    onFirst: () => output.note('stopping; interrupt again to exit immediately'),
+    onFirst: () => output.interrupted(),
     onSecond: (exitCode, name) => {
       output.close();
       // `process.exit` waits for worker threads, which may be blocked on a slow disk, so re-raise

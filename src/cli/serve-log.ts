@@ -1,9 +1,9 @@
 /** The log of `conclave serve`: its level and format, and the command's own messages in it. */
 import { messageOf } from '../support/errors.js';
-import { describeForLog } from '../telemetry/events.js';
+import { describeForLog, framesOf } from '../telemetry/events.js';
 import { formatRecord } from '../telemetry/log.js';
 import { Telemetry } from '../telemetry/telemetry.js';
-import { describeFailure, stackOf } from './failures.js';
+import { describeFailure } from './failures.js';
 import type { ServeInvocation } from './serve-options.js';
 
 /**
@@ -18,9 +18,13 @@ export function openLog(
   const implied = verbose ? 'debug' : quiet ? 'error' : undefined;
   const logLevel = given.has('logLevel') ? chosen : (implied ?? chosen);
   let hasLogged = false;
+  let isStopping = false;
   const telemetry = new Telemetry({
     logLevel,
     onLog: (record) => {
+      // A signal and the store both report the shutdown.
+      if (record.event === 'stopping' && isStopping) return;
+      isStopping ||= record.event === 'stopping';
       hasLogged = true;
       output.log(formatRecord(record, logFormat));
     },
@@ -28,15 +32,19 @@ export function openLog(
   const source = 'server';
   output.redirect({
     message: (level, message) => telemetry.record({ event: 'notice', level, source, message }),
+    interrupted: (message) => {
+      const event = isStopping ? 'notice' : 'stopping';
+      telemetry.record({ event, level: 'info', source, message });
+    },
     failure: (error) => {
+      const safe = describeForLog(error);
       // A text log has not begun if the server refuses to start, so print a plain error then.
-      if (logFormat === 'text' && !hasLogged) return false;
+      if (logFormat === 'text' && !hasLogged && safe === messageOf(error)) return false;
       const { code, message: whole } = describeFailure(error);
-      const message = whole.replace(messageOf(error), () => describeForLog(error));
+      const message = whole.replace(messageOf(error), () => safe);
       telemetry.record({ event: 'fatal', level: 'error', source, message, fields: { code } });
-      const frames = stackOf(error).match(/^ +at .*$/gm) ?? [];
-      const trace = frames.map((it) => it.trim()).join(', ');
-      telemetry.record({ event: 'notice', level: 'debug', source, message: `thrown ${trace}` });
+      const trace = (error instanceof Error ? framesOf(error) : []).join(', ');
+      telemetry.record({ event: 'notice', level: 'debug', source, message: `thrown at ${trace}` });
       return true;
     },
   });

@@ -127,7 +127,10 @@ class PortThread implements PortServices {
     this.stats = new CommandStats(this.input.stats);
     this.#endpoint = endpoint;
     const { controllers, sessionTtlMicros, times, isCluster, about, server } = this.input;
-    this.tls = this.input.tls && new ClientTls(this.input.tls, times.authMs);
+    const onRefused = (client: string, reason: string): void => {
+      this.#post({ type: 'tlsRefused', client, reason });
+    };
+    this.tls = this.input.tls && new ClientTls(this.input.tls, times.authMs, onRefused);
     const isDead = (node: string): boolean => this.#dead.has(node);
     const isMoreNear = (): boolean => this.clients.size > 1;
     const options = { nodes: controllers, sessionTtlMicros, isDead, isMoreNear };

@@ -36,7 +36,7 @@ export interface CapacityMonitorOptions {
   /** Frees disk space by writing snapshots and compacting the logs. Never rejects. */
   readonly compact: () => Promise<void>;
   /** Called when memory or disk space runs low, and when there is enough again. */
-  readonly warn: (message: string) => void;
+  readonly warn: (message: string, isLow: boolean) => void;
   /** Called after each report of a replica, with the totals and the highest fsync latency. */
   readonly onMemory?: (space: MemorySpace, syncMicros: Micros) => void;
   readonly onDisk?: (space: DiskSpace) => void;
@@ -171,7 +171,7 @@ export class CapacityMonitor {
     if (isMemoryShort(space) === (this.#memoryMessage !== undefined)) return;
     const message = memoryWarning?.(space) ?? memoryAdviceOn(space, remedy);
     this.#memoryMessage = isMemoryShort(space) ? message : undefined;
-    warn(message);
+    warn(message, isMemoryShort(space));
   }
 
   async #pollDisk(read: () => Promise<DiskSpace>): Promise<void> {
@@ -185,7 +185,7 @@ export class CapacityMonitor {
     onDisk?.(space);
     if (isShort(space) !== (this.#diskMessage !== undefined)) {
       this.#diskMessage = isShort(space) ? adviceOn(space, remedy) : undefined;
-      warn(adviceOn(space, remedy));
+      warn(adviceOn(space, remedy), isShort(space));
     }
     if (!isShort(space) || performance.now() < this.#compactAtMs) return;
     this.#compactAtMs = Number.POSITIVE_INFINITY;

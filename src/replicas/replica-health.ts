@@ -9,10 +9,12 @@ import type { GroupState } from '../../machines/topology/lifecycle.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { packageVersion } from '../platform/package-version.js';
-import { performance, sleep } from '../support/timers.js';
+import { clearInterval, performance, setInterval, sleep } from '../support/timers.js';
+import { CertificateWatch, CHECK_MS } from '../telemetry/certificate-watch.js';
 import {
   describeForLog,
   durationText,
+  EVENTS,
   type EventFields,
   type EventName,
   type LogEvent,
@@ -20,6 +22,7 @@ import {
 import type { AddSample, Collector } from '../telemetry/metrics.js';
 import { ReplicaStats } from '../telemetry/replica-stats.js';
 import type { ObservedStore, Telemetry } from '../telemetry/telemetry.js';
+import type { CertificateExpiry, TlsFiles } from '../tls/tls-files.js';
 import type { CapacityMonitor } from './capacity.js';
 
 interface Group {
@@ -80,6 +83,9 @@ export class ReplicaHealth implements ObservedStore {
   readonly #replicas: CheckedReplicas;
   readonly #telemetry: Telemetry | undefined;
   readonly #local = new Map<string, LocalReplica>();
+  /** The replicas, on any server, whose last status said that they are the leader. */
+  readonly #leaders = new Set<string>();
+  readonly #timers: NodeJS.Timeout[] = [];
   readonly #startedMs = performance.now();
   readonly #requests = { read: 0, write: 0 };
   readonly #failures = { timeout: 0, expired: 0, closed: 0, tooLarge: 0 };
@@ -95,7 +101,17 @@ export class ReplicaHealth implements ObservedStore {
 
   /** Counts and logs an event. Does nothing without the `telemetry` option. */
   report(event: LogEvent): void {
-    this.#telemetry?.record(event);
+    // The initial groups join during the first start, which `started` reports.
+    const isRoutine = event.event === 'group_changed' && this.phase === 'starting';
+    this.#telemetry?.record(isRoutine ? { ...event, level: 'debug' } : event);
+  }
+
+  /** Exports the expiry of a port's certificates, and logs changes of their files. */
+  watchCertificates(port: CertificateExpiry['port'], files: TlsFiles | undefined): void {
+    if (files === undefined || this.#telemetry === undefined) return;
+    const watch = new CertificateWatch(port, files, (event) => this.report(event));
+    this.collectors.push(watch);
+    this.#timers.push(setInterval(() => watch.check(), CHECK_MS).unref());
   }
 
   /** Returns the statistics of a replica that is about to be spawned, for the first time or not. */
@@ -115,6 +131,7 @@ export class ReplicaHealth implements ObservedStore {
   stopping(): void {
     if (this.phase === 'stopping' || this.phase === 'stopped') return;
     this.phase = 'stopping';
+    for (const timer of this.#timers) clearInterval(timer);
     this.#reportPhase('stopping', 'shutting down');
   }
 
@@ -198,7 +215,7 @@ export class ReplicaHealth implements ObservedStore {
     const replica = `replica ${node} of ${groupTitle(gid)}`;
     if (this.#replicas.isDead(node)) {
       // A single server has no peer that could take its clients, and its other replicas serve.
-      return this.#replicas.layout.serverCount > 1 ? `${replica} is down` : undefined;
+      return this.#replicas.layout.serverCount > 1 ? `${replica} is down; see the log` : undefined;
     }
     const lag = index - (this.#local.get(node)?.stats.get('appliedIndex') ?? 0);
     if (lag <= 0) return undefined;
@@ -215,9 +232,10 @@ export class ReplicaHealth implements ObservedStore {
     this.report({ event, level: 'info', source: 'server', message, fields });
   }
 
-  #logged({ actor, level, message, event: name, fields: given }: LogLine): void {
+  #logged(line: LogLine): void {
+    const { actor, level, message, event: name, fields: given } = line;
     const group = this.#groups().find(({ nodes }) => nodes.includes(actor));
-    if (name === undefined) this.report({ event: 'notice', level, source: actor, message });
+    if (name === undefined) this.report(noticeOf(line));
     if (name === undefined || group === undefined) return;
     const event = name as EventName;
     const fields: EventFields = { group: group.gid, replica: actor, ...(given as EventFields) };
@@ -244,6 +262,8 @@ export class ReplicaHealth implements ObservedStore {
       const alive = here.length === 0 ? [] : nodes.filter((node) => !this.#replicas.isDead(node));
       return alive.map(async (node) => {
         const status = await this.#replicas.status(node).catch(() => undefined);
+        if (status?.isLeader) this.#leaders.add(node);
+        else this.#leaders.delete(node);
         const local = this.#local.get(node);
         if (local !== undefined) local.isStalled = status === undefined;
         for (const it of here) {
@@ -256,16 +276,23 @@ export class ReplicaHealth implements ObservedStore {
 
   #collect(add: AddSample): void {
     for (const { gid: group, nodes } of this.#groups()) {
-      let hasLeader: boolean | undefined;
-      for (const replica of nodes) {
-        const local = this.#local.get(replica);
-        if (local === undefined) continue;
-        const isUp = !this.#replicas.isDead(replica) && !local.isStalled;
-        hasLeader ||= isUp && local.stats.get('hasLeader') === 1;
-        add('replica_up', isUp, { group, replica });
-        collectReplica(add, local, { group, replica });
+      const here = nodes.filter((node) => this.#local.has(node));
+      const up = here.filter((it) => !this.#replicas.isDead(it) && !this.#local.get(it)?.isStalled);
+      for (const replica of here) {
+        const [local, labels] = [this.#local.get(replica) as LocalReplica, { group, replica }];
+        const isUp = up.includes(replica);
+        add('replica_up', isUp, labels);
+        add('replica_is_leader', isUp && local.stats.get('isLeader') === 1, labels);
+        add('commit_duration_seconds', local.stats.commits, labels);
+        add('fsync_duration_seconds', local.stats.fsyncs, labels);
+        if (!this.#replicas.isDead(replica)) collectProgress(add, local, labels);
       }
-      add('has_leader', hasLeader, { group });
+      // If the local replicas are down, the group may still have a leader on another server.
+      const hasLeader =
+        up.length > 0
+          ? up.some((node) => this.#local.get(node)?.stats.get('hasLeader') === 1)
+          : nodes.some((node) => this.#leaders.has(node) && !this.#replicas.isDead(node));
+      if (here.length > 0) add('has_leader', hasLeader, { group });
     }
     const { space, disk } = this.#replicas.capacity ?? {};
     add('memory_used_bytes', space?.usedBytes);
@@ -286,6 +313,14 @@ export class ReplicaHealth implements ObservedStore {
   }
 }
 
+/** The event for a plain log line. A line may name its event in the field `event`. */
+export function noticeOf({ actor: source, level, message, fields }: LogLine): LogEvent {
+  const named = String(fields?.['event']);
+  const event = Object.hasOwn(EVENTS, named) ? (named as EventName) : 'notice';
+  // The gateway logs under the server's address, such as `@a`.
+  return { event, level, source: source.startsWith('@') ? 'server' : source, message };
+}
+
 const FIRST_START = ['debug', 'started'] as const;
 const RESTART = ['info', 'restarted'] as const;
 const STOPPED = ['debug', 'stopped'] as const;
@@ -298,19 +333,17 @@ function isMember(
   return voters.includes(node) || outgoing.includes(node) || learners.includes(node);
 }
 
-function collectReplica(
+/** A dead replica has no term and no indexes, so it has none of these samples. */
+function collectProgress(
   add: AddSample,
   { stats, groupCommitIndex }: LocalReplica,
   labels: { readonly group: number; readonly replica: string },
 ): void {
   const [commitIndex, appliedIndex] = [stats.get('commitIndex'), stats.get('appliedIndex')];
   const lag = Math.max(groupCommitIndex, commitIndex, appliedIndex) - appliedIndex;
-  add('replica_is_leader', stats.get('isLeader'), labels);
   add('replica_term', stats.get('term'), labels);
   add('replica_commit_index', commitIndex, labels);
   add('replica_applied_index', appliedIndex, labels);
   add('replica_lag_entries', lag, labels);
   add('replica_log_bytes', stats.get('logBytes'), labels);
-  add('commit_duration_seconds', stats.commits, labels);
-  add('fsync_duration_seconds', stats.fsyncs, labels);
 }

@@ -20,6 +20,7 @@ import type { RsmOptions } from '../../actors/rsm/rsm.js';
 import { NO_MEMBERS, simpleConfiguration } from '../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../machines/raft/effects.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
+import { readPendingRestore } from '../backup/pending-restore.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { ActorSystemOptions, SystemEvent, ThreadOptions } from '../host/system-options.js';
@@ -44,7 +45,7 @@ import {
   withoutLease,
 } from './options.js';
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
-import { ReplicaHealth } from './replica-health.js';
+import { noticeOf, ReplicaHealth } from './replica-health.js';
 
 /**
  * A client that is notified when a replica dies, so that it can retry without waiting for a
@@ -162,6 +163,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       fsync,
     });
     try {
+      if (readPendingRestore(dataDir) !== undefined) given.telemetry?.record(RESTORE_STARTED);
       made = new Replicas(system, openLayout(), given);
       // A group that spans servers always runs with fsync, so it needs no recovery.
       for (const nodes of made.layout.voters) {
@@ -234,7 +236,10 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
         this.onCompaction();
         return this.snapshot(groups().flat()).catch(() => {});
       },
-      warn: (message) => this.warn(actor, message, 'warn', { event: 'capacity', source: 'server' }),
+      warn: (message, isLow) => {
+        const level = isLow ? 'warn' : 'info';
+        this.warn(actor, message, 'warn', { event: 'capacity', level, source: 'server' });
+      },
       ...overrides,
     });
     this.health.started();
@@ -507,12 +512,16 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   }
 }
 
+const RESTORE_STARTED: LogEvent = {
+  event: 'restore_started',
+  level: 'info',
+  source: 'server',
+  message: 'creating the replicas from the restored data',
+};
+
 /** Passes on an event that occurs before the `Replicas` exist, such as during bootstrap. */
 export function handleEarlyEvent(given: ReplicasOptions, event: SystemEvent): void {
-  if (event.type === 'log') {
-    const { level, actor: source, message } = event;
-    given.telemetry?.record({ event: 'notice', level, source, message });
-  }
+  if (event.type === 'log') given.telemetry?.record(noticeOf(event));
   given.onEvent?.(event);
 }
 

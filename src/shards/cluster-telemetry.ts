@@ -1,6 +1,5 @@
 /** The events and metrics that only a sharded store has: its layout, and the other servers. */
 import { groupState, knownGroup, type StoreLayout } from '../../machines/topology/layout.js';
-import { certificateMetrics } from '../telemetry/certificate-metrics.js';
 import type { LogEvent } from '../telemetry/events.js';
 import type { Collector } from '../telemetry/metrics.js';
 import type { ClusterMember } from './cluster-member.js';
@@ -45,10 +44,10 @@ export function layoutEvents(before: StoreLayout, now: StoreLayout): readonly Lo
   return events;
 }
 
-/** The metrics of the connections to other servers, and of the certificates that secure them. */
-export function clusterMetrics(peers: Peers, member: ClusterMember): readonly Collector[] {
+/** The metrics of the connections to other servers. */
+export function clusterMetrics(peers: Peers, member: ClusterMember): Collector {
   let measured: readonly MeasuredServer[] = [];
-  const links: Collector = {
+  return {
     refresh: async () => {
       measured = await peers.measure();
     },
@@ -62,7 +61,6 @@ export function clusterMetrics(peers: Peers, member: ClusterMember): readonly Co
       }
     },
   };
-  return [links, certificateMetrics(() => member.certificates?.expiries('peer'))];
 }
 
 function seconds(ms: number | null | undefined): number | undefined {

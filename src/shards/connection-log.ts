@@ -7,6 +7,8 @@ import { clearTimeout, setTimeout } from '../support/timers.js';
 const STARTUP_MS = 5_000;
 /** The reasons that occur while a healthy server starts. Any other reason is a warning at once. */
 const STARTING = /connection refused|closed the connection|still bootstrapping/;
+/** The reasons that occur when a server's process has ended. */
+const GONE = /connection refused|closed the connection|ECONNRESET|EPIPE/;
 
 type Log = (server: string, message: string, level: 'info' | 'warn', isConnected: boolean) => void;
 
@@ -17,8 +19,8 @@ export class ConnectionLog {
   readonly #started = new Set<string>();
   /** The latest failure of each server that may be starting, and the timer for its warning. */
   readonly #starting = new Map<string, { message: string; readonly timer: NodeJS.Timeout }>();
-  /** The servers whose current outage has caused a warning. */
-  readonly #warned = new Set<string>();
+  /** For each server in an outage, the kind of failure that the last warning reported. */
+  readonly #warned = new Map<string, string>();
   #isClosed = false;
 
   constructor(log: Log, startupMs = STARTUP_MS) {
@@ -52,7 +54,10 @@ export class ConnectionLog {
 
   #warn(server: string, message: string): void {
     this.#endStartup(server);
-    this.#warned.add(server);
+    // The connections to a server that exits are closed and refused in turns. That is one failure.
+    const kind = GONE.test(message) ? 'gone' : message;
+    if (this.#warned.get(server) === kind) return;
+    this.#warned.set(server, kind);
     this.#log(server, message, 'warn', false);
   }
 

@@ -180,7 +180,8 @@ export class ShardedSystem {
     this.admin = this.adminWith({});
     this.fleet = given.member && new Peers(this, given.member);
     if (this.fleet && given.member) {
-      replicas.health.collectors.push(...clusterMetrics(this.fleet, given.member));
+      replicas.health.collectors.push(clusterMetrics(this.fleet, given.member));
+      replicas.health.watchCertificates('peer', given.member.certificates);
     }
     replicas.onCompaction = () => this.deleteRetired(0);
   }

@@ -344,7 +344,7 @@ export class Servers {
     directory.setClusterVersion(version);
     for (const { resolve } of this.#raising.splice(0)) resolve();
     const message = `the cluster version is now ${version}: earlier releases can no longer join`;
-    this.#warn({ at, message }, 'info');
+    this.#warn({ at, message }, 'info', { event: 'cluster_upgraded' });
   }
 
   /** Raises the version because a peer has. The peer keeps dialling, which retries a failure. */
@@ -383,8 +383,9 @@ export class Servers {
   #warn(
     { at, message }: { readonly at: Micros; readonly message: string },
     level: 'info' | 'warn' = 'warn',
+    fields?: { readonly event: string },
   ): void {
-    const line = { type: 'log', actor: this.address, level, fields: undefined } as const;
+    const line = { type: 'log', actor: this.address, level, fields } as const;
     this.#options.onEvent?.({ ...line, at, message });
   }
 

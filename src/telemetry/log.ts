@@ -92,9 +92,15 @@ export class Log {
   }
 }
 
-/** Events are similar if they differ only in numbers. The moves of two shards are not similar. */
-function kindOf({ level, event, source, message, shard = '' }: LogRecord): string {
-  const words = message.replace(/\d+(\.\d+)?( m?s\b)?/g, '#').slice(0, KIND_LENGTH_MAX);
+/**
+ * Events are similar if they differ only in numbers and in the client's address. The moves of two
+ * shards are not similar.
+ */
+function kindOf({ level, event, source, message, shard = '', client = '' }: LogRecord): string {
+  const words = message
+    .replace(String(client), '')
+    .replace(/\d+(\.\d+)?( m?s\b)?/g, '#')
+    .slice(0, KIND_LENGTH_MAX);
   return `${level} ${event} ${source} ${shard} ${words}`;
 }
 

@@ -7,7 +7,7 @@ export const METRICS = {
   build_info: ['gauge', 'version', 'Always 1.'],
   serving: ['gauge', '', '1 after startup and before shutdown.'],
   events_total: ['counter', 'event level', 'Log events, including those not logged.'],
-  has_leader: ['gauge', 'group', '1 if a local replica knows a leader.'],
+  has_leader: ['gauge', 'group', '1 if this server knows a leader.'],
   leader_changes_total: ['counter', 'group', 'New leaders that this server has seen.'],
   election_duration_seconds: ['histogram', 'group', 'Time without a known leader, per election.'],
   replica_up: ['gauge', 'group replica', '1 if the replica runs and answers within 1 s.'],

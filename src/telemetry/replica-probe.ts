@@ -7,7 +7,7 @@ import type { LogLevel, Micros } from '../../actors/ports.js';
 import type { RaftContext } from '../../machines/raft/state.js';
 import { observe } from './buckets.js';
 import { CommitTimer } from './commit-timer.js';
-import { durationText, type EventFields, type EventName } from './events.js';
+import { durationText, type EventFields, type EventName, sizeText } from './events.js';
 import { GAUGE, type ReplicaStats } from './replica-stats.js';
 
 /** Sends an event to the main thread, which adds the replica's name and group. */
@@ -124,12 +124,14 @@ export class ReplicaProbe {
     if (term === this.#leaderTerm) {
       const message = `follows ${leader} again in term ${term}, ${after}`;
       report('info', 'leader_restored', message, { term, leader, durationMs });
-    } else if (this.#leaderTerm === 0 && leader !== id) {
-      // A replica that has just started cannot know how long the election took.
-      report('info', 'leader_elected', `${leader} is the leader in term ${term}`, { term, leader });
     } else {
-      const message = `${leader} is the leader in term ${term}, ${after}`;
-      report('info', 'leader_elected', message, { term, leader, durationMs });
+      // A replica that has just started, or that missed the election, cannot know how long it took.
+      const isFirst = this.#leaderTerm === 0;
+      const isTimed = leader === id || (!isFirst && this.#leaderlessSince !== undefined);
+      // A group always starts without a leader, so the message does not mention that time.
+      const outage = isTimed && !isFirst ? `, ${after}` : '';
+      const fields = { term, leader, ...(isTimed && { durationMs }) };
+      report('info', 'leader_elected', `${leader} is the leader in term ${term}${outage}`, fields);
     }
     this.#commits.reset(log.lastIndex);
     this.#leaderTerm = term;
@@ -166,9 +168,4 @@ export class ReplicaProbe {
     const message = `the voters are now ${voters.join(', ')}${others}`;
     this.#replica.report('info', 'membership_changed', message, { index, voters, learners });
   }
-}
-
-function sizeText(bytes: number): string {
-  if (bytes < 2 ** 20) return `${Math.ceil(bytes / 1024)} KiB`;
-  return `${(bytes / 2 ** 20).toFixed(1)} MiB`;
 }

@@ -17,8 +17,8 @@ export interface HandshakeHandler {
   secured(socket: TLSSocket, contents: TlsContents): void;
   /** The client does not use TLS. Its first bytes are still unread on the paused socket. */
   plain(): void;
-  /** The connection closed or timed out first. */
-  failed(): void;
+  /** The connection closed or timed out first. `hasStarted` is false if it sent nothing. */
+  failed(hasStarted: boolean): void;
 }
 
 export class TlsAcceptor {
@@ -57,8 +57,9 @@ export class TlsAcceptor {
       tcp.off('close', fail).off('end', destroy);
     };
     const fail = (): void => {
+      const hasStarted = this.#pending.has(key);
       finish();
-      handler.failed();
+      handler.failed(hasStarted);
     };
     tcp.on('error', () => {}).once('close', fail);
     tcp.once('end', destroy).once('data', (bytes: Buffer) => {

@@ -53,6 +53,8 @@ export interface CertificateExpiry {
 
 export class TlsFiles {
   readonly paths: TlsPaths;
+  /** Why the last read of `current` could not use the changed files. */
+  problem: string | undefined;
   /** The timestamps and sizes of the files when they were last read successfully. */
   #version: string;
   #contents: TlsContents;
@@ -67,12 +69,14 @@ export class TlsFiles {
   /** The current files, or else the last valid set. It is the same object until they change. */
   get current(): TlsContents {
     const version = versionOf(this.paths);
+    this.problem = undefined;
     if (version === this.#version) return this.#contents;
     try {
       this.#contents = readContents(this.paths);
       this.#version = version;
-    } catch {
+    } catch (error) {
       // The files are probably being replaced one at a time, so keep the previous set.
+      this.problem = messageOf(error);
     }
     return this.#contents;
   }

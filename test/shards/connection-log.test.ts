@@ -20,6 +20,13 @@ test('connection log: a healthy start has no warning, but an outage has', async 
   t.same(levelsOf(down('its certificate has expired'), up), ['warn', 'warn']);
 });
 
+test('connection log: an outage causes one warning, until its cause changes', async (t) => {
+  const closed = down('it closed the connection');
+  t.same(levelsOf(up, closed, refused, closed, refused), ['info', 'warn']);
+  t.same(levelsOf(up, refused, down('its certificate has expired')), ['info', 'warn', 'warn']);
+  t.same(levelsOf(up, refused, up, refused), ['info', 'warn', 'warn', 'warn']);
+});
+
 test('connection log: a server that does not start causes a warning', async (t) => {
   const warning = await new Promise((resolve) => {
     const log = new ConnectionLog((_, message, level) => level === 'warn' && resolve(message), 1);

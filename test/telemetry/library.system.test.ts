@@ -1,16 +1,21 @@
 /** The logs, metrics and readiness of the library's stores. */
+import { writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
+import { PassThrough, Writable } from 'node:stream';
 import { t as file, type Test, test } from 'tap';
 import { assign, createMachine } from 'xstate';
 import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
 import {
   type LogRecord,
+  restore,
   startDurable,
   startReplicated,
   startServer,
   startStore,
   startTelemetry,
 } from '../../src/index.js';
+import { type CheckedReplicas, ReplicaHealth } from '../../src/replicas/replica-health.js';
 import { ask, until } from '../bootstrap/fleet.js';
 import { WireClient } from '../redis/wire-client.js';
 import { sumIn, valuesIn } from './scrape.js';
@@ -59,6 +64,14 @@ test('startStore: a failover is logged and counted, and counters survive a resta
   const elected = await logged('leader_elected', (it) => Number(it['term']) > term);
   t.match(elected, { level: 'info', source: 'group 1', leader: /^n\d$/, durationMs: Number });
   t.same(valuesIn(await telemetry.metrics(), 'replica_up', old), [0]);
+  t.same(valuesIn(await telemetry.metrics(), 'replica_lag_entries', old), [], 'it has no lag');
+  const requests = sumIn(await telemetry.metrics(), 'commands_total');
+  const { sizeBytes } = await store.backup(new PassThrough().resume());
+  t.match(all('backup_finished'), [{ level: 'info', bytes: sizeBytes }]);
+  t.equal(sumIn(await telemetry.metrics(), 'commands_total'), requests, 'a backup is no command');
+  const broken = new Writable({ write: (_chunk, _encoding, done) => done(new Error('full')) });
+  await t.rejects(store.backup(broken.on('error', () => {})));
+  await logged('backup_failed');
   await store.restart(old);
   await ready();
   const after = await telemetry.metrics();
@@ -113,7 +126,13 @@ test('startServer: a stalled replica makes it unready, and does not block a scra
 
 test('startStore: shard moves, membership changes and snapshots are logged', async (t) => {
   const { telemetry, all, logged, ready } = await observed(t);
-  const options = { telemetry, groups: 1, shards: 4, dataDir: t.testdir(), maxRaftState: 10_000 };
+  const options = {
+    telemetry,
+    groups: 1,
+    shards: 4,
+    dataDir: join(t.testdir(), 'data'),
+    maxRaftState: 10_000,
+  };
   const store = await startStore(options);
   t.teardown(() => store.close());
   const clerk = store.clerk();
@@ -122,6 +141,8 @@ test('startStore: shard moves, membership changes and snapshots are logged', asy
   await store.admin().addReplica(1);
   t.match(await logged('snapshot_installed', ({ source }) => source === 'g1n4'), { group: 1 });
   await logged('membership_changed', ({ message }) => /now g1n1, g1n2, g1n3, g1n4$/.test(message));
+  await store.admin().removeReplica(1, 'g1n4');
+  await until(async () => !(await telemetry.metrics()).includes('g1n4'));
   store.network.disconnect('g2n1');
   store.network.disconnect('g2n2');
   const joined = store.admin().join(2);
@@ -136,12 +157,23 @@ test('startStore: shard moves, membership changes and snapshots are logged', asy
   t.match(all('shard_moved'), [moved, moved]);
   t.same([all('shard_move_started').length, all('shard_moved').length], [2, 2]);
 
+  await store.admin().leave(2);
+  await until(async () => !(await telemetry.metrics()).includes('group="2"'));
+  const backup = join(t.testdirName, 'store.backup');
+  await store.backup(backup);
+
   await store.close();
   const again = await observed(t);
   const reopened = await startStore({ dataDir: options.dataDir, telemetry: again.telemetry });
   t.teardown(() => reopened.close());
   await again.ready();
   t.notMatch(await again.everything(), /shard_move|membership_/, 'a replay is not logged');
+
+  await reopened.close();
+  const dataDir = join(t.testdirName, 'restored');
+  await restore({ from: backup, dataDir });
+  await (await startStore({ dataDir, telemetry, replicas: 1 })).close();
+  t.equal(all('restore_started').length, 1);
 });
 
 test('secrets: no key, value, script or password is in the log or the metrics', async (t) => {
@@ -222,8 +254,8 @@ test('startDurable: instances are counted, and their ids and data stay private',
   t.notMatch(await everything(), /SECRET/);
 });
 
-test('startServer: the certificate for clients has an expiry metric', async (t) => {
-  const { telemetry } = await observed(t);
+test('startServer: the certificate for clients has a metric and log events', async (t) => {
+  const { telemetry, all, logged } = await observed(t);
   const folder = t.testdir();
   const certs = join(folder, 'server');
   await makeAuthority(folder, 90);
@@ -233,6 +265,47 @@ test('startServer: the certificate for clients has an expiry metric', async (t) 
   const [name, label] = ['certificate_expiry_timestamp_seconds', 'port="redis",kind="own"'];
   const seconds = sumIn(await telemetry.metrics(), name, label) - Date.now() / 1000;
   t.equal(Math.round(seconds / 86_400), 20);
+
+  connect(server.port, '127.0.0.1').end();
+  connect(server.port, '127.0.0.1').resume().end('PING SECRET\r\n');
+  const malformedHello = Buffer.from([0x16, 3, 1, 0, 4, 0xff, 0, 0, 0]);
+  connect(server.port, '127.0.0.1')
+    .on('error', () => {})
+    .resume()
+    .write(malformedHello);
+  await logged('tls_refused', ({ message }) => /^refused 127.0.0.1: .*requires TLS/.test(message));
+  await logged('tls_refused', ({ message }) => message.includes('handshake failed'));
+  writeFileSync(join(certs, 'server.crt'), 'not a certificate');
+  t.match(await logged('certificate_invalid'), { level: 'warn', message: /has no certificate/ });
+  await makeServerCertificate(folder, certs, { hosts: ['127.0.0.1'], days: 40 });
+  await logged('certificate_reloaded');
+  t.equal(all('tls_refused').length, 2, 'a connection that sends nothing is not logged');
+});
+
+test('a dead replica makes its server unready, but its group still has a leader', async (t) => {
+  const { telemetry } = await observed(t);
+  const configuration = { voters: ['here', 'there'], outgoing: [], learners: [] };
+  const leader = { isLeader: true, currentTerm: 1, commitIndex: 7, configuration } as never;
+  const dead = new Set(['here']);
+  const replicas: CheckedReplicas = {
+    layout: {
+      groups: [{ nodes: ['here', 'there'] }],
+      serverCount: 3,
+      isHere: (it) => it === 'here',
+    },
+    raft: { heartbeatMicros: 1_000 },
+    capacity: undefined,
+    isDead: (node) => dead.has(node),
+    status: async () => leader,
+    survey: async () => ({ answers: new Map([['there', leader]]) }),
+  };
+  const health = new ReplicaHealth(replicas, telemetry);
+  health.add('here');
+  health.started();
+  t.match(await telemetry.whyNotReady(), /^replica here of group 1 is down/);
+  t.same(valuesIn(await telemetry.metrics(), 'has_leader'), [1]);
+  dead.add('there');
+  t.same(valuesIn(await telemetry.metrics(), 'has_leader'), [0]);
 });
 
 test('startTelemetry: invalid options are refused', async (t) => {

@@ -1,4 +1,5 @@
 import { test } from 'tap';
+import { describeFailure, failureError } from '../../src/host/failure.js';
 import { ConclaveError } from '../../src/support/errors.js';
 import { BOUNDS, HISTOGRAM_LENGTH, SUM } from '../../src/telemetry/buckets.js';
 import { BATCHES_MAX, CommitTimer } from '../../src/telemetry/commit-timer.js';
@@ -68,6 +69,13 @@ test('log: an exception is described without the data that it quotes', (t) => {
   }
   const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
   t.equal(describeForLog(full), full.message);
+  const outer = describeForLog(new Error('SECRET', { cause: full }));
+  t.match(outer, /^Error at .*, called by .*; caused by no space left on device$/);
+  t.match(describeForLog(new RangeError('Invalid string length')), /: Invalid string length at /);
+  for (const code of ['EXPIRED', 'TIMEOUT', 'ERR_ASSERTION']) {
+    const own = failureError(describeFailure(Object.assign(new Error('SECRET'), { code })));
+    t.match(describeForLog(own), /^Error (\[ERR_ASSERTION\] )?at .*log\.test/, `a user's ${code}`);
+  }
   t.end();
 });
 

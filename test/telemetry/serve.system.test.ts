@@ -43,7 +43,10 @@ test('Logs: the procedure finds the elections in a JSON log', async (t) => {
   t.match(recordsIn(locked.stderr), [{ level: 'error', event: 'fatal', code: 'DATA_LOCKED' }]);
   t.equal(await server.end('SIGTERM'), 0);
   const events = recordsIn(server.stderr).map(({ event }) => event);
-  t.same([events[0], events.at(-1)], ['starting', 'stopped']);
+  t.same(
+    events.filter((it) => it !== 'leader_elected'),
+    ['starting', 'started', 'stopping', 'stopped'],
+  );
   writeFileSync(join(cwd, log), server.stderr);
   const found = recordsIn((await run('sh', ['-c', grep], { cwd })).stdout);
   t.match(
@@ -66,9 +69,8 @@ test('Logs: the level comes from the flag, --verbose, --quiet or the config file
       .sort()
       .join();
   };
-  t.equal(await levelsWith(), '');
-  t.equal(await levelsWith('--verbose'), 'DEBUG,INFO');
-  t.equal(await levelsWith('--quiet', '--log-level', 'info'), 'INFO');
+  const cases = [[], ['--verbose'], ['--quiet', '--log-level', 'info']];
+  t.same(await Promise.all(cases.map((it) => levelsWith(...it))), ['', 'DEBUG,INFO', 'INFO']);
 });
 
 test('Monitoring: each alert fires on its problem, and not before', { skip }, async (t) => {
@@ -150,11 +152,14 @@ test('Monitoring: three servers through a failover and a restart', { skip }, asy
   const survivor = fleet.get(other);
   const logged = (server: ServerProcess, isIt: (record: LogRecord) => boolean) =>
     server.until(() => recordsIn(server.stderr).some(isIt));
+  const killedAt = new Date().toISOString();
   await fleet.get(lost).end('SIGKILL');
   await logged(survivor, (it) => it.event === 'peer_unreachable' && it['server'] === lost);
   await logged(survivor, (it) => it.event === 'leader_elected' && Number(it['term']) > term);
   t.same(valuesIn(await metricsOf(other), 'peer_up', `"${lost}"`), [0]);
   await until(async () => (await query('ALERTS{alertname="ConclavePeerUnreachable"}')).length >= 2);
+  const outages = recordsIn(survivor.stderr).filter((it) => it.event === 'peer_unreachable');
+  t.equal(outages.filter(({ time }) => time >= killedAt).length, 1, 'one warning per outage');
 
   // The server misses 10 MB of writes, and then catches up on a slow disk.
   const value = 'v'.repeat(100_000);

@@ -17,6 +17,8 @@ const LINGER_MS = 1_000;
 
 const NEEDS_TLS = 'this port requires TLS: connect with rediss://, or pass --tls';
 const NEEDS_CERTIFICATE = 'this server requires a client certificate: pass --cert and --key';
+const HANDSHAKE_FAILED =
+  "the TLS handshake failed: check that the client trusts this server's CA and supports TLS 1.2";
 /** Explanations by verification error code. */
 const PROBLEMS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'has expired: renew it',
@@ -24,15 +26,20 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   INVALID_PURPOSE: 'does not allow clientAuth: issue one that does',
 };
 
+/** Called with the IP address of each client that is refused or whose handshake fails. */
+type OnRefused = (client: string, reason: string) => void;
+
 /** One instance serves all ports of a server, because they share the limit on clients. */
 export class ClientTls {
   readonly #acceptor: TlsAcceptor;
   readonly #trust: TrustWatch | undefined;
+  readonly #onRefused: OnRefused;
   /** The connections that are not clients yet, with their Unix time of arrival. Oldest first. */
   readonly #pending = new Map<Socket, number>();
 
   /** Throws `INPUT` if the files are unusable. */
-  constructor(paths: TlsPaths, timeoutMs: number) {
+  constructor(paths: TlsPaths, timeoutMs: number, onRefused: OnRefused) {
+    this.#onRefused = onRefused;
     const files = new TlsFiles(paths);
     this.#acceptor = new TlsAcceptor(files, OPTIONS, timeoutMs);
     this.#trust = paths.ca === undefined ? undefined : new TrustWatch(files);
@@ -45,14 +52,22 @@ export class ClientTls {
 
   /** Runs the handshake, and calls `admit` if the client passes. */
   accept(tcp: Socket, admit: (socket: TLSSocket) => void): void {
+    const client = tcp.remoteAddress ?? 'unknown';
     this.#pending.set(tcp, unixMs());
     tcp.once('close', () => this.#pending.delete(tcp));
     this.#acceptor.accept(tcp, {
-      plain: () => refuse(tcp, NEEDS_TLS),
-      failed: () => {},
+      plain: () => {
+        this.#onRefused(client, NEEDS_TLS);
+        refuse(tcp, NEEDS_TLS);
+      },
+      // A health check that only opens a connection is not a failure.
+      failed: (hasStarted) => {
+        if (hasStarted) this.#onRefused(client, HANDSHAKE_FAILED);
+      },
       secured: (socket, contents) => {
         const refusal = this.#trust && whyUntrusted(socket, contents);
         if (refusal !== undefined) {
+          this.#onRefused(client, refusal);
           refuse(socket, refusal);
           return;
         }

@@ -11,6 +11,7 @@ import type { DiskSpace, MemorySpace } from '../../replicas/shortage.js';
 import { ConclaveError, messageOf } from '../../support/errors.js';
 import { setImmediate, setTimeout } from '../../support/timers.js';
 import type { ActorSystem } from '../../system/actor-system.js';
+import type { LogEvent } from '../../telemetry/events.js';
 import { listenError } from './listening.js';
 import type {
   Administered,
@@ -33,6 +34,7 @@ export interface PortThreadLinkOptions {
   readonly dead: () => readonly string[];
   /** Runs an admin command. Resolves with its output, or rejects with the error. */
   readonly administer: (words: readonly string[]) => Promise<string>;
+  readonly report: (event: LogEvent) => void;
 }
 
 export class PortThreadLink {
@@ -148,7 +150,17 @@ export class PortThreadLink {
       const others = this.#ports.filter(({ gid }) => message.ports.every((it) => it.gid !== gid));
       this.#ports = [...others, ...message.ports];
     } else if (message.type === 'administer') void this.#administer(message.id, message.words);
+    else if (message.type === 'tlsRefused') this.#reportRefusal(message.client, message.reason);
     for (const listen of [...this.#listeners]) listen(message);
+  }
+
+  #reportRefusal(client: string, reason: string): void {
+    const logged = { event: 'tls_refused', level: 'warn', source: 'redis port' } as const;
+    this.#options.report({
+      ...logged,
+      message: `refused ${client}: ${reason}`,
+      fields: { client },
+    });
   }
 
   async #administer(id: number, words: readonly string[]): Promise<void> {

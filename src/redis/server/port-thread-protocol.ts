@@ -113,6 +113,8 @@ export type FromPortThread =
       readonly code: string;
       readonly message: string;
     }
+  /** A client failed the TLS handshake or the check of its certificate. */
+  | { readonly type: 'tlsRefused'; readonly client: string; readonly reason: string }
   /** Every shard accepts reads and writes. */
   | { readonly type: 'ready' }
   /** A client sent an admin command, which the main thread must run. */

@@ -21,7 +21,6 @@ import { messageOf, usage } from '../../support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../support/misspelt.js';
 import { clearInterval, setImmediate, setInterval, unixMs } from '../../support/timers.js';
 import type { ActorSystem } from '../../system/actor-system.js';
-import { certificateMetrics } from '../../telemetry/certificate-metrics.js';
 import {
   type CertificateExpiry,
   expiryWarning,
@@ -259,9 +258,10 @@ export class RedisServer {
       ports: this.#firstPorts(),
       dead: () => store.nodes.filter((node) => store.replicas.isDead(node)),
       administer: (words) => this.#admin.execute(words),
+      report: (event) => store.replicas.health.report(event),
     });
-    const certificates = certificateMetrics(() => options.tlsFiles?.expiries('redis'));
-    store.replicas.health.collectors.push(this.#stats, certificates);
+    store.replicas.health.collectors.push(this.#stats);
+    store.replicas.health.watchCertificates('redis', options.tlsFiles);
     void store.removed.then(() => this.#stopSoon());
     store.onControllers = (controllers) => this.#portThread.readdress(controllers);
     if (store.fleet !== undefined) {
