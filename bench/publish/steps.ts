@@ -12,7 +12,7 @@ export interface Step {
 }
 
 /** The limit of the whole run. */
-export const SECONDS_MAX = 760;
+export const SECONDS_MAX = 1_200;
 /** A step with a `--duration` may overrun it by this much. */
 const OVERRUN_SECONDS = 25;
 
@@ -32,7 +32,7 @@ function sized(name: string, secondsMax: number, full: string, quick = full): St
 
 /**
  * The most important steps come first. The limits of those up to `scaling` add up to less than
- * `SECONDS_MAX`. All steps together take about 11 minutes on two idle cores.
+ * `SECONDS_MAX`. All steps together take about 16 minutes on two idle cores.
  */
 export const STEPS: readonly Step[] = [
   timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 60, 14),
@@ -42,7 +42,7 @@ export const STEPS: readonly Step[] = [
   sized('mapreduce', 120, '--size 50 --runs 1', '--size 5 --runs 1'),
   timed('scaling', 'scaling', 45, 10),
   timed('server', 'throughput --against redis', 55, 20),
-  sized('durable', 100, '--option idle=200000', '--quick'),
+  sized('durable', 240, '--runs 1', '--quick'),
   timed('election-latency', 'election --latency 7ms', 40, 20),
   sized('slurm', 60, '--size 20 --runs 1', '--size 2 --runs 1'),
   sized('step', 30, '--quick'),
