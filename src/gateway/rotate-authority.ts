@@ -3,7 +3,7 @@
  * folders of its servers and clients. The operator distributes those folders between the steps, so
  * every holder trusts the new CA before any holder uses it.
  *
- * Each step is idempotent, also after a crash. No step overwrites or deletes a private key.
+ * An interrupted step can be repeated. No step overwrites or deletes a private key.
  */
 import type { X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
@@ -22,6 +22,7 @@ import {
 
 /** The new CA's key, from the first step until the second one makes it `ca.key`. */
 const NEXT_KEY = 'ca-next.key';
+const NOT_STARTED = "no rotation is in progress: run 'conclave cert rotate start' to begin one";
 
 /** A certificate of a server or client in the CA's folder. */
 interface Issued {
@@ -45,11 +46,10 @@ export async function startRotation(directory: string, days: number): Promise<re
 /** Step 2: signs every certificate again with the new CA. Returns the updated folders. */
 export async function reissueAll(directory: string, days: number): Promise<readonly string[]> {
   const [keyPath, nextPath] = [join(directory, 'ca.key'), join(directory, NEXT_KEY)];
-  const notStarted = "no rotation is in progress: run 'conclave cert rotate start' first";
   if (existsSync(nextPath)) {
     const next = readOrCreateKey(nextPath);
     const { certificates } = readCertificates(join(directory, 'ca.crt'));
-    if (!certificates.some((it) => it.checkPrivateKey(next))) throw usage(notStarted);
+    if (!certificates.some((it) => it.checkPrivateKey(next))) throw usage(NOT_STARTED);
     if (existsSync(keyPath)) {
       const { serialNumber } = (await readAuthority(directory)).certificate;
       renameFile(keyPath, join(directory, `ca-retired-${serialNumber.toLowerCase()}.key`));
@@ -57,7 +57,7 @@ export async function reissueAll(directory: string, days: number): Promise<reado
     renameFile(nextPath, keyPath);
   }
   const authority = await readAuthority(directory);
-  if (authority.bundle.length === 1) throw usage(notStarted);
+  if (authority.bundle.length === 1) throw usage(NOT_STARTED);
   const issued = issuedIn(directory, authority.bundle);
   for (const { path, certificate } of issued) {
     if (certificate.verify(authority.certificate.publicKey)) continue;
@@ -69,6 +69,7 @@ export async function reissueAll(directory: string, days: number): Promise<reado
 /** Step 3: removes the old CA from every `ca.crt`. Returns the updated folders. */
 export async function finishRotation(directory: string): Promise<readonly string[]> {
   const { bundle, certificate } = await readAuthority(directory);
+  if (bundle.length === 1) throw usage(NOT_STARTED);
   const issued = issuedIn(directory, bundle);
   const isReissued = issued.every((it) => it.certificate.verify(certificate.publicKey));
   if (existsSync(join(directory, NEXT_KEY)) || !isReissued) {
@@ -99,6 +100,7 @@ function writeBundle(
   issued: readonly Issued[],
 ): readonly string[] {
   const folders = issued.map(({ path }) => dirname(path));
-  for (const folder of [directory, ...folders]) writeCertificates(join(folder, 'ca.crt'), bundle);
+  // The CA's own file comes last, because it shows which step is complete.
+  for (const folder of [...folders, directory]) writeCertificates(join(folder, 'ca.crt'), bundle);
   return folders;
 }

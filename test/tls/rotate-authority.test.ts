@@ -24,6 +24,7 @@ test('cert rotate: steps run in order, can be repeated, and keep every key', asy
   const [keysBefore, before] = [keys(), described()];
 
   await t.rejects(reissueAll(root, 1), /rotate start/);
+  await t.rejects(finishRotation(root), /rotate start/);
   for (const _ of [1, 2]) t.same(await startRotation(root, 1), [client, server]);
   const [old, next] = trusted();
   t.equal(trusted().length, 2);
@@ -33,7 +34,8 @@ test('cert rotate: steps run in order, can be repeated, and keep every key', asy
   renameSync(join(root, 'ca.key'), join(root, 'ca-retired-1.key'));
   for (const _ of [1, 2]) await reissueAll(root, 1);
   await t.rejects(startRotation(root, 1), /rotate finish/);
-  for (const _ of [1, 2]) await finishRotation(root);
+  await finishRotation(root);
+  await t.rejects(finishRotation(root), /no rotation is in progress/);
 
   t.same(
     trusted().map(({ subject }) => subject),
