@@ -38,7 +38,7 @@ export interface BackupHeader extends Watermarks {
   readonly content: string;
   readonly shards: number;
   readonly isSharded: boolean;
-  /** The Unix time in milliseconds at which the backup was taken. */
+  /** The Unix time in milliseconds of the capture, or of a stopped store's last entry. */
   readonly createdMs: number;
 }
 
@@ -78,6 +78,11 @@ export function highestWatermarks(groups: readonly Watermarks[]): Watermarks {
     versionFloor: highest('versionFloor'),
   };
 }
+
+/** The end of the error for a server of release 0.1.0. */
+export const NO_ONLINE_BACKUP =
+  'runs a release without online backups: stop one server, and run ' +
+  "'conclave recover --data DIR --output FILE' of this release on its directory";
 
 function infoOf(header: BackupHeader, sizeBytes: number, digest: Buffer): BackupInfo {
   const { content, shards, createdMs } = header;

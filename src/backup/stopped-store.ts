@@ -101,7 +101,9 @@ export async function readStoppedStore(
   });
   warnings.push(...reconnectDurable(contents.map(({ machine }) => machine)));
   const watermarks = highestWatermarks(found.map(({ replicated }) => watermarksOf(replicated)));
-  const header = { ...description, createdMs: unixMs(), ...watermarks };
+  // The data is as old as its last entry, however long the server has been stopped.
+  const createdMs = Math.floor(watermarks.unixMicros / 1000) || unixMs();
+  const header = { ...description, createdMs, ...watermarks };
   warnings.push(...clockWarnings(header));
   const report: RecoveryReport = {
     content,

@@ -33,6 +33,7 @@ import {
   type BackupInfo,
   type BackupStream,
   highestWatermarks,
+  NO_ONLINE_BACKUP,
 } from './backup-file.js';
 import { withLog } from './backup-log.js';
 import { type BackupDestination, saveBackup } from './save-backup.js';
@@ -247,8 +248,7 @@ class Attempt {
       if (!outcome.ok) return undefined;
       const reply = decodeBackupReply(outcome.result);
       if (reply !== undefined) return reply;
-      const why = `the leader of group ${group.gid} runs a release without backups`;
-      throw new ConclaveError('REFUSED', `${why}: upgrade all servers first`);
+      throw new ConclaveError('REFUSED', `the leader of group ${group.gid} ${NO_ONLINE_BACKUP}`);
     });
   }
 

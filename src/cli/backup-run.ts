@@ -1,5 +1,5 @@
 /** Runs `conclave admin backup`: downloads a backup from a running server. */
-import type { BackupInfo, BackupStream } from '../backup/backup-file.js';
+import { type BackupInfo, type BackupStream, NO_ONLINE_BACKUP } from '../backup/backup-file.js';
 import { saveBackup } from '../backup/save-backup.js';
 import { type ServerAddress, withServer } from '../redis/admin/admin-client.js';
 import { CANCEL, NEXT, START } from '../redis/admin/backup-download.js';
@@ -64,7 +64,7 @@ async function* download(ask: Ask): BackupStream {
 
 function explain(cause: unknown): never {
   if (messageOf(cause).startsWith(`unknown verb '${START}'`)) {
-    throw new ConclaveError('REFUSED', 'the server runs a release without backups: upgrade it');
+    throw new ConclaveError('REFUSED', `the server ${NO_ONLINE_BACKUP}`);
   }
   if (cause instanceof ConclaveError && !hasCode(cause, 'CLOSED')) throw cause;
   const message = 'the server stopped before the backup was complete: repeat it at any server';

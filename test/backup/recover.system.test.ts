@@ -10,7 +10,14 @@ import {
 import { basename, join } from 'node:path';
 import { t as file, test } from 'tap';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
-import { recover, restore, startReplicated, startServer, startStore } from '../../src/index.js';
+import {
+  recover,
+  restore,
+  startReplicated,
+  startServer,
+  startStore,
+  verifyBackup,
+} from '../../src/index.js';
 import { conclave } from '../cli/child.js';
 import { WireClient } from '../redis/wire-client.js';
 import { unpackReleased } from '../storage/released-data.js';
@@ -41,7 +48,15 @@ test('recover: it reads the directories of earlier releases, and keeps their fil
   unpackReleased(second, 'released-ee09b06');
   const dataDir = join(second, 'server-2');
   const before = filesOf(dataDir);
-  await recover({ dataDir, output: join(root, 'backup') });
+  const { report } = await recover({ dataDir, output: join(root, 'backup') });
+  t.equal(
+    (await verifyBackup({ from: join(root, 'backup') })).createdAt,
+    report?.groups
+      .map(({ lastEntryAt }) => lastEntryAt)
+      .sort()
+      .at(-1),
+    'the backup is as old as its data',
+  );
   await t.rejects(recover({ dataDir, confirm: () => false }), { code: 'REFUSED' });
   t.same(filesOf(dataDir), before, 'neither a backup nor a refusal changes a file');
   await restore({ from: join(root, 'backup'), dataDir: join(root, 'restored') });
@@ -115,7 +130,10 @@ test('recover and restore: after a crash no server starts, and a repeat finishes
   unpackReleased(root);
   const source = join(root, 'store-data');
   const from = join(root, 'backup');
+  const marker = () => readFileSync(join(source, 'conclave-data.json'), 'utf8');
+  const markerBefore = marker();
   await recover({ dataDir: source, output: from });
+  t.equal(marker(), markerBefore, 'the release that wrote the directory can still open it');
   // These steps rebuild the directory that a crash leaves after `moved` of the old files.
   for (const moved of range(3)) {
     const dataDir = join(root, `recovered-${moved}`);

@@ -84,7 +84,7 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
   t.ok((await waiting).token > held.token, 'a new waiter gets a lock from an old leader');
 
   const backup = join(t.testdirName, 'backup');
-  await t.rejects(a.backup(backup), { code: 'REFUSED', message: /upgrade all servers first/ });
+  await t.rejects(a.backup(backup), { code: 'REFUSED', message: /recover --data DIR --output/ });
 
   await lead(a, 'a');
   const value = 'x'.repeat(1024 * 1024);
