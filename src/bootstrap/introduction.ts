@@ -170,7 +170,7 @@ function restoreDifference(own?: RestoreIdentity, its?: RestoreIdentity): string
   if (own !== undefined && its !== undefined && own.checksum !== its.checksum) {
     return 'it is restored from other data: keep one restored directory, and empty the others';
   }
-  return 'the restored backup is still being copied between the two servers';
+  return "the restored backup is not copied yet; if this persists, see the other servers' logs";
 }
 
 /**

@@ -28,7 +28,7 @@ export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
     throw error;
   });
   if (verb === 'status') show(output, JSON.parse(text), showStatus);
-  else if (verb === 'servers') show(output, JSON.parse(text), showServers);
+  else if (verb === 'servers') show(output, JSON.parse(text), showMembers);
   else if (verb === 'query') show(output, JSON.parse(text), showConfiguration);
   else show(output, { ok: true }, () => output.print('done'));
   return 0;
@@ -113,6 +113,12 @@ function showStatus(output: Output, status: Status): void {
   output.print('');
   showServers(output, servers);
   showLanes(output, servers);
+}
+
+function showMembers(output: Output, servers: readonly MeasuredServer[]): void {
+  showServers(output, servers);
+  if (2 * servers.filter(({ isConnected }) => isConnected).length > servers.length) return;
+  output.print(`no majority of the servers is reachable: start them; ${RECOVERY_HINT}`);
 }
 
 function showServers(output: Output, servers: readonly MeasuredServer[]): void {

@@ -24,6 +24,8 @@ const POLL_MS = 10;
 /** After this time the groups are looked up again, because they may have changed. */
 const REQUEST_MS = 2_000;
 const REPORT_MS = 1_000;
+/** Servers that start together may need a few seconds to find each other, and need no advice. */
+const ADVICE_AFTER_MS = 7_000;
 
 export interface GroupHealth extends Pick<GroupLayout, 'gid' | 'nodes'> {
   readonly answers: readonly Status[];
@@ -103,15 +105,16 @@ async function reportWaiting(
 ): Promise<void> {
   let last = '';
   await sleep(quietMs, { signal, ref: false });
-  while (!signal.aborted) {
-    const message = await whyWaiting(store);
+  for (let waitedMs = quietMs; !signal.aborted; waitedMs += REPORT_MS) {
+    const message = await whyWaiting(store, waitedMs);
     if (message !== last && !signal.aborted) store.replicas.warn('server', message);
     last = message;
     await sleep(REPORT_MS, { signal, ref: false });
   }
 }
 
-async function whyWaiting({ placement, replicas }: StartingStore): Promise<string> {
+async function whyWaiting(store: StartingStore, waitedMs: number): Promise<string> {
+  const { placement, replicas } = store;
   const health = await healthOf({ groups: allGroups(placement.current), replicas });
   const leaderless = health.filter(({ leader }) => leader === undefined);
   const reasons = leaderless.map(({ gid, nodes, answers }) => {
@@ -122,6 +125,7 @@ async function whyWaiting({ placement, replicas }: StartingStore): Promise<strin
   });
   const awaited = reasons.join(' and for ') || 'the groups to receive their shards';
   const lacksMajority = leaderless.some(({ nodes, answers }) => 2 * answers.length <= nodes.length);
-  const hint = lacksMajority && placement.isInCluster ? `; ${RECOVERY_HINT}` : '';
-  return `not ready: waiting for ${awaited}${hint}`;
+  const problem = `not ready: waiting for ${awaited}`;
+  if (!lacksMajority || !placement.isInCluster || waitedMs < ADVICE_AFTER_MS) return problem;
+  return `${problem}; start their servers and check the addresses in --join; ${RECOVERY_HINT}`;
 }

@@ -87,8 +87,8 @@ async function authenticateWithToken(line: Line, socket: Socket): Promise<void> 
 }
 
 const GONE =
-  'the server closed the connection before it answered; the change may have been made, so ' +
-  'repeat the command at any server';
+  'the server closed the connection before it answered: check that --port is its Redis port; ' +
+  'if the command was a change, it may have been made, so repeat it at any server';
 
 interface Asked {
   readonly resolve: (text: string) => void;

@@ -54,7 +54,9 @@ export function dial({ host: given, port, tls }: SocketAddress): Socket {
 /** Resolves once the socket is connected and the server is verified. Rejects with `UNREACHABLE`. */
 export function connected(socket: Socket, { host, port, tls }: SocketAddress): Promise<void> {
   const where = hostAndPort(plainHost(host), port);
-  const how = "start one with 'conclave serve', or say where it is with --host and --port";
+  const how =
+    "start one with 'conclave serve', or check --host and --port; a server that is still " +
+    'starting or waiting for its peers does not answer yet, and says why in its log';
   return new Promise((resolve, reject) => {
     let timer: NodeJS.Timeout | undefined;
     socket.once('connect', () => {
