@@ -252,7 +252,7 @@ class Attempt {
     });
   }
 
-  async #untilAnswered<T>(who: string, ask: () => Promise<T | undefined>): Promise<T> {
+  async #untilAnswered<T>(title: string, ask: () => Promise<T | undefined>): Promise<T> {
     const endMs = performance.now() + UNAVAILABLE_MS;
     while (performance.now() < endMs) {
       this.#signal?.throwIfAborted();
@@ -265,7 +265,7 @@ class Attempt {
     }
     throw new ConclaveError(
       'TIMEOUT',
-      `cannot take a backup, because ${who} has had no leader for ${UNAVAILABLE_MS / 1000} s: ` +
+      `cannot take a backup, because ${title} has had no leader for ${UNAVAILABLE_MS / 1000} s: ` +
         "start its servers or, if they are lost, run 'conclave recover' on a surviving server",
     );
   }

@@ -387,7 +387,7 @@ export class CorruptLogError extends ConclaveError {
     super(
       'DATA_CORRUPT',
       `${path} is damaged at byte ${offset}: ${what}. Nothing was changed; ` +
-        'restore the file, or remove this replica and add it again as a new one.',
+        'remove this replica and add it again as a new one, or restore a backup of the store.',
     );
     this.path = path;
     this.offset = offset;

@@ -306,6 +306,6 @@ function damaged(path: string, offset: number, what: string): ConclaveError {
   return new ConclaveError(
     'DATA_CORRUPT',
     `${path} is damaged at byte ${offset}: ${what}. Nothing was changed: ` +
-      'restore the file, or remove this replica and add it again as a new one.',
+      'remove this replica and add it again as a new one, or restore a backup of the store.',
   );
 }
