@@ -98,10 +98,11 @@ function provenance(results: Results): string {
   const all = [...results.values()];
   const [first] = all;
   if (first === undefined) return 'Run `npm run bench:publish` to add results to this page.';
-  const commits = [...new Set(all.map(({ commit }) => commit ?? 'unknown'))].join(' and ');
+  const commits = [...new Set(all.map(({ commit }) => commit ?? 'unknown'))];
+  const at = `${commits.length === 1 ? 'commit' : 'commits'} ${commits.join(' and ')}`;
   const percent = Math.max(...all.map(({ load }) => load?.cpuPercent ?? 0));
   return wrap(
-    `Measured at commit ${commits} on ${machineLine(first.machine)}, with Node.js ` +
+    `Measured at ${at} on ${machineLine(first.machine)}, with Node.js ` +
       `${first.versions['node']}. Other programs used at most ${percent}% of the CPU when a ` +
       'benchmark started.',
   );
