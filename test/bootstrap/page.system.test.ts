@@ -45,7 +45,9 @@ test('docs/servers.md: its commands lead from nothing to three servers', async (
     return server;
   });
   const [first = 0, , last = 0] = await Promise.all(servers.map((it) => it.ready()));
-  const [writer, reader] = [new WireClient(first), new WireClient(last)];
+  const ca = readFileSync(join(folder, 'certs', 'ca.crt'));
+  const connect = (port: number) => new WireClient(port, '127.0.0.1', { ca });
+  const [writer, reader] = [connect(first), connect(last)];
   t.equal(await writer.ask('AUTH', 'secret'), 'OK');
   t.equal(await reader.ask('AUTH', 'secret'), 'OK');
   t.equal(await writer.ask('SET', 'key', 'value'), 'OK');

@@ -29,7 +29,7 @@ test('cli: a command that gets too few threads ends, and says why', { skip: noSu
     const out = words[0] === 'mapreduce' ? ['--out', join(directory, 'out')] : [];
     const { status, stderr } = runWithThreads(threads, [MAIN, ...given, ...out]);
     t.equal(status, 1, `${what}: ${stderr}`);
-    t.match(stderr, /error: .*could not be started: .*EAGAIN.*ulimit -u/, what);
+    t.match(stderr, /(error:|\[fatal\]) .*could not be started: .*EAGAIN.*ulimit -u/, what);
     t.notMatch(stderr, /a bug in Conclave|Unhandled|\n {4}at /, what);
   }
   t.end();

@@ -23,7 +23,7 @@ const CODES = {
   'actors/rsm/wire.ts': 5,
   'actors/rsm/replicated.ts': 3,
   'actors/kv/commands.ts': 19,
-  'actors/kv/kv-machine.ts': 2,
+  'actors/kv/kv-machine.ts': 3,
   'actors/shards/controller-commands.ts': 9,
   'actors/shards/group-commands.ts': 10,
   'src/redis/store/request.ts': 15,
