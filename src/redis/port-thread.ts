@@ -149,7 +149,8 @@ class PortThread implements PortServices {
     const servers = () => context.servers();
     const address = () => addressFor({ localHost: this.input.host }, this);
     const status = () => ({ address: address(), isServing: this.#isServing });
-    this.#others = new OtherPorts({ endpoint, servers, subscriptions, status });
+    const onProbe: Sentinel['noteAlive'] = (from, it) => this.sentinel.noteAlive(from, it);
+    this.#others = new OtherPorts({ endpoint, servers, subscriptions, status, onProbe });
     this.sentinel = new Sentinel({
       names: this.input.sentinelNames,
       peers: () => this.#others.addresses,
@@ -174,7 +175,6 @@ class PortThread implements PortServices {
       newest: () => this.configuration(),
     });
     endpoint.onMessage = (envelope) => {
-      if (envelope.kind === 'portAddress') this.sentinel.noteAlive(envelope.from);
       if (this.#leaderPoller?.take(envelope) === true) return;
       if (!this.#others.take(envelope)) this.#keys.take(envelope);
     };

@@ -40,6 +40,13 @@ test('sentinel: each failure of another server is published once', async (t) => 
   }
 });
 
+test('sentinel: a server that fails before it was ever probed is published too', async (t) => {
+  const { world, sentinel, check } = await watching();
+  sentinel.noteAlive('c', { address: { host: 'c', port: 3 }, isServing: true });
+  Object.assign(world, { status: undefined, peers: ['b', 'c'] });
+  t.same(await check(2), [SWITCH, '+switch-master main c 3 a 1']);
+});
+
 test('sentinel: a server names itself as the new master only when it can serve', async (t) => {
   const { world, check } = await watching();
   Object.assign(world, { status: undefined, canServe: false });

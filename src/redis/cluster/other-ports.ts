@@ -15,7 +15,6 @@ import type { PeerStatus } from './sentinel.js';
 
 const TOPICS: readonly Topic[] = ['channel', 'pattern', 'shard'];
 const ANSWER_MS_MAX = 1_000;
-const NOTHING = new Uint8Array();
 
 /** The number of subscribers for each channel or pattern. */
 export type SubscriberCounts = ReadonlyMap<string, number>;
@@ -25,8 +24,10 @@ export interface OtherPortsOptions {
   /** See `EndpointContext.servers`. */
   readonly servers: () => readonly Address[];
   readonly subscriptions: Subscriptions;
-  /** This server's answer to a probe. */
+  /** This server's status, which it sends in its probes and in its answers to probes. */
   readonly status: () => PeerStatus;
+  /** Called for each probe from another server, with that server's status if the probe has it. */
+  readonly onProbe: (from: Address, status: PeerStatus | undefined) => void;
 }
 
 export class OtherPorts {
@@ -64,9 +65,8 @@ export class OtherPorts {
     const { endpoint, subscriptions } = this.#options;
     const { kind, payload } = envelope;
     if (kind === 'portAddress') {
-      const { address, isServing } = this.#options.status();
-      const writer = new ByteWriter().u32(address.port).text(address.host);
-      const answer = writer.u8(isServing ? 1 : 0).finish();
+      this.#options.onProbe(envelope.from, decodeStatus(payload));
+      const answer = encodeStatus(this.#options.status());
       endpoint.reply(envelope, { kind: 'portAddressResult', payload: answer });
       return true;
     }
@@ -89,17 +89,13 @@ export class OtherPorts {
     const request = {
       to,
       kind: 'portAddress',
-      payload: NOTHING,
+      payload: encodeStatus(this.#options.status()),
       timeoutMs: ANSWER_MS_MAX,
     } as const;
     try {
-      const reader = new ByteReader((await this.#options.endpoint.request(request)).payload);
-      const [port, host] = [reader.u32(), reader.text()];
-      // Older servers send the address only.
-      const isServing = reader.isAtEnd || reader.u8() === 1;
-      return { address: { host, port }, isServing };
+      return decodeStatus((await this.#options.endpoint.request(request)).payload);
     } catch {
-      // The server is unreachable, or its answer is malformed.
+      // The server is unreachable.
       return undefined;
     }
   }
@@ -121,6 +117,24 @@ export class OtherPorts {
     };
     await Promise.allSettled(addresses.map(add));
     return sums;
+  }
+}
+
+function encodeStatus({ address, isServing }: PeerStatus): Uint8Array {
+  const writer = new ByteWriter().u32(address.port).text(address.host);
+  return writer.u8(isServing ? 1 : 0).finish();
+}
+
+/** Returns undefined for an empty or malformed payload. */
+function decodeStatus(bytes: Uint8Array): PeerStatus | undefined {
+  if (bytes.length === 0) return undefined;
+  try {
+    const reader = new ByteReader(bytes);
+    const [port, host] = [reader.u32(), reader.text()];
+    // Older servers send the address only.
+    return { address: { host, port }, isServing: reader.isAtEnd || reader.u8() === 1 };
+  } catch {
+    return undefined;
   }
 }
 

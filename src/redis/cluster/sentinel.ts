@@ -83,10 +83,16 @@ export class Sentinel {
     if (this.#askedNames.size > ASKED_NAMES_MAX) this.#askedNames.delete(oldest);
   }
 
-  /** Records that a message from this server has arrived. */
-  noteAlive(peer: Address): void {
+  /**
+   * Records a probe from another server. That server may get clients and then fail before the next
+   * `check`, so its address is taken from its own probes too.
+   */
+  noteAlive(peer: Address, status?: PeerStatus): void {
     const known = this.#peers.get(peer);
-    if (known !== undefined) known.isSilent = false;
+    if (status?.isServing) {
+      const alive = { address: status.address, failures: 0, isSilent: false };
+      this.#peers.set(peer, Object.assign(known ?? {}, alive));
+    } else if (known !== undefined) known.isSilent = false;
   }
 
   /** The addresses of the other servers that serve clients. */
