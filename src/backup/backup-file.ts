@@ -38,7 +38,7 @@ export interface BackupHeader extends Watermarks {
   readonly content: string;
   readonly shards: number;
   readonly isSharded: boolean;
-  /** The Unix time in milliseconds of the capture, or of a stopped store's last entry. */
+  /** The Unix time in milliseconds of the capture. An export has that of its last entry. */
   readonly createdMs: number;
 }
 

@@ -20,6 +20,7 @@ import { holdDirectory } from '../storage/process-lock.js';
 import { type Abortable, interrupted, signalOf } from '../support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../support/errors.js';
 import { refuseMisspelt } from '../support/misspelt.js';
+import { unixMs } from '../support/timers.js';
 import { type VerifiedBackup, verifyFile } from './backup-file.js';
 import {
   BACKUP_FILE,
@@ -138,7 +139,8 @@ async function recoverLocked(
     // An older release would not notice the pending restore, so it must refuse the directory.
     writeVersion(versionFile);
   };
-  const saved = await saveToFile(backup(), path, { signal, beforeRename });
+  // The backup's time names the folder of the old files, so each recovery needs its own time.
+  const saved = await saveToFile(backup(unixMs()), path, { signal, beforeRename });
   return { report, keptIn: finish(dataDir, saved) };
 }
 

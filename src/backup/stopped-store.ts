@@ -63,7 +63,8 @@ export interface RecoveryReport {
 
 export interface StoppedStore {
   readonly report: RecoveryReport;
-  backup(): BackupStream;
+  /** By default, the backup has the time of the store's last entry. */
+  backup(createdMs?: number): BackupStream;
 }
 
 interface StoredLayout extends Pick<BackupHeader, 'content' | 'shards' | 'isSharded'> {
@@ -119,9 +120,9 @@ export async function readStoppedStore(
     movingShards: numbers.filter((shard) => (copies.get(shard)?.stage ?? 'owned') !== 'owned'),
     warnings,
   };
-  async function* backup(): BackupStream {
+  async function* backup(createdMs = header.createdMs): BackupStream {
     const encoder = new BackupEncoder();
-    yield encoder.begin(header);
+    yield encoder.begin({ ...header, createdMs });
     for (const shard of contents) {
       yield encoder.shard();
       const snapshot = shard.snapshot();
