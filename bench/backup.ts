@@ -4,18 +4,17 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
 import { percentile } from './framework/statistics.js';
 import { connectResp } from './load/resp-connection.js';
 import { fillKeys } from './peers/fill-keys.js';
 import { ask } from './peers/resp-ask.js';
 import { measureProcess } from './process-tree.js';
-import { freePorts } from './systems/sandbox.js';
+import { freePorts, Sandbox } from './systems/sandbox.js';
 
 const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
 const RETRY_MS = 10;
@@ -72,15 +71,11 @@ async function writesDuring(
   const seconds = (performance.now() - startedMs) / 1000;
   latencies.sort((a, b) => a - b);
   return [
-    rowOf(name, 'throughput', 'writes/s', latencies.length / seconds),
-    rowOf(name, 'p50', 'ms', percentile(latencies, 0.5)),
-    rowOf(name, 'p99', 'ms', percentile(latencies, 0.99)),
-    rowOf(name, 'max', 'ms', percentile(latencies, 1)),
+    cellRow(name, 'throughput', 'writes/s', latencies.length / seconds),
+    cellRow(name, 'p50', 'ms', percentile(latencies, 0.5)),
+    cellRow(name, 'p99', 'ms', percentile(latencies, 0.99)),
+    cellRow(name, 'max', 'ms', percentile(latencies, 1)),
   ];
-}
-
-function rowOf(name: string, column: string, unit: string, value: number): Row {
-  return { name: `${name}, ${column}`, unit, value, cell: { case: name, column } };
 }
 
 async function measure(folder: string, context: RunContext): Promise<Row[]> {
@@ -90,7 +85,7 @@ async function measure(folder: string, context: RunContext): Promise<Row[]> {
   const command = async (name: string, ...words: string[]): Promise<void> => {
     context.progress(name);
     const { seconds, peakMB } = await measureProcess(process.execPath, [MAIN, ...words], signal);
-    rows.push(rowOf(name, 'time', 's', seconds), rowOf(name, 'memory', 'MB', peakMB));
+    rows.push(cellRow(name, 'time', 's', seconds), cellRow(name, 'memory', 'MB', peakMB));
   };
   const latencies = await withServer(join(folder, 'data'), async (port) => {
     context.progress('filling');
@@ -114,7 +109,7 @@ async function measure(folder: string, context: RunContext): Promise<Row[]> {
   const startedMs = performance.now();
   await withServer(restored, async (port) => {
     rows.push(
-      rowOf('first start after restore', 'time', 's', (performance.now() - startedMs) / 1000),
+      cellRow('first start after restore', 'time', 's', (performance.now() - startedMs) / 1000),
     );
     const count = await ask(port, ['DBSIZE']);
     if (count !== `:${option('keys')}\r\n`) throw new Error(`DBSIZE is ${count} after the restore`);
@@ -160,12 +155,5 @@ export const backupBenchmark: Benchmark = {
       `${option('size')} bytes, and ${option('clients')} clients write. Memory is the peak of ` +
       'the command. The backup file is on the same disk as the logs.',
   ],
-  async run(context) {
-    const folder = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
-    try {
-      return await measure(folder, context);
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
-  },
+  run: (context) => Sandbox.run(context.signal, (it) => measure(it.directory(), context)),
 };

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createMachine } from 'xstate';
 import { startDurable } from '../src/durable/index.js';
 import { startStore } from '../src/kv/index.js';
-import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
 import { durationOption } from './framework/options.js';
 import { workerHeapBytes } from './peers/worker-heaps.js';
 import { Sandbox } from './systems/sandbox.js';
@@ -95,8 +95,7 @@ async function compare(operations: Record<string, Operation>, context: RunContex
   }
   return results.flatMap(({ name, rates, mediansMs }) => {
     const row = (column: string, unit: string, samples: readonly number[]): Row => {
-      const cell = { case: name, column };
-      return { name: `${name}, ${column}`, unit, value: median(samples), samples, cell };
+      return { ...cellRow(name, column, unit, median(samples)), samples };
     };
     return [row('50 senders', 'writes/s', rates), row('1 sender, p50', 'ms', mediansMs)];
   });
@@ -149,13 +148,10 @@ async function measureIdle(sandbox: Sandbox, context: RunContext): Promise<Row[]
     // The followers apply the last entries during the CPU samples.
     const percent = await idlePercent(signal);
     const bytes = ((await workerHeapBytes(signal)) - emptyBytes) / REPLICAS / count;
-    const row = (name: string, column: string, unit: string, value: number): Row => {
-      return { name: `${name}, ${column}`, unit, value, cell: { case: name, column } };
-    };
     return [
-      row('no instances', 'CPU', '%', emptyPercent),
-      row('idle instances', 'CPU', '%', percent),
-      row('idle instances', 'memory each', 'bytes', bytes),
+      cellRow('no instances', 'CPU', '%', emptyPercent),
+      cellRow('idle instances', 'CPU', '%', percent),
+      cellRow('idle instances', 'memory each', 'bytes', bytes),
     ];
   } finally {
     await durable.close();

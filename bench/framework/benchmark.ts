@@ -154,3 +154,8 @@ export interface Benchmark {
   notes?(context: RunContext, rows: readonly Pick<Row, 'name'>[]): readonly string[];
   run(context: RunContext): Promise<readonly Row[]> | readonly Row[];
 }
+
+/** A row for the table cell in the line `name` and the given column. */
+export function cellRow(name: string, column: string, unit: string, value: number): Row {
+  return { name: `${name}, ${column}`, unit, value, cell: { case: name, column } };
+}
