@@ -3,7 +3,7 @@
  * (put, append, get and versioned put), plus delete and locks. It does not deduplicate commands:
  * the session layer does that before a command arrives here.
  */
-import { bytesOf, stringOf } from '../codec/byte-strings.js';
+import { stringOf } from '../codec/byte-strings.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { UnitReader } from '../codec/unit-reader.js';
@@ -362,7 +362,7 @@ function contentOf({ buffer, length }: Item): Uint8Array {
 }
 
 function writeItem(writer: ByteWriter, key: string, item: Item): void {
-  writer.bytes(bytesOf(key)).number(item.version).bytes(contentOf(item));
+  writer.byteString(key).number(item.version).bytes(contentOf(item));
 }
 
 function versionResult({ version }: Item): Uint8Array {

@@ -8,7 +8,7 @@
  * The lock is never granted in the waiter's absence. A waiter that has died therefore delays the
  * queue only until its place expires, and not for the lock's whole time to live.
  */
-import { bytesOf, stringOf } from '../codec/byte-strings.js';
+import { stringOf } from '../codec/byte-strings.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
 import type { Holder, WaitOutcome } from './commands.js';
 
@@ -147,14 +147,14 @@ export class Locks {
   write(writer: ByteWriter): void {
     writer.number(this.#tokens).u32(this.#held.size);
     for (const [name, { token, untilMicros, owner }] of this.#held) {
-      writer.bytes(bytesOf(name)).number(token).number(untilMicros).text(owner);
+      writer.byteString(name).number(token).number(untilMicros).text(owner);
     }
     if (!this.hasWaiters) return;
     writer.u32(this.#queues.size);
     for (const [name, queue] of this.#queues) {
-      writer.bytes(bytesOf(name)).u32(queue.size);
+      writer.byteString(name).u32(queue.size);
       for (const { ticket, address, untilMicros } of queue.values()) {
-        writer.bytes(bytesOf(ticket)).bytes(bytesOf(address)).number(untilMicros);
+        writer.byteString(ticket).byteString(address).number(untilMicros);
       }
     }
   }

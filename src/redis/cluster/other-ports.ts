@@ -3,7 +3,7 @@
  * without waiting for an acknowledgement, so an unreachable server misses it. Only subscriber
  * counts and probes wait for an answer.
  */
-import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
+import { stringOf } from '../../../actors/codec/byte-strings.js';
 import { ByteReader, ByteWriter } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
@@ -155,7 +155,7 @@ export function decodePublication(bytes: Uint8Array): Publication {
 
 function encodeQuestion(topic: Topic, names: readonly string[] | undefined): Uint8Array {
   const writer = new ByteWriter().u8(TOPICS.indexOf(topic)).u8(names === undefined ? 1 : 0);
-  for (const name of names ?? []) writer.bytes(bytesOf(name));
+  for (const name of names ?? []) writer.byteString(name);
   return writer.finish();
 }
 
@@ -171,7 +171,7 @@ function decodeQuestion(bytes: Uint8Array) {
 
 function encodeCounts(counts: SubscriberCounts): Uint8Array {
   const writer = new ByteWriter();
-  for (const [name, count] of counts) writer.bytes(bytesOf(name)).u32(count);
+  for (const [name, count] of counts) writer.byteString(name).u32(count);
   return writer.finish();
 }
 

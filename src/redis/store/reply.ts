@@ -2,7 +2,7 @@
  * Replies in a form that is independent of the RESP version, and their binary encoding between a
  * replica and the Redis thread.
  */
-import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
+import { stringOf } from '../../../actors/codec/byte-strings.js';
 import { ByteReader, ByteWriter } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 
@@ -151,7 +151,7 @@ function writeReply(writer: ByteWriter, reply: Reply): void {
   else if (typeof reply === 'bigint') writer.u8(BIG_INTEGER).text(String(reply));
   else if (typeof reply === 'string') writer.u8(STATUS).text(reply);
   else if (isArray(reply)) writeReplies(writer.u8(ARRAY), reply);
-  else if ('error' in reply) writer.u8(ERROR).bytes(bytesOf(reply.error));
+  else if ('error' in reply) writer.u8(ERROR).byteString(reply.error);
   else if ('map' in reply) writeReplies(writer.u8(MAP), reply.map.flat() as Reply[]);
   else if ('set' in reply) writeReplies(writer.u8(SET), reply.set);
   else if ('double' in reply) writer.u8(DOUBLE).number(reply.double);

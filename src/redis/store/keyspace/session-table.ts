@@ -6,7 +6,7 @@
  * Clients choose their own session IDs. A session expires after it has been idle for too long in
  * log time, and a later retry is then executed again.
  */
-import { bytesOf, stringOf } from '../../../../actors/codec/byte-strings.js';
+import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import type { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
 import type { ClosingIterator } from '../../../../actors/rsm/closing.js';
 import { FrozenTable } from '../../../../actors/rsm/frozen-table.js';
@@ -106,5 +106,5 @@ export class SessionTable {
 }
 
 export function writeSession(writer: ByteWriter, id: string, kept: KeptReply): void {
-  writer.bytes(bytesOf(id)).number(kept.sequence).number(kept.usedMs).bytes(kept.reply);
+  writer.byteString(id).number(kept.sequence).number(kept.usedMs).bytes(kept.reply);
 }
