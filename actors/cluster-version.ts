@@ -5,13 +5,19 @@
  */
 
 /** The newest version that this release supports. A new store starts at this version. */
-export const CLUSTER_VERSION = 2;
+export const CLUSTER_VERSION = 3;
 
 /**
  * The version of release 0.1.0. Every code path that exists only for a cluster at this version
- * mentions this constant or `isUpgraded`.
+ * mentions this constant.
  */
 export const CLUSTER_VERSION_1 = 1;
+
+/**
+ * The version of release 0.2.0. Every code path that exists only for a cluster at this version or
+ * an older one mentions this constant.
+ */
+export const CLUSTER_VERSION_2 = 2;
 
 /** The oldest version that this release supports. */
 export const CLUSTER_VERSION_MIN = CLUSTER_VERSION_1;

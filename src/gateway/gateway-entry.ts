@@ -102,7 +102,7 @@ function open(
         post(port, { type: 'changed', server: name, isConnected, reason }),
       onNotice: (notice) => context.notices.publish(notice, false),
       onMet: (name, met) => post(port, { type: 'met', server: name, disk: met, at: context.now() }),
-      onNewerVersion: () => post(port, { type: 'newerVersion', at: context.now() }),
+      onNewerVersion: (version) => post(port, { type: 'newerVersion', version, at: context.now() }),
       onClock: (agreed, message) => {
         post(port, { type: 'clock', agreed });
         if (message !== undefined) post(port, { type: 'warning', at: context.now(), message });

@@ -46,7 +46,7 @@ export type FromGateway =
   /** No connection with an older cluster version is left. */
   | { readonly type: 'usingVersion'; readonly version: number; readonly at: Micros }
   /** See `GatewayOptions.onNewerVersion`. */
-  | { readonly type: 'newerVersion'; readonly at: Micros }
+  | { readonly type: 'newerVersion'; readonly version: number; readonly at: Micros }
   /** A warning for the operator. */
   | { readonly type: 'warning'; readonly at: Micros; readonly message: string }
   | {

@@ -50,7 +50,7 @@ export interface GatewayOptions {
   /** Called when a peer presents a new disk identity or incarnation, so that it can be stored. */
   readonly onMet: (server: string, disk: ServerIdentity) => void;
   /** Called when a member uses a newer cluster version. It is refused until `useVersion`. */
-  readonly onNewerVersion: () => void;
+  readonly onNewerVersion: (version: number) => void;
   /** Called when the time that a majority of servers agree on changes, or with a clock warning. */
   readonly onClock: (agreed: ClockSample | undefined, warning: string | undefined) => void;
 }
@@ -247,7 +247,7 @@ export class Gateway implements KnownPeers {
 
   #checkVersion({ protocol }: Hello): string | undefined {
     if (protocol === (this.#self.protocol ?? CLUSTER_VERSION)) return undefined;
-    this.#options.onNewerVersion();
+    this.#options.onNewerVersion(protocol);
     return SWITCHING;
   }
 

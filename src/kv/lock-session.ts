@@ -2,6 +2,7 @@
  * The locks that clerks hold or wait for. When a clerk or its store closes, the held locks are
  * released and the waiters leave their queues, so that other clients need not wait for an expiry.
  */
+import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import { stringOf } from '../../actors/codec/byte-strings.js';
 import { performance, sleep } from '../support/timers.js';
 import type { ActorSystem } from '../system/actor-system.js';
@@ -12,7 +13,7 @@ const RELEASE_MS_MAX = 2_000;
 const PRUNE_SIZE_MIN = 64;
 const ENDPOINT = 'lock-waiters';
 
-type LockSystem = Pick<ActorSystem, 'endpoint' | 'addressOf' | 'isUpgraded'>;
+type LockSystem = Pick<ActorSystem, 'endpoint' | 'addressOf' | 'clusterVersion'>;
 
 /** A held lock, or a pending attempt to get one. */
 export interface LockClaim {
@@ -43,7 +44,7 @@ export class LockHub {
 
   /** Whether all replicas know the commands of a lock's queue. Those of release 0.1.0 do not. */
   get canQueue(): boolean {
-    return this.#system?.isUpgraded ?? true;
+    return this.#system?.clusterVersion !== CLUSTER_VERSION_1;
   }
 
   /** Where the leader sends notifications. The endpoint is opened for the first waiter. */

@@ -8,6 +8,7 @@
  */
 
 import type { MessagePort } from 'node:worker_threads';
+import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import type { Envelope } from '../../actors/ports.js';
 import {
   type AdminRequest,
@@ -208,7 +209,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const configuration = founders.includes(name)
       ? simpleConfiguration({ voters: founders, learners: [] })
       : NO_MEMBERS;
-    const options = this.system.isUpgraded ? this.raft : withoutLease(this.raft);
+    const hasLeases = this.system.clusterVersion > CLUSTER_VERSION_1;
+    const options = hasLeases ? this.raft : withoutLease(this.raft);
     const stats = this.health.add(name);
     return this.system.spawn({
       name,

@@ -19,6 +19,8 @@ interface Blocker {
   readonly server: string;
   /** Undefined if the server is unreachable. */
   readonly release: string | undefined;
+  /** The newest version that the server supports, or 0 if the server is unreachable. */
+  readonly versionMax: number;
 }
 
 interface UpgradedStore {
@@ -66,8 +68,8 @@ export class ClusterUpgrade {
   }
 
   /**
-   * Raises the cluster version if every member supports it. Unreachable members in `without` do not
-   * count. Rejects with `STORAGE` if the new version cannot be stored.
+   * Raises the cluster version to the newest one that every member supports. Unreachable members in
+   * `without` do not count. Rejects with `STORAGE` if the new version cannot be stored.
    */
   async check(without: readonly string[] = []): Promise<void> {
     const { replicas, placement } = this.#store;
@@ -81,9 +83,9 @@ export class ClusterUpgrade {
       .filter(({ name }) => name !== this.#member.name)
       .flatMap(({ name }) => blockerOf(name, peers[name]) ?? []);
     const isExcused = (it: Blocker) => it.release === undefined && without.includes(it.server);
-    if (!this.#blockers.every(isExcused)) return;
-    if (isFresh) await system.servers.raiseVersion();
-    else this.#blockers = [];
+    const limits = this.#blockers.filter((it) => !isExcused(it)).map((it) => it.versionMax);
+    if (isFresh) await system.servers.raiseVersion(Math.min(CLUSTER_VERSION, ...limits));
+    else if (limits.length === 0) this.#blockers = [];
   }
 
   /** See `ShardAdmin.finishUpgrade`. */
@@ -112,5 +114,5 @@ export class ClusterUpgrade {
 function blockerOf(server: string, peer: PeerStats | undefined): Blocker | undefined {
   const build = peer?.isConnected === true ? peer.build : undefined;
   if (build !== undefined && build.clusterVersionMax >= CLUSTER_VERSION) return undefined;
-  return { server, release: build?.release };
+  return { server, release: build?.release, versionMax: build?.clusterVersionMax ?? 0 };
 }

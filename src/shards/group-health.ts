@@ -3,6 +3,7 @@
  * starting store waits until its groups are healthy, and tells the operator what it is waiting for.
  */
 
+import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import type { Status } from '../../actors/raft/clients.js';
 import { specOf } from '../../machines/topology/advance.js';
 import {
@@ -73,8 +74,10 @@ export async function untilReady(store: StartingStore, quietMs: number): Promise
     for (; ; await sleep(POLL_MS)) {
       try {
         const { current } = store.placement;
-        // The controller adopts the layout only once the cluster is upgraded.
-        const isAdopted = current.version === LAYOUT_VERSION || !store.replicas.system.isUpgraded;
+        // The controller adopts the layout only once the cluster has left version 1.
+        const { clusterVersion } = store.replicas.system;
+        const isAdopted =
+          current.version === LAYOUT_VERSION || clusterVersion === CLUSTER_VERSION_1;
         const isOwned = isAdopted && !isRepairing(current);
         const { newest, complete } = await store.progress.now(REQUEST_MS);
         if (!isOwned) continue;

@@ -4,6 +4,7 @@
  * its change is complete. A refused command has changed nothing.
  */
 
+import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import type { Status } from '../../actors/raft/clients.js';
 import {
   type ControllerError,
@@ -489,7 +490,7 @@ export class ShardAdmin {
   async #request(request: TopologyRequest, { signal, isFresh }: Call = {}): Promise<boolean> {
     const { placement, lastFailure, stopped, replicas, upgrade } = this.#store;
     // The last server may have been upgraded since the latest periodic check.
-    if (!replicas.system.isUpgraded) await upgrade?.check();
+    if (replicas.system.clusterVersion === CLUSTER_VERSION_1) await upgrade?.check();
     const failureBefore = lastFailure();
     const timeoutMs = this.#timeoutMs;
     let pending: PendingRequest | undefined;

@@ -3,6 +3,7 @@
  * actor system and one network. `Content` defines what the shards hold.
  */
 
+import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import type { Status } from '../../actors/raft/clients.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../actors/shards/mover.js';
 import type { GroupId } from '../../machines/shards/configuration.js';
@@ -465,7 +466,10 @@ export class ShardedSystem {
       },
       askPeers: () => this.fleet?.askPeers(),
       isReachable: (server) => this.fleet?.isReachable(server) ?? true,
-      whyNotUpgraded: () => this.upgrade?.whyUnfinished,
+      whyNotUpgraded: () => {
+        const isOld = this.system.clusterVersion === CLUSTER_VERSION_1;
+        return isOld ? this.upgrade?.whyUnfinished : undefined;
+      },
       save: (layout) => this.#save(layout),
       start: (group, node, failed) => this.#start(group, node, failed),
       removed: () => this.#resolveRemoved(),

@@ -67,11 +67,11 @@ export class DataDirectory {
     return this.#version;
   }
 
-  /** Durably marks the directory with this release's cluster version. Throws `STORAGE`. */
-  raiseVersion(): void {
+  /** Durably marks the directory with a newer cluster version. Throws `STORAGE`. */
+  raiseVersion(version: number): void {
     if (!this.#isOpen) throw new ConclaveError('CLOSED', `${this.path} has been closed`);
     try {
-      this.#version = writeVersion(join(this.path, VERSION_FILE));
+      this.#version = writeVersion(join(this.path, VERSION_FILE), version);
     } catch (error) {
       throw asStorageError(this.path, error);
     }
@@ -168,10 +168,10 @@ export function isUnusedEntry(directory: string, name: string): boolean {
   return isOurs || OF_SYSTEM.includes(name);
 }
 
-export function writeVersion(path: string): number {
-  const content = JSON.stringify({ format: 'conclave-data', version: CLUSTER_VERSION });
+export function writeVersion(path: string, version = CLUSTER_VERSION): number {
+  const content = JSON.stringify({ format: 'conclave-data', version });
   writeFileAtomic(path, [Buffer.from(`${content}\n`)], PRIVATE_FILE);
-  return CLUSTER_VERSION;
+  return version;
 }
 
 function readVersion(path: string): unknown {

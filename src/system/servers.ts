@@ -80,8 +80,8 @@ export class Servers {
   readonly #waiting = new Map<string, Waiter<void>[]>();
   readonly #questions: Waiter<GatewayStats>[] = [];
   readonly #identity: IdentityFile | undefined;
-  /** The callers of `raiseVersion` that wait for the gateway to switch. */
-  readonly #raising: Waiter<void>[] = [];
+  /** The callers of `raiseVersion` that wait for the gateway to switch, with their versions. */
+  readonly #raising = new Map<Waiter<void>, number>();
   #hasRaiseFailed = false;
   #place: Place;
   #agreedClock: ClockSample | undefined;
@@ -211,21 +211,21 @@ export class Servers {
   }
 
   /**
-   * Irreversibly moves this server to this release's cluster version. The order matters. First the
+   * Irreversibly moves this server to a newer cluster version. The order matters. First the
    * data directory gets the version, so that an earlier release refuses it. Then the gateway drops
    * its connections of the old version. Only then may the actors use the new version. Rejects with
    * `STORAGE` or `CLOSED`.
    *
    * @internal
    */
-  async raiseVersion(): Promise<void> {
+  async raiseVersion(version: number): Promise<void> {
     const { directory, data } = this.#options;
     if (this.#closed !== undefined) throw this.#closed;
-    if (directory.clusterVersion() === CLUSTER_VERSION) return;
-    if (this.#storedVersion < CLUSTER_VERSION) data?.raiseVersion();
+    if (directory.clusterVersion() >= version) return;
+    if (this.#storedVersion < version) data?.raiseVersion(version);
     await new Promise<void>((resolve, reject) => {
-      this.#raising.push({ resolve, reject });
-      this.#post({ type: 'useVersion', version: CLUSTER_VERSION });
+      this.#raising.set({ resolve, reject }, version);
+      this.#post({ type: 'useVersion', version: this.#storedVersion });
     });
   }
 
@@ -293,7 +293,8 @@ export class Servers {
       for (const { reject } of waiting) reject(this.#closed);
     }
     this.#waiting.clear();
-    for (const { reject } of this.#raising.splice(0)) reject(this.#closed);
+    for (const { reject } of this.#raising.keys()) reject(this.#closed);
+    this.#raising.clear();
   }
 
   #handle(message: FromGateway): void {
@@ -322,7 +323,7 @@ export class Servers {
         this.#publishVersion(message.version, message.at);
         break;
       case 'newerVersion':
-        this.#followPeer(message.at);
+        this.#followPeer(message.version, message.at);
         break;
       case 'warning':
         this.#warn(message);
@@ -342,14 +343,16 @@ export class Servers {
     const { directory } = this.#options;
     if (version <= directory.clusterVersion()) return;
     directory.setClusterVersion(version);
-    for (const { resolve } of this.#raising.splice(0)) resolve();
+    for (const [waiter, wanted] of this.#raising) {
+      if (wanted <= version && this.#raising.delete(waiter)) waiter.resolve();
+    }
     const message = `the cluster version is now ${version}: earlier releases can no longer join`;
     this.#warn({ at, message }, 'info', { event: 'cluster_upgraded' });
   }
 
   /** Raises the version because a peer has. The peer keeps dialling, which retries a failure. */
-  #followPeer(at: Micros): void {
-    this.raiseVersion().catch((error: unknown) => {
+  #followPeer(version: number, at: Micros): void {
+    this.raiseVersion(version).catch((error: unknown) => {
       if (this.#closed !== undefined || this.#hasRaiseFailed) return;
       this.#hasRaiseFailed = true;
       this.#warn({ at, message: `cannot follow the cluster's upgrade: ${messageOf(error)}` });

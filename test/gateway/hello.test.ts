@@ -40,16 +40,16 @@ test('gateway: whoever belongs to the cluster is welcome, all others hear why no
 
 test('gateway: a server accepts release 0.1.0 only until the cluster version is raised', (t) => {
   const peers = { has: () => true, diskOf: () => undefined };
-  const build = { release: '0.2.0', clusterVersionMax: 2 };
+  const build = { release: '0.3.0', clusterVersionMax: 3 };
   const self = { ...b, build, settings: '--lease-reads' };
   const old = { ...toB, protocol: 1 };
   t.equal(refusalOf(old, { ...self, protocol: 1 }, peers), undefined);
   t.match(refusalOf({ ...old, build }, { ...self, protocol: 1 }, peers), /same options/);
-  t.match(refusalOf(old, self, peers), /version 2: upgrade this server to release 0.2.0/);
+  t.match(refusalOf(old, self, peers), /version 3: upgrade this server to release 0.3.0/);
   t.match(refusalOf({ ...old, build }, self, peers), /switching/);
-  const later = { ...toB, build: { release: '0.3.0', clusterVersionMax: 3 } };
-  t.equal(refusalOf(later, b, peers), undefined, 'a later release that still uses version 2');
-  t.match(refusalOf({ ...later, protocol: 3 }, self, peers), /0.2.0, .* not 3: upgrade it/);
+  const later = { ...toB, build: { release: '0.4.0', clusterVersionMax: 4 } };
+  t.equal(refusalOf(later, b, peers), undefined, 'a later release that still uses version 3');
+  t.match(refusalOf({ ...later, protocol: 4 }, self, peers), /0.3.0, .* not 4: upgrade it/);
   t.end();
 });
 

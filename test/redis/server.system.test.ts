@@ -1,4 +1,5 @@
 import { t as file, test } from 'tap';
+import { packageVersion } from '../../src/platform/package-version.js';
 import { startServer } from '../../src/redis/index.js';
 import { asArray, type Shown, WireClient } from './wire-client.js';
 
@@ -109,7 +110,7 @@ test('port: the commands of a connection', async (t) => {
   t.same((await client.ask('HELLO', '3')) as readonly Shown[], [
     ...['server', 'redis', 'version', '7.0.15', 'proto', 3, 'id'],
     await client.ask('CLIENT', 'ID'),
-    ...['mode', 'standalone', 'role', 'master', 'modules', [], 'conclave', '0.2.0'],
+    ...['mode', 'standalone', 'role', 'master', 'modules', [], 'conclave', packageVersion()],
   ]);
   t.same(await client.ask('CONFIG', 'GET', 'append*'), [
     ...['appendfsync', 'always', 'appendonly', 'no'],

@@ -75,8 +75,8 @@ test('data directory: another version, or another kind of directory, is refused'
   const data = join(directory, 'data');
   (await DataDirectory.open(data)).close();
   const version = join(data, 'conclave-data.json');
-  writeFileSync(version, JSON.stringify({ version: 3 }));
-  await t.rejects(DataDirectory.open(data), { code: 'DATA_VERSION', message: /version 3/ });
+  writeFileSync(version, JSON.stringify({ version: 99 }));
+  await t.rejects(DataDirectory.open(data), { code: 'DATA_VERSION', message: /version 99/ });
   writeFileSync(version, '{"vers');
   t.equal(await refusal(data), 'DATA_CORRUPT');
   writeFileSync(join(directory, 'file'), '');

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { checkLinearizable, models } from '../../src/checker/public.js';
+import { packageVersion } from '../../src/platform/package-version.js';
 import type { MeasuredServer } from '../../src/shards/peers.js';
 import { ask, Fleet, until } from '../bootstrap/fleet.js';
 import { conclave, MAIN } from '../cli/child.js';
@@ -192,7 +193,7 @@ async function upgradeAllServers(t: Test, cluster: Cluster): Promise<void> {
   await cluster.lead('c', 1);
   const servers: MeasuredServer[] = JSON.parse(await cluster.admin('a', 'servers'));
   const releases = servers.map(({ server, release }) => `${server} ${release}`);
-  t.same(releases, ['a 0.2.0', 'b 0.2.0', 'c 0.1.0']);
+  t.same(releases, [`a ${packageVersion()}`, `b ${packageVersion()}`, 'c 0.1.0']);
   t.same(
     NAMES.map((it) => cluster.dataVersion(it)),
     [1, 1, 1],
@@ -200,10 +201,10 @@ async function upgradeAllServers(t: Test, cluster: Cluster): Promise<void> {
   await cluster.stop('c');
   await cluster.start('new', 'c');
   for (const name of NAMES) {
-    await cluster.until(async () => (await cluster.status(name)).clusterVersion === 2);
-    t.equal(cluster.dataVersion(name), 2);
+    await cluster.until(async () => (await cluster.status(name)).clusterVersion === 3);
+    t.equal(cluster.dataVersion(name), 3);
   }
-  t.match((await cluster.run('c', STATUS)).stdout, /cluster version 2/);
+  t.match((await cluster.run('c', STATUS)).stdout, /cluster version 3/);
 }
 
 test('upgrade: servers are upgraded one at a time while clients work', { skip }, async (t) => {
@@ -219,7 +220,7 @@ test('upgrade: servers are upgraded one at a time while clients work', { skip },
   await Promise.all(NAMES.map((name) => cluster.kill(name)));
   const old = cluster.fleet.start('a', { main: previousRelease('src/cli/main.js') });
   t.not(await old.ended, 0);
-  t.match(old.stderr, /written by version 2.* this release has 1/);
+  t.match(old.stderr, /written by version 3.* this release has 1/);
   await cluster.start('new', ...NAMES);
   await cluster.load.stop();
 
