@@ -54,7 +54,10 @@ export interface Envelope {
   readonly to: Address;
   readonly kind: MessageKind;
   readonly rpc: Rpc;
-  /** Pairs a reply with its request. Unique per requester and incarnation; 0 if `rpc` is `none`. */
+  /**
+   * Pairs a reply with its request; 0 if `rpc` is `none`. The requester gets its own number back.
+   * The receiver may see another one, which is unique across the requester's restarts.
+   */
   readonly correlation: number;
   /** The sender's incarnation: 1 at first, and one more after each restart. */
   readonly incarnation: number;

@@ -7,7 +7,7 @@ import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js
 
 export interface LeaderWork {
   /** Called once when an incarnation starts. Calling `wake` schedules a call of `drive`. */
-  begin(incarnation: number, router: RouterPort, wake: () => void): void;
+  begin(router: RouterPort, wake: () => void): void;
   /** Updates the addresses of the nodes outside this group that the work contacts. */
   readdress?(nodes: readonly Address[]): void;
   elected(): void;

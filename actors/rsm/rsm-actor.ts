@@ -25,7 +25,7 @@ export function defineRsmActor(machine: typeof raftMachine): Definition {
   const raft = defineRaftActor(machine);
   return defineActor<typeof raftMachine, RsmPorts, RsmSpawnInput>(machine, {
     boot: (boot, ports) => {
-      ports.service.begin(boot.incarnation, ports.router);
+      ports.service.begin(ports.router);
       ports.service.beginTurn(boot.now);
       return raft.boot(boot, ports);
     },

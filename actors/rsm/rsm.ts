@@ -213,10 +213,10 @@ export class Rsm implements RaftService {
     return this.#waiters.size + this.#reads.size + this.#held.length;
   }
 
-  /** Called once at startup, with the incarnation number (from 1) and the router for replies. */
-  begin(incarnation: number, router: RouterPort): void {
+  /** Called once at startup, with the router for replies. */
+  begin(router: RouterPort): void {
     this.#router = router;
-    this.#host.work?.begin(incarnation, router, () => this.#wakeWork());
+    this.#host.work?.begin(router, () => this.#wakeWork());
   }
 
   /** Reads the clocks. Call this before a turn applies or proposes any entry. */

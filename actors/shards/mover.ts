@@ -90,9 +90,9 @@ export class Mover implements LeaderWork {
     this.#pace = new Pace(options.bytesPerSecond);
   }
 
-  begin(incarnation: number, router: RouterPort, wake: () => void): void {
+  begin(router: RouterPort, wake: () => void): void {
     this.#wake = wake;
-    this.#peers.begin(incarnation, router, wake);
+    this.#peers.begin(router, wake);
   }
 
   /** Updates the addresses of the controller's replicas. */

@@ -2,7 +2,6 @@
  * The clients that a group's leader uses to reach other groups and the controller. They share the
  * replica's router, mailbox and timers, and use no sessions.
  */
-import { firstCorrelation } from '../../machines/correlation.js';
 import { Client } from '../client/client.js';
 import type { Call, ClientHost } from '../client/host.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
@@ -53,9 +52,7 @@ export class Peers {
     wantFlush: () => this.#wake(),
   };
 
-  /** `incarnation` is the replica's, starting at 1. It keeps correlation ids unique. */
-  begin(incarnation: number, router: RouterPort, wake: () => void): void {
-    this.#correlation = firstCorrelation(incarnation);
+  begin(router: RouterPort, wake: () => void): void {
     this.#router = router;
     this.#wake = wake;
   }

@@ -5,7 +5,6 @@
  * gone.
  */
 import { setup } from 'xstate';
-import { firstCorrelation } from '../correlation.js';
 import { type Reduced, reducerFor, unchanged } from '../reducer.js';
 import type { MrWorkerEffect } from './effects.js';
 import type {
@@ -155,9 +154,7 @@ export const mrWorkerMachine = setup({
   initial: 'configuring',
   context: ({ input }) => ({
     ...input,
-    // Each incarnation has its own range of ids, so a reply to an earlier incarnation matches no
-    // request.
-    correlation: firstCorrelation(input.incarnation),
+    correlation: 0,
     isBeatOut: false,
     sequence: 0,
     tries: 0,

@@ -45,7 +45,14 @@ export interface ActorThreadOptions {
   /** The settings and memory that all threads of the system share. */
   readonly shared: Pick<
     ThreadBoot,
-    'directory' | 'links' | 'epochMicros' | 'seed' | 'fsync' | 'recording' | 'observed'
+    | 'directory'
+    | 'links'
+    | 'epochMicros'
+    | 'seed'
+    | 'processOffset'
+    | 'fsync'
+    | 'recording'
+    | 'observed'
   >;
   readonly thread: number;
   readonly onLog: (line: LogLine) => void;

@@ -31,6 +31,8 @@ export interface ThreadBoot {
   readonly flags: SharedArrayBuffer;
   readonly epochMicros: Micros;
   readonly seed: string;
+  /** See `RequestNumbers`. */
+  readonly processOffset: number;
   /** False: writes are not synced; a power failure may lose them. */
   readonly fsync: boolean;
   readonly recording: boolean;

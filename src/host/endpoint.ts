@@ -4,8 +4,8 @@
  */
 
 import type { Address, DropReason, Envelope, Micros, Outgoing } from '../../actors/ports.js';
-import { firstCorrelation } from '../../machines/correlation.js';
 import { type Pending, PendingRequests } from '../router/pending-requests.js';
+import { RequestNumbers } from '../router/request-numbers.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
@@ -19,6 +19,8 @@ export interface EndpointOptions {
   readonly name: Address;
   readonly id: number;
   readonly incarnation: number;
+  /** See `RequestNumbers`; default 0. */
+  readonly processOffset?: number;
   readonly router: ThreadRouter;
   readonly now: () => Micros;
   /** Asks the thread's loop to run a turn no later than `deadline`. */
@@ -47,6 +49,8 @@ interface Call extends Pending {
   readonly crash?: Error;
 }
 
+/** `call` numbers its requests above this. Lower numbers belong to the callers of `send`. */
+const CALLS_FROM = 2 ** 32;
 const DEFAULT_TIMEOUT_MS = 5_000;
 /** A reply that an actor sent just before its crash has this long to arrive. */
 const LAST_REPLY_MICROS = 250_000;
@@ -70,13 +74,14 @@ export class Endpoint implements Mailbox, Resident {
   readonly #options: EndpointOptions;
   readonly #calls = new PendingRequests<Call>();
   readonly #subscriptions: (() => void)[] = [];
-  #correlation: number;
+  readonly #numbers: RequestNumbers;
+  #correlation = CALLS_FROM;
   #isFlushScheduled = false;
   #isClosed = false;
 
   constructor(options: EndpointOptions) {
     this.#options = options;
-    this.#correlation = firstCorrelation(options.incarnation);
+    this.#numbers = new RequestNumbers(options.processOffset ?? 0, options.incarnation);
   }
 
   get name(): Address {
@@ -94,6 +99,10 @@ export class Endpoint implements Mailbox, Resident {
   /** Sends a message, batched with others from the same tick. Throws `CLOSED` after `close()`. */
   send(message: Outgoing): void {
     if (this.#isClosed) throw this.#closedError();
+    this.#route(this.#numbers.outgoing(message));
+  }
+
+  #route(message: Outgoing): void {
     const { router, id, incarnation } = this.#options;
     router.send(id, incarnation, message);
     if (!this.#isFlushScheduled && !router.isReceiving) {
@@ -131,7 +140,8 @@ export class Endpoint implements Mailbox, Resident {
     const correlation = this.#correlation;
     const deadline = this.#options.now() + Math.round(timeoutMs * 1000);
     this.#calls.open({ to, kind, correlation, deadline, waiter });
-    this.send({ to, kind, payload, rpc: 'request', correlation });
+    const numbered = this.#numbers.toWire(correlation);
+    this.#route({ to, kind, payload, rpc: 'request', correlation: numbered });
     this.#options.alarm(deadline);
   }
 
@@ -180,20 +190,19 @@ export class Endpoint implements Mailbox, Resident {
   }
 
   deliver(envelope: Envelope): DropReason | undefined {
-    // This range includes the requests of earlier incarnations, whose replies are dropped.
-    const isRequested = envelope.correlation > firstCorrelation(1);
-    if (envelope.rpc !== 'reply' || !isRequested) {
-      this.onMessage(envelope);
+    const correlation = this.#numbers.fromWire(envelope.correlation);
+    if (envelope.rpc !== 'reply' || correlation <= CALLS_FROM) {
+      this.onMessage(this.#numbers.incoming(envelope));
       return undefined;
     }
-    const call = this.#calls.close(envelope.correlation);
+    const call = this.#calls.close(correlation);
     if (call === undefined) return 'stray';
     call.waiter.resolve(envelope);
     return undefined;
   }
 
   lost(correlation: number): void {
-    const call = this.#calls.close(correlation);
+    const call = this.#calls.close(this.#numbers.fromWire(correlation));
     if (call !== undefined) this.#fail(call, ': the network lost a message');
   }
 

@@ -16,6 +16,7 @@ import type {
 } from '../../actors/ports.js';
 import { stream } from '../random/prng.js';
 import { PendingRequests } from '../router/pending-requests.js';
+import { RequestNumbers } from '../router/request-numbers.js';
 import type { ClusterClock } from '../router/thread-directory.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
@@ -49,6 +50,8 @@ export interface LocalActorOptions {
   /** Whether writes are fsynced. */
   readonly fsync: boolean;
   readonly seed: string;
+  /** See `RequestNumbers`. */
+  readonly processOffset: number;
   readonly now: () => Micros;
   /** See `ThreadContext.clusterClock`. */
   readonly clusterClock: () => ClusterClock;
@@ -84,6 +87,7 @@ export class LocalActor implements Mailbox, Resident {
   readonly #actor: Actor<any, ActorPorts, any>;
   readonly #recorder: ActorRecorder | undefined;
   readonly #requests = new PendingRequests();
+  readonly #numbers: RequestNumbers;
   readonly #commits: DiskCommits;
   readonly #cleanups: (() => void | Promise<void>)[] = [];
   readonly #turnListeners: Parameters<ThreadContext['onTurn']>[0][] = [];
@@ -103,6 +107,7 @@ export class LocalActor implements Mailbox, Resident {
   constructor(options: LocalActorOptions) {
     this.#options = options;
     const { seat, binding, router, log } = options;
+    this.#numbers = new RequestNumbers(options.processOffset, seat.incarnation);
     const own = binding.ports?.({
       name: seat.name,
       incarnation: seat.incarnation,
@@ -254,20 +259,21 @@ export class LocalActor implements Mailbox, Resident {
     else this.#channelListener(port);
   }
 
-  deliver(envelope: Envelope): DropReason | undefined {
+  deliver(received: Envelope): DropReason | undefined {
     // Check for a full mailbox first. A request whose reply is dropped must stay pending, so that
     // it times out.
     if (this.#inbox.length >= MAILBOX_INPUTS_MAX) {
       this.#droppedCount++;
       return 'overflow';
     }
+    const envelope = this.#numbers.incoming(received);
     if (envelope.rpc === 'reply' && !this.#requests.close(envelope.correlation)) return 'stray';
     this.#put({ type: 'message', envelope });
     return undefined;
   }
 
   lost(correlation: number): void {
-    const noReply = this.#requests.lose(correlation);
+    const noReply = this.#requests.lose(this.#numbers.fromWire(correlation));
     if (noReply !== undefined) this.#put(noReply);
   }
 
@@ -333,7 +339,7 @@ export class LocalActor implements Mailbox, Resident {
       const { to, kind, correlation = 0, timeoutMicros = Number.POSITIVE_INFINITY } = message;
       this.#requests.open({ to, kind, correlation, deadline: now() + timeoutMicros });
     }
-    router.send(seat.id, seat.incarnation, message);
+    router.send(seat.id, seat.incarnation, this.#numbers.outgoing(message));
   }
 
   /** Queues an input. The mailbox limit applies only to messages, so completions are never lost. */

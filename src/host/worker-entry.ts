@@ -145,6 +145,7 @@ class ThreadMain {
       log: this.#openLog(seat),
       fsync: this.#boot.fsync,
       seed: this.#boot.seed,
+      processOffset: this.#boot.processOffset,
       now: this.#now,
       clusterClock: () => this.#directory.clusterClock(),
       clusterVersion: () => this.#directory.clusterVersion(),
@@ -163,6 +164,7 @@ class ThreadMain {
   #createEndpoint(seat: ActorSeat, binding: EndpointBinding): void {
     const endpoint = new Endpoint({
       ...seat,
+      processOffset: this.#boot.processOffset,
       router: this.#router,
       now: this.#now,
       alarm: (deadline) => this.#host.alarm(deadline),

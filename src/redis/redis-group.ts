@@ -1,5 +1,6 @@
 /** The actor module for a group replica in which each shard holds a Redis keyspace. */
 
+import { randomInt } from 'node:crypto';
 import { groupReplica } from '../shards/group-replica.js';
 import { scriptEngine } from './script-engine.js';
 import { EventSpeaker } from './store/event-speaker.js';
@@ -11,5 +12,5 @@ export const actor = groupReplica(
     const [low = 0, high = 0] = crypto.getRandomValues(new Uint32Array(2));
     return new RedisMachine({ scripts, events, hashSeed: [low, high] });
   },
-  () => new EventSpeaker(),
+  () => new EventSpeaker(randomInt(2 ** 48 - 1)),
 );

@@ -24,9 +24,9 @@ export class PublishingWork implements LeaderWork {
     this.#speaker = speaker;
   }
 
-  begin(incarnation: number, router: RouterPort, wake: () => void): void {
+  begin(router: RouterPort, wake: () => void): void {
     this.#speaker.begin(router);
-    this.#work?.begin(incarnation, router, wake);
+    this.#work?.begin(router, wake);
   }
 
   readdress(nodes: readonly Address[]): void {

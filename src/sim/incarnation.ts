@@ -16,6 +16,7 @@ import type {
 import type { ActorBinding } from '../host/binding.js';
 import type { Prng } from '../random/prng.js';
 import { PendingRequests } from '../router/pending-requests.js';
+import { RequestNumbers } from '../router/request-numbers.js';
 import type { LogFiles } from '../storage/log-files.js';
 import { TokenSequences } from '../storage/token-sequences.js';
 import { messageOf } from '../support/errors.js';
@@ -46,6 +47,8 @@ export interface IncarnationOptions {
   readonly isRecorded?: boolean;
   /** The virtual CPU time that work takes. By default, work takes no time. */
   readonly costs?: WorkCosts;
+  /** Numbers each incarnation's requests. By default, all incarnations share one process. */
+  readonly requestNumbers?: () => RequestNumbers;
 }
 
 /** Limits that fault injection can change while the actor runs. */
@@ -84,6 +87,7 @@ export class Incarnation {
   readonly #recorder: ActorRecorder | undefined;
   #mailbox: Input[] = [];
   readonly #requests = new PendingRequests();
+  readonly #numbers: RequestNumbers;
   readonly #cleanups: (() => void)[] = [];
   #writes: Uint8Array[] = [];
   readonly #tokens = new TokenSequences();
@@ -103,6 +107,8 @@ export class Incarnation {
 
   constructor(context: IncarnationContext) {
     this.#context = context;
+    this.#numbers =
+      context.options.requestNumbers?.() ?? new RequestNumbers(0, context.incarnation);
     this.#archive = new IncarnationArchive(context.disk);
     this.#processor = new Processor(context.kernel, context.options.costs, () =>
       this.#deliverPending(),
@@ -181,11 +187,12 @@ export class Incarnation {
     this.#setAlarm(this.#deadline);
   }
 
-  deliver(envelope: Envelope): DropReason | undefined {
+  deliver(received: Envelope): DropReason | undefined {
     if (this.#mailbox.length >= this.#context.limits.mailboxCapacity) {
       this.#context.kernel.sometimes('mailbox: overflow');
       return 'overflow';
     }
+    const envelope = this.#numbers.incoming(received);
     if (envelope.rpc === 'reply' && !this.#requests.close(envelope.correlation)) return 'stray';
     this.#processor.message(envelope.payload);
     this.#put({ type: 'message', envelope });
@@ -193,7 +200,7 @@ export class Incarnation {
   }
 
   lost(correlation: number): void {
-    const input = this.#requests.lose(correlation);
+    const input = this.#requests.lose(this.#numbers.fromWire(correlation));
     if (input !== undefined) this.#put(input);
   }
 
@@ -341,7 +348,7 @@ export class Incarnation {
       this.#setTimeout();
     }
     this.#processor.message(message.payload);
-    wire.send(name, incarnation, message);
+    wire.send(name, incarnation, this.#numbers.outgoing(message));
   }
 
   #write(record: Uint8Array | readonly Uint8Array[], token: number): void {

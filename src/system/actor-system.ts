@@ -4,6 +4,7 @@
  * network, and talks to the actors through endpoints.
  */
 
+import { randomInt } from 'node:crypto';
 import { stat } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
@@ -31,6 +32,7 @@ import { ThreadHost } from '../host/thread-host.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Network } from '../router/network.js';
+import { processOffset } from '../router/request-numbers.js';
 import { isServerAddress } from '../router/server-address.js';
 import { NOWHERE } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
@@ -77,6 +79,7 @@ export class ActorSystem {
   readonly #clock: SystemClock;
   readonly #data: DataDirectory | undefined;
   readonly #seed: string;
+  readonly #processOffset: number;
   readonly #host: ThreadHost;
   readonly #router: ThreadRouter;
   readonly #observation: Observation;
@@ -127,6 +130,9 @@ export class ActorSystem {
     this.epochMicros = options.epochMicros ?? processMicros();
     this.#clock = new SystemClock(this.epochMicros);
     this.#seed = String(options.network?.seed ?? processMicros());
+    // Only another server can hold a reply while this process restarts.
+    const hasPeers = options.server !== undefined;
+    this.#processOffset = hasPeers ? processOffset(() => randomInt(2 ** 32)) : 0;
     const now = () => this.#clock.now();
     this.#directory = new Registrar({
       ...(options.namesMax !== undefined && { capacity: options.namesMax }),
@@ -363,6 +369,7 @@ export class ActorSystem {
       name,
       id,
       incarnation,
+      processOffset: this.#processOffset,
       router: this.#router,
       now: () => this.#clock.now(),
       alarm: (deadline) => this.#host.alarm(deadline),
@@ -434,6 +441,7 @@ export class ActorSystem {
         links: this.#links,
         epochMicros: this.epochMicros,
         seed: this.#seed,
+        processOffset: this.#processOffset,
         fsync: this.#options.fsync ?? true,
         recording: this.#options.recording ?? false,
         observed: this.#observation.interest,

@@ -59,6 +59,7 @@ function makeThread(pool: PlayedPool): ActorThread {
     links: new SharedArrayBuffer(4),
     epochMicros: 0,
     seed: '1',
+    processOffset: 0,
     fsync: true,
     recording: false,
     observed: undefined,

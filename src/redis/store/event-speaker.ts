@@ -35,10 +35,19 @@ interface Listener {
 
 export class EventSpeaker implements KeyEvents {
   readonly #listeners = new Map<Address, Listener>();
+  readonly #firstStream: number;
   #router: RouterPort | undefined;
   #isSpeaking = false;
   #wanted = 0;
   #events: KeyEvent[] = [];
+
+  /**
+   * `firstStream` should be random. The clock starts at 0 in every process, so it alone could give
+   * two streams the same id.
+   */
+  constructor(firstStream = 0) {
+    this.#firstStream = firstStream;
+  }
 
   get wanted(): number {
     return this.#wanted;
@@ -82,7 +91,7 @@ export class EventSpeaker implements KeyEvents {
       const listener = this.#listeners.get(from) ?? {
         wanted: 0,
         heardAt: now,
-        stream: now,
+        stream: this.#firstStream + now,
         sequence: 0,
       };
       const hasMissed = !isNew && (listener.wanted & EVENT.missed) === 0;

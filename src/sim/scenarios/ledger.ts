@@ -11,7 +11,6 @@ import { setup } from 'xstate';
 import { decode, encode } from '../../../actors/codec/positional.js';
 import { defineActor } from '../../../actors/define-actor.js';
 import type { ActorPorts, Address, Input, Turn } from '../../../actors/ports.js';
-import { firstCorrelation } from '../../../machines/correlation.js';
 import { reducerFor, unchanged } from '../../../machines/reducer.js';
 
 /** One addition, as the server writes it down. */
@@ -254,11 +253,11 @@ const clientMachine = setup({
 
 export const clientBinding = {
   definition: defineActor<typeof clientMachine, ActorPorts, ClientInput>(clientMachine, {
-    boot: ({ input, records, incarnation }) => {
+    boot: ({ input, records }) => {
       let acknowledged = 0;
       for (const record of records) acknowledged = (decode(record) as [number])[0];
       // Numbers of this life only: an answer to an earlier life's request is a stray.
-      return { ...input, acknowledged, lastTotal: 0, correlation: firstCorrelation(incarnation) };
+      return { ...input, acknowledged, lastTotal: 0, correlation: 0 };
     },
     receive: (inputs, turn) => inputs.flatMap((input) => toClientEvent(input, turn)),
     perform: {

@@ -16,7 +16,7 @@ test('rsm: a read that comes as the office ends is refused once', (t) => {
   const replicated = new Replicated(new KvMachine(), new Sessions(HOUR));
   const host = { log: new LogCache(), complete: () => {}, snapshot: () => false };
   const rsm = new Rsm(replicated, DEFAULT_RSM_OPTIONS, host);
-  rsm.begin(1, { send: (message) => sent.push(message) });
+  rsm.begin({ send: (message) => sent.push(message) });
   rsm.elected(1);
   const head = { from: 'client', to: 'a', kind: 'rsmRead', rpc: 'request' } as const;
   const payload = encodeQueries([encodeGet('k')]);

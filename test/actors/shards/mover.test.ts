@@ -16,7 +16,7 @@ test('mover: a question to controllers that are gone is asked of those that ther
   const options = { gid: 1, shards: 1, sessionTtlMicros: 1, create: () => nothing };
   const mover = new Mover(new GroupMachine(options), { ...DEFAULT_MOVER, controllers: ['c1'] });
   const sent: Outgoing[] = [];
-  mover.begin(1, { send: (message) => sent.push(message) }, () => {});
+  mover.begin({ send: (message) => sent.push(message) }, () => {});
   mover.elected();
   mover.drive(1, timers);
   t.equal(sent[0]?.to, 'c1');

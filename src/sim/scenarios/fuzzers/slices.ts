@@ -71,7 +71,7 @@ export class SlicesFuzzer implements Fuzzer {
     const host = { log: this.#log, complete, snapshot: inMemorySnapshots(complete) };
     const pace = { sliceBytes: 400, wholeBytesMax: 600, yieldsAtStartup, acknowledgesFirst };
     this.#service = new (ground.part(Rsm))(probed(pieces), DEFAULT_RSM_OPTIONS, host, { pace });
-    this.#service.begin(1, { send: ({ payload }) => ground.did('answers', joined(payload)[0]) });
+    this.#service.begin({ send: ({ payload }) => ground.did('answers', joined(payload)[0]) });
     // So it takes a snapshot whenever it has caught up.
     this.#service.replicated.machine.hasShrunk = () => {
       ground.expect(this.#isCurrent, 'nothing is decided by a state that is behind');

@@ -143,13 +143,13 @@ export class CheckedRsm extends Rsm {
     return isLong ? `the log of ${name} has ${sizeBytes} bytes` : undefined;
   }
 
-  override begin(incarnation: number, router: RouterPort): void {
+  override begin(router: RouterPort): void {
     const send = (given: Outgoing): void => {
       const message = this.says(given);
       this.#replies?.sent(message);
       router.send(message);
     };
-    super.begin(incarnation, { send });
+    super.begin({ send });
   }
 
   /** A hook that lets an injected bug replace this output. */

@@ -17,6 +17,10 @@ export const TOPOLOGY_BUGS = {
     what: 'a delayed membership change undoes a newer one',
     caughtBy: ['S80', 'L13'],
   },
+  'requests-numbered-from-1': {
+    what: 'a restarted server reuses request numbers, so a late reply answers a new request',
+    caughtBy: ['S81', 'S28'],
+  },
 } as const;
 
 export type TopologyBug = keyof typeof TOPOLOGY_BUGS;

@@ -23,6 +23,7 @@ import {
   type StoreLayout,
   type StoreServer,
 } from '../../../../machines/topology/layout.js';
+import { processOffset, RequestNumbers } from '../../../router/request-numbers.js';
 import { Reconciler, type ReconcilerHost } from '../../../shards/reconciler.js';
 import { ShardEndpoint } from '../../../shards/shard-endpoint.js';
 import type { SimActor } from '../../sim-actor.js';
@@ -86,6 +87,8 @@ export class SimServer {
   readonly #cluster: Cluster<SimServer>;
   #process: Process | undefined;
   #disks = 1;
+  /** The request numbering of the current process: its offset, and the starts of each name. */
+  #numbering = { offset: 0, starts: new Map<Address, number>() };
 
   constructor(name: string, cluster: Cluster<SimServer>) {
     this.name = name;
@@ -118,13 +121,15 @@ export class SimServer {
 
   /** Starts the process from what is on the disk, unless it is running. */
   boot(): void {
-    const { sim, rsm } = this.#cluster;
+    const { sim, rsm, random, bug } = this.#cluster;
     if (!this.main.isAlive) this.main.start();
     if (this.layout === undefined || this.process !== undefined || !this.main.isAlive) return;
     this.#process?.endpoint.abandon();
     const loop = new MainLoop(this.#cluster, this.main);
-    const incarnation = this.main.incarnation + 1000 * this.#disks;
-    const endpoint = new SimEndpoint(sim, loop, this.names[0] as Address, incarnation);
+    const offset = bug === 'requests-numbered-from-1' ? 0 : processOffset(() => random.uint32());
+    this.#numbering = { offset, starts: new Map() };
+    const [name = ''] = this.names;
+    const endpoint = new SimEndpoint(sim, loop, name, this.#nextNumbers(name));
     const client = new ShardEndpoint(endpoint, () => sim.now, {
       controllers: this.layout.controllers,
       sessionTtlMicros: rsm.sessionTtlMicros,
@@ -134,6 +139,19 @@ export class SimServer {
     const reconciler = new Reconciler(this.#host({ loop, endpoint, client }), this.layout);
     this.#process = { loop, endpoint, client, reconciler };
     loop.turn(() => reconciler.start());
+  }
+
+  /** Kills the whole process, with its replicas, and starts it again. */
+  restartProcess(): void {
+    for (const name of this.actors) this.#cluster.sim.kill(name, 'process');
+    this.boot();
+  }
+
+  #nextNumbers(name: Address): RequestNumbers {
+    const { offset, starts } = this.#numbering;
+    const incarnation = 1 + (starts.get(name) ?? 0);
+    starts.set(name, incarnation);
+    return new RequestNumbers(offset, incarnation);
   }
 
   /** Restarts a replica after a crash, as the server's supervisor does. */
@@ -235,6 +253,7 @@ export class SimServer {
       {
         input,
         ports: this.#ports(replica),
+        requestNumbers: () => this.#nextNumbers(name),
         observe: ({ after }) => {
           replica.lastIndex = (after as RaftSnapshot).context.log.lastIndex;
         },

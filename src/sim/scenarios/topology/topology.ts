@@ -3,6 +3,7 @@
  * operators change its topology during the faults. Servers are cut off and stall, one may lose its
  * disk, and removed servers come back empty.
  */
+import type { Address, Envelope } from '../../../../actors/ports.js';
 import { DEFAULT_MOVER } from '../../../../actors/shards/mover.js';
 import { DEFAULT_OPTIONS } from '../../../../machines/raft/state.js';
 import {
@@ -17,6 +18,7 @@ import { serversForGroup } from '../../../../machines/topology/placement.js';
 import type { TopologyRequest } from '../../../../machines/topology/requests.js';
 import { PendingRequest } from '../../../shards/pending-request.js';
 import type { ScenarioRun, World } from '../../scenario.js';
+import type { Flight } from '../../wire.js';
 import { EPOCH_MICROS } from '../kv/options.js';
 import type { TopologyBug } from './bugs.js';
 import { hasLostMajority, unfinished } from './checks.js';
@@ -32,6 +34,19 @@ const SERVERS = ['a', 'b', 'c', 'd'];
 const LIVENESS_MICROS = 180 * SECOND;
 const CHECK_MICROS = 250 * MILLI;
 
+/** How many of a process's first requests get a late reply in the next process. */
+const LOGGED_MAX = 100;
+
+interface LoggedRequest extends Pick<Envelope, 'to' | 'kind' | 'correlation'> {
+  reply?: Flight;
+}
+
+/** The requests of one name in its current process, and in the process before. */
+interface RequestLog {
+  readonly requests: LoggedRequest[];
+  readonly earlier: readonly LoggedRequest[];
+}
+
 export const TOPOLOGY_RARE_STATES: readonly string[] = [
   ...['join', 'leave', 'addReplica', 'removeReplica', 'drain', 'undrain', 'remove', 'replace'].map(
     (type) => `topology: ${type} finished`,
@@ -40,6 +55,7 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
   'topology: a group was retired',
   'topology: a removed server exited',
   'topology: a disk failed',
+  'topology: a process restarted',
 ];
 
 export class TopologyRun {
@@ -146,7 +162,7 @@ export class TopologyRun {
   }
 
   #planFaults({ isCalm = false, durationMicros }: World): void {
-    const { sim, random } = this.#cluster;
+    const { sim, random, bug } = this.#cluster;
     if (isCalm) return;
     const during = (meanMicros: number, fault: (server: SimServer) => () => void): void => {
       if (random.chance(1, 2)) return;
@@ -167,6 +183,7 @@ export class TopologyRun {
     });
     if (random.chance(1, 3)) sim.after(random.uniform(0, durationMicros), () => this.#failDisk());
     if (random.chance(1, 2)) this.#every(100 * MILLI, () => this.#stallLeavingGroup());
+    if (random.chance(1, 2) || bug === 'requests-numbered-from-1') this.#planRestarts();
     if (random.chance(1, 2)) return;
     // Requests to change a group's members arrive once more, much later.
     const repeated = new WeakSet<object>();
@@ -175,6 +192,37 @@ export class TopologyRun {
       if (kind !== 'raftAdmin' || repeated.has(payload) || !random.chance(1, 8)) return;
       repeated.add(payload);
       if (!this.#isHealed) sim.repeat(flight, random.uniform(0, 8 * SECOND));
+    });
+  }
+
+  /**
+   * Restarts whole processes. The replies to a dead process arrive again at the worst time: just
+   * after the new process has sent as many requests as the old one had.
+   */
+  #planRestarts(): void {
+    const { sim, random } = this.#cluster;
+    const logs = new Map<Address, RequestLog>();
+    this.#every(2 * SECOND, () => {
+      const server = random.pick(this.#servers);
+      if (this.#isHealed || server.process === undefined) return;
+      sim.sometimes('topology: a process restarted');
+      for (const name of server.names) {
+        logs.set(name, { requests: [], earlier: logs.get(name)?.requests ?? [] });
+      }
+      server.restartProcess();
+    });
+    sim.watchSends(({ from, to, rpc, kind, correlation }) => {
+      const log = logs.get(from);
+      if (rpc !== 'request' || log === undefined || log.requests.length >= LOGGED_MAX) return;
+      const old = log.earlier[log.requests.length];
+      log.requests.push({ to, kind, correlation });
+      if (old?.reply !== undefined && old.to === to && old.kind === kind) sim.repeat(old.reply, 0);
+    });
+    sim.watchFlights((flight) => {
+      const { to, rpc, correlation } = flight.envelope;
+      if (rpc !== 'reply') return;
+      const request = logs.get(to)?.requests.findLast((it) => it.correlation === correlation);
+      if (request !== undefined) request.reply ??= flight;
     });
   }
 

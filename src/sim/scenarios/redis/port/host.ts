@@ -2,8 +2,10 @@
  * A machine that runs the Redis front end. It restarts the process, each time with new connections,
  * and reports dead replicas to it late or never.
  */
+
 import type { Micros } from '../../../../../actors/ports.js';
 import type { Prng } from '../../../../random/prng.js';
+import { RequestNumbers } from '../../../../router/request-numbers.js';
 import type { Simulation } from '../../../simulation.js';
 import { Line, type LineOptions, type LineUser } from './line.js';
 import { type PortOptions, type PortParts, PortProcess } from './port-process.js';
@@ -108,7 +110,8 @@ export class PortHost {
   #start(): void {
     const { port, roundMicros } = this.#plan;
     const thread = new SimThread(this.#sim, { random: this.#chance, roundMicros });
-    const endpoint = new SimEndpoint(this.#sim, thread, this.name, ++this.#incarnation);
+    const numbers = new RequestNumbers(0, ++this.#incarnation);
+    const endpoint = new SimEndpoint(this.#sim, thread, this.name, numbers);
     const now = (): Micros => this.#sim.now;
     const process = new PortProcess(thread, endpoint, now, port, this.#parts);
     for (const node of this.#dead) process.nodeDied(node);

@@ -3,8 +3,8 @@
  * endpoint. When it crashes, none of its pending callbacks run.
  */
 import type { Envelope, Input, Micros } from '../../../../../actors/ports.js';
-import { firstCorrelation } from '../../../../../machines/correlation.js';
 import type { Prng } from '../../../../random/prng.js';
+import type { RequestNumbers } from '../../../../router/request-numbers.js';
 import type { CallingEndpoint } from '../../../../rsm/rsm-endpoint.js';
 import { ConclaveError, messageOf } from '../../../../support/errors.js';
 import type { EventLoop, Timer } from '../../../../support/event-loop.js';
@@ -125,16 +125,17 @@ const TIMEOUT_MS = 5_000;
 export class SimEndpoint implements CallingEndpoint {
   readonly #endpoint: Endpoint;
   readonly #waiters = new Map<number, { readonly to: string; readonly waiter: Waiter }>();
-  #correlation: number;
+  readonly #numbers: RequestNumbers;
+  #callCount = 0;
 
-  constructor(sim: Simulation, thread: SimThread, name: string, incarnation: number) {
-    this.#correlation = firstCorrelation(incarnation);
+  constructor(sim: Simulation, thread: SimThread, name: string, numbers: RequestNumbers) {
+    this.#numbers = numbers;
     this.#endpoint = sim.endpoint(name, (input) => thread.turn(() => this.#hear(input)));
   }
 
   call(...[request, waiter]: Parameters<CallingEndpoint['call']>): void {
     const { to, kind, payload, timeoutMs = TIMEOUT_MS } = request;
-    const correlation = ++this.#correlation;
+    const correlation = this.#numbers.toWire(++this.#callCount);
     this.#waiters.set(correlation, { to, waiter });
     const timeoutMicros = Math.round(timeoutMs * MILLI);
     this.#endpoint.send({ to, kind, payload, rpc: 'request', correlation, timeoutMicros });
