@@ -7,8 +7,6 @@ import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { gzip } from 'node:zlib';
 import { build, transform } from 'esbuild';
 
 const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
@@ -57,7 +55,7 @@ const externalLazyImports = (inside) => ({
 });
 
 async function make(name, contents, plugins = []) {
-  const file = join(OUT, `${name}.code.cjs`);
+  const file = join(OUT, `${name}.cjs`);
   const shared = { ...SHAPE, sourcesContent: false, legalComments: 'inline' };
   const { outputFiles } = await build({
     ...shared,
@@ -78,11 +76,8 @@ async function make(name, contents, plugins = []) {
     sourcefile: file,
     sourcemap: 'external',
   });
-  await writeFile(file, `${code}//# sourceMappingURL=${name}.code.cjs.map\n`);
+  await writeFile(file, `${code}//# sourceMappingURL=${name}.cjs.map\n`);
   await writeFile(`${file}.map`, map);
-  await writeFile(`${file}.gz`, await promisify(gzip)(code));
-  const run = `require('../src/platform/compiled.cjs')(module, require('node:path').join(__dirname, '${name}'));\n`;
-  await writeFile(join(OUT, `${name}.cjs`), run);
 }
 
 const actors = ACTORS.map((module) => {

@@ -24,7 +24,7 @@ const inputs = SOURCES.flatMap((folder) => {
   const names = readdirSync(join(ROOT, folder), { recursive: true });
   return names.filter((name) => /\.[cm]?[jt]s$/.test(name)).map((name) => join(folder, name));
 });
-// Servers ignore bundles that are older than the compiler's state, and would start slowly.
+// If the compiler has run alone, the bundles are out of date.
 inputs.push('package.json', 'dist/tsconfig.tsbuildinfo');
 if (changedMs(program) === 0 || inputs.some((path) => changedMs(path) > builtMs)) {
   console.error('The sources have changed. Building…');

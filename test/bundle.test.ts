@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { bundle, bundleOfActors } from '../src/platform/bundle.js';
+import { bundleOfActors } from '../src/platform/bundle.js';
 
 const source = (place: string): string => new URL(`../src/${place}`, import.meta.url).href;
 
@@ -9,20 +9,6 @@ test('bundle: threads that load something of a user see the classes of the packa
   t.equal(bundleOfActors([user]), undefined);
   t.equal(bundleOfActors([own, user]), undefined);
   t.equal(bundleOfActors([source('rsm/user-replica.js')]), undefined, 'it imports a user module');
-  t.equal(bundleOfActors([own, own]), bundle('redis-redis-group'));
+  t.match(bundleOfActors([own, own]), /bundles\/redis-redis-group\.cjs$/);
   t.end();
 });
-
-test('bundle: each of the product has what its thread begins with', {
-  skip: isBuilt(),
-}, async (t) => {
-  for (const name of ['kv-kv-group', 'kv-kv-replica', 'redis-port-thread', 'redis-redis-group']) {
-    const { default: loaded } = await import(bundle(name) as string);
-    t.type(loaded.default ?? loaded, 'function', name);
-  }
-});
-
-/** The compiler alone makes none. */
-function isBuilt(): string | false {
-  return bundle('serve') === undefined ? 'npm run build makes the bundles' : false;
-}

@@ -40,6 +40,7 @@ test('the health port answers during a flood', async (t) => {
   const health = await openHealthPort(host, 0, {
     whyNotReady: async () => undefined,
     metrics: async () => '',
+    record: () => {},
   });
   t.teardown(() => health.close());
   const address = new URL(`http://${health.address}`);

@@ -8,6 +8,7 @@ import { ConnectionLimit } from '../platform/connection-limit.js';
 import { hostAndPort } from '../redis/server/addresses.js';
 import { listenAt, listenError, portOf } from '../redis/server/listening.js';
 import { codeOf, messageOf } from '../support/errors.js';
+import { describeForLog, type LogEvent } from './events.js';
 
 const TIMES = { headersTimeout: 5_000, requestTimeout: 5_000, connectionsCheckingInterval: 1_000 };
 const CONNECTIONS_MAX = 256;
@@ -23,6 +24,7 @@ export interface HealthChecks {
   /** Resolves with the reason why the server is not ready, or with undefined if it is ready. */
   whyNotReady(): Promise<string | undefined>;
   metrics(): Promise<string>;
+  record(event: LogEvent): void;
 }
 
 type Answer = readonly [status: number, text: string, contentType?: string];
@@ -42,6 +44,11 @@ export async function openHealthPort(
   const shared = {
     whyNotReady: oneAtATime(() => checks.whyNotReady()),
     metrics: oneAtATime(() => checks.metrics()),
+  };
+  const failed = (error: unknown): Answer => {
+    const message = `a request to the health port failed: ${describeForLog(error)}`;
+    checks.record({ event: 'notice', level: 'error', source: 'server', message });
+    return [500, `internal error: ${messageOf(error)}`];
   };
   const limit = new ConnectionLimit(CONNECTIONS_MAX);
   const make = (): Server => {
@@ -78,7 +85,7 @@ function oneAtATime<T>(call: () => Promise<T>): () => Promise<T> {
 
 async function answerTo(
   { method, url = '' }: IncomingMessage,
-  checks: HealthChecks,
+  checks: Omit<HealthChecks, 'record'>,
 ): Promise<Answer> {
   const [path = ''] = url.split('?');
   if (!['/livez', '/readyz', '/metrics'].includes(path)) {
@@ -88,8 +95,4 @@ async function answerTo(
   if (path === '/metrics') return [200, (await checks.metrics()).trimEnd(), PROMETHEUS];
   const why = path === '/livez' ? undefined : await checks.whyNotReady();
   return why === undefined ? [200, 'ok'] : [503, why];
-}
-
-function failed(error: unknown): Answer {
-  return [500, `internal error: ${messageOf(error)}`];
 }

@@ -1,0 +1,57 @@
+/** Installs the working tree in the three forms that users get, with the commands that they run. */
+import { execFile } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+
+export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+const QUICKLY = ['--prefer-offline', '--no-audit', '--no-fund'];
+
+export interface Installation {
+  /** The folder in which programs can import `conclave`. */
+  readonly project: string;
+  /** The file that runs the command line. */
+  readonly entry: string;
+}
+
+/** Resolves with the standard output. The test runner's options must not reach the program. */
+export async function run(cwd: string, program: string, ...words: string[]): Promise<string> {
+  const options = { cwd, env: { ...process.env, NODE_OPTIONS: '' }, maxBuffer: 2 ** 24 };
+  return (await promisify(execFile)(program, words, options)).stdout;
+}
+
+/** Commits the working tree, with its uncommitted changes, to a new repository. */
+export async function commitWorkingTree(repository: string): Promise<void> {
+  const listed = await run(ROOT, 'git', 'ls-files', '-z', '-co', '--exclude-standard');
+  for (const file of listed.split('\0')) {
+    if (file === '' || !existsSync(join(ROOT, file))) continue;
+    cpSync(join(ROOT, file), join(repository, file));
+  }
+  const author = ['-c', 'user.name=Test', '-c', 'user.email=test@example.com'];
+  await run(repository, 'git', 'init');
+  await run(repository, 'git', 'add', '.');
+  await run(repository, 'git', ...author, 'commit', '--quiet', '--no-gpg-sign', '-m', 'test');
+}
+
+export async function installClone(clone: string): Promise<Installation> {
+  await run(clone, 'npm', 'ci', ...QUICKLY);
+  return { project: clone, entry: join(clone, 'dist/src/cli/start.js') };
+}
+
+/** `clone` must have been installed. Packing would only repeat its build, so it skips scripts. */
+export async function installTarball(clone: string, project: string): Promise<Installation> {
+  const printed = await run(clone, 'npm', 'pack', '--silent', '--ignore-scripts');
+  return await installPackage(join(clone, printed.trim().split('\n').at(-1) as string), project);
+}
+
+export function installGitUrl(repository: string, project: string): Promise<Installation> {
+  return installPackage(`git+${pathToFileURL(repository).href}`, project);
+}
+
+async function installPackage(source: string, project: string): Promise<Installation> {
+  mkdirSync(project);
+  writeFileSync(join(project, 'package.json'), '{"type":"module"}');
+  await run(project, 'npm', 'install', ...QUICKLY, source, 'xstate@5');
+  return { project, entry: join(project, 'node_modules/.bin/conclave') };
+}

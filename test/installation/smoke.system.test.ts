@@ -1,0 +1,124 @@
+/** Uses every command, port and entry point, in each form in which users get Conclave. */
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import ts from 'typescript';
+import {
+  commitWorkingTree,
+  type Installation,
+  installClone,
+  installGitUrl,
+  installTarball,
+  ROOT,
+  run,
+} from './forms.js';
+import { useCommands } from './use-commands.js';
+
+file.setTimeout(0);
+
+const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const subpaths = Object.keys(manifest.exports).filter((path) => path !== './package.json');
+/** The folder is outside the project, so that an installation cannot find our `node_modules`. */
+const temporary = mkdtempSync(join(tmpdir(), 'conclave-installed-'));
+const [clone, tarball, git] = [
+  join(temporary, 'clone'),
+  join(temporary, 'tarball'),
+  join(temporary, 'git'),
+];
+file.teardown(() => rmSync(temporary, { recursive: true, force: true }));
+await commitWorkingTree(clone);
+
+async function useEverything(t: Test, { project, entry }: Installation): Promise<void> {
+  await useCommands(t, entry, join(project, 'commands'));
+  const cwd = join(project, 'library');
+  mkdirSync(cwd);
+  cpSync(new URL('./use-library.js', import.meta.url), join(cwd, 'main.js'));
+  const names = Object.keys(await import('../../src/index.js')).join();
+  t.equal(await run(cwd, process.execPath, 'main.js'), `${names}\n`, 'the library');
+}
+
+test('a clone works after npm ci', { timeout: 0 }, async (t) => {
+  await useEverything(t, await installClone(clone));
+});
+
+test('a tarball works', { timeout: 0 }, async (t) => {
+  await useEverything(t, await installTarball(clone, tarball));
+});
+
+test('a git URL works', { timeout: 0 }, async (t) => {
+  await useEverything(t, await installGitUrl(clone, git));
+});
+
+test('every form has the bundles of the tested build, and the package has no sources', async (t) => {
+  const installed = join(tarball, 'node_modules/conclave');
+  const paths = readdirSync(installed, { recursive: true }) as string[];
+  const files = paths.filter((path) => statSync(join(installed, path)).isFile());
+  const bytes = files.reduce((sum, path) => sum + statSync(join(installed, path)).size, 0);
+  t.ok(bytes < 20e6, `${bytes} bytes`);
+  t.ok(files.includes('dist/lua/LICENSE'));
+  t.same(
+    files.filter((path) => /^(src|test|dist\/test)\//.test(path)),
+    [],
+  );
+  const bundles = (folder: string): string[] =>
+    readdirSync(join(folder, 'dist/bundles')).filter((name) => !name.endsWith('.map'));
+  for (const other of [clone, installed, join(git, 'node_modules/conclave')]) {
+    t.same(bundles(other), bundles(ROOT), other);
+  }
+});
+
+test('every subpath of the package has types', async (t) => {
+  const lines = subpaths.map((path, i) => `import * as part${i} from 'conclave${path.slice(1)}';`);
+  const used = subpaths.map((_, i) => `part${i}`);
+  const source = `${lines.join('\n')}
+import type { Emit, MapFunction, MapReduceReport } from 'conclave/mapreduce';
+import { ActorSystem, ConclaveError, type ErrorCode } from 'conclave';
+const code: ErrorCode = new ConclaveError('INPUT', 'none').code;
+// @ts-expect-error the types are not any
+const wrong: number = code;
+export const map = (_: string, text: string, emit: Emit) => emit(text, '1');
+export const brief: MapFunction = (_, text, emit) => emit(text, 1);
+export const slow: MapFunction = async (_, text, emit) => emit(text, 1);
+export const words = (report: MapReduceReport): number => report.reduce.pairsOut;
+export const system = await ActorSystem.start({ network: { seed: 1 } });
+console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
+`;
+  writeFileSync(join(tarball, 'use.mts'), source);
+  const program = ts.createProgram([join(tarball, 'use.mts')], {
+    strict: true,
+    exactOptionalPropertyTypes: true,
+    module: ts.ModuleKind.NodeNext,
+    moduleResolution: ts.ModuleResolutionKind.NodeNext,
+    target: ts.ScriptTarget.ES2022,
+    skipLibCheck: false,
+    types: ['node'],
+    typeRoots: [join(ROOT, 'node_modules', '@types')],
+    outDir: tarball,
+  });
+  // The declarations of dependencies take long to check, and their errors are not ours.
+  const ours = program
+    .getSourceFiles()
+    .filter(({ fileName }) => !/node_modules\/(?!conclave\/)|\/lib\.[^/]*\.d\.ts$/.test(fileName));
+  t.ok(ours.length > subpaths.length, 'the declarations have been found');
+  const problems = [...program.getOptionsDiagnostics(), ...program.emit().diagnostics]
+    .concat(ours.flatMap((file) => [...ts.getPreEmitDiagnostics(program, file)]))
+    .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'));
+  t.same(problems, []);
+});
+
+test('the main entry point loads the simulator only when it is called', async (t) => {
+  rmSync(join(tarball, 'node_modules/conclave/dist/src/sim'), { recursive: true });
+  const program =
+    "const { startStore } = await import('conclave'); await (await startStore()).close();";
+  await t.resolves(run(tarball, process.execPath, '--input-type=module', '-e', program));
+});
