@@ -124,6 +124,8 @@ export interface EndpointContext extends PortContext {
   now(): Micros;
   /** The other servers, each written as `@b`. The actor `counter` on that server is `counter@b`. */
   servers(): readonly Address[];
+  /** See `ThreadContext.clusterVersion`. */
+  clusterVersion(): number;
   /** See `ThreadContext.notices`. */
   readonly notices: NoticeBoard;
   /** For a gateway: `deliver` receives outbound messages, and the relay injects inbound ones. */

@@ -185,6 +185,7 @@ class ThreadMain {
         onChannel: (listener) => this.#channelListeners.set(seat.name, listener),
         now: this.#now,
         servers: () => this.#directory.servers(),
+        clusterVersion: () => this.#directory.clusterVersion(),
         notices: this.#notices,
         openRelay: (deliver) => this.#openRelay(deliver),
       }),

@@ -100,6 +100,7 @@ class PortThread implements PortServices {
   readonly scripts = new ScriptTexts();
   readonly slowLog = new SlowLog();
   readonly sentinel: Sentinel;
+  readonly clusterVersion: () => number;
   readonly #endpoint: Endpoint;
   readonly #dead = new Set<string>();
   readonly #shards: RsmEndpoint;
@@ -126,6 +127,7 @@ class PortThread implements PortServices {
     this.input = context.input as PortThreadInput;
     this.stats = new CommandStats(this.input.stats);
     this.#endpoint = endpoint;
+    this.clusterVersion = () => context.clusterVersion();
     const { controllers, sessionTtlMicros, times, isCluster, about, server } = this.input;
     const onRefused = (client: string, reason: string): void => {
       this.#post({ type: 'tlsRefused', client, reason });

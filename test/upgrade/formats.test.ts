@@ -26,7 +26,7 @@ const CODES = {
   'actors/kv/kv-machine.ts': 3,
   'actors/shards/controller-commands.ts': 9,
   'actors/shards/group-commands.ts': 10,
-  'src/redis/store/request.ts': 15,
+  'src/redis/store/request.ts': 16,
   'src/redis/store/reply.ts': 15,
   'src/redis/store/keyspace/keyspace.ts': 7,
 };

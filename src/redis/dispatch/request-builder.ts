@@ -5,6 +5,8 @@
  * `fallback` callbacks run after later commands of the same pipeline have been parsed. They must
  * use the connection state that was captured with the command, never the client's current state.
  */
+
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { stringOf } from '../../../actors/codec/byte-strings.js';
 import type { EventLoop } from '../../support/event-loop.js';
 import { usageReads, usageReply } from '../commands/memory-usage.js';
@@ -84,7 +86,9 @@ export class RequestBuilder {
     const sizeBytes = plainBytes(argv);
     if (sizeBytes > WIDE_LIMITS.commandBytes) return commandTooLong(WIDE_LIMITS);
     const isWide = hasScript || WIDE.has(spec.name) || sizeBytes > LIMITS.commandBytes;
-    const command = { argv, random: this.#randomFor(spec), database: client.database, isWide };
+    const isMetered = hasScript && this.#isMetered;
+    const random = this.#randomFor(spec);
+    const command = { argv, random, database: client.database, isWide, isMetered };
     const mayRunUnderShortage = spec.group === 'scripting' && !isRead && !isLong(argv);
     const shortage = mayRunUnderShortage
       ? exhaustedResource(this.#services, client.lastUsedMs)
@@ -146,7 +150,8 @@ export class RequestBuilder {
       const reply = this.#sendOn(given);
       return Array.isArray(reply) ? all(reply) : reply;
     };
-    const request = encodeTransaction(transaction, this.#loop.random(), client.database, true);
+    const metered = { multi, watch, isMetered: this.#isMetered };
+    const request = encodeTransaction(metered, this.#loop.random(), client.database, true);
     const shard = isSeveral ? 0 : place;
     const options = { request, isRead: false, shard, finish, hasSideEffects, isTransaction: true };
     const hasScripts = multi.some((argv) => this.#mayReachAll(commandOf(argv)));
@@ -185,6 +190,11 @@ export class RequestBuilder {
     if (place !== SEVERAL) return new StoreRequest({ ...options, shard: place });
     const shard = this.#placement.shardOf(keys[0] as Uint8Array);
     return new StoreRequest({ ...options, shard, fallback: () => CROSS_SLOT, isWhole: true });
+  }
+
+  /** See `Request.isMetered`. */
+  get #isMetered(): boolean {
+    return this.#services.clusterVersion() > CLUSTER_VERSION_2;
   }
 
   /** A script can access undeclared keys, so outside cluster mode it may reach any shard. */

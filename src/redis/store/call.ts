@@ -16,6 +16,7 @@ import { type KeyEvents, NO_LISTENERS } from './key-events.js';
 import type { Item } from './keyspace/item.js';
 import type { ErrorReply, Reply } from './reply.js';
 import { type Argv, DATABASES } from './request.js';
+import { type Charge, STEPS_OF_KEY } from './work.js';
 
 export interface CallTimes {
   /** The log's time. Keys that have expired by this time are treated as absent. */
@@ -39,6 +40,8 @@ export interface Place {
   readonly databases: Databases;
   /** The index of the selected database. */
   readonly index: number;
+  /** See `Call.charge`. */
+  readonly charge?: Charge | undefined;
 }
 
 export class Call {
@@ -56,12 +59,17 @@ export class Call {
    */
   readonly random: number;
   readonly limits: SizeLimits;
+  /**
+   * Set if a script has called this command. A command calls it before any work that can be much
+   * larger than its arguments and its reply, and before it changes anything.
+   */
+  readonly charge: Charge | undefined;
   readonly #logMs: number;
   readonly #isLogged: boolean;
   readonly #events: KeyEvents;
   #isOverdue = false;
 
-  constructor(argv: Argv, { databases, index }: Place, times: CallTimes, random: number) {
+  constructor(argv: Argv, { databases, index, charge }: Place, times: CallTimes, random: number) {
     this.argv = argv;
     this.databases = databases;
     this.index = index;
@@ -72,6 +80,7 @@ export class Call {
     this.#isLogged = times.isLogged;
     this.#events = times.events ?? NO_LISTENERS;
     this.random = random;
+    this.charge = charge;
     this.limits = times.limits ?? LIMITS;
   }
 
@@ -138,6 +147,7 @@ export class Call {
   /** Returns the number of keys that have not expired. */
   count(): number {
     const overdue = this.space.overdueCount(this.nowMs);
+    if (overdue > 0) this.charge?.(STEPS_OF_KEY * (this.space.expiringCount + 4 * overdue));
     if (overdue > this.space.overdueCount(this.#logMs)) this.#isOverdue = true;
     return this.space.size - overdue;
   }

@@ -45,9 +45,11 @@ export interface SessionSplit {
 export interface Databases {
   /** True if this covers all shards. */
   readonly isWhole: boolean;
-  /** The number of keys in all databases. `sizeBytes` is their total size. */
+  readonly shardCount: number;
+  /** The number of keys in all databases. */
   readonly size: number;
-  readonly sizeBytes: number;
+  /** Returns a function that measures the total size of the shards that hold these keys. */
+  sizeMeter(keys: Argv): () => number;
   at(index: number): Space;
   /** The hidden database of each shard that stores function libraries (`scripts/libraries.ts`). */
   libraries(): Iterable<Space>;
@@ -71,6 +73,7 @@ const VERSION_FLOOR = PARTS + 1;
 
 export class ShardDatabases implements Databases {
   readonly isWhole = false;
+  readonly shardCount = 1;
   readonly #options: KeyspaceOptions;
   /** Pre-faulted memory for a large value that is being uploaded. */
   readonly warm = new WarmMemory();
@@ -126,6 +129,10 @@ export class ShardDatabases implements Databases {
 
   get size(): number {
     return this.#sum(({ index, size }) => (index === LIBRARIES_DATABASE ? 0 : size));
+  }
+
+  sizeMeter(): () => number {
+    return () => this.sizeBytes;
   }
 
   get sizeBytes(): number {

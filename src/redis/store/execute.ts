@@ -35,12 +35,13 @@ import {
   type Reply,
 } from './reply.js';
 import type { Argv, Request, Transaction } from './request.js';
-import { evaluate, type Scripts } from './scripts/evaluate.js';
+import { evaluate, type ScriptContext, type Scripts } from './scripts/evaluate.js';
 import { effectOnLibraries } from './scripts/function-command.js';
 import { COUNTER_COMMANDS } from './strings/counters.js';
 import { RANGE_COMMANDS } from './strings/ranges.js';
 import { STRING_COMMANDS } from './strings/strings.js';
 import { VERSION_COMMANDS } from './strings/versioned.js';
+import { type Charge, STEPS_OF_PART } from './work.js';
 
 const BY_NAME: Executors = {
   ...STRING_COMMANDS,
@@ -60,12 +61,15 @@ const EXECUTORS: ReadonlyMap<CommandSpec, Executor> = new Map(
 const SESSION = COMMANDS.get('conclave.session');
 const SELECT = COMMANDS.get('select');
 
+type RequestSettings = Pick<Request, 'random' | 'database' | 'shortage' | 'isMetered'>;
+
 export class RequestExecution {
   readonly #databases: Databases;
   readonly #times: CallTimes;
   readonly #random: number;
   readonly #shortage: ErrorReply | undefined;
   readonly #scripts: Scripts | undefined;
+  readonly #isMetered: boolean;
   /** The selected database. `SELECT` inside a transaction or script changes it. */
   #index: number;
   #isOverdue = false;
@@ -75,7 +79,7 @@ export class RequestExecution {
   constructor(
     databases: Databases,
     times: CallTimes,
-    { random = 0, database = 0, shortage }: Pick<Request, 'random' | 'database' | 'shortage'> = {},
+    { random = 0, database = 0, shortage, isMetered = false }: RequestSettings = {},
     scripts?: Scripts,
   ) {
     this.#databases = databases;
@@ -84,6 +88,8 @@ export class RequestExecution {
     this.#shortage = shortage && NO_ROOM[shortage];
     this.#index = database;
     this.#scripts = scripts;
+    // A query is never replayed, so it needs no flag.
+    this.#isMetered = isMetered || !times.isLogged;
   }
 
   /** See `Call.isOverdue`. */
@@ -97,7 +103,7 @@ export class RequestExecution {
   }
 
   /** Executes a command. Bulk strings in the reply are views, valid until the keyspace changes. */
-  run(argv: Argv, draw = 0): Reply {
+  run(argv: Argv, draw = 0, charge?: Charge): Reply {
     const spec = commandOf(argv);
     if (spec === undefined) return unknownCommand(argv);
     if (!hasArity(spec, argv)) return wrongArity(spec.name);
@@ -105,7 +111,7 @@ export class RequestExecution {
     const refusal = tooLong(argv, this.#times.limits);
     if (refusal !== undefined) return refusal;
     // Adding `draw` gives each command of a transaction or script a different random number.
-    const place = { databases: this.#databases, index: this.#index };
+    const place = { databases: this.#databases, index: this.#index, charge };
     const call = new Call(argv, place, this.#times, (this.#random + draw) >>> 0);
     if (spec === SESSION) return this.#once(call, draw);
     if (spec === SELECT) return this.#select(call);
@@ -139,23 +145,25 @@ export class RequestExecution {
       isWriting = true;
       return WRITES;
     };
-    const run = (inner: Argv, count: number): Reply => {
-      return commandOf(inner)?.kind === 'write' ? publish() : this.run(inner, count);
+    const run = (inner: Argv, count: number, charge?: Charge): Reply => {
+      return commandOf(inner)?.kind === 'write' ? publish() : this.run(inner, count, charge);
     };
     const place = { databases: this.#databases, index: this.#index };
     const call = new Call(argv, place, this.#times, this.#random);
     const { unixMicros } = this.#times;
     const scriptContext = { scripts: this.#scripts, shortage: undefined, unixMicros, run, publish };
-    const reply = evaluate(call, spec, { ...scriptContext, steps });
+    const reply = evaluate(call, spec, { ...scriptContext, steps, isMetered: true });
     return isWriting ? null : [reply];
   }
 
   #once(call: Call, draw: number): Reply {
     const split = this.#databases.split(call.argv);
-    if (split === undefined) return executeOnce(call, (inner) => this.run(inner, draw));
+    if (split === undefined)
+      return executeOnce(call, (inner) => this.run(inner, draw, call.charge));
+    call.charge?.(STEPS_OF_PART * split.parts.length);
     const request = { random: this.#random, database: this.#index };
     const replies = split.parts.map(({ databases, argv }) => {
-      return new RequestExecution(databases, this.#times, request).run(argv, draw);
+      return new RequestExecution(databases, this.#times, request).run(argv, draw, call.charge);
     });
     return replies.find(isError) ?? split.join(replies);
   }
@@ -164,11 +172,12 @@ export class RequestExecution {
   #evaluate(call: Call, spec: CommandSpec, draw: number): Reply {
     const { unixMicros, isLogged } = this.#times;
     if (!isLogged && (effectOnLibraries(call.argv, spec) ?? 'reads') !== 'reads') return WRITES;
-    const run = (argv: Argv, count: number): Reply => this.run(argv, draw + count);
+    const run: ScriptContext['run'] = (argv, count, charge) => this.run(argv, draw + count, charge);
     const publish = (publication: Publication) => this.#publish(publication);
     const scriptContext = {
       scripts: this.#scripts,
       shortage: this.#shortage,
+      isMetered: this.#isMetered,
       unixMicros,
       run,
       publish,

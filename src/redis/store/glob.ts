@@ -2,6 +2,7 @@
  * Redis's glob patterns, matched on bytes: `*`, `?`, `[a-z]`, `[^…]` and backslash escapes. The
  * matcher backtracks only to the last star, so it takes O(pattern length × text length).
  */
+import { type Charge, STEPS_OF_MATCH } from './work.js';
 
 const STAR = 0x2a;
 const QUESTION = 0x3f;
@@ -16,7 +17,11 @@ export function isEverything(pattern: Uint8Array): boolean {
   return pattern.length === 1 && pattern[0] === STAR;
 }
 
-export function matches(pattern: Uint8Array, text: Uint8Array): boolean {
+/** The number of pattern bytes that the matcher compares between two charges. */
+const UNCHARGED_MAX = 4096;
+
+export function matches(pattern: Uint8Array, text: Uint8Array, charge?: Charge): boolean {
+  let compared = 0;
   let at = 0;
   let textAt = 0;
   /** The backtracking point: the pattern offset after the last star, and its text offset. */
@@ -24,20 +29,20 @@ export function matches(pattern: Uint8Array, text: Uint8Array): boolean {
   let covered = 0;
   // As in Redis, only an empty pattern matches an empty text.
   if (text.length === 0) return pattern.length === 0;
-  for (;;) {
-    if (textAt === text.length) {
-      while (pattern[at] === STAR) at++;
-      if (at === pattern.length) return true;
-      return false;
-    }
+  while (textAt < text.length) {
     if (pattern[at] === STAR) {
-      while (pattern[at] === STAR) at++;
-      if (at === pattern.length) return true;
+      compared++;
+      if (++at === pattern.length) break;
       starEnd = at;
       covered = textAt;
       continue;
     }
-    const next = at < pattern.length ? matchOne(pattern, at, text[textAt] as number) : -1;
+    const next = at < pattern.length ? matchOne(pattern, at, text[textAt] as number) : ~(at + 1);
+    compared += (next >= 0 ? next : ~next) - at;
+    if (compared > UNCHARGED_MAX) {
+      charge?.(STEPS_OF_MATCH * compared);
+      compared = 0;
+    }
     if (next >= 0) {
       at = next;
       textAt++;
@@ -45,18 +50,27 @@ export function matches(pattern: Uint8Array, text: Uint8Array): boolean {
       covered++;
       textAt = covered;
       at = starEnd;
-    } else return false;
+    } else {
+      charge?.(STEPS_OF_MATCH * compared);
+      return false;
+    }
   }
+  for (; pattern[at] === STAR; at++) compared++;
+  charge?.(STEPS_OF_MATCH * compared);
+  return at === pattern.length;
 }
 
-/** Matches one pattern element against a byte. Returns the next pattern offset, or -1. */
+/**
+ * Matches one pattern element against a byte. Returns the offset after the element, or its bitwise
+ * complement if the byte does not match.
+ */
 function matchOne(pattern: Uint8Array, at: number, byte: number): number {
   const part = pattern[at] as number;
   if (part === QUESTION) return at + 1;
   if (part === OPEN) return matchClass(pattern, at + 1, byte);
   const isEscaped = part === BACKSLASH && at + 1 < pattern.length;
   const literal = isEscaped ? at + 1 : at;
-  return pattern[literal] === byte ? literal + 1 : -1;
+  return pattern[literal] === byte ? literal + 1 : ~(literal + 1);
 }
 
 /** Ranges compare signed bytes, because Redis uses C's `char`, which is signed on x86-64. */
@@ -84,5 +98,6 @@ function matchClass(pattern: Uint8Array, start: number, byte: number): number {
       at++;
     }
   }
-  return isIn === isNegated ? -1 : Math.min(at + 1, end);
+  const next = Math.min(at + 1, end);
+  return isIn === isNegated ? ~next : next;
 }

@@ -28,6 +28,8 @@ export interface Command {
   readonly database?: number;
   /** If true, `WIDE_LIMITS` apply instead of `LIMITS`. */
   readonly isWide?: boolean;
+  /** See `Request.isMetered`. Only a wide command can be metered. */
+  readonly isMetered?: boolean;
   /** The positions and upload IDs of the uploaded arguments, which are empty in `argv`. */
   readonly parted?: readonly Parted[];
 }
@@ -60,6 +62,8 @@ export interface Transaction {
   readonly multi: readonly Argv[];
   /** If any of these keys has changed, nothing is executed and the reply is null. */
   readonly watch: readonly Watched[];
+  /** See `Request.isMetered`. */
+  readonly isMetered?: boolean;
 }
 
 export type Request = (
@@ -83,6 +87,11 @@ export type Request = (
    * because all replicas must make the same decision.
    */
   readonly shortage?: ScarceResource;
+  /**
+   * The commands that a script calls are charged for their work (`work.ts`). The server sets this
+   * from cluster version 3. Without it, scripts have the earlier charges, so that old logs replay.
+   */
+  readonly isMetered?: boolean;
 };
 
 const COMMAND = 0;
@@ -100,6 +109,12 @@ const COMMAND_UNDER_SHORTAGE = 10;
 const TRIAL = 11;
 const WIDE_TRANSACTION = 12;
 const UPLOADED = 13;
+/** A flag in the kind; see `Request.isMetered`. */
+const METERED = 128;
+
+function kindByte(kind: number, isMetered = false): number {
+  return isMetered ? kind | METERED : kind;
+}
 
 /** Encodes a single command, for the log or as a query. */
 export function encodeCommand(argv: Argv, random = 0, database = 0, isWide = false): Uint8Array {
@@ -113,7 +128,8 @@ export function encodeCommand(argv: Argv, random = 0, database = 0, isWide = fal
 export function writeCommand(writer: ByteWriter, command: Command): void {
   const { argv, random, database = 0, isWide = false, parted = [] } = command;
   if (isWide) {
-    writer.u8(WIDE_COMMAND).u32(random).u8(database).u32(parted.length);
+    writer.u8(kindByte(WIDE_COMMAND, command.isMetered)).u32(random);
+    writer.u8(database).u32(parted.length);
     for (const [place, id] of parted) writer.u32(place).bytes(id);
   } else if (database === 0) writer.u8(COMMAND).u32(random);
   else writer.u8(COMMAND_IN).u32(random).u8(database);
@@ -129,10 +145,11 @@ export function commandBytes(command: Omit<Command, 'random'>): number {
 
 /** Encodes a script that runs while memory or disk space is low. */
 export function encodeUnderShortage(
-  { argv, random, database = 0 }: Command,
+  { argv, random, database = 0, isMetered }: Command,
   shortage: ScarceResource,
 ): Uint8Array {
-  const writer = new ByteWriter(7 + argvBytes(argv)).u8(COMMAND_UNDER_SHORTAGE).u32(random);
+  const writer = new ByteWriter(7 + argvBytes(argv));
+  writer.u8(kindByte(COMMAND_UNDER_SHORTAGE, isMetered)).u32(random);
   writer.u8(database).u8(SCARCE_RESOURCES.indexOf(shortage));
   for (const word of argv) writer.bytes(word);
   return writer.finish();
@@ -158,7 +175,7 @@ export function encodePart({ id, length, offset, bytes }: UploadChunk): Uint8Arr
 }
 
 export function encodeTransaction(
-  { multi, watch }: Transaction,
+  { multi, watch, isMetered }: Transaction,
   random = 0,
   database = 0,
   isWide = false,
@@ -169,7 +186,8 @@ export function encodeTransaction(
   for (const [key] of watch) sizeBytes += 12 + numberBytes + key.length;
   for (const argv of multi) sizeBytes += 4 + argvBytes(argv);
   const kind = isWide ? WIDE_TRANSACTION : TRANSACTION_IN;
-  const writer = new ByteWriter(sizeBytes).u8(isOfFirst ? TRANSACTION : kind).u32(random);
+  const writer = new ByteWriter(sizeBytes);
+  writer.u8(kindByte(isOfFirst ? TRANSACTION : kind, isMetered)).u32(random);
   if (!isOfFirst) writer.u8(database);
   writer.u32(watch.length);
   for (const [key, version, of = 0] of watch) {
@@ -209,6 +227,11 @@ export function encodeStatistics(): Uint8Array {
 export function decodeRequest(bytes: Uint8Array): Request {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
+  if (kind < METERED) return readRequest(reader, kind);
+  return Object.assign(readRequest(reader, kind - METERED), { isMetered: true });
+}
+
+function readRequest(reader: ByteReader, kind: number): Request {
   const random = reader.u32();
   switch (kind) {
     case COMMAND:

@@ -138,12 +138,18 @@ export class WholeStore implements Databases {
     return space;
   }
 
+  get shardCount(): number {
+    return this.shards.length;
+  }
+
   get size(): number {
     return this.shards.reduce((sum, { size }) => sum + size, 0);
   }
 
-  get sizeBytes(): number {
-    return this.shards.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  sizeMeter(keys: Argv): () => number {
+    const all = keys.map((key) => this.shards[this.#shardOf(key)] as ShardDatabases);
+    const shards = all.length > 1 ? [...new Set(all)] : all;
+    return () => shards.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
   flush(): void {

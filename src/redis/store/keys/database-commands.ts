@@ -11,16 +11,21 @@ import {
 } from '../errors.js';
 import { EVENT } from '../key-events.js';
 import type { ErrorReply, Reply } from '../reply.js';
+import { DATABASES } from '../request.js';
+import { STEPS_OF_FLUSH, STEPS_OF_KEY, stepsOfKey } from '../work.js';
 import { replace } from './keys.js';
 
-function flush(clear: (call: Call) => void) {
+function flush(isAll: boolean) {
   return (call: Call): Reply => {
     const { length } = call.argv;
     const isPlain = length === 1;
     if (!isPlain && (length > 2 || !['sync', 'async'].includes(call.option(1)))) {
       return SYNTAX_ERROR;
     }
-    clear(call);
+    const flushed = isAll ? call.databases : call.space;
+    const tables = call.databases.shardCount * (isAll ? DATABASES : 1);
+    call.charge?.(STEPS_OF_FLUSH * tables + STEPS_OF_KEY * flushed.size);
+    flushed.flush();
     call.emit(EVENT.flushed, 'flushed', 0);
     return 'OK';
   };
@@ -32,9 +37,17 @@ function swapDatabases(call: Call): Reply {
   if (isNoNumber(b)) return NO_SECOND_DATABASE;
   if (isRefusal(a)) return a;
   if (isRefusal(b)) return b;
+  for (const index of [a, b]) chargeSwap(call, index);
   call.databases.swap(a, b, call.nowMs);
   call.emit(EVENT.flushed, 'flushed', 0);
   return 'OK';
+}
+
+/** A swap hashes every key, to record the version that the key had. */
+function chargeSwap({ charge, databases }: Call, index: number): void {
+  if (charge === undefined) return;
+  charge(STEPS_OF_FLUSH * databases.shardCount);
+  for (const item of databases.at(index).items()) charge(STEPS_OF_KEY + stepsOfKey(item.keyLength));
 }
 
 function isNoNumber(index: number | ErrorReply): boolean {
@@ -84,6 +97,6 @@ export const DATABASE_COMMANDS: Executors = {
   copy,
   move,
   swapdb: swapDatabases,
-  flushdb: flush((call) => call.space.flush()),
-  flushall: flush((call) => call.databases.flush()),
+  flushdb: flush(false),
+  flushall: flush(true),
 };

@@ -11,11 +11,13 @@ import {
 import { EVENT } from '../key-events.js';
 import { NEVER } from '../keyspace/item.js';
 import type { ErrorReply, Reply } from '../reply.js';
-import { dumpOf, valueIn } from './dump-format.js';
+import { claimedLengthOf, dumpOf, valueIn } from './dump-format.js';
 
 function dump(call: Call): Reply {
   const item = call.find(1);
-  return item === undefined ? null : dumpOf(item.value);
+  if (item === undefined) return null;
+  call.charge?.(item.length);
+  return dumpOf(item.value);
 }
 
 interface Options {
@@ -54,7 +56,10 @@ function restore(call: Call): Reply {
   const given = call.integer(2);
   if (isRefusal(given)) return given;
   if (given < 0) return invalidValue('TTL', 'must be >= 0');
-  const value = valueIn(call.word(3), call.limits.valueBytes);
+  const payload = call.word(3);
+  // The checksum and the decompression each take about one step per byte.
+  call.charge?.(payload.length + Math.min(claimedLengthOf(payload), call.limits.valueBytes));
+  const value = valueIn(payload, call.limits.valueBytes);
   if (value === 'damaged') return DAMAGED_DUMP;
   if (value === 'bad') return BAD_DUMP;
   if (value === 'tooLong') return valueTooLong(call.limits);

@@ -6,6 +6,7 @@ import { isEverything, matches } from '../glob.js';
 import { type Item, TYPE_NAMES } from '../keyspace/item.js';
 import type { ErrorReply, Reply } from '../reply.js';
 import { SLOTS, slotOf } from '../slots.js';
+import { STEPS_OF_KEY } from '../work.js';
 
 /** The default and the maximum number of keys that one `SCAN` call examines. */
 const SCAN_COUNT = 10;
@@ -14,12 +15,17 @@ const SCAN_COUNT_MAX = 10_000;
 function keys(call: Call): Reply {
   const pattern = call.word(1);
   const isAll = isEverything(pattern);
-  return found(call, call.space.items(), (item) => isAll || matches(pattern, item.key));
+  return found(
+    call,
+    call.space.items(),
+    (item) => isAll || matches(pattern, item.key, call.charge),
+  );
 }
 
 function found(call: Call, items: Iterable<Item>, isMeant: (item: Item) => boolean): Reply[] {
   const names: Reply[] = [];
   for (const item of items) {
+    call.charge?.(STEPS_OF_KEY);
     if (isMeant(item) && call.isLive(item)) names.push(item.key);
   }
   return names;
@@ -27,6 +33,7 @@ function found(call: Call, items: Iterable<Item>, isMeant: (item: Item) => boole
 
 function randomKey(call: Call): Reply {
   for (const item of call.space.itemsFrom(call.random)) {
+    call.charge?.(STEPS_OF_KEY);
     if (call.isLive(item)) return item.key;
   }
   return null;
@@ -54,13 +61,14 @@ function scan(call: Call): Reply {
   for (const item of call.space.scan(cursor)) {
     if (left-- === 0) return [bytesOf(String(call.space.cursorAt(last as Item))), names];
     last = item;
-    if (isScanned(item, options) && call.isLive(item)) names.push(item.key);
+    call.charge?.(STEPS_OF_KEY);
+    if (isScanned(call, item, options) && call.isLive(item)) names.push(item.key);
   }
   return [bytesOf('0'), names];
 }
 
-function isScanned({ key, type: own }: Item, { pattern, type }: Scan): boolean {
-  if (pattern !== undefined && !matches(pattern, key)) return false;
+function isScanned(call: Call, { key, type: own }: Item, { pattern, type }: Scan): boolean {
+  if (pattern !== undefined && !matches(pattern, key, call.charge)) return false;
   return type === undefined || type === TYPE_NAMES[own];
 }
 

@@ -19,6 +19,7 @@ import { NO_FUNCTION, wrongArity } from '../errors.js';
 import type { ErrorReply, Publication, Reply } from '../reply.js';
 import type { Argv } from '../request.js';
 import { shardOf, slotOf } from '../slots.js';
+import { type Charge, STEPS_OF_KEY, stepsOfArguments } from '../work.js';
 import type { ScriptEngine } from './engine.js';
 import { executeFunctionCommand } from './function-command.js';
 import { Libraries } from './libraries.js';
@@ -41,10 +42,12 @@ export interface ScriptContext {
   readonly shortage: ErrorReply | undefined;
   /** See `ScriptRun.steps`. */
   readonly steps?: number | undefined;
+  /** See `Request.isMetered`. */
+  readonly isMetered: boolean;
   /** Buffers a published message. Returns an error if the script has published too much. */
   readonly publish: (publication: Publication) => ErrorReply | undefined;
   /** Executes a command. `count` differs for each call, which varies the random number. */
-  readonly run: (argv: Argv, count: number) => Reply;
+  readonly run: (argv: Argv, count: number, charge?: Charge) => Reply;
 }
 
 const refusal = (words: string): ErrorReply => ({ error: words });
@@ -73,9 +76,6 @@ const WORDS_BEFORE_KEYS = 3;
 const BLOCKING = /^b(lpop|rpop|rpoplpush|lmove|zpopmin|zpopmax)$/i;
 
 const PUBLISHES = new Set(['publish', 'spublish']);
-
-/** The cost per key of a command that visits all keys. */
-const STEPS_OF_KEY = 20;
 
 /** Commands that may copy the value of their first key without growing the store. */
 const COPYING = /^(copy|move|rename|renamenx|p?expire(at)?|persist)$/;
@@ -150,18 +150,33 @@ class KeyspaceCalls implements ScriptCalls {
     if (PUBLISHES.has(spec.name)) return this.#publish(spec, argv, caller);
     if (spec.kind !== 'read' && spec.kind !== 'write') return this.#answer(spec, argv);
     if (spec.kind === 'write' && caller.isReading) return NO_WRITES;
+    const { isMetered } = this.#scriptContext;
+    if (isMetered) caller.charge(stepsOfArguments(spec, argv, this.#databases.shardCount));
     if (!this.#isHere(spec, argv)) return OTHER_SHARD;
     // As in Redis, a script that has already written is not stopped halfway.
     const shortage = this.#hasWritten ? undefined : caller.shortage;
     if (shortage !== undefined && inner?.flags.includes('denyoom')) return shortage;
     if (spec.kind === 'write') this.#hasWritten = true;
-    // A command without key arguments may visit all keys.
-    if (spec.firstKey === 0) caller.charge(STEPS_OF_KEY * this.#databases.size);
-    if (spec.kind === 'read') return this.#scriptContext.run(argv, ++this.#count);
+    // Entries from before cluster version 3 assume that a command without keys visits all keys.
+    if (!isMetered && spec.firstKey === 0) caller.charge(STEPS_OF_KEY * this.#databases.size);
     if (COPIERS.has(inner ?? spec)) this.#chargeCopy(keysOf(argv, spec)[0], caller);
-    const { sizeBytes } = this.#databases;
-    const reply = this.#scriptContext.run(argv, ++this.#count);
-    caller.charge(Math.max(0, this.#databases.sizeBytes - sizeBytes));
+    return this.#run(spec, argv, caller);
+  }
+
+  /** Runs a command. It costs its work or the bytes that it adds, whichever is more. */
+  #run(spec: CommandSpec, argv: Argv, caller: Caller): Reply {
+    let charged = 0;
+    const charge: Charge = (steps) => {
+      charged += steps;
+      caller.charge(steps);
+    };
+    const { run, isMetered } = this.#scriptContext;
+    const meter = isMetered ? charge : undefined;
+    if (spec.kind === 'read') return run(argv, ++this.#count, meter);
+    const measure = this.#databases.sizeMeter(keysOf(argv, spec));
+    const sizeBytes = measure();
+    const reply = run(argv, ++this.#count, meter);
+    caller.charge(Math.max(0, measure() - sizeBytes - charged));
     return reply;
   }
 

@@ -6,8 +6,10 @@ import { addIntegers, INT64_MIN, type Integer, parseInteger, smallest } from '..
 import { EVENT } from '../key-events.js';
 import { type Item, NEVER } from '../keyspace/item.js';
 import type { Reply } from '../reply.js';
+import { STEPS_OF_DIGIT } from '../work.js';
 import {
   addLongDoubles,
+  digitsOf,
   formatLongDouble,
   parseLongDouble,
   TEXT_LENGTH_MAX,
@@ -38,8 +40,9 @@ function decrBy(call: Call): Reply {
 function incrByFloat(call: Call): Reply {
   const item = call.find(1);
   if (Math.max(item?.length ?? 0, call.word(2).length) >= TEXT_LENGTH_MAX) return NOT_A_FLOAT;
-  const before = parseLongDouble(item === undefined ? '0' : stringOf(item.value));
-  const amount = parseLongDouble(stringOf(call.word(2)));
+  const [stored, given] = [item === undefined ? '0' : stringOf(item.value), stringOf(call.word(2))];
+  call.charge?.(STEPS_OF_DIGIT * (digitsOf(stored) + digitsOf(given)));
+  const [before, amount] = [parseLongDouble(stored), parseLongDouble(given)];
   if (before === undefined || amount === undefined) return NOT_A_FLOAT;
   if (before === 'infinite' || amount === 'infinite') return NOT_FINITE;
   const sum = addLongDoubles(before, amount);

@@ -44,6 +44,12 @@ export function parseLongDouble(text: string): LongDouble | 'infinite' | undefin
   return sign === '-' ? { ...value, mantissa: -value.mantissa } : value;
 }
 
+/** An upper bound on the digits of a number when it is written without an exponent. */
+export function digitsOf(text: string): number {
+  const [, power = '0'] = /[ep][+-]?(\d+)$/i.exec(text) ?? [];
+  return text.length + Math.min(Number(power), DECIMAL_EXPONENT_MAX);
+}
+
 /** Returns undefined if the sum overflows. */
 export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undefined {
   const exponent = Math.min(a.exponent, b.exponent);

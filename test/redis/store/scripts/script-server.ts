@@ -1,9 +1,14 @@
 /** An in-process keyspace that executes scripts. */
 
+import { ByteWriter } from '../../../../actors/codec/bytes.js';
 import { scriptEngine } from '../../../../src/redis/script-engine.js';
 import type { RedisMachineOptions } from '../../../../src/redis/store/redis-machine.js';
 import { decodeReply, isError, type Reply } from '../../../../src/redis/store/reply.js';
-import { encodeCommand, encodeTransaction } from '../../../../src/redis/store/request.js';
+import {
+  encodeCommand,
+  encodeTransaction,
+  writeCommand,
+} from '../../../../src/redis/store/request.js';
 import { SingleRequestMachine } from '../../../../src/sim/scenarios/redis/single-request-machine.js';
 
 const latin1 = (text: string): Uint8Array => Buffer.from(text, 'latin1');
@@ -39,6 +44,14 @@ export class ScriptServer {
 
   eval(script: string, keys: readonly string[] = [], args: readonly string[] = []): unknown {
     return this.do(['EVAL', script, String(keys.length), ...keys, ...args]);
+  }
+
+  /** Runs a script as the server sends it from cluster version 3. */
+  metered(script: string, ...args: Uint8Array[]): unknown {
+    const argv = [...['EVAL', script, '0'].map(latin1), ...args];
+    const writer = new ByteWriter();
+    writeCommand(writer, { argv, random: 1, isWide: true, isMetered: true });
+    return this.#apply(writer.finish());
   }
 
   /** As a query. */

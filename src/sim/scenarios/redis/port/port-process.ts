@@ -2,6 +2,7 @@
  * Runs the Redis front end in the simulator, between client sockets and replicas. Only this file
  * knows the front end's internals; the other files check bytes.
  */
+import { CLUSTER_VERSION } from '../../../../../actors/cluster-version.js';
 import type { Micros } from '../../../../../actors/ports.js';
 import { CONNECTION_COMMANDS } from '../../../../redis/commands/connection-commands.js';
 import { Settings } from '../../../../redis/commands/settings.js';
@@ -188,6 +189,7 @@ function servicesOf(
     scripts: new ScriptTexts(),
     shards,
     cluster: undefined,
+    clusterVersion: () => CLUSTER_VERSION,
     announced: { host: undefined, port: 0 },
     port: 6380,
     isPassword: () => false,
