@@ -52,7 +52,9 @@ test('a clone works after npm ci', { timeout: 0 }, async (t) => {
 });
 
 test('a tarball works', { timeout: 0 }, async (t) => {
-  await useEverything(t, await installTarball(clone, tarball));
+  const installation = await installTarball(clone, tarball);
+  await useEverything(t, installation);
+  await t.resolves(run(tarball, installation.entry, 'demo'));
 });
 
 test('a git URL works', { timeout: 0 }, async (t) => {

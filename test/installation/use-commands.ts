@@ -21,7 +21,6 @@ const OFFLINE = [
   'charts raft',
   'proof --scenario exactly-once --quick',
   'bench step --quick --runs 1 --option events=1000',
-  'demo',
 ];
 
 type Command = (line: string) => Promise<void>;
@@ -49,6 +48,8 @@ export async function useCommands(t: Test, entry: string, cwd: string): Promise<
   await whileRunning('viz --port 0 --no-open', { entry, cwd }, async (line) => {
     t.match(await textAt(/http:\S+/.exec(line)?.[0] as string), /<html/, 'the port of viz');
   });
+  // The whole demo takes 15 s, so only the test of the tarball lets it finish.
+  await whileRunning('demo', { entry, cwd }, async () => void unused.delete('demo'));
   t.same([...unused], [], 'every command has run');
 }
 
