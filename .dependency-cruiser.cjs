@@ -7,7 +7,7 @@
 const PURE =
   '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz|redis/(store|lua)))/|^src/bootstrap/introduction[.]';
 const NOT_PURE =
-  '^src/(checker/public[.]|router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|sync-thread|sync-worker|write-behind)[.])';
+  '^src/(checker/public[.]|router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|sync-thread|sync-worker|write-behind)[.])';
 
 /**
  * The way of a request through the Redis port, which the simulator runs as it is. Its types may name

@@ -77,6 +77,8 @@ export interface BenchRequest {
 export interface BenchOutput {
   /** Writes text to standard output. */
   readonly write: (text: string) => void;
+  /** Writes the HTML report. Default: `writeFileSync`. */
+  readonly writeFile?: (file: string, text: string) => void;
   /** The text width. Default 100. */
   readonly columns?: number;
   /** Logs the current step. */
@@ -111,7 +113,7 @@ export async function bench(
   const columns = columnsOf(output);
   const jobs = plan(request, isOverview, output, all);
   const earlier = compare === undefined ? undefined : readEarlier(compare, jobs, output);
-  if (html !== undefined) writeReport(html, undefined);
+  if (html !== undefined) checkReport(html);
   const benchmarks: BenchmarkReport[] = [];
   const document = { ...(await describeRun(output)), benchmarks };
   const print = (text: string): void => (json ? undefined : output.write(`${text}\n`));
@@ -135,7 +137,7 @@ export async function bench(
     // After a failure, save the earlier results, which may have taken an hour.
     if (benchmarks.length > 0 && json) output.write(`${JSON.stringify(document, null, 2)}\n`);
     if (benchmarks.length > 0 && html !== undefined) {
-      writeReport(html, document);
+      (output.writeFile ?? writeFileSync)(html, htmlReport(document));
       print(`\n${hanging('', `Report with charts: ${html}`, columns)}`);
     }
   }
@@ -319,12 +321,11 @@ async function runWithProgress({ benchmark, settings }: Job, output: BenchOutput
   }
 }
 
-/** Writes the HTML report. Without a document, only checks that the file can be written. */
-function writeReport(file: string, document: BenchmarkDocument | undefined): void {
+/** Checks that the HTML report can be written, so that a bad path does not waste the run. */
+function checkReport(file: string): void {
   try {
-    if (document !== undefined) writeFileSync(file, htmlReport(document));
-    else if (existsSync(file) && statSync(file).isDirectory()) throw new Error('it is a directory');
-    else accessSync(existsSync(file) ? file : dirname(file), constants.W_OK);
+    if (existsSync(file) && statSync(file).isDirectory()) throw new Error('it is a directory');
+    accessSync(existsSync(file) ? file : dirname(file), constants.W_OK);
   } catch (cause) {
     const message = `the report '${file}' cannot be written: ${messageOf(cause)}`;
     throw new ConclaveError('OUTPUT', `${message}. Choose another file with --html.`, { cause });

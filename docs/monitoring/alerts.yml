@@ -63,7 +63,7 @@ groups:
           summary: "The p99 fsync latency of {{ $labels.replica }} is above 250 ms."
       - alert: ConclaveCommandsFailing
         expr: >-
-          sum without (code) (rate(conclave_command_errors_total{code=~"TIMEOUT|TRYAGAIN|CLUSTERDOWN|OOM|DISKFULL"}[5m]))
+          sum without (code) (rate(conclave_command_errors_total{code=~"TIMEOUT|TRYAGAIN|CLUSTERDOWN|OOM|DISKFULL|MEMORY_FULL|DISK_FULL"}[5m]))
           > 0.01 * sum without (command) (rate(conclave_commands_total[5m]))
         for: 5m
         labels: { severity: critical }

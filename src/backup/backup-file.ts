@@ -10,7 +10,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { PassThrough, pipeline } from 'node:stream';
 import type { Watermarks } from '../../actors/rsm/backup-protocol.js';
 import { interrupted, onAbort } from '../support/aborted.js';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { ConclaveError, messageWithRemedy } from '../support/errors.js';
 import { nextTurn } from '../support/timers.js';
 
 /** "CONCBAK" and a non-ASCII byte, which a transfer in text mode would alter. */
@@ -259,7 +259,7 @@ export class BackupReader {
 }
 
 function unreadable(name: string, cause: unknown): ConclaveError {
-  return new ConclaveError('INPUT', `cannot read ${name}: ${messageOf(cause)}`, { cause });
+  return new ConclaveError('INPUT', `cannot read ${name}: ${messageWithRemedy(cause)}`, { cause });
 }
 
 /** Passes a stream's bytes on, and checks them. Throws the errors of `verifyFile`. */

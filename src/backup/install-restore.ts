@@ -17,49 +17,62 @@ import { openDiskLog, openDiskSnapshots } from '../storage/disk-log.js';
 import { PRIVATE_DIRECTORY } from '../storage/file-modes.js';
 import { removeTree } from '../storage/held-files.js';
 import { makeDirectories } from '../storage/make-directories.js';
+import { interrupted } from '../support/aborted.js';
+import { performance, setImmediate } from '../support/timers.js';
 import { BackupReader, USER_CONTENT, type VerifiedBackup } from './backup-file.js';
 import { BACKUP_FILE, type PendingRestore, removePendingRestore } from './pending-restore.js';
 
-/** No client waits for the disk yet, so the snapshots are synced rarely. */
-const SYNC_BYTES = 16 * 1024 * 1024;
+/** A sync blocks the main thread, so this bounds the delay of a health check. */
+const SYNC_BYTES = 4 * 1024 * 1024;
+/** The main thread serves health checks and signals after each period of this length. */
+const SLICE_MS = 10;
 
 /** The data groups of the new store. */
 export interface NewStore {
-  readonly isSharded: boolean;
-  readonly groups: readonly { readonly gid: GroupId; readonly founders: readonly string[] }[];
+  /** Only a sharded store has a controller. */
+  readonly controllers?: readonly string[];
+  readonly groups: readonly { readonly gid?: GroupId; readonly founders: readonly string[] }[];
   readonly isHere: (node: string) => boolean;
 }
 
 /**
  * This process must hold the directory's lock. After a crash, the next start repeats this function.
- * Throws `STORAGE` and the errors of `BackupReader`.
+ * Rejects with `STORAGE`, `INTERRUPTED` and the errors of `BackupReader`.
  */
-export function installRestore(dataDir: string, restore: PendingRestore, store: NewStore): void {
+export async function installRestore(
+  dataDir: string,
+  restore: PendingRestore,
+  store: NewStore,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  let sliceEndMs = 0;
+  for (const _ of installSteps(dataDir, restore, store)) {
+    if (performance.now() < sliceEndMs) continue;
+    await new Promise((resolve) => setImmediate(resolve));
+    if (signal?.aborted) throw interrupted('the start was aborted', signal);
+    sliceEndMs = performance.now() + SLICE_MS;
+  }
+}
+
+function* installSteps(dataDir: string, restore: PendingRestore, store: NewStore): Generator<void> {
   const reader = new BackupReader(join(dataDir, BACKUP_FILE));
   try {
-    const backup = completed(reader.verify());
+    const backup = yield* reader.verify();
     function* shardOf(shard: number): Generator<Uint8Array> {
       yield restoredHead(restore.versionFloor);
       yield* reader.shardAt(backup.offsets[shard] as number);
     }
     // A user's state machine may use the log index as a fencing token.
     const index = restore.content === USER_CONTENT ? restore.versionFloor : 1;
-    for (const { gid, founders } of store.groups) {
+    for (const { gid = 1, founders } of store.groups) {
       const directories = founders.filter(store.isHere).map((node) => actorPath(dataDir, node));
-      const snapshot = store.isSharded ? groupSnapshot(backup, store, gid, shardOf) : shardOf(0);
-      if (directories.length > 0) writeReplicas(directories, { index, founders }, snapshot);
+      const snapshot = store.controllers ? groupSnapshot(backup, store, gid, shardOf) : shardOf(0);
+      if (directories.length > 0) yield* writeReplicas(directories, { index, founders }, snapshot);
     }
   } finally {
     reader.close();
   }
   removePendingRestore(dataDir);
-}
-
-function completed<T>(steps: Iterator<void, T>): T {
-  for (;;) {
-    const step = steps.next();
-    if (step.done === true) return step.value;
-  }
 }
 
 /**
@@ -73,7 +86,7 @@ function* groupSnapshot(
   shardOf: (shard: number) => Iterable<Uint8Array>,
 ): Generator<Uint8Array> {
   const empty = emptyConfiguration(header.shards);
-  const specs = groups.map((it) => ({ gid: it.gid, servers: it.founders, weight: 1 }));
+  const specs = groups.map((it) => ({ gid: it.gid ?? 1, servers: it.founders, weight: 1 }));
   const slots = rebalance(empty.owners, specs).map((owner, shard) => {
     if (owner !== gid) return { state: ABSENT, staged: [], content: undefined };
     const state = { ...ABSENT, value: 'serving' } as const;
@@ -83,21 +96,24 @@ function* groupSnapshot(
   yield* writeGroupSnapshot(empty, empty, slots);
 }
 
-function writeReplicas(
+function* writeReplicas(
   directories: readonly string[],
   { index, founders }: { readonly index: number; readonly founders: readonly string[] },
   snapshot: Iterable<Uint8Array>,
-): void {
+): Generator<void> {
   const replicas = directories.map((directory) => {
     removeTree(directory);
     makeDirectories(directory, (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
     return { directory, writer: openDiskSnapshots(directory, false, SYNC_BYTES).create() };
   });
+  let isWritten = false;
   try {
-    for (const piece of snapshot) for (const { writer } of replicas) writer.append(piece);
-  } catch (error) {
-    for (const { writer } of replicas) writer.discard();
-    throw error;
+    for (const piece of snapshot) {
+      for (const { writer } of replicas) yield writer.append(piece);
+    }
+    isWritten = true;
+  } finally {
+    if (!isWritten) for (const { writer } of replicas) writer.discard();
   }
   const configuration = simpleConfiguration({ voters: founders, learners: [] });
   for (const { directory, writer } of replicas) {
@@ -108,5 +124,6 @@ function writeReplicas(
     } finally {
       log.close();
     }
+    yield;
   }
 }

@@ -49,6 +49,14 @@ export function newRestore({ header, info }: VerifiedBackup): PendingRestore {
   return { version: VERSION, content, shards, isSharded, sizeBytes, checksum, versionFloor };
 }
 
+/**
+ * Raises the floor to the present, when the store first starts. A restored directory may wait for
+ * months as a standby, while a store that was restored after it issues higher tokens.
+ */
+export function withCurrentFloor(restore: PendingRestore): PendingRestore {
+  return { ...restore, versionFloor: Math.max(restore.versionFloor, 1000 * Math.ceil(unixMs())) };
+}
+
 function latestMsOf({ createdMs, unixMicros }: BackupHeader): number {
   return Math.max(createdMs, unixMicros / 1000);
 }

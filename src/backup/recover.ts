@@ -2,8 +2,8 @@
  * `recover()`, which `conclave recover` calls. It reads a stopped server's replicas, writes their
  * state as a backup, moves the old files aside, and leaves the backup as a pending restore.
  */
-import { copyFileSync, existsSync, readdirSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { copyFileSync, existsSync, readdirSync, statSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
 import { syncDirectory } from '../storage/atomic-file.js';
 import {
   ACTORS,
@@ -12,13 +12,13 @@ import {
   VERSION_FILE,
   writeVersion,
 } from '../storage/data-directory.js';
-import { PRIVATE_DIRECTORY } from '../storage/file-modes.js';
+import { giveToOwner, PRIVATE_DIRECTORY } from '../storage/file-modes.js';
 import { renameFile } from '../storage/held-files.js';
 import { LAYOUT_FILES } from '../storage/layout-file.js';
 import { makeDirectories } from '../storage/make-directories.js';
 import { holdDirectory } from '../storage/process-lock.js';
 import { type Abortable, interrupted, signalOf } from '../support/aborted.js';
-import { ConclaveError, hasCode, messageOf, usage } from '../support/errors.js';
+import { ConclaveError, hasCode, storageError, usage } from '../support/errors.js';
 import { refuseMisspelt } from '../support/misspelt.js';
 import { unixMs } from '../support/timers.js';
 import { type VerifiedBackup, verifyFile } from './backup-file.js';
@@ -26,6 +26,7 @@ import {
   BACKUP_FILE,
   isInterrupted,
   newRestore,
+  RESTORE_FILE,
   removeLeftovers,
   writePendingRestore,
 } from './pending-restore.js';
@@ -86,10 +87,11 @@ export async function recover(options: RecoverOptions): Promise<RecoveryResult> 
   if (typeof dataDir !== 'string' || (typeof confirm === 'function') === (output !== undefined)) {
     throw usage('recover() needs dataDir, and either the function confirm or an output');
   }
-  if (!existsSync(join(dataDir, VERSION_FILE))) throw noStore(dataDir);
   const signal = signalOf(options);
   let release = (): void => {};
   try {
+    // Unlike `existsSync`, this throws if the directory cannot be read.
+    if (!statSync(join(dataDir, VERSION_FILE), { throwIfNoEntry: false })) throw noStore(dataDir);
     release = await holdDirectory(resolve(dataDir));
     supportedVersionOf(dataDir);
     return await recoverLocked(options, signal);
@@ -99,9 +101,7 @@ export async function recover(options: RecoverOptions): Promise<RecoveryResult> 
       const message = `a running server uses ${dataDir}: stop it, because recovery works offline`;
       throw new ConclaveError('DATA_LOCKED', message, { cause });
     }
-    if (cause instanceof ConclaveError) throw cause;
-    const message = `cannot recover ${dataDir}: ${messageOf(cause)}; fix that and repeat it`;
-    throw new ConclaveError('STORAGE', message, { cause });
+    throw storageError(`cannot recover ${dataDir}`, cause);
   } finally {
     release();
   }
@@ -160,6 +160,8 @@ function finish(dataDir: string, backup: VerifiedBackup): string {
   syncDirectory(kept);
   syncDirectory(dataDir);
   writePendingRestore(dataDir, newRestore(backup));
+  const created = [basename(kept), join(basename(kept), VERSION_FILE), BACKUP_FILE, RESTORE_FILE];
+  giveToOwner(dataDir, [...created, VERSION_FILE]);
   return kept;
 }
 

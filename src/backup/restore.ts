@@ -3,10 +3,18 @@ import { createReadStream, existsSync, readdirSync, rmdirSync, statSync } from '
 import { join } from 'node:path';
 import { writeFileAtomic } from '../storage/atomic-file.js';
 import { ACTORS, DataDirectory, isUnusedEntry, VERSION_FILE } from '../storage/data-directory.js';
-import { PRIVATE_FILE } from '../storage/file-modes.js';
+import { giveToOwner, PRIVATE_FILE } from '../storage/file-modes.js';
 import { removeTree } from '../storage/held-files.js';
 import { type Abortable, interrupted, signalOf } from '../support/aborted.js';
-import { ConclaveError, codeOf, hasCode, messageOf, usage } from '../support/errors.js';
+import {
+  ConclaveError,
+  codeOf,
+  environmentCodeOf,
+  hasCode,
+  messageOf,
+  storageError,
+  usage,
+} from '../support/errors.js';
 import { refuseMisspelt } from '../support/misspelt.js';
 import { type BackupInfo, type VerifiedBackup, verifyFile, verifyStream } from './backup-file.js';
 import {
@@ -14,6 +22,7 @@ import {
   clockWarnings,
   isInterrupted,
   newRestore,
+  RESTORE_FILE,
   removeLeftovers,
   writePendingRestore,
 } from './pending-restore.js';
@@ -114,6 +123,7 @@ async function savePending(
     writeFileAtomic(target, [], PRIVATE_FILE);
     const backup = await saveToFile(bytes, target, { signal });
     writePendingRestore(dataDir, newRestore(backup));
+    giveToOwner(dataDir, [VERSION_FILE, ACTORS, BACKUP_FILE, RESTORE_FILE]);
     return backup;
   } catch (error) {
     // A stream can be read only once, so its corruption is found only while it is being saved.
@@ -138,6 +148,7 @@ function assertUnused(dataDir: string): void {
     names = readdirSync(dataDir);
   } catch (cause) {
     if (codeOf(cause) === 'ENOENT') return;
+    if (environmentCodeOf(cause)) throw storageError(`cannot restore into ${dataDir}`, cause);
     throw usage(`cannot restore into ${dataDir}: ${messageOf(cause)}; use another directory`);
   }
   const isLeftover = (name: string) => name === BACKUP_FILE && isInterrupted(dataDir);

@@ -7,6 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { syncDirectory, TEMPORARY_SUFFIX } from '../storage/atomic-file.js';
 import { PRIVATE_FILE } from '../storage/file-modes.js';
 import { removeFile, renameFile } from '../storage/held-files.js';
+import { isPlainFile } from '../storage/plain-file.js';
 import { interrupted } from '../support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import {
@@ -39,8 +40,7 @@ export async function saveBackup(
     if (!isPath) return await saveToStream(bytes, destination, signal);
     const found = statSync(destination, { throwIfNoEntry: false });
     if (found?.isDirectory()) throw new Error('it is a directory; give the path of a file');
-    // A rename would replace a device or a named pipe instead of writing to it.
-    if (found?.isFile() === false) {
+    if (!isPlainFile(destination)) {
       return await saveToStream(bytes, createWriteStream(destination), signal);
     }
     if (!existsSync(dirname(destination))) throw new Error('its directory does not exist');

@@ -2,7 +2,7 @@
  * Reads the data directory of a stopped server into memory, and reports which data it lacks. The
  * result can be written as a backup.
  */
-import { existsSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { DurableMachine } from '../../actors/durable/durable-machine.js';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import { newestCopies } from '../../actors/rsm/backup-protocol.js';
@@ -20,7 +20,13 @@ import { loadStateMachine, PlainMachine } from '../rsm/plain-machine.js';
 import { readStoreLayout } from '../shards/sharded-layout.js';
 import { actorPath } from '../storage/data-directory.js';
 import { hasLayout } from '../storage/layout-file.js';
-import { ConclaveError, messageOf, usage } from '../support/errors.js';
+import {
+  ConclaveError,
+  environmentCodeOf,
+  messageOf,
+  storageError,
+  usage,
+} from '../support/errors.js';
 import { unixMs } from '../support/timers.js';
 import { moduleUrl } from '../support/user-module.js';
 import {
@@ -207,12 +213,15 @@ function replayBest(
     try {
       return [run()];
     } catch (error) {
+      // Only a failing disk makes a replica unusable. Skipping it otherwise would lose data.
+      const isRepairable = (environmentCodeOf(error) ?? 'EIO') !== 'EIO';
+      if (isRepairable) throw storageError(`replica ${node} cannot be read`, error);
       warnings.push(`Replica ${node} is unusable: ${messageOf(error)}`);
       return [];
     }
   };
   const stored = nodes
-    .filter((node) => existsSync(actorPath(dataDir, node)))
+    .filter((node) => statSync(actorPath(dataDir, node), { throwIfNoEntry: false }) !== undefined)
     .flatMap((node) =>
       attempt(node, () => ({ node, disk: new StoppedReplica(actorPath(dataDir, node)) })),
     );

@@ -42,6 +42,8 @@ import { type BackupDestination, saveBackup } from './save-backup.js';
 const QUERY_MS = 2_000;
 /** A backup fails when the controller or a group has not answered for this long. */
 const UNAVAILABLE_MS = 30_000;
+/** A backup fails sooner if most replicas of a group are known to be down for this long. */
+const NO_MAJORITY_MS = 3_000;
 /** The captures that are not being read are renewed at this interval. */
 const KEEP_ALIVE_MS = 10_000;
 /** A backup starts again when a leader changes. It fails after this many attempts. */
@@ -52,6 +54,8 @@ const BACKOFF_MS = 100;
 export interface BackupSubject {
   readonly description: Pick<BackupHeader, 'content' | 'shards' | 'isSharded'>;
   isClosed(): boolean;
+  /** Names a group that has too few running and reachable replicas to elect a leader. */
+  whyNoMajority(): string | undefined;
   report(event: LogEvent): void;
   /** The groups that may hold shards. Undefined if the controller did not answer in time. */
   groups(): Promise<readonly SubjectGroup[] | undefined>;
@@ -74,6 +78,14 @@ const CLIENTS = new WeakMap<Replicas, Asker>();
 export function subjectOf(replicas: Replicas, sharded: ShardedSystem | undefined): BackupSubject {
   const isClosed = () => replicas.operator.isClosed;
   const report = (event: LogEvent) => replicas.health.report(event);
+  const whyNoMajority = (): string | undefined => {
+    const down = (nodes: readonly string[]) => nodes.filter(replicas.isDead);
+    const voters = replicas.layout.voters.find(
+      (it) => 2 * down(it).length >= Math.max(1, it.length),
+    );
+    return voters && `a group has no majority without ${down(voters).join(', ')}`;
+  };
+  const common = { isClosed, report, whyNoMajority };
   if (sharded === undefined) {
     const { content } = replicas.layout as SingleGroupLayout;
     const client = (): Asker => {
@@ -81,7 +93,7 @@ export function subjectOf(replicas: Replicas, sharded: ShardedSystem | undefined
       return CLIENTS.get(replicas) as Asker;
     };
     const groups = async () => [{ gid: 1, generation: '', client }];
-    return { description: { content, shards: 1, isSharded: false }, isClosed, report, groups };
+    return { description: { content, shards: 1, isSharded: false }, ...common, groups };
   }
   const { placement, progress } = sharded;
   const clientOf = (gid: number, generation: string): Asker | undefined => {
@@ -98,7 +110,7 @@ export function subjectOf(replicas: Replicas, sharded: ShardedSystem | undefined
       });
   };
   const { content, shards } = placement.current;
-  return { description: { content, shards, isSharded: true }, isClosed, report, groups };
+  return { description: { content, shards, isSharded: true }, ...common, groups };
 }
 
 /** The `backup` method of every kind of store. */
@@ -253,22 +265,28 @@ class Attempt {
   }
 
   async #untilAnswered<T>(title: string, ask: () => Promise<T | undefined>): Promise<T> {
-    const endMs = performance.now() + UNAVAILABLE_MS;
-    while (performance.now() < endMs) {
+    const startedMs = performance.now();
+    for (;;) {
       this.#signal?.throwIfAborted();
       if (this.#subject.isClosed()) {
         throw new ConclaveError('CLOSED', 'the store was closed before the backup was complete');
       }
-      const answer = await ask();
+      const problem = this.#subject.whyNoMajority();
+      const limitMs = problem === undefined ? UNAVAILABLE_MS : NO_MAJORITY_MS;
+      if (performance.now() > startedMs + limitMs) {
+        throw unavailable(problem ?? `${title} has had no leader for ${UNAVAILABLE_MS / 1000} s`);
+      }
+      const answer = problem === undefined ? await ask() : undefined;
       if (answer !== undefined) return answer;
       await sleep(BACKOFF_MS, { signal: this.#signal });
     }
-    throw new ConclaveError(
-      'TIMEOUT',
-      `cannot take a backup, because ${title} has had no leader for ${UNAVAILABLE_MS / 1000} s: ` +
-        "start its servers or, if they are lost, run 'conclave recover' on a surviving server",
-    );
   }
+}
+
+function unavailable(reason: string): ConclaveError {
+  const remedy =
+    "start its servers or, if they are lost, run 'conclave recover' on a surviving server";
+  return new ConclaveError('TIMEOUT', `cannot take a backup, because ${reason}: ${remedy}`);
 }
 
 export function tooManyBackups(): ConclaveError {

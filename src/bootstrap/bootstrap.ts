@@ -13,6 +13,7 @@ import {
   type PendingRestore,
   pendingRestoreFor,
   readPendingRestore,
+  withCurrentFloor,
   writePendingRestore,
 } from '../backup/pending-restore.js';
 import { Certificates } from '../gateway/certificates.js';
@@ -297,7 +298,9 @@ class Bootstrap {
       cluster: hasStore ? randomUUID().slice(0, 8) : null,
     };
     if (own !== undefined) this.#find(own.place, own.name);
-    this.#announce(readPendingRestore(given.dataDir));
+    const restore = readPendingRestore(given.dataDir);
+    // A consent is bound to the floor that it was given for.
+    this.#announce(restore && agreed === undefined ? withCurrentFloor(restore) : restore);
   }
 
   async run(): Promise<Membership> {
@@ -405,8 +408,8 @@ class Bootstrap {
   async #adopt(from: string, restore: PendingRestore): Promise<undefined> {
     const { dataDir, workload, shards, signal, warn } = this.#given;
     assertRestoreFits(dataDir, restore, { content: workload?.content, shards });
-    if (this.#self.restore !== undefined) writePendingRestore(dataDir, restore);
-    else {
+    const isCopy = this.#self.restore === undefined;
+    if (isCopy) {
       if (!this.#hasCopied) warn(`copying the restored backup from ${from}`);
       this.#hasCopied = true;
       const source = {
@@ -421,12 +424,14 @@ class Bootstrap {
         return undefined;
       }
     }
-    this.#announce(restore);
+    // The peer may have waited long for this server, so its floor may be out of date.
+    this.#announce(isCopy ? withCurrentFloor(restore) : restore);
     return undefined;
   }
 
   #announce(restore: PendingRestore | undefined): void {
     if (restore === undefined) return;
+    writePendingRestore(this.#given.dataDir, restore);
     const wishes = { ...this.#self.wishes, shards: restore.shards };
     this.#self = { ...this.#self, restore, wishes };
   }

@@ -175,7 +175,8 @@ function restoreDifference(own?: RestoreIdentity, its?: RestoreIdentity): string
 
 /**
  * Finds the peer whose pending restore this server should take over. A server without a backup
- * copies one, and servers with the same backup adopt the highest version floor among them.
+ * copies one, and servers with the same backup adopt the highest version floor among them. Once a
+ * peer has consented, its floor is final, even if this server has restarted with a higher one.
  */
 export function restoreToAdopt(
   self: Introduction,
@@ -183,15 +184,17 @@ export function restoreToAdopt(
 ): { readonly place: string; readonly restore: RestoreIdentity } | undefined {
   const offers = [...replies].flatMap(([place, it]) => {
     if ('failure' in it || it.restore === undefined || `${it.list}` !== `${self.list}`) return [];
-    return [{ place, restore: it.restore }];
+    return [{ place, restore: it.restore, isFinal: it.consent !== null }];
   });
-  const [best] = offers.toSorted((a, b) => b.restore.versionFloor - a.restore.versionFloor);
+  const [highest] = offers.toSorted((a, b) => b.restore.versionFloor - a.restore.versionFloor);
+  const best = offers.find(({ isFinal }) => isFinal) ?? highest;
   const hasCluster = [...replies.values()].some((it) => 'cluster' in it && it.cluster !== null);
   if (best === undefined || hasCluster || self.consent !== null) return undefined;
   if (offers.some(({ restore }) => restore.checksum !== best.restore.checksum)) return undefined;
   if (self.restore === undefined) return best;
-  const isSame = self.restore.checksum === best.restore.checksum;
-  return isSame && self.restore.versionFloor < best.restore.versionFloor ? best : undefined;
+  const rise = best.restore.versionFloor - self.restore.versionFloor;
+  const isBetter = best.isFinal ? rise !== 0 : rise > 0;
+  return self.restore.checksum === best.restore.checksum && isBetter ? best : undefined;
 }
 
 function workloadDifference(self: Workload, other: Workload): string | undefined {

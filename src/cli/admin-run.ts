@@ -1,10 +1,11 @@
 /** Runs `conclave admin`: sends a command to a running server and prints the reply. */
 import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import { RECOVERY_HINT } from '../../machines/topology/layout.js';
-import { askServer, type ServerAddress } from '../redis/admin/admin-client.js';
-import { parseAdminRequest } from '../redis/admin/admin-request.js';
+import { askServer, type ServerAddress, withServer } from '../redis/admin/admin-client.js';
+import { parseAdminRequest, WITH_WARNINGS } from '../redis/admin/admin-request.js';
 import { isLoopback, plainHost } from '../redis/server/addresses.js';
 import type { MeasuredServer } from '../shards/peers.js';
+import { messageOf } from '../support/errors.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import { passwordIn } from './input-text.js';
@@ -23,14 +24,31 @@ export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
   if (request.verb === 'backup') {
     return (await import('./backup-run.js')).runBackup(address, request.file, invocation);
   }
-  const text = await askServer(address, operands, signal).catch((error) => {
-    if (signal.aborted && !READ_ONLY.includes(verb)) output.note(CONTINUES);
-    throw error;
-  });
+  if (!READ_ONLY.includes(verb)) return runChange(address, invocation);
+  const text = await askServer(address, operands, signal);
   if (verb === 'status') show(output, JSON.parse(text), showStatus);
   else if (verb === 'servers') show(output, JSON.parse(text), showMembers);
-  else if (verb === 'query') show(output, JSON.parse(text), showConfiguration);
-  else show(output, { ok: true }, () => output.print('done'));
+  else show(output, JSON.parse(text), showConfiguration);
+  return 0;
+}
+
+async function runChange(
+  address: ServerAddress,
+  { operands, output, signal }: AdminInvocation,
+): Promise<ExitCode> {
+  const text = await withServer(address, signal, (ask) => {
+    return ask([WITH_WARNINGS, ...operands]).catch((error: unknown) => {
+      // A server of an earlier release has no warnings.
+      if (messageOf(error).startsWith(`unknown verb '${WITH_WARNINGS}'`)) return ask(operands);
+      throw error;
+    });
+  }).catch((error: unknown) => {
+    if (signal.aborted) output.note(CONTINUES);
+    throw error;
+  });
+  const warnings: readonly string[] = text === 'OK' ? [] : JSON.parse(text);
+  for (const warning of warnings) output.warn(warning);
+  show(output, { ok: true, ...(warnings.length > 0 && { warnings }) }, () => output.print('done'));
   return 0;
 }
 

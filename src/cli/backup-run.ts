@@ -4,8 +4,9 @@ import { saveBackup } from '../backup/save-backup.js';
 import { type ServerAddress, withServer } from '../redis/admin/admin-client.js';
 import { CANCEL, NEXT, START } from '../redis/admin/backup-download.js';
 import { onAbort } from '../support/aborted.js';
-import { ConclaveError, hasCode, messageOf, usage } from '../support/errors.js';
+import { ConclaveError, hasCode, messageOf } from '../support/errors.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
+import { backupDestination } from './backup-destination.js';
 import { describeBackup } from './backup-text.js';
 import type { ExitCode } from './command.js';
 import type { Output } from './output.js';
@@ -20,10 +21,7 @@ export async function runBackup(
   file: string,
   { output, signal }: { readonly output: Output; readonly signal: AbortSignal },
 ): Promise<ExitCode> {
-  const isStdout = file === '-';
-  if (isStdout && (process.stdout.isTTY || output.settings.json)) {
-    throw usage("'backup -' writes binary data: redirect standard output, and leave --json out");
-  }
+  const destination = backupDestination(file, output);
   const connection = new AbortController();
   let timer: NodeJS.Timeout | undefined;
   const unsubscribe = onAbort(signal, () => {
@@ -31,10 +29,10 @@ export async function runBackup(
   });
   try {
     const info = await withServer(address, connection.signal, (ask) => {
-      return saveBackup(download(ask), isStdout ? process.stdout : file, signal);
+      return saveBackup(download(ask), destination, signal);
     });
     output.report(info);
-    if (isStdout) output.note(`wrote ${describeBackup(info)}`);
+    if (typeof destination !== 'string') output.note(`wrote ${describeBackup(info)}`);
     else output.print(`wrote ${file}: ${describeBackup(info)}`);
     return 0;
   } catch (error) {

@@ -19,7 +19,7 @@ import { requireEncoding } from '../text/text-encoding.js';
 import { printFailure } from './check-report.js';
 import type { ExitCode } from './command.js';
 import type { CheckInvocation, CheckValues } from './commands/check.js';
-import { readInputText, writeOutputText } from './input-text.js';
+import { readInputText } from './input-text.js';
 import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
@@ -31,6 +31,7 @@ export function runCheck({ operands, values, output }: CheckInvocation): ExitCod
   if (values.html !== undefined && isSameFile(values.html, file)) {
     throw usage(`--html would overwrite the history '${file}'; choose another file`);
   }
+  output.reserve(values.html);
   const { missing } = values;
   const plain = models[values.model] as Model<never>;
   const model = missing === undefined ? plain : withMissing(plain, missing);
@@ -60,7 +61,7 @@ export function runCheck({ operands, values, output }: CheckInvocation): ExitCod
   if (values.html !== undefined) {
     const title = `History ${basename(file)}`;
     const page = historyPage({ title, model, examination, budget: explainBudget(limits) });
-    writeOutputText('HTML report', values.html, page);
+    output.writeFile('HTML report', values.html, page);
     output.note(`wrote ${values.html}`);
   }
   return EXIT_CODES[result.verdict];

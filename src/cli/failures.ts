@@ -1,7 +1,7 @@
 /** Converts any error into an exit code, a stable error code and a message for the user. */
 
 import { startFailure } from '../host/start-failure.js';
-import { ConclaveError, codeOf, messageOf } from '../support/errors.js';
+import { ConclaveError, codeOf, messageOf, messageWithRemedy } from '../support/errors.js';
 
 export interface Failure {
   /** A code from `ERROR_CODES`, or an operating system code such as `ENOSPC`. */
@@ -13,7 +13,7 @@ export function describeFailure(error: unknown): Failure {
   if (error instanceof ConclaveError) return { code: error.code, message: error.message };
   const code = codeOf(error);
   if (code !== undefined && /^E[A-Z0-9]+$/.test(code)) {
-    return { code, message: messageOf(error) };
+    return { code, message: messageWithRemedy(error) };
   }
   if (code === 'ERR_WORKER_INIT_FAILED') {
     return { code: 'ACTOR_FAILED', message: startFailure('a thread', error) };

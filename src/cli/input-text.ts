@@ -1,5 +1,5 @@
-/** Reads and writes the files that the user names on the command line. */
-import { fstatSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+/** Reads the files that the user names on the command line. */
+import { fstatSync, readFileSync, statSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { decodeText } from '../text/text-encoding.js';
 
@@ -22,16 +22,6 @@ export function readInputText(what: string, file: string, encoding?: string): st
   } catch (cause) {
     const message = `cannot read the ${what} '${file}': ${messageOf(cause)}`;
     throw new ConclaveError('INPUT', message, { cause });
-  }
-}
-
-/** Writes `file`, or throws an `OUTPUT` error. `what` names the file in that error. */
-export function writeOutputText(what: string, file: string, text: string): void {
-  try {
-    writeFileSync(file, text);
-  } catch (cause) {
-    const message = `cannot write the ${what} '${file}': ${messageOf(cause)}`;
-    throw new ConclaveError('OUTPUT', message, { cause });
   }
 }
 

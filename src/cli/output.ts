@@ -2,8 +2,11 @@
  * The output of a command. Results go to standard output, as text or, with `--json`, as exactly one
  * JSON document. Logs, progress and errors go to standard error.
  */
+import { writeFileSync } from 'node:fs';
+import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { type Colours, coloursFor } from './colours.js';
 import { describeFailure, stackOf } from './failures.js';
+import { isOpenAs } from './named-files.js';
 import { Progress } from './progress.js';
 
 /** The output options, which every command shares. */
@@ -38,6 +41,8 @@ export class Output {
   readonly #errorColours: Colours;
   #progress: Progress | undefined;
   #redirection: LogRedirection | undefined;
+  /** The streams that carry an output file, and must carry no messages. */
+  readonly #reserved = new Set<NodeJS.WriteStream>();
 
   constructor(streams: Streams, settings: OutputSettings) {
     this.#streams = streams;
@@ -51,6 +56,36 @@ export class Output {
   /** The width of standard output, or 100 if it is not a terminal. */
   get columns(): number {
     return this.#streams.stdout.columns || 100;
+  }
+
+  /**
+   * Call this with each output file before printing anything. If the file is standard output or
+   * standard error, as /dev/stdout is, it returns that stream, and messages use the other stream
+   * from then on. Throws `USAGE` if `--json` needs the stream too.
+   */
+  reserve(file: string | undefined): NodeJS.WriteStream | undefined {
+    if (file === undefined) return undefined;
+    const { stdout, stderr } = this.#streams;
+    const streams = [stdout, stderr].filter((it) => 'fd' in it && isOpenAs(file, it.fd as number));
+    if (this.settings.json && streams.includes(stdout)) {
+      throw usage(
+        `'${file}' is standard output, which --json needs: give a file, or leave --json out`,
+      );
+    }
+    for (const stream of streams) if (stream.isTTY !== true) this.#reserved.add(stream);
+    return streams[0];
+  }
+
+  /** Writes an output file, or throws `OUTPUT`. `what` names the file in that error. */
+  writeFile(what: string, file: string, contents: string | Uint8Array): void {
+    const stream = this.reserve(file);
+    try {
+      if (stream === undefined) writeFileSync(file, contents);
+      else stream.write(contents);
+    } catch (cause) {
+      const message = `cannot write the ${what} '${file}': ${messageOf(cause)}`;
+      throw new ConclaveError('OUTPUT', `${message}; choose another file`, { cause });
+    }
   }
 
   /** Prints a result as text. Does nothing with `--json`. */
@@ -99,6 +134,11 @@ export class Output {
     else this.#log(`${this.#errorColours.yellow('warning:')} ${text}`);
   }
 
+  /** Whether the command is a server, whose output is only a log. */
+  get isLog(): boolean {
+    return this.#redirection !== undefined;
+  }
+
   redirect(redirection: LogRedirection): void {
     this.#redirection = redirection;
   }
@@ -110,6 +150,8 @@ export class Output {
 
   /** Prints an error, with its stack trace if `--verbose` is set. */
   fail(error: unknown): void {
+    // The output file of a failed command is of no use, so the error may follow it.
+    this.#reserved.delete(this.#streams.stderr);
     const failure = describeFailure(error);
     if (this.#redirection?.failure(error) !== true) {
       this.#log(`${this.#errorColours.red('error:')} ${failure.message}`);
@@ -136,13 +178,19 @@ export class Output {
   }
 
   #write(text: string): void {
-    if (this.#progress === undefined) this.#streams.stdout.write(text);
-    else this.#progress.aside(() => this.#streams.stdout.write(text));
+    const { stdout, stderr } = this.#streams;
+    this.#send(this.#reserved.has(stdout) ? stderr : stdout, text);
   }
 
   #log(text: string): void {
-    if (this.#progress === undefined) this.#streams.stderr.write(`${text}\n`);
-    else this.#progress.aside(() => this.#streams.stderr.write(`${text}\n`));
+    const { stdout, stderr } = this.#streams;
+    this.#send(this.#reserved.has(stderr) && !this.settings.json ? stdout : stderr, `${text}\n`);
+  }
+
+  #send(stream: NodeJS.WriteStream, text: string): void {
+    if (this.#reserved.has(stream)) return;
+    if (this.#progress === undefined) stream.write(text);
+    else this.#progress.aside(() => stream.write(text));
   }
 }
 

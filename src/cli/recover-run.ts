@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline';
 import { recover } from '../backup/recover.js';
 import type { RecoveryReport } from '../backup/stopped-store.js';
 import { usage } from '../support/errors.js';
+import { backupDestination } from './backup-destination.js';
 import { nextSteps } from './backup-text.js';
 import type { ExitCode } from './command.js';
 import type { RecoverInvocation } from './commands/recover.js';
@@ -26,7 +27,7 @@ export async function runRecover({ values, output, signal }: RecoverInvocation):
   const result = await recover({
     dataDir,
     signal,
-    ...(file === undefined ? { confirm } : { output: file }),
+    ...(file === undefined ? { confirm } : { output: backupDestination(file, output) }),
     ...(stateMachine !== undefined && { stateMachine }),
   });
   output.report(result);

@@ -26,7 +26,7 @@ export async function runToExit(words: readonly string[]): Promise<never> {
     output.close();
     process.exit(exitCode);
   };
-  survivePipes(interruption);
+  survivePipes(interruption, () => output.isLog);
   for (const event of ['uncaughtException', 'unhandledRejection'] as const) {
     process.on(event, (error: unknown) => {
       output.fail(error);
@@ -102,15 +102,16 @@ function outputFor(settings: OutputSettings): Output {
 /** The error codes for a closed pipe (`EOF` on Windows) and a closed terminal. */
 const CLOSED = ['EPIPE', 'EOF', 'EIO'];
 
-/** Stops the command quietly if its output is closed, as in `conclave … | head -1`. */
-function survivePipes(interruption: Interruption): void {
+/**
+ * Stops the command quietly if its output is closed, as in `conclave … | head -1`. A message that
+ * cannot be logged, for example because the log's disk is full, is dropped.
+ */
+function survivePipes(interruption: Interruption, isLog: () => boolean): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (!CLOSED.includes(error.code ?? '')) throw error;
-    interruption.abandon();
+    if (CLOSED.includes(error.code ?? '')) interruption.abandon();
+    else if (!isLog()) throw error;
   });
-  process.stderr.on('error', (error: NodeJS.ErrnoException) => {
-    if (!CLOSED.includes(error.code ?? '')) throw error;
-  });
+  process.stderr.on('error', () => {});
 }
 
 /** Resolves when standard output and standard error are flushed or closed. */

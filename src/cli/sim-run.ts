@@ -1,9 +1,10 @@
 /** Runs `conclave sim`: executes the requested seeds and reports their failures. */
 import { randomInt } from 'node:crypto';
-import { accessSync, constants, existsSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
+import { isPlainFile } from '../storage/plain-file.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { TraceHash } from '../trace/hash.js';
 import type { ExitCode } from './command.js';
@@ -35,6 +36,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const invocation = { ...given, values: { ...given.values, zoo: zoo ?? bug } };
   const { values, output, signal } = invocation;
   if (values.list) return list(output);
+  const streams = [values.trace, values.history].map((file) => output.reserve(file));
   const [module] = invocation.operands;
   if (module !== undefined) await checkModule(module, values);
   const scenario = module ?? scenarioFor(values);
@@ -45,7 +47,12 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
     if (file !== undefined) checkFile(kind, file, first === last && !isAllBugs);
   }
   const { trace, history } = values;
-  if (trace !== undefined && history !== undefined && isSameFile(trace, history)) {
+  const isSameStream = streams[0] !== undefined && streams[0] === streams[1];
+  if (
+    trace !== undefined &&
+    history !== undefined &&
+    (isSameStream || isSameFile(trace, history))
+  ) {
     throw usage('--trace and --history name the same file; use different files');
   }
   if (values.coverage && isAllBugs) {
@@ -139,7 +146,7 @@ class SimRun {
       const outcome = await pool.run(task);
       if (outcome.coverage !== undefined) this.#coverage?.add(outcome.coverage);
       if (trace !== undefined && outcome.trace !== undefined) {
-        writeFile('trace', trace, outcome.trace);
+        this.#output.writeFile('trace', trace, outcome.trace);
       }
       if (history !== undefined) writeHistories(history, outcome, this.#output);
       return outcome.result;
@@ -286,9 +293,10 @@ function checkFile(kind: 'trace' | 'history', file: string, isOneSeed: boolean):
     throw usage(`--${kind} needs one seed; pass it with --seed`);
   }
   try {
-    accessSync(dirname(file), constants.W_OK);
+    if (!existsSync(file)) accessSync(dirname(file), constants.W_OK);
   } catch (cause) {
-    throw fileError(kind, file, cause);
+    const message = `cannot write the ${kind} '${file}': ${messageOf(cause)}`;
+    throw new ConclaveError('OUTPUT', message, { cause });
   }
 }
 
@@ -301,26 +309,18 @@ function writeHistories(file: string, { histories = {}, result }: SeedOutcome, o
     const message = `the scenario '${result.scenario}' records no history; try 'kv'`;
     throw usage(`--history: ${message}`);
   }
-  writeFile('history', file, first[1]);
+  output.writeFile('history', file, first[1]);
+  if (others.length > 0 && !isPlainFile(file)) {
+    const models = others.map(([model]) => model).join(', ');
+    output.warn(`the ${models} history is left out: it needs a regular file as --history`);
+    return;
+  }
   const { dir, name, ext } = parse(file);
   for (const [model, text] of others) {
     const other = join(dir, `${name}.${model}${ext}`);
-    writeFile('history', other, text);
+    output.writeFile('history', other, text);
     output.note(`wrote the ${model} history to ${other}`);
   }
-}
-
-function writeFile(kind: 'trace' | 'history', file: string, text: string): void {
-  try {
-    writeFileSync(file, text);
-  } catch (cause) {
-    throw fileError(kind, file, cause);
-  }
-}
-
-function fileError(kind: 'trace' | 'history', file: string, cause: unknown): ConclaveError {
-  const message = `cannot write the ${kind} '${file}': ${messageOf(cause)}`;
-  return new ConclaveError('OUTPUT', message, { cause });
 }
 
 function replayOf(

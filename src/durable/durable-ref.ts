@@ -53,6 +53,8 @@ export interface Backend {
   readonly timeoutMs: number | undefined;
   /** Throws `MEMORY_FULL` or `DISK_FULL`. */
   assertCapacity(): void;
+  /** Counts a call or a query that has timed out, for the metrics. */
+  readonly onTimeout?: () => void;
 }
 
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
@@ -217,7 +219,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
 
 /** Queues the request that `prepare` returns. An error of `prepare` rejects the promise. */
 export function call<T>(
-  { host, timeoutMs }: Backend,
+  { host, timeoutMs, onTimeout }: Backend,
   key: string,
   options: RequestOptions | undefined,
   prepare: () => Request,
@@ -228,7 +230,8 @@ export function call<T>(
       if (result instanceof ConclaveError) reject(result);
       else resolve(result as T);
     });
-    return () => {
+    return (isTimeout) => {
+      if (isTimeout) onTimeout?.();
       const hasNoEffect = withdraw() || request.type === 'read';
       return hasNoEffect ? '; it has had no effect' : '; it may have taken effect, or may still';
     };
@@ -236,7 +239,7 @@ export function call<T>(
 }
 
 export function query<Query, Reply>(
-  { host, timeoutMs }: Backend,
+  { host, timeoutMs, onTimeout }: Backend,
   shard: number,
   operation: Operation<Query, Reply>,
   request: Query,
@@ -248,9 +251,14 @@ export function query<Query, Reply>(
       if (reply instanceof ConclaveError) reject(reply);
       else resolve(reply);
     });
-    return () => '';
+    return (isTimeout) => {
+      if (isTimeout) onTimeout?.();
+      return '';
+    };
   });
 }
+
+type Cancel = (isTimeout: boolean) => string;
 
 /**
  * A promise with a timeout and an abort signal. `start` returns a function that cancels the work,
@@ -260,7 +268,7 @@ function limited<T>(
   what: string,
   options: RequestOptions | undefined,
   defaultTimeoutMs: number | undefined,
-  start: (resolve: (value: T) => void, reject: (error: unknown) => void) => () => string,
+  start: (resolve: (value: T) => void, reject: (error: unknown) => void) => Cancel,
 ): Promise<T> {
   const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
   const signal = signalOf(options);
@@ -271,11 +279,13 @@ function limited<T>(
     if (signal?.aborted) throw interrupted(`${what} was aborted; it has had no effect`, signal);
     const cancel = start(resolve, reject);
     const timeOut = (): void => {
-      reject(new ConclaveError('TIMEOUT', `${what} timed out after ${timeoutMs} ms${cancel()}`));
+      reject(
+        new ConclaveError('TIMEOUT', `${what} timed out after ${timeoutMs} ms${cancel(true)}`),
+      );
     };
     const isTimed = timeoutMs !== undefined && timeoutMs <= TIMEOUT_MS_MAX;
     const timer = isTimed ? setTimeout(timeOut, timeoutMs) : undefined;
-    const abort = (): void => reject(interrupted(`${what} was aborted${cancel()}`, signal));
+    const abort = (): void => reject(interrupted(`${what} was aborted${cancel(false)}`, signal));
     const unsubscribe = onAbort(signal, abort);
     cleanUp = () => {
       clearTimeout(timer);

@@ -121,6 +121,7 @@ export async function startDurable<M extends Machines>(
       throw error;
     });
     const durable = new Durable(replicas, sharded, settings, options, visualizer);
+    replicas.onMissing = () => durable.close();
     void sharded?.removed.then(() => durable.close()).catch(() => {});
     return durable;
   });
@@ -171,7 +172,12 @@ export class Durable<M extends Machines = Machines> {
     this.machines = machines;
     this.store = store;
     this.#backup = (destination, options) => store.backup(destination, options);
-    this.#backend = { host, timeoutMs, assertCapacity: () => replicas.capacity?.assert() };
+    this.#backend = {
+      host,
+      timeoutMs,
+      assertCapacity: () => replicas.capacity?.assert(),
+      onTimeout: () => replicas.health.callFailed('TIMEOUT'),
+    };
     replicas.health.collectors.push(durableMetrics(host, (...call) => this.count(...call)));
     this.visualizerAddress = visualizer?.address;
     visualizer?.show(this as Durable<Machines>);

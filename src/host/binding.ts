@@ -35,8 +35,11 @@ export interface ThreadContext {
    * ended and started. An exception is a crash.
    */
   onTurn(listener: (state: unknown, now: Micros, startedAt: Micros) => void): void;
-  /** Calls the listener with the duration of each fsync of the log. */
-  onSync(listener: (micros: Micros) => void): void;
+  /**
+   * Calls the listener with the duration of each fsync of the log. For `cpuMicros` of that time,
+   * the thread was waiting for a CPU or was busy with other work.
+   */
+  onSync(listener: (micros: Micros, cpuMicros: Micros) => void): void;
   /** Logs a structured event. Unlike the `logger` port, this also works between turns. */
   report(level: LogLevel, event: string, message: string, fields: LogFields): void;
   /**

@@ -22,6 +22,8 @@ const SLOW_MICROS = 10_000;
 const SLOW_FOR = 10;
 /** The pause after an fsync that covered several turns, as a fraction of its duration. */
 const PAUSE_SHARE = 1 / 8;
+/** The wait for a CPU is read at most this often, and after each fsync that took this long. */
+const CPU_WAIT_MICROS = 100_000;
 
 export interface DiskCommitsOptions {
   readonly log: ActorLog;
@@ -30,8 +32,10 @@ export interface DiskCommitsOptions {
   readonly ticks: LivenessTicks;
   /** Schedules a call of `takeDurable`, after an fsync or a pause has ended. */
   readonly wake: () => void;
-  /** Called with the duration of each sync. */
-  readonly onSync?: (micros: Micros) => void;
+  /** See `ThreadContext.onSync`. */
+  readonly onSync?: (micros: Micros, cpuMicros: Micros) => void;
+  /** Reads the total time for which this thread has waited for a CPU. */
+  readonly cpuWaitMicros?: () => Micros;
 }
 
 export class DiskCommits {
@@ -50,6 +54,8 @@ export class DiskCommits {
   /** The number of turns that have written since the last batch began. */
   #turnCount = 0;
   #idle: (() => void) | undefined;
+  /** The last reading of `cpuWaitMicros`, and its time. */
+  #cpuWait = { micros: 0, at: Number.NEGATIVE_INFINITY };
 
   constructor(options: DiskCommitsOptions) {
     this.#options = options;
@@ -75,9 +81,10 @@ export class DiskCommits {
     // This thread is about to block. The thread that started the system advances the ticks
     // meanwhile.
     const ticksBefore = ticks.count();
+    this.#beforeSync(started);
     log.sync();
     this.#turnCount = 0;
-    this.#note(started, ticksBefore);
+    this.#note(started, ticksBefore, 0);
     return true;
   }
 
@@ -112,10 +119,18 @@ export class DiskCommits {
     const ticksBefore = this.#options.ticks.count();
     // The thread that started the system may be busy with the user's code, so this thread advances
     // the ticks too.
-    const stopTicking = this.#options.ticks.start();
+    // A gap between its ticks means that this thread was too busy to notice the end of the fsync.
+    let [tickedAt, gapMicros] = [started, 0];
+    const onTick = (): void => {
+      const now = this.#options.now();
+      [tickedAt, gapMicros] = [now, Math.max(gapMicros, now - tickedAt)];
+    };
+    const stopTicking = this.#options.ticks.start(onTick);
+    this.#beforeSync(started);
     disk.settleSoon(() => {
       stopTicking();
-      const micros = this.#note(started, ticksBefore);
+      onTick();
+      const micros = this.#note(started, ticksBefore, gapMicros);
       this.#pauseUntil = isShared ? this.#options.now() + PAUSE_SHARE * micros : 0;
       this.#hasEnded = true;
       this.#idle?.();
@@ -136,13 +151,25 @@ export class DiskCommits {
   }
 
   /** Records a finished sync. Returns its duration, excluding time when the process was paused. */
-  #note(started: Micros, ticksBefore: number): Micros {
+  #note(started: Micros, ticksBefore: number, gapMicros: Micros): Micros {
     const now = this.#options.now();
     const micros = now - started;
     // Switch to background syncs even if a process pause caused the delay. They cost little.
     if (micros > SLOW_MICROS) this.#slowUntil = Math.max(this.#slowUntil, now + SLOW_FOR * micros);
     const running = this.#meter.note(micros, (this.#options.ticks.count() - ticksBefore) >>> 0);
-    this.#options.onSync?.(running);
+    const waited = running < CPU_WAIT_MICROS ? 0 : this.#readCpuWait(now);
+    this.#options.onSync?.(running, Math.min(running, Math.max(waited, gapMicros)));
     return running;
+  }
+
+  #beforeSync(now: Micros): void {
+    if (now > this.#cpuWait.at + CPU_WAIT_MICROS) this.#readCpuWait(now);
+  }
+
+  /** Returns how long this thread has waited for a CPU since the last reading, or 0 if unknown. */
+  #readCpuWait(now: Micros): Micros {
+    const before = this.#cpuWait.micros;
+    this.#cpuWait = { micros: this.#options.cpuWaitMicros?.() ?? 0, at: now };
+    return this.#cpuWait.micros - before || 0;
   }
 }

@@ -18,13 +18,17 @@ export interface LivenessTicks {
   /** The counter. It wraps around like a signed 32-bit integer. */
   count(): number;
   /** Makes this thread advance the counter until the returned function is called. */
-  start(): () => void;
+  start(onTick?: () => void): () => void;
 }
 
 export const livenessTicks: LivenessTicks = {
   count: () => Atomics.load(counter, 0),
-  start: () => {
-    const timer = setInterval(() => Atomics.add(counter, 0, 1), TICK_MICROS / 1000).unref();
+  start: (onTick) => {
+    const tick = (): void => {
+      Atomics.add(counter, 0, 1);
+      onTick?.();
+    };
+    const timer = setInterval(tick, TICK_MICROS / 1000).unref();
     return () => clearInterval(timer);
   },
 };

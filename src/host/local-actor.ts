@@ -14,6 +14,7 @@ import type {
   Micros,
   Outgoing,
 } from '../../actors/ports.js';
+import { cpuWaitMicros } from '../platform/cpu-wait.js';
 import { stream } from '../random/prng.js';
 import { PendingRequests } from '../router/pending-requests.js';
 import { RequestNumbers } from '../router/request-numbers.js';
@@ -91,7 +92,7 @@ export class LocalActor implements Mailbox, Resident {
   readonly #commits: DiskCommits;
   readonly #cleanups: (() => void | Promise<void>)[] = [];
   readonly #turnListeners: Parameters<ThreadContext['onTurn']>[0][] = [];
-  #syncListener: ((micros: Micros) => void) | undefined;
+  #syncListener: ((micros: Micros, cpuMicros: Micros) => void) | undefined;
   #channelListener: ((port: MessagePort) => void) | undefined;
   #show: (() => unknown) | undefined;
   #inbox: Input[] = [];
@@ -123,13 +124,14 @@ export class LocalActor implements Mailbox, Resident {
     // A paused thread sees the end of a background fsync late. That is not a slow disk.
     const runningMicros = (): Micros => options.now() - options.host.pausedMicros;
     const isSynced = options.fsync && seat.storageDir !== undefined;
-    const onSync = (micros: Micros): void => (isSynced ? this.#syncListener?.(micros) : undefined);
+    const onSync = (micros: Micros, cpuMicros: Micros): void =>
+      this.#syncListener?.(micros, cpuMicros);
     const commits = new DiskCommits({
       log,
       now: runningMicros,
       ticks: livenessTicks,
       wake,
-      onSync,
+      ...(isSynced && { onSync, cpuWaitMicros }),
     });
     this.#commits = commits;
     const tokens = new TokenSequences();
@@ -204,7 +206,9 @@ export class LocalActor implements Mailbox, Resident {
         if (seat.storageDir === undefined) {
           return options.isRecorded ? undefined : new MemorySnapshots();
         }
-        return openDiskSnapshots(seat.storageDir, options.fsync && !this.#hasStarted);
+        const snapshots = openDiskSnapshots(seat.storageDir, options.fsync && !this.#hasStarted);
+        if (options.log instanceof SegmentedLog) options.log.snapshots = snapshots;
+        return snapshots;
       },
     };
   }

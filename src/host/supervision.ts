@@ -2,11 +2,11 @@
  * Decides whether to restart an actor after a crash: an exception, running out of memory, a disk
  * failure, or its code ending the thread. A killed actor is not restarted automatically.
  *
- * Two kinds of crash are special. After a full disk or a failure to create a thread, the actor is
- * restarted indefinitely, so that it recovers once the resource is available. After data corruption
- * it is never restarted, because it would read the same data again.
+ * Two kinds of crash are special. If disk space, descriptors, memory or threads have run out, the
+ * actor is restarted indefinitely, so that it recovers once the resource is available. If its data
+ * is corrupt or missing it is never restarted, because it would have forgotten earlier writes.
  */
-import { hasCode, isDiskFull } from '../support/errors.js';
+import { environmentCodeOf, hasCode, isDiskFull } from '../support/errors.js';
 
 /** When and how quickly a crashed actor is restarted. */
 export interface SupervisionPolicy {
@@ -23,9 +23,14 @@ export interface SupervisionPolicy {
 /** The backoff limit while a resource is exhausted. It is short, so that recovery is quick. */
 const EXHAUSTED_BACKOFF_MS_MAX = 5_000;
 
-/** Whether the error is a full disk or a failure to create a thread. Both can be temporary. */
+/** Whether the error is the lack of a resource, which can be temporary. */
 function isResourceExhausted(error: unknown): boolean {
+  if (['EMFILE', 'ENFILE', 'ENOMEM'].includes(environmentCodeOf(error) ?? '')) return true;
   return isDiskFull(error) || hasCode(error, 'ERR_WORKER_INIT_FAILED');
+}
+
+export function isDataLost(error: unknown): boolean {
+  return hasCode(error, 'DATA_CORRUPT') || hasCode(error, 'DATA_MISSING');
 }
 
 export const DEFAULT_SUPERVISION: SupervisionPolicy = {
@@ -50,7 +55,7 @@ export class Supervisor {
    */
   onDeath(nowMs: number, error?: unknown): number | undefined {
     const { restart, restartsMax, windowMs, backoffMs } = this.#policy;
-    if (restart === 'never' || hasCode(error, 'DATA_CORRUPT')) return undefined;
+    if (restart === 'never' || isDataLost(error)) return undefined;
     const withThis = (deathsMs: readonly number[]): readonly number[] => {
       return [...deathsMs.filter((at) => at > nowMs - windowMs), nowMs];
     };

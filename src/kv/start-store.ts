@@ -62,7 +62,7 @@ export const STORE_OPTIONS: NamesOf<StoreOptions> = {
   ...JOIN_OPTIONS,
 };
 
-const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0 };
+const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0, onWarning: 0 };
 
 /**
  * Starts a replicated key/value store. Resolves when it accepts writes or, for an unsharded store,
@@ -83,6 +83,7 @@ export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
 async function start(options: StoreOptions): Promise<KvStore> {
   const { replicas, sharded } = await openStore(CONTENTS, options);
   const store = new KvStore(replicas, sharded);
+  replicas.onMissing = () => store.close();
   void sharded?.removed.then(() => store.close()).catch(() => {});
   return store;
 }

@@ -26,6 +26,7 @@ import { OtherPorts } from './cluster/other-ports.js';
 import { PROBE_MS, Sentinel } from './cluster/sentinel.js';
 import { triggerClientFailover } from './cluster/sentinel-commands.js';
 import { bulk } from './commands/arguments.js';
+import { databases } from './commands/server-commands.js';
 import { Settings } from './commands/settings.js';
 import { SlowLog } from './commands/slow-log.js';
 import { clientBytesMax, clientsToEvict } from './connection/client-memory.js';
@@ -305,12 +306,23 @@ class PortThread implements PortServices {
       await this.configuration();
       await this.#follow();
       this.#follower = setInterval(() => void this.#follow(), FOLLOW_MS);
+      await this.#warnOfHiddenKeys();
     }
     if (this.input.server !== undefined && !this.#isClosed) {
       void this.sentinel.check();
       this.#prober = setInterval(() => void this.sentinel.check(), PROBE_MS);
     }
     this.#post({ type: 'ready' });
+  }
+
+  /** Cluster mode serves only database 0, but earlier runs or a backup may have filled others. */
+  async #warnOfHiddenKeys(): Promise<void> {
+    const hidden = (await databases(this)).filter(([index]) => index > 0);
+    if (hidden.length === 0) return;
+    const counts = hidden.map(([index, keys]) => `${keys} in database ${index}`).join(', ');
+    const remedy = 'to reach them, or to MOVE them to database 0, start without --cluster';
+    const message = `--cluster serves only database 0, and hides other keys (${counts}): ${remedy}`;
+    this.#post({ type: 'warning', message });
   }
 
   /** Refreshes the slot map. Leaders are polled even while the controller is unavailable. */

@@ -40,6 +40,10 @@ export interface CapacityMonitorOptions {
   /** Called after each report of a replica, with the totals and the highest fsync latency. */
   readonly onMemory?: (space: MemorySpace, syncMicros: Micros) => void;
   readonly onDisk?: (space: DiskSpace) => void;
+  /** Returns the reason why no write can succeed any more, which `assert` then throws. */
+  readonly failure?: () => Error | undefined;
+  /** Called for each write that `assert` refuses. */
+  readonly onRefused?: (code: 'MEMORY_FULL' | 'DISK_FULL') => void;
   /** If set, a full memory causes only this warning, and `assert` does not throw. */
   readonly memoryWarning?: (space: MemorySpace) => string;
   /** How the user frees space; default `DELETE_KEYS`. */
@@ -88,10 +92,14 @@ export class CapacityMonitor {
 
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
   readonly assert = (): void => {
-    if (this.#memoryMessage && this.#options.memoryWarning === undefined) {
-      throw new ConclaveError('MEMORY_FULL', this.#memoryMessage);
-    }
-    if (this.#diskMessage) throw new ConclaveError('DISK_FULL', this.#diskMessage);
+    const failure = this.#options.failure?.();
+    if (failure !== undefined) throw failure;
+    const memoryMessage = this.#options.memoryWarning ? undefined : this.#memoryMessage;
+    const message = memoryMessage ?? this.#diskMessage;
+    if (message === undefined) return;
+    const code = memoryMessage === undefined ? 'DISK_FULL' : 'MEMORY_FULL';
+    this.#options.onRefused?.(code);
+    throw new ConclaveError(code, message);
   };
 
   get remedy(): string | undefined {

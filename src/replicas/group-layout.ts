@@ -5,7 +5,6 @@
  */
 
 import { join } from 'node:path';
-import { installRestore } from '../backup/install-restore.js';
 import { pendingRestoreFor } from '../backup/pending-restore.js';
 import {
   assertContent,
@@ -44,14 +43,11 @@ export class SingleGroupLayout implements ReplicaLayout {
   constructor(dataDir: string | undefined, names: readonly string[], content: string) {
     this.#dataDir = dataDir;
     this.content = content;
-    const restore = pendingRestoreFor(dataDir, { content, shards: 1 });
+    pendingRestoreFor(dataDir, { content, shards: 1 });
     const found = dataDir === undefined ? undefined : readGroupLayout(dataDir);
     this.#layout = found ?? { version: VERSION, founders: names, nodes: names, content };
     if (dataDir === undefined || found === undefined) this.setNodes(names);
     else assertIs(dataDir, found, names, content);
-    if (dataDir === undefined || restore === undefined) return;
-    const groups = [{ gid: 1, founders: this.founders }];
-    installRestore(dataDir, restore, { isSharded: false, groups, isHere: this.isHere });
   }
 
   get nodes(): readonly string[] {
@@ -66,7 +62,7 @@ export class SingleGroupLayout implements ReplicaLayout {
     return [this.nodes];
   }
 
-  get groups(): readonly Pick<Layout, 'nodes'>[] {
+  get groups(): readonly Pick<Layout, 'nodes' | 'founders'>[] {
     return [this.#layout];
   }
 

@@ -9,6 +9,7 @@ import type { GroupState } from '../../machines/topology/lifecycle.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { packageVersion } from '../platform/package-version.js';
+import { FAILURE_CODES } from '../rsm/asker.js';
 import { clearInterval, performance, setInterval, sleep } from '../support/timers.js';
 import { CertificateWatch, CHECK_MS } from '../telemetry/certificate-watch.js';
 import {
@@ -88,7 +89,7 @@ export class ReplicaHealth implements ObservedStore {
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #startedMs = performance.now();
   readonly #requests = { read: 0, write: 0 };
-  readonly #failures = { timeout: 0, expired: 0, closed: 0, tooLarge: 0 };
+  readonly #failures = { TIMEOUT: 0, CLOSED: 0, INPUT: 0, MEMORY_FULL: 0, DISK_FULL: 0 };
 
   /** Throws `USAGE` if another store is using the telemetry. */
   constructor(replicas: CheckedReplicas, telemetry: Telemetry | undefined) {
@@ -145,7 +146,13 @@ export class ReplicaHealth implements ObservedStore {
   readonly requestEnded = (kind: RequestKind, outcome: Outcome): void => {
     if (kind === 'read') this.#requests.read++;
     else this.#requests.write++;
-    if (!outcome.ok) this.#failures[outcome.error]++;
+    if (!outcome.ok) this.#failures[FAILURE_CODES[outcome.error]]++;
+  };
+
+  /** Counts a call of the library that has failed although none of its requests has ended. */
+  readonly callFailed = (code: 'TIMEOUT' | 'MEMORY_FULL' | 'DISK_FULL'): void => {
+    this.#requests.write++;
+    this.#failures[code]++;
   };
 
   handleEvent(event: SystemEvent): void {
@@ -302,14 +309,13 @@ export class ReplicaHealth implements ObservedStore {
     add('disk_free_bytes', disk?.freeBytes);
     add('disk_reserve_bytes', disk?.reserveBytes);
     const { read, write } = this.#requests;
-    const { timeout, expired, closed, tooLarge } = this.#failures;
     // A Redis server counts its commands by name instead.
     if (read + write === 0) return;
     add('commands_total', read, { command: 'read' });
     add('commands_total', write, { command: 'write' });
-    add('command_errors_total', timeout + expired, { code: 'TIMEOUT' });
-    add('command_errors_total', closed, { code: 'CLOSED' });
-    add('command_errors_total', tooLarge, { code: 'INPUT' });
+    for (const [code, count] of Object.entries(this.#failures)) {
+      add('command_errors_total', count, { code });
+    }
   }
 }
 

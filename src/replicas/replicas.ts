@@ -7,6 +7,7 @@
  * differ in their `Content`, and in whether their layout is one group or a sharded store.
  */
 
+import { resolve as resolvePath } from 'node:path';
 import type { MessagePort } from 'node:worker_threads';
 import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import type { Envelope } from '../../actors/ports.js';
@@ -21,12 +22,24 @@ import type { RsmOptions } from '../../actors/rsm/rsm.js';
 import { NO_MEMBERS, simpleConfiguration } from '../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../machines/raft/effects.js';
 import type { RaftOptions } from '../../machines/raft/state.js';
-import { readPendingRestore } from '../backup/pending-restore.js';
+import { installRestore } from '../backup/install-restore.js';
+import { readPendingRestore, withCurrentFloor } from '../backup/pending-restore.js';
 import type { LogLine } from '../host/control-protocol.js';
 import type { Endpoint } from '../host/endpoint.js';
 import type { ActorSystemOptions, SystemEvent, ThreadOptions } from '../host/system-options.js';
+import { ACTORS, CLUSTER_FILE, VERSION_FILE } from '../storage/data-directory.js';
+import { LAYOUT_FILES } from '../storage/layout-file.js';
+import { DirectoryWatch } from '../storage/missing-files.js';
 import { type Abortable, abortableOn } from '../support/aborted.js';
-import { ConclaveError, hasCode, isDiskFull, messageOf, usage } from '../support/errors.js';
+import {
+  ConclaveError,
+  environmentCodeOf,
+  hasCode,
+  isDiskFull,
+  messageOf,
+  storageError,
+  usage,
+} from '../support/errors.js';
 import { performance, sleep, unixMs } from '../support/timers.js';
 import { ActorSystem } from '../system/actor-system.js';
 import type { LogEvent } from '../telemetry/events.js';
@@ -63,7 +76,11 @@ export interface ReplicaLayout {
   /** The voters of each Raft group. A group fails when it loses the majority of them. */
   readonly voters: readonly (readonly string[])[];
   /** The groups that hold the user's data. */
-  readonly groups: readonly { readonly nodes: readonly string[] }[];
+  readonly groups: readonly {
+    readonly gid?: number;
+    readonly nodes: readonly string[];
+    readonly founders: readonly string[];
+  }[];
   /** The replicas of the controller, in a sharded store. */
   readonly controllers?: readonly string[];
   readonly serverCount: number;
@@ -104,6 +121,8 @@ const SNAPSHOT_MS = 60_000;
 const DISK_FULL_MS = 10_000;
 /** A snapshot request is repeated after this many polls, which is about a second. */
 const ASK_AGAIN = 100;
+/** Without one of these entries, the next start would not find the data of this run. */
+const VITAL = [ACTORS, VERSION_FILE, CLUSTER_FILE, 'server.json', ...Object.values(LAYOUT_FILES)];
 
 export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   readonly system: ActorSystem;
@@ -121,6 +140,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   onCompaction: () => void = () => {};
   /** If set, passes an action on to the server that runs the replica. */
   forward: ((node: string, action: ReplicaAction) => Promise<void>) | undefined;
+  /** Set once the data directory, or the files of a majority, have disappeared. */
+  missing: ConclaveError | undefined;
+  /** Called after `missing` is set and the replicas have been killed. */
+  onMissing: () => Promise<void> = async () => {};
+  readonly #directory: DirectoryWatch | undefined;
   readonly #given: ReplicasOptions;
   readonly #clients = new Set<DeathListener>();
   readonly #dead = new Set<string>();
@@ -164,8 +188,15 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       fsync,
     });
     try {
-      if (readPendingRestore(dataDir) !== undefined) given.telemetry?.record(RESTORE_STARTED);
-      made = new Replicas(system, openLayout(), given);
+      const layout = openLayout();
+      const restore = readPendingRestore(dataDir);
+      if (dataDir !== undefined && restore !== undefined) {
+        given.telemetry?.record(RESTORE_STARTED);
+        // The servers of a cluster have agreed on their floor during bootstrap.
+        const pending = given.gateway === undefined ? withCurrentFloor(restore) : restore;
+        await installRestore(dataDir, pending, layout, given.signal);
+      }
+      made = new Replicas(system, layout, given);
       // A group that spans servers always runs with fsync, so it needs no recovery.
       for (const nodes of made.layout.voters) {
         if (dataDir === undefined || !nodes.every(made.layout.isHere)) continue;
@@ -174,7 +205,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       return made;
     } catch (error) {
       await (made ?? system).close();
-      throw asItsCause(error);
+      const isOfDisk = environmentCodeOf(error) !== undefined;
+      throw asItsCause(isOfDisk ? storageError(`${dataDir} cannot be used`, error) : error);
     }
   }
 
@@ -194,6 +226,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     };
     this.lost.catch(() => {});
     this.health = new ReplicaHealth(this, given.telemetry);
+    if (given.dataDir === undefined) return;
+    const onMissing = (error: ConclaveError): void => this.#stopForMissing(error);
+    this.#directory = new DirectoryWatch(resolvePath(given.dataDir), VITAL, onMissing);
   }
 
   /**
@@ -206,6 +241,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     { module, input }: Omit<Content, 'name'>,
     thread: ThreadOptions = {},
   ): Promise<void> {
+    if (this.missing !== undefined) return Promise.reject(this.missing);
     const configuration = founders.includes(name)
       ? simpleConfiguration({ voters: founders, learners: [] })
       : NO_MEMBERS;
@@ -234,6 +270,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       groups,
       channel: (node) => this.system.channel(node),
       readDisk: diskSpace ?? (dataDir ? diskSpaceReader(dataDir, this.isOutOfRoom) : undefined),
+      failure: () => this.missing,
+      onRefused: this.health.callFailed,
       compact: () => {
         this.onCompaction();
         return this.snapshot(groups().flat()).catch(() => {});
@@ -251,7 +289,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   /** Snapshots the replicas whose logs would slow down the next start. Never rejects. */
   async takeLastSnapshots(): Promise<void> {
     const { dataDir } = this.#given;
-    if (dataDir === undefined) return;
+    if (dataDir === undefined || this.missing !== undefined) return;
     const running = this.layout.nodes.filter((it) => this.layout.isHere(it) && !this.isDead(it));
     const sizes = new Map(running.map((it) => [it, this.capacity?.memoryOf([it])?.dataBytes ?? 0]));
     const space = diskSpaceReader(dataDir, this.isOutOfRoom);
@@ -268,6 +306,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   beginClose(): void {
     this.health.stopping();
     this.capacity?.close();
+    this.#directory?.check();
+    this.#directory?.close();
   }
 
   /**
@@ -332,6 +372,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const { actor, death, restartInMs } = event;
     this.#dead.add(actor);
     if (death.cause === 'failed' && death.error) this.#crashes.set(actor, death.error);
+    if (hasCode(death.error, 'DATA_MISSING')) this.#directory?.check();
     if (isDiskFull(death.error)) this.#diskFullMs = performance.now();
     for (const client of this.#clients) client.nodeDied(actor);
     if (death.cause === 'failed' && restartInMs === undefined) this.#loseOne(actor, death.error);
@@ -372,7 +413,27 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const left = group?.filter((node) => !this.#gone.has(node));
     if (group === undefined || left === undefined || 2 * left.length > group.length) return;
     const message = `actor '${actor}': ${messageOf(cause)}`;
-    this.#lose(asItsCause(new ConclaveError('ACTOR_FAILED', message, { cause })));
+    const error = asItsCause(new ConclaveError('ACTOR_FAILED', message, { cause }));
+    if (error instanceof ConclaveError && error.code === 'DATA_MISSING')
+      this.#stopForMissing(error);
+    else this.#lose(error);
+  }
+
+  /** Kills the replicas, because a clean stop would write into a directory that is not ours. */
+  #stopForMissing(error: ConclaveError): void {
+    if (this.missing !== undefined) return;
+    this.missing = error;
+    this.warn('server', error.message, 'error');
+    if (this.#given.onEvent === undefined && this.#given.telemetry === undefined) {
+      process.emitWarning(error.message, {
+        type: 'ConclaveWarning',
+        code: 'CONCLAVE_DATA_MISSING',
+      });
+    }
+    const running = this.layout.nodes.filter((it) => this.layout.isHere(it) && !this.#gone.has(it));
+    const killed = Promise.allSettled(running.map(async (node) => this.system.kill(node)));
+    void killed.then(() => this.onMissing()).catch(() => {});
+    this.#lose(error);
   }
 
   /** A replica's status. Rejects with `TIMEOUT` if the replica is dead or unreachable. */
@@ -480,6 +541,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     if (this.forward !== undefined && !this.layout.isHere(node)) return this.forward(node, action);
     if (action === 'snapshot') return void this.post(node, 'snapshot');
     if (action === 'kill') return this.system.kill(node);
+    if (this.missing !== undefined) throw this.missing;
     if (this.#given.dataDir !== undefined) return this.system.restart(node);
     throw usage(`cannot restart replica '${node}': it kept its log in memory; set dataDir`);
   }

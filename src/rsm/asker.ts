@@ -135,16 +135,17 @@ const REASONS: Readonly<Record<Failure['error'], string>> = {
   tooLarge: `the request has more than ${COMMAND_BYTES_MAX} bytes`,
 };
 
-const CODES: Readonly<Record<Failure['error'], ErrorCode>> = {
+export const FAILURE_CODES = {
   timeout: 'TIMEOUT',
   expired: 'TIMEOUT',
   closed: 'CLOSED',
   tooLarge: 'INPUT',
-};
+} as const satisfies Record<Failure['error'], ErrorCode>;
 
 /** Converts a failed outcome to an error. */
 export function failure(outcome: Failure, kind: RequestKind): ConclaveError {
-  return new ConclaveError(CODES[outcome.error], withEffect(REASONS[outcome.error], outcome, kind));
+  const message = withEffect(REASONS[outcome.error], outcome, kind);
+  return new ConclaveError(FAILURE_CODES[outcome.error], message);
 }
 
 function withEffect(what: string, { isUnknown }: Failure, kind: RequestKind): string {

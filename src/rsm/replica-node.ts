@@ -110,7 +110,7 @@ function attachProbe(
   const stats = new ReplicaStats(buffer);
   const probe = new ReplicaProbe({ ...replica, stats, report: thread.report });
   thread.onTurn((state, now, startedAt) => probe.turn(state as RaftState, startedAt, now));
-  thread.onSync((micros) => probe.synced(micros));
+  thread.onSync((micros, cpuMicros) => probe.synced(micros, cpuMicros));
   return probe;
 }
 

@@ -255,6 +255,7 @@ export class ReplicatedMachine {
       ...(cluster === undefined && { readDisk: diskSpace }),
       ...(!this.#takesSnapshots && { compact: async () => {} }),
     });
+    replicas.onMissing = () => this.close();
     void cluster?.removed.then(() => this.close()).catch(() => {});
   }
 
@@ -335,7 +336,12 @@ export class ReplicatedMachine {
    * await bank.admin().remove('b');
    */
   admin(options: AdminOptions = {}): ReplicatedAdmin {
-    warnOfUnknownOptions('admin', options, { timeoutMs: 0, signal: 0, idempotent: 0 });
+    warnOfUnknownOptions('admin', options, {
+      timeoutMs: 0,
+      signal: 0,
+      idempotent: 0,
+      onWarning: 0,
+    });
     if (this.#cluster !== undefined) return this.#cluster.adminWith(options);
     throw usage('admin() needs a cluster: start the state machine with the join option');
   }

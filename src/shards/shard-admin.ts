@@ -22,6 +22,7 @@ import {
   type ShardConfiguration,
   WEIGHT_MAX,
 } from '../../machines/shards/configuration.js';
+import { warningsOfChange, warningsOfMove } from '../../machines/topology/fault-tolerance.js';
 import {
   addressOf,
   CONTROLLER_GROUP,
@@ -127,6 +128,8 @@ export interface AdminOptions {
    * `addReplica` adds another replica, unless the call has a `count`.
    */
   readonly idempotent?: boolean;
+  /** Receives a warning if a command has lowered a group's fault tolerance. It is logged too. */
+  readonly onWarning?: (message: string) => void;
 }
 
 /** The options of `ShardAdmin.addReplica`. */
@@ -175,12 +178,14 @@ export class ShardAdmin {
   readonly #timeoutMs: number | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #isIdempotent: boolean;
+  readonly #onWarning: AdminOptions['onWarning'];
 
   constructor(store: AdminStore, options: AdminOptions = {}) {
     this.#store = store;
     this.#timeoutMs = options.timeoutMs;
     this.#signal = options.signal;
     this.#isIdempotent = options.idempotent === true;
+    this.#onWarning = options.onWarning;
   }
 
   /**
@@ -235,11 +240,14 @@ export class ShardAdmin {
     checkedGroup(gid);
     await this.#change('move', options, async (call) => {
       await this.#assertMemory({ verb: 'move', shards, gid });
+      const { owners } = await this.query();
       call.signal?.throwIfAborted();
-      const { controller } = this.#store;
+      const { controller, placement } = this.#store;
       const change = encodeChange({ type: 'move', shards, gid });
       const result = await controller.result('once', change, decodeChanged, this.#timeoutMs);
       if (!result.ok) throw new ConclaveError(CODES[result.error], result.detail);
+      const givers = shards.map((shard) => owners[shard] ?? gid);
+      this.#warn(warningsOfMove(placement.current, placement.current, { givers, gid }));
       await this.#store.progress.complete(result.number, this.#timeoutMs);
     });
   }
@@ -491,7 +499,7 @@ export class ShardAdmin {
     const { placement, lastFailure, stopped, replicas, upgrade } = this.#store;
     // The last server may have been upgraded since the latest periodic check.
     if (replicas.system.clusterVersion === CLUSTER_VERSION_1) await upgrade?.check();
-    const failureBefore = lastFailure();
+    const [failureBefore, before] = [lastFailure(), placement.current];
     const timeoutMs = this.#timeoutMs;
     let pending: PendingRequest | undefined;
     let timer: NodeJS.Timeout | undefined;
@@ -501,7 +509,9 @@ export class ShardAdmin {
       timer = setTimeout(() => failed(timedOut(request.type, timeoutMs)), timeoutMs);
     };
     try {
-      return await abortable(request.type, signal, () => new Promise<boolean>(begin));
+      const isNew = await abortable(request.type, signal, () => new Promise<boolean>(begin));
+      this.#warn(warningsOfChange(before, placement.current));
+      return isNew;
     } catch (error) {
       // The controller cancels a command whose replica cannot boot. Report the boot failure as the
       // reason.
@@ -511,6 +521,13 @@ export class ShardAdmin {
       clearTimeout(timer);
       pending?.abandon();
       await stopped();
+    }
+  }
+
+  #warn(warnings: readonly string[]): void {
+    for (const warning of warnings) {
+      this.#store.replicas.warn('admin', warning);
+      this.#onWarning?.(warning);
     }
   }
 

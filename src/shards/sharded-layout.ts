@@ -19,7 +19,6 @@ import {
   type StoreServer,
 } from '../../machines/topology/layout.js';
 import { serversForGroup } from '../../machines/topology/placement.js';
-import { installRestore } from '../backup/install-restore.js';
 import { pendingRestoreFor } from '../backup/pending-restore.js';
 import { REPLICAS } from '../replicas/options.js';
 import type { ReplicaLayout } from '../replicas/replicas.js';
@@ -96,7 +95,8 @@ export class ShardedLayout implements ReplicaLayout {
   /** Whether the layout was just created, so no replica has run yet. */
   readonly isNew: boolean;
   readonly #dataDir: string | undefined;
-  readonly #server: string | undefined;
+  /** This server's name, in a cluster. */
+  readonly server: string | undefined;
   #layout: StoreLayout;
 
   /**
@@ -106,7 +106,7 @@ export class ShardedLayout implements ReplicaLayout {
    */
   constructor(dataDir: string | undefined, asked: AskedLayout) {
     this.#dataDir = dataDir;
-    this.#server = asked.member?.name;
+    this.server = asked.member?.name;
     if (dataDir !== undefined) assertLayoutKind(dataDir, 'shards');
     const restore = pendingRestoreFor(dataDir, asked);
     const found = dataDir === undefined ? undefined : readStoreLayout(dataDir);
@@ -114,8 +114,6 @@ export class ShardedLayout implements ReplicaLayout {
     this.isNew = found === undefined;
     if (found === undefined) this.replace(this.#layout);
     else assertIs(dataDir as string, found, asked);
-    if (dataDir === undefined || restore === undefined) return;
-    installRestore(dataDir, restore, { isSharded: true, groups: this.groups, isHere: this.isHere });
   }
 
   get current(): StoreLayout {
@@ -151,7 +149,7 @@ export class ShardedLayout implements ReplicaLayout {
     return this.#layout.controllers.map(this.addressOf);
   }
 
-  readonly isHere = (node: string): boolean => isOn(this.#layout, node, this.#server);
+  readonly isHere = (node: string): boolean => isOn(this.#layout, node, this.server);
   readonly addressOf = (node: string): string => addressOf(this.#layout, node);
 
   /** Saves a new layout. Throws `STORAGE` and keeps the old layout if the write fails. */

@@ -19,6 +19,7 @@ import {
 } from '../../machines/topology/layout.js';
 import { isRepairing } from '../../machines/topology/repair.js';
 import type { LogLine } from '../host/control-protocol.js';
+import { isDataLost } from '../host/supervision.js';
 import type { ServerEvent, SystemEvent } from '../host/system-options.js';
 import type { CapacityMonitor } from '../replicas/capacity.js';
 import type { CapacityOptions, Content, ReplicaGroupOptions } from '../replicas/options.js';
@@ -301,7 +302,7 @@ export class ShardedSystem {
     const { actor } = event;
     // A restarted replica has the addresses from its original spawn, which may be out of date.
     if (event.type === 'spawned') setImmediate(() => this.#readdress(actor));
-    if (event.type !== 'exited' || !hasCode(event.death.error, 'DATA_CORRUPT')) return;
+    if (event.type !== 'exited' || !isDataLost(event.death.error) || this.replicas.missing) return;
     const gid = allGroups(this.#layout.current).find(({ nodes }) => nodes.includes(actor))?.gid;
     // A user's state machine has no Redis server that `conclave admin` could connect to.
     const remedy = this.#given.content.isIndivisible

@@ -10,7 +10,7 @@ import { dirname, join, resolve } from 'node:path';
 import { CLUSTER_VERSION, isSupportedVersion } from '../../actors/cluster-version.js';
 import type { Address } from '../../actors/ports.js';
 import { OF_DESKTOP, OF_VOLUME } from '../platform/system.js';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { ConclaveError, messageOf, storageError } from '../support/errors.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
 import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
 import { makeDirectories } from './make-directories.js';
@@ -175,9 +175,14 @@ export function writeVersion(path: string, version = CLUSTER_VERSION): number {
 }
 
 function readVersion(path: string): unknown {
+  let text: string;
   try {
-    const content = JSON.parse(readFileSync(path, 'utf8')) as { version?: unknown } | null;
-    return content?.version ?? 'unknown';
+    text = readFileSync(path, 'utf8');
+  } catch (cause) {
+    throw storageError(`${path} cannot be read`, cause);
+  }
+  try {
+    return (JSON.parse(text) as { version?: unknown } | null)?.version ?? 'unknown';
   } catch (error) {
     const message = `${path} is damaged at byte 0: ${messageOf(error)}`;
     throw new ConclaveError('DATA_CORRUPT', message, { cause: error });
@@ -190,7 +195,5 @@ function makeDirectory(path: string): void {
 }
 
 function asStorageError(path: string, cause: unknown): ConclaveError {
-  if (cause instanceof ConclaveError) return cause;
-  const message = `the data directory ${path} cannot be used: ${messageOf(cause)}`;
-  return new ConclaveError('STORAGE', message, { cause });
+  return storageError(`the data directory ${path} cannot be used`, cause);
 }

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { storageError } from '../support/errors.js';
 import type { FsyncPolicy } from './actor-log.js';
 import { syncDirectory } from './atomic-file.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';
@@ -48,8 +48,7 @@ function syncEntry(directory: string): void {
       syncDirectory(dirname(directory));
     }
   } catch (cause) {
-    const message = `${directory} cannot be used: ${messageOf(cause)}`;
-    throw new ConclaveError('STORAGE', message, { cause });
+    throw storageError(`${directory} cannot be used`, cause);
   }
 }
 
@@ -75,8 +74,7 @@ export function openDiskSnapshots(
     // died before syncing.
     if (!isLogAhead) syncDirectory(directory);
   } catch (cause) {
-    const message = `${path} cannot be used: ${messageOf(cause)}`;
-    throw new ConclaveError('STORAGE', message, { cause });
+    throw storageError(`${path} cannot be used`, cause);
   }
   return new StoredSnapshots({
     files: new NodeFiles(path, SNAPSHOT_NAME),

@@ -1,5 +1,6 @@
 /** Permissions for files and directories that hold users' data: only the owner has access. */
-import { chmodSync, statSync } from 'node:fs';
+import { chmodSync, lchownSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { HAS_FILE_MODES } from '../platform/system.js';
 
 export const PRIVATE_FILE = 0o600;
@@ -27,5 +28,22 @@ function restrict(directory: string, kept: (mode: number) => number): void {
     chmodSync(directory, mode & (0o7700 | kept(mode)));
   } catch {
     // The directory belongs to another user (a mounted volume), or the file system has no modes.
+  }
+}
+
+/**
+ * Gives entries of a directory to the directory's owner, if this process runs as root. A server
+ * that runs as that owner could not read them otherwise.
+ */
+export function giveToOwner(directory: string, names: readonly string[]): void {
+  if (process.geteuid?.() !== 0) return;
+  const { uid, gid } = statSync(directory);
+  if (uid === 0) return;
+  for (const name of names) {
+    try {
+      lchownSync(join(directory, name), uid, gid);
+    } catch {
+      // The file system has no owners. If that matters, the server's error names the remedy.
+    }
   }
 }

@@ -1,7 +1,7 @@
 /** Reads and atomically writes the small JSON files that describe a data directory's contents. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { ConclaveError, messageOf, storageError } from '../support/errors.js';
 import { writeFileAtomic } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 
@@ -52,7 +52,7 @@ export function readLayoutFile<T extends Versioned>(
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw new ConclaveError('STORAGE', `${path} cannot be read: ${messageOf(cause)}`, { cause });
+    throw storageError(`${path} cannot be read`, cause);
   }
   try {
     const found = (JSON.parse(content) ?? {}) as Partial<T>;
@@ -72,6 +72,6 @@ export function writeLayoutFile(path: string, layout: Versioned): void {
   try {
     writeFileAtomic(path, [new TextEncoder().encode(`${JSON.stringify(layout)}\n`)], PRIVATE_FILE);
   } catch (cause) {
-    throw new ConclaveError('STORAGE', `${path} cannot be written: ${messageOf(cause)}`, { cause });
+    throw storageError(`${path} cannot be written`, cause);
   }
 }

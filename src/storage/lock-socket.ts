@@ -148,7 +148,8 @@ class LockSocket {
     this.#path = join(directory, this.name);
     this.#about = about;
     this.#server = createServer((contender) => this.#accept(contender));
-    this.#server.unref();
+    // An accept error, such as a lack of descriptors, does not release the lock.
+    this.#server.on('error', () => {}).unref();
   }
 
   hold(): () => void {
@@ -158,9 +159,12 @@ class LockSocket {
   }
 
   close(): void {
-    removeFile(this.#path);
-    this.#server.close();
-    for (const contender of this.#contenders) contender.destroy();
+    try {
+      removeFile(this.#path);
+    } finally {
+      this.#server.close();
+      for (const contender of this.#contenders) contender.destroy();
+    }
   }
 
   /**

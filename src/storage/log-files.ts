@@ -21,6 +21,8 @@ export interface SegmentFile {
   syncSoon?(done: (error: Error | null) => void): void;
   /** Truncates trailing zeros so that the next start need not read them. Not synced. */
   shorten?(sizeBytes: number): void;
+  /** Throws `DATA_MISSING` if `path` no longer names this file. */
+  assertPresent?(): void;
   close(): void;
 }
 
@@ -49,6 +51,10 @@ export interface LogFiles {
   removeSoon(name: string): void;
   /** Makes earlier renames and deletions durable. */
   syncDirectory(): void;
+  /** Throws `DATA_MISSING` if one of these published files has been deleted. */
+  assertPresent?(names: readonly string[]): void;
+  /** Returns `DATA_MISSING` if the error means that a file or the directory has been deleted. */
+  asMissing?(error: unknown): Error | undefined;
   /** A hint that `create` will soon be called with this size. */
   prepare(sizeBytes: number): void;
   close(): void;

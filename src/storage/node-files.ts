@@ -10,6 +10,7 @@ import { randomBytes } from 'node:crypto';
 import {
   close,
   closeSync,
+  existsSync,
   fdatasyncSync,
   fstatSync,
   fsync,
@@ -21,14 +22,15 @@ import {
   write,
   writeSync,
 } from 'node:fs';
-import { join } from 'node:path';
-import { isDiskFull } from '../support/errors.js';
+import { basename, join } from 'node:path';
+import { codeOf, isDiskFull } from '../support/errors.js';
 import { performance, setTimeout } from '../support/timers.js';
 import { syncDirectory, syncDirectorySoon } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 import { freeBytesNow } from './free-space.js';
 import { removeFile, renameFile } from './held-files.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
+import { assertPresent, dataMissing } from './missing-files.js';
 import { SyncThread } from './sync-thread.js';
 
 export const SEGMENT_NAME = /^\d{8,}\.log$/;
@@ -101,6 +103,10 @@ class NodeFile implements SegmentFile {
 
   shorten(sizeBytes: number): void {
     ftruncateSync(this.#fd, sizeBytes);
+  }
+
+  assertPresent(): void {
+    assertPresent(this.path, this.#fd);
   }
 
   close(): void {
@@ -245,6 +251,18 @@ export class NodeFiles implements LogFiles {
 
   syncDirectory(): void {
     syncDirectory(this.path);
+  }
+
+  assertPresent(names: readonly string[]): void {
+    for (const name of names) assertPresent(join(this.path, name));
+  }
+
+  asMissing(error: unknown): Error | undefined {
+    if (codeOf(error) !== 'ENOENT') return undefined;
+    const { path = this.path } = error as NodeJS.ErrnoException;
+    // A new incarnation does not need an unpublished file, as long as the directory is there.
+    if (!UNNAMED.test(basename(path))) return dataMissing(path, error);
+    return existsSync(this.path) ? undefined : dataMissing(this.path, error);
   }
 
   prepare(sizeBytes: number): void {

@@ -59,8 +59,13 @@ export async function holdDirectory(directory: string): Promise<() => void> {
     // With a kernel lock, the lock file supplies the pid for other processes' error messages.
     const withdraw = lockDirectory(directory, unlock !== undefined);
     return () => {
-      withdraw();
-      unlock?.();
+      for (const release of [withdraw, unlock]) {
+        try {
+          release?.();
+        } catch {
+          // The directory has become read-only. The next holder deletes a stale lock.
+        }
+      }
     };
   } catch (error) {
     unlock?.();

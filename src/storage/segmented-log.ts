@@ -8,7 +8,7 @@
  * relies on each batch being written only after the previous one is synced (`log-format.ts`).
  * Calling `settleSoon()` in between runs the fsync in the background.
  */
-import { ConclaveError, isDiskFull, messageOf } from '../support/errors.js';
+import { ConclaveError, storageError } from '../support/errors.js';
 import {
   type ActorLog,
   assertRecordBytes,
@@ -44,6 +44,12 @@ import { StoredRecords } from './stored-records.js';
 const PREPARE_BELOW_BYTES = 32 * 1024;
 /** Preallocation waits until the segment has this much data, so that it does not slow startup. */
 const PREPARE_FROM_BYTES = 64 * 1024;
+
+/**
+ * Before a batch counts as durable, the log checks that its files still exist. These are the least
+ * intervals between the checks of the current segment, and of all files. They bound the cost.
+ */
+const CHECK_MICROS = { current: 1_000, all: 250_000 } as const;
 
 /** Each segment is twice the size of the last, up to `maxBytes`, so small logs use little space. */
 export interface SegmentSizes {
@@ -108,7 +114,10 @@ export class SegmentedLog implements ActorLog {
   /** The number of batches written before the current segment. */
   #batchesBefore = 0;
   #flushedBytes = 0;
-  #failure: ConclaveError | undefined;
+  #failure: Error | undefined;
+  readonly #checkAt = { current: 0, all: 0 };
+  /** The snapshot files that this log's records refer to. They are checked with the segments. */
+  snapshots: { assertPresent(): void } | undefined;
   readonly #stats = { ...(NO_STATS as { -readonly [K in keyof LogStats]: number }) };
 
   /** Opens or creates the log. Throws `DATA_CORRUPT`, `DATA_VERSION` or `STORAGE`. */
@@ -210,7 +219,10 @@ export class SegmentedLog implements ActorLog {
     if (!this.#inFlight) return this.#settled;
     if (this.#backgroundSync === 'syncing')
       throw new Error('settle() was called during a background sync');
-    this.#attempt('sync', () => this.#settle());
+    this.#attempt('sync', () => {
+      this.#settle();
+      this.#assertPresent();
+    });
     this.#inFlight = false;
     this.#backgroundSync = undefined;
     this.#settled = this.#flushed;
@@ -414,6 +426,18 @@ export class SegmentedLog implements ActorLog {
     this.#prepareFor(meanBatchBytes);
   }
 
+  #assertPresent(): void {
+    if (this.#files.assertPresent === undefined) return;
+    const now = this.#files.nowMicros();
+    if (now < this.#checkAt.current) return;
+    this.#checkAt.current = now + CHECK_MICROS.current;
+    this.#file?.assertPresent?.();
+    if (now < this.#checkAt.all) return;
+    this.#checkAt.all = now + CHECK_MICROS.all;
+    this.#files.assertPresent(this.#segments.map(({ name }) => name));
+    this.snapshots?.assertPresent();
+  }
+
   #prepareFor(batchBytes: number): void {
     if (batchBytes >= PREPARE_BELOW_BYTES) return;
     this.#files.prepare(this.#sizeAfter(this.#segments.at(-1) as OpenSegment));
@@ -430,17 +454,9 @@ export class SegmentedLog implements ActorLog {
     try {
       return run();
     } catch (error) {
-      this.#failure = storageError(this.#files.path, what, error);
+      const failed = `the log in ${this.#files.path} failed to ${what}`;
+      this.#failure = this.#files.asMissing?.(error) ?? storageError(failed, error);
       throw this.#failure;
     }
   }
-}
-
-/** Returns a `ConclaveError` such as `DATA_CORRUPT` unchanged, and wraps the rest as `STORAGE`. */
-function storageError(path: string, what: string, cause: unknown): ConclaveError {
-  if (cause instanceof ConclaveError) return cause;
-  const advice = isDiskFull(cause)
-    ? 'the disk is full: free space on it, then restart'
-    : messageOf(cause);
-  return new ConclaveError('STORAGE', `the log in ${path} failed to ${what}: ${advice}`, { cause });
 }

@@ -18,7 +18,7 @@ import type {
   SnapshotSource,
   SnapshotWriter,
 } from '../../actors/raft/snapshot-store.js';
-import { ConclaveError, messageOf } from '../support/errors.js';
+import { ConclaveError, storageError } from '../support/errors.js';
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 
@@ -167,6 +167,11 @@ export class StoredSnapshots implements SnapshotFiles {
     };
   }
 
+  /** Throws `DATA_MISSING` if a snapshot that the log may refer to has been deleted. */
+  assertPresent(): void {
+    this.#files.assertPresent?.(this.#names);
+  }
+
   keepOnly(names: readonly string[]): void {
     const obsolete = this.#names.filter((name) => !names.includes(name));
     this.#names = this.#names.filter((name) => names.includes(name));
@@ -188,10 +193,11 @@ export class StoredSnapshots implements SnapshotFiles {
     try {
       return run();
     } catch (cause) {
-      if (cause instanceof ConclaveError) throw cause;
       const { path } = this.#files;
-      const message = `the snapshots in ${path} failed to ${what}: ${messageOf(cause)}`;
-      throw new ConclaveError('STORAGE', message, { cause });
+      throw (
+        this.#files.asMissing?.(cause) ??
+        storageError(`the snapshots in ${path} failed to ${what}`, cause)
+      );
     }
   }
 }

@@ -73,6 +73,14 @@ export class UnsyncedFiles implements LogFiles {
     this.#files.syncDirectory();
   }
 
+  assertPresent(names: readonly string[]): void {
+    this.#files.assertPresent?.(names);
+  }
+
+  asMissing(error: unknown): Error | undefined {
+    return this.#files.asMissing?.(error);
+  }
+
   hasRoomFor(sizeBytes: number): boolean {
     return this.#files.hasRoomFor(sizeBytes);
   }
@@ -148,6 +156,10 @@ class UnsyncedFile implements SegmentFile {
 
   sync(): void {
     this.inner.sync();
+  }
+
+  assertPresent(): void {
+    this.inner.assertPresent?.();
   }
 
   close(): void {

@@ -29,13 +29,14 @@ export const ERROR_CODES = {
   BUSY: 'The change conflicts with one in progress, or a later command cancelled it.',
   DATA_LOCKED: 'Another process is using the data directory.',
   DATA_CORRUPT: 'A file is corrupt, and not just by a torn last write. Nothing was changed.',
+  DATA_MISSING: 'The data directory or one of its files was deleted or replaced while in use.',
   DATA_VERSION: 'The data directory or one of its files has an unsupported format.',
   LISTEN: 'Cannot listen: the port is in use or not permitted, or the address is not local.',
   UNREACHABLE: 'No server responds at the address.',
   REFUSED: 'The server refused the request. The message says why.',
   DISK_FULL: 'The disk is nearly full, so writes that add data are refused.',
   MEMORY_FULL: 'The data has reached the memory limit, so writes that add data are refused.',
-  STORAGE: 'A disk write or sync failed. Unacknowledged writes may be lost.',
+  STORAGE: 'A file cannot be read, written or synced. Unacknowledged writes may be lost.',
   INTERRUPTED: 'A process signal or an AbortSignal stopped the operation.',
   NOT_FOUND: 'The durable instance does not exist.',
   STEP_FAILED:
@@ -97,6 +98,44 @@ export function codeOf(thrown: unknown): string | undefined {
 export function isDiskFull(thrown: unknown): boolean {
   if (!(thrown instanceof Error)) return false;
   return DISK_FULL_CODES.includes(codeOf(thrown) ?? '') || isDiskFull(thrown.cause);
+}
+
+const OWNER =
+  "check the file's owner and mode, for example with chown -R after a command run as root";
+const OPEN_FILES = 'raise the limit on open files (ulimit -n, or LimitNOFILE in systemd)';
+const FREE_SPACE = 'the disk is full: free space on it';
+
+/** The operator's remedy for each system error that says nothing about the data in a file. */
+const REMEDIES: Readonly<Record<string, string>> = {
+  EACCES: OWNER,
+  EPERM: OWNER,
+  EROFS: 'mount the file system for writing',
+  EMFILE: OPEN_FILES,
+  ENFILE: OPEN_FILES,
+  ENOMEM: 'free memory on the machine',
+  ENOSPC: FREE_SPACE,
+  EDQUOT: FREE_SPACE,
+  EFBIG: FREE_SPACE,
+  EIO: "check the disk and the kernel's log",
+};
+
+/** Returns the code of the error or of one of its causes, if it is one that has a remedy. */
+export function environmentCodeOf(thrown: unknown): string | undefined {
+  if (!(thrown instanceof Error)) return undefined;
+  const code = codeOf(thrown) ?? '';
+  return Object.hasOwn(REMEDIES, code) ? code : environmentCodeOf(thrown.cause);
+}
+
+/** Like `messageOf`, followed by the remedy for a system error that has one. */
+export function messageWithRemedy(error: unknown): string {
+  const remedy = REMEDIES[codeOf(error) ?? ''];
+  return remedy === undefined ? messageOf(error) : `${messageOf(error)}; ${remedy}`;
+}
+
+/** Returns a `ConclaveError` unchanged, and wraps a system error. `what` says what has failed. */
+export function storageError(what: string, cause: unknown): ConclaveError {
+  if (cause instanceof ConclaveError) return cause;
+  return new ConclaveError('STORAGE', `${what}: ${messageWithRemedy(cause)}`, { cause });
 }
 
 /** Returns a message for any thrown value. */

@@ -23,6 +23,7 @@ export const EVENTS = {
   snapshot_written: 'A replica has written a snapshot, and can compact its log.',
   snapshot_installed: 'A replica that was far behind has received a snapshot from its leader.',
   slow_disk: 'An fsync took 250 ms or more.',
+  cpu_starved: 'A write waited 250 ms or more, mostly because its thread was busy or got no CPU.',
   capacity: 'Memory or disk space has run low, or there is enough again.',
   peer_connected: 'Another server is connected.',
   peer_unreachable: 'Another server cannot be reached.',

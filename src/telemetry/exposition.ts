@@ -1,6 +1,6 @@
 /**
  * Writes samples in the Prometheus text format. This is the only module that loads `prom-client`,
- * and it is imported at the first scrape. Each scrape has its own registry, so that stores cannot
+ * and it is imported only when needed. Each scrape has its own registry, so that stores cannot
  * collide with each other or with an application's metrics.
  */
 import { Counter, Gauge, type Metric, Registry } from 'prom-client';

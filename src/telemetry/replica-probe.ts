@@ -82,12 +82,20 @@ export class ReplicaProbe {
     gauges[GAUGE.logBytes] = this.#replica.logBytes();
   }
 
-  synced(micros: Micros): void {
-    observe(this.#replica.stats.fsyncs, micros / 1e6);
-    if (micros < SLOW_SYNC_MICROS) return;
+  synced(micros: Micros, cpuMicros: Micros): void {
+    const isSlow = micros >= SLOW_SYNC_MICROS;
+    const isStarved = isSlow && 2 * cpuMicros > micros;
+    observe(this.#replica.stats.fsyncs, (isStarved ? micros - cpuMicros : micros) / 1e6);
+    if (!isSlow) return;
     const durationMs = Math.round(micros / 1000);
-    const message = `an fsync took ${durationText(durationMs)}; check the load on the disk`;
-    this.#replica.report('warn', 'slow_disk', message, { durationMs });
+    const duration = durationText(durationMs);
+    const [event, message] = isStarved
+      ? ([
+          'cpu_starved',
+          `a write waited ${duration}, mostly for a CPU; check the CPU load and limits`,
+        ] as const)
+      : (['slow_disk', `an fsync took ${duration}; check the load on the disk`] as const);
+    this.#replica.report('warn', event, message, { durationMs });
   }
 
   snapshotStarted(index: number, now: Micros): void {

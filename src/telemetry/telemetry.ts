@@ -165,6 +165,8 @@ export class Telemetry {
       throw usage(`${option} must be an integer from 0 to 65535, not ${port}`);
     }
     this.#health = await openHealthPort(plainHost(host ?? '127.0.0.1'), port, this, option);
+    // Node.js remembers a failed import, so do not wait for a scrape that may lack descriptors.
+    void import('./exposition.js').catch(() => {});
   }
 
   /** Internal. Connects a store that is starting. Throws `USAGE` if another one is running. */

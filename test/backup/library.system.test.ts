@@ -1,5 +1,5 @@
 /** Backup, restore and recovery of the library's stores, state machines and durable statecharts. */
-import { createReadStream, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createReadStream, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
@@ -7,12 +7,14 @@ import { assign, createMachine, fromPromise, sendTo } from 'xstate';
 import { type Durable, instanceRef } from '../../src/durable/index.js';
 import {
   type KvStore,
+  type LogRecord,
   recover,
   restore,
   startDurable,
   startReplicated,
   startServer,
   startStore,
+  startTelemetry,
 } from '../../src/index.js';
 import { CodeRecord } from '../../src/rsm/code-record.js';
 import { ask, freePorts } from '../bootstrap/fleet.js';
@@ -275,4 +277,57 @@ test('recover: durable groups from different moments exchange messages again', a
   ]);
   await using bank = await startBank({ dataDir });
   await t.resolves(totalAfterRound(bank));
+});
+
+for (const size of [1, 2]) {
+  test(`restore: a standby of ${size} that starts last issues the highest tokens`, async (t) => {
+    const root = t.testdir();
+    const from = join(root, 'backup');
+    await using old = await startStore({ replicas: 1, groups: 1 });
+    await old.backup(from);
+    for (const name of ['standby-0', 'main']) await restore({ from, dataDir: join(root, name) });
+    const peerPorts = await freePorts(size);
+    const startStandby = (at: number): Promise<KvStore> => {
+      const member = {
+        join: peerPorts.map((it) => `127.0.0.1:${it}`),
+        peerPort: peerPorts[at] ?? 0,
+      };
+      const options = { replicas: 1, groups: 1, ...(size > 1 && member) };
+      return startStore({ dataDir: join(root, `standby-${at}`), ...options });
+    };
+    // The first server of the cluster already waits for its peer while the main store runs.
+    const waiting = size > 1 ? startStandby(0) : undefined;
+    await using main = await startStore({ dataDir: join(root, 'main') });
+    const { token } = await main.clerk().lock('lock').acquire();
+    await using standby = await startStandby(size - 1);
+    await using _ = await waiting;
+    t.ok((await standby.clerk().lock('lock').acquire()).token > token);
+  });
+}
+
+test('restore: the first start lets the main thread run while it installs the data', async (t) => {
+  const [from, dataDir] = [join(t.testdir(), 'backup'), join(t.testdirName, 'data')];
+  await using old = await startStore({ replicas: 1 });
+  await old.backup(from);
+  await restore({ from, dataDir });
+  const isPending = () => existsSync(join(dataDir, 'restore.backup'));
+  let wasPending = false;
+  const onLog = ({ event }: LogRecord): void => {
+    if (event === 'restore_started')
+      setImmediate(() => {
+        wasPending = isPending();
+      });
+  };
+  await using telemetry = await startTelemetry({ onLog });
+  await using _ = await startStore({ dataDir, telemetry });
+  t.ok(wasPending);
+});
+
+test('backup: it names the replicas that are down if a group has no majority', async (t) => {
+  await using store = await startStore({ replicas: 3 });
+  for (const node of ['n1', 'n2']) await store.kill(node);
+  await t.rejects(store.backup(join(t.testdir(), 'backup')), {
+    code: 'TIMEOUT',
+    message: /no majority without n1, n2/,
+  });
 });

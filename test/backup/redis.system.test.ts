@@ -209,3 +209,19 @@ test('backup: a stalled reader blocks no write, and a failover restarts the back
   await server.close();
   await t.rejects(server.backup(path), { code: 'CLOSED' });
 });
+
+test('restore: cluster mode warns of the keys in other databases', async (t) => {
+  const [from, dataDir] = [join(t.testdir(), 'backup'), join(t.testdirName, 'data')];
+  const { server, wire } = await serverWith(t, {});
+  await wire.ask('SELECT', '3');
+  await wire.ask('MSET', 'a', '1', 'b', '2');
+  await server.backup(from);
+  await restore({ from, dataDir });
+  const lines: string[] = [];
+  await serverWith(t, {
+    dataDir,
+    cluster: true,
+    onEvent: (it) => it.type === 'log' && lines.push(it.message),
+  });
+  t.match(lines.join('\n'), /hides other keys \(2 in database 3\)/);
+});

@@ -6,18 +6,20 @@ import { SimulatedDisk } from '../../src/sim/simulated-disk.js';
 import type { LogFiles, SegmentFile } from '../../src/storage/log-files.js';
 import { MemoryLog } from '../../src/storage/memory-log.js';
 import { TICK_MICROS } from '../../src/storage/sync-meter.js';
+import { ReplicaProbe } from '../../src/telemetry/replica-probe.js';
+import { ReplicaStats } from '../../src/telemetry/replica-stats.js';
 
 const MILLI = 1000;
 
 /** A log on a disk whose syncs take as long as the test says, or end when it says. */
 function stage() {
-  const time = { now: 0, syncMicros: 100, pausedMicros: 0 };
+  const time = { now: 0, syncMicros: 100, pausedMicros: 0, cpuWaitMicros: 0 };
   const pause = (micros: number): void => {
     time.now += micros;
     time.pausedMicros += micros;
   };
   const count = () => Math.floor((time.now - time.pausedMicros) / TICK_MICROS);
-  const duringSync = { pauseMicros: 0 };
+  const duringSync = { pauseMicros: 0, cpuWaitMicros: 0 };
   const away: ((error: Error | null) => void)[] = [];
   const journal: string[] = [];
   const slow = (file: SegmentFile): SegmentFile =>
@@ -27,6 +29,7 @@ function stage() {
           return () => {
             journal.push('sync');
             time.now += time.syncMicros;
+            time.cpuWaitMicros += duringSync.cpuWaitMicros;
             pause(duringSync.pauseMicros);
             target.sync();
           };
@@ -60,10 +63,23 @@ function stage() {
   const disk = new SimulatedDisk({ name: 'd', random: stream('1', 'disk'), files });
   const { log } = disk.open();
   let wakes = 0;
+  const events: string[] = [];
+  const probe = new ReplicaProbe({
+    stats: new ReplicaStats(),
+    report: (_, event) => events.push(event),
+    ...{ appliedIndex: () => 0, logBytes: () => 0, snapshotBytes: () => 0 },
+  });
+  const thread = { tick: (): void => {} };
+  const start = (onTick = (): void => {}) => {
+    thread.tick = onTick;
+    return () => {};
+  };
   const commits = new DiskCommits({
     log,
     now: () => time.now,
-    ticks: { count, start: () => () => {} },
+    ticks: { count, start },
+    onSync: (...times) => probe.synced(...times),
+    cpuWaitMicros: () => time.cpuWaitMicros,
     wake: () => wakes++,
   });
   const write = (token: number): boolean => {
@@ -73,7 +89,20 @@ function stage() {
   write(1);
   journal.length = 0;
   const end = (error: Error | null = null) => away.shift()?.(error);
-  return { disk, log, commits, time, journal, write, end, pause, duringSync, wakes: () => wakes };
+  return {
+    disk,
+    log,
+    commits,
+    time,
+    journal,
+    write,
+    end,
+    pause,
+    duringSync,
+    wakes: () => wakes,
+    events,
+    thread,
+  };
 }
 
 test('host: a turn waits for a quick disk, and not for one that was slow', async (t) => {
@@ -205,4 +234,24 @@ test('host: a log in memory keeps nobody waiting', async (t) => {
     log.append(Uint8Array.of(token), token);
     t.ok(commits.commit(token));
   }
+});
+
+test('host: a write that waited for a CPU is not logged as a slow disk', async (t) => {
+  const { commits, time, write, end, duringSync, events, thread } = stage();
+  time.syncMicros = 300 * MILLI;
+  duringSync.cpuWaitMicros = 280 * MILLI;
+  write(2);
+  t.same(events.splice(0), ['cpu_starved'], 'the thread was in the run queue');
+  write(3);
+  time.now += 300 * MILLI;
+  end();
+  t.same(events.splice(0), ['cpu_starved'], 'the thread was busy during a background sync');
+  commits.takeDurable();
+  write(4);
+  for (let count = 0; count < 12; count++) {
+    time.now += TICK_MICROS;
+    thread.tick();
+  }
+  end();
+  t.same(events, ['slow_disk']);
 });

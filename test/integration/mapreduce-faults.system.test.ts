@@ -206,3 +206,21 @@ test('over a network that loses, repeats and delays, the output is the same', as
   const reduce = (_: string, values: string[]) => String(values.length);
   t.same(lines(out), await sequential(t, { map, reduce }));
 });
+
+test('a record is skipped if it is not UTF-8, or if the output cannot hold its key', async (t) => {
+  const bytes = Buffer.concat([
+    Buffer.from('ok\na😀\na|\n'),
+    Buffer.of(0xff),
+    Buffer.from('\nok\n'),
+  ]);
+  const directory = t.testdir({ in: { 'a.txt': bytes } });
+  const out = join(directory, 'out');
+  const more = { inputs: [join(directory, 'in')], out, skipBadRecords: true, workers: 1 };
+  const report = await mapReduce(prepare(t, fixture('bad-keys'), more).options);
+  t.same(lines(out), ['ok 2']);
+  t.match(report.skippedRecords, [
+    { offset: 3, message: /lone surrogate/ },
+    { offset: 9, message: /line feed/ },
+    { offset: 12, message: /not UTF-8/ },
+  ]);
+});

@@ -1,5 +1,5 @@
 /** The logs, metrics and readiness of the library's stores. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { PassThrough, Writable } from 'node:stream';
@@ -312,5 +312,30 @@ test('startTelemetry: invalid options are refused', async (t) => {
   for (const options of [{ logLevel: 'loud' }, { logFormat: 'xml' }, { port: -1 }, { onLog: 1 }]) {
     const message = new RegExp(`^${Object.keys(options)[0]} must be`);
     await t.rejects(startTelemetry(options as never), { code: 'USAGE', message });
+  }
+});
+
+test('the alert rule sees the refused writes and the timeouts of the library', async (t) => {
+  const rules = readFileSync(
+    new URL('../../../docs/monitoring/alerts.yml', import.meta.url),
+    'utf8',
+  );
+  const codes = /errors_total\{code=~"(.*?)"/.exec(rules)?.[1]?.split('|') ?? [];
+  const diskSpace = async () => ({ freeBytes: 0, reserveBytes: 1 });
+  for (const [code, options] of [
+    ['MEMORY_FULL', { maxMemory: 1 << 20 }],
+    ['DISK_FULL', { diskSpace }],
+    ['TIMEOUT', {}],
+  ] as const) {
+    const { telemetry } = await observed(t);
+    const machines = { holder: createMachine({ context: ({ input }) => ({ input }) }) };
+    await using durable = await startDurable({ machines, telemetry, replicas: 1, ...options });
+    if (code === 'TIMEOUT') await durable.store.kill(durable.store.leader());
+    const call = { input: 'x'.repeat(100_000), timeoutMs: code === 'TIMEOUT' ? 10 : 60_000 };
+    let count = 0;
+    const create = () => durable.create('holder', `${count++}`, call).catch((error) => error);
+    await until(async () => (await create()).code === code);
+    t.same(valuesIn(await telemetry.metrics(), 'command_errors_total', `"${code}"`), [1], code);
+    t.ok(codes.includes(code));
   }
 });

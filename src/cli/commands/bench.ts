@@ -28,6 +28,7 @@ interface BenchModule {
     },
     output: {
       readonly write: (text: string) => void;
+      readonly writeFile: (file: string, text: string) => void;
       readonly columns: number;
       readonly progress: (message: string) => void;
       readonly bar: (step: ProgressStep) => void;
@@ -109,6 +110,7 @@ export const bench = defineCommand({
     const { list, overview, quick, check, seed, html, compare, runs, option, against } = values;
     const { nodes, timeout, loss, latency, clients, rate, size, groups, duration } = values;
     const { json, verbose } = output.settings;
+    output.reserve(html);
     const progress = output.progress();
     const meetsGoals = await bench(
       {
@@ -120,6 +122,7 @@ export const bench = defineCommand({
       },
       {
         write: (text) => output.write(text),
+        writeFile: (file, text) => output.writeFile('report', file, text),
         columns: output.columns,
         progress: (message) => output.detail(message),
         bar: (step) => progress.update(step),

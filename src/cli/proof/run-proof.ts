@@ -6,7 +6,6 @@ import { findScenario } from '../../sim/index.js';
 import type { ExitCode } from '../command.js';
 import type { ProofInvocation } from '../commands/proof.js';
 import type { SeedRange } from '../commands/sim.js';
-import { writeOutputText } from '../input-text.js';
 import { plural } from '../quantities.js';
 import { SeedPool } from '../seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from '../seed-runs.js';
@@ -21,6 +20,7 @@ import { proofPage } from './page.js';
 export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   const { operands, values, output } = invocation;
   const { out } = values;
+  output.reserve(out);
   const found = readDocuments(operands);
   const measurement = new Measurement(invocation);
   const evidence: Evidence = {
@@ -32,7 +32,7 @@ export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   };
   output.close();
   const page = proofPage(evidence);
-  if (out !== undefined) writeOutputText('report', out, page);
+  if (out !== undefined) output.writeFile('report', out, page);
   output.report(evidence);
   if (out === undefined) output.print(page.trimEnd());
   const { failures } = evidence.runs;

@@ -2,7 +2,6 @@
 
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { readPage } from '../../live/page-file.js';
 import { type Content, PageServer } from '../../live/page-server.js';
@@ -51,13 +50,7 @@ function exportPage(file: string, { values, output }: Asked): ExitCode {
     throw usage(message);
   }
   const hash = hashOf(values);
-  const { body } = readPage();
-  try {
-    writeFileSync(file, body);
-  } catch (cause) {
-    const message = `cannot write the visualizer: ${messageOf(cause)}; choose another file`;
-    throw new ConclaveError('OUTPUT', message, { cause });
-  }
+  output.writeFile('visualizer', file, readPage().body);
   const address = `${pathToFileURL(file)}${hash}`;
   output.report({ file, address });
   output.print(address);

@@ -9,7 +9,7 @@ import type {
   ResultFile,
   Split,
 } from '../../../machines/mapreduce/job-spec.js';
-import { codeOf } from '../../support/errors.js';
+import { codeOf, messageOf } from '../../support/errors.js';
 import { firstBadLine } from '../../text/text-encoding.js';
 import type { App, EmitBytes, MapResult } from '../app.js';
 import { ChunkReader, countLineFeeds, readWhole } from '../input/split-reader.js';
@@ -22,7 +22,7 @@ import {
 } from '../input/text-limit.js';
 import { MapOutput } from '../sort/map-output.js';
 import { COUNT_MAX } from '../sort/record-stream.js';
-import { BadInputError } from './attempt-errors.js';
+import { BadInputError, BadOutputError, TooLargeError } from './attempt-errors.js';
 import type { ProgressWriter } from './attempt-progress.js';
 import type { BackgroundWork } from './background-work.js';
 import { requireWholeCharacters } from './output-line.js';
@@ -144,12 +144,14 @@ class MapRunner {
       const offset = place.offset + start;
       progress.beginRecord(offset);
       if (skipped?.has(offset) !== true) {
-        await this.#callMap(split, bytes.subarray(start, end), { offset, line });
+        await this.#callMap(split, bytes.subarray(start, end), { offset, line }).catch(asSkippable);
         progress.addRecords(1);
       }
       if (line !== undefined) line++;
       start = end;
     }
+    // A failure to read the next chunk is not the fault of this chunk's last record.
+    progress.beginInput(split.input);
   }
 
   async #callMap(
@@ -268,6 +270,12 @@ class MapRunner {
     this.#context.progress.addPair();
     this.#output.emitBytes(bytes, start, end, count);
   };
+}
+
+/** These errors fail a job at once. As plain errors they count against the current record. */
+function asSkippable(error: unknown): never {
+  const isFatal = [BadInputError, BadOutputError, TooLargeError].some((it) => error instanceof it);
+  throw isFatal ? new Error(messageOf(error), { cause: error }) : error;
 }
 
 function isThenable<T>(value: T | Promise<T>): value is Promise<T> {

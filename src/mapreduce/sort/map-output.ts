@@ -94,6 +94,8 @@ export class MapOutput {
 
   emitBytes(bytes: Uint8Array, start: number, end: number, count: number): void {
     if (this.#isSumming) {
+      // The table's keys are checked later, when the record that emitted a key is unknown.
+      if (this.#options.job.skipBadRecords) this.#checkKeyBytes(bytes, start, end);
       if (this.#table.add(bytes, start, end, count)) this.#spillIfTableIsFull();
       return;
     }

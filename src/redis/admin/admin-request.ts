@@ -65,6 +65,9 @@ export const ADMIN_VERBS: readonly VerbRow[] = [
   row('stop', '', [0, 0], 'stop this server cleanly, like SIGTERM'),
 ];
 
+/** `conclave admin` puts this before a change. The reply is `OK` or a JSON list of warnings. */
+export const WITH_WARNINGS = 'with-warnings';
+
 /** Parses a verb and its arguments. Throws `USAGE` if they are invalid. */
 export function parseAdminRequest(words: readonly string[]): AdminRequest {
   const [given = '', ...rest] = words;

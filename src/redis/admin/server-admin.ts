@@ -5,12 +5,18 @@ import {
   type ShardConfiguration,
   shardsOf,
 } from '../../../machines/shards/configuration.js';
+import { warningsOfStop } from '../../../machines/topology/fault-tolerance.js';
 import { subjectOf, takeBackup } from '../../backup/take-backup.js';
 import type { Peers } from '../../shards/peers.js';
 import { ALONE, type ShardAdmin } from '../../shards/shard-admin.js';
 import type { ShardedSystem } from '../../shards/sharded-system.js';
 import { usage } from '../../support/errors.js';
-import { type AdminRequest, type JoiningGroup, parseAdminRequest } from './admin-request.js';
+import {
+  type AdminRequest,
+  type JoiningGroup,
+  parseAdminRequest,
+  WITH_WARNINGS,
+} from './admin-request.js';
 import { BackupDownloads } from './backup-download.js';
 
 export interface ServerOwner {
@@ -22,13 +28,11 @@ export interface ServerOwner {
 
 export class ServerAdmin {
   readonly #store: ShardedSystem;
-  readonly #admin: ShardAdmin;
   readonly #owner: ServerOwner;
   readonly #downloads: BackupDownloads;
 
   constructor(store: ShardedSystem, owner: ServerOwner) {
     this.#store = store;
-    this.#admin = store.adminWith({ idempotent: true });
     this.#owner = owner;
     this.#downloads = new BackupDownloads(() => takeBackup(subjectOf(store.replicas, store)));
   }
@@ -37,48 +41,55 @@ export class ServerAdmin {
   async execute(words: readonly string[]): Promise<string> {
     const download = this.#downloads.execute(words);
     if (download !== undefined) return download;
-    const request = parseAdminRequest(words);
+    const wantsWarnings = words[0] === WITH_WARNINGS;
+    const request = parseAdminRequest(words.slice(wantsWarnings ? 1 : 0));
     if (request.verb === 'query') return JSON.stringify(await this.#query(request.number));
     if (request.verb === 'servers') return JSON.stringify(await this.#fleet.measure());
     if (request.verb === 'status') return JSON.stringify(this.#status());
-    await this.#change(request);
-    return 'OK';
+    const warnings: string[] = [];
+    await this.#change(request, (warning) => warnings.push(warning));
+    return wantsWarnings && warnings.length > 0 ? JSON.stringify(warnings) : 'OK';
   }
 
-  async #change(request: Exclude<AdminRequest, { verb: 'query' | 'servers' }>): Promise<void> {
+  async #change(
+    request: Exclude<AdminRequest, { verb: 'query' | 'servers' }>,
+    onWarning: (message: string) => void,
+  ): Promise<void> {
+    const admin = this.#store.adminWith({ idempotent: true, onWarning });
     switch (request.verb) {
       case 'status':
         return;
       case 'backup':
         throw usage("the server writes no files for a client: run 'conclave admin backup FILE'");
       case 'stop':
+        for (const warning of this.#warningsOfStop()) onWarning(warning);
         this.#owner.stopSoon();
         return;
       case 'join':
-        return this.#join(request.groups);
+        return this.#join(admin, request.groups);
       case 'leave':
-        return this.#admin.leave(request.gids);
+        return admin.leave(request.gids);
       case 'move':
-        return this.#admin.move(request.shards, request.gid);
+        return admin.move(request.shards, request.gid);
       case 'transfer':
-        return this.#admin.transfer(request.gid, request.node);
+        return admin.transfer(request.gid, request.node);
       case 'add-replica':
-        await this.#admin.addReplica(request.gid, { count: request.count });
+        await admin.addReplica(request.gid, { count: request.count });
         return;
       case 'remove-replica':
-        return this.#admin.removeReplica(request.gid, request.node);
+        return admin.removeReplica(request.gid, request.node);
       case 'snapshot':
-        return this.#admin.snapshot(request.gid);
+        return admin.snapshot(request.gid);
       case 'drain':
-        return this.#admin.drain(request.server);
+        return admin.drain(request.server);
       case 'undrain':
-        return this.#admin.undrain(request.server);
+        return admin.undrain(request.server);
       case 'remove':
-        return this.#admin.remove(request.server);
+        return admin.remove(request.server);
       case 'replace':
-        return this.#admin.replace(request.server, request.by);
+        return admin.replace(request.server, request.by);
       case 'finish-upgrade':
-        return this.#admin.finishUpgrade(request.without);
+        return admin.finishUpgrade(request.without);
     }
   }
 
@@ -93,6 +104,11 @@ export class ServerAdmin {
     };
   }
 
+  #warningsOfStop(): readonly string[] {
+    const { current, unreachable } = this.#store.placement;
+    return warningsOfStop(current, this.#store.replicas.layout.server ?? '', unreachable);
+  }
+
   get #fleet(): Peers {
     const { fleet } = this.#store;
     if (fleet !== undefined) return fleet;
@@ -100,15 +116,15 @@ export class ServerAdmin {
   }
 
   /** Opens the ports first, because clients are redirected as soon as a group owns a slot. */
-  async #join(groups: readonly JoiningGroup[]): Promise<void> {
+  async #join(admin: ShardAdmin, groups: readonly JoiningGroup[]): Promise<void> {
     for (const { gid } of groups) await this.#owner.openPort(gid);
-    await this.#admin.join(
+    await admin.join(
       groups.map(({ gid, replicas }) => ({ gid, ...(replicas !== undefined && { replicas }) })),
     );
   }
 
   async #query(number: number | undefined): Promise<object> {
-    const configuration = await this.#admin.query(number);
+    const configuration = await this.#store.admin.query(number);
     const { complete } = await this.#store.progress.now();
     return documentOf(configuration, complete);
   }

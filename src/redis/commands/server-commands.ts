@@ -113,7 +113,7 @@ function spaceFields(space: DiskSpace | undefined): Fields {
 type DatabaseRow = readonly [index: number, keys: number, expires: number];
 
 /** Sums the key counts of each database over all shards that answer. */
-async function databases({ store, shards }: PortServices): Promise<readonly DatabaseRow[]> {
+export async function databases({ store, shards }: PortServices): Promise<readonly DatabaseRow[]> {
   const sums = new Map<number, DatabaseRow>();
   const query = encodePipeline([encodeStatistics()]);
   const ask = async (_: unknown, shard: number): Promise<void> => {

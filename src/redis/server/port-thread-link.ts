@@ -35,6 +35,7 @@ export interface PortThreadLinkOptions {
   /** Runs an admin command. Resolves with its output, or rejects with the error. */
   readonly administer: (words: readonly string[]) => Promise<string>;
   readonly report: (event: LogEvent) => void;
+  readonly warn: (message: string) => void;
 }
 
 export class PortThreadLink {
@@ -151,6 +152,7 @@ export class PortThreadLink {
       this.#ports = [...others, ...message.ports];
     } else if (message.type === 'administer') void this.#administer(message.id, message.words);
     else if (message.type === 'tlsRefused') this.#reportRefusal(message.client, message.reason);
+    else if (message.type === 'warning') this.#options.warn(message.message);
     for (const listen of [...this.#listeners]) listen(message);
   }
 

@@ -115,6 +115,7 @@ export type FromPortThread =
     }
   /** A client failed the TLS handshake or the check of its certificate. */
   | { readonly type: 'tlsRefused'; readonly client: string; readonly reason: string }
+  | { readonly type: 'warning'; readonly message: string }
   /** Every shard accepts reads and writes. */
   | { readonly type: 'ready' }
   /** A client sent an admin command, which the main thread must run. */

@@ -259,6 +259,7 @@ export class RedisServer {
       dead: () => store.nodes.filter((node) => store.replicas.isDead(node)),
       administer: (words) => this.#admin.execute(words),
       report: (event) => store.replicas.health.report(event),
+      warn: (message) => store.replicas.warn(PORT_THREAD_NAME, message),
     });
     store.replicas.health.collectors.push(this.#stats);
     store.replicas.health.watchCertificates('redis', options.tlsFiles);

@@ -1,0 +1,123 @@
+/** The data of commits ee09b06 and 1916c732 opens. Half is in snapshots, half in log tails. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import { assign, createMachine, fromPromise, setup } from 'xstate';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
+import { restore, startDurable, startReplicated, startStore } from '../../src/index.js';
+import { startServer } from '../../src/redis/index.js';
+import { WireClient } from '../redis/wire-client.js';
+import { unpackReleased } from './released-data.js';
+
+file.setTimeout(0);
+
+const root = file.testdir();
+const COMMITS = ['ee09b06', '1916c732'] as const;
+for (const commit of COMMITS) unpackReleased(join(root, commit), `released-${commit}`);
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const LONG = `${'0123456789abcdef'.repeat(200_000)}end`;
+
+async function checkRedisData(t: Test, port: number): Promise<void> {
+  const wire = new WireClient(port);
+  t.same(
+    await wire.ask('MGET', ...range(1000).map((at) => `k${at}`)),
+    range(1000).map((at) => `v${at}`),
+  );
+  t.ok((await wire.ask('GET', 'long')) === LONG && (await wire.ask('GET', 'long2')) === `${LONG}2`);
+  t.equal(await wire.ask('FCALL', 'twice', '0', 'ab'), 'abab');
+  t.same(await wire.ask('CONCLAVE.GET', 'ver'), ['v2', 2]);
+  t.same(await wire.ask('MGET', 'a', 'scripted'), ['42', 'hi!']);
+  t.equal(await wire.ask('DBSIZE'), 1007);
+  await wire.ask('SELECT', '7');
+  t.equal(await wire.ask('GET', 'k1'), 'of seven');
+  wire.close();
+}
+
+for (const [name, storedVersion] of [
+  ['ee09b06/serve-killed', 1],
+  ['ee09b06/serve-stopped', 1],
+  ['1916c732/serve-killed', 2],
+] as const) {
+  test(`${name} opens, and gets the new format version`, async (t) => {
+    const dataDir = join(root, name);
+    const version = () =>
+      JSON.parse(readFileSync(join(dataDir, 'conclave-data.json'), 'utf8')).version;
+    t.equal(version(), storedVersion);
+    const server = await startServer({ dataDir, port: 0 });
+    t.teardown(() => server.close());
+    await checkRedisData(t, server.port);
+    t.equal(version(), CLUSTER_VERSION, 'so that the earlier release refuses the directory');
+  });
+}
+
+test('ee09b06: a cluster of three servers opens, and its topology can change', async (t) => {
+  const peerPorts = [20_401, 20_402, 20_403];
+  const list = peerPorts.map((port) => `127.0.0.1:${port}`);
+  const servers = await Promise.all(
+    peerPorts.map((peerPort, at) => {
+      return startServer({
+        dataDir: join(root, 'ee09b06', `server-${at + 1}`),
+        port: 0,
+        join: list,
+        peerPort,
+      });
+    }),
+  );
+  t.teardown(() => Promise.all(servers.map((it) => it.close())));
+  await checkRedisData(t, servers[1]?.port ?? 0);
+  await servers[0]?.store.admin.join(2);
+  await servers[2]?.store.admin.leave(1);
+  await checkRedisData(t, servers[2]?.port ?? 0);
+});
+
+for (const commit of COMMITS) {
+  test(`${commit}: the stores and the state machine of a program open`, async (t) => {
+    for (const name of ['store-data', 'shard-data']) {
+      const store = await startStore({ dataDir: join(root, commit, name) });
+      const clerk = store.clerk();
+      t.same(
+        await Promise.all(range(400).map((at) => clerk.get(`key-${at}`))),
+        range(400).map((at) => `value-${at}`),
+      );
+      await store.close();
+    }
+    const stateMachine = join(root, commit, 'tally.mjs');
+    const tally = await startReplicated({
+      stateMachine,
+      dataDir: join(root, commit, 'tally-data'),
+    });
+    t.teardown(() => tally.close());
+    const entryOf = (key: number) => ({ at: new Date(key), weights: new Float64Array([key / 2]) });
+    t.same(await tally.read(undefined), new Map(range(200).map((key) => [key, entryOf(key)])));
+  });
+}
+
+const order = setup({
+  actors: {
+    charge: fromPromise(async () => 'receipt'),
+    line: createMachine({ initial: 'open', states: { open: {} } }),
+  },
+}).createMachine({
+  context: { notes: 0 },
+  on: { note: { actions: assign({ notes: ({ context }) => context['notes'] + 1 }) } },
+  initial: 'unpaid',
+  states: {
+    unpaid: { on: { pay: 'paying' }, after: { [10 * 365 * 86_400_000]: 'cancelled' } },
+    paying: { invoke: { id: 'charge', src: 'charge', onDone: 'paid' } },
+    paid: { type: 'final' },
+    cancelled: { type: 'final' },
+  },
+});
+
+test('1916c732: durable statecharts continue, also from their backup', async (t) => {
+  const pathOf = (name: string): string => join(root, '1916c732', name);
+  await restore({ from: pathOf('durable.backup'), dataDir: pathOf('restored') });
+  for (const name of ['durable-data', 'restored']) {
+    await using durable = await startDurable({ machines: { order }, dataDir: pathOf(name) });
+    await durable.get('order', '190').waitFor((snapshot) => snapshot.matches('paid'));
+    const unpaid = durable.get('order', '199');
+    const snapshot = await unpaid.send({ type: 'note' }, { idempotencyKey: 'once' });
+    t.match(snapshot, { value: 'unpaid', context: { notes: 1, at: new Date(199) } });
+    t.equal((await unpaid.timers()).length, 1);
+  }
+});
