@@ -179,7 +179,7 @@ test('failures: each kind of error has an exit code, a code and one line', (t) =
   t.equal(exitCodeOf(new TypeError('x')), 1);
   t.same(describeFailure(usage), { code: 'USAGE', message: 'write it so' });
   const full = Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
-  t.same(describeFailure(full), { code: 'ENOSPC', message: 'ENOSPC: no space left on device' });
+  t.match(describeFailure(full), { code: 'ENOSPC', message: /^ENOSPC: no space .*: free space/ });
   t.match(describeFailure(new TypeError('x is not a function')), { code: 'INTERNAL' });
   t.match(describeFailure(undefined), { code: 'INTERNAL' });
   const cause = new Error('below');
