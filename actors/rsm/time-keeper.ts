@@ -21,8 +21,6 @@ import { encodeClock, encodeWallRelation } from './wire.js';
 export interface ClockReading {
   /** Unix time in microseconds when the actor's monotonic clock was 0. */
   readonly epochMicros: number;
-  /** How long the machine has been suspended. The monotonic clock does not count that time. */
-  readonly sleptMicros: Micros;
   /**
    * The maximum error of `epochMicros`, or Infinity if no majority of the servers' clocks agree.
    */
@@ -67,9 +65,9 @@ export class TimeKeeper {
    * must not count as downtime.
    */
   #wasStepped = false;
-  /** `#ownMicros` when the latest entry was applied. */
+  /** `#turnMicros` when the latest entry was applied. */
   #appliedAtMicros = 0;
-  /** On a leader, log time is `#ownMicros + #baseMicros + #slewMicros`. */
+  /** On a leader, log time is `#turnMicros + #baseMicros + #slewMicros`. */
   #baseMicros = 0;
   #slewMicros = 0;
   /**
@@ -92,7 +90,7 @@ export class TimeKeeper {
   ) {
     this.#replicated = replicated;
     this.#awayMicrosMax = awayMicrosMax;
-    this.#reading = { epochMicros, sleptMicros: 0, errorMicros: 0 };
+    this.#reading = { epochMicros, errorMicros: 0 };
   }
 
   /** Whether this replica leads and has applied all entries of earlier leaders. */
@@ -132,7 +130,7 @@ export class TimeKeeper {
   now(): number {
     const timeMicros = Math.max(NO_TIME_YET, this.#replicated.timeMicros);
     if (!this.canStamp) return timeMicros;
-    return Math.max(timeMicros, this.#ownMicros + this.#baseMicros + Math.floor(this.#slewMicros));
+    return Math.max(timeMicros, this.#turnMicros + this.#baseMicros + Math.floor(this.#slewMicros));
   }
 
   /** Call before anything is applied or stamped in a turn. */
@@ -149,7 +147,7 @@ export class TimeKeeper {
 
   /** An entry with a stamp has been applied, or a snapshot has been restored. */
   applied(): void {
-    this.#appliedAtMicros = this.#ownMicros;
+    this.#appliedAtMicros = this.#turnMicros;
   }
 
   elected(): void {
@@ -232,8 +230,7 @@ export class TimeKeeper {
     this.#reading = reading;
     if (!this.#isAgreed) return;
     const before = this.#lastAgreed ?? reading;
-    const step =
-      reading.epochMicros - before.epochMicros - reading.sleptMicros + before.sleptMicros;
+    const step = reading.epochMicros - before.epochMicros;
     if (step > reading.errorMicros + before.errorMicros) this.#wasStepped = true;
     this.#lastAgreed = reading;
   }
@@ -244,7 +241,7 @@ export class TimeKeeper {
    */
   #countDowntime(): void {
     if (this.#replicated.timeMicros <= NO_TIME_YET) {
-      this.#baseMicros = this.#reading.epochMicros - this.#reading.sleptMicros;
+      this.#baseMicros = this.#reading.epochMicros;
       return;
     }
     if (this.#wasStepped) return;
@@ -254,11 +251,6 @@ export class TimeKeeper {
 
   get #isAgreed(): boolean {
     return Number.isFinite(this.#reading.errorMicros);
-  }
-
-  /** The monotonic clock, including the time for which the machine was suspended. */
-  get #ownMicros(): number {
-    return this.#turnMicros + this.#reading.sleptMicros;
   }
 
   /** How far the log's Unix time is behind the wall clock. */

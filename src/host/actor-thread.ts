@@ -14,6 +14,7 @@ import { ConclaveError, messageOf } from '../support/errors.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { ActorThreadPool, ResourceLimits, RunningThread } from './actor-thread-pool.js';
+import { processClock } from './clock.js';
 import {
   type ActorSeat,
   FLAG_WORDS,
@@ -93,7 +94,7 @@ export class ActorThread {
     const closed = new Promise<void>((resolve) => port1.once('close', resolve));
     const { shared, thread, seats } = options;
     const flags = this.#flags.buffer as SharedArrayBuffer;
-    const boot = { ...shared, thread, seats, control: port2, flags };
+    const boot = { ...shared, thread, seats, control: port2, flags, clock: processClock.share() };
     this.#running = options.pool.run(boot, options.limits);
     this.dead = Promise.all([this.#running.ended, closed]).then(([reason]) => this.#onExit(reason));
     this.ready = new Promise((resolve, reject) => {
@@ -216,6 +217,7 @@ export class ActorThread {
   #listen({ onLog, onEvents, onNotice }: ActorThreadOptions, onReady: () => void): void {
     this.#control.on('message', (message: FromThread) => {
       if (message.type === 'ready') onReady();
+      else if (message.type === 'clockWanted') processClock.publish();
       else if (message.type === 'log') onLog(message);
       else if (message.type === 'notice') onNotice?.(message.notice, message.isLocal);
       else if (message.type === 'events') {

@@ -6,6 +6,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { Address, LogLevel, Micros } from '../../actors/ports.js';
 import type { LogStats } from '../storage/actor-log.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
+import type { SharedClock } from './clock.js';
 import type { Failure } from './failure.js';
 import type { Notice } from './notices.js';
 
@@ -29,6 +30,7 @@ export interface ThreadBoot {
   readonly directory: SharedArrayBuffer;
   readonly links: SharedArrayBuffer;
   readonly flags: SharedArrayBuffer;
+  readonly clock: SharedClock;
   readonly epochMicros: Micros;
   readonly seed: string;
   /** See `RequestNumbers`. */
@@ -87,6 +89,8 @@ export type ToThread =
   | { readonly type: 'takeRecordings' };
 
 export type FromThread =
+  /** The thread is measuring its clock's offset, and waits for `processClock.publish()`. */
+  | { readonly type: 'clockWanted' }
   /** All actors of the thread have booted. */
   | { readonly type: 'ready' }
   /** An actor threw an exception or failed to boot. The thread then exits. */

@@ -7,6 +7,7 @@
 import type { Address, Micros } from '../../actors/ports.js';
 import type { ThreadRouter } from '../router/thread-router.js';
 import { clearTimeout, setImmediate, setTimeout } from '../support/timers.js';
+import { RESUME_CHECK_MS } from './clock.js';
 import { PAUSE_FLAG } from './control-protocol.js';
 
 /** An actor or an endpoint that takes turns in a thread. */
@@ -17,9 +18,6 @@ export interface Resident {
   /** Handles queued inputs. Returns true if more are queued. An exception ends the thread. */
   turn(now: Micros): boolean;
 }
-
-/** The longest delay that a Node.js timer supports. Later deadlines re-arm the timer. */
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 export interface ThreadHostOptions {
   readonly now: () => Micros;
@@ -154,7 +152,8 @@ export class ThreadHost {
     clearTimeout(this.#timer);
     this.#timerDeadline = next;
     const delayMs = Math.ceil((next - this.#options.now()) / 1000);
-    this.#timer = setTimeout(this.#onTimer, Math.max(1, Math.min(delayMs, TIMEOUT_MS_MAX)));
+    // A suspension brings the deadline closer, but not the timer.
+    this.#timer = setTimeout(this.#onTimer, Math.max(1, Math.min(delayMs, RESUME_CHECK_MS)));
   }
 
   readonly #onTimer = (): void => {

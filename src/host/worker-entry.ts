@@ -26,7 +26,7 @@ import {
   type EndpointBinding,
   type Relay,
 } from './binding.js';
-import { SystemClock } from './clock.js';
+import { joinProcessClock, SystemClock } from './clock.js';
 import {
   type ActorSeat,
   type FromThread,
@@ -77,6 +77,7 @@ class ThreadMain {
   constructor(boot: ThreadBoot, load: Load) {
     this.#boot = boot;
     this.#load = load;
+    joinProcessClock(boot.clock, () => this.#post({ type: 'clockWanted' }));
     const clock = new SystemClock(boot.epochMicros);
     this.#now = () => clock.now();
     this.#directory = new Directory(boot.directory);

@@ -4,6 +4,7 @@
  * another candidate can be elected.
  */
 
+import { processClock } from '../host/clock.js';
 import type { Asker, RequestOptions } from '../rsm/asker.js';
 import { refuseMisspelt } from '../support/misspelt.js';
 import { clearInterval, performance, setInterval, sleep } from '../support/timers.js';
@@ -96,6 +97,9 @@ export class Leadership implements Leader {
   readonly #held: HeldLock;
   readonly #ttlMs: number;
   readonly #end = new AbortController();
+  #hasEnded = false;
+  /** Ends the wait for the next renewal. */
+  #wake = new AbortController();
 
   /** The leadership ends when `client` closes. */
   constructor(held: HeldLock, value: string, ttlMs: number, client?: Pick<Asker, 'onClose'>) {
@@ -105,6 +109,7 @@ export class Leadership implements Leader {
     this.#ttlMs = ttlMs;
     const forget = client?.onClose(() => this.#stop('its clerk was closed'));
     this.#end.signal.addEventListener('abort', () => forget?.());
+    checkOnRead(this.#end.signal, () => this.#check());
     void this.#keep();
   }
 
@@ -114,10 +119,13 @@ export class Leadership implements Leader {
    */
   get isLeading(): boolean {
     this.#check();
-    return !this.#end.signal.aborted;
+    return !this.#hasEnded;
   }
 
-  /** Aborted when the leadership ends. `signal.reason` says why. */
+  /**
+   * Aborted when the leadership ends. `signal.reason` says why. Like `isLeading`, the signal checks
+   * the clock whenever its state is read.
+   */
   get signal(): AbortSignal {
     return this.#end.signal;
   }
@@ -130,9 +138,19 @@ export class Leadership implements Leader {
 
   async #keep(): Promise<void> {
     const watch = setInterval(() => this.#check(), Math.ceil(this.#ttlMs * MARGIN_SHARE));
-    this.#end.signal.addEventListener('abort', () => clearInterval(watch));
+    // Timers do not count a suspension, so they would step down or renew too late.
+    const forget = processClock.onResume(() => {
+      this.#check();
+      this.#wake.abort();
+    });
+    this.#end.signal.addEventListener('abort', () => {
+      clearInterval(watch);
+      forget();
+      this.#wake.abort();
+    });
     while (this.isLeading) {
-      await sleep(Math.max(0, msToRenewal(this.#held, this.#ttlMs)), this.#end);
+      this.#wake = new AbortController();
+      await sleep(Math.max(0, msToRenewal(this.#held, this.#ttlMs)), this.#wake);
       if (!this.isLeading) return;
       const isHeld = await this.#held.renew(this.#ttlMs).catch(() => false);
       if (!isHeld) this.#stop('its lock was lost');
@@ -150,10 +168,23 @@ export class Leadership implements Leader {
 
   /** Ends the leadership. The signal's reason is an `AbortError`, as is conventional. */
   #stop(why: string): void {
-    if (this.#end.signal.aborted) return;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#end.abort(
       new DOMException(`'${this.value}' is no longer the leader: ${why}`, 'AbortError'),
     );
+  }
+}
+
+/** Calls `check` before each read of the signal's state, so that `check` can still abort it. */
+function checkOnRead(signal: AbortSignal, check: () => void): void {
+  const inherited: object = Object.getPrototypeOf(signal);
+  for (const name of ['aborted', 'reason', 'throwIfAborted']) {
+    const get = (): unknown => {
+      check();
+      return Reflect.get(inherited, name, signal);
+    };
+    Object.defineProperty(signal, name, { get, configurable: true });
   }
 }
 

@@ -15,10 +15,11 @@ import {
   encodeWait,
   type WaitOutcome,
 } from '../../actors/kv/commands.js';
+import { elapsedMs } from '../host/clock.js';
 import { type Asker, TIMEOUT_MS_MAX } from '../rsm/asker.js';
 import { interrupted, onAbort } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
-import { clearTimeout, performance, setTimeout } from '../support/timers.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
 /** A waiter's queue entry expires after the lock's TTL, clamped to these bounds. */
@@ -75,7 +76,7 @@ export class LockAttempt<Held> implements LockClaim {
   constructor(options: AttemptOptions<Held>) {
     const { name, signal, session, client, timeoutMs, ttlMicros } = options;
     this.#options = options;
-    this.#endMs = performance.now() + timeoutMs;
+    this.#endMs = elapsedMs() + timeoutMs;
     this.#placeMs = Math.min(Math.max(Math.ceil(ttlMicros / 1000), PLACE_MS_MIN), PLACE_MS_MAX);
     this.result = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -110,7 +111,7 @@ export class LockAttempt<Held> implements LockClaim {
   async #run(): Promise<void> {
     const { name, client, isWaiting, timeoutMs, hold } = this.#options;
     for (;;) {
-      const askedMs = performance.now();
+      const askedMs = elapsedMs();
       this.#isNotified = false;
       const outcome = await this.#ask();
       if (outcome.isHeld) {
@@ -120,7 +121,7 @@ export class LockAttempt<Held> implements LockClaim {
         if (held !== undefined) return this.#settle(() => this.#resolve(held));
       } else if (isWaiting) await this.#pause(outcome.expiresInMicros);
       if (!isWaiting) return this.#settle(() => this.#resolve(undefined));
-      if (performance.now() >= this.#endMs) {
+      if (elapsedMs() >= this.#endMs) {
         this.#cancel(new ConclaveError('TIMEOUT', `'${name}' was not free within ${timeoutMs} ms`));
       }
       if (this.#isSettled && !this.#hasQueued) return;
@@ -149,7 +150,7 @@ export class LockAttempt<Held> implements LockClaim {
     if (this.#isSettled || this.#isNotified) return;
     const pauseMs = Math.min(
       this.#placeMs / HEARTBEATS_PER_PLACE,
-      this.#endMs - performance.now(),
+      this.#endMs - elapsedMs(),
       expiresInMicros > 0 ? expiresInMicros / 1000 : Number.POSITIVE_INFINITY,
     );
     await new Promise<void>((resolve) => {
@@ -169,7 +170,7 @@ export class LockAttempt<Held> implements LockClaim {
   /** Limits the wait for the next answer. */
   #armTimeout(): void {
     const { name, isWaiting, timeoutMs } = this.#options;
-    const leftMs = isWaiting ? Math.max(ANSWER_MS_MIN, this.#endMs - performance.now()) : timeoutMs;
+    const leftMs = isWaiting ? Math.max(ANSWER_MS_MIN, this.#endMs - elapsedMs()) : timeoutMs;
     clearTimeout(this.#timer);
     if (leftMs > TIMEOUT_MS_MAX) return;
     this.#timer = setTimeout(() => {

@@ -12,10 +12,10 @@ import {
   encodeRenew,
   type Holder,
 } from '../../actors/kv/commands.js';
+import { elapsedMs, processClock } from '../host/clock.js';
 import { type Asker, limitsOf, type RequestOptions } from '../rsm/asker.js';
 import { signalOf } from '../support/aborted.js';
 import { refuseMisspelt } from '../support/misspelt.js';
-import { performance } from '../support/timers.js';
 import { ttlMicrosOf } from './arguments.js';
 import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
 import type { LockClaim, LockSession } from './lock-session.js';
@@ -41,7 +41,10 @@ export interface AcquireOptions {
 export interface HeldLock {
   /** The fencing token, which is larger than that of every earlier holder. */
   readonly token: number;
-  /** The lock is held at least until this time, by the holder's `performance.now()`. */
+  /**
+   * The lock is held at least until this time, by the holder's `performance.now()`. That clock
+   * stops while the machine is suspended, so a suspension lowers this value: read it each time.
+   */
   readonly untilMs: number;
   /** Extends the lock to at least `ttlMs` from now. Resolves with false if it has been lost. */
   renew(ttlMs?: number, options?: RequestOptions): Promise<boolean>;
@@ -128,25 +131,28 @@ export class Lock {
       client,
       session,
       hold: async (token, askedMs) => {
-        const untilMs = askedMs + GUARANTEED_SHARE * ttlMs;
-        return this.granted(this.#held(token, untilMs, ttlMs, releaseOnClose), ttlMs);
+        const endMs = askedMs + GUARANTEED_SHARE * ttlMs;
+        return this.granted(this.#held(token, endMs, ttlMs, releaseOnClose), ttlMs);
       },
     }).result;
   }
 
-  #held(token: number, untilMs: number, ttlMs: number, releaseOnClose: boolean): HeldLock {
+  /** `endMs` is a value of `elapsedMs()`. */
+  #held(token: number, endMs: number, ttlMs: number, releaseOnClose: boolean): HeldLock {
     const { client, storeClient, session, timeoutMs } = this.#context;
     const release = encodeRelease(this.name, token);
     const held = {
       token,
-      untilMs,
+      get untilMs() {
+        return endMs - processClock.suspendedMicros() / 1000;
+      },
       renew: async (nextMs = ttlMs, options?: RequestOptions): Promise<boolean> => {
-        const askedMs = performance.now();
+        const askedMs = elapsedMs();
         const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
         const limits = limitsOf('renew', options, this.renewalMs());
         const isHeld = await client.result('once', command, decodeWasHeld, ...limits);
         const renewedMs = askedMs + GUARANTEED_SHARE * nextMs;
-        if (isHeld && !session.isClosed) held.untilMs = Math.max(held.untilMs, renewedMs);
+        if (isHeld && !session.isClosed) endMs = Math.max(endMs, renewedMs);
         return isHeld;
       },
       release: async (options?: RequestOptions): Promise<boolean> => {
@@ -161,7 +167,7 @@ export class Lock {
         return held.untilMs;
       },
       abandon: () => {
-        held.untilMs = Math.min(held.untilMs, performance.now());
+        endMs = Math.min(endMs, elapsedMs());
         return storeClient.ask('once', release);
       },
     };

@@ -7,6 +7,7 @@
 import { randomBytes } from 'node:crypto';
 import { createServer } from 'node:net';
 import { Worker } from 'node:worker_threads';
+import { processClock } from '../host/clock.js';
 import { startFailure } from '../host/start-failure.js';
 import { bundle } from '../platform/bundle.js';
 import { HAS_SOCKET_FILES } from '../platform/system.js';
@@ -163,7 +164,8 @@ export class LivePage {
 
   #start(): Promise<void> {
     const { allowFaults = false, socket } = this.#options;
-    const workerData: LiveBoot = { port: this.#port, socket, token: this.#token, allowFaults };
+    const [port, token, clock] = [this.#port, this.#token, processClock.share()];
+    const workerData: LiveBoot = { port, socket, token, allowFaults, clock };
     let worker: Worker;
     try {
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MB_MAX };
@@ -224,6 +226,9 @@ export class LivePage {
 
   #receive(message: FromLive): void {
     switch (message.type) {
+      case 'clockWanted':
+        processClock.publish();
+        break;
       case 'joined':
         this.#joined(message.browser);
         break;

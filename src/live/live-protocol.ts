@@ -1,5 +1,6 @@
 /** The plain-data messages between the visualizer's thread and the owner of the system. */
 import type { Address, Micros } from '../../actors/ports.js';
+import type { SharedClock } from '../host/clock.js';
 import type { SimAction } from '../sim/actions.js';
 import type { TlsPaths } from '../tls/tls-files.js';
 import type { EventBatch } from '../trace/event-ring.js';
@@ -18,6 +19,7 @@ export interface CommandPort {
 
 /** The data that the visualizer's thread starts with. */
 export interface LiveBoot {
+  readonly clock: SharedClock;
   readonly port: number;
   /** See `PageServerOptions.socket`. */
   readonly socket: string | undefined;
@@ -64,6 +66,8 @@ export type ToLive =
   | { readonly type: 'close' };
 
 export type FromLive =
+  /** The thread is measuring its clock's offset, and waits for `processClock.publish()`. */
+  | { readonly type: 'clockWanted' }
   | { readonly type: 'listening'; readonly port: number }
   | { readonly type: 'refused'; readonly code: string; readonly message: string }
   /** A browser has authenticated. */

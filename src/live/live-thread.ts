@@ -6,7 +6,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import { WebSocketServer } from 'ws';
 import type { Address, Micros } from '../../actors/ports.js';
-import { SystemClock } from '../host/clock.js';
+import { joinProcessClock, SystemClock } from '../host/clock.js';
 import { EventHub } from '../host/event-hub.js';
 import type { HistoryOperation } from '../sim/history.js';
 import { messageOf } from '../support/errors.js';
@@ -125,6 +125,7 @@ class LiveThread {
   #open(exhibit: Exhibit): void {
     const { epochMicros, commands } = exhibit;
     this.#exhibit = exhibit;
+    joinProcessClock(this.#boot.clock, () => this.#send({ type: 'clockWanted' }));
     const clock = new SystemClock(epochMicros);
     this.#clock = clock;
     // Start above any sequence number that a previous visualizer thread could have used.

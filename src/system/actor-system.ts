@@ -12,7 +12,7 @@ import type { Address, Micros } from '../../actors/ports.js';
 import { ActorThread, type ThreadDeath } from '../host/actor-thread.js';
 import { ActorThreadPool } from '../host/actor-thread-pool.js';
 import { Cell, type CellOwner } from '../host/cell.js';
-import { processMicros, SystemClock } from '../host/clock.js';
+import { processClock, SystemClock } from '../host/clock.js';
 import { FLAG_WORDS, type ThreadStats } from '../host/control-protocol.js';
 import { Endpoint } from '../host/endpoint.js';
 import type { EventListener } from '../host/event-hub.js';
@@ -72,9 +72,7 @@ export class ActorSystem {
   readonly #directory: Registrar;
   readonly #links: SharedArrayBuffer;
   readonly #pool = new ActorThreadPool();
-  /**
-   * The origin of this system's clock, as a `processMicros()` value. Other systems can share it.
-   */
+  /** The origin of this system's clock, on the process clock. Other systems can share it. */
   readonly epochMicros: Micros;
   readonly #clock: SystemClock;
   readonly #data: DataDirectory | undefined;
@@ -127,9 +125,9 @@ export class ActorSystem {
 
   private constructor(options: ActorSystemOptions, data: DataDirectory | undefined) {
     this.#options = options;
-    this.epochMicros = options.epochMicros ?? processMicros();
+    this.epochMicros = options.epochMicros ?? processClock.now();
     this.#clock = new SystemClock(this.epochMicros);
-    this.#seed = String(options.network?.seed ?? processMicros());
+    this.#seed = String(options.network?.seed ?? processClock.now());
     // Only another server can hold a reply while this process restarts.
     const hasPeers = options.server !== undefined;
     this.#processOffset = hasPeers ? processOffset(() => randomInt(2 ** 32)) : 0;

@@ -144,7 +144,9 @@ const info: LocalCommand = async ({ argv, services }) => {
 };
 
 const time: LocalCommand = () => {
-  const micros = Math.round((performance.timeOrigin + performance.now()) * 1000);
+  // `performance` has microseconds, but misses a suspension and a change of the clock.
+  const [preciseMs, wallMs] = [performance.timeOrigin + performance.now(), unixMs()];
+  const micros = Math.round(1000 * (Math.abs(preciseMs - wallMs) < 5 ? preciseMs : wallMs));
   return [bulk(String(Math.floor(micros / 1_000_000))), bulk(String(micros % 1_000_000))];
 };
 

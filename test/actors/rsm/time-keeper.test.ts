@@ -35,14 +35,14 @@ class World {
 
   /** Starts a replica, which applies the log. Its wall clock is `aheadMicros` ahead. */
   start(aheadMicros = 0, errorMicros = 0): Replica {
-    return new Replica(this, { aheadMicros, errorMicros, sleptMicros: 0 }).follow();
+    return new Replica(this, { aheadMicros, errorMicros }).follow();
   }
 }
 
 class Replica {
   readonly state = new Replicated(new KvMachine(), new Sessions(DAY));
   readonly warnings: string[] = [];
-  readonly clock: { aheadMicros: number; errorMicros: number; sleptMicros: number };
+  readonly clock: { aheadMicros: number; errorMicros: number };
   readonly #keeper = new TimeKeeper(this.state, { epochMicros: 0 });
   readonly #world: World;
   readonly #startedAt: number;
@@ -101,10 +101,10 @@ class Replica {
   }
 
   #beginTurn(): void {
-    const { aheadMicros, errorMicros, sleptMicros } = this.clock;
-    const epochMicros = this.#startedAt + sleptMicros + aheadMicros;
-    const own = this.#world.now - this.#startedAt - sleptMicros;
-    this.#keeper.beginTurn(own, { epochMicros, errorMicros, sleptMicros });
+    const { aheadMicros, errorMicros } = this.clock;
+    const epochMicros = this.#startedAt + aheadMicros;
+    const own = this.#world.now - this.#startedAt;
+    this.#keeper.beginTurn(own, { epochMicros, errorMicros });
   }
 
   #apply(entry: Uint8Array): Uint8Array | undefined {
@@ -203,17 +203,6 @@ test('time: a clock that is stepped forward during a failover is not downtime', 
     next.clock.aheadMicros = stepMicros;
     t.equal(next.lead().lateness(NOON + SECOND), 0);
   }
-  t.end();
-});
-
-test('time: the time for which the machine was suspended counts', (t) => {
-  const world = new World();
-  const leader = world.start().lead();
-  t.ok(leader.lock(HOUR));
-  world.pass(HOUR);
-  leader.clock.sleptMicros = HOUR;
-  t.ok(leader.lock(HOUR));
-  t.equal(leader.state.offsetMicros, 0);
   t.end();
 });
 

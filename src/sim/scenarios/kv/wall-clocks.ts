@@ -74,7 +74,7 @@ export class WallClocks {
       }
       const { epochMicros } = majority.agreed ?? this.#sampleOf(name);
       const errorMicros = majority.agreed?.errorMicros ?? Number.POSITIVE_INFINITY;
-      return { epochMicros: epochMicros + at - own, sleptMicros: 0, errorMicros };
+      return { epochMicros: epochMicros + at - own, errorMicros };
     };
   }
 
