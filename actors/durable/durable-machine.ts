@@ -15,6 +15,7 @@ import { bytesOfView, LEASE, type Lease, Leases } from './leases.js';
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
   COMMIT,
+  COMMIT_BEFORE,
   COUNT,
   DELIVER,
   IDEMPOTENCY_KEYS_MAX,
@@ -83,6 +84,8 @@ export class DurableMachine implements StateMachine {
     switch (command[0]) {
       case COMMIT.code:
         return serve(COMMIT, command, (request) => this.#commit(request));
+      case COMMIT_BEFORE.code:
+        return serve(COMMIT_BEFORE, command, (it) => this.#commit(it, it.beforeMicros));
       case WATCH.code:
         return serve(WATCH, command, (request) => this.#watch(request));
       case SYNC.code:
@@ -219,12 +222,12 @@ export class DurableMachine implements StateMachine {
     return head.rows;
   }
 
-  #commit(commit: Commit): ReplyOf<typeof COMMIT> {
+  #commit(commit: Commit, beforeMicros = Infinity): ReplyOf<typeof COMMIT> {
     const { key, host, messages } = commit;
     const nowMicros = this.#nowMicros;
     const before = this.#table.get(key);
     if (commit.jobs !== 'none') this.#leases.renew(host, nowMicros + commit.leaseMicros);
-    if (!this.#admits(commit, before)) {
+    if (!this.#admits(commit, before) || nowMicros >= beforeMicros) {
       return { ...REFUSED, status: 'conflict', views: [this.#view(key, host, nowMicros)] };
     }
     if (commit.isRefusable && messages.length > 0 && this.#outbox.isFull) {

@@ -84,37 +84,39 @@ export interface Operation<Request, Reply> {
 export type RequestOf<O extends Operation<unknown, unknown>> = ValueOf<O['request']>;
 export type ReplyOf<O extends Operation<unknown, unknown>> = ValueOf<O['reply']>;
 
+const COMMIT_FIELDS = {
+  ...LEASE,
+  key: text,
+  /** 0 if the instance must not exist. */
+  expected: amount,
+  /** The number of times in a row that this commit has lost to other hosts. */
+  conflicts: amount,
+  /** Empty to delete the instance. */
+  record: blob,
+  /** The paths of the active leaf states, one per line. */
+  state: text,
+  /** `kept`: a job of the previous version continues, so the owner stays. */
+  jobs: oneOf('none', 'kept', 'new'),
+  /** The earliest deadline of the earlier timers, and the shortest delay of the new timers. */
+  timerAtMicros: amount,
+  timerInMicros: amount,
+  /** A finished instance has no timers. It is deleted after `timerInMicros`. */
+  isFinished: flag,
+  idempotencyKeys: list(text),
+  /** The number of messages to remove from the inbox. */
+  consumed: amount,
+  messages: list(MESSAGE),
+  /** Whether a full outbox refuses the commit. */
+  isRefusable: flag,
+  /** Emitted events and events for jobs, which the shard passes to other hosts in notices. */
+  events: list(blob),
+};
+
 /** Replaces or deletes a record, if the instance is still at the expected version. */
 export const COMMIT = {
   code: 1,
   isQuery: false,
-  request: struct({
-    ...LEASE,
-    key: text,
-    /** 0 if the instance must not exist. */
-    expected: amount,
-    /** The number of times in a row that this commit has lost to other hosts. */
-    conflicts: amount,
-    /** Empty to delete the instance. */
-    record: blob,
-    /** The paths of the active leaf states, one per line. */
-    state: text,
-    /** `kept`: a job of the previous version continues, so the owner stays. */
-    jobs: oneOf('none', 'kept', 'new'),
-    /** The earliest deadline of the earlier timers, and the shortest delay of the new timers. */
-    timerAtMicros: amount,
-    timerInMicros: amount,
-    /** A finished instance has no timers. It is deleted after `timerInMicros`. */
-    isFinished: flag,
-    idempotencyKeys: list(text),
-    /** The number of messages to remove from the inbox. */
-    consumed: amount,
-    messages: list(MESSAGE),
-    /** Whether a full outbox refuses the commit. */
-    isRefusable: flag,
-    /** Emitted events and events for jobs, which the shard passes to other hosts in notices. */
-    events: list(blob),
-  }),
+  request: struct(COMMIT_FIELDS),
   reply: struct({
     status: oneOf('done', 'conflict', 'full'),
     version: amount,
@@ -125,6 +127,16 @@ export const COMMIT = {
     /** The current view, after a conflict. */
     views: list(VIEW),
   }),
+};
+
+/**
+ * A `COMMIT` that is a conflict once the shard's time has reached `beforeMicros`, the deadline of a
+ * timer that the host has not fired. It needs cluster version 3.
+ */
+export const COMMIT_BEFORE = {
+  ...COMMIT,
+  code: 10,
+  request: struct({ ...COMMIT_FIELDS, beforeMicros: amount }),
 };
 
 /** Starts or stops notices about an instance. */

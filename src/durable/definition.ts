@@ -83,8 +83,11 @@ export interface Job {
   readonly src: string;
   readonly input: unknown;
   readonly isPromise: boolean;
-  /** Runs the user's logic, which reports through the three functions below. */
-  start(): RunningJob;
+  /**
+   * Runs the user's logic, which reports through the three functions below. The job calls
+   * `checkLease` before each report, and reports nothing if that has stopped it.
+   */
+  start(checkLease: () => void): RunningJob;
   resolve(output: unknown): void;
   reject(error: unknown): void;
   sendBack(event: AnyEventObject): void;

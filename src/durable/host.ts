@@ -41,11 +41,8 @@ export class Host implements InstanceOwner {
     this.leaseMs = settings.leaseMs;
     this.machines = [...settings.definitions.keys()];
     this.links = Array.from({ length: ports.shards }, (_, shard) => new ShardLink(this, shard));
-    const heartbeat = (): void => {
-      for (const link of this.links) link.heartbeat();
-    };
-    this.#heartbeat = ports.loop.every(this.leaseMs / HEARTBEATS_PER_LEASE, heartbeat);
-    heartbeat();
+    this.#heartbeat = ports.loop.every(this.leaseMs / HEARTBEATS_PER_LEASE, () => this.heartbeat());
+    this.heartbeat();
   }
 
   get freeCapacity(): number {
@@ -59,6 +56,11 @@ export class Host implements InstanceOwner {
 
   link(shard: number): ShardLink {
     return this.links[shard] as ShardLink;
+  }
+
+  /** Checks and renews the leases, and looks for work that is due. */
+  heartbeat(): void {
+    if (!this.isClosed) for (const link of this.links) link.heartbeat();
   }
 
   /** A leader has reported that the shard has notices for this host. */

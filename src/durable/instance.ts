@@ -4,9 +4,11 @@
  * that arrive meanwhile share the next commit.
  */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import { CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
 import { withKeys } from '../../actors/durable/durable-machine.js';
 import {
   COMMIT,
+  COMMIT_BEFORE,
   type Message,
   READ,
   type ReplyOf,
@@ -78,8 +80,6 @@ export class Instance implements Tenant {
   #isWatching = false;
   /** Notices may have been lost, so the instance must be read again. */
   #isStale = false;
-  /** The shard's clock minus the local clock. It only decides when to read; it fires no timer. */
-  #clockOffsetMicros = -Infinity;
 
   constructor(host: InstanceOwner, options: InstanceOptions) {
     const { key } = options;
@@ -178,7 +178,10 @@ export class Instance implements Tenant {
     );
   }
 
-  /** `isFresh` says that the view was read after the calls were made. */
+  /**
+   * `isFresh` says that the view was read after the calls were made. An older view does not show
+   * whether a timer was overdue by then, so the shard must confirm that none is.
+   */
   #run(calls: Call[], isFresh: boolean, conflicts: number): void {
     if (this.#host.isClosed) {
       this.#fail(
@@ -189,9 +192,11 @@ export class Instance implements Tenant {
     }
     const requests = calls.map(({ request }) => request);
     const batch = Batch.run(this.#options, this.#view, this.#tree, requests);
-    const mayBeDue = batch.nextTimerMicros <= this.#localMicros + this.#clockOffsetMicros;
-    if (mayBeDue && !isFresh && calls.length > 0) {
-      // The view is older than a deadline. Read the shard's time, so that the timer fires first.
+    const isCurrent = isFresh || calls.length === 0;
+    const beforeMicros = isCurrent ? Infinity : batch.nextTimerMicros;
+    const needsDeadline = batch.record !== undefined && beforeMicros < Infinity;
+    if (needsDeadline && this.#host.ports.clusterVersion() <= CLUSTER_VERSION_2) {
+      // Older replicas cannot check the deadline of a commit, so read the shard's time first.
       this.#tree = undefined;
       this.#verify(undefined, calls);
       return;
@@ -201,25 +206,21 @@ export class Instance implements Tenant {
       this.#calls = [...calls.splice(batch.results.length), ...this.#calls];
     }
     this.#tree = batch.record === undefined ? batch.tree : undefined;
-    if (batch.record !== undefined) this.#commit(batch, batch.record, calls, conflicts);
-    else if (isFresh || calls.length === 0) this.#finish(batch, calls);
+    if (batch.record !== undefined) this.#commit(batch, calls, conflicts, beforeMicros);
+    else if (isCurrent) this.#finish(batch, calls);
     else this.#verify(batch, calls);
-  }
-
-  get #localMicros(): number {
-    return 1000 * this.#host.ports.loop.elapsedMs();
   }
 
   /**
    * A batch without a commit has not checked the version, so its results may be out of date. If
-   * they are, or if there is no batch, the calls run again on the current view.
+   * they are, if a timer has become due, or if there is no batch, the calls run on the new view.
    */
   #verify(batch: Batch | undefined, calls: Call[]): void {
     const { term } = this.#link;
     this.#link.request(READ, { host: this.#host.name, key: this.key }, (view) => {
-      if (view instanceof ConclaveError) this.#fail(calls, view);
-      else if (batch !== undefined && view.version === this.#view.version)
-        this.#finish(batch, calls);
+      if (view instanceof ConclaveError) return this.#fail(calls, view);
+      const isSame = batch !== undefined && view.version === this.#view.version;
+      if (isSame && view.nowMicros < batch.nextTimerMicros) this.#finish(batch, calls);
       else {
         this.#adopt(view, term);
         this.#run(calls, true, 0);
@@ -227,7 +228,8 @@ export class Instance implements Tenant {
     });
   }
 
-  #commit(batch: Batch, record: string, calls: Call[], conflicts: number): void {
+  #commit(batch: Batch, calls: Call[], conflicts: number, beforeMicros: number): void {
+    const record = batch.record as string;
     const { term } = this.#link;
     const jobs = batch.tree?.jobs ?? NONE;
     const commit = this.#commitOf(batch, record, jobs, calls, conflicts);
@@ -248,7 +250,9 @@ export class Instance implements Tenant {
         this.#run(others, false, 0);
       }
     };
-    this.#link.request(COMMIT, commit, done, jobs.length > 0);
+    const renews = jobs.length > 0;
+    if (beforeMicros === Infinity) this.#link.request(COMMIT, commit, done, renews);
+    else this.#link.request(COMMIT_BEFORE, { ...commit, beforeMicros }, done, renews);
   }
 
   #commitOf(
@@ -309,7 +313,6 @@ export class Instance implements Tenant {
       inbox: tree === undefined || tree.isFinished ? NONE : inbox.slice(batch.consumed),
     };
     this.#tree = tree;
-    this.#clockOffsetMicros = nowMicros - this.#localMicros;
     tree?.committed(nowMicros);
     this.#setOwner(isOwner, term);
     this.#link.syncIn(reply.dueInMicros);
@@ -334,7 +337,6 @@ export class Instance implements Tenant {
   #adopt(view: View, term: number, encodedEvents: readonly string[] = NONE): void {
     const known = this.#view;
     const isNewer = view.version > known.version;
-    this.#clockOffsetMicros = Math.max(this.#clockOffsetMicros, view.nowMicros - this.#localMicros);
     if (isNewer) {
       this.#view = view;
       this.#tree = undefined;
@@ -408,7 +410,8 @@ export class Instance implements Tenant {
     this.#stopJobs((job) => !wanted.has(job.idempotencyKey) || !(this.#isOwner || job.isPromise));
     for (const job of jobs) {
       if (!this.#isOwner || this.#host.isClosed || this.#jobs.has(job.idempotencyKey)) continue;
-      this.#jobs.set(job.idempotencyKey, { job, running: this.#host.ports.startJob(job) });
+      const running = this.#host.ports.startJob(job, () => this.#link.checkLease());
+      this.#jobs.set(job.idempotencyKey, { job, running });
     }
   }
 

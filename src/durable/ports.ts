@@ -5,13 +5,16 @@ import type { EventLoop } from '../support/event-loop.js';
 import type { Definition, Job, RunningJob } from './definition.js';
 
 export interface HostPorts {
+  /** Its `elapsedMs` measures leases, so it must count a suspension of the machine. */
   readonly loop: EventLoop;
   /** The address at which leaders notify this host. The notifications go to `Host.notified`. */
   readonly address: string;
   readonly shards: number;
   /** Sends a request to a shard and retries until it has a reply. A command executes once. */
   request(shard: number, kind: 'once' | 'read', bytes: Uint8Array, done: Done): void;
-  startJob(job: Job): RunningJob;
+  clusterVersion(): number;
+  /** See `Job.start`. */
+  startJob(job: Job, checkLease: () => void): RunningJob;
   /** Receives the errors that have no caller. */
   onError(error: ConclaveError): void;
 }

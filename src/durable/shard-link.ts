@@ -94,6 +94,7 @@ export class ShardLink {
     const kind = operation.isQuery ? 'read' : 'once';
     const sentMs = renews ? this.#nowMs : 0;
     this.#host.ports.request(this.#shard, kind, encodeRequest(operation, request), (outcome) => {
+      this.checkLease();
       if (!outcome.ok) done(failure(outcome, kind));
       else if (outcome.result.length === 0) {
         done(new ConclaveError('REFUSED', 'a replica runs an older release; upgrade all servers'));
@@ -105,7 +106,7 @@ export class ShardLink {
   }
 
   heartbeat(): void {
-    this.#checkLease();
+    this.checkLease();
     if (this.tenants.size > 0 || this.#delivered.length > 0 || this.#hasFailed) this.sync();
     else if (!this.#isPolling && !this.#isSyncing) this.#poll();
   }
@@ -131,7 +132,7 @@ export class ShardLink {
     this.#wantsSync = this.#isSyncing;
     if (this.#isSyncing || isClosed) return;
     this.#isSyncing = true;
-    this.#checkLease();
+    this.checkLease();
     const { term } = this;
     const claimsMax = Math.min(CLAIMS_MAX, freeCapacity);
     const request = {
@@ -202,16 +203,16 @@ export class ShardLink {
   }
 
   /**
-   * The shard counts the lease from a later moment than `sentMs`. The host checks the lease only
+   * The shard counts the lease from a later moment than `sentMs`. An idle host checks the lease only
    * once per heartbeat, so it also gives the lease up one heartbeat early.
    */
   #renewed(sentMs: number): void {
-    this.#checkLease();
     const endMs = sentMs + this.#host.leaseMs - this.#heartbeatMs;
     this.#leaseEndMs = Math.max(this.#leaseEndMs, endMs);
   }
 
-  #checkLease(): void {
+  /** Stops the callbacks if the lease has expired. After a pause, no timer has noticed that yet. */
+  checkLease(): void {
     if (this.#leaseEndMs === 0 || this.hasLease) return;
     this.#leaseEndMs = 0;
     this.term++;

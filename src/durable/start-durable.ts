@@ -4,6 +4,7 @@ import { stringOf } from '../../actors/codec/byte-strings.js';
 import { COUNT, idOf, LIST, type View } from '../../actors/durable/protocol.js';
 import type { BackupInfo } from '../backup/backup-file.js';
 import type { BackupDestination } from '../backup/save-backup.js';
+import { elapsedMs, processClock } from '../host/clock.js';
 import { KvStore, openStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import type { Replicas } from '../replicas/replicas.js';
 import type { RequestOptions } from '../rsm/asker.js';
@@ -158,16 +159,18 @@ export class Durable<M extends Machines = Machines> {
     const client = sharded?.client() ?? groupClient(replicas);
     const endpoint = replicas.system.endpoint(ENDPOINT);
     const ports: HostPorts = {
-      loop: THREAD_LOOP,
+      loop: { ...THREAD_LOOP, elapsedMs },
       address: replicas.system.addressOf(ENDPOINT),
       shards: sharded?.shards ?? 1,
       request: (shard, kind, bytes, done) => {
         (sharded ? client.shard(shard) : client).requestWithin(kind, bytes, undefined, done);
       },
-      startJob: (job) => job.start(),
+      clusterVersion: () => replicas.system.clusterVersion,
+      startJob: (job, checkLease) => job.start(checkLease),
       onError: errorReporter(onError, replicas),
     };
     const host = new Host(ports, settings);
+    const forgetResume = processClock.onResume(() => host.heartbeat());
     endpoint.onMessage = ({ payload }) => host.notified(Number.parseInt(stringOf(payload), 10));
     this.machines = machines;
     this.store = store;
@@ -182,6 +185,7 @@ export class Durable<M extends Machines = Machines> {
     this.visualizerAddress = visualizer?.address;
     visualizer?.show(this as Durable<Machines>);
     this.#closeStore = async () => {
+      forgetResume();
       client.close();
       await Promise.all([store.close(), visualizer?.close()]);
     };

@@ -119,7 +119,11 @@ class Restored extends Subject {
       if (!jobs.some((it) => it.idempotencyKey === key) && this.#jobs.delete(key)) running.stop();
     }
     for (const job of jobs) {
-      if (!this.#jobs.has(job.idempotencyKey)) this.#jobs.set(job.idempotencyKey, job.start());
+      if (!this.#jobs.has(job.idempotencyKey))
+        this.#jobs.set(
+          job.idempotencyKey,
+          job.start(() => {}),
+        );
     }
   }
 }

@@ -14,10 +14,11 @@ import {
   spawnChild,
   stopChild,
 } from 'xstate';
+import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
 import { SYNC } from '../../actors/durable/protocol.js';
 import { instanceRef, type Migrate } from '../../src/durable/index.js';
 import { order } from './machines.js';
-import { TestCluster } from './test-cluster.js';
+import { TestCluster, type TestProcess } from './test-cluster.js';
 
 const LEASE_MS = 5_000;
 const pending = fromPromise<string, { cents: number }>(() => new Promise(() => {}));
@@ -25,6 +26,67 @@ const field =
   (name: string) =>
   ({ event }: { event: AnyEventObject }) =>
     event[name];
+
+for (const version of [CLUSTER_VERSION_2, CLUSTER_VERSION]) {
+  test(`timers: no event overtakes an overdue timer, at cluster version ${version}`, async (t) => {
+    const reports: (() => void)[] = [];
+    const invoke = [
+      { src: fromPromise(() => new Promise<void>((done) => reports.push(done))), onDone: 'taken' },
+      { src: fromCallback(({ sendBack }) => void reports.push(() => sendBack({ type: 'take' }))) },
+    ];
+    const offer = createMachine({
+      initial: 'open',
+      states: {
+        open: { invoke, after: { 100: 'expired' }, on: { take: 'taken' } },
+        taken: {},
+        expired: {},
+      },
+    });
+    type Ref = Awaited<ReturnType<TestProcess['create']>>;
+    const ways: Record<string, (ref: Ref) => unknown> = {
+      send: (ref) => ref.send({ type: 'take' }),
+      'ignored event': async (ref) => t.equal((await ref.send({ type: '?' })).value, 'expired'),
+      getSnapshot: () => {},
+      waitFor: async (ref) => t.equal((await ref.waitFor(() => true)).value, 'expired'),
+      promise: () => reports[0]?.(),
+      callback: () => reports[1]?.(),
+    };
+    for (const [name, act] of Object.entries(ways)) {
+      const cluster = new TestCluster();
+      cluster.clusterVersion = version;
+      reports.length = 0;
+      // The deadline passes while the reply is in flight, so the host's clock cannot show it.
+      const process = cluster.start(offer);
+      cluster.replyDelayMs = 100;
+      const created = process.create('1');
+      await Promise.resolve();
+      cluster.replyDelayMs = 0;
+      const ref = await created;
+      await act(ref);
+      await cluster.advance();
+      t.equal((await ref.getSnapshot()).value, 'expired', name);
+    }
+  });
+}
+
+test('leases: a callback reports nothing after its lease, though no timer has fired', async (t) => {
+  let [report, isRunning] = [(): void => {}, false];
+  const listen = fromCallback(({ sendBack }) => {
+    [report, isRunning] = [() => sendBack({ type: 'report' }), true];
+    return () => {
+      isRunning = false;
+    };
+  });
+  const states = { waiting: { on: { report: 'reported' } }, reported: {} };
+  const cluster = new TestCluster();
+  const machine = createMachine({ invoke: { src: listen }, initial: 'waiting', states });
+  const ref = await cluster.start(machine).create('1');
+  await cluster.advance();
+  cluster.stall(LEASE_MS);
+  report();
+  t.equal(isRunning, false);
+  t.equal((await ref.getSnapshot()).value, 'waiting');
+});
 
 for (const cacheSize of [0, 10]) {
   test(`timers: an overdue timer precedes a call, with cacheSize ${cacheSize}`, async (t) => {

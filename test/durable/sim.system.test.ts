@@ -5,11 +5,14 @@ import { assign, fromCallback, fromPromise, sendTo, setup } from 'xstate';
 import { ByteReader, ByteWriter } from '../../actors/codec/bytes.js';
 import {
   COMMIT,
+  COMMIT_BEFORE,
   DELIVER,
   decodeReply,
   encodeRequest,
   type Operation,
   READ,
+  type ReplyOf,
+  type RequestOf,
   SYNC,
 } from '../../actors/durable/protocol.js';
 import { durableScenario, instanceRef, type Workflow } from '../../src/durable/index.js';
@@ -47,6 +50,7 @@ const node = setup({
   invoke: { src: 'listen' },
   on: {
     relayed: { actions: 'count' },
+    late: { guard: ({ context }) => context.laps === 0, actions: assign({ problem: 'overtook' }) },
     call: {
       actions: [
         'count',
@@ -97,6 +101,7 @@ const workflow: Workflow<{ node: typeof node }> = {
     for (const [at, id] of [...IDS, ...IDS].entries()) {
       const script = client();
       for (const other of IDS) script.create('node', other, { input: other });
+      script.sleep(300).send('node', IDS.at(-1) as string, { type: 'late' });
       for (let n = 1; n <= ROUNDS; n++) {
         if (random() < 0.6) script.sleep(Math.floor(random() * 3) * 3_000);
         script.send('node', id, { type: 'call', from: `client ${at}`, n, to: IDS[(at + 1) % 4] });
@@ -186,11 +191,26 @@ function tampering<Request, Reply>(
   });
 }
 
+/** Changes both kinds of commit. */
+function tamperingCommits(change: {
+  request?<Commit extends RequestOf<typeof COMMIT>>(
+    it: Commit,
+    at: number,
+    run: DurableRun,
+  ): Commit;
+  reply?(reply: ReplyOf<typeof COMMIT>): ReplyOf<typeof COMMIT>;
+}): Bug {
+  return (ports, run) => {
+    const inner = { ...ports, ...tampering(COMMIT, change)(ports, run) };
+    return tampering(COMMIT_BEFORE, change)(inner, run);
+  };
+}
+
 const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
   [
     'a commit skips the version check',
     /order: |finalCheck returned false/,
-    tampering(COMMIT, {
+    tamperingCommits({
       request: (it, shard, { store }) => {
         return it.expected ? { ...it, expected: store.ask(shard, READ, it).version } : it;
       },
@@ -199,7 +219,7 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
   [
     'idempotency keys are not stored',
     /order: \d+ from client/,
-    tampering(COMMIT, { request: (it) => ({ ...it, idempotencyKeys: [] }) }),
+    tamperingCommits({ request: (it) => ({ ...it, idempotencyKeys: [] }) }),
   ],
   [
     'messages are delivered in reverse',
@@ -209,7 +229,12 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
   [
     'a timer counts from before its commit',
     /early/,
-    tampering(COMMIT, { reply: (it) => ({ ...it, nowMicros: Math.max(0, it.nowMicros - 2e6) }) }),
+    tamperingCommits({ reply: (it) => ({ ...it, nowMicros: Math.max(0, it.nowMicros - 2e6) }) }),
+  ],
+  [
+    'a commit ignores the deadline of a timer',
+    /overtook/,
+    tampering(COMMIT_BEFORE, { request: (it) => ({ ...it, beforeMicros: Infinity }) }),
   ],
   [
     'a lease never expires',

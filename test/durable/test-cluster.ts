@@ -1,6 +1,7 @@
 /** Real hosts and a real shard in one thread, with real jobs and a clock that the test advances. */
 import { setImmediate } from 'node:timers/promises';
 import type { AnyStateMachine } from 'xstate';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { keyOf } from '../../actors/durable/protocol.js';
 import { call, DurableRef } from '../../src/durable/durable-ref.js';
 import { Host } from '../../src/durable/host.js';
@@ -33,6 +34,9 @@ export class TestCluster {
   loseReplyOf: number | undefined;
   /** Hosts then fetch their notices only with their heartbeats. */
   dropsHints = false;
+  clusterVersion = CLUSTER_VERSION;
+  /** The time that passes between the execution of a request and its reply. */
+  replyDelayMs = 0;
   readonly store = new SimStore({
     shards: 1,
     nowMicros: () => 1000 * this.#nowMs,
@@ -58,13 +62,15 @@ export class TestCluster {
           if (life.isOver) return;
           this.requests[kind]++;
           const result = this.store.execute(shard, kind, bytes);
+          this.stall(this.replyDelayMs);
           const isLost = bytes[0] === this.loseReplyOf;
           if (isLost) this.loseReplyOf = undefined;
           queueMicrotask(() => {
             if (!life.isOver) done(isLost ? LOST : { ok: true, result, isRepeated: false });
           });
         },
-        startJob: (job) => job.start(),
+        clusterVersion: () => this.clusterVersion,
+        startJob: (job, checkLease) => job.start(checkLease),
         onError: (error) => this.errors.push(error),
       },
       settingsOf({ machines: { m: machine }, ...options }),

@@ -1,4 +1,5 @@
 /** One incarnation of a simulated process: the real host, with simulated ports and stubbed jobs. */
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { Prng } from '../../random/prng.js';
 import type { Simulation } from '../../sim/simulation.js';
 import type { EventLoop } from '../../support/event-loop.js';
@@ -61,6 +62,7 @@ export class SimProcess {
           });
         });
       },
+      clusterVersion: () => CLUSTER_VERSION,
       startJob: (job) => this.#startJob(job),
       onError: ({ code, message }) => {
         // A message may be addressed to an instance that has expired.

@@ -6,6 +6,7 @@ import { ByteReader, concatenate } from '../../../actors/codec/bytes.js';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import {
   COMMIT,
+  COMMIT_BEFORE,
   decodeReply,
   encodeRequest,
   type Operation,
@@ -38,7 +39,8 @@ export class SimStore {
     const context = { index: 0, timeMicros, nowMicros: timeMicros };
     if (kind === 'read') return machine.read(bytes, context);
     const result = machine.apply(bytes, context);
-    if (bytes[0] === COMMIT.code && decodeReply(COMMIT, result).status === 'done') {
+    const isCommit = bytes[0] === COMMIT.code || bytes[0] === COMMIT_BEFORE.code;
+    if (isCommit && decodeReply(COMMIT, result).status === 'done') {
       this.#options.committed(COMMIT.request.read(new ByteReader(bytes.subarray(1))));
     }
     return result;

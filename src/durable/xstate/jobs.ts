@@ -83,10 +83,14 @@ export class PlaceholderJob implements Job {
     this.#post({ to, from: this.number, event });
   }
 
-  start(): RunningJob {
+  start(checkLease: () => void): RunningJob {
     const { id, input } = this;
     const placeholder = this.#placeholder;
     let isStopped = false;
+    const isRunning = (): boolean => {
+      checkLease();
+      return !isStopped;
+    };
     const system: System = {
       ...placeholder.system,
       ...{ _register: () => {}, _unregister: () => {} },
@@ -98,7 +102,7 @@ export class PlaceholderJob implements Job {
       _relay: (_source, target, event) => {
         if (target === actor) actor._send(event);
         // The placeholder reports the result to the parent, so drop the real actor's report.
-        else if (!isStopped && actor._snapshot.status === 'active') this.sendBack(event);
+        else if (actor._snapshot.status === 'active' && isRunning()) this.sendBack(event);
       },
     };
     const parent = Object.create(placeholder._parent as Actor, { system: { value: system } });
@@ -110,11 +114,11 @@ export class PlaceholderJob implements Job {
     let last = actor._snapshot;
     actor.subscribe({
       next: (snapshot) => {
-        if (!isStopped && snapshot !== last) this.#update(actor.getPersistedSnapshot());
+        if (snapshot !== last && isRunning()) this.#update(actor.getPersistedSnapshot());
         last = snapshot;
       },
       error: (error) => {
-        if (!isStopped) this.reject(error);
+        if (isRunning()) this.reject(error);
       },
     });
     actor.start();
