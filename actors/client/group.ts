@@ -68,6 +68,11 @@ export class Group {
   #inFlight: readonly Message[] = [];
   /** The replicas that have not replied to their last probe yet. */
   readonly #probed = new Set<Address>();
+  /**
+   * The replicas that have not replied since a message to them timed out (`slow`), or since a probe
+   * did (`unreachable`). A slow disk delays only messages, whereas a partition also loses probes.
+   */
+  readonly #silent = new Map<Address, 'slow' | 'unreachable'>();
   /** A reply has arrived since the progress timer was set. */
   #hasProgress = false;
 
@@ -115,6 +120,7 @@ export class Group {
         break;
       case 'probe':
         for (const node of effect.nodes) this.#probe(node);
+        if (this.#silent.has(this.target)) this.#probe(this.target);
         break;
       case 'unreachable':
         this.#owner.unreachable(this);
@@ -173,6 +179,7 @@ export class Group {
       noReply: () => {
         // Report the actual wait, so that a call that failed early does not raise the timeout.
         lane.timeout.missed(this.#owner.host.now() - sentAt);
+        if (!this.#silent.has(to)) this.#silent.set(to, 'slow');
         this.#failed(message, 'noReply', null);
       },
       // A message without waiters must not delay later requests.
@@ -191,19 +198,30 @@ export class Group {
     return message;
   }
 
+  /**
+   * A probe always has the initial timeout, because the lanes' timeouts grow during a partition.
+   * When the partition heals, the lost messages are resent without waiting for their timeout.
+   */
   #probe(to: Address): void {
     if (this.#probed.has(to)) return;
     this.#probed.add(to);
     this.#owner.host.send({
       to,
       kind: 'rsmRead',
-      timeoutMicros: this.#reads.timeout.micros,
+      timeoutMicros: this.#owner.settings.callTimeoutMicros ?? CALL_TIMEOUT_MICROS,
       encode: () => PROBE,
       answered: (_from, payload) => {
         this.#probed.delete(to);
+        if (this.#silent.get(to) === 'unreachable') {
+          for (const message of this.#inFlight) if (message.to === to) this.#takeBack(message);
+        }
+        this.#silent.delete(to);
         if (answerIn(payload)?.status === 'done') this.dispatch({ type: 'leaderFound', node: to });
       },
-      noReply: () => this.#probed.delete(to),
+      noReply: () => {
+        this.#probed.delete(to);
+        this.#silent.set(to, 'unreachable');
+      },
     });
   }
 
@@ -211,6 +229,7 @@ export class Group {
 
   #answered(message: Message, from: Address, payload: Uint8Array): void {
     message.lane.timeout.answered();
+    this.#silent.delete(message.to);
     const answer = answerIn(payload);
     if (answer === undefined) this.#failed(message, 'noReply', null);
     else if (answer.status !== 'done' && answer.status !== 'expired') {

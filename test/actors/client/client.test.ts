@@ -297,6 +297,33 @@ test('rsm client: probes neither resend to a slow leader nor go out after close'
   t.end();
 });
 
+for (const isProbeLost of [true, false]) {
+  const outcome = isProbeLost ? 'a healed partition' : 'no slow disk';
+  test(`rsm client: ${outcome} makes it resend before its grown timeout`, (t) => {
+    const table = new Table();
+    table.client.moveTo(['a']);
+    table.ask('plain', 'x');
+    table.client.flush();
+    table.now += 2_000_000;
+    table.noReply();
+    const next = (kind: string): Call => {
+      for (let left = 10; left > 0 && !table.sent.some((it) => it.kind === kind); left--) {
+        for (const fire of [...table.timers.keys()]) if (table.timers.delete(fire)) fire();
+        table.client.flush();
+      }
+      const at = table.sent.findIndex((it) => it.kind === kind);
+      return table.sent.splice(at, 1)[0] as Call;
+    };
+    const [write, probe] = [next('rsmSubmit'), next('rsmRead')];
+    t.ok(write.timeoutMicros > probe.timeoutMicros);
+    if (isProbeLost) probe.noReply();
+    (isProbeLost ? next('rsmRead') : probe).answered('a', encodeResults([]));
+    table.client.flush();
+    t.equal(table.sent.length, isProbeLost ? 1 : 0);
+    t.end();
+  });
+}
+
 test('rsm client: a name without a server is one of the server that says it', (t) => {
   const table = new Table();
   table.ask('read', 'x');
