@@ -9,9 +9,10 @@ import type { RestoreSink } from '../raft/backlog.js';
 
 /**
  * The state machines of all shards, including the current one. It is available only if all shards
- * are in one log and none is about to move. A command may then change any of them.
+ * are in one log and none is about to move. A command may then change any of them. Each shard
+ * has its own clock, which is Unix time minus the shard's offset.
  */
-export type Whole = readonly StateMachine[];
+export type Whole = readonly { readonly machine: StateMachine; readonly offsetMicros: number }[];
 
 /** The context in which a state machine applies a command. */
 export interface ApplyContext {

@@ -18,6 +18,7 @@ const SOURCE_DELETED = 4;
 const FREEZE = 5;
 const DELETE = 6;
 const RESET = 7;
+const SEPARATE_CLOCKS = 8;
 
 const ASK = 16;
 const PULL = 17;
@@ -39,6 +40,8 @@ export type GroupCommand =
   | { readonly type: 'configure'; readonly configuration: ShardConfiguration }
   /** A step of a repair (`machines/topology/repair.ts`). The result is the group's status. */
   | { readonly type: 'reset'; readonly configuration: ShardConfiguration }
+  /** From this entry on, a shard's clock pauses only for its own move (`shard-time.ts`). */
+  | { readonly type: 'separateClocks' }
   /** `chunk.bytes` is a view of the command's bytes, not a copy. */
   | ({ readonly type: 'chunk'; readonly chunk: Chunk } & ShardInConfiguration)
   | ({ readonly type: 'sourceDeleted' } & ShardInConfiguration)
@@ -81,6 +84,11 @@ export function encodeReset(configuration: ShardConfiguration): Uint8Array {
   const writer = new ByteWriter(1024).u8(RESET);
   writeConfiguration(writer, configuration);
   return writer.finish();
+}
+
+/** Needs cluster version 3. */
+export function encodeSeparateClocks(): Uint8Array {
+  return Uint8Array.of(SEPARATE_CLOCKS);
 }
 
 /** Returns the header and the chunk separately, to avoid copying the chunk. */
@@ -133,6 +141,7 @@ export function decodeGroupCommand(bytes: Uint8Array): GroupCommand {
   if (kind === OPERATE) return { type: 'operate', shard: reader.u32(), entry: reader.rest() };
   if (kind === CONFIGURE) return { type: 'configure', configuration: readConfiguration(reader) };
   if (kind === RESET) return { type: 'reset', configuration: readConfiguration(reader) };
+  if (kind === SEPARATE_CLOCKS) return { type: 'separateClocks' };
   const of = { shard: reader.u32(), number: reader.count() };
   if (kind === CHUNK) return { type: 'chunk', ...of, chunk: readChunk(reader) };
   if (kind === SOURCE_DELETED) return { type: 'sourceDeleted', ...of };

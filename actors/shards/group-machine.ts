@@ -20,7 +20,7 @@ import {
   type ShardEvent,
   type ShardValue,
 } from '../../machines/shards/shard.js';
-import { CLUSTER_VERSION_1 } from '../cluster-version.js';
+import { CLUSTER_VERSION, CLUSTER_VERSION_1, CLUSTER_VERSION_2 } from '../cluster-version.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { Replicated } from '../rsm/replicated.js';
@@ -60,7 +60,7 @@ export interface GroupOptions {
   readonly shards: number;
   readonly sessionTtlMicros: number;
   readonly create: CreateContent;
-  /** The cluster version; default: the newest. It affects only replies, never the state. */
+  /** The cluster version; default: the newest. It affects only replies and proposals. */
   readonly clusterVersion?: (() => number) | undefined;
 }
 
@@ -116,6 +116,12 @@ export class GroupMachine implements StateMachine {
     return isEmpty && groupIn(this.#configuration, this.gid) === undefined;
   }
 
+  /** Whether the leader should propose the entry `separateClocks`. */
+  get needsSeparateClocks(): boolean {
+    if (this.times.areSeparate) return false;
+    return (this.#options.clusterVersion?.() ?? CLUSTER_VERSION) > CLUSTER_VERSION_2;
+  }
+
   /** Operations executed by this replica since it started. Not replicated. */
   get operationCount(): number {
     return this.slots.reduce((sum, { operations }) => sum + operations, 0);
@@ -146,6 +152,10 @@ export class GroupMachine implements StateMachine {
       case 'reset':
         this.#reset(command.configuration, context);
         return encodedStatus(this);
+      case 'separateClocks':
+        this.times.areSeparate = true;
+        this.times.advance(context);
+        return encodeStepResult('done');
       case 'chunk': {
         const { bytes, ...chunk } = command.chunk;
         const came = { type: 'chunkCame', number: command.number, ...chunk } as const;
@@ -199,7 +209,8 @@ export class GroupMachine implements StateMachine {
 
   snapshot(): Iterable<Uint8Array> {
     this.#hasDropped = false;
-    return writeGroupSnapshot(this.#configuration, this.#before, this.slots);
+    const head = { configuration: this.#configuration, before: this.#before };
+    return writeGroupSnapshot({ ...head, hasSeparateClocks: this.times.areSeparate }, this.slots);
   }
 
   restore(bytes: Uint8Array): void {
@@ -211,7 +222,8 @@ export class GroupMachine implements StateMachine {
   beginRestore(): RestoreSink {
     for (const slot of this.slots) slot.drop();
     const emptyOf = (shard: Shard): Replicated => this.#empty(shard);
-    return groupRestoring(this.slots, emptyOf, ({ configuration, before }) => {
+    return groupRestoring(this.slots, emptyOf, ({ configuration, before, hasSeparateClocks }) => {
+      this.times.areSeparate = hasSeparateClocks;
       this.#configuration = configuration;
       this.#before = before;
       // Only a group restored from a backup has shards in configuration 0. They may come from

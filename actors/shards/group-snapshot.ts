@@ -13,6 +13,8 @@ import { readConfiguration, writeConfiguration } from './configuration-codec.js'
 import type { ShardSlot } from './shard-slot.js';
 
 const SNAPSHOT_VERSION = 1;
+/** The same format, of a group whose log has had the entry `separateClocks`. */
+const SNAPSHOT_VERSION_SEPARATE_CLOCKS = 2;
 /** Marks the end of a shard's chunks. */
 const END = 0xffff_ffff;
 const SMALL_BYTES = 4096;
@@ -22,12 +24,19 @@ type StoredSlot = Pick<ShardSlot, 'state' | 'staged'> & {
   readonly content: Pick<Replicated, 'snapshot'> | undefined;
 };
 
+/** The state of a group apart from its shards. */
+interface GroupHead {
+  readonly configuration: ShardConfiguration;
+  readonly before: ShardConfiguration;
+  readonly hasSeparateClocks: boolean;
+}
+
 export function writeGroupSnapshot(
-  configuration: ShardConfiguration,
-  before: ShardConfiguration,
+  { configuration, before, hasSeparateClocks }: GroupHead,
   slots: readonly StoredSlot[],
 ): Iterable<Uint8Array> {
-  const head = new ByteWriter(4096).u8(SNAPSHOT_VERSION);
+  const version = hasSeparateClocks ? SNAPSHOT_VERSION_SEPARATE_CLOCKS : SNAPSHOT_VERSION;
+  const head = new ByteWriter(4096).u8(version);
   writeConfiguration(head, configuration);
   writeConfiguration(head, before);
   head.u32(slots.length);
@@ -73,16 +82,11 @@ function* framed(
   }
 }
 
-interface Configurations {
-  readonly configuration: ShardConfiguration;
-  readonly before: ShardConfiguration;
-}
-
-/** Restores the slots from a stream of chunks, then calls `done` with the configurations. */
+/** Restores the slots from a stream of chunks, then calls `done` with the rest of the state. */
 export function groupRestoring(
   slots: readonly ShardSlot[],
   emptyOf: (shard: Shard) => Replicated,
-  done: (configurations: Configurations) => void,
+  done: (head: GroupHead) => void,
 ): RestoreSink {
   const units = new UnitReader();
   let head: Head | undefined;
@@ -127,13 +131,16 @@ export function groupRestoring(
   };
 }
 
-interface Head extends Configurations {
+interface Head extends GroupHead {
   readonly stagedCounts: readonly number[];
 }
 
 function readHead(reader: ByteReader, slots: readonly ShardSlot[]): Head {
   const version = reader.u8();
-  if (version !== SNAPSHOT_VERSION) throw new MalformedMessage(`a snapshot of version ${version}`);
+  const hasSeparateClocks = version === SNAPSHOT_VERSION_SEPARATE_CLOCKS;
+  if (version !== SNAPSHOT_VERSION && !hasSeparateClocks) {
+    throw new MalformedMessage(`a snapshot of version ${version}`);
+  }
   const configuration = readConfiguration(reader);
   const before = readConfiguration(reader);
   if (reader.u32() !== slots.length) throw new MalformedMessage('another number of shards');
@@ -144,5 +151,5 @@ function readHead(reader: ByteReader, slots: readonly ShardSlot[]): Head {
     slot.state = { value, context: { number, peer, copy, chunks: reader.u32() } };
     return reader.u32();
   });
-  return { configuration, before, stagedCounts };
+  return { configuration, before, hasSeparateClocks, stagedCounts };
 }

@@ -22,7 +22,7 @@ import {
   encodeSettled,
   NEWEST,
 } from './controller-commands.js';
-import { encodeConfigure } from './group-commands.js';
+import { encodeConfigure, encodeSeparateClocks } from './group-commands.js';
 import type { GroupMachine } from './group-machine.js';
 import { LoadMeter, type LoadOptions } from './load-meter.js';
 import { Pace } from './pace.js';
@@ -76,6 +76,8 @@ export class Mover implements LeaderWork {
   readonly #askedAt = new Map<GroupId, Micros>();
   /** The latest settled configuration whose report to the controller is in flight or confirmed. */
   #reported = -1;
+  /** The time before which `separateClocks` is not proposed again. */
+  #separateAt: Micros = 0;
   #entries: Uint8Array[] = [];
   #now: Micros = 0;
 
@@ -105,6 +107,7 @@ export class Mover implements LeaderWork {
   elected(): void {
     this.#send({ type: 'elected' });
     this.#reported = -1;
+    this.#separateAt = 0;
   }
 
   resigned(): void {
@@ -128,6 +131,10 @@ export class Mover implements LeaderWork {
     this.#now = now;
     const { configuration, isSettled } = this.#machine;
     const current = configuration.number;
+    if (this.#machine.needsSeparateClocks && now >= this.#separateAt) {
+      this.#separateAt = now + this.#options.retryMicros;
+      this.#entries.unshift(encodeCommand([encodeSeparateClocks()]));
+    }
     // The group handles one configuration at a time (J4).
     if (isSettled) this.#send({ type: 'groupSettled', now, current });
     else this.#send({ type: 'shardsMoving' });

@@ -166,16 +166,6 @@ export function memoryUseOf(slots: readonly ShardSlot[]): MemoryUse {
   return { keys, heapBytes, bufferBytes };
 }
 
-/** All shards' state machines, or undefined unless all are `serving` with one clock offset. */
-export function wholeOf(slots: readonly ShardSlot[]): Whole | undefined {
-  const offsetMicros = slots[0]?.content?.offsetMicros;
-  const machines = slots.flatMap(({ state, content }) => {
-    const isOne = state.value === 'serving' && content?.offsetMicros === offsetMicros;
-    return isOne && content !== undefined ? [content.machine] : [];
-  });
-  return machines.length === slots.length ? machines : undefined;
-}
-
 function beginArrival(content: Replicated): Arrival {
   return { content, sink: content.beginRestore(0), chunks: [] };
 }

@@ -6,16 +6,16 @@
  * The logs of two groups lag behind real time by different amounts, so the difference between their
  * times does not show how long a move took. A shard's clock therefore stops while the shard is
  * frozen.
+ *
+ * Up to cluster version 2, a cross-shard command needed one offset for all shards, so a group
+ * paused the shards that were ahead. That rule remains for the entries before `separateClocks`.
  */
 import { NO_TIME_YET, SET_MICROS } from '../rsm/log-time.js';
 import type { Replicated } from '../rsm/replicated.js';
 import type { ApplyContext, Whole } from '../rsm/state-machine.js';
-import { type ShardSlot, wholeOf } from './shard-slot.js';
+import type { ShardSlot } from './shard-slot.js';
 
-/**
- * A shard's clock may pause for at most this long in order to get the same offset as the other
- * shards.
- */
+/** Before `separateClocks`, a shard's clock paused for at most this long to get the same offset. */
 const STALL_MICROS_MAX = 60_000_000;
 /** Data format 1 counted the duration of a move, up to this limit. */
 const MOVE_MICROS_MAX = 60_000_000;
@@ -32,8 +32,10 @@ export function timeIn({ offsetMicros }: Replicated, outer: ApplyContext): Apply
   return { index: outer.index, timeMicros: unixMicrosAt(outer) - offsetMicros, offsetMicros };
 }
 
-/** Tracks and aligns the times of the shards that a group serves. */
+/** Tracks the times of the shards that a group serves. */
 export class ShardTimes {
+  /** Whether the log has had the entry `separateClocks`. It is replicated state. */
+  areSeparate = false;
   readonly #slots: readonly ShardSlot[];
   /** The latest time of any served shard, as Unix time, at the last call of `look`. */
   #latestUnixMicros = 0;
@@ -47,7 +49,12 @@ export class ShardTimes {
   look(): void {
     const times = this.#serving().map(unixMicrosAt);
     this.#latestUnixMicros = times.reduce((latest, it) => Math.max(latest, it), 0);
-    this.#whole = wholeOf(this.#slots);
+    const all = this.#slots.flatMap(({ state, content }) => {
+      return state.value === 'serving' && content !== undefined ? [content] : [];
+    });
+    const isUsable =
+      this.areSeparate || all.every((it) => it.offsetMicros === all[0]?.offsetMicros);
+    this.#whole = isUsable && all.length === this.#slots.length ? all : undefined;
   }
 
   /**
@@ -65,7 +72,7 @@ export class ShardTimes {
     const awayMicros = unixMicrosAt(outer) - unixMicrosAt(content);
     const hasTime = content.timeMicros > NO_TIME_YET;
     if (outer.isNeverEarly) {
-      if (hasTime && (awayMicros > 0 || awayMicros <= -SET_MICROS)) {
+      if (hasTime && (this.areSeparate || awayMicros > 0 || awayMicros <= -SET_MICROS)) {
         content.shift(millisUp(awayMicros));
       }
       this.align();
@@ -77,15 +84,16 @@ export class ShardTimes {
   }
 
   /**
-   * Called when the group's time advances. If a shard's time is far ahead of the group's, the shard
-   * gets a new offset, so that its clock does not pause for long.
+   * Called when the group's time advances. If a shard's time is ahead of the group's, as after a
+   * restore, the shard gets a new offset, so that its clock does not pause.
    */
   advance(outer: ApplyContext): void {
+    const aheadMicrosMax = this.areSeparate ? 0 : STALL_MICROS_MAX + SET_MICROS;
     for (const content of this.#serving()) {
       const awayMicros = unixMicrosAt(outer) - unixMicrosAt(content);
       if (!outer.isNeverEarly) {
         if (awayMicros <= -SET_MICROS) content.shift(millisDown(awayMicros));
-      } else if (awayMicros < -STALL_MICROS_MAX - SET_MICROS) content.shift(millisUp(awayMicros));
+      } else if (awayMicros < -aheadMicrosMax) content.shift(millisUp(awayMicros));
     }
     if (!outer.isNeverEarly) this.#alignFormat1();
     this.look();
@@ -113,13 +121,12 @@ export class ShardTimes {
   }
 
   /**
-   * Gives all shards the same offset, which a cross-shard command requires. Raising an offset
-   * pauses the shard's clock, and lowering it would make the clock jump ahead. All shards therefore
-   * take the largest offset.
+   * Before `separateClocks`, gives all shards the same offset. Raising an offset pauses the shard's
+   * clock, and lowering it would make the clock jump ahead. All shards therefore take the largest.
    */
   align(): void {
     const all = this.#serving();
-    if (all.length < this.#slots.length) return;
+    if (this.areSeparate || all.length < this.#slots.length) return;
     const largest = all.reduce((most, it) => Math.max(most, it.offsetMicros), -Infinity);
     if (all.some((it) => largest - it.offsetMicros > STALL_MICROS_MAX)) return;
     for (const content of all) content.shift(largest - content.offsetMicros);

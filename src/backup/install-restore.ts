@@ -4,6 +4,7 @@
  * the same file, so a restored cluster is fully replicated from its first moment.
  */
 import { dirname, join } from 'node:path';
+import { CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
 import { firstSnapshotRecord } from '../../actors/raft/records.js';
 import { restoredHead, snapshotHeadAt } from '../../actors/rsm/replicated.js';
 import { writeGroupSnapshot } from '../../actors/shards/group-snapshot.js';
@@ -66,7 +67,9 @@ function* installSteps(dataDir: string, restore: PendingRestore, store: NewStore
     const index = restore.content === USER_CONTENT ? restore.versionFloor : 1;
     for (const { gid = 1, founders } of store.groups) {
       const directories = founders.filter(store.isHere).map((node) => actorPath(dataDir, node));
-      const snapshot = store.controllers ? groupSnapshot(backup, store, gid, shardOf) : shardOf(0);
+      const snapshot = store.controllers
+        ? groupSnapshot(backup, restore, store, gid, shardOf)
+        : shardOf(0);
       if (directories.length > 0) yield* writeReplicas(directories, { index, founders }, snapshot);
     }
   } finally {
@@ -81,6 +84,7 @@ function* installSteps(dataDir: string, restore: PendingRestore, store: NewStore
  */
 function* groupSnapshot(
   { header }: VerifiedBackup,
+  { clusterVersion = CLUSTER_VERSION_2 }: PendingRestore,
   { groups }: NewStore,
   gid: GroupId,
   shardOf: (shard: number) => Iterable<Uint8Array>,
@@ -93,7 +97,8 @@ function* groupSnapshot(
     return { state, staged: [], content: { snapshot: () => shardOf(shard) } };
   });
   yield snapshotHeadAt(header.unixMicros, header.lagMicros);
-  yield* writeGroupSnapshot(empty, empty, slots);
+  const hasSeparateClocks = clusterVersion > CLUSTER_VERSION_2;
+  yield* writeGroupSnapshot({ configuration: empty, before: empty, hasSeparateClocks }, slots);
 }
 
 function* writeReplicas(

@@ -10,6 +10,7 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { syncDirectory, TEMPORARY_SUFFIX } from '../storage/atomic-file.js';
 import { removeFile } from '../storage/held-files.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
@@ -33,6 +34,8 @@ export interface PendingRestore extends Versioned {
   readonly checksum: string;
   /** Versions and fencing tokens continue above this number. All servers must use the same one. */
   readonly versionFloor: number;
+  /** The cluster version of the first snapshots. Releases up to 0.2.0 did not record it. */
+  readonly clusterVersion?: number;
 }
 
 /**
@@ -46,7 +49,8 @@ export function newRestore({ header, info }: VerifiedBackup): PendingRestore {
   const { sizeBytes, checksum } = info;
   const nowMicros = 1000 * Math.ceil(Math.max(unixMs(), latestMsOf(header)));
   const versionFloor = nowMicros > lastFloor ? nowMicros : lastFloor + FLOOR_STEP;
-  return { version: VERSION, content, shards, isSharded, sizeBytes, checksum, versionFloor };
+  const versions = { version: VERSION, clusterVersion: CLUSTER_VERSION, versionFloor };
+  return { ...versions, content, shards, isSharded, sizeBytes, checksum };
 }
 
 /**

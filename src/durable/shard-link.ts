@@ -211,7 +211,7 @@ export class ShardLink {
     this.#leaseEndMs = Math.max(this.#leaseEndMs, endMs);
   }
 
-  /** Stops the callbacks if the lease has expired. After a pause, no timer has noticed that yet. */
+  /** Stops the callbacks if the lease has expired. After a pause, the timers fire too late. */
   checkLease(): void {
     if (this.#leaseEndMs === 0 || this.hasLease) return;
     this.#leaseEndMs = 0;

@@ -1,7 +1,7 @@
 import { t as file, test } from 'tap';
 import { compareScripts } from './differential/compare-scripts.js';
 import { compareServers } from './differential/differential.js';
-import { MachineServer } from './differential/machine-server.js';
+import { MachineServer, WholeServer } from './differential/machine-server.js';
 import { startServed } from './differential/served.js';
 import { startRedis, whyNoRedis } from './differential/servers.js';
 
@@ -23,6 +23,13 @@ test('redis: random commands are answered as Redis answers them, byte for byte',
   t.same(result.differences, [], `SEED=${seed} COMMANDS=${commands}`);
   t.ok(result.compared >= commands);
   t.ok(result.byCommand.size > 45, `${result.byCommand.size} different commands`);
+});
+
+test('redis: shards with different clocks answer as one Redis does', { skip }, async (t) => {
+  const redis = await startRedis();
+  t.teardown(() => redis.stop());
+  const result = await compareServers(new WholeServer(5), redis, { commands, seed });
+  t.same(result.differences, [], `SEED=${seed} COMMANDS=${commands}`);
 });
 
 test('redis: random scripts are answered as Redis answers them, byte for byte', {

@@ -88,7 +88,8 @@ export class PatientShards {
   answer(random: Prng): void {
     const [asked] = this.open.splice(random.below(this.open.length), 1) as [Asked];
     const machine = this.#machines[asked.shard] as RedisMachine;
-    const whole = random.chance(this.#haveOneGroup, 10) ? this.#machines : undefined;
+    const all = this.#machines.map((it) => ({ machine: it, offsetMicros: 0 }));
+    const whole = random.chance(this.#haveOneGroup, 10) ? all : undefined;
     const context = { index: ++this.#index, timeMicros: 1, nowMicros: 1, whole };
     const isRead = asked.kind === 'read';
     const result = isRead

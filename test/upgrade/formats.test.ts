@@ -25,7 +25,7 @@ const CODES = {
   'actors/kv/commands.ts': 19,
   'actors/kv/kv-machine.ts': 3,
   'actors/shards/controller-commands.ts': 9,
-  'actors/shards/group-commands.ts': 10,
+  'actors/shards/group-commands.ts': 11,
   'src/redis/store/request.ts': 16,
   'src/redis/store/reply.ts': 15,
   'src/redis/store/keyspace/keyspace.ts': 7,

@@ -138,7 +138,8 @@ export class Call {
   }
 
   /** Returns true if the item has not expired. May set `isOverdue`. */
-  isLive({ expiresMs }: Item): boolean {
+  isLive(item: Item): boolean {
+    const expiresMs = this.space.expiryOf(item);
     if (expiresMs >= this.nowMs) return true;
     if (expiresMs >= this.#logMs) this.#isOverdue = true;
     return false;

@@ -25,6 +25,7 @@ export type Space = Pick<
   | 'removeExpired'
   | 'flush'
   | 'versionOf'
+  | 'expiryOf'
   | 'watchVersion'
   | 'size'
   | 'expiringCount'
@@ -35,9 +36,15 @@ export type Space = Pick<
   | 'cursorAt'
 >;
 
-/** A session command split by shard. Each part comes with the databases of its shard. */
+/** A shard that a command accesses, and how far its clock is ahead of the command's. */
+export interface ShardAccess {
+  readonly databases: ShardDatabases;
+  readonly aheadMs: number;
+}
+
+/** A session command split by shard. */
 export interface SessionSplit {
-  readonly parts: readonly { readonly databases: Databases; readonly argv: Argv }[];
+  readonly parts: readonly (ShardAccess & { readonly argv: Argv })[];
   readonly join: Join;
 }
 
@@ -57,8 +64,8 @@ export interface Databases {
   flush(): void;
   /** Swaps the keys of two databases (`SWAPDB`). */
   swap(a: number, b: number, nowMs: number): void;
-  /** Returns the session tables that record a `CONCLAVE.SESSION` command on these keys. */
-  sessionsOf(keys: Argv): readonly SessionTable[];
+  /** Returns the shards that record a `CONCLAVE.SESSION` command on these keys. */
+  shardsOf(keys: Argv): readonly ShardAccess[];
   /** Splits a `CONCLAVE.SESSION` command into parts that each shard deduplicates by itself. */
   split(argv: Argv): SessionSplit | undefined;
 }
@@ -119,8 +126,8 @@ export class ShardDatabases implements Databases {
     return [this.at(LIBRARIES_DATABASE)];
   }
 
-  sessionsOf(): readonly SessionTable[] {
-    return [this.sessions];
+  shardsOf(): readonly ShardAccess[] {
+    return [{ databases: this, aheadMs: 0 }];
   }
 
   split(): undefined {

@@ -28,15 +28,17 @@ export function executeOnce(call: Call, execute: (argv: Argv) => Reply): Reply {
   const refusal = refusalOf(argv);
   if (refusal !== undefined) return refusal;
   const id = stringOf(call.word(1));
-  const tables = call.databases.sessionsOf(keysOf(argv));
-  for (const sessions of tables) {
-    const known = sessions.find(id, call.nowMs);
+  const shards = call.databases.shardsOf(keysOf(argv));
+  for (const { databases, aheadMs } of shards) {
+    const known = databases.sessions.find(id, call.nowMs + aheadMs);
     if (known?.sequence === sequence) return decodeReply(known.reply);
     if (known !== undefined && known.sequence > sequence) return staleSequence(known.sequence);
   }
-  if (!tables.every((sessions) => sessions.hasRoom(id))) return TOO_MANY_SESSIONS;
+  if (!shards.every(({ databases }) => databases.sessions.hasRoom(id))) return TOO_MANY_SESSIONS;
   const reply = encodeReply(execute(argv));
-  for (const sessions of tables) sessions.keep(id, { sequence, reply, usedMs: call.nowMs });
+  for (const { databases, aheadMs } of shards) {
+    databases.sessions.keep(id, { sequence, reply, usedMs: call.nowMs + aheadMs });
+  }
   return decodeReply(reply);
 }
 

@@ -162,8 +162,11 @@ export class RequestExecution {
       return executeOnce(call, (inner) => this.run(inner, draw, call.charge));
     call.charge?.(STEPS_OF_PART * split.parts.length);
     const request = { random: this.#random, database: this.#index };
-    const replies = split.parts.map(({ databases, argv }) => {
-      return new RequestExecution(databases, this.#times, request).run(argv, draw, call.charge);
+    const replies = split.parts.map(({ databases, aheadMs, argv }) => {
+      const { logMs, nowMs, offsetMs } = this.#times;
+      const own = { logMs: logMs + aheadMs, nowMs: nowMs + aheadMs, offsetMs: offsetMs - aheadMs };
+      const execution = new RequestExecution(databases, { ...this.#times, ...own }, request);
+      return execution.run(argv, draw, call.charge);
     });
     return replies.find(isError) ?? split.join(replies);
   }

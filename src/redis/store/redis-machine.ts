@@ -126,7 +126,12 @@ export class RedisMachine implements StateMachine {
   #storeOf(whole: Whole | undefined): Databases | undefined {
     if (whole === undefined || whole === this.#whole) return whole && this.#store;
     this.#whole = whole;
-    this.#store = new WholeStore(whole.map((machine) => (machine as RedisMachine).databases));
+    const ownMicros = whole.find(({ machine }) => machine === this)?.offsetMicros ?? 0;
+    const shards = whole.map(({ machine, offsetMicros }) => {
+      const { databases } = machine as RedisMachine;
+      return { databases, aheadMs: milliseconds(ownMicros - offsetMicros) };
+    });
+    this.#store = new WholeStore(shards);
     return this.#store;
   }
 

@@ -1,25 +1,22 @@
 /**
  * Presents the databases of all shards as one, for a group that owns them all (see
  * `RedisMachine`). Each key is still stored in its own shard, so shards can move independently.
+ * Each shard also has its own clock. A command runs on the clock of the shard that received it, and
+ * this module converts every time that passes between the command and another shard.
  */
 import { commandOf, SESSION_WORDS } from './commands.js';
-import type { Databases, SessionSplit, ShardDatabases, Space } from './databases.js';
-import type { Item } from './keyspace/item.js';
-import type { SessionTable } from './keyspace/session-table.js';
+import type { Databases, SessionSplit, ShardAccess, Space } from './databases.js';
+import { type Item, NEVER } from './keyspace/item.js';
 import type { Argv } from './request.js';
 import { shardOf, slotOf } from './slots.js';
 import { isOfAllKeys, splitOverAll, splitOverKeys } from './splitting.js';
 
-type Rest<M extends keyof Space> = Space[M] extends (key: Uint8Array, ...rest: infer R) => unknown
-  ? R
-  : never;
-
 /** One database across all shards. */
 class WholeSpace implements Space {
-  readonly #shards: readonly ShardDatabases[];
+  readonly #shards: readonly ShardAccess[];
   readonly #index: number;
 
-  constructor(shards: readonly ShardDatabases[], index: number) {
+  constructor(shards: readonly ShardAccess[], index: number) {
     this.#shards = shards;
     this.#index = index;
   }
@@ -33,31 +30,36 @@ class WholeSpace implements Space {
   }
 
   overdueCount(nowMs: number): number {
-    return this.#sum((space) => space.overdueCount(nowMs));
+    return this.#sum((space, aheadMs) => space.overdueCount(nowMs + aheadMs));
   }
 
   get(key: Uint8Array): Item | undefined {
     return this.#of(key).get(key);
   }
 
-  put(key: Uint8Array, ...rest: Rest<'put'>): Item {
-    return this.#of(key).put(key, ...rest);
+  put(key: Uint8Array, value: Uint8Array, expiresMs: number, before?: Item): Item {
+    const { databases, aheadMs } = this.#shardOf(key);
+    return databases.at(this.#index).put(key, value, expiresMs + aheadMs, before);
   }
 
-  overwrite(key: Uint8Array, ...rest: Rest<'overwrite'>): Item {
-    return this.#of(key).overwrite(key, ...rest);
+  overwrite(key: Uint8Array, offset: number, bytes: Uint8Array): Item {
+    return this.#of(key).overwrite(key, offset, bytes);
   }
 
   watchVersion(key: Uint8Array, nowMs: number): number {
-    return this.#of(key).watchVersion(key, nowMs);
+    return this.#of(key).watchVersion(key, nowMs + this.#shardOf(key).aheadMs);
   }
 
   versionOf(item: Item): number {
     return this.#of(item.key).versionOf(item);
   }
 
+  expiryOf(item: Item): number {
+    return item.isTimed ? item.expiresMs - this.#shardOf(item.key).aheadMs : NEVER;
+  }
+
   expire(item: Item, expiresMs: number): void {
-    this.#of(item.key).expire(item, expiresMs);
+    this.#of(item.key).expire(item, expiresMs + this.#shardOf(item.key).aheadMs);
   }
 
   remove(item: Item): void {
@@ -69,11 +71,11 @@ class WholeSpace implements Space {
   }
 
   flush(): void {
-    for (const shard of this.#shards) shard.at(this.#index).flush();
+    for (const { databases } of this.#shards) databases.at(this.#index).flush();
   }
 
   *items(): Generator<Item> {
-    for (const shard of this.#shards) yield* shard.at(this.#index).items();
+    for (const { databases } of this.#shards) yield* databases.at(this.#index).items();
   }
 
   /** Starts in a shard chosen in proportion to its size, so keys are about equally likely. */
@@ -105,28 +107,33 @@ class WholeSpace implements Space {
     return creationNumber * count + shardOf(slotOf(key), count);
   }
 
+  #shardOf(key: Uint8Array): ShardAccess {
+    return this.#shards[shardOf(slotOf(key), this.#shards.length)] as ShardAccess;
+  }
+
   #of(key: Uint8Array): Space {
-    return this.#in(shardOf(slotOf(key), this.#shards.length));
+    return this.#shardOf(key).databases.at(this.#index);
   }
 
   #in(shard: number): Space {
-    return (this.#shards[shard] as ShardDatabases).at(this.#index);
+    return (this.#shards[shard] as ShardAccess).databases.at(this.#index);
   }
 
-  #sum(of: (space: Space) => number): number {
+  #sum(of: (space: Space, aheadMs: number) => number): number {
     let sum = 0;
-    for (const shard of this.#shards) sum += of(shard.at(this.#index));
+    for (const { databases, aheadMs } of this.#shards)
+      sum += of(databases.at(this.#index), aheadMs);
     return sum;
   }
 }
 
 export class WholeStore implements Databases {
   readonly isWhole = true;
-  readonly shards: readonly ShardDatabases[];
+  readonly shards: readonly ShardAccess[];
   /** Cached by database index. */
   readonly #spaces: Space[] = [];
 
-  constructor(shards: readonly ShardDatabases[]) {
+  constructor(shards: readonly ShardAccess[]) {
     this.shards = shards;
   }
 
@@ -143,30 +150,30 @@ export class WholeStore implements Databases {
   }
 
   get size(): number {
-    return this.shards.reduce((sum, { size }) => sum + size, 0);
+    return this.shards.reduce((sum, { databases }) => sum + databases.size, 0);
   }
 
   sizeMeter(keys: Argv): () => number {
-    const all = keys.map((key) => this.shards[this.#shardOf(key)] as ShardDatabases);
+    const all = keys.map((key) => this.shards[this.#shardOf(key)] as ShardAccess);
     const shards = all.length > 1 ? [...new Set(all)] : all;
-    return () => shards.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    return () => shards.reduce((sum, { databases }) => sum + databases.sizeBytes, 0);
   }
 
   flush(): void {
-    for (const shard of this.shards) shard.flush();
+    for (const { databases } of this.shards) databases.flush();
   }
 
   swap(a: number, b: number, nowMs: number): void {
-    for (const shard of this.shards) shard.swap(a, b, nowMs);
+    for (const { databases, aheadMs } of this.shards) databases.swap(a, b, nowMs + aheadMs);
   }
 
   *libraries(): Iterable<Space> {
-    for (const shard of this.shards) yield* shard.libraries();
+    for (const { databases } of this.shards) yield* databases.libraries();
   }
 
-  sessionsOf(keys: Argv): readonly SessionTable[] {
+  shardsOf(keys: Argv): readonly ShardAccess[] {
     const shards = new Set(keys.length === 0 ? [0] : keys.map(this.#shardOf));
-    return [...shards].map((shard) => (this.shards[shard] as ShardDatabases).sessions);
+    return [...shards].map((shard) => this.shards[shard] as ShardAccess);
   }
 
   /**
@@ -182,7 +189,7 @@ export class WholeStore implements Databases {
         : splitOverKeys(argv, this.#shardOf);
     if (split === undefined) return undefined;
     const parts = split.parts.map((part) => {
-      return { databases: this.shards[part.shard] as ShardDatabases, argv: part.argv };
+      return { ...(this.shards[part.shard] as ShardAccess), argv: part.argv };
     });
     return { parts, join: split.join };
   }

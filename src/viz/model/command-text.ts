@@ -76,6 +76,8 @@ function commandOf(bytes: Uint8Array, executor: Executor): string {
       return `configuration ${command.configuration.number}`;
     case 'reset':
       return `reset to configuration ${command.configuration.number}`;
+    case 'separateClocks':
+      return 'separate clocks';
     case 'chunk':
       return `shard ${command.shard}, chunk ${command.chunk.at + 1}`;
     case 'sourceDeleted':

@@ -1,4 +1,6 @@
 import { test } from 'tap';
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { concatenate } from '../../../actors/codec/bytes.js';
 import { encodeAcquire, encodeHolder } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
@@ -14,6 +16,7 @@ import {
   encodeAsk,
   encodeConfigure,
   encodeOperate,
+  encodeSeparateClocks,
 } from '../../../actors/shards/group-commands.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
 import { ShardSlot } from '../../../actors/shards/shard-slot.js';
@@ -77,9 +80,9 @@ test('shards: a clock that is set changes the Unix time of a group and of its sh
   t.end();
 });
 
-test('shards: a move skips no time, and a group with all shards gives them one offset', (t) => {
-  const at = (timeMicros: number) => ({ index: 1, timeMicros, isNeverEarly: true }) as const;
-  const [stayed, moved] = [contentAt(NOON), contentAt(NOON - 700_000)];
+/** A group with one shard that has stayed, and one that has just arrived after `frozenMicros`. */
+function afterMove(frozenMicros: number, areSeparate: boolean) {
+  const [stayed, moved] = [contentAt(NOON), contentAt(NOON - frozenMicros)];
   const slots = [stayed, moved].map((content) => {
     const slot = new ShardSlot();
     slot.content = content;
@@ -87,11 +90,43 @@ test('shards: a move skips no time, and a group with all shards gives them one o
     return slot;
   });
   const times = new ShardTimes(slots);
+  times.areSeparate = areSeparate;
+  const at = (timeMicros: number) => ({ index: 1, timeMicros, isNeverEarly: true }) as const;
   times.adopt(moved, at(NOON));
   times.advance(at(NOON));
-  t.equal(timeIn(moved, at(NOON + SECOND)).timeMicros, NOON + 300_000);
-  t.equal(timeIn(stayed, at(NOON + SECOND)).timeMicros, NOON + 300_000);
+  const secondLater = [stayed, moved].map((it) => timeIn(it, at(NOON + SECOND)).timeMicros);
+  return { times, secondLater };
+}
+
+test('shards: a move pauses only the shard that moved, and only while it was frozen', (t) => {
+  // A negative duration means that the old group's log was ahead of the new group's.
+  for (const frozenMicros of [700_000, 8 * SECOND, HOUR, -700_000]) {
+    const { times, secondLater } = afterMove(frozenMicros, true);
+    t.same(secondLater, [NOON + SECOND, NOON - frozenMicros + SECOND]);
+    t.equal(times.wholeAt(NOON)?.length, 2, 'cross-shard commands work at once');
+  }
+  t.end();
+});
+
+test('shards: in a log of cluster version 2, a group gives all shards one offset', (t) => {
+  const { times, secondLater } = afterMove(700_000, false);
+  t.same(secondLater, [NOON + 300_000, NOON + 300_000]);
   t.equal(times.wholeAt(NOON + 699_999), undefined, 'the shards still have different times');
   t.equal(times.wholeAt(NOON + 700_000)?.length, 2);
+  t.equal(afterMove(HOUR, false).times.wholeAt(NOON + HOUR), undefined);
+  t.end();
+});
+
+test('shards: clocks are separated only at cluster version 3, and a snapshot keeps that', (t) => {
+  let version = CLUSTER_VERSION_2;
+  const options = { gid: 1, shards: 1, sessionTtlMicros: HOUR, create: () => new KvMachine() };
+  const create = () => new GroupMachine({ ...options, clusterVersion: () => version });
+  const [machine, restored] = [create(), create()];
+  t.equal(machine.needsSeparateClocks, false);
+  version++;
+  t.equal(machine.needsSeparateClocks, true);
+  machine.apply(encodeSeparateClocks(), { index: 1, timeMicros: NOON, isNeverEarly: true });
+  restored.restore(concatenate([...machine.snapshot()]));
+  t.equal(restored.needsSeparateClocks, false);
   t.end();
 });

@@ -74,39 +74,45 @@ export class MachineServer implements RedisServer {
   }
 }
 
-/** Several shards, of which one group has all. */
+/** Several shards, of which one group has all. Their clocks differ by hours. */
 export class WholeServer extends MachineServer {
-  readonly #shards: readonly RedisMachine[];
+  readonly #whole: Whole;
   #next = 0;
 
   constructor(shards: number) {
     super();
-    this.#shards = Array.from({ length: shards }, (_, shard) => {
+    this.#whole = Array.from({ length: shards }, (_, shard) => {
       const scripts = { engine: scriptEngine, shard, shards };
-      return new RedisMachine({ chunkBytes: 1000, scripts });
+      const machine = new RedisMachine({ chunkBytes: 1000, scripts });
+      return { machine, offsetMicros: shard * 7_777_777_000 };
     });
   }
 
   protected override execute(command: Uint8Array, context: ApplyContext): Uint8Array {
-    const { shard, whole } = this.#draw();
+    const shard = this.#nextShard();
     const pipeline = encodePipeline([ON_ALL_SHARDS, command]);
-    return repliesIn(shard.apply(pipeline, { ...context, whole }))[0] as Uint8Array;
+    return repliesIn(shard.machine.apply(pipeline, this.#within(shard, context)))[0] as Uint8Array;
   }
 
   protected override ask(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
-    const { shard, whole } = this.#draw();
-    const replies = shard.read(encodePipeline([ON_ALL_SHARDS, query]), { ...context, whole });
+    const shard = this.#nextShard();
+    const nowMicros = context.nowMicros - shard.offsetMicros;
+    const pipeline = encodePipeline([ON_ALL_SHARDS, query]);
+    const replies = shard.machine.read(pipeline, { ...this.#within(shard, context), nowMicros });
     return replies && repliesIn(replies)[0];
   }
 
   protected override pass(context: ApplyContext): void {
-    for (const shard of this.#shards) shard.advance(context);
+    for (const shard of this.#whole) shard.machine.advance?.(this.#within(shard, context));
   }
 
-  /** Whichever is asked for all. */
-  #draw(): { readonly shard: RedisMachine; readonly whole: Whole } {
-    const shard = this.#shards[this.#next++ % this.#shards.length] as RedisMachine;
-    return { shard, whole: this.#shards };
+  /** Any shard can execute a command for all of them. */
+  #nextShard(): Whole[number] {
+    return this.#whole[this.#next++ % this.#whole.length] as Whole[number];
+  }
+
+  #within({ offsetMicros }: Whole[number], { index, timeMicros }: ApplyContext): ApplyContext {
+    return { index, timeMicros: timeMicros - offsetMicros, offsetMicros, whole: this.#whole };
   }
 }
 

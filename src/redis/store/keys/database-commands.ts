@@ -63,7 +63,7 @@ function move(call: Call): Reply {
   const isTaken = call.find(1, space) !== undefined;
   const item = call.find(1);
   if (item === undefined || isTaken) return 0;
-  space.put(call.word(1), item.value, item.expiresMs);
+  space.put(call.word(1), item.value, space.expiryOf(item));
   call.space.remove(item);
   call.emit(EVENT.generic, 'move_from');
   call.emit(EVENT.generic, 'move_to', 1, index);

@@ -19,7 +19,7 @@ function expire(name: string, unit: TimeUnit) {
     if (time === undefined) return invalidExpireTime(name);
     const item = call.find(1);
     const expiresMs = Number(time) - call.offsetMs;
-    if (item === undefined || !isMet(conditions, expiresMs, item.expiresMs)) return 0;
+    if (item === undefined || !isMet(conditions, expiresMs, call.space.expiryOf(item))) return 0;
     const isOver = expiresMs <= call.nowMs;
     if (isOver) call.space.remove(item);
     else call.space.expire(item, expiresMs);
@@ -66,7 +66,7 @@ function timeToLive({ isSeconds, isRelative }: TimeUnit) {
     const item = call.find(1);
     if (item === undefined) return -2;
     if (item.expiresMs === NEVER) return -1;
-    const at = exactTime(item.expiresMs + call.offsetMs);
+    const at = exactTime(call.space.expiryOf(item) + call.offsetMs);
     const time = isRelative ? addIntegers(at, -call.unixMs) : at;
     return isSeconds ? secondsOf(time as Integer) : (time as Integer);
   };

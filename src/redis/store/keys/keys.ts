@@ -52,7 +52,7 @@ function move(call: Call, item: Item): void {
 export function replace(call: Call, item: Item, index = call.index): void {
   const space = call.databases.at(index);
   if (space.get(call.word(2)) !== undefined) call.emit(EVENT.new, 'new', 2, index);
-  space.put(call.word(2), item.value, item.expiresMs);
+  space.put(call.word(2), item.value, space.expiryOf(item));
 }
 
 function typeOf(item: Item | undefined): string {

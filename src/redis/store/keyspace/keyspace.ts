@@ -127,6 +127,11 @@ export class Keyspace {
     return item.version + this.#lift;
   }
 
+  /** Commands read an expiry time here, because `WholeStore` converts it between shards' clocks. */
+  expiryOf(item: Item): number {
+    return item.expiresMs;
+  }
+
   /** Returns the item for a key, even if it has expired. */
   get(key: Uint8Array): Item | undefined {
     return this.#table.get(key);

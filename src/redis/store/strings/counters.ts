@@ -52,7 +52,7 @@ function incrByFloat(call: Call): Reply {
 /** Replaces the value and keeps the expiry time. */
 function replace(call: Call, item: Item | undefined, text: string, name: string): Uint8Array {
   const value = Uint8Array.from(text, (digit) => digit.charCodeAt(0));
-  call.space.put(call.word(1), value, item?.expiresMs ?? NEVER);
+  call.space.put(call.word(1), value, item === undefined ? NEVER : call.space.expiryOf(item));
   call.emit(EVENT.string, name);
   return value;
 }

@@ -23,7 +23,8 @@ function set(call: Call): Reply {
   const item = call.find(1);
   const before = has.has('get') ? bulkBefore(item) : undefined;
   if (item === undefined ? has.has('xx') : has.has('nx')) return before ?? null;
-  store(call, 1, call.word(2), has.has('keepttl') && item ? item.expiresMs : expiresMs, item);
+  const keptMs = has.has('keepttl') && item ? call.space.expiryOf(item) : undefined;
+  store(call, 1, call.word(2), keptMs ?? expiresMs, item);
   if (time !== undefined) call.emit(EVENT.generic, 'expire');
   return before === undefined ? 'OK' : before;
 }

@@ -266,7 +266,8 @@ export class GroupFuzzer implements Fuzzer {
     const probe = this.#machine.slots[shard]?.content?.machine as Probe;
     const { whole, ...context } = probe.calls.pop()?.[1] ?? {};
     ground.same(context, { ...rules.contextIn(content), nowMicros }, 'the time in a shard');
-    ground.same(whole?.indexOf(probe), rules.isWhole ? shard : undefined, 'its place among all');
+    const place = whole?.findIndex(({ machine }) => machine === probe);
+    ground.same(place, rules.isWhole ? shard : undefined, 'its place among all');
     return probe;
   }
 

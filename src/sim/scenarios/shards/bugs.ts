@@ -44,6 +44,13 @@ class MoveCountingGroup extends WatchedGroup {
   }
 }
 
+/** Keeps the rule of cluster version 2, which gives all shards of a group one offset. */
+class AligningGroup extends WatchedGroup {
+  override get needsSeparateClocks(): boolean {
+    return false;
+  }
+}
+
 /** Serves any shard whose data it holds, even after the handover. */
 class UnfencedGroup extends WatchedGroup {
   protected override execute(...args: Parameters<WatchedGroup['execute']>): Uint8Array {
@@ -286,6 +293,11 @@ export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
     what: "a shard that moves to a group whose log is further ahead jumps to that group's time",
     caughtBy: ['S95'],
     parts: { group: MoveCountingGroup },
+  },
+  'move-pauses-others': {
+    what: 'a group that gets all shards pauses the clocks of shards that did not move',
+    caughtBy: ['S46'],
+    parts: { group: AligningGroup },
   },
   'J15-stale-route': {
     what: "a client keeps sending requests to a shard's previous owner",

@@ -48,6 +48,7 @@ const CHUNKS_AT_ONCE = 8;
 
 /** How commands, queries and answers begin (`actors/shards/group-commands.ts`). */
 const CHUNK = 3;
+const SEPARATE_CLOCKS = 8;
 const ASK = 16;
 const DONE = 0;
 
@@ -112,6 +113,12 @@ export class WatchedGroup extends GroupMachine {
     if (this.#at !== undefined) this.#judgeDue();
   }
 
+  /** Takes the total pause of each served shard. Only a shard's own move may add to it (S46). */
+  checkPauses(before: readonly (number | undefined)[], after: typeof before): void {
+    const shard = after.findIndex((it = -Infinity, at) => it > (before[at] ?? Infinity));
+    if (shard >= 0) this.#oracle.fail('S46', `${this.#name} pauses shard ${shard}, which stayed`);
+  }
+
   /** The group is to wake for the first thing that ends in any shard, in Unix time (S46). */
   #judgeDue(): void {
     let first = Number.POSITIVE_INFINITY;
@@ -124,7 +131,7 @@ export class WatchedGroup extends GroupMachine {
   }
 
   override apply(bytes: Uint8Array, context: ApplyContext): Uint8Array {
-    if (this.#at !== undefined && (bytes[0] ?? 0) >= CHUNK) {
+    if (this.#at !== undefined && (bytes[0] ?? 0) >= CHUNK && bytes[0] !== SEPARATE_CLOCKS) {
       this.#oracle.executedStep(this.gid, bytes);
     }
     return super.apply(bytes, context);
@@ -236,7 +243,14 @@ class GroupReplicated extends HeardReplicated {
     if (!(machine instanceof WatchedGroup)) return super.apply(...args);
     const [index] = args;
     machine.begin(index);
+    const pausesOf = () => {
+      return machine.slots.map(
+        ({ serving }) => serving && serving.offsetMicros - this.offsetMicros,
+      );
+    };
+    const before = pausesOf();
     const answer = super.apply(...args);
+    machine.checkPauses(before, pausesOf());
     machine.end(index);
     return answer;
   }

@@ -211,7 +211,7 @@ class WidestGroup extends WatchedGroup {
   constructor(...args: ConstructorParameters<typeof WatchedGroup>) {
     super(...args);
     this.times.wholeAt = (): Whole | undefined => {
-      const machines = this.slots.flatMap(({ serving }) => serving?.machine ?? []);
+      const machines = this.slots.flatMap(({ serving }) => serving ?? []);
       return machines.length === this.slots.length ? machines : undefined;
     };
   }
