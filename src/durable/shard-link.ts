@@ -203,8 +203,8 @@ export class ShardLink {
   }
 
   /**
-   * The shard counts the lease from a later moment than `sentMs`. An idle host checks the lease only
-   * once per heartbeat, so it also gives the lease up one heartbeat early.
+   * The shard counts the lease from a later moment than `sentMs`. An idle host checks it only once
+   * per heartbeat, so it also gives the lease up one heartbeat early.
    */
   #renewed(sentMs: number): void {
     const endMs = sentMs + this.#host.leaseMs - this.#heartbeatMs;
