@@ -87,7 +87,8 @@ for (const groups of [1, 2]) {
 test('slow scripts: the server charges commands for their work, also in MULTI', async (t) => {
   const [client] = await clientsOf(t);
   await client.ask('SETRANGE', 'large', '1000000', 'x');
-  const loop = "for i = 1, 100 do redis.call('SET', 'calls', i) redis.call('DUMP', 'large') end";
+  const loop = `local dump = redis.call('DUMP', 'large')
+    for i = 1, 100 do redis.call('RESTORE', 'large', 0, dump, 'REPLACE') end`;
   t.match(said(await client.ask('EVAL', loop, '0')), /too many steps/);
   await client.ask('MULTI');
   await client.ask('EVAL', loop, '0');

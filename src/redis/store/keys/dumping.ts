@@ -15,9 +15,7 @@ import { claimedLengthOf, dumpOf, valueIn } from './dump-format.js';
 
 function dump(call: Call): Reply {
   const item = call.find(1);
-  if (item === undefined) return null;
-  call.charge?.(item.length);
-  return dumpOf(item.value);
+  return item === undefined ? null : dumpOf(item.value);
 }
 
 interface Options {
