@@ -107,7 +107,9 @@ export function encodeStatus(status: RaftStatus, persistBytes: number): Uint8Arr
   const { id, currentTerm, isLeader, leader, commitIndex, lastIndex } = status;
   const rest = [status.firstIndex, status.snapshotIndex, fromConfiguration(status.configuration)];
   const head: Encodable[] = [id, currentTerm, isLeader, leader, commitIndex, lastIndex];
-  return encode([...head, ...rest, persistBytes]);
+  const { lastTerm, isOutdated = false } = status;
+  const tail = lastTerm === undefined ? [] : [lastTerm, isOutdated];
+  return encode([...head, ...rest, persistBytes, ...tail]);
 }
 
 export function decodeStatus(bytes: Uint8Array): Status {
@@ -129,6 +131,7 @@ export function decodeStatus(bytes: Uint8Array): Status {
     snapshotIndex,
     configuration: toConfiguration(more[4]),
     persistBytes: count(more[5]),
+    ...(more.length > 7 && { lastTerm: count(more[6]), isOutdated: flag(more[7]) }),
   };
 }
 

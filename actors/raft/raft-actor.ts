@@ -83,6 +83,11 @@ export interface RaftSpawnInput {
    * then no leader to wait for, so the members campaign immediately, slightly staggered.
    */
   readonly beginTogether?: boolean;
+  /**
+   * Element 0 is 1 while the disk may be an old copy; see `RaftInput.mayBeOutdated`. The owner
+   * clears it in shared memory, so that later incarnations start normally.
+   */
+  readonly mayBeOutdated?: ArrayLike<number>;
 }
 
 /** The approximate size of the term and vote on disk, for `persistBytes`. */
@@ -250,7 +255,9 @@ export function defineRaftActor(
         restoreService(service, latest.metadata, latest);
       }
       const first = firstCampaign(boot, recovered.log);
-      return { id: name, options: input.options, ...recovered, now, draw: draw(), ...first };
+      const mayBeOutdated = input.mayBeOutdated?.[0] === 1;
+      const { options } = input;
+      return { id: name, options, ...recovered, now, draw: draw(), mayBeOutdated, ...first };
     },
     receive: eventsOf,
     perform,

@@ -11,7 +11,7 @@ import {
   type Term,
   termAt,
 } from './log-metadata.js';
-import { withVoteFloor } from './lost-entries.js';
+import { awaitsSurvey, withVoteFloor } from './lost-entries.js';
 import type { AppendResult, EventOf } from './messages.js';
 import { replyTiming, saveHardState, skipRuns, withAppended } from './persistence.js';
 import { draftOf, joined, type RaftContext, type Result } from './state.js';
@@ -28,6 +28,7 @@ export function rejectStaleAppend(context: RaftContext, event: Append): Result {
 
 /** Handles entries, or a heartbeat, from the leader of the current or a newer term. */
 export function acceptAppend(context: RaftContext, event: Append): Result {
+  if (awaitsSurvey(context)) return [context, []];
   const led = saveHardState(context, follows(context, event));
   return joined(led, take(withVoteFloor(led[0], event), event));
 }

@@ -58,6 +58,10 @@ export interface RaftStatus {
   readonly firstIndex: Index;
   readonly snapshotIndex: Index;
   readonly configuration: Configuration;
+  /** The term of the last entry. Absent if the node runs release 0.2.0 or an earlier one. */
+  readonly lastTerm?: Term;
+  /** The node may have lost a vote or an entry, and has not caught up yet. */
+  readonly isOutdated?: boolean;
 }
 
 export type RaftEffect =

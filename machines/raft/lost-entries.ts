@@ -10,17 +10,26 @@
  * This limits the damage, but does not make it safe to restore an old copy. Only the leader that
  * received the acknowledgements can detect the loss. After every restart, the follower also votes
  * based on its shortened log until that leader contacts it.
+ *
+ * A node that is known to be at risk, because its server has moved, is safe: it starts with an
+ * unknown vote floor. It then grants no vote and accepts no entry until its host has surveyed all
+ * other voters, and from then on it acts as if it had the most recent log and term among them.
  */
 
-import type { RaftEffect } from './effects.js';
+import { type NodeId, votersOf } from './configuration.js';
+import type { RaftEffect, RaftStatus } from './effects.js';
+import { termAt } from './log-metadata.js';
 import type { EventOf } from './messages.js';
-import type { Draft } from './state.js';
+import { saveHardState } from './persistence.js';
 import {
   changeContext,
+  type Draft,
   type LeaderState,
   type LogEnd,
   type Progress,
   type RaftContext,
+  type Result,
+  UNKNOWN_FLOOR,
 } from './state.js';
 
 type Replicate = Extract<RaftEffect, { type: 'replicate' }>;
@@ -72,4 +81,59 @@ export function withVoteFloor(context: RaftContext, event: EventOf<'appendEntrie
 export function meetsVoteFloor({ voteFloor }: RaftContext, log: LogEnd): boolean {
   if (voteFloor === null || log.lastTerm > voteFloor.lastTerm) return true;
   return log.lastTerm === voteFloor.lastTerm && log.lastIndex >= voteFloor.lastIndex;
+}
+
+/** Whether the node waits for `votersSurveyed`, and so must not acknowledge anything. */
+export function awaitsSurvey({ voteFloor }: RaftContext): boolean {
+  return voteFloor?.lastTerm === UNKNOWN_FLOOR.lastTerm;
+}
+
+/** Whether the node's disk may lack a vote or an entry that the group relies on. */
+export function isOutdated(context: RaftContext): boolean {
+  const { log, durableIndex, voteFloor, termToken } = context;
+  const durable = { lastTerm: termAt(log, durableIndex) ?? 0, lastIndex: durableIndex };
+  return voteFloor !== null && (termToken !== null || !meetsVoteFloor(context, durable));
+}
+
+/** The highest term and the most up-to-date log among a group's voters. */
+export interface Survey extends LogEnd {
+  readonly term: number;
+}
+
+/**
+ * Combines the statuses of a group's nodes, or returns the voters whose status is missing. A
+ * majority would not be enough: any other voter may hold a vote or an acknowledgement from the
+ * original disk, and complete its quorum later. `voters` applies if no node has a configuration.
+ */
+export function surveyOf(
+  statuses: readonly RaftStatus[],
+  voters: readonly NodeId[],
+): Survey | { readonly missing: readonly NodeId[] } {
+  // Earlier releases do not report `lastTerm`. The current term is an upper bound for it.
+  const ends = statuses.map((it) => ({ ...it, lastTerm: it.lastTerm ?? it.currentTerm }));
+  const [best] = ends.sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
+  const configured = best === undefined ? [] : votersOf(best.configuration);
+  const needed = configured.length > 0 ? configured : voters;
+  const missing = needed.filter((node) => !statuses.some(({ id }) => id === node));
+  if (best === undefined || missing.length > 0) return { missing };
+  const term = Math.max(...statuses.map((it) => it.currentTerm));
+  return { term, lastTerm: best.lastTerm, lastIndex: best.lastIndex };
+}
+
+/**
+ * Sets the vote floor, and moves to the surveyed term. The original disk may have voted in that
+ * term, so the node records a vote for itself, which no election counts.
+ */
+export function adoptSurvey(context: RaftContext, event: EventOf<'votersSurveyed'>): Result {
+  if (!awaitsSurvey(context)) return [context, []];
+  const { term, lastTerm, lastIndex } = event;
+  const currentTerm = Math.max(term, context.currentTerm);
+  const hasVoted = currentTerm === context.currentTerm && context.votedFor !== null;
+  const votedFor = hasVoted ? context.votedFor : context.id;
+  const next = changeContext(context, {
+    currentTerm,
+    votedFor,
+    voteFloor: { lastTerm, lastIndex },
+  });
+  return saveHardState(context, [next, []]);
 }

@@ -114,6 +114,7 @@ function actionsOf(r: RaftReducers) {
   return {
     acceptAppend: on('appendEntries', r.acceptAppend),
     acceptSnapshot: on('installSnapshot', r.acceptSnapshot),
+    adoptSurvey: on('votersSurveyed', r.adoptSurvey),
     adoptTerm: on(['voteResult', 'preVoteResult', 'appendResult', 'snapshotResult'], r.adoptTerm),
     answerPreVote: on('preVote', r.answerPreVote),
     answerVote: on('requestVote', r.answerVote),
@@ -225,6 +226,7 @@ export const raftMachine = setup({
         persisted: { actions: 'noteDurable' },
         snapshotTaken: { actions: 'takeSnapshot' },
         statusRequested: { actions: 'reportStatus' },
+        votersSurveyed: { actions: 'adoptSurvey' },
         propose: { actions: 'refuse' },
         readsRequested: { actions: 'refuse' },
         transferRequested: { actions: 'refuseAdmin' },

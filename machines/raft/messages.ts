@@ -149,6 +149,13 @@ export type RaftInternal =
    * Otherwise the hint may be wrong. Any hint may be late or duplicated.
    */
   | (Told & { readonly type: 'leaderDown'; readonly term: Term; readonly isCertain: boolean })
+  /** The highest term and the most up-to-date log among all voters; see `lost-entries.ts`. */
+  | (Told & {
+      readonly type: 'votersSurveyed';
+      readonly term: Term;
+      readonly lastTerm: Term;
+      readonly lastIndex: Index;
+    })
   /** `draw` is a random unsigned 32-bit number, used to randomize the election timeout. */
   | (Told & { readonly type: 'electionTimer'; readonly draw: number })
   | (Told & { readonly type: 'heartbeatTimer' })

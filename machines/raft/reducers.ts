@@ -24,6 +24,8 @@ import {
   sendHeartbeats,
   stepDown,
 } from './leadership.js';
+import { lastTerm } from './log-metadata.js';
+import { adoptSurvey, isOutdated } from './lost-entries.js';
 import { requestChange } from './membership.js';
 import type { EventOf } from './messages.js';
 import { noteDurable } from './persistence.js';
@@ -52,6 +54,8 @@ function reportStatus(context: RaftContext, { waiter }: EventOf<'statusRequested
     firstIndex: log.firstIndex,
     snapshotIndex: log.snapshot.index,
     configuration: configurationOf(context),
+    lastTerm: lastTerm(log),
+    isOutdated: isOutdated(context),
   };
   return [context, [{ type: 'answerStatus', waiter, status }]];
 }
@@ -59,6 +63,7 @@ function reportStatus(context: RaftContext, { waiter }: EventOf<'statusRequested
 export const RAFT_REDUCERS = {
   acceptAppend,
   acceptSnapshot,
+  adoptSurvey,
   adoptTerm,
   answerPreVote,
   answerVote,

@@ -15,7 +15,7 @@ import {
   type SnapshotMetadata,
   termAt,
 } from './log-metadata.js';
-import { mayPredateLoss } from './lost-entries.js';
+import { awaitsSurvey, mayPredateLoss } from './lost-entries.js';
 import type { EventOf, SnapshotBytes } from './messages.js';
 import { cutWrites, recordsOf, SNAPSHOT_TOKENS, saveHardState } from './persistence.js';
 import { progressOf, sendChunk, withProgress } from './replication.js';
@@ -115,6 +115,7 @@ export function rejectStaleSnapshot(
 }
 
 export function acceptSnapshot(context: RaftContext, event: EventOf<'installSnapshot'>): Result {
+  if (awaitsSurvey(context)) return [context, []];
   const led = saveHardState(context, follows(context, event));
   return chain(led, (next) => receive(next, event));
 }

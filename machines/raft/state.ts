@@ -140,6 +140,9 @@ export interface LogEnd {
   readonly lastIndex: Index;
 }
 
+/** The vote floor of a node that may be an old copy, until it is surveyed. No log reaches it. */
+export const UNKNOWN_FLOOR: LogEnd = { lastTerm: Number.MAX_SAFE_INTEGER, lastIndex: 0 };
+
 export interface PendingReads {
   /** Confirmed when a quorum has answered this round, or a later one. */
   readonly round: number;
@@ -282,9 +285,8 @@ export interface RaftContext {
   /** The last entry that is on the local disk. */
   readonly durableIndex: Index;
   /**
-   * Set when a leader reports that this node has lost entries. The node votes only for a candidate
-   * whose log reaches this point, and campaigns only after its own log has reached it
-   * (`lost-entries.ts`).
+   * Set when this node has lost entries, or may have. The node votes only for a candidate whose log
+   * reaches this point, and campaigns only after its own log has reached it (`lost-entries.ts`).
    */
   readonly voteFloor: LogEnd | null;
   /** The nodes that granted the current vote or pre-vote. */
@@ -316,6 +318,8 @@ export interface RaftInput {
    * leader can still be running.
    */
   readonly firstMicros?: Micros;
+  /** The disk may be an old copy. The node then waits for the event `votersSurveyed`. */
+  readonly mayBeOutdated?: boolean;
 }
 
 export type Result = Reduced<RaftContext, RaftEffect>;
@@ -345,7 +349,7 @@ export function initialContext(input: RaftInput): RaftContext {
     slowDisk: null,
     votersSyncMicros: 0,
     durableIndex: log.lastIndex,
-    voteFloor: null,
+    voteFloor: input.mayBeOutdated === true ? UNKNOWN_FLOOR : null,
     votes: [],
     ballotToken: null,
     leader: null,

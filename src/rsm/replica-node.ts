@@ -82,13 +82,14 @@ export function workingReplicaBinding(
       connectFailureHints(context);
       const { thread } = context;
       thread?.onTurn(() => gauge.look());
-      // A message subscribes to memory reports, lists new addresses, or requests a check or a
-      // snapshot.
+      // A message subscribes to memory reports, lists new addresses, carries a survey of the
+      // voters, or requests a check or a snapshot.
       thread?.onChannel((port) => {
         port.on('message', (wanted) => {
           if (wanted === WATCH_MEMORY) return gauge.watch(port);
           thread.guard(() => {
             if (Array.isArray(wanted)) work.work?.readdress?.(wanted);
+            else if (wanted?.type === 'votersSurveyed') context.complete('survey', wanted);
             else if (wanted === SELF_CHECK) port.postMessage(selfCheck?.());
             else service.takeSnapshot();
           });

@@ -7,6 +7,8 @@
  * Before that notice nothing can protect the entries, so the follower is cut off from the third
  * node until then. The checker of the scenario `raft` is not used: it assumes that disks never lose
  * synced writes.
+ *
+ * In half of the seeds the copy runs at a new address instead, which is safe (`moved-copies.ts`).
  */
 import type { Observation } from '../../../../actors/actor.js';
 import { decode, encode } from '../../../../actors/codec/positional.js';
@@ -26,12 +28,15 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimPortContext } from '../../sim-ports.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { inOffice, right, type Zoo } from './bugs/mutant.js';
+import { MOVE_BUGS, MovedCopies } from './moved-copies.js';
 import { foldEntry } from './state-hash.js';
 
 const MILLI = 1000;
 const NODES = ['n1', 'n2', 'n3'] as const;
 const POLL_MICROS = 20 * MILLI;
 const CATCH_UP_MICROS = 10_000 * MILLI;
+
+const MOVE_FAULTS = ['timers', 'crash', 'pause', 'partition'] as const;
 
 const BUGS: Zoo = {
   'lost-entries-ignored': {
@@ -59,7 +64,7 @@ export const raftWithOldDisk: Scenario = {
   name: 'raft-old-disk',
   description: 'Raft with a follower that is restored from an old copy of its disk.',
   defaultNodes: NODES.length,
-  ...injectedBugs(BUGS),
+  ...injectedBugs({ ...BUGS, ...MOVE_BUGS }),
   network: {
     hopMicros: MILLI,
     link: {
@@ -89,6 +94,7 @@ class OldDiskRun {
   readonly #world: World;
   /** The state after each index, as the first node to apply it has computed it. */
   readonly #states: number[] = [0];
+  readonly #moves: MovedCopies | undefined;
   #awaitsNotice: Episode | undefined;
   #isOver = false;
 
@@ -103,18 +109,30 @@ class OldDiskRun {
       configuration: simpleConfiguration({ voters: NODES, learners: [] }),
     };
     const snapshotEvery = random.pick([20, 200, Number.POSITIVE_INFINITY] as const);
+    const hasMoves =
+      Object.keys(MOVE_BUGS).some((name) => world.hasBug(name)) ||
+      (bug === undefined && sim.stream('moves').chance(1, 2));
+    this.#moves = hasMoves ? new MovedCopies(world, NODES) : undefined;
+    const contexts = new Map<string, SimPortContext>();
     for (const name of NODES) {
-      const ports = (context: SimPortContext) => raftPorts(this.#service(context, snapshotEvery));
-      sim.spawn(name, { definition }, { input, ports, observe: (it) => this.#observe(name, it) });
+      const ports = (context: SimPortContext) => {
+        contexts.set(name, context);
+        return raftPorts(this.#service(context, snapshotEvery));
+      };
+      const own = { ...input, mayBeOutdated: this.#moves?.flags.get(name) };
+      const observe = (it: Observation): void => this.#observe(name, it);
+      sim.spawn(name, { definition }, { input: own, ports, observe });
     }
-    if (world.isCalm !== true) this.#backUp();
+    this.#moves?.start((node, event) => contexts.get(node)?.complete('survey', event));
+    if (world.isCalm !== true && !hasMoves) this.#backUp();
     this.#propose();
   }
 
   run(): ScenarioRun {
     return {
-      faults: { actors: NODES, network: NODES, classes: ['timers'] },
+      faults: { actors: NODES, network: NODES, classes: this.#moves ? MOVE_FAULTS : ['timers'] },
       heal: () => {
+        this.#moves?.heal();
         this.#isOver = true;
       },
       livenessMicros: CATCH_UP_MICROS,
