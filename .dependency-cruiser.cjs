@@ -5,7 +5,7 @@
 
 /** Everything that the simulator and the page run; the thread router and the hosts are not. */
 const PURE =
-  '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz|redis/(store|lua)))/|^src/bootstrap/introduction[.]';
+  '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz|redis/(store|lua)))/|^src/(bootstrap/introduction|identity/(rules|peer-watch))[.]';
 const NOT_PURE =
   '^src/(checker/public[.]|router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|sync-thread|sync-worker|write-behind)[.])';
 

@@ -13,7 +13,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} is stuck starting or stopping. Its /readyz says why."
+          summary: "{{ $labels.instance }} is stuck starting or stopping, or is in conflict with another cluster. Its /readyz says why."
       - alert: ConclaveNoLeader
         expr: conclave_has_leader == 0
         for: 1m

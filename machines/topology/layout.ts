@@ -107,6 +107,8 @@ export interface StoreLayout {
   /** The most recently removed servers, so that a repeated `remove` succeeds. */
   readonly removed?: readonly string[];
   readonly damage?: Damage;
+  /** The cluster whose backup or recovered data the store was created from. */
+  readonly restoredFrom?: string;
 }
 
 // ---- groups

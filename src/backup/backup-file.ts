@@ -40,6 +40,8 @@ export interface BackupHeader extends Watermarks {
   readonly isSharded: boolean;
   /** The Unix time in milliseconds of the capture. An export has that of its last entry. */
   readonly createdMs: number;
+  /** See `BackupInfo.clusterId`. */
+  readonly cluster?: string | undefined;
 }
 
 /**
@@ -58,6 +60,8 @@ export interface BackupInfo {
   readonly sizeBytes: number;
   /** The checksum that the file ends with, in hexadecimal. */
   readonly checksum: string;
+  /** The id of the cluster that it was taken of. Absent for a single server, and before 0.3.0. */
+  readonly clusterId?: string;
 }
 
 /** The result of reading a whole file. */
@@ -85,9 +89,10 @@ export const NO_ONLINE_BACKUP =
   "'conclave recover --data DIR --output FILE' of this release on its directory";
 
 function infoOf(header: BackupHeader, sizeBytes: number, digest: Buffer): BackupInfo {
-  const { content, shards, createdMs } = header;
+  const { content, shards, createdMs, cluster } = header;
   const createdAt = new Date(createdMs).toISOString();
-  return { content, shards, createdAt, sizeBytes, checksum: digest.toString('hex') };
+  const info = { content, shards, createdAt, sizeBytes, checksum: digest.toString('hex') };
+  return cluster === undefined ? info : { ...info, clusterId: cluster };
 }
 
 /** The bytes of a backup file. The generator returns the backup's summary. */

@@ -32,6 +32,8 @@ export interface PendingRestore extends Versioned {
   readonly isSharded: boolean;
   readonly sizeBytes: number;
   readonly checksum: string;
+  /** See `BackupInfo.clusterId`. */
+  readonly cluster?: string | undefined;
   /** Versions and fencing tokens continue above this number. All servers must use the same one. */
   readonly versionFloor: number;
   /** The cluster version of the first snapshots. Releases up to 0.2.0 did not record it. */
@@ -45,12 +47,12 @@ export interface PendingRestore extends Versioned {
  * increment is the fallback after a restore on a machine whose clock was ahead.
  */
 export function newRestore({ header, info }: VerifiedBackup): PendingRestore {
-  const { content, shards, isSharded, versionFloor: lastFloor } = header;
+  const { content, shards, isSharded, cluster, versionFloor: lastFloor } = header;
   const { sizeBytes, checksum } = info;
   const nowMicros = 1000 * Math.ceil(Math.max(unixMs(), latestMsOf(header)));
   const versionFloor = nowMicros > lastFloor ? nowMicros : lastFloor + FLOOR_STEP;
   const versions = { version: VERSION, clusterVersion: CLUSTER_VERSION, versionFloor };
-  return { ...versions, content, shards, isSharded, sizeBytes, checksum };
+  return { ...versions, content, shards, isSharded, sizeBytes, checksum, cluster };
 }
 
 /**

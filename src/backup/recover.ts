@@ -22,6 +22,7 @@ import { ConclaveError, hasCode, storageError, usage } from '../support/errors.j
 import { refuseMisspelt } from '../support/misspelt.js';
 import { unixMs } from '../support/timers.js';
 import { type VerifiedBackup, verifyFile } from './backup-file.js';
+import { assertOthersStopped } from './old-members.js';
 import {
   BACKUP_FILE,
   isInterrupted,
@@ -55,6 +56,8 @@ export interface RecoverOptions extends Abortable {
   readonly output?: BackupDestination;
   /** For a directory of `startReplicated`: the module of the state machine that wrote the log. */
   readonly stateMachine?: string | URL;
+  /** The certificates for asking the other members; default: those that the server last used. */
+  readonly certs?: string;
 }
 
 /**
@@ -73,15 +76,15 @@ export interface RecoveryResult {
 /**
  * Turns the data directory of a surviving server into the first server of a new cluster, after a
  * majority is lost for good. Writes that did not reach this server are lost. Rejects with
- * `DATA_LOCKED` while a server uses the directory, with `REFUSED` if `confirm` returns false, and
- * with `USAGE` or `DATA_CORRUPT` if the directory has no usable data.
+ * `DATA_LOCKED` while a server uses the directory, with `REFUSED` if another member of the cluster
+ * runs or `confirm` returns false, and with `USAGE` or `DATA_CORRUPT` if there is no usable data.
  *
  * @example
  * await recover({ dataDir: './data', confirm: ({ missingShards }) => missingShards.length === 0 });
  * const store = await startStore({ dataDir: './data' });
  */
 export async function recover(options: RecoverOptions): Promise<RecoveryResult> {
-  const names = { dataDir: 0, confirm: 0, output: 0, stateMachine: 0, signal: 0 };
+  const names = { dataDir: 0, confirm: 0, output: 0, stateMachine: 0, certs: 0, signal: 0 };
   refuseMisspelt('recover', options, names);
   const { dataDir, confirm, output } = options ?? {};
   if (typeof dataDir !== 'string' || (typeof confirm === 'function') === (output !== undefined)) {
@@ -108,7 +111,7 @@ export async function recover(options: RecoverOptions): Promise<RecoveryResult> 
 }
 
 async function recoverLocked(
-  { dataDir, confirm, output, stateMachine }: RecoverOptions,
+  { dataDir, confirm, output, stateMachine, certs }: RecoverOptions,
   signal: AbortSignal | undefined,
 ): Promise<RecoveryResult> {
   const path = join(dataDir, BACKUP_FILE);
@@ -122,7 +125,9 @@ async function recoverLocked(
     throw usage(`${dataDir} has already been recovered or restored: ${next}`);
   }
   if (!hasStore(dataDir)) throw noStore(dataDir);
-  const { report, backup } = await readStoppedStore(dataDir, stateMachine);
+  const unasked = output === undefined ? await assertOthersStopped(dataDir, certs) : [];
+  const { report: found, backup } = await readStoppedStore(dataDir, stateMachine);
+  const report = { ...found, warnings: [...found.warnings, ...unasked] };
   if (output !== undefined) {
     await saveBackup(backup(), output, signal);
     return { report, keptIn: undefined };

@@ -12,6 +12,7 @@ import type { ApplyContext, StateMachine } from '../../actors/rsm/state-machine.
 import { type CreateContent, GroupMachine } from '../../actors/shards/group-machine.js';
 import { lastTerm } from '../../machines/raft/log-metadata.js';
 import { dataGroups } from '../../machines/topology/layout.js';
+import { readClusterFile } from '../bootstrap/cluster-file.js';
 import { scriptEngine } from '../redis/script-engine.js';
 import { RedisMachine } from '../redis/store/redis-machine.js';
 import { readGroupLayout } from '../replicas/group-layout.js';
@@ -73,7 +74,7 @@ export interface StoppedStore {
   backup(createdMs?: number): BackupStream;
 }
 
-interface StoredLayout extends Pick<BackupHeader, 'content' | 'shards' | 'isSharded'> {
+interface StoredLayout extends Pick<BackupHeader, 'content' | 'shards' | 'isSharded' | 'cluster'> {
   readonly groups: readonly { readonly gid: number; readonly nodes: readonly string[] }[];
 }
 
@@ -149,7 +150,8 @@ function layoutIn(dataDir: string, hasStateMachine: boolean, warnings: string[])
   const sharded = readStoreLayout(dataDir);
   if (sharded !== undefined) {
     const { content, shards } = sharded;
-    return { content, shards, isSharded: true, groups: dataGroups(sharded) };
+    const cluster = readClusterFile(dataDir)?.cluster;
+    return { content, shards, cluster, isSharded: true, groups: dataGroups(sharded) };
   }
   const layout = readGroupLayout(dataDir);
   // The first release did not record the content of an unsharded store.

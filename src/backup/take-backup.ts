@@ -52,7 +52,7 @@ const BACKOFF_MS = 100;
 
 /** The groups of a store, as a backup needs them. */
 export interface BackupSubject {
-  readonly description: Pick<BackupHeader, 'content' | 'shards' | 'isSharded'>;
+  readonly description: Pick<BackupHeader, 'content' | 'shards' | 'isSharded' | 'cluster'>;
   isClosed(): boolean;
   /** Names a group that has too few running and reachable replicas to elect a leader. */
   whyNoMajority(): string | undefined;
@@ -110,7 +110,8 @@ export function subjectOf(replicas: Replicas, sharded: ShardedSystem | undefined
       });
   };
   const { content, shards } = placement.current;
-  return { description: { content, shards, isSharded: true }, ...common, groups };
+  const description = { content, shards, isSharded: true, cluster: sharded.cluster };
+  return { description, ...common, groups };
 }
 
 /** The `backup` method of every kind of store. */

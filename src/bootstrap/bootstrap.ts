@@ -6,6 +6,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
+import { resolve } from 'node:path';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import type { StoreLayout } from '../../machines/topology/layout.js';
 import {
@@ -22,11 +23,14 @@ import { isLoopback, PEER_PORT, parsePlace, placeText } from '../gateway/place.j
 import { type Answerer, askPlace } from '../gateway/questions.js';
 import { SocketTransport } from '../gateway/socket-transport.js';
 import type { Place, Transport } from '../gateway/transport.js';
-import { withPortAdvice } from '../shards/cluster-member.js';
+import { askerOf } from '../identity/ask-peer.js';
+import { LISTEN_MS, PeerWatch } from '../identity/peer-watch.js';
+import { LOCATE, type Whereabouts } from '../identity/rules.js';
 import { readStoreLayout, writeStoreLayout } from '../shards/sharded-layout.js';
 import { DataDirectory } from '../storage/data-directory.js';
 import { assertContent, hasLayout } from '../storage/layout-file.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
+import { THREAD_LOOP } from '../support/event-loop.js';
 import { performance, sleep } from '../support/timers.js';
 import { openBootstrapListener } from './bootstrap-listener.js';
 import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
@@ -38,18 +42,14 @@ import {
   type PeerReply,
   restoreToAdopt,
   type StoreSize,
+  WHO,
   type Workload,
   whyIncompatible,
   withVersionChecked,
 } from './introduction.js';
 import { assertNamed, type JoinOptions } from './join-check.js';
-import {
-  type AddressFlags,
-  assertSameName,
-  DNS_WAIT_MS,
-  findOwnAddress,
-  type ProbeResult,
-} from './own-address.js';
+import { type AddressFlags, assertSameName } from './own-address.js';
+import { restartMember } from './restart-member.js';
 import { answerRestoreQuestion, copyRestore, RESTORE_QUESTION } from './restore-transfer.js';
 
 export interface BootstrapOptions extends JoinOptions {
@@ -65,8 +65,7 @@ export interface BootstrapOptions extends JoinOptions {
 }
 
 export interface FoundCluster extends Membership {
-  /** This server's address, if it is not the one that the cluster has recorded. */
-  readonly movedTo?: string;
+  readonly whereabouts: Whereabouts;
 }
 
 /** Long enough to skip one dead IP address of a host name and reach a distant server. */
@@ -76,8 +75,6 @@ const JOIN_MS = 10_000;
 const AGAIN_MS = 250;
 const LOOPBACK = '127.0.0.1';
 const REPORT_AFTER_MS = 750;
-/** Asks a server for its `Introduction`. */
-const WHO = { type: 'who' };
 
 /** The address on which this server listens for other servers. */
 export function listenPlace(options: JoinOptions): Place {
@@ -169,62 +166,14 @@ export async function assertSameCode(
   if (problem !== undefined) throw usage(problem);
 }
 
-/** Finds the current address of a server that is already a member. */
-async function restart(given: BootstrapOptions, known: Membership): Promise<FoundCluster> {
-  const { dataDir, certs, signal, warn } = given;
-  const { cluster, name } = known;
-  const members = readStoreLayout(dataDir)?.servers ?? known.members;
-  const own = members.find((it) => it.name === name);
-  // The caller reports that this server was removed from the cluster.
-  if (own === undefined) return known;
-  const peers = members.filter((it) => it !== own).map(({ place }) => place);
-  const stored = { dataDir, cluster, place: own.place, peers };
-  const flags = addressFlagsOf(given);
-  const prober = await openProber(given);
-  const deadlineMs = performance.now() + DNS_WAIT_MS;
-  try {
-    for (let reported = ''; ; await sleep(AGAIN_MS, { signal })) {
-      signal?.throwIfAborted();
-      const found = await findOwnAddress(flags, stored, prober.probe);
-      const message = 'waiting' in found ? found.waiting : found.warning;
-      if (message !== undefined && message !== reported) warn(message);
-      reported = message ?? '';
-      if ('waiting' in found && performance.now() < deadlineMs) continue;
-      if (found.place === own.place) return known;
-      const { host } = parsePlace(found.place);
-      if (certs !== undefined) assertNamed(certs, host);
-      else if (!isLoopback(host)) throw usage(`${host} is not on this machine: pass --certs`);
-      warn(`server '${name}' has moved from ${own.place} to ${found.place}`);
-      return { ...known, movedTo: found.place };
-    }
-  } finally {
-    prober.close();
-  }
-}
-
-/** Listens on the peer port, to find out which addresses reach it. Rejects with `LISTEN`. */
-async function openProber(options: JoinOptions) {
-  const transport = transportOf(options);
-  const question = { ...WHO, nonce: randomUUID() };
-  const listener = await openBootstrapListener(transport, listenPlace(options), async (asked) => {
-    if (asked['nonce'] === question.nonce) return { isSelf: true };
-    throw new Error('it is still starting');
-  }).catch(withPortAdvice);
-  const probe = async (text: string): Promise<ProbeResult> => {
-    const place = parsePlace(text);
-    if (options.certs === undefined && !isLoopback(place.host)) {
-      return { failure: 'it is not on this machine, so it needs --certs' };
-    }
-    return askPlace(transport, place, question, ASK_MS).then(
-      (it) => (it['isSelf'] === true ? 'self' : { cluster: introductionIn(it)?.cluster ?? null }),
-      (error: unknown) => ({ failure: messageOf(error) }),
-    );
-  };
-  return { probe, close: () => listener.close() };
+/** Starts a server that is already a member. */
+function restart(given: BootstrapOptions, known: Membership): Promise<FoundCluster> {
+  const options = { ...given, flags: addressFlagsOf(given), listen: listenPlace(given) };
+  return restartMember(options, known);
 }
 
 /** Throws `USAGE`. */
-export function addressFlagsOf(options: JoinOptions): AddressFlags {
+function addressFlagsOf(options: JoinOptions): AddressFlags {
   const { advertise, peerPort = PEER_PORT } = options;
   return {
     join: [...placesOf(options).keys()],
@@ -262,7 +211,11 @@ class Bootstrap {
   readonly #given: BootstrapOptions;
   readonly #places: ReadonlyMap<string, Place>;
   readonly #transport: Transport;
+  readonly #watch: PeerWatch;
+  /** The cluster that this server's single-server store was restored from, if any. */
+  readonly #restoredFrom: string | undefined;
   #self: Introduction;
+  #listeningSince = 0;
   #reported = '';
   #askedAt = 0;
   /** Whether this server has tried to copy a peer's backup. */
@@ -297,17 +250,45 @@ class Bootstrap {
       consent: agreed?.cluster ?? null,
       cluster: hasStore ? randomUUID().slice(0, 8) : null,
     };
+    this.#restoredFrom = found?.restoredFrom;
+    this.#watch = this.#newWatch();
     if (own !== undefined) this.#find(own.place, own.name);
     const restore = readPendingRestore(given.dataDir);
     // A consent is bound to the floor that it was given for.
     this.#announce(restore && agreed === undefined ? withCurrentFloor(restore) : restore);
   }
 
-  async run(): Promise<Membership> {
+  #newWatch(): PeerWatch {
+    const { certs } = this.#given;
+    return new PeerWatch({
+      loop: THREAD_LOOP,
+      join: [...this.#places.keys()],
+      addresses: {},
+      ask: askerOf(certs === undefined ? undefined : new Certificates(certs)),
+      self: () => {
+        const { name, place, restore } = this.#self;
+        const restoredFrom = restore?.cluster ?? this.#restoredFrom ?? null;
+        return { cluster: null, name, place, restoredFrom, members: [] };
+      },
+    });
+  }
+
+  /**
+   * Whether this server may create a cluster. Another cluster may count it as a member, for example
+   * if it has lost its disk. That cluster's servers keep asking for it, so it listens for them.
+   */
+  #mayCreate(): boolean {
+    const { conflict } = this.#watch;
+    if (conflict !== undefined) this.#reportWaiting(`not creating a cluster: ${conflict}`);
+    return conflict === undefined && performance.now() >= this.#listeningSince + LISTEN_MS;
+  }
+
+  async run(): Promise<FoundCluster> {
     const { signal } = this.#given;
     const answerer: Answerer = async (question) => {
       const { type } = question;
       if (type === 'join') throw new Error('it is still starting');
+      if (type === LOCATE) return this.#watch.answer(question);
       if (type === RESTORE_QUESTION) return answerRestoreQuestion(this.#given.dataDir, question);
       return this.#self;
     };
@@ -319,15 +300,19 @@ class Bootstrap {
       const message = `${messageOf(cause)}; choose another with --peer-port`;
       throw new ConclaveError('LISTEN', message, { cause });
     });
+    this.#listeningSince = performance.now();
+    this.#watch.wake();
     try {
       for (;;) {
         signal?.throwIfAborted();
         const replies = await this.#ask();
-        const membership = this.#alone(replies) ?? (await this.#step(replies));
+        const hasStore = this.#self.cluster !== null;
+        const membership = hasStore ? this.#alone(replies) : await this.#step(replies);
         if (membership !== undefined) return membership;
         await sleep(AGAIN_MS, { signal });
       }
     } finally {
+      this.#watch.close();
       listener.close();
     }
   }
@@ -346,17 +331,17 @@ class Bootstrap {
     return replies;
   }
 
-  /** A server that already has a store becomes the only member of a new cluster immediately. */
-  #alone(replies: ReadonlyMap<string, PeerReply>): Membership | undefined {
+  /** A server that already has a store becomes the only member of a new cluster. */
+  #alone(replies: ReadonlyMap<string, PeerReply>): FoundCluster | undefined {
     const { cluster, instance } = this.#self;
-    if (cluster === null) return undefined;
     for (const [place, it] of replies) {
       if ('failure' in it || it.instance === instance || it.cluster === null) continue;
       const { dataDir } = this.#given;
       const remedy = 'to join another cluster, start this server with an empty data directory';
       throw usage(`${dataDir} already has a store, and so does ${place}: ${remedy}`);
     }
-    return this.#write(cluster, [this.#own()], true);
+    const own = this.#own();
+    return this.#mayCreate() ? this.#write(cluster as string, [own], true) : undefined;
   }
 
   /** This server's identity, even if `--join` does not list it. Throws `USAGE`. */
@@ -380,7 +365,7 @@ class Bootstrap {
   }
 
   /** Acts on one round of replies. Returns undefined if another round is needed. */
-  async #step(replies: ReadonlyMap<string, PeerReply>): Promise<Membership | undefined> {
+  async #step(replies: ReadonlyMap<string, PeerReply>): Promise<FoundCluster | undefined> {
     const problem = whyIncompatible(this.#self, replies, ({ cluster }) => cluster !== null);
     if (problem !== undefined) throw usage(problem);
     const offer = restoreToAdopt(this.#self, replies);
@@ -394,6 +379,8 @@ class Bootstrap {
         this.#reportWaiting(`waiting for other servers: ${decision.reasons.join('; ')}`);
         return undefined;
       case 'agree':
+        // The last server to agree lets all of them start, so each checks before it agrees.
+        if (this.#self.consent === null && !this.#mayCreate()) return undefined;
         this.#write(decision.cluster, decision.founders, false);
         this.#self = { ...this.#self, consent: decision.cluster };
         return undefined;
@@ -440,7 +427,7 @@ class Bootstrap {
    * Joins a running cluster. This server may have agreed to create that cluster, and the other
    * servers may then have started it first.
    */
-  async #join(cluster: string, place: string): Promise<Membership | undefined> {
+  async #join(cluster: string, place: string): Promise<FoundCluster | undefined> {
     const { dataDir } = this.#given;
     const agreed = readClusterFile(dataDir);
     if (agreed?.cluster === cluster) return this.#write(cluster, agreed.members, true);
@@ -457,9 +444,12 @@ class Bootstrap {
     }
   }
 
-  #write(cluster: string, members: readonly Member[], isMember: boolean): Membership {
-    const membership = { cluster, name: this.#self.name as string, members };
-    writeClusterFile(this.#given.dataDir, membership, isMember);
+  #write(cluster: string, members: readonly Member[], isMember: boolean): FoundCluster {
+    const { dataDir, certs } = this.#given;
+    const { name, place } = this.#own();
+    const whereabouts = { place, join: this.#self.list, addresses: {}, mayBeOutdated: false };
+    const membership = { cluster, name, members, whereabouts, certs: certs && resolve(certs) };
+    writeClusterFile(dataDir, membership, isMember);
     return membership;
   }
 

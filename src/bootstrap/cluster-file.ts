@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import type { Whereabouts } from '../identity/rules.js';
 import { CLUSTER_FILE } from '../storage/data-directory.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
 import type { Member } from './introduction.js';
@@ -15,6 +16,10 @@ export interface Membership {
   readonly name: string;
   /** All servers of the cluster, this one included. */
   readonly members: readonly Member[];
+  /** Absent in the files of earlier releases. */
+  readonly whereabouts?: Whereabouts | undefined;
+  /** The absolute path of the certificate folder at the last start, for `recover`. */
+  readonly certs?: string | undefined;
 }
 
 interface ClusterLayout extends Versioned, Membership {
@@ -42,17 +47,16 @@ export function readClusterFile(dataDir: string): ClusterLayout | undefined {
 }
 
 /** Writes the file durably. Call this before notifying other servers. Throws `STORAGE`. */
-export function writeClusterFile(
-  dataDir: string,
-  { cluster, name, members }: Membership,
-  isMember: boolean,
-): void {
+export function writeClusterFile(dataDir: string, membership: Membership, isMember: boolean): void {
+  const { cluster, name, members, whereabouts, certs } = membership;
   const layout: ClusterLayout = {
     version: VERSION,
     cluster,
     name,
     members,
     isMember,
+    whereabouts,
+    certs,
   };
   writeLayoutFile(join(dataDir, CLUSTER_FILE), layout);
 }

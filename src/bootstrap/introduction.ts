@@ -6,6 +6,9 @@
  */
 import { CLUSTER_VERSION, CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 
+/** Asks a server for its `Introduction`. */
+export const WHO = { type: 'who' };
+
 /** A server of a cluster. */
 export interface Member {
   readonly name: string;
@@ -34,6 +37,8 @@ export interface Workload {
 export interface RestoreIdentity {
   readonly checksum: string;
   readonly versionFloor: number;
+  /** The cluster that the backup was taken of. */
+  readonly cluster?: string | undefined;
 }
 
 export interface Introduction extends Workload {

@@ -12,8 +12,8 @@ import { type ClusterMember, removalNotice } from '../shards/cluster-member.js';
 import { type AskedSize, CLUSTER_SIZE, readStoreLayout, sizeOf } from '../shards/sharded-layout.js';
 import { usage } from '../support/errors.js';
 import { sleep } from '../support/timers.js';
-import { addressFlagsOf, assertSameCode, bootstrap, listenPlace } from './bootstrap.js';
-import { readClusterFile } from './cluster-file.js';
+import { assertSameCode, bootstrap, listenPlace } from './bootstrap.js';
+import { readClusterFile, writeClusterFile } from './cluster-file.js';
 import { introductionOf } from './introduction.js';
 import { certificateEnd, checkJoinOptions, type JoinOptions } from './join-check.js';
 
@@ -60,15 +60,13 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
       handleEarlyEvent(options, { ...line, fields: undefined });
     },
   });
-  const { cluster, movedTo } = found;
+  const { cluster, whereabouts } = found;
   const members = (readStoreLayout(dataDir)?.servers ?? found.members).map((it) => {
-    return it.name === found.name && movedTo !== undefined ? { ...it, place: movedTo } : it;
+    return it.name === found.name ? { ...it, place: whereabouts.place } : it;
   });
   const own = members.find((it) => it.name === found.name);
   if (own === undefined) throw usage(removalNotice(found.name));
-  const listed = addressFlagsOf(options).join;
-  // If this server has moved, the other members may have moved too.
-  const places = [...members.map(({ place }) => place), ...(movedTo === undefined ? [] : listed)];
+  const places = [...Object.values(whereabouts.addresses), ...whereabouts.join];
   const checkCode = async () =>
     workload.code && assertSameCode(options, workload, { cluster, members, places });
   // The first check comes before any replica can replay its log with the wrong code.
@@ -80,7 +78,10 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     cluster,
     place: own.place,
     members,
-    join: listed,
+    whereabouts,
+    saveWhereabouts: (changed) => {
+      writeClusterFile(dataDir, { ...found, whereabouts: changed }, true);
+    },
     listen: `${listen.host}:${listen.port}`,
     introduction: { ...introductionOf(cluster, own.name, own.place), ...workload },
     watchCode: async (over) => {

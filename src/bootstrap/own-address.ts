@@ -33,10 +33,12 @@ export type ProbeResult =
   | { readonly cluster: string | null }
   | { readonly failure: string };
 
-export type OwnAddress =
-  | { readonly place: string; readonly warning?: string }
+/** `isUnconfirmed` means that `place` did not reach this server. */
+export type OwnAddress = { readonly place: string; readonly isUnconfirmed?: boolean } & (
+  | { readonly warning?: string }
   /** Stale DNS records could explain the probes. Use `place` only after `DNS_WAIT_MS`. */
-  | { readonly place: string; readonly waiting: string };
+  | { readonly waiting: string }
+);
 
 /** Throws `USAGE` if `--name` is given and is not the stored name. */
 export function assertSameName(dataDir: string, stored: string, given: string | undefined): void {
@@ -85,12 +87,14 @@ export async function findOwnAddress(
   const place = advertise ?? stored.place;
   if (advertise !== undefined || !isReplaced) {
     const remedy = 'if the server has moved, list its new address in --join or --advertise';
-    return { place, warning: `its address ${place} ${failureOf(await ask(place))}; ${remedy}` };
+    const warning = `its address ${place} ${failureOf(await ask(place))}; ${remedy}`;
+    return { place, warning, isUnconfirmed: true };
   }
   const failures = unknown.map(async (it) => `${it} ${failureOf(await ask(it))}`);
   const details = (await Promise.all(failures)).join('; ');
   const remedy = `add its address and --peer-port, or give --advertise; ${fallback(place)}`;
-  return { place, waiting: `--join does not name this server (${details}): ${remedy}` };
+  const waiting = `--join does not name this server (${details}): ${remedy}`;
+  return { place, waiting, isUnconfirmed: true };
 }
 
 /** The possible addresses, best first. The stored one wins unless `--join` has replaced it. */

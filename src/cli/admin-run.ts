@@ -71,6 +71,8 @@ function show<T>(output: Output, document: T, print: (output: Output, document: 
 }
 
 interface Status {
+  readonly clusterId?: string;
+  readonly conflict?: string;
   readonly servers?: readonly MeasuredServer[];
   readonly unfinishedUpgrade?: string;
   readonly lostShards?: readonly number[];
@@ -110,6 +112,11 @@ function showStatus(output: Output, status: Status): void {
     shards: 'left',
   } as const;
   output.print(renderTable(columns, rows, output.colours));
+  if (status.clusterId !== undefined) output.print(`cluster ${status.clusterId}`);
+  if (status.conflict !== undefined) {
+    output.print(`not serving: ${status.conflict}`);
+    return;
+  }
   output.print(`configuration ${configuration ?? 'unknown: the controller is not responding'}`);
   for (const { group, replicas } of groups) {
     if (replicas.some(({ isAlive, isLeader }) => isAlive && isLeader)) continue;

@@ -1,10 +1,12 @@
 /** The text that the commands `admin backup`, `restore` and `recover` have in common. */
 import type { BackupInfo } from '../backup/backup-file.js';
 
-export function describeBackup({ content, shards, createdAt, sizeBytes }: BackupInfo): string {
+export function describeBackup(info: BackupInfo): string {
+  const { content, shards, createdAt, sizeBytes, clusterId } = info;
+  const source = clusterId === undefined ? '' : ` from cluster ${clusterId}`;
   const size = `${sizeBytes.toLocaleString('en-US')} bytes`;
   const count = shards === 1 ? '1 shard' : `${shards} shards`;
-  return `a backup of '${content}' with ${count}, taken at ${createdAt} (${size})`;
+  return `a backup of '${content}' with ${count}, taken${source} at ${createdAt} (${size})`;
 }
 
 export function nextSteps(dataDir: string): string {

@@ -9,11 +9,11 @@ import type { ExitCode } from './command.js';
 import type { RecoverInvocation } from './commands/recover.js';
 
 const OLD_CLUSTER =
-  'Make sure that the other servers never start with their old data. A majority of them would ' +
-  'still form the old cluster, and accept writes.';
+  'Make sure that the other servers never start with their old data. A majority of them that ' +
+  'cannot reach this server would still form the old cluster, and accept writes.';
 
 export async function runRecover({ values, output, signal }: RecoverInvocation): Promise<ExitCode> {
-  const { data: dataDir, yes, output: file, stateMachine } = values;
+  const { data: dataDir, yes, output: file, stateMachine, certs } = values;
   if (dataDir === undefined) throw usage('give --data, the data directory of a surviving server');
   if (file === '-') throw usage('--output must be the path of a file');
   const confirm = async (report: RecoveryReport): Promise<boolean> => {
@@ -28,6 +28,7 @@ export async function runRecover({ values, output, signal }: RecoverInvocation):
     dataDir,
     signal,
     ...(file === undefined ? { confirm } : { output: backupDestination(file, output) }),
+    ...(certs !== undefined && { certs }),
     ...(stateMachine !== undefined && { stateMachine }),
   });
   output.report(result);

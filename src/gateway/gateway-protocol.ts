@@ -27,7 +27,7 @@ export type ToGateway =
   | { readonly type: 'useVersion'; readonly version: number }
   /** Sets a peer's disk identity. With undefined, the next disk that it presents is accepted. */
   | { readonly type: 'know'; readonly server: string; readonly disk: ServerIdentity | undefined }
-  | { readonly type: 'add'; readonly server: string; readonly place: Place }
+  | { readonly type: 'add'; readonly server: string; readonly place: Place | undefined }
   | { readonly type: 'remove'; readonly server: string }
   | { readonly type: 'answer'; readonly id: number; readonly answer: object }
   | { readonly type: 'takeStats' };

@@ -19,6 +19,7 @@ import {
   type KnownPeers,
   refusalOf,
   SWITCHING,
+  UNCONFIRMED,
 } from './hello.js';
 import { IncomingConnection } from './incoming-connection.js';
 import { type ClockSample, MajorityClock } from './majority-clock.js';
@@ -110,8 +111,11 @@ export class Gateway implements KnownPeers {
     else this.#disks.set(server, disk);
   }
 
-  /** Adds a peer or changes its address, and starts connecting to it. */
-  add(server: string, place: Place): void {
+  /**
+   * Adds a peer or changes its address, and starts connecting to it. A peer without an address
+   * counts as a member, but has no connections.
+   */
+  add(server: string, place: Place | undefined): void {
     const address = serverAddress(server);
     void this.#peers.get(address)?.close();
     const { transport, now, onChange, onNotice } = this.#options;
@@ -259,9 +263,11 @@ export class Gateway implements KnownPeers {
   /** Returns a reason if the caller cannot be the peer that it claims to be. */
   #checkCaller({ server, instance, disk }: Identity, accepted: Accepted): string | undefined {
     const peer = this.#peers.get(serverAddress(server)) as Peer;
+    const { place } = peer.options;
+    if (place === undefined) return UNCONFIRMED;
     // Record a copy even if it runs on another host. It could otherwise later pass as a server that
     // has moved there.
-    if (!peer.hasOther(instance)) return accepted.checkHost(peer.options.place.host);
+    if (!peer.hasOther(instance)) return accepted.checkHost(place.host);
     peer.suspectDuplicate(() => {
       const known = this.#disks.get(server);
       if (known !== undefined && disk !== undefined) this.#remember(server, withTwin(known, disk));

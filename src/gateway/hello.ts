@@ -30,6 +30,10 @@ const BUILD_1: Build = { release: '0.1.0', clusterVersionMax: CLUSTER_VERSION_1 
 /** The refusal between two servers of which only one has raised its cluster version so far. */
 export const SWITCHING = 'the servers are switching to a newer cluster version';
 
+/** The refusal of a server that has not yet found the caller, or that is in conflict. */
+export const UNCONFIRMED =
+  "it has not confirmed this server's address; if this persists, see its log";
+
 /** The identity that a server presents in the handshake. */
 export interface Identity {
   /** The cluster's name, shared by all its servers. */

@@ -46,7 +46,8 @@ const UNANSWERED = 'it closed the connection during the handshake; it may be sta
 export interface OutgoingLaneOptions {
   readonly lane: Lane;
   readonly server: string;
-  readonly place: Place;
+  /** Undefined if the peer must not be contacted. The lane then stays down. */
+  readonly place: Place | undefined;
   readonly self: Identity;
   readonly transport: Transport;
   readonly now: () => number;
@@ -197,8 +198,8 @@ export class OutgoingLane {
   }
 
   #dial(): void {
-    if (this.#isClosed) return;
     const { transport, place, self, server, lane } = this.#options;
+    if (this.#isClosed || place === undefined) return;
     this.#attempts++;
     this.#ticksInState = 0;
     this.#reason = undefined;

@@ -93,6 +93,7 @@ class PortThread implements PortServices {
   readonly cluster: ClusterMap | undefined;
   port = 0;
   whyCutOff: string | undefined;
+  conflict: string | undefined;
   space: DiskSpace | undefined;
   memory: MemorySpace | undefined;
   readonly growth = new HiddenGrowth();
@@ -367,6 +368,9 @@ class PortThread implements PortServices {
       case 'cutOff':
         this.whyCutOff = message.why;
         if (message.why !== undefined) triggerClientFailover(this, this.clients.values());
+        break;
+      case 'conflict':
+        this.conflict = message.why;
         break;
       case 'drain':
         void this.#drain();

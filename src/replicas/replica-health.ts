@@ -43,6 +43,7 @@ export interface CheckedReplicas {
   };
   readonly raft: { readonly heartbeatMicros: number };
   readonly capacity: CapacityMonitor | undefined;
+  readonly whyHalted?: string | undefined;
   readonly isDead: (node: string) => boolean;
   status(node: string): Promise<Status>;
   survey(nodes: readonly string[]): Promise<{ readonly answers: ReadonlyMap<string, Status> }>;
@@ -98,6 +99,10 @@ export class ReplicaHealth implements ObservedStore {
     telemetry?.attach(this);
     const fields = { version: packageVersion(), pid: process.pid };
     this.#reportPhase('starting', `Conclave ${fields.version} is starting`, fields);
+  }
+
+  get isServing(): boolean {
+    return this.phase === 'serving' && this.#replicas.whyHalted === undefined;
   }
 
   /** Counts and logs an event. Does nothing without the `telemetry` option. */
@@ -188,6 +193,7 @@ export class ReplicaHealth implements ObservedStore {
    */
   async whyNotReady(): Promise<string | undefined> {
     if (this.phase !== 'serving') return `the server is ${this.phase}`;
+    if (this.#replicas.whyHalted !== undefined) return this.#replicas.whyHalted;
     // A new group has no shards yet. Its first election must not make every server unready.
     const joined = this.#groups().filter(({ state }) => state !== 'starting' && state !== 'ready');
     const surveys = joined.map(async (group) => {

@@ -40,7 +40,7 @@ import {
   storageError,
   usage,
 } from '../support/errors.js';
-import { performance, sleep, unixMs } from '../support/timers.js';
+import { performance, queueMicrotask, sleep, unixMs } from '../support/timers.js';
 import { ActorSystem } from '../system/actor-system.js';
 import type { LogEvent } from '../telemetry/events.js';
 import { CapacityMonitor, type CapacityMonitorOptions } from './capacity.js';
@@ -145,6 +145,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   /** Called after `missing` is set and the replicas have been killed. */
   onMissing: () => Promise<void> = async () => {};
   readonly #directory: DirectoryWatch | undefined;
+  /** The reason given to `halt`. */
+  whyHalted: string | undefined;
   readonly #given: ReplicasOptions;
   readonly #clients = new Set<DeathListener>();
   readonly #dead = new Set<string>();
@@ -289,11 +291,23 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   /** Snapshots the replicas whose logs would slow down the next start. Never rejects. */
   async takeLastSnapshots(): Promise<void> {
     const { dataDir } = this.#given;
-    if (dataDir === undefined || this.missing !== undefined) return;
+    if (dataDir === undefined || (this.missing ?? this.whyHalted) !== undefined) return;
     const running = this.layout.nodes.filter((it) => this.layout.isHere(it) && !this.isDead(it));
     const sizes = new Map(running.map((it) => [it, this.capacity?.memoryOf([it])?.dataBytes ?? 0]));
     const space = diskSpaceReader(dataDir, this.isOutOfRoom);
     await takeLastSnapshots({ sizes, replicas: this, space });
+  }
+
+  /** Pauses all local replicas, also across restarts, or resumes them if `reason` is undefined. */
+  halt(reason: string | undefined): void {
+    this.whyHalted = reason;
+    for (const node of this.layout.nodes) this.#applyHalt(node);
+  }
+
+  #applyHalt(node: string): void {
+    if (!this.system.actors.includes(node) || !this.layout.nodes.includes(node)) return;
+    if (this.whyHalted === undefined) this.system.resume(node);
+    else this.system.pause(node);
   }
 
   /** Stops all replicas cleanly. */
@@ -367,6 +381,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       this.#dead.delete(event.actor);
       this.#gone.delete(event.actor);
       this.#crashes.delete(event.actor);
+      // The system switches to the new incarnation only after this handler returns.
+      if (this.whyHalted !== undefined) queueMicrotask(() => this.#applyHalt(event.actor));
     }
     if (event.type !== 'exited') return;
     const { actor, death, restartInMs } = event;

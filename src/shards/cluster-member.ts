@@ -3,6 +3,7 @@
 import type { StoreServer } from '../../machines/topology/layout.js';
 import type { Certificates } from '../gateway/certificates.js';
 import type { ActorSystemOptions } from '../host/system-options.js';
+import type { Whereabouts } from '../identity/rules.js';
 import { ConclaveError, hasCode, messageOf } from '../support/errors.js';
 
 export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'certs'> {
@@ -11,8 +12,10 @@ export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'cert
   readonly cluster: string;
   /** The address at which the other servers reach this one. The layout may have an older one. */
   readonly place: string;
-  /** The addresses in the `join` option. */
-  readonly join: readonly string[];
+  /** The addresses that this server may contact, as they were at its start. */
+  readonly whereabouts: Whereabouts;
+  /** Stores them for the next start. Throws `STORAGE`. */
+  saveWhereabouts(whereabouts: Whereabouts): void;
   /** All servers, this one included. */
   readonly members: readonly StoreServer[];
   /** The reply to a bootstrapping server that requests this server's identity. */
@@ -25,18 +28,16 @@ export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'cert
   watchCode(signal: AbortSignal): Promise<void>;
 }
 
-/** The cluster options to pass to the actor system. */
+/** The cluster options to pass to the actor system. `Peers` adds the other servers. */
 export function systemOptionsOf(
   member: ClusterMember,
   code: string | undefined,
 ): ActorSystemOptions {
-  const { name: server, cluster, members, listen, certs } = member;
-  const others = members.filter(({ name }) => name !== server);
+  const { name: server, cluster, listen, certs } = member;
   return {
     server,
     // Gateways refuse a peer with another cluster name, so different code never shares a log.
     cluster: code === undefined ? cluster : `${cluster} with code ${code}`,
-    peers: Object.fromEntries(others.map(({ name, place }) => [name, place])),
     ...(listen !== undefined && { listen }),
     ...(certs !== undefined && { certs }),
   };

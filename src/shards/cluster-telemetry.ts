@@ -52,6 +52,7 @@ export function clusterMetrics(peers: Peers, member: ClusterMember): Collector {
       measured = await peers.measure();
     },
     collect: (add) => {
+      add('cluster_info', 1, { cluster_id: member.cluster });
       for (const { server: peer, isConnected } of peers.report()) {
         if (peer === member.name) continue;
         const link = isConnected ? measured.find(({ server }) => server === peer) : undefined;

@@ -3,6 +3,7 @@
  * reachable, answers servers that want to join or are out of date, and spreads group leaders.
  */
 
+import { CLUSTER_VERSION_1 } from '../../actors/cluster-version.js';
 import type { TopologyResult } from '../../actors/shards/controller-commands.js';
 import { execute, TopologyRefusal } from '../../machines/topology/commands.js';
 import {
@@ -17,20 +18,21 @@ import {
 } from '../../machines/topology/layout.js';
 import type { LaneStats } from '../gateway/outgoing-lane.js';
 import type { PeerStats } from '../gateway/peer.js';
-import { parsePlace } from '../gateway/place.js';
-import { askPlace } from '../gateway/questions.js';
-import { SocketTransport } from '../gateway/socket-transport.js';
 import type { ServerEvent } from '../host/system-options.js';
+import { askerOf, askPeer } from '../identity/ask-peer.js';
+import { PeerWatch } from '../identity/peer-watch.js';
+import { LOCATE } from '../identity/rules.js';
 import { packageVersion } from '../platform/package-version.js';
 import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
+import { THREAD_LOOP } from '../support/event-loop.js';
 import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
-import { AddressDiscovery, LOCATE } from './address-discovery.js';
 import type { ClusterMember } from './cluster-member.js';
 import { ConnectionLog } from './connection-log.js';
 import type { AskedStore } from './group-health.js';
 import { type GroupHealth, healthOf, whyUnserved } from './group-health.js';
 import { nextTakeover } from './leader-rule.js';
+import { catchUpAfterMove } from './moved-replicas.js';
 import { CHECK_MS, PartitionWatch } from './partition-watch.js';
 import type { Reconciler } from './reconciler.js';
 import type { ShardedLayout } from './sharded-layout.js';
@@ -66,9 +68,11 @@ export interface MeasuredServer extends ServerReport, LinkReport {
 
 type LaneReport = Pick<LaneStats, 'isUp' | 'sentCount' | 'droppedCount' | 'waitingBytes'>;
 
+const NO_ADDRESS = 'the servers in --join have not confirmed its address: start it, or list it';
 const SPREAD_LEADERS_MS = 1_000;
 const PROBE_MS = 100;
-const QUESTION_MS = 2_000;
+/** Members at known addresses usually connect within this time, and then need not be asked. */
+const FIRST_QUESTION_MS = 250;
 /** The gateway drops a question that has had no answer for this long. */
 const ACTION_MS = 10_000;
 /**
@@ -91,9 +95,15 @@ export class Peers {
   onTurned: (node: string, isAlive: boolean) => void = () => {};
   /** Called with the reason while this server is cut off from the cluster; see `PartitionWatch`. */
   onCutOff: (why: string | undefined) => void = () => {};
+  /** Called when a conflict with another cluster begins, changes or ends. */
+  onConflict: (reason: string | undefined) => void = () => {};
+  /** Element 0 is 1 while this server's replicas may be old copies; see `RaftSpawnInput`. */
+  readonly mayBeOutdated = new Int32Array(new SharedArrayBuffer(4));
   readonly #store: PeerStore;
   readonly #partition: PartitionWatch;
-  readonly #addresses: AddressDiscovery;
+  readonly #watch: PeerWatch;
+  /** The address that the gateway has for each peer. Undefined: it must not connect. */
+  readonly #dialled = new Map<string, string | undefined>();
   readonly #member: ClusterMember;
   readonly #connected = new Set<string>();
   readonly #log = new ConnectionLog((server, message, level, isConnected) => {
@@ -105,7 +115,7 @@ export class Peers {
       fields: { server },
     });
   });
-  /** The servers that have been asked for their layout and have not answered yet. */
+  /** The addresses that have been asked for their layout and have not answered yet. */
   readonly #asked = new Set<string>();
   #layout: StoreLayout;
   #leaderTimer: NodeJS.Timeout | undefined;
@@ -127,30 +137,125 @@ export class Peers {
       electionMs: store.replicas.raft.electionMaxMicros / 1000,
       report: (why) => this.onCutOff(why),
     });
-    this.#addresses = new AddressDiscovery({
-      member,
-      gateway: store.replicas.system.servers,
-      servers: () => this.#servers,
-      isReachable: (server) => this.isReachable(server),
-      onMoved: (server, address) => {
-        const details = {
-          event: 'peer_moved',
-          level: 'info',
-          fields: { server, address },
-        } as const;
-        store.replicas.warn(`server ${server}`, `has moved to ${address}`, 'warn', details);
+    this.mayBeOutdated[0] = member.whereabouts.mayBeOutdated ? 1 : 0;
+    this.#watch = this.#newWatch();
+    const knowsAll = this.#others.every((it) => this.#watch.addressOf(it) !== undefined);
+    this.#watch.wake(knowsAll ? FIRST_QUESTION_MS : 0);
+    this.#updateGateway();
+    store.replicas.system.servers.answerer = (question) => this.#answer(question);
+  }
+
+  #newWatch(): PeerWatch {
+    const { cluster, name, place, whereabouts, certificates } = this.#member;
+    const gateway = this.#store.replicas.system.servers;
+    return new PeerWatch({
+      ...whereabouts,
+      loop: THREAD_LOOP,
+      ask: askerOf(certificates),
+      self: () => ({
+        cluster,
+        name,
+        place,
+        restoredFrom: this.#layout.restoredFrom ?? null,
+        members: this.#others,
+        hasServed: this.#isServing,
+        identity: gateway.diskIdentity,
+      }),
+      onConflict: (reason) => this.#conflictChanged(reason),
+      connections: {
+        isConnected: (server) => this.isReachable(server),
+        acceptsDisk: (server, identity) => gateway.acceptsDisk(server, identity),
+        found: (member, address) => this.#found(member, address),
       },
     });
-    store.replicas.system.servers.answerer = (question) => this.#answer(question);
+  }
+
+  /** The reason why this server must not serve, if it is in conflict with another cluster. */
+  get conflict(): string | undefined {
+    return this.#watch.conflict;
+  }
+
+  /** Stops serving, or starts again. The replicas keep their state, and take no turns. */
+  #conflictChanged(reason: string | undefined): void {
+    const { replicas } = this.#store;
+    replicas.halt(reason);
+    this.#updateGateway();
+    const message = reason ? `not serving: ${reason}` : 'the conflict with another cluster is over';
+    const level = reason ? 'error' : 'info';
+    replicas.warn('server', message, 'warn', { event: 'cluster_conflict', level });
+    this.onConflict(reason);
+  }
+
+  #found({ name: server, place }: Pick<StoreServer, 'name' | 'place'>, address: string): void {
+    this.#updateGateway();
+    this.#saveWhereabouts();
+    if (address === place) return;
+    const details = { event: 'peer_moved', level: 'info', fields: { server, address } } as const;
+    this.#store.replicas.warn(`server ${server}`, `has moved to ${address}`, 'warn', details);
+  }
+
+  #saveWhereabouts(): void {
+    const known = this.#others.map((it) => [it.name, this.#watch.addressOf(it)]);
+    const addresses = Object.fromEntries(known);
+    const mayBeOutdated = this.mayBeOutdated[0] === 1;
+    try {
+      this.#member.saveWhereabouts({ ...this.#member.whereabouts, addresses, mayBeOutdated });
+    } catch (error) {
+      // The next start finds the addresses, and checks the replicas, again.
+      this.#store.replicas.warn('server', messageOf(error));
+    }
+  }
+
+  /** Resolves when the replicas of a server that has moved have caught up, or the store closes. */
+  async catchUpAfterMove(): Promise<void> {
+    if (this.mayBeOutdated[0] === 0) return;
+    const { replicas, placement } = this.#store;
+    const unknownAddresses = () => this.#watch.unknownAddresses;
+    if (!(await catchUpAfterMove({ replicas, placement, unknownAddresses }))) return;
+    Atomics.store(this.mayBeOutdated, 0, 0);
+    if (!this.#isClosed) this.#saveWhereabouts();
+  }
+
+  /** Gives the gateway the members, and the addresses at which it may contact them. */
+  #updateGateway(): void {
+    const { servers: gateway, clusterVersion } = this.#store.replicas.system;
+    // A new member of release 0.1.0 does not announce its address.
+    const usesLayout = clusterVersion === CLUSTER_VERSION_1 && this.#isServing;
+    for (const server of this.#others) {
+      const { name, place } = server;
+      const known = this.#watch.addressOf(server) ?? (usesLayout ? place : undefined);
+      const address = this.conflict === undefined ? known : undefined;
+      if (this.#dialled.has(name) && this.#dialled.get(name) === address) continue;
+      this.#dialled.set(name, address);
+      if (address === undefined) gateway.hold(name);
+      else gateway.add(name, address);
+      this.#connected.delete(name);
+      if (address !== undefined) continue;
+      if (known === undefined)
+        this.#log.report({ server: name, isConnected: false, reason: NO_ADDRESS });
+      for (const node of nodesOn(this.#layout, name)) this.#setReachable(node, false);
+    }
+    for (const name of this.#dialled.keys()) {
+      if (this.#others.some((it) => it.name === name)) continue;
+      gateway.remove(name);
+      this.#dialled.delete(name);
+      this.#connected.delete(name);
+      this.#watch.forget(name);
+    }
+    this.#watch.wake();
   }
 
   /** Handles a server, and with it its replicas, becoming reachable or unreachable. */
   handleEvent(event: ServerEvent): void {
     const { server, isConnected } = event;
+    const address = this.#dialled.get(server);
+    // The gateway may have sent this event before it was told to close the connections.
+    if (address === undefined) return;
     this.#log.report(event);
     if (isConnected) this.#connected.add(server);
     else this.#connected.delete(server);
-    if (isConnected) void this.#learnFrom(server);
+    if (isConnected) void this.#learnFrom(address);
+    else this.#watch.wake();
     for (const node of nodesOn(this.#layout, server)) {
       if (isConnected) void this.#awaitReplica(server, node);
       else this.#setReachable(node, false);
@@ -163,13 +268,14 @@ export class Peers {
 
   /** Asks every other server for its layout. */
   askPeers(): void {
-    for (const { name } of this.#servers)
-      if (name !== this.#member.name) void this.#learnFrom(name);
+    if (this.conflict !== undefined) return;
+    for (const address of this.#watch.contacts) void this.#learnFrom(address);
   }
 
   /** Transfers this server's leaderships to other servers, so that a stop interrupts no client. */
   async handOver(): Promise<void> {
     this.#isHandingOver = true;
+    if (this.conflict !== undefined) return;
     await this.#takingOver;
     const { replicas } = this.#store;
     const { isHere } = replicas.layout;
@@ -194,7 +300,7 @@ export class Peers {
   shareReplicas(): void {
     this.#store.replicas.forward = async (node, action) => {
       const server = serverOf(this.#layout, node);
-      await this.#ask(server, { type: 'replica', node, action }, ACTION_MS).catch((cause) => {
+      await this.#ask(server, { type: 'replica', node, action }).catch((cause) => {
         const message = `cannot ${action} '${node}' on server '${server}': ${messageOf(cause)}`;
         throw new ConclaveError((cause as ConclaveError).code, message, { cause });
       });
@@ -210,23 +316,9 @@ export class Peers {
 
   /** Updates the gateway and the clients for a new layout. */
   changed(layout: StoreLayout): void {
-    const { servers: gateway } = this.#store.replicas.system;
-    const [before, oldServers] = [this.#layout, this.#servers];
+    const before = this.#layout;
     this.#layout = layout;
-    const isPeer = ({ name }: StoreServer): boolean => name !== this.#member.name;
-    for (const { name, place } of this.#servers.filter(isPeer)) {
-      if (oldServers.some((it) => it.name === name && it.place === place)) continue;
-      // Keep the connection if this server has already found the member at its new address.
-      if (this.#addresses.forget(name) === place) continue;
-      gateway.add(name, place);
-      this.#connected.delete(name);
-    }
-    for (const { name } of oldServers.filter(isPeer)) {
-      if (this.#servers.some((it) => it.name === name)) continue;
-      gateway.remove(name);
-      this.#addresses.forget(name);
-      this.#connected.delete(name);
-    }
+    this.#updateGateway();
     this.#expectDisks();
     // Otherwise a client would wait for a timeout at each replica that is retired or unreachable.
     const [old, now] = [nodesOf(before), nodesOf(layout)];
@@ -241,7 +333,7 @@ export class Peers {
   report(): readonly ServerReport[] {
     return this.#servers.map(({ name, place, isLeaving = false }) => ({
       server: name,
-      place: this.#addresses.placeOf({ name, place }),
+      place: name === this.#member.name ? this.#member.place : (this.#dialled.get(name) ?? place),
       isConnected: this.isReachable(name),
       isLeaving,
       isNeeded: isNeeded(this.#layout, name),
@@ -257,6 +349,8 @@ export class Peers {
     return this.report().map((it) => ({
       ...it,
       ...linkReport(servers[it.server]),
+      ...(it.server !== name &&
+        !this.#dialled.get(it.server) && { reason: this.conflict ?? NO_ADDRESS }),
       certificateEnd: it.server === name ? certificateEnd() : null,
       release: it.server === name ? packageVersion() : (servers[it.server]?.build?.release ?? null),
       // Servers connect only if they use the same version.
@@ -282,13 +376,17 @@ export class Peers {
   close(): void {
     this.#isClosed = true;
     this.#log.close();
-    this.#addresses.close();
+    this.#watch.close();
     clearTimeout(this.#leaderTimer);
     clearTimeout(this.#partitionTimer);
   }
 
   get #servers(): readonly StoreServer[] {
     return this.#layout.servers ?? this.#member.members;
+  }
+
+  get #others(): readonly StoreServer[] {
+    return this.#servers.filter(({ name }) => name !== this.#member.name);
   }
 
   /**
@@ -313,23 +411,25 @@ export class Peers {
    * Asks a server for its layout. This uses a separate connection, because the peer's gateway would
    * refuse this server if it has been removed.
    */
-  async #learnFrom(server: string): Promise<void> {
-    if (this.#asked.has(server) || this.#isClosed) return;
-    this.#asked.add(server);
-    const question = { type: 'layout', number: this.#layout.number ?? 0 };
-    const answer = await this.#ask(server, question, QUESTION_MS).catch(() => undefined);
-    this.#asked.delete(server);
+  async #learnFrom(address: string): Promise<void> {
+    if (this.#asked.has(address) || this.#isClosed) return;
+    this.#asked.add(address);
+    const { cluster, certificates } = this.#member;
+    const question = { type: 'layout', cluster, number: this.#layout.number ?? 0 };
+    const answer = await askPeer(certificates, address, question).catch(() => undefined);
+    this.#asked.delete(address);
     if (answer?.['layout'] !== undefined)
       this.#store.placement.learn(answer['layout'] as StoreLayout);
   }
 
-  async #ask(server: string | undefined, question: object, timeoutMs: number) {
+  async #ask(server: string | undefined, question: object): Promise<object> {
     const { cluster, certificates } = this.#member;
-    const peer = this.#servers.find(({ name }) => name === server);
-    if (peer === undefined) throw new ConclaveError('NO_SUCH_ACTOR', 'there is no such server');
-    const place = this.#addresses.placeOf(peer);
-    const transport = new SocketTransport(certificates);
-    return askPlace(transport, parsePlace(place), { ...question, cluster }, timeoutMs);
+    if (server === undefined || !this.#dialled.has(server)) {
+      throw new ConclaveError('NO_SUCH_ACTOR', 'there is no such server');
+    }
+    const address = this.#dialled.get(server);
+    if (address === undefined) throw new ConclaveError('UNREACHABLE', NO_ADDRESS);
+    return askPeer(certificates, address, { ...question, cluster }, ACTION_MS);
   }
 
   /**
@@ -362,7 +462,7 @@ export class Peers {
     if (question['type'] === 'layout' && question['cluster'] === cluster) {
       return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
     }
-    if (question['type'] === LOCATE) return this.#addresses.answer(question);
+    if (question['type'] === LOCATE) return this.#watch.answer(question);
     if (question['type'] === 'replica') return this.#perform(question);
     const { clusterVersion } = this.#store.replicas.system;
     return { ...introduction, clusterVersion, isServing: this.#isServing };
@@ -384,6 +484,7 @@ export class Peers {
     if (typeof name !== 'string' || typeof place !== 'string' || typeof disk !== 'string') {
       throw usage('a joining server must send its name, its address and its disk');
     }
+    if (this.conflict !== undefined) throw usage('it is in conflict with another cluster');
     const command = { type: 'admitServer', server: { name, place, disk } } as const;
     // Check the command against the local layout first. Refusing it must not require a majority,
     // because the controller may have none without the servers that are asking to join.
@@ -393,6 +494,7 @@ export class Peers {
     });
     if (result === undefined) throw new ConclaveError('TIMEOUT', 'the controller does not answer');
     if (!result.ok) throw new TopologyRefusal(result.code, result.detail);
+    this.#watch.announced({ name, place });
     return result.layout;
   }
 

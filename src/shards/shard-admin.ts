@@ -86,6 +86,8 @@ export interface GroupReport {
 
 /** The result of `ShardAdmin.status`. */
 export interface StoreReport {
+  /** The cluster's id. Absent on a single server. */
+  readonly clusterId?: string;
   /** The newest configuration. All shard moves up to configuration `complete` have finished. */
   readonly configuration: number;
   readonly complete: number;
@@ -145,6 +147,8 @@ export interface AdminStore {
   readonly progress: ProgressClient;
   readonly controller: Asker;
   readonly content: Content;
+  /** The cluster's id. Undefined on a single server. */
+  readonly cluster?: string | undefined;
   /** Undefined on a single server. */
   servers(): Promise<readonly MeasuredServer[]> | undefined;
   /** Undefined on a single server. */
@@ -426,7 +430,9 @@ export class ShardAdmin {
       const own = owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
       return { gid, ...(await this.#report(nodes)), shards: own };
     });
+    const { cluster } = this.#store;
     return {
+      ...(cluster !== undefined && { clusterId: cluster }),
       configuration: newest,
       complete,
       shards,

@@ -110,7 +110,9 @@ export class ShardedLayout implements ReplicaLayout {
     if (dataDir !== undefined) assertLayoutKind(dataDir, 'shards');
     const restore = pendingRestoreFor(dataDir, asked);
     const found = dataDir === undefined ? undefined : readStoreLayout(dataDir);
-    this.#layout = found ?? made({ ...asked, shards: asked.shards ?? restore?.shards });
+    const origin = restore?.cluster === undefined ? {} : { restoredFrom: restore.cluster };
+    const shards = asked.shards ?? restore?.shards;
+    this.#layout = found ?? { ...made({ ...asked, shards }), ...origin };
     this.isNew = found === undefined;
     if (found === undefined) this.replace(this.#layout);
     else assertIs(dataDir as string, found, asked);

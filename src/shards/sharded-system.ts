@@ -31,7 +31,7 @@ import { deleteRetired, retireActorDirectory } from '../storage/retired-files.js
 import { aborted } from '../support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../support/errors.js';
 import { THREAD_LOOP } from '../support/event-loop.js';
-import { clearInterval, setImmediate, setInterval, unixMs } from '../support/timers.js';
+import { clearInterval, setImmediate, setInterval, sleep, unixMs } from '../support/timers.js';
 import type { ActorSystem } from '../system/actor-system.js';
 import {
   type ClusterMember,
@@ -42,6 +42,7 @@ import {
 import { clusterMetrics, layoutEvents } from './cluster-telemetry.js';
 import { ClusterUpgrade } from './cluster-upgrade.js';
 import { untilReady } from './group-health.js';
+import { QUIET_MS as MOVE_QUIET_MS } from './moved-replicas.js';
 import { Peers } from './peers.js';
 import { ProgressClient } from './progress.js';
 import { Reconciler, type ReconcilerHost } from './reconciler.js';
@@ -202,6 +203,7 @@ export class ShardedSystem {
         progress,
         controller,
         content,
+        cluster: this.cluster,
         servers,
         lastFailure,
         stopped,
@@ -209,6 +211,11 @@ export class ShardedSystem {
       },
       options,
     );
+  }
+
+  /** The cluster's id. Undefined on a single server. */
+  get cluster(): string | undefined {
+    return this.#given.member?.cluster;
   }
 
   /** Resolves when the replicas that are being stopped or retired have ended. Never rejects. */
@@ -372,7 +379,12 @@ export class ShardedSystem {
     const removed = this.removed.then(() => Promise.reject(usage(notice)));
     const quietMs = member === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
     const booted = this.replicas.waitForBoot([...this.#running.values()]);
-    const ready = booted.then(() => untilReady(this, quietMs));
+    const caughtUp = booted.then(() => this.fleet?.catchUpAfterMove());
+    // If a server is down, the others may serve without the replicas of a server that has moved.
+    const ready = booted
+      .then(() => untilReady(this, quietMs))
+      .then(() => Promise.race([caughtUp, sleep(MOVE_QUIET_MS, { ref: false })]));
+    caughtUp.catch(() => {});
     const refused = member?.watchCode(this.#starting.signal).then(() => ready) ?? ready;
     await Promise.race([ready, removed, refused]).finally(() => this.#starting.abort());
     // Retired files are deleted only now, because a store that cannot start may need them.
@@ -390,6 +402,7 @@ export class ShardedSystem {
       ...content.input,
       // In a cluster, the other replicas may already be running, unless this is the first start.
       beginTogether: member === undefined || this.#layout.isNew,
+      mayBeOutdated: this.fleet?.mayBeOutdated,
       shards: this.shards,
       gid,
       mover: { ...DEFAULT_MOVER, loadMicros, ...mover, controllers, generation: founders[0] ?? '' },

@@ -105,6 +105,8 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'complete shard moves',
     'The new owner installs the frozen shard before the source deletes it.',
   ],
+  S90: ['one cluster', 'Servers that name each other do not serve as separate clusters.'],
+  S91: ['given addresses', 'A copy of a data directory never contacts the original cluster.'],
   S80: ['last copy', "No server deletes the last copy of a shard, or of the controller's log."],
   S81: ['kept appends', 'Reads see every acknowledged append once while the topology changes.'],
   S23: ['controller agreement', 'Each configuration is balanced and identical on all controllers.'],
@@ -173,6 +175,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   // Liveness of stores and shards.
   L8: ['clients finish', 'Every client gets a reply.'],
   L13: ['finished commands', 'Every admin command finishes, and all servers match the layout.'],
+  L14: ['cluster resumes', 'Moves, copies and wrong addresses elsewhere never stop a cluster.'],
   L9: ['shards settle', 'Every shard ends up only in the group that it is assigned to.'],
 
   // All runs.

@@ -75,7 +75,7 @@ export class Servers {
   /** This server's name in the directory, such as `@a`. The gateway actor has the same name. */
   readonly address: Address;
   readonly #options: ServersOptions;
-  readonly #peers = new Map<string, Place>();
+  readonly #peers = new Map<string, Place | undefined>();
   readonly #connected = new Set<string>();
   readonly #waiting = new Map<string, Waiter<void>[]>();
   readonly #questions: Waiter<GatewayStats>[] = [];
@@ -130,11 +130,24 @@ export class Servers {
    * connections. Throws `USAGE` if the name or address is invalid or needs certificates.
    */
   add(server: string, place: string): void {
+    this.#add(server, place);
+  }
+
+  /**
+   * Counts a server as a peer, but has no connection to it until `add` gives its address.
+   *
+   * @internal
+   */
+  hold(server: string): void {
+    this.#add(server, undefined);
+  }
+
+  #add(server: string, place: string | undefined): void {
     const { directory } = this.#options;
     if (checkedName(server) === this.#options.server) {
       throw new ConclaveError('USAGE', `'${server}' is the name of this server itself`);
     }
-    const where = this.#checkedPlace(place);
+    const where = place === undefined ? undefined : this.#checkedPlace(place);
     this.#peers.set(server, where);
     this.#connected.delete(server);
     this.#publishClock(this.#agreedClock);

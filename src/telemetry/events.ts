@@ -28,6 +28,7 @@ export const EVENTS = {
   peer_connected: 'Another server is connected.',
   peer_unreachable: 'Another server cannot be reached.',
   peer_moved: 'Another server was found at a new address.',
+  cluster_conflict: 'A conflict with another cluster has stopped this server, or is over.',
   backup_started: 'This server has begun to take a backup.',
   backup_finished: 'This server has sent a complete backup.',
   backup_failed: 'A backup has failed or was cancelled.',

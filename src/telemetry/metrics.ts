@@ -5,7 +5,8 @@ type Definition = readonly [type: 'counter' | 'gauge' | 'histogram', labels: str
 /** The names lack the prefix `conclave_`. The operations guide shows this table. */
 export const METRICS = {
   build_info: ['gauge', 'version', 'Always 1.'],
-  serving: ['gauge', '', '1 after startup and before shutdown.'],
+  cluster_info: ['gauge', 'cluster_id', 'Always 1. All members of a cluster have the same id.'],
+  serving: ['gauge', '', '1 after startup and before shutdown, except during a cluster conflict.'],
   events_total: ['counter', 'event level', 'Log events, including those not logged.'],
   has_leader: ['gauge', 'group', '1 if this server knows a leader.'],
   leader_changes_total: ['counter', 'group', 'New leaders that this server has seen.'],

@@ -46,6 +46,8 @@ const OPTIONS: NamesOf<TelemetryOptions> = {
 /** The side of a store that its `Telemetry` reads. */
 export interface ObservedStore {
   readonly phase: 'starting' | 'serving' | 'stopping' | 'stopped';
+  /** The store has started, and no conflict with another cluster stops it. */
+  readonly isServing: boolean;
   readonly collectors: readonly Collector[];
   whyNotReady(): Promise<string | undefined>;
 }
@@ -228,7 +230,7 @@ export class Telemetry {
     for (const { count, ...labels } of this.#counts.values()) add('events_total', count, labels);
     const { user, system } = process.cpuUsage();
     add('build_info', 1, { version: packageVersion() });
-    add('serving', this.#store?.phase === 'serving');
+    add('serving', this.#store?.isServing === true);
     add('process_resident_memory_bytes', process.memoryUsage.rss());
     add('process_cpu_seconds_total', (user + system) / 1e6);
   }

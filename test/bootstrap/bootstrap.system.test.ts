@@ -78,7 +78,9 @@ test('bootstrap: two that have found each other belong to one cluster', async (t
   };
   await t.rejects(restart({ name: 'other' }), { code: 'USAGE', message: /--name is 'other'/ });
   const [peerPort = 0] = await freePorts(1);
-  t.match(await restart({ peerPort }), { movedTo: `127.0.0.1:${peerPort}` });
+  t.match(await restart({ peerPort }), {
+    whereabouts: { place: `127.0.0.1:${peerPort}`, mayBeOutdated: true },
+  });
 });
 
 test('bootstrap: a list, a name or a port that cannot be is told in a line', async (t) => {

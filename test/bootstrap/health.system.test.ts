@@ -30,7 +30,7 @@ test('serve --health-port: alive all the time, ready while it has a majority', a
   let status = '';
   await until(async () => {
     status = (await admin('status')).stdout;
-    return /^b .* up +[\d.]+ ms +-?[\d.]+ ms +[\d.]+ +c\d@b/m.test(status);
+    return /^b .* up +[\d.]+ ms +-?[\d.]+ ms +\S+ +c\d@b/m.test(status);
   });
   t.match(status, /^c .* unreachable .*\ncluster version \d+\nc cannot be reached: /m);
   t.match(status, /^b +control +up .*\n +log +up +[1-9].*\n +bulk +up .*\nc +control +down/m);

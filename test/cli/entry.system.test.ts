@@ -8,7 +8,7 @@ test('entry: help and version go to standard output and exit 0', async (t) => {
     conclave([]),
   ]);
   t.match(help, { code: 0, stderr: '', stdout: /^Usage: conclave \[command\] \[options\]/ });
-  t.match(version, { code: 0, stderr: '', stdout: /^\d+\.\d+\.\d+\n$/ });
+  t.match(version, { code: 0, stderr: '', stdout: /^\d+\.\d+\.\d+(-dev)?\n$/ });
   t.same(nothing, help);
 });
 

@@ -11,7 +11,8 @@ for (const bug of ['join-undone-on-timeout', 'leave-finished-late']) {
   test(`servers: '${bug}' deletes the last copy of a shard, and the real code does not`, (t) => {
     for (let seed = 1; seed <= SEEDS_MAX; seed++) {
       const [violation] = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations;
-      if (violation === undefined) continue;
+      // The deleted group may own no shard yet. The bug then only stalls the command.
+      if (violation === undefined || violation.invariant === 'liveness.L13') continue;
       t.equal(violation.invariant, 'topology.S80', `seed ${seed}: ${violation.detail}`);
       t.same(simulate({ scenario: 'servers', seed, durationMicros }).violations, []);
       return t.end();

@@ -1,10 +1,13 @@
-/** Builds the previous release from the git history, and keeps the build in `dist/releases`. */
+/** Builds earlier releases from the git history, and keeps the builds in `dist/releases`. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const COMMIT = 'ee09b06';
+/** The last commit of each release. */
+const COMMITS = { '0.1.0': 'ee09b06', '0.2.0': '1916c732' } as const;
+export type Release = keyof typeof COMMITS;
+
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 /** It is inside the project, so that the release finds our `node_modules`. */
 const RELEASES = join(ROOT, 'dist', 'releases');
@@ -12,22 +15,22 @@ const SOURCES = ['machines', 'actors', 'src', 'build', 'tsconfig.json', 'package
 
 /** The reason to skip a test that needs the release, or false. */
 export const skip: string | false =
-  spawnSync('git', ['cat-file', '-e', `${COMMIT}^{commit}`], { cwd: ROOT }).status !== 0 &&
-  `needs git and a clone that has commit ${COMMIT}: run git fetch --unshallow`;
+  spawnSync('git', ['cat-file', '-e', `${COMMITS['0.2.0']}^{commit}`], { cwd: ROOT }).status !==
+    0 && 'needs git and a clone that has the earlier releases: run git fetch --unshallow';
 
 /** Returns the path of a built file of the release, such as `src/index.js`. */
-export function previousRelease(file: string): string {
-  const folder = join(RELEASES, COMMIT);
-  if (!existsSync(folder)) build(folder);
+export function previousRelease(file: string, release: Release = '0.1.0'): string {
+  const folder = join(RELEASES, COMMITS[release]);
+  if (!existsSync(folder)) build(folder, COMMITS[release]);
   return join(folder, 'dist', file);
 }
 
-function build(folder: string): void {
+function build(folder: string, commit: string): void {
   mkdirSync(RELEASES, { recursive: true });
   const cwd = mkdtempSync(`${folder}-`);
   const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd });
   try {
-    execFileSync('git', ['archive', '-o', join(cwd, 'sources.tar'), COMMIT, ...SOURCES], {
+    execFileSync('git', ['archive', '-o', join(cwd, 'sources.tar'), commit, ...SOURCES], {
       cwd: ROOT,
     });
     run('tar', '-xf', 'sources.tar');

@@ -1,16 +1,16 @@
-/** Follows "Upgrading" in the operations guide, from the previous release and under load. */
+/** Follows "Upgrading" in the operations guide, from each earlier release and under load. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { checkLinearizable, models } from '../../src/checker/public.js';
 import { packageVersion } from '../../src/platform/package-version.js';
 import type { MeasuredServer } from '../../src/shards/peers.js';
-import { ask, Fleet, until } from '../bootstrap/fleet.js';
+import { ask, Fleet, freePorts, until } from '../bootstrap/fleet.js';
 import { conclave, MAIN } from '../cli/child.js';
 import { commandsUnder } from '../docs/procedures.js';
 import { WireClient } from '../redis/wire-client.js';
 import { Load } from './load.js';
-import { previousRelease, skip } from './previous-release.js';
+import { previousRelease, type Release, skip } from './previous-release.js';
 
 file.setTimeout(0);
 
@@ -37,15 +37,17 @@ class Cluster {
   readonly fleet: Fleet;
   readonly load: Load;
   readonly #running = new Set<string>();
+  readonly #old: Release;
 
-  constructor(t: Test, fleet: Fleet) {
+  constructor(t: Test, fleet: Fleet, old: Release) {
+    this.#old = old;
     this.fleet = fleet;
     this.load = new Load(NAMES, (name) => (this.#running.has(name) ? fleet.get(name).port : 0));
     t.teardown(() => Promise.all([this.load.stop(), fleet.killAll()]));
   }
 
   async start(release: 'old' | 'new', ...names: string[]): Promise<void> {
-    const main = release === 'new' ? MAIN : previousRelease('src/cli/main.js');
+    const main = release === 'new' ? MAIN : previousRelease('src/cli/main.js', this.#old);
     for (const name of names) this.fleet.start(name, { main });
     for (const name of names) this.#running.add(name);
     await this.until(async () => names.every((name) => this.fleet.get(name).port > 0));
@@ -208,7 +210,7 @@ async function upgradeAllServers(t: Test, cluster: Cluster): Promise<void> {
 }
 
 test('upgrade: servers are upgraded one at a time while clients work', { skip }, async (t) => {
-  const cluster = new Cluster(t, await Fleet.of(t, NAMES, '--groups', '2'));
+  const cluster = new Cluster(t, await Fleet.of(t, NAMES, '--groups', '2'), '0.1.0');
   await cluster.start('old', ...NAMES);
   const setAt = Date.now();
   t.equal(await ask(cluster.fleet.get('a').port, 'SET', 'lasting', 'x', 'PX', `${HOUR_MS}`), 'OK');
@@ -220,13 +222,42 @@ test('upgrade: servers are upgraded one at a time while clients work', { skip },
   await Promise.all(NAMES.map((name) => cluster.kill(name)));
   const old = cluster.fleet.start('a', { main: previousRelease('src/cli/main.js') });
   t.not(await old.ended, 0);
-  t.match(old.stderr, /written by version 3.* this release has 1/);
+  t.match(old.stderr, /written by version [23].* this release has 1/);
   await cluster.start('new', ...NAMES);
   await cluster.load.stop();
 
   const leftMs = Number(await ask(cluster.fleet.get('c').port, 'PTTL', 'lasting'));
   const earliestMs = HOUR_MS - (Date.now() - setAt) - CLOCK_SLACK_MS;
   t.ok(leftMs >= earliestMs && leftMs < HOUR_MS, `a TTL has ${leftMs} ms left`);
+  const { history } = cluster.load;
+  t.equal(checkLinearizable(history, models.kv).verdict, 'linearizable', `${history.length} calls`);
+});
+
+test('upgrade: release 0.2.0 is upgraded, with a rollback and a move', { skip }, async (t) => {
+  const cluster = new Cluster(t, await Fleet.of(t, NAMES, '--groups', '2'), '0.2.0');
+  await cluster.start('old', ...NAMES);
+  await cluster.stop('a');
+  await cluster.startBehind('new', 'a');
+  await cluster.lead('a', 1);
+  t.equal(await cluster.admin('a', 'leave', '2'), 'OK', 'a new server changes the topology');
+  t.equal(await cluster.admin('b', 'join', '2'), 'OK');
+  await cluster.stop('a');
+  t.equal(cluster.dataVersion('a'), 2);
+  await cluster.startBehind('old', 'a');
+  await cluster.lead('a', 1);
+
+  await cluster.stop('b');
+  const [port = 0] = await freePorts(1);
+  (cluster.fleet.peerPorts as Map<string, number>).set('b', port);
+  await cluster.start('new', 'b');
+  for (const name of ['a', 'c']) {
+    await cluster.stop(name);
+    await cluster.progress();
+    await cluster.start('new', name);
+  }
+  for (const name of NAMES) await cluster.until(async () => cluster.dataVersion(name) === 3);
+  await cluster.progress();
+  await cluster.load.stop();
   const { history } = cluster.load;
   t.equal(checkLinearizable(history, models.kv).verdict, 'linearizable', `${history.length} calls`);
 });

@@ -13,6 +13,10 @@ const options = {
     text: 'for a directory of startReplicated: the module of the state machine',
     shown: 'none',
   }),
+  certs: text('--certs <dir>', {
+    text: 'the certificates for asking the other servers whether they run',
+    shown: 'those that the server last used',
+  }),
 };
 
 export type RecoverInvocation = Invocation<ValuesOf<typeof options>>;
@@ -27,8 +31,8 @@ export const recover = {
     'Use this only if most servers are lost for good: writes that did not reach this server are ' +
       'lost. Stop all servers, run this on one survivor, give the others empty directories, and ' +
       'start them all.',
-    'The old files are kept in a folder of the data directory. Members of the old cluster cannot ' +
-      'connect to the new one, but a majority of them would still form the old cluster.',
+    'The old files are kept in a folder of the data directory. The command refuses while another ' +
+      'member answers. An old member that returns later stops as soon as it reaches this server.',
   ],
   examples: [
     { line: 'recover --data data', does: 'show what may be lost, and ask for confirmation' },

@@ -98,6 +98,8 @@ export class ServerAdmin {
     const { lostShards = [] } = this.#store.placement.current.damage ?? {};
     const unfinishedUpgrade = this.#store.upgrade?.whyUnfinished;
     return {
+      clusterId: this.#store.cluster,
+      conflict: this.#store.fleet?.conflict,
       clusterVersion: this.#store.system.clusterVersion,
       ...(unfinishedUpgrade !== undefined && { unfinishedUpgrade }),
       ...(lostShards.length > 0 && { lostShards }),

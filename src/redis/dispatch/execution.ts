@@ -203,7 +203,10 @@ export class Execution<D extends ClientServices = PortServices> {
     if (client.collected !== undefined && isNeverCollected(spec, argv)) return NOT_IN_TRANSACTION;
     const busy = this.#slow.refusalOf(spec, argv);
     if (busy !== undefined) return busy;
-    const { cluster } = this.#services;
+    const { cluster, conflict } = this.#services;
+    if (conflict !== undefined && (spec.kind === 'read' || spec.kind === 'write')) {
+      return refusal(`CLUSTERDOWN Not serving: ${conflict}`);
+    }
     const notInCluster = cluster === undefined ? undefined : refusalInCluster(spec, argv);
     if (notInCluster !== undefined || !isGrowing(argv, spec)) return notInCluster;
     const shortage = this.#shortage(client);

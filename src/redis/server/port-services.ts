@@ -41,6 +41,8 @@ export interface ClientServices {
   readonly input: Pick<PortThreadInput, 'times' | 'passwordDigest'> & {
     readonly about: Pick<PortFacts, 'version' | 'hasSeveralGroups'>;
   };
+  /** Set while the server is in conflict with another cluster, and refuses all reads and writes. */
+  readonly conflict?: string | undefined;
   readonly counters: PortCounters;
   /** The counts behind `/metrics`. The simulator has none. */
   readonly stats?: Pick<CommandStats, 'countCommand'>;

@@ -124,6 +124,12 @@ export class PortThreadLink {
     this.#post({ type: 'cutOff', why });
   }
 
+  /** Reports a conflict with another cluster. Undefined means that it is over. */
+  conflict(why: string | undefined): void {
+    this.#post({ type: 'conflict', why });
+    this.cutOff(why);
+  }
+
   /** Drains the server. Resolves when all accepted requests are answered, or after a timeout. */
   async close(): Promise<void> {
     this.#isClosing = true;

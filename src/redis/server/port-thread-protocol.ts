@@ -101,7 +101,7 @@ export type ToPortThread =
   /** The memory usage of the replicas. Sent whenever it changes. */
   | { readonly type: 'memory'; readonly memory: MemorySpace; readonly syncMicros: Micros }
   /** Why this server cannot serve clients. Repeated while it lasts; undefined on recovery. */
-  | { readonly type: 'cutOff'; readonly why: string | undefined }
+  | { readonly type: 'cutOff' | 'conflict'; readonly why: string | undefined }
   /** Stops accepting requests. Answered by `drained`. */
   | { readonly type: 'drain' };
 

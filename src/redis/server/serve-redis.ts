@@ -267,6 +267,7 @@ export class RedisServer {
     store.onControllers = (controllers) => this.#portThread.readdress(controllers);
     if (store.fleet !== undefined) {
       store.fleet.onTurned = (node, isAlive) => this.#portThread.turned(node, isAlive);
+      store.fleet.onConflict = (why) => this.#portThread.conflict(why);
       store.fleet.onCutOff = (why) => this.#portThread.cutOff(why);
     }
   }

@@ -3,6 +3,7 @@ import { ConclaveError } from '../../support/errors.js';
 import type { Scenario } from '../scenario.js';
 import { exactlyOnce } from './exactly-once.js';
 import { fuzzersScenario, SINGLE_FUZZERS } from './fuzzers/fuzzers.js';
+import { identityScenario } from './identity.js';
 import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
 import { mapReduceLab, mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
@@ -40,6 +41,7 @@ export const LABS: readonly Scenario[] = [
   kvOnSlowDisks,
   raftWithOldDisk,
   raftFailover,
+  identityScenario,
 ];
 
 /** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */

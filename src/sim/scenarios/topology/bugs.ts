@@ -7,7 +7,7 @@ export const TOPOLOGY_BUGS = {
   },
   'leave-finished-late': {
     what: 'a server deletes the group when its leave ends, although the group has joined again',
-    caughtBy: ['S80'],
+    caughtBy: ['S80', 'L13'],
   },
   'retired-group-follows': {
     what: 'a retired group that still runs takes the shards that are meant for its next generation',
