@@ -81,7 +81,8 @@ export async function restartMember(
     if (place !== stored.place) checkMove(options, name, stored.place, place);
     const isConfirmed = found.isUnconfirmed !== true || isGiven(place, flags);
     const whereabouts = whereaboutsAfterStart(stored, { place, join: flags.join, isConfirmed });
-    const self = { cluster, name, place, members, restoredFrom: layout?.restoredFrom ?? null };
+    const restoredFrom = layout?.restoredFrom ?? null;
+    const self = { cluster, name, place, members, restoredFrom, layout: layout?.number };
     const ask = askerOf(certificates);
     watch = new PeerWatch({ ...whereabouts, loop: THREAD_LOOP, self: () => self, ask });
     await untilFreeOfConflicts(watch, members.length === 0, options);

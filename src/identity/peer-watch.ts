@@ -7,7 +7,14 @@
  */
 import type { StoreServer } from '../../machines/topology/layout.js';
 import type { EventLoop, Timer } from '../support/event-loop.js';
-import { conflictWith, type IdentityReport, LOCATE, reportIn, type Support } from './rules.js';
+import {
+  conflictWith,
+  type IdentityReport,
+  LOCATE,
+  reportIn,
+  type Support,
+  whyOldCopy,
+} from './rules.js';
 
 /** An unreachable member is asked at this interval, and the other addresses half as often. */
 const ASK_MS = 500;
@@ -25,6 +32,8 @@ export interface WatchedServer
   /** The other members, with their addresses in the layout. */
   readonly members: readonly Member[];
   readonly hasServed?: boolean;
+  /** See `IdentityReport.layout`. */
+  readonly layout?: number | undefined;
   /** The server's disk identity; see `ServerIdentity`. */
   readonly identity?: unknown;
 }
@@ -36,6 +45,8 @@ export interface WatchedConnections {
   acceptsDisk(server: string, identity: unknown): boolean;
   /** Called when a member has answered at an address that is new to this watch. */
   found(member: Member, address: string): void;
+  /** Fetches the controller's newest layout; see `Reconciler.refresh`. */
+  refreshLayout(done: (isFresh: boolean) => void): void;
 }
 
 export interface PeerWatchHost {
@@ -43,6 +54,8 @@ export interface PeerWatchHost {
   readonly join: readonly string[];
   /** The addresses that were learned in earlier runs; see `Whereabouts.addresses`. */
   readonly addresses: Readonly<Record<string, string>>;
+  /** See `Whereabouts.movedFrom`. */
+  readonly movedFrom?: string | undefined;
   self(): WatchedServer;
   /** `done` receives undefined if there is no answer within `QUESTION_TIMEOUT_MS`. */
   ask(address: string, question: object, done: (answer: Message | undefined) => void): void;
@@ -73,6 +86,8 @@ export class PeerWatch {
   readonly #settled = new Set<string>();
   /** The servers that this one yields to. One that falls silent stays, as it may still serve. */
   readonly #rivals = new Map<string, Rival>();
+  /** Set, until the next start, once this server is known to be an old copy. */
+  #oldCopy: string | undefined;
   #conflict: string | undefined;
   #timer: Timer | undefined;
   #tickCount = 0;
@@ -114,14 +129,20 @@ export class PeerWatch {
     return [...new Set([...known, ...this.#answersOfCluster().map(([address]) => address)])];
   }
 
-  /** The `--join` addresses that may belong to members which this server's layout lacks. */
+  /**
+   * The `--join` addresses that may belong to members which this server's layout lacks, or to the
+   * original of this server.
+   */
   get unknownAddresses(): readonly string[] {
-    const { cluster, name, members } = this.#host.self();
-    const names = [name, ...members.map((it) => it.name)];
+    const { cluster, place, members } = this.#host.self();
     return this.#others(this.#host.join).filter((address) => {
       const answer = this.#results.get(address)?.answer;
-      if (answer === undefined) return members.length === 0;
-      return answer['cluster'] === cluster && !names.includes(String(answer['name']));
+      if (answer === undefined) {
+        const isVacated = address === this.#host.movedFrom && this.#results.has(address);
+        return members.length === 0 && !isVacated;
+      }
+      const isKnown = answer['place'] === place || members.some((it) => it.name === answer['name']);
+      return answer['cluster'] === cluster && !isKnown;
     });
   }
 
@@ -147,6 +168,7 @@ export class PeerWatch {
       this.#hint(address);
     }
     this.#compare(`from ${address}`, { address, report });
+    this.#checkForOldCopy(address, report);
     const connected = members
       .filter((it) => this.#host.connections?.isConnected(it.name))
       .map((it) => [it.name, this.addressOf(it)]);
@@ -158,12 +180,20 @@ export class PeerWatch {
   }
 
   #reportTo(address: string): IdentityReport {
-    const { cluster, name, place, restoredFrom, members, hasServed } = this.#host.self();
+    const {
+      cluster,
+      name,
+      place,
+      restoredFrom,
+      members,
+      hasServed,
+      layout = 0,
+    } = this.#host.self();
     const expects = members.find((it) => this.addressOf(it) === address)?.name ?? null;
     const hasMajority = 2 * (1 + this.#runningCount()) > 1 + members.length;
     const support: Support = hasMajority ? (hasServed === true ? 2 : 1) : 0;
     const lists = this.#host.join.includes(address);
-    return { cluster, name, place, restoredFrom, expects, lists, support };
+    return { cluster, name, place, restoredFrom, expects, lists, support, layout };
   }
 
   /** The number of other members that are connected or answer. */
@@ -268,7 +298,7 @@ export class PeerWatch {
     const { rule = conflictWith } = this.#host;
     this.#rivals.set(key, reporter);
     const isAlone = this.#runningCount() === 0;
-    let conflict: string | undefined;
+    let conflict = this.#oldCopy;
     for (const [key, { address, report }] of this.#rivals) {
       const reason = rule(this.#reportTo(address), report, isAlone);
       if (reason === undefined) this.#rivals.delete(key);
@@ -277,6 +307,24 @@ export class PeerWatch {
     if (conflict === this.#conflict) return;
     this.#conflict = conflict;
     this.#host.onConflict?.(conflict);
+  }
+
+  /**
+   * An unknown member with a newer layout has usually just joined. If this server's own controller
+   * does not have that layout either, its replicas form a majority of old copies.
+   */
+  #checkForOldCopy(address: string, report: IdentityReport): void {
+    const { members } = this.#host.self();
+    const reason = () => whyOldCopy(this.#reportTo(address), report);
+    if (members.some(({ name }) => name === report.name) || reason() === undefined) return;
+    const decide = (isFresh: boolean): void => {
+      if (!isFresh || this.#isClosed) return;
+      this.#oldCopy ??= reason();
+      this.#compare(`from ${address}`, { address, report });
+    };
+    // The only member of a cluster stores each layout before another server can learn it.
+    if (members.length === 0) decide(true);
+    else this.#host.connections?.refreshLayout(decide);
   }
 
   /** Adopts the address at which a missing member has answered. */

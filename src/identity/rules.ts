@@ -25,6 +25,8 @@ export interface IdentityReport {
   /** Whether the sender's `--join` list has the receiver's address. */
   readonly lists: boolean;
   readonly support: Support;
+  /** The number of the sender's layout, which counts the cluster's topology changes. */
+  readonly layout: number;
   /** The sender runs a release that never stops because of a conflict. */
   readonly isEarlierRelease?: boolean;
 }
@@ -49,6 +51,7 @@ export function reportIn(message: Message, expects: string | null): IdentityRepo
     expects: isCurrent ? text('expects') : expects,
     lists: message['lists'] === true,
     support: isCurrent ? support : 2,
+    layout: Number(message['layout'] ?? 0),
     isEarlierRelease: !isCurrent,
   };
 }
@@ -65,14 +68,19 @@ export function conflictWith(
 ): string | undefined {
   if (other.cluster === null || other.cluster === own.cluster) return undefined;
   if (own.cluster === null) return whyNotCreated(own, other);
-  // An operator has replaced one cluster with the other, so the old cluster stops.
-  if (other.restoredFrom === own.cluster && own.expects !== null) return replaced(own, other);
-  if (own.restoredFrom === other.cluster && other.expects !== null && !other.isEarlierRelease) {
-    return undefined;
+  if (other.restoredFrom === own.cluster && own.expects !== null) {
+    return yieldsToRestored(own, other) ? replaced(own, other) : undefined;
+  }
+  if (own.restoredFrom === other.cluster && other.expects !== null) {
+    return yieldsToRestored(other, own) ? undefined : stillRuns(other);
   }
   const [isExpected, expectsOther] = [isExpectedBy(own, other), isExpectedBy(other, own)];
   // A server in the position of another cluster's member has lost or swapped its data directory.
-  if (isExpected !== expectsOther) return isExpected ? displaced(own, other) : undefined;
+  // If members of its own cluster confirm it, only a caller with a known majority stops it.
+  const isConvincing = isAlone || (other.support > 0 && !other.isEarlierRelease);
+  if (isExpected !== expectsOther) {
+    return isExpected && isConvincing ? displaced(own, other) : undefined;
+  }
   if (isExpected || (own.lists && other.lists)) {
     return own.support > other.support ? undefined : rivals(own, other);
   }
@@ -84,13 +92,35 @@ function isExpectedBy(server: IdentityReport, by: IdentityReport): boolean {
   return by.expects !== null && by.expects === server.name;
 }
 
+/** A running cluster stops only for a replacement that has the name of one of its members. */
+function yieldsToRestored(old: IdentityReport, restored: IdentityReport): boolean {
+  return !old.isEarlierRelease && (old.support === 0 || isExpectedBy(restored, old));
+}
+
 /** The rule for a server that is about to create a cluster. */
 function whyNotCreated(own: IdentityReport, other: IdentityReport): string | undefined {
   if (own.restoredFrom !== other.cluster) {
     return isExpectedBy(own, other) ? displaced(own, other) : undefined;
   }
   // The survivors of a cluster that has lost its majority stop once its replacement exists.
-  if (other.expects === null || other.support === 0) return undefined;
+  return other.expects === null || other.support === 0 ? undefined : stillRuns(other);
+}
+
+/**
+ * Returns a reason if `other` belongs to the same cluster and has a newer layout. The reason
+ * applies only if the layout of `own` is the newest one that its controller has.
+ */
+export function whyOldCopy(own: IdentityReport, other: IdentityReport): string | undefined {
+  if (other.cluster !== own.cluster || other.layout <= own.layout) return undefined;
+  if (!isExpectedBy(own, other)) return undefined;
+  return (
+    `this data directory is an old copy: ${titleOf(other)} joined cluster ${own.cluster} after ` +
+    `the copy was made. Keep that server's data: put back this server's newer directory, or ` +
+    rejoin(other)
+  );
+}
+
+function stillRuns(other: IdentityReport): string {
   return (
     `this server was restored or recovered from cluster ${other.cluster}, but that cluster still ` +
     `runs: ${titleOf(other)} reaches a majority. Keep that cluster, which has the newer data: ` +
@@ -108,11 +138,15 @@ function displaced(own: IdentityReport, other: IdentityReport): string {
 }
 
 function replaced(own: IdentityReport, other: IdentityReport): string {
+  const choice =
+    own.support === 0
+      ? 'Keep the new cluster:'
+      : 'The old cluster still has a majority, so each may have writes that the other lacks. ' +
+        'To keep the new cluster,';
   return (
     `this server belongs to cluster ${own.cluster}, which was restored or recovered as cluster ` +
-    `${other.cluster} on ${titleOf(other)}. Keep the new cluster: start this server with an ` +
-    `empty data directory and --join ${other.place}. To keep the old data instead, ` +
-    stopAll(other)
+    `${other.cluster} on ${titleOf(other)}. ${choice} start this server with an empty data ` +
+    `directory and --join ${other.place}. To keep the old data instead, ${stopAll(other)}`
   );
 }
 
@@ -151,6 +185,8 @@ export interface Whereabouts {
   readonly addresses: Readonly<Record<string, string>>;
   /** The server has moved, and its replicas have not yet caught up with their groups. */
   readonly mayBeOutdated: boolean;
+  /** The last address at which the replicas were up to date. A return to it undoes the move. */
+  readonly movedFrom?: string | undefined;
 }
 
 /**
@@ -166,5 +202,7 @@ export function whereaboutsAfterStart(
   const hasMoved = place !== stored.place;
   const isUnchanged = isConfirmed && !hasMoved && `${join}` === `${stored.join}`;
   const addresses = isUnchanged ? stored.addresses : {};
-  return { place, join, addresses, mayBeOutdated: stored.mayBeOutdated || hasMoved };
+  const movedFrom = stored.mayBeOutdated ? stored.movedFrom : stored.place;
+  if (place === movedFrom) return { place, join, addresses, mayBeOutdated: false };
+  return { place, join, addresses, mayBeOutdated: true, movedFrom };
 }

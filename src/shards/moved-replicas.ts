@@ -24,6 +24,8 @@ const SLOW_POLL_MS = 500;
 interface MovedStore {
   readonly replicas: Replicas;
   readonly placement: Reconciler;
+  /** See `Whereabouts.movedFrom`. */
+  readonly movedFrom?: string | undefined;
   /** See `PeerWatch.unknownAddresses`. */
   unknownAddresses(): readonly string[];
 }
@@ -43,7 +45,9 @@ export async function catchUpAfterMove(store: MovedStore): Promise<boolean> {
     if (!isQuiet && awaited && awaited !== reported && !placement.isClosed) {
       reported = awaited;
       const why = 'this server has moved, so its data directory may be an old copy';
-      const remedy = 'start those servers, and check the addresses in --join';
+      const remedy =
+        'start those servers, and check the addresses in --join. If one is lost, start this ' +
+        `server at ${store.movedFrom} again until it is replaced, or run 'conclave recover'`;
       replicas.warn(
         'server',
         `${why}. It does not vote until it has reached ${awaited}: ${remedy}`,

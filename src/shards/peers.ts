@@ -159,6 +159,7 @@ export class Peers {
         restoredFrom: this.#layout.restoredFrom ?? null,
         members: this.#others,
         hasServed: this.#isServing,
+        layout: this.#layout.number,
         identity: gateway.diskIdentity,
       }),
       onConflict: (reason) => this.#conflictChanged(reason),
@@ -166,6 +167,7 @@ export class Peers {
         isConnected: (server) => this.isReachable(server),
         acceptsDisk: (server, identity) => gateway.acceptsDisk(server, identity),
         found: (member, address) => this.#found(member, address),
+        refreshLayout: (done) => this.#store.placement.refresh(done),
       },
     });
   }
@@ -211,9 +213,12 @@ export class Peers {
     if (this.mayBeOutdated[0] === 0) return;
     const { replicas, placement } = this.#store;
     const unknownAddresses = () => this.#watch.unknownAddresses;
-    if (!(await catchUpAfterMove({ replicas, placement, unknownAddresses }))) return;
+    const moved = { replicas, placement, unknownAddresses, ...this.#member.whereabouts };
+    if (!(await catchUpAfterMove(moved))) return;
     Atomics.store(this.mayBeOutdated, 0, 0);
     if (!this.#isClosed) this.#saveWhereabouts();
+    // A replica that restarted just before the flag was cleared waits for another survey.
+    await catchUpAfterMove(moved);
   }
 
   /** Gives the gateway the members, and the addresses at which it may contact them. */
@@ -494,6 +499,10 @@ export class Peers {
     });
     if (result === undefined) throw new ConclaveError('TIMEOUT', 'the controller does not answer');
     if (!result.ok) throw new TopologyRefusal(result.code, result.detail);
+    // Otherwise this server would take itself for an old copy after a restart.
+    if ((this.#layout.number ?? 0) < (result.layout.number ?? 0)) {
+      throw new ConclaveError('TIMEOUT', 'it has not stored the new layout yet');
+    }
     this.#watch.announced({ name, place });
     return result.layout;
   }

@@ -142,6 +142,18 @@ test('identity: two stores that list each other do not both serve', async (t) =>
   t.match(await get(a, '/metrics'), /^conclave_serving 1$/m, 'the kept side resumes');
 });
 
+test('identity: a copy from before the cluster grew does not serve alone', async (t) => {
+  const machine = machinesOf(t);
+  const [a, b, copy] = [await machine('a'), await machine('b'), await machine('a', 'copy')];
+  await start(a, [a]).ready();
+  await copyDisk(a, copy);
+  await start(b, [a, b]).ready();
+  await kill(a);
+  const old = start({ ...a, data: copy.data }, [a]);
+  t.teardown(() => old.end('SIGKILL'));
+  t.match(await refusalOf(old, /is an old copy/), /is an old copy: server 'b' .* joined cluster/);
+});
+
 test('identity: a staging copy never contacts production', async (t) => {
   const { machine, all } = await startCluster(t);
   const [a, b] = all;
@@ -184,6 +196,10 @@ test('identity: an old copy at a new address cannot elect a leader that lacks wr
   await kill(b);
   t.equal(await ask(copy.process.port, 'GET', 'k'), 'acknowledged', 'it votes once it caught up');
   await kill(copy);
+  const moved = start({ ...copy, peer: a.peer }, [a, c]);
+  t.teardown(() => moved.end('SIGKILL'));
+  await moved.until(() => /has moved from/.test(moved.stderr) && moved.stderr.includes('waiting'));
+  await moved.end('SIGKILL');
   await start(copy, [copy, b, c]).ready();
-  t.equal(await ask(c.process.port, 'DBSIZE'), 1, 'its next start needs only a majority');
+  t.equal(await ask(c.process.port, 'DBSIZE'), 1, 'back at its address, it needs only a majority');
 });

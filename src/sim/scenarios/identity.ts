@@ -46,6 +46,8 @@ interface Directory {
   /** The other members, with the addresses in the layout. */
   readonly members: readonly { readonly name: string; readonly place: string }[];
   whereabouts: Whereabouts | undefined;
+  /** The layout's number. Only a copy from before the cluster grew has a lower one. */
+  readonly layout?: number;
 }
 
 interface Server {
@@ -58,7 +60,7 @@ interface Server {
   hasServed: boolean;
 }
 
-type Mistake = 'wipe' | 'recover' | 'swap' | 'staging' | 'typo' | 'move';
+type Mistake = 'wipe' | 'recover' | 'swap' | 'revert' | 'staging' | 'typo' | 'move';
 
 class IdentityRun {
   readonly #world: World;
@@ -85,9 +87,10 @@ class IdentityRun {
         restoredFrom: null,
         members,
         whereabouts,
+        layout: 1,
       });
     }
-    const all: Mistake[] = ['wipe', 'recover', 'swap', 'staging', 'typo', 'move'];
+    const all: Mistake[] = ['wipe', 'recover', 'swap', 'revert', 'staging', 'typo', 'move'];
     if (world.isCalm !== true) this.#planFault(all.filter(() => random.chance(1, 2)));
     this.#check();
   }
@@ -129,6 +132,7 @@ class IdentityRun {
       connections: {
         isConnected: (member) => this.#isConnected(server, member),
         acceptsDisk: () => true,
+        refreshLayout: (done) => done(this.#isServing(server)),
         found: (member, address) => {
           sim.sometimes('identity: a member was found');
           const addresses = { ...directory.whereabouts?.addresses, [member.name]: address };
@@ -211,7 +215,9 @@ class IdentityRun {
     const listsBoth = server.join.includes(other.place) && other.join.includes(server.place);
     const isNamed = listsBoth || this.#dialled(server, other.name) === other;
     const isReachable = this.#canReach(server, other.place) !== undefined;
-    return isNamed && isReachable && server.directory.cluster !== other.directory.cluster;
+    if (!isReachable) return false;
+    if (server.directory.cluster !== other.directory.cluster) return isNamed;
+    return this.#dialled(server, other.name) === other && other.directory.members.length === 0;
   }
 
   #planFault(mistakes: readonly Mistake[]): void {
@@ -233,10 +239,11 @@ class IdentityRun {
     const empty = { cluster: null, restoredFrom: null, members: [], whereabouts: undefined };
     const restoredFrom = directory.cluster;
     const fresh = `${name}${++this.#count}`;
-    this.#mayStop ||= mistake === 'wipe' || mistake === 'recover' || mistake === 'swap';
+    this.#mayStop ||= ['wipe', 'recover', 'swap', 'revert'].includes(mistake);
     if (mistake === 'wipe') this.#start(name, place, [place], empty);
     else if (mistake === 'recover') this.#start(name, place, [place], { ...empty, restoredFrom });
     else if (mistake === 'swap') this.#start(name, place, join, { ...empty, cluster: fresh });
+    else if (mistake === 'revert') this.#start(name, place, join, { ...empty, cluster: ORIGINAL });
     else if (mistake === 'typo') {
       // A cluster that was restored from this one lists one of its servers.
       this.#start(name, 'other', ['other', place], { ...empty, cluster: fresh, restoredFrom });
