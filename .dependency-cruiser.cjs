@@ -1,28 +1,35 @@
 /**
- * The import arrow: machines ← actors ← src ← test, bench, and what may run in a browser page.
- * Every rule is an error. `npm run check` runs it.
+ * The import rules: machines ← actors ← src ← test, bench; the layers of src; and the code that
+ * may run in a browser. `lint/folders.mjs` checks for loops between folders.
  */
 
-/** Everything that the simulator and the page run; the thread router and the hosts are not. */
-const PURE =
-  '^(machines|actors|src/(sim|checker|router|codec|random|storage|trace|viz|redis/(store|lua)))/|^src/(bootstrap/introduction|identity/(rules|peer-watch))[.]';
-const NOT_PURE =
-  '^src/(checker/public[.]|router/thread-|storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|sync-thread|sync-worker|write-behind)[.])';
+/** Each layer of src/ imports only the layers before it. The entry points come last. */
+const LAYERS = ['runtime', 'store', 'services', 'tools'];
+
+/** The code that the simulator and the visualizer run. */
+const PURE = [
+  '^(machines|actors)/',
+  '^src/runtime/(random|router|storage|trace)/',
+  '^src/store/(bootstrap/introduction|identity/(rules|peer-watch))[.]',
+  '^src/services/redis/(store|lua)/',
+  '^src/tools/(sim|checker|viz)/',
+].join('|');
+const NOT_PURE = [
+  '^src/tools/(checker/public[.]|sim/durable/)',
+  '^src/runtime/router/thread-',
+  '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|sync-thread|sync-worker|write-behind)[.]',
+].join('|');
 
 /**
- * The way of a request through the Redis port, which the simulator runs as it is. Its types may name
- * what only threads have.
+ * The path of a request through the Redis server, which the simulator runs unchanged. Its types may
+ * name things that only threads have.
  */
-const PORT =
-  '^src/(support/(aborted|event-loop|misspelt|timers)|gateway/majority-clock|redis/[a-z]+/(addresses|announced|arguments|backpressure|client-(socket|state)|command-observers|connection(-commands)?|cross-shard-hint|deferred-reply|error-counts|execution|fresh-bytes|help|hidden-growth|inline-command|limits|local-command|long-read|memory-usage|missing-types|monitors|normalize|not-in-cluster|output-limit|placement|port-services|pushes|reply-writer|request-builder|request-parser|resource-checks|run|scan-shards|script-texts|send-single|settings|shard-batch|slow-scripts|spread|store|store-request|subscriptions|tracking(-commands)?|upload)|rsm/(asker|disk-time|gathering|rsm-endpoint)|replicas/shortage|shards/(pending-request|reconciler|shard-endpoint))[.]';
-
-/** Folders of src/, each with the folders above it that it must not import. */
-const UPWARD = [
-  ['router', 'host|trace|gateway|system'],
-  ['host', 'gateway|system'],
-  ['gateway', 'system'],
-  ['shards', 'bootstrap'],
-];
+const PORT = [
+  '^src/runtime/(support/(aborted|addresses|event-loop|misspelt|timers)|gateway/majority-clock)[.]',
+  '^src/store/(clients/|replicas/shortage[.]|topology/(pending-request|reconciler)[.])',
+  '^src/services/redis/(dispatch|requests)/',
+  '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscriptions|tracking(-commands)?)[.]',
+].join('|');
 
 module.exports = {
   forbidden: [
@@ -45,8 +52,11 @@ module.exports = {
       comment:
         'The keyspace, its commands and Lua run inside replicas, under the rules of actors/.',
       severity: 'error',
-      from: { path: '^src/redis/(store|lua)/' },
-      to: { pathNot: '^(machines|actors|src/redis/(store|lua))/|node_modules/(xstate|msgpackr)/' },
+      from: { path: '^src/services/redis/(store|lua)/' },
+      to: {
+        pathNot:
+          '^(machines|actors|src/services/redis/(store|lua))/|node_modules/(xstate|msgpackr)/',
+      },
     },
     {
       name: 'nothing-imports-test-or-bench',
@@ -72,10 +82,13 @@ module.exports = {
     {
       name: 'pure-code-imports-pure-code',
       comment:
-        'Its imports must run in the browser too. src/support/errors.ts has only plain classes, and the visualizer draws with src/charts.',
+        'Its imports must run in the browser too. src/runtime/support/errors.ts has only plain classes, and the visualizer draws with src/tools/charts.',
       severity: 'error',
       from: { path: PURE, pathNot: NOT_PURE },
-      to: { path: '^src/', pathNot: `${PURE}|${PORT}|^src/(support/errors|host/binding|charts/)` },
+      to: {
+        path: '^src/',
+        pathNot: `${PURE}|${PORT}|^src/(runtime/(support/errors|host/binding|chart-model/)|tools/charts/)`,
+      },
     },
     {
       name: 'the-port-runs-in-the-simulator',
@@ -84,7 +97,7 @@ module.exports = {
       from: { path: PORT },
       to: {
         path: '^(src/|node:|node_modules/)',
-        pathNot: `${PURE}|${PORT}|^src/support/errors`,
+        pathNot: `${PURE}|${PORT}|^src/runtime/support/errors`,
         dependencyTypesNot: ['type-only'],
       },
     },
@@ -108,12 +121,12 @@ module.exports = {
       from: {},
       to: { circular: true },
     },
-    ...UPWARD.map(([lower, upper]) => ({
-      name: `${lower}-does-not-import-upward`,
-      comment: 'These folders build on it. Move the shared declaration down.',
+    ...LAYERS.map((layer, at) => ({
+      name: `${layer}-does-not-import-upward`,
+      comment: 'Move the shared declaration down, or let an entry point pass it in.',
       severity: 'error',
-      from: { path: `^src/${lower}/` },
-      to: { path: `^src/(${upper})/` },
+      from: { path: `^src/${layer}/` },
+      to: { path: '^src/', pathNot: `^src/(${LAYERS.slice(0, at + 1).join('|')})/` },
     })),
     {
       name: 'no-orphans',

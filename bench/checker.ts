@@ -4,8 +4,8 @@
  * shapes are also checked with a model that has only `init` and `step`, which measures the general
  * search.
  */
-import { models, parseHistory, verify } from '../src/checker/index.js';
-import type { Model } from '../src/checker/model.js';
+import { models, parseHistory, verify } from '../src/tools/checker/index.js';
+import type { Model } from '../src/tools/checker/model.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { type HistoryShape, linearizableHistory } from './histories.js';
 

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createMachine } from 'xstate';
-import { startDurable } from '../src/durable/index.js';
-import { startStore } from '../src/kv/index.js';
+import { startDurable } from '../src/entry/durable.js';
+import { startStore } from '../src/services/kv/index.js';
 import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
 import { durationOption } from './framework/options.js';
 import { workerHeapBytes } from './peers/worker-heaps.js';

@@ -9,9 +9,9 @@
  * If a flag such as `--loss` changes the setup, each experiment runs with and without the change.
  */
 import { join } from 'node:path';
-import { stream } from '../src/random/prng.js';
-import { ELECTION_MS } from '../src/replicas/options.js';
-import { usage } from '../src/support/errors.js';
+import { stream } from '../src/runtime/random/prng.js';
+import { usage } from '../src/runtime/support/errors.js';
+import { ELECTION_MS } from '../src/store/replicas/options.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import {

@@ -6,9 +6,9 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SENDS_SIGNALS } from '../src/platform/system.js';
-import { stream } from '../src/random/prng.js';
-import { ConclaveError, usage } from '../src/support/errors.js';
+import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
+import { stream } from '../src/runtime/random/prng.js';
+import { ConclaveError, usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import { durationOption, TIMEOUT_OPTIONS } from './framework/options.js';

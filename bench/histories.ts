@@ -3,8 +3,9 @@
  * Each client runs one operation at a time. An operation takes effect at a random instant between
  * its call and return, and gets the result that a correct store would give.
  */
-import type { Operation, OperationResult } from '../src/checker/operation.js';
-import { type Prng, type Seed, stream } from '../src/random/prng.js';
+
+import { type Prng, type Seed, stream } from '../src/runtime/random/prng.js';
+import type { Operation, OperationResult } from '../src/tools/checker/operation.js';
 
 export interface HistoryShape {
   readonly seed: Seed;

@@ -5,7 +5,7 @@
  * thread.
  */
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
-import { ActorSystem } from '../src/system/actor-system.js';
+import { ActorSystem } from '../src/runtime/system/actor-system.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { summarise } from './framework/statistics.js';
 import type { ToBarePeer } from './peers/bare-peer.js';

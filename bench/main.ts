@@ -4,9 +4,9 @@
  */
 import { accessSync, constants, existsSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { hanging } from '../src/cli/hanging.js';
-import type { ProgressStep } from '../src/cli/progress.js';
-import { ConclaveError, messageOf, usage } from '../src/support/errors.js';
+import { ConclaveError, messageOf, usage } from '../src/runtime/support/errors.js';
+import { hanging } from '../src/tools/cli/hanging.js';
+import type { ProgressStep } from '../src/tools/cli/progress.js';
 import type { Benchmark } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import { comparisonText, readResults } from './framework/compare.js';

@@ -7,8 +7,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { HAS_PROC } from '../src/platform/system.js';
-import { usage } from '../src/support/errors.js';
+import { HAS_PROC } from '../src/runtime/platform/system.js';
+import { usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { makeCorpus, repeated } from './mapreduce-corpus.js';
 import { measureProcess } from './process-tree.js';

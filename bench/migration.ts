@@ -7,16 +7,16 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { DEFAULT_MOVER } from '../actors/mover/mover.js';
 import { decodeChanged, encodeChange } from '../actors/shards/controller-commands.js';
-import { DEFAULT_MOVER } from '../actors/shards/mover.js';
-import { type ShardedOptions, ShardedSystem } from '../src/shards/sharded-system.js';
+import { type ShardedOptions, ShardedSystem } from '../src/store/topology/sharded-system.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { ShardLoad } from './peers/shard-load.js';
 
 const MB = 1024 * 1024;
 const SHARDS = 16;
 const GROUPS = [1, 2, 4] as const;
-const CONTENT = { name: 'kv', module: new URL('../src/kv/kv-group.js', import.meta.url) };
+const CONTENT = { name: 'kv', module: new URL('../src/services/kv/kv-group.js', import.meta.url) };
 
 async function withStore<T>(
   options: Partial<ShardedOptions>,

@@ -12,7 +12,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ReplicaInput } from '../actors/pipeline/replica-actor.js';
-import { ActorSystem } from '../src/system/actor-system.js';
+import { ActorSystem } from '../src/runtime/system/actor-system.js';
 import { BarePipeline } from './baselines/bare-pipeline.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { summarise } from './framework/statistics.js';

@@ -11,9 +11,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeGet, encodePut } from '../actors/kv/commands.js';
-import type { Replicas } from '../src/replicas/replicas.js';
-import { groupClient, startGroup } from '../src/rsm/replica-group.js';
-import type { RsmEndpoint } from '../src/rsm/rsm-endpoint.js';
+import type { RsmEndpoint } from '../src/store/clients/rsm-endpoint.js';
+import type { Replicas } from '../src/store/replicas/replicas.js';
+import { groupClient, startGroup } from '../src/store/topology/replica-group.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { GARBAGE, SYNC, TIMES, type TimedInput, TURN } from './peers/timed-replica.js';
 

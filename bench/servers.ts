@@ -10,7 +10,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MessageChannel, Worker } from 'node:worker_threads';
-import { ActorSystem } from '../src/system/actor-system.js';
+import { ActorSystem } from '../src/runtime/system/actor-system.js';
 import type { Benchmark, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { summarise } from './framework/statistics.js';
 import type { LoadSpec } from './peers/mailbox-load.js';

@@ -5,7 +5,7 @@
  *
  *     conclave bench spawn --option actors=16
  */
-import { ActorSystem } from '../src/system/actor-system.js';
+import { ActorSystem } from '../src/runtime/system/actor-system.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 
 const PEER = {

@@ -5,7 +5,7 @@
  * The detail rows add pipelined loads, two Node.js servers without a disk, and the layers below the
  * server (`throughput-layers.ts`).
  */
-import { usage } from '../src/support/errors.js';
+import { usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import {

@@ -1,6 +1,6 @@
 /**
  * Builds the bundles: one for a server's main thread, one for each built-in actor that has its own
- * thread, and one for the live visualizer. `src/platform/bundle.ts` explains when they are used.
+ * thread, and one for the live visualizer. `bundle.ts` explains when they are used.
  * `npm run build` runs this script after the compiler.
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
@@ -15,14 +15,14 @@ const SHAPE = { platform: 'node', format: 'cjs', target: 'node20' };
 
 /** Modules that export an actor and never load user code. */
 const ACTORS = [
-  'durable/durable-group',
-  'durable/durable-replica',
-  'kv/kv-group',
-  'kv/kv-replica',
-  'raft/plain-node',
-  'redis/port-thread',
-  'redis/redis-group',
-  'shards/controller-replica',
+  'services/durable/durable-group',
+  'services/durable/durable-replica',
+  'services/kv/kv-group',
+  'services/kv/kv-replica',
+  'services/raft/plain-node',
+  'services/redis/port-thread',
+  'services/redis/redis-group',
+  'store/replicas/thread/controller-replica',
 ];
 
 /** Matches `import.meta.url`, except inside a string such as an error message. */
@@ -82,8 +82,8 @@ async function make(name, contents, plugins = []) {
 
 const actors = ACTORS.map((module) => {
   const entry = `
-    import runThread from './host/worker-entry.js';
-    import { UserModule } from './support/user-module.js';
+    import runThread from './runtime/host/worker-entry.js';
+    import { UserModule } from './runtime/support/user-module.js';
     import * as actors from './${module}.js';
     export default (boot) => runThread(boot, async () => UserModule.of(actors));
   `;
@@ -94,8 +94,8 @@ rmSync(OUT, { recursive: true, force: true });
 mkdirSync(OUT, { recursive: true });
 await Promise.all([
   ...actors,
-  make('serve', "export * from './cli/run.js';", [
+  make('serve', "export * from './tools/cli/run.js';", [
     externalLazyImports(/(serve-run|mapreduce-task)\.js$/),
   ]),
-  make('live', "import './live/live-entry.cjs';"),
+  make('live', "import './tools/live/live-entry.cjs';"),
 ]);

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { preparedModule } from '../dist/src/redis/lua/module.js';
+import { preparedModule } from '../dist/src/services/redis/lua/module.js';
 
 const OUT = new URL('../dist/lua/', import.meta.url);
 const PACKAGE = 'wasmoon-lua5.1';

@@ -9,17 +9,17 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { CHARTS } from '../dist/machines/charts.js';
-import { chartModel } from '../dist/src/charts/extract.js';
-import { layoutChart } from '../dist/src/charts/layout.js';
-import { overviewOf } from '../dist/src/charts/overview.js';
-import { layoutOverview } from '../dist/src/charts/overview-layout.js';
-import { overviewSvg } from '../dist/src/charts/overview-svg.js';
-import { toSvg } from '../dist/src/charts/svg.js';
-import { escapeXml } from '../dist/src/charts/xml.js';
-import { layoutOptionsOf } from '../dist/src/viz/page/badge-layout.js';
+import { chartModel } from '../dist/src/runtime/chart-model/extract.js';
+import { layoutChart } from '../dist/src/tools/charts/layout.js';
+import { overviewOf } from '../dist/src/tools/charts/overview.js';
+import { layoutOverview } from '../dist/src/tools/charts/overview-layout.js';
+import { overviewSvg } from '../dist/src/tools/charts/overview-svg.js';
+import { toSvg } from '../dist/src/tools/charts/svg.js';
+import { escapeXml } from '../dist/src/tools/charts/xml.js';
+import { layoutOptionsOf } from '../dist/src/tools/viz/page/badge-layout.js';
 
 const ROOT = new URL('../', import.meta.url);
-const PAGE = new URL('src/viz/page/', ROOT);
+const PAGE = new URL('src/tools/viz/page/', ROOT);
 const OUT = new URL('dist/playground/', ROOT);
 /** A cache of the chart drawings. The package does not include it. */
 const DRAWINGS = new URL('dist/drawings/', ROOT);
@@ -28,7 +28,7 @@ const ELK = createRequire(import.meta.url).resolve('elkjs/lib/elk.bundled.js');
 /** These charts also get a prebuilt narrow overview, because the opening screen offers them. */
 const MAIN_CHARTS = ['raft', 'task', 'shard'];
 
-/** Makes `src/charts` use the compressed copy of ELK that the HTML file contains. */
+/** Makes `src/tools/charts` use the compressed copy of ELK that the HTML file contains. */
 const compressedElk = {
   name: 'compressed-elk',
   setup({ onResolve }) {
@@ -73,13 +73,17 @@ async function bundle() {
 /** Layout takes half of this script's time, so the drawings are cached by a hash of their code. */
 async function charts() {
   const hash = createHash('sha256');
-  for (const folder of ['dist/machines/', 'dist/src/charts/']) {
+  for (const folder of [
+    'dist/machines/',
+    'dist/src/runtime/chart-model/',
+    'dist/src/tools/charts/',
+  ]) {
     const names = readdirSync(new URL(folder, ROOT), { recursive: true });
     for (const name of names.filter((it) => it.endsWith('.js')).sort()) {
       hash.update(readFileSync(new URL(folder + name, ROOT)));
     }
   }
-  hash.update(readFileSync(new URL('dist/src/viz/page/badge-layout.js', ROOT)));
+  hash.update(readFileSync(new URL('dist/src/tools/viz/page/badge-layout.js', ROOT)));
   hash.update(`${MAIN_CHARTS}${drawCharts}`);
   const drawn = new URL(`${hash.digest('hex')}.html`, DRAWINGS);
   if (existsSync(drawn)) return readFileSync(drawn, 'utf8');

@@ -4,13 +4,18 @@
  *
  * TypeScript and bundlers read this file. Node.js loads the equivalent `entry/lazy.ts`.
  */
-export { recover } from './backup/recover.js';
-export { restore, verifyBackup } from './backup/restore.js';
-export { startDurable } from './durable/index.js';
+
 export * from './entry/common.js';
-export { startKvServer, startReplicated, startStore } from './kv/index.js';
-export { mapReduce } from './mapreduce/job/job.js';
-export { startServer } from './redis/index.js';
-export { simulate } from './sim/simulate.js';
-export type { LogRecord } from './telemetry/log.js';
-export { startTelemetry, type Telemetry, type TelemetryOptions } from './telemetry/telemetry.js';
+export { startDurable } from './entry/durable.js';
+export { startKvServer, startReplicated, startStore } from './services/kv/index.js';
+export { mapReduce } from './services/mapreduce/job/job.js';
+export { recover } from './services/recovery/recover.js';
+export { startServer } from './services/redis/index.js';
+export { restore, verifyBackup } from './store/backup/restore.js';
+export type { LogRecord } from './store/telemetry/log.js';
+export {
+  startTelemetry,
+  type Telemetry,
+  type TelemetryOptions,
+} from './store/telemetry/telemetry.js';
+export { simulate } from './tools/sim/simulate.js';

@@ -1,14 +1,18 @@
 import { test } from 'tap';
-import { bundleOfActors } from '../src/platform/bundle.js';
+import { bundleOfActors } from '../src/runtime/platform/bundle.js';
 
 const source = (place: string): string => new URL(`../src/${place}`, import.meta.url).href;
 
 test('bundle: threads that load something of a user see the classes of the package', (t) => {
-  const own = source('redis/redis-group.js');
+  const own = source('services/redis/redis-group.js');
   const user = new URL('./fixtures/echo-actor.js', import.meta.url).href;
   t.equal(bundleOfActors([user]), undefined);
   t.equal(bundleOfActors([own, user]), undefined);
-  t.equal(bundleOfActors([source('rsm/user-replica.js')]), undefined, 'it imports a user module');
-  t.match(bundleOfActors([own, own]), /bundles\/redis-redis-group\.cjs$/);
+  t.equal(
+    bundleOfActors([source('services/replicated/user-replica.js')]),
+    undefined,
+    'it imports a user module',
+  );
+  t.match(bundleOfActors([own, own]), /bundles\/services-redis-redis-group\.cjs$/);
   t.end();
 });

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'tap';
-import { cgroupMemoryLimit } from '../src/platform/cgroup.js';
+import { cgroupMemoryLimit } from '../src/runtime/platform/cgroup.js';
 
 const V2 = 'sys/fs/cgroup';
 const V1 = 'sys/fs/cgroup/memory';

@@ -4,9 +4,9 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import * as zlib from 'node:zlib';
 import { test } from 'tap';
-import { type Compression, detectCompression } from '../src/text/compression.js';
-import { decodeText } from '../src/text/text-encoding.js';
-import { ZstdFrameSplitter } from '../src/text/zstd-frames.js';
+import { type Compression, detectCompression } from '../src/runtime/text/compression.js';
+import { decodeText } from '../src/runtime/text/text-encoding.js';
+import { ZstdFrameSplitter } from '../src/runtime/text/zstd-frames.js';
 
 const { gzipSync } = zlib;
 /** Node.js has zstd from 22.15. */

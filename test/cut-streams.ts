@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Test } from 'tap';
-import { stream } from '../src/random/prng.js';
+import { stream } from '../src/runtime/random/prng.js';
 import { inPieces } from './pieces.js';
 
 const HOST = '127.0.0.1';

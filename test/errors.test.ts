@@ -1,5 +1,10 @@
 import { test } from 'tap';
-import { ConclaveError, ERROR_CODES, type ErrorCode, messageOf } from '../src/support/errors.js';
+import {
+  ConclaveError,
+  ERROR_CODES,
+  type ErrorCode,
+  messageOf,
+} from '../src/runtime/support/errors.js';
 
 test('errors: every failure carries a stable code and its cause', async (t) => {
   for (const code of Object.keys(ERROR_CODES) as ErrorCode[]) {

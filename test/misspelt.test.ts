@@ -7,7 +7,7 @@ import {
   startServer,
   startStore,
 } from '../src/index.js';
-import { refuseMisspelt } from '../src/support/misspelt.js';
+import { refuseMisspelt } from '../src/runtime/support/misspelt.js';
 
 test('options: a slip is refused with the name that was meant, before anything starts', async (t) => {
   const replicated = { stateMachine: './none.js' };

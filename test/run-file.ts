@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { SENDS_SIGNALS } from '../src/platform/system.js';
+import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
 import { type FileReport, readReport } from './tap-report.js';
 
 /** For tap's last words, and for what is to be closed. */

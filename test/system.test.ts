@@ -15,7 +15,7 @@ function sourcesWith(pattern: RegExp): string[] {
 }
 
 test('systems: one file knows them by their names', async (t) => {
-  t.same(sourcesWith(/'(win32|darwin|linux)'/), ['src/platform/system.ts']);
+  t.same(sourcesWith(/'(win32|darwin|linux)'/), ['src/runtime/platform/system.ts']);
 });
 
 test('systems: what is renamed or removed may be held by a scanner', async (t) => {

@@ -6,7 +6,7 @@
  * gets the signal that makes tap list the open handles and exit.
  */
 import { isMainThread } from 'node:worker_threads';
-import { SENDS_SIGNALS } from '../src/platform/system.js';
+import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
 
 const IDLE_MS = Number(process.env['CONCLAVE_TEST_IDLE_MS'] ?? 60_000);
 

@@ -2,7 +2,7 @@
 import * as zlib from 'node:zlib';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { decodeText, requireEncoding } from '../src/text/text-encoding.js';
+import { decodeText, requireEncoding } from '../src/runtime/text/text-encoding.js';
 
 const { gzipSync } = zlib;
 /** Versions of Node.js before 22.15 have no zstd. */

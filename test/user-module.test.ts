@@ -4,10 +4,10 @@ import { pathToFileURL } from 'node:url';
 import { transformSync } from 'esbuild';
 import { type Test, test } from 'tap';
 import typescript from 'typescript';
-import { loadApp } from '../src/mapreduce/app-loader.js';
-import { loadService } from '../src/raft/service.js';
-import { loadStateMachine } from '../src/rsm/plain-machine.js';
-import { moduleUrl, UserModule } from '../src/support/user-module.js';
+import { moduleUrl, UserModule } from '../src/runtime/support/user-module.js';
+import { loadApp } from '../src/services/mapreduce/app-loader.js';
+import { loadService } from '../src/services/raft/service.js';
+import { loadStateMachine } from '../src/services/replicated/plain-machine.js';
 
 const { ModuleKind, ScriptTarget } = typescript;
 const tsc = (source: string, target = ScriptTarget.ES2022): string => {

@@ -1,7 +1,7 @@
 /** `--compare`: reads earlier results and reports the changes that exceed the noise. */
 import { readFileSync } from 'node:fs';
-import { hanging } from '../../src/cli/hanging.js';
-import { ConclaveError, messageOf } from '../../src/support/errors.js';
+import { ConclaveError, messageOf } from '../../src/runtime/support/errors.js';
+import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from './document.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
 import { counted, differs, formatNumber } from './statistics.js';

@@ -1,5 +1,5 @@
 /** Turns flags such as `--loss 5%` into option values, and validates all options. */
-import { usage } from '../../src/support/errors.js';
+import { usage } from '../../src/runtime/support/errors.js';
 import type { Benchmark, BenchmarkOption, Flag } from './benchmark.js';
 
 /** The flags that the user gave, with their unparsed arguments. */

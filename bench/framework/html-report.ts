@@ -1,5 +1,5 @@
 /** Renders the results as one HTML file without scripts: charts first, then collapsed tables. */
-import { escapeXml } from '../../src/charts/xml.js';
+import { escapeXml } from '../../src/tools/charts/xml.js';
 import type { BenchmarkDocument } from './document.js';
 import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedPlot } from './runner.js';

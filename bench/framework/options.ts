@@ -1,5 +1,5 @@
 /** The options that several benchmarks share. */
-import { type LinkSettings, PLAIN_LINK } from '../../src/router/link-settings.js';
+import { type LinkSettings, PLAIN_LINK } from '../../src/runtime/router/link-settings.js';
 import type { BenchmarkOption, RunContext } from './benchmark.js';
 
 export const LOSS_OPTION: BenchmarkOption = {

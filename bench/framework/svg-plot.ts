@@ -2,7 +2,7 @@
  * Renders a line plot as SVG, for the HTML report and the documentation. The common plotting
  * libraries need a canvas or a DOM, and would add megabytes to the package.
  */
-import { escapeXml } from '../../src/charts/xml.js';
+import { escapeXml } from '../../src/tools/charts/xml.js';
 import type { ReportedPlot } from './runner.js';
 import { formatNumber } from './statistics.js';
 

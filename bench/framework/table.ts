@@ -1,5 +1,5 @@
 /** Arranges the rows of a report as tables of cases and statistics, and renders them as text. */
-import { hanging } from '../../src/cli/hanging.js';
+import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
 import { formatNumber } from './statistics.js';
 

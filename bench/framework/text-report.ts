@@ -1,5 +1,5 @@
 /** Renders a report for a terminal. */
-import { hanging } from '../../src/cli/hanging.js';
+import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkReport, ReportedComparison, ReportedRow } from './runner.js';
 import { counted, formatNumber, type Summary } from './statistics.js';
 import { plainTable, renderTable, type Table, tablesOf } from './table.js';

@@ -1,7 +1,7 @@
 /** The load generator: closed-loop clients, or requests that arrive at a fixed rate. */
 import { createHistogram } from 'node:perf_hooks';
-import { type Prng, stream } from '../../src/random/prng.js';
-import { ConclaveError } from '../../src/support/errors.js';
+import { type Prng, stream } from '../../src/runtime/random/prng.js';
+import { ConclaveError } from '../../src/runtime/support/errors.js';
 import { supports } from '../framework/statistics.js';
 import type { Connection } from './connection.js';
 

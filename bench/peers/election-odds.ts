@@ -9,7 +9,7 @@
  * measured latencies and rounds timeouts up to the timer resolution.
  */
 import { setImmediate } from 'node:timers/promises';
-import type { Prng } from '../../src/random/prng.js';
+import type { Prng } from '../../src/runtime/random/prng.js';
 
 export interface Electorate {
   /** The election timeout range, in milliseconds. */

@@ -8,10 +8,14 @@
  * `kills`, the thread is killed and later restarted from disk.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type NodeStateEvent, RaftCluster, type RaftClusterEvent } from '../../src/raft/index.js';
-import { type Prng, stream } from '../../src/random/prng.js';
-import { raftOptions } from '../../src/replicas/options.js';
-import { codeOf } from '../../src/support/errors.js';
+import { type Prng, stream } from '../../src/runtime/random/prng.js';
+import { codeOf } from '../../src/runtime/support/errors.js';
+import {
+  type NodeStateEvent,
+  RaftCluster,
+  type RaftClusterEvent,
+} from '../../src/services/raft/index.js';
+import { raftOptions } from '../../src/store/replicas/options.js';
 import { type LinkFaults, linkSettings } from '../framework/options.js';
 
 export interface ElectionSetup {

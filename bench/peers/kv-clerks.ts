@@ -8,7 +8,7 @@ import {
   type StoreClerkOptions,
   type StoreOptions,
   startStore,
-} from '../../src/kv/index.js';
+} from '../../src/services/kv/index.js';
 import type { Setup } from './measure-loads.js';
 
 /** The number of keys, which are used round-robin. */

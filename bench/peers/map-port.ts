@@ -6,9 +6,13 @@
  */
 import { createServer } from 'node:net';
 import { stringOf } from '../../actors/codec/byte-strings.js';
-import { ReplyWriter } from '../../src/redis/protocol/reply-writer.js';
-import { type Arguments, Refusal, RequestParser } from '../../src/redis/protocol/request-parser.js';
-import type { Reply } from '../../src/redis/store/reply.js';
+import { ReplyWriter } from '../../src/services/redis/protocol/reply-writer.js';
+import {
+  type Arguments,
+  Refusal,
+  RequestParser,
+} from '../../src/services/redis/protocol/request-parser.js';
+import type { Reply } from '../../src/services/redis/store/reply.js';
 
 const values = new Map<string, Uint8Array>();
 const writer = new ReplyWriter();

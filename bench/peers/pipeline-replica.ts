@@ -1,7 +1,7 @@
 /** The replica of `bench pipeline` on worker threads, with a map as its state machine. */
 import { LogCache } from '../../actors/log-cache.js';
 import { replicaActor } from '../../actors/pipeline/replica-actor.js';
-import type { ActorBinding } from '../../src/host/binding.js';
+import type { ActorBinding } from '../../src/runtime/host/binding.js';
 import { PipelineMap } from './pipeline-map.js';
 
 export const replica: ActorBinding = {

@@ -16,7 +16,7 @@ import {
 } from '../../actors/raft/raft-actor.js';
 import { entriesIn } from '../../actors/raft/records.js';
 import { raftMachine } from '../../machines/raft/machine.js';
-import type { ActorBinding } from '../../src/host/binding.js';
+import type { ActorBinding } from '../../src/runtime/host/binding.js';
 import { PipelineMap } from './pipeline-map.js';
 
 interface ReplicaPorts extends RaftPorts {

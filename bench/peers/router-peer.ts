@@ -1,6 +1,6 @@
 /** A peer for `bench mailbox` on the router. Each message has its own envelope and handler call. */
 import type { Envelope } from '../../actors/ports.js';
-import type { EndpointBinding } from '../../src/host/binding.js';
+import type { EndpointBinding } from '../../src/runtime/host/binding.js';
 import { type LoadSpec, MailboxLoad } from './mailbox-load.js';
 
 /** The name of the endpoint that starts a load and is notified when it ends. */

@@ -1,7 +1,7 @@
 /** A closed loop of writes on chosen shards, with throughput and stall measurements. */
 import { encodePut } from '../../actors/kv/commands.js';
 import type { Shard } from '../../machines/shards/configuration.js';
-import type { ShardEndpoint } from '../../src/shards/shard-endpoint.js';
+import type { ShardEndpoint } from '../../src/store/clients/shard-endpoint.js';
 
 const FILL_BYTES = 4096;
 const FILL_OUTSTANDING = 128;

@@ -6,23 +6,23 @@ import { crc32 } from 'node:zlib';
 import type { Call } from '../../actors/client/host.js';
 import { encodePut } from '../../actors/kv/commands.js';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
+import { DEFAULT_MOVER } from '../../actors/mover/mover.js';
 import type { Input } from '../../actors/ports.js';
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import { rsmActor } from '../../actors/rsm/rsm-actor.js';
 import { decodeChanged, encodeChange } from '../../actors/shards/controller-commands.js';
-import { DEFAULT_MOVER } from '../../actors/shards/mover.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
 import { DEFAULT_OPTIONS } from '../../machines/raft/state.js';
 import type { GroupId, Shard } from '../../machines/shards/configuration.js';
-import { type Endpoint, Simulation } from '../../src/sim/index.js';
-import type { WorkCosts } from '../../src/sim/processor.js';
-import { CLIENT_PAUSES } from '../../src/sim/scenarios/kv/clients.js';
-import { partsOf } from '../../src/sim/scenarios/shards/bugs.js';
-import { ShardsChecker } from '../../src/sim/scenarios/shards/checker.js';
-import { SimShardedClient, shardOf } from '../../src/sim/scenarios/shards/client.js';
-import { controllerClient } from '../../src/sim/scenarios/shards/operator.js';
-import { replicaPorts } from '../../src/sim/scenarios/shards/replica.js';
-import { simTimers } from '../../src/sim/scenarios/sim-client.js';
+import { type Endpoint, Simulation } from '../../src/tools/sim/index.js';
+import type { WorkCosts } from '../../src/tools/sim/processor.js';
+import { CLIENT_PAUSES } from '../../src/tools/sim/scenarios/kv/clients.js';
+import { partsOf } from '../../src/tools/sim/scenarios/shards/bugs.js';
+import { ShardsChecker } from '../../src/tools/sim/scenarios/shards/checker.js';
+import { SimShardedClient, shardOf } from '../../src/tools/sim/scenarios/shards/client.js';
+import { controllerClient } from '../../src/tools/sim/scenarios/shards/operator.js';
+import { replicaPorts } from '../../src/tools/sim/scenarios/shards/replica.js';
+import { simTimers } from '../../src/tools/sim/scenarios/sim-client.js';
 
 /** The simulated costs of a machine. */
 export interface MachineCosts extends WorkCosts {

@@ -5,7 +5,7 @@
 import { connect, createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer, connect as tlsConnect } from 'node:tls';
 import { parentPort } from 'node:worker_threads';
-import { FrameReader, LENGTH_BYTES } from '../../src/gateway/frames.js';
+import { FrameReader, LENGTH_BYTES } from '../../src/runtime/gateway/frames.js';
 import { type LoadSpec, MailboxLoad } from './mailbox-load.js';
 
 export interface SocketPeerSetUp {

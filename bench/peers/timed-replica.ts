@@ -5,9 +5,9 @@
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { PerformanceObserver } from 'node:perf_hooks';
-import type { ActorBinding } from '../../src/host/binding.js';
-import { ThreadHost } from '../../src/host/thread-host.js';
-import { actor as replica } from '../../src/kv/kv-replica.js';
+import type { ActorBinding } from '../../src/runtime/host/binding.js';
+import { ThreadHost } from '../../src/runtime/host/thread-host.js';
+import { actor as replica } from '../../src/services/kv/kv-replica.js';
 
 /** Indices into `timesMs`. Each holds the longest duration in ms since it was reset to 0. */
 export const TURN = 0;

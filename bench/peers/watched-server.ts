@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { WebSocket } from 'ws';
-import { LIVE_PATH, type ToPage } from '../../src/viz/live/protocol.js';
+import { LIVE_PATH, type ToPage } from '../../src/tools/viz/live/protocol.js';
 
 const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 

@@ -1,7 +1,7 @@
 /** Measures the live memory of this process's worker threads, through the inspector protocol. */
 import { once } from 'node:events';
 import { Session } from 'node:inspector';
-import { nextTurn } from '../../src/support/timers.js';
+import { nextTurn } from '../../src/runtime/support/timers.js';
 
 /** The second collection waits for the first one to release its buffers. */
 const MEASURE = `{

@@ -2,7 +2,7 @@
  * Renders saved results as the Markdown and the charts of the documentation. A document marks each
  * generated passage with `<!-- results: NAME -->` and `<!-- end -->`.
  */
-import { hanging } from '../../src/cli/hanging.js';
+import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from '../framework/document.js';
 import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';

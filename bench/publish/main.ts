@@ -12,7 +12,7 @@ import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { messageOf } from '../../src/support/errors.js';
+import { messageOf } from '../../src/runtime/support/errors.js';
 import { describeCommit, measureLoad } from '../framework/machine.js';
 import type { StepResult } from './documents.js';
 import { CHARTS_FOLDER, generatedFiles, loadResults, ROOT, saveResults } from './files.js';

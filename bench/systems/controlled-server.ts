@@ -3,7 +3,7 @@
  * lacks: faults on the links between replicas, and killing the leader's thread. The argument is a
  * `ControlledSetup` as JSON. The parent sends `kill` or `restart`, and gets the same word back.
  */
-import { type RedisServerOptions, startServer } from '../../src/redis/index.js';
+import { type RedisServerOptions, startServer } from '../../src/services/redis/index.js';
 import { type LinkFaults, linkSettings } from '../framework/options.js';
 
 export interface ControlledSetup {

@@ -6,7 +6,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConclaveError, messageOf } from '../../src/support/errors.js';
+import { ConclaveError, messageOf } from '../../src/runtime/support/errors.js';
 
 const READY_MS = 60_000;
 const RETRY_MS = 25;

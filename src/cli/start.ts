@@ -3,7 +3,7 @@
  * demo if there is none. Options without a command (`npm start -- --json`) go to the demo, except
  * for `--help` and `--version`.
  */
-import { enter } from './enter.js';
+import { enter } from '../tools/cli/enter.js';
 
 const OWN_WORDS = ['-h', '--help', '-v', '--version'];
 

@@ -1,38 +1,31 @@
 /** The classes, constants and types that `src/index.ts` and `lazy.ts` both export. */
-export type { BackupInfo } from '../backup/backup-file.js';
-export type { RecoverOptions, RecoveryResult } from '../backup/recover.js';
-export type { RestoreOptions, VerifyOptions } from '../backup/restore.js';
-export type { BackupDestination } from '../backup/save-backup.js';
-export type { RecoveryReport } from '../backup/stopped-store.js';
-export {
-  type CheckOptions,
-  type CheckResult,
-  checkLinearizable,
-  HistoryError,
-  type Model,
-  models,
-  type Operation,
-  type OperationResult,
-} from '../checker/public.js';
-export type { Durable, DurableOptions, DurableRef } from '../durable/index.js';
-export type { GatewayStats } from '../gateway/gateway.js';
-export type { ResourceLimits } from '../host/actor-thread-pool.js';
+
+export type { GatewayStats } from '../runtime/gateway/gateway.js';
+export type { ResourceLimits } from '../runtime/host/actor-thread-pool.js';
 export type {
   ActorBinding,
   EndpointBinding,
   EndpointContext,
   PortContext,
-} from '../host/binding.js';
-export { Endpoint, type EndpointOptions, type EndpointRequest } from '../host/endpoint.js';
-export type { EventListener } from '../host/event-hub.js';
-export type { SupervisionPolicy } from '../host/supervision.js';
+} from '../runtime/host/binding.js';
+export { Endpoint, type EndpointOptions, type EndpointRequest } from '../runtime/host/endpoint.js';
+export type { EventListener } from '../runtime/host/event-hub.js';
+export type { SupervisionPolicy } from '../runtime/host/supervision.js';
 export type {
   ActorSpec,
   ActorSystemOptions,
   ServerEvent,
   SystemEvent,
   ThreadOptions,
-} from '../host/system-options.js';
+} from '../runtime/host/system-options.js';
+export type { Delay, LinkSettings } from '../runtime/router/link-settings.js';
+export { Network, type NetworkTotals } from '../runtime/router/network.js';
+export { PRESETS, type PresetName } from '../runtime/router/presets.js';
+export { ConclaveError, ERROR_CODES, type ErrorCode } from '../runtime/support/errors.js';
+export { ActorSystem } from '../runtime/system/actor-system.js';
+export type { Servers } from '../runtime/system/servers.js';
+export { writeTrace } from '../runtime/system/trace-writer.js';
+export type { StateValue, TraceBody, TraceEvent } from '../runtime/trace/record.js';
 export type {
   Clerk,
   KvServer,
@@ -42,15 +35,14 @@ export type {
   ReplicatedOptions,
   StoreOptions,
   UserStateMachine,
-} from '../kv/index.js';
-export { type VisualizeOptions, type Visualizer, visualize } from '../live/visualize.js';
+} from '../services/kv/index.js';
 export type {
   JobControl,
   JobEvent,
   JobProgress,
   MapReduceOptions,
   MapReduceReport,
-} from '../mapreduce/options.js';
+} from '../services/mapreduce/options.js';
 export type {
   Applied,
   ApplyStream,
@@ -58,20 +50,29 @@ export type {
   Placed,
   RaftClusterEvent,
   RaftClusterOptions,
-} from '../raft/index.js';
-export { RaftCluster } from '../raft/raft-cluster.js';
+} from '../services/raft/index.js';
+export { RaftCluster } from '../services/raft/raft-cluster.js';
+export type { RecoverOptions, RecoveryResult } from '../services/recovery/recover.js';
+export type { RecoveryReport } from '../services/recovery/stopped-store.js';
 export type {
   CertificateExpiry,
   RedisServer,
   RedisServerOptions,
   RedisTlsOptions,
-} from '../redis/index.js';
-export type { Delay, LinkSettings } from '../router/link-settings.js';
-export { Network, type NetworkTotals } from '../router/network.js';
-export { PRESETS, type PresetName } from '../router/presets.js';
-export type { SimulateOptions, SimulationResult } from '../sim/index.js';
-export { ConclaveError, ERROR_CODES, type ErrorCode } from '../support/errors.js';
-export { ActorSystem } from '../system/actor-system.js';
-export type { Servers } from '../system/servers.js';
-export { writeTrace } from '../system/trace-writer.js';
-export type { StateValue, TraceBody, TraceEvent } from '../trace/record.js';
+} from '../services/redis/index.js';
+export type { BackupInfo } from '../store/backup/backup-file.js';
+export type { RestoreOptions, VerifyOptions } from '../store/backup/restore.js';
+export type { BackupDestination } from '../store/backup/save-backup.js';
+export {
+  type CheckOptions,
+  type CheckResult,
+  checkLinearizable,
+  HistoryError,
+  type Model,
+  models,
+  type Operation,
+  type OperationResult,
+} from '../tools/checker/public.js';
+export { type VisualizeOptions, type Visualizer, visualize } from '../tools/live/visualize.js';
+export type { SimulateOptions, SimulationResult } from '../tools/sim/index.js';
+export type { Durable, DurableOptions, DurableRef } from './durable.js';

@@ -22,49 +22,49 @@ function lazily<Options, Result>(load: () => Promise<(options: Options) => Promi
 }
 
 export const startStore: typeof Conclave.startStore = lazily(
-  async () => (await import('../kv/start-store.js')).startStore,
+  async () => (await import('../services/kv/start-store.js')).startStore,
 );
 
 export const startKvServer: typeof Conclave.startKvServer = lazily(
-  async () => (await import('../kv/start-kv-server.js')).startKvServer,
+  async () => (await import('../services/kv/start-kv-server.js')).startKvServer,
 );
 
 export const startReplicated: typeof Conclave.startReplicated = lazily(
-  async () => (await import('../kv/index.js')).startReplicated,
+  async () => (await import('../services/kv/index.js')).startReplicated,
 );
 
 export const startServer: typeof Conclave.startServer = lazily(
-  async () => (await import('../redis/index.js')).startServer,
+  async () => (await import('../services/redis/index.js')).startServer,
 );
 
 export const startTelemetry: typeof Conclave.startTelemetry = lazily(
-  async () => (await import('../telemetry/telemetry.js')).startTelemetry,
+  async () => (await import('../store/telemetry/telemetry.js')).startTelemetry,
 );
 
 export const restore: typeof Conclave.restore = lazily(
-  async () => (await import('../backup/restore.js')).restore,
+  async () => (await import('../store/backup/restore.js')).restore,
 );
 
 export const verifyBackup: typeof Conclave.verifyBackup = lazily(
-  async () => (await import('../backup/restore.js')).verifyBackup,
+  async () => (await import('../store/backup/restore.js')).verifyBackup,
 );
 
 export const recover: typeof Conclave.recover = lazily(
-  async () => (await import('../backup/recover.js')).recover,
+  async () => (await import('../services/recovery/recover.js')).recover,
 );
 
 export const mapReduce: typeof Conclave.mapReduce = lazily(
-  async () => (await import('../mapreduce/job/job.js')).mapReduce,
+  async () => (await import('../services/mapreduce/job/job.js')).mapReduce,
 );
 
 export const simulate: typeof Conclave.simulate = (options) => {
   const simulator: Pick<typeof Conclave, 'simulate'> = createRequire(import.meta.url)(
-    '../sim/simulate.js',
+    '../tools/sim/simulate.js',
   );
   return simulator.simulate(options);
 };
 
 /** The cast restores the type parameter, which `lazily` cannot pass on. */
 export const startDurable = lazily(
-  async () => (await import('../durable/index.js')).startDurable,
+  async () => (await import('./durable.js')).startDurable,
 ) as typeof Conclave.startDurable;

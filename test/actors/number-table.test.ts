@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { NumberTable } from '../../actors/number-table.js';
-import { stream } from '../../src/random/prng.js';
+import { stream } from '../../src/runtime/random/prng.js';
 
 test('number table: it holds what a map holds, whatever comes and goes', (t) => {
   const random = stream('1', 'number-table');

@@ -7,7 +7,7 @@ import type { MessageKind } from '../../actors/message-kinds.js';
 import type { Input, Rpc } from '../../actors/ports.js';
 import type { Assignment, JobSpec, ResultFile } from '../../machines/mapreduce/job-spec.js';
 import type { ClientNews, NextTask, NextTaskResult } from '../../machines/mapreduce/messages.js';
-import { Prng } from '../../src/random/prng.js';
+import { Prng } from '../../src/runtime/random/prng.js';
 import { damaged, mistyped } from './corruption.js';
 
 const SPEC: JobSpec = {

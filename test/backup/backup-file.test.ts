@@ -3,9 +3,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { test } from 'tap';
-import { BackupEncoder, BackupReader, verifyFile } from '../../src/backup/backup-file.js';
-import { restore, verifyBackup } from '../../src/backup/restore.js';
-import type { ConclaveError } from '../../src/support/errors.js';
+import type { ConclaveError } from '../../src/runtime/support/errors.js';
+import { BackupEncoder, BackupReader, verifyFile } from '../../src/store/backup/backup-file.js';
+import { restore, verifyBackup } from '../../src/store/backup/restore.js';
 
 const WATERMARKS = { unixMicros: 0, lagMicros: 0, versionFloor: 0 };
 const HEADER = { content: 'kv', isSharded: true, createdMs: 0, ...WATERMARKS };

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import { assign, createMachine, fromPromise, sendTo } from 'xstate';
-import { type Durable, instanceRef } from '../../src/durable/index.js';
+import { type Durable, instanceRef } from '../../src/entry/durable.js';
 import {
   type KvStore,
   type LogRecord,
@@ -16,7 +16,7 @@ import {
   startStore,
   startTelemetry,
 } from '../../src/index.js';
-import { CodeRecord } from '../../src/rsm/code-record.js';
+import { CodeRecord } from '../../src/services/replicated/code-record.js';
 import { ask, freePorts } from '../bootstrap/fleet.js';
 import { copyDirectory } from './directories.js';
 

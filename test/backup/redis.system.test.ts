@@ -9,15 +9,15 @@ import { t as file, type Test, test } from 'tap';
 import { decodeBackupQuery } from '../../actors/rsm/backup-protocol.js';
 import { Replicated } from '../../actors/rsm/replicated.js';
 import { Sessions } from '../../actors/rsm/sessions.js';
-import { BackupReader, verifyFile } from '../../src/backup/backup-file.js';
-import { type BackupSubject, backUp, subjectOf } from '../../src/backup/take-backup.js';
 import {
   type RedisServer,
   type RedisServerOptions,
   restore,
   startServer,
 } from '../../src/index.js';
-import { RedisMachine } from '../../src/redis/store/redis-machine.js';
+import { RedisMachine } from '../../src/services/redis/store/redis-machine.js';
+import { BackupReader, verifyFile } from '../../src/store/backup/backup-file.js';
+import { type BackupSubject, backUp, subjectOf } from '../../src/store/backup/take-backup.js';
 import { conclave } from '../cli/child.js';
 import { WireClient } from '../redis/wire-client.js';
 

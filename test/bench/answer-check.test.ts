@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream';
 import { test } from 'tap';
 import { checkAnswers } from '../../bench/peers/answer-check.js';
-import { Refusal, RequestParser } from '../../src/redis/protocol/request-parser.js';
+import { Refusal, RequestParser } from '../../src/services/redis/protocol/request-parser.js';
 import { FAULTS, faulty } from '../redis/differential/faulty-link.js';
 
 /** So much of Redis as is asked here. */

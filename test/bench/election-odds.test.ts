@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { expectedSplits } from '../../bench/election.js';
 import { type Electorate, electionOdds, oddsWithin } from '../../bench/peers/election-odds.js';
-import { stream } from '../../src/random/prng.js';
+import { stream } from '../../src/runtime/random/prng.js';
 
 /** Four of five live, all may win, and there is one latency, of a tenth of the range. */
 const PLAIN: Electorate = {

@@ -11,8 +11,8 @@ import {
   startServer,
   startStore,
 } from '../../src/index.js';
-import type { MeasuredServer } from '../../src/shards/peers.js';
-import { readStoreLayout } from '../../src/shards/sharded-layout.js';
+import type { MeasuredServer } from '../../src/store/topology/peers.js';
+import { readStoreLayout } from '../../src/store/topology/sharded-layout.js';
 import { commandsUnder, runCommand } from '../docs/procedures.js';
 import { WireClient } from '../redis/wire-client.js';
 import { ask, askOn, freePorts, ServerProcess, until } from './fleet.js';

@@ -1,13 +1,16 @@
 /** Bootstrap with wrong options. Each mistake must produce one line that says what to do. */
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { bootstrap, listenPlace } from '../../src/bootstrap/bootstrap.js';
-import { openBootstrapListener } from '../../src/bootstrap/bootstrap-listener.js';
-import type { Membership } from '../../src/bootstrap/cluster-file.js';
-import { introductionOf } from '../../src/bootstrap/introduction.js';
-import type { JoinOptions } from '../../src/bootstrap/join-check.js';
-import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
-import { SocketTransport } from '../../src/gateway/socket-transport.js';
+import {
+  makeAuthority,
+  makeServerCertificate,
+} from '../../src/runtime/gateway/make-certificates.js';
+import { SocketTransport } from '../../src/runtime/gateway/socket-transport.js';
+import { bootstrap, listenPlace } from '../../src/store/bootstrap/bootstrap.js';
+import { openBootstrapListener } from '../../src/store/bootstrap/bootstrap-listener.js';
+import type { Membership } from '../../src/store/bootstrap/cluster-file.js';
+import { introductionOf } from '../../src/store/bootstrap/introduction.js';
+import type { JoinOptions } from '../../src/store/bootstrap/join-check.js';
 import { freePorts } from './fleet.js';
 
 file.setTimeout(0);

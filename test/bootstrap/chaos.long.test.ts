@@ -10,7 +10,7 @@
  */
 import { resolve } from 'node:path';
 import { t as file, test } from 'tap';
-import { stream } from '../../src/random/prng.js';
+import { stream } from '../../src/runtime/random/prng.js';
 import { NO_OPENSSL } from '../gateway/certificates.js';
 import { enterOwnNetwork } from '../own-network.js';
 import { Cluster } from './chaos/cluster.js';

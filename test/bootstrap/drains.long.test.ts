@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { t as file, test } from 'tap';
-import { stream } from '../../src/random/prng.js';
-import type { ServerReport } from '../../src/shards/peers.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import type { ServerReport } from '../../src/store/topology/peers.js';
 import { WireClient } from '../redis/wire-client.js';
 import { ask, Fleet, until } from './fleet.js';
 import { Writers } from './writers.js';

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { conflictWith, type IdentityReport, reportIn } from '../../src/identity/rules.js';
+import { conflictWith, type IdentityReport, reportIn } from '../../src/store/identity/rules.js';
 
 const report = (cluster: string, name: string, rest: object = {}): IdentityReport =>
   reportIn({ cluster, name, place: `${name}:1`, support: 2, ...rest }, null);

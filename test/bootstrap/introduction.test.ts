@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { clusterOf } from '../../src/bootstrap/cluster-file.js';
+import { clusterOf } from '../../src/store/bootstrap/cluster-file.js';
 import {
   type Decision,
   decide,
@@ -7,7 +7,7 @@ import {
   introductionOf,
   type PeerReply,
   whyIncompatible,
-} from '../../src/bootstrap/introduction.js';
+} from '../../src/store/bootstrap/introduction.js';
 
 const LIST = ['a:1', 'b:1', 'c:1'];
 

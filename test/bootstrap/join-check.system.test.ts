@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { checkJoinOptions } from '../../src/bootstrap/join-check.js';
+import { checkJoinOptions } from '../../src/store/bootstrap/join-check.js';
 import { Authority, NO_OPENSSL } from '../gateway/certificates.js';
 
 test("an authority may be in OpenSSL's trusted form", { skip: NO_OPENSSL }, async (t) => {

@@ -5,8 +5,8 @@
 import { loadavg } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Test } from 'tap';
-import { checkLinearizable, models, type Operation } from '../../src/checker/public.js';
-import { stream } from '../../src/random/prng.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import { checkLinearizable, models, type Operation } from '../../src/tools/checker/public.js';
 import { count, drive, nanos } from '../redis/recorded-clients.js';
 import { WireClient } from '../redis/wire-client.js';
 import { ask, Fleet } from './fleet.js';

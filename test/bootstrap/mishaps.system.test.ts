@@ -1,8 +1,8 @@
 /** A sequence of operator actions and mistakes on the servers of one cluster. */
 import { rmSync } from 'node:fs';
 import { t as file, type Test, test } from 'tap';
-import { askPlace } from '../../src/gateway/questions.js';
-import { SocketTransport } from '../../src/gateway/socket-transport.js';
+import { askPlace } from '../../src/runtime/gateway/questions.js';
+import { SocketTransport } from '../../src/runtime/gateway/socket-transport.js';
 import { WireClient } from '../redis/wire-client.js';
 import { ask, Fleet, freePorts, until } from './fleet.js';
 import { Writers } from './writers.js';

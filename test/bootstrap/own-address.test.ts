@@ -1,6 +1,6 @@
 /** Which address a restarting member uses. The letters are hosts. */
 import { test } from 'tap';
-import { type AddressFlags, findOwnAddress } from '../../src/bootstrap/own-address.js';
+import { type AddressFlags, findOwnAddress } from '../../src/store/bootstrap/own-address.js';
 
 const at = (hosts: string): string[] => [...hosts].map((host) => `${host}:6370`);
 const STORED = { dataDir: 'data', cluster: 'ours', place: 'a:6370', peers: at('bc') };

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Test } from 'tap';
-import { stream } from '../../src/random/prng.js';
+import { stream } from '../../src/runtime/random/prng.js';
 import { WireClient } from '../redis/wire-client.js';
 import { ask, Fleet, freePorts, until } from './fleet.js';
 

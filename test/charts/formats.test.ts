@@ -14,7 +14,7 @@ import {
   toJson,
   toMermaid,
   toScxml,
-} from '../../src/charts/index.js';
+} from '../../src/tools/charts/index.js';
 
 const MODELS = CHARTS.map((chart) => chartModel(chart));
 

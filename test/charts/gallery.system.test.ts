@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { raftMachine } from '../../machines/raft/machine.js';
-import { chartModel, toGallery } from '../../src/charts/index.js';
+import { chartModel, toGallery } from '../../src/tools/charts/index.js';
 import { inChromium, openBrowser } from '../viz/chromium.js';
 import { MARKUP, odd } from './sample-machines.js';
 

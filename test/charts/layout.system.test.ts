@@ -3,7 +3,9 @@ import { test } from 'tap';
 import { type Element, xml2js } from 'xml-js';
 import { CHARTS } from '../../machines/charts.js';
 import { moverMachine } from '../../machines/shards/mover.js';
-import { boundsOf, encloses, inflated, passesThrough } from '../../src/charts/geometry.js';
+import { transitionLabel } from '../../src/runtime/chart-model/labels.js';
+import { targetsOf } from '../../src/runtime/chart-model/model.js';
+import { boundsOf, encloses, inflated, passesThrough } from '../../src/tools/charts/geometry.js';
 import {
   type ChartLayout,
   chartModel,
@@ -15,9 +17,7 @@ import {
   overviewSvg,
   statesOf,
   toSvg,
-} from '../../src/charts/index.js';
-import { transitionLabel } from '../../src/charts/labels.js';
-import { targetsOf } from '../../src/charts/model.js';
+} from '../../src/tools/charts/index.js';
 import { ring, SAMPLES } from './sample-machines.js';
 
 const DOCS = new URL('../../../docs/charts/', import.meta.url);

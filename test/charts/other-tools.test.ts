@@ -11,7 +11,7 @@ import {
   toDot,
   toMermaid,
   toScxml,
-} from '../../src/charts/index.js';
+} from '../../src/tools/charts/index.js';
 
 const chartOf = (machine: AnyStateMachine): ChartModel =>
   chartModel({ name: machine.id, machine, ignored: {} });

@@ -2,9 +2,9 @@ import { test } from 'tap';
 import { type AnyStateMachine, createMachine } from 'xstate';
 import { CHARTS } from '../../machines/charts.js';
 import { raftMachine } from '../../machines/raft/machine.js';
-import { chartModel } from '../../src/charts/extract.js';
-import { overviewOf } from '../../src/charts/overview.js';
-import { arrowsTaken } from '../../src/charts/taken.js';
+import { chartModel } from '../../src/runtime/chart-model/extract.js';
+import { overviewOf } from '../../src/tools/charts/overview.js';
+import { arrowsTaken } from '../../src/tools/charts/taken.js';
 import { order, player } from './sample-machines.js';
 
 const PHRASE_LENGTH_MAX = 32;

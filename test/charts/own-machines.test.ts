@@ -17,7 +17,7 @@ import {
   toJson,
   toMermaid,
   toScxml,
-} from '../../src/charts/index.js';
+} from '../../src/tools/charts/index.js';
 import { odd, order, player, SAMPLES } from './sample-machines.js';
 
 /** Returns the state after each step. A number advances the clock. */

@@ -2,10 +2,10 @@
 import { test } from 'tap';
 import type { AnyStateMachine } from 'xstate';
 import { raftMachine } from '../../machines/raft/machine.js';
-import { chartModel, overviewOf } from '../../src/charts/index.js';
-import { activePaths, isWithin } from '../../src/charts/paths.js';
-import { ChartCoverage, TRANSITIONS } from '../../src/sim/coverage.js';
-import { simulate } from '../../src/sim/index.js';
+import { activePaths, isWithin } from '../../src/runtime/chart-model/paths.js';
+import { chartModel, overviewOf } from '../../src/tools/charts/index.js';
+import { ChartCoverage, TRANSITIONS } from '../../src/tools/sim/coverage.js';
+import { simulate } from '../../src/tools/sim/index.js';
 
 const SEEDS_MAX = 200;
 /** The search for missing arrows needs a few seeds even if all drawn arrows are seen early. */

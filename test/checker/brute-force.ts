@@ -2,8 +2,8 @@
  * A reference linearizability checker that tries every order. It shares only the models with the
  * real checker, and handles a few operations on one key.
  */
-import type { Model } from '../../src/checker/model.js';
-import { type Operation, outcomeOf } from '../../src/checker/operation.js';
+import type { Model } from '../../src/tools/checker/model.js';
+import { type Operation, outcomeOf } from '../../src/tools/checker/operation.js';
 
 export function bruteForce<State>(model: Model<State>, history: readonly Operation[]): boolean {
   const claims = history

@@ -2,8 +2,13 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { test } from 'tap';
 import { linearizableHistory } from '../../bench/histories.js';
-import { verify } from '../../src/checker/index.js';
-import { checkLinearizable, type Model, models, type Operation } from '../../src/checker/public.js';
+import { verify } from '../../src/tools/checker/index.js';
+import {
+  checkLinearizable,
+  type Model,
+  models,
+  type Operation,
+} from '../../src/tools/checker/public.js';
 import { acquire, append, get, put, putIf, release, remove } from './operations.js';
 
 const verdict = (history: readonly Operation[], model: Model<never> | Model = models.kv as Model) =>
@@ -288,7 +293,7 @@ test('checker: an operation out of form, or of another model, is refused with it
 });
 
 test('checker: it bundles for a browser page, without anything of Node', async (t) => {
-  const entry = fileURLToPath(new URL('../../src/checker/public.js', import.meta.url));
+  const entry = fileURLToPath(new URL('../../src/tools/checker/public.js', import.meta.url));
   const { outputFiles, errors } = await build({
     entryPoints: [entry],
     ...{ bundle: true, platform: 'browser', format: 'esm', write: false, minify: true },

@@ -6,7 +6,7 @@ import {
   type Operation,
   parseHistory,
   withMissing,
-} from '../../src/checker/public.js';
+} from '../../src/tools/checker/public.js';
 import { append, get, put } from './operations.js';
 
 const kv = models.kv as Model;

@@ -1,5 +1,5 @@
 /** Shorthand constructors for the operations of a history. */
-import type { Operation, OperationResult } from '../../src/checker/public.js';
+import type { Operation, OperationResult } from '../../src/tools/checker/public.js';
 
 type Span = readonly [call: number, end: number | null];
 

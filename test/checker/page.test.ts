@@ -1,9 +1,9 @@
 import { runInNewContext } from 'node:vm';
 import { test } from 'tap';
-import { Budget } from '../../src/checker/budget.js';
-import { historyPage } from '../../src/checker/page/history-page.js';
-import { models, type Operation } from '../../src/checker/public.js';
-import { examine } from '../../src/checker/verify.js';
+import { Budget } from '../../src/tools/checker/budget.js';
+import { historyPage } from '../../src/tools/checker/page/history-page.js';
+import { models, type Operation } from '../../src/tools/checker/public.js';
+import { examine } from '../../src/tools/checker/verify.js';
 import { FakeDocument } from './fake-document.js';
 import { append, get, put } from './operations.js';
 

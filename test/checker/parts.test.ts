@@ -1,7 +1,7 @@
 import { test } from 'tap';
-import { ConfigurationTable } from '../../src/checker/configuration-table.js';
-import { overlapGroups } from '../../src/checker/overlap-groups.js';
-import { timelineOf } from '../../src/checker/timeline.js';
+import { ConfigurationTable } from '../../src/tools/checker/configuration-table.js';
+import { overlapGroups } from '../../src/tools/checker/overlap-groups.js';
+import { timelineOf } from '../../src/tools/checker/timeline.js';
 
 test('configurations: position, state and each word of the mask tell them apart', (t) => {
   const table = new ConfigurationTable(2);

@@ -2,15 +2,15 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
 import { type HistoryShape, linearizableHistory } from '../../bench/histories.js';
-import { Budget } from '../../src/checker/budget.js';
-import { type HistoryPart, partsOf, quietOrder, searchOf } from '../../src/checker/check.js';
+import { Budget } from '../../src/tools/checker/budget.js';
+import { type HistoryPart, partsOf, quietOrder, searchOf } from '../../src/tools/checker/check.js';
 import {
   checkLinearizable,
   type Model,
   models,
   type Operation,
   withMissing,
-} from '../../src/checker/public.js';
+} from '../../src/tools/checker/public.js';
 import { bruteForce } from './brute-force.js';
 import { acquire, append, get, put, putIf, release, remove } from './operations.js';
 

@@ -5,8 +5,8 @@ import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
 import type { Chart } from '../../machines/chart.js';
 import { CHARTS } from '../../machines/charts.js';
-import { drawMachine } from '../../src/charts/index.js';
-import { writeDrawing } from '../../src/cli/draw-charts.js';
+import { drawMachine } from '../../src/tools/charts/index.js';
+import { writeDrawing } from '../../src/tools/cli/draw-charts.js';
 import { conclave } from './child.js';
 
 test('charts: a list, one on standard output, all as files', async (t) => {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { linearizableHistory } from '../../bench/histories.js';
-import { isSameFile } from '../../src/cli/named-files.js';
+import { isSameFile } from '../../src/tools/cli/named-files.js';
 import { get, put } from '../checker/operations.js';
 import { conclave } from './child.js';
 

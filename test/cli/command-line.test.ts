@@ -1,14 +1,26 @@
 import { test } from 'tap';
-import { coloursFor, wantsColour } from '../../src/cli/colours.js';
-import { type CommandSpec, defineCommand, exitCodeOf } from '../../src/cli/command.js';
-import { COMMANDS } from '../../src/cli/commands.js';
-import { describeFailure, stackOf } from '../../src/cli/failures.js';
-import { bytes, choiceOfTwo, decimal, integer, oneOf, toggle } from '../../src/cli/options.js';
-import { asksForJson, parseCommandLine } from '../../src/cli/program.js';
-import { progressLine } from '../../src/cli/progress.js';
-import { formatBytes, formatCount, formatDuration, plural } from '../../src/cli/quantities.js';
-import { renderTable } from '../../src/cli/table.js';
-import { ConclaveError } from '../../src/support/errors.js';
+import { ConclaveError } from '../../src/runtime/support/errors.js';
+import { coloursFor, wantsColour } from '../../src/tools/cli/colours.js';
+import { type CommandSpec, defineCommand, exitCodeOf } from '../../src/tools/cli/command.js';
+import { COMMANDS } from '../../src/tools/cli/commands.js';
+import { describeFailure, stackOf } from '../../src/tools/cli/failures.js';
+import {
+  bytes,
+  choiceOfTwo,
+  decimal,
+  integer,
+  oneOf,
+  toggle,
+} from '../../src/tools/cli/options.js';
+import { asksForJson, parseCommandLine } from '../../src/tools/cli/program.js';
+import { progressLine } from '../../src/tools/cli/progress.js';
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  plural,
+} from '../../src/tools/cli/quantities.js';
+import { renderTable } from '../../src/tools/cli/table.js';
 
 const plain = coloursFor({ isTerminal: false, env: {}, isPlain: true });
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { atFirstFree, portsFrom } from '../../src/cli/demo/ports.js';
-import { ConclaveError } from '../../src/support/errors.js';
+import { ConclaveError } from '../../src/runtime/support/errors.js';
+import { atFirstFree, portsFrom } from '../../src/tools/cli/demo/ports.js';
 
 test('demo: listens at the port that was named, or at the usual one, or at any that is free', async (t) => {
   const tried: number[] = [];

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { test } from 'tap';
-import { documentTitles, findDocuments } from '../../src/cli/demo/documents.js';
-import { slashed } from '../../src/platform/system.js';
+import { slashed } from '../../src/runtime/platform/system.js';
+import { documentTitles, findDocuments } from '../../src/tools/cli/demo/documents.js';
 
 /** A folder with these files; a path that ends in `->` is a link to the path after it. */
 function tree(files: Readonly<Record<string, string>>): string {

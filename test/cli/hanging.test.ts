@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { hanging } from '../../src/cli/hanging.js';
+import { hanging } from '../../src/tools/cli/hanging.js';
 
 test('hanging: lines end at a space, and go on below the text', (t) => {
   const head = 'sim  ';

@@ -1,8 +1,8 @@
 /** Runs a command in the test process, to test errors that occur before it starts anything. */
-import { coloursFor } from '../../src/cli/colours.js';
-import { COMMANDS } from '../../src/cli/commands.js';
-import { Output } from '../../src/cli/output.js';
-import { parseCommandLine } from '../../src/cli/program.js';
+import { coloursFor } from '../../src/tools/cli/colours.js';
+import { COMMANDS } from '../../src/tools/cli/commands.js';
+import { Output } from '../../src/tools/cli/output.js';
+import { parseCommandLine } from '../../src/tools/cli/program.js';
 
 export async function runHere(words: readonly string[]): Promise<void> {
   const colours = coloursFor({ isTerminal: false, env: {}, isPlain: true });

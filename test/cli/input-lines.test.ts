@@ -4,10 +4,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { parseHistory } from '../../src/checker/public.js';
-import { passwordIn, readInputText } from '../../src/cli/input-text.js';
-import type { TraceEvent, TraceHeader } from '../../src/trace/record.js';
-import { formatTrace, readTrace } from '../../src/trace/trace-file.js';
+import type { TraceEvent, TraceHeader } from '../../src/runtime/trace/record.js';
+import { formatTrace, readTrace } from '../../src/runtime/trace/trace-file.js';
+import { parseHistory } from '../../src/tools/checker/public.js';
+import { passwordIn, readInputText } from '../../src/tools/cli/input-text.js';
 import { put } from '../checker/operations.js';
 
 const HEADER: TraceHeader = {

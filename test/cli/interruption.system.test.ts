@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { test } from 'tap';
-import { Interruption } from '../../src/cli/interruption.js';
-import { isRunByNpm } from '../../src/cli/npm-shell.js';
+import { Interruption } from '../../src/tools/cli/interruption.js';
+import { isRunByNpm } from '../../src/tools/cli/npm-shell.js';
 
 function listening(hasTerminal = true) {
   let nowMs = 1000;

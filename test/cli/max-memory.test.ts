@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { serveOptions } from '../../src/cli/serve-options.js';
+import { serveOptions } from '../../src/tools/cli/serve-options.js';
 
 test('serve: --max-memory takes sizes as Redis writes them, and says what it wants instead', (t) => {
   const parse = (text: string) => serveOptions.maxMemory.parse?.(text, undefined);

@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { readDocuments } from '../../src/cli/proof/documents.js';
-import type { Evidence } from '../../src/cli/proof/evidence.js';
-import { proofPage } from '../../src/cli/proof/page.js';
-import { INVARIANTS } from '../../src/sim/invariants.js';
+import { readDocuments } from '../../src/tools/cli/proof/documents.js';
+import type { Evidence } from '../../src/tools/cli/proof/evidence.js';
+import { proofPage } from '../../src/tools/cli/proof/page.js';
+import { INVARIANTS } from '../../src/tools/sim/invariants.js';
 
 const WAY = { chart: 'raft', state: 'role', event: 'preVote', guard: null, target: null };
 

@@ -7,7 +7,7 @@ const WORKER = `export default ({ seed }) => {
   return { result: { seed } };
 };`;
 
-const MAIN = `import { SeedPool } from '${new URL('../../src/cli/seed-pool.js', import.meta.url)}';
+const MAIN = `import { SeedPool } from '${new URL('../../src/tools/cli/seed-pool.js', import.meta.url)}';
 const worker = new URL('./worker.mjs', import.meta.url);
 const pool = new SeedPool({ worker, jobs: 1, signal: new AbortController().signal });
 const results = [];

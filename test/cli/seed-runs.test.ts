@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { runSeeds, type SeedResult, SeedTotals } from '../../src/cli/seed-runs.js';
-import { ConclaveError } from '../../src/support/errors.js';
+import { ConclaveError } from '../../src/runtime/support/errors.js';
+import { runSeeds, type SeedResult, SeedTotals } from '../../src/tools/cli/seed-runs.js';
 
 const resultOf = (seed: number): SeedResult => ({
   seed,

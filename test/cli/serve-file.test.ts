@@ -2,11 +2,11 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { coloursFor } from '../../src/cli/colours.js';
-import { COMMANDS } from '../../src/cli/commands.js';
-import { parseCommandLine } from '../../src/cli/program.js';
-import type { ServeInvocation } from '../../src/cli/serve-options.js';
-import { withFile } from '../../src/cli/serve-run.js';
+import { coloursFor } from '../../src/tools/cli/colours.js';
+import { COMMANDS } from '../../src/tools/cli/commands.js';
+import { parseCommandLine } from '../../src/tools/cli/program.js';
+import type { ServeInvocation } from '../../src/tools/cli/serve-options.js';
+import { withFile } from '../../src/tools/cli/serve-run.js';
 
 const colours = coloursFor({ isTerminal: false, env: {}, isPlain: true });
 

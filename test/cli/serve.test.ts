@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { SENDS_SIGNALS } from '../../src/platform/system.js';
+import { SENDS_SIGNALS } from '../../src/runtime/platform/system.js';
 import { WireClient } from '../redis/wire-client.js';
 import { conclave } from './child.js';
 import { served } from './served.js';

@@ -2,10 +2,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { SimCoverage } from '../../src/cli/sim-coverage.js';
-import { simulate } from '../../src/sim/index.js';
-import { findScenario } from '../../src/sim/scenarios/index.js';
-import { readTrace } from '../../src/trace/trace-file.js';
+import { readTrace } from '../../src/runtime/trace/trace-file.js';
+import { SimCoverage } from '../../src/tools/cli/sim-coverage.js';
+import { simulate } from '../../src/tools/sim/index.js';
+import { findScenario } from '../../src/tools/sim/scenarios/index.js';
 import { conclave } from './child.js';
 import { runHere } from './here.js';
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { CodeCoverage } from '../../src/cli/code-coverage.js';
-import { UncoveredCode } from '../../src/cli/uncovered-code.js';
+import { CodeCoverage } from '../../src/tools/cli/code-coverage.js';
+import { UncoveredCode } from '../../src/tools/cli/uncovered-code.js';
 
 const HALF = new URL('../fixtures/half-run.js', import.meta.url).href;
 

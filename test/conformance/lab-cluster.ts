@@ -4,7 +4,7 @@
  */
 import type { Address } from '../../actors/ports.js';
 import type { Status } from '../../actors/raft/clients.js';
-import type { Prng } from '../../src/random/prng.js';
+import type { Prng } from '../../src/runtime/random/prng.js';
 import type { LabNetwork } from './lab-network.js';
 import { LabFailure, type LabWorld, type Traffic } from './lab-world.js';
 import { awaited, type Pending, type Script, sleep } from './script.js';

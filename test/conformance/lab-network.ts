@@ -3,8 +3,8 @@
  * The harness's own queries bypass it.
  */
 import type { Address } from '../../actors/ports.js';
-import type { LabSettings } from '../../src/router/link-settings.js';
-import type { Network } from '../../src/router/network.js';
+import type { LabSettings } from '../../src/runtime/router/link-settings.js';
+import type { Network } from '../../src/runtime/router/network.js';
 
 export class LabNetwork {
   readonly #network: Network;

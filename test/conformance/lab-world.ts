@@ -5,8 +5,8 @@
  */
 import type { Address } from '../../actors/ports.js';
 import type { ProposeResult, Status } from '../../actors/raft/clients.js';
-import type { Prng } from '../../src/random/prng.js';
-import type { Network } from '../../src/router/network.js';
+import type { Prng } from '../../src/runtime/random/prng.js';
+import type { Network } from '../../src/runtime/router/network.js';
 import type { Pending, Script } from './script.js';
 
 export interface LabWorld {

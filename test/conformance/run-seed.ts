@@ -1,8 +1,8 @@
 /** Runs one seed of one lab test on a worker thread. */
 import { crc32 } from 'node:zlib';
-import { messageOf } from '../../src/support/errors.js';
-import { MemoryRecorder, TRACE_VERSIONS } from '../../src/trace/record.js';
-import { formatTrace } from '../../src/trace/trace-file.js';
+import { messageOf } from '../../src/runtime/support/errors.js';
+import { MemoryRecorder, TRACE_VERSIONS } from '../../src/runtime/trace/record.js';
+import { formatTrace } from '../../src/runtime/trace/trace-file.js';
 import { LAB_TESTS } from './labs.js';
 import type { Outcome } from './suite.js';
 

@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Piscina } from 'piscina';
-import { formatBytes, formatCount } from '../../src/cli/quantities.js';
+import { formatBytes, formatCount } from '../../src/tools/cli/quantities.js';
 import { LAB_TESTS } from './labs.js';
 import type { SeedTask, SeedVerdict } from './run-seed.js';
 import type { LabTest } from './suite.js';

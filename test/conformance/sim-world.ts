@@ -11,12 +11,12 @@ import {
   type ProposeResult,
   type Status,
 } from '../../actors/raft/clients.js';
-import type { ActorBinding } from '../../src/host/binding.js';
-import type { Prng, Seed } from '../../src/random/prng.js';
-import type { Network } from '../../src/router/network.js';
-import { type Endpoint, Simulation, type SpawnOptions } from '../../src/sim/index.js';
-import type { Crc32 } from '../../src/storage/crc32.js';
-import type { Recorder } from '../../src/trace/record.js';
+import type { ActorBinding } from '../../src/runtime/host/binding.js';
+import type { Prng, Seed } from '../../src/runtime/random/prng.js';
+import type { Network } from '../../src/runtime/router/network.js';
+import type { Crc32 } from '../../src/runtime/storage/crc32.js';
+import type { Recorder } from '../../src/runtime/trace/record.js';
+import { type Endpoint, Simulation, type SpawnOptions } from '../../src/tools/sim/index.js';
 import { LabFailure, type LabWorld, type Traffic } from './lab-world.js';
 import { Pending, play, type Script } from './script.js';
 

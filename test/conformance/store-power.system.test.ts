@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { messageOf } from '../../src/support/errors.js';
+import { messageOf } from '../../src/runtime/support/errors.js';
 import { LAB_TESTS } from './labs.js';
 
 /**

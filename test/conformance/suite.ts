@@ -3,8 +3,8 @@
  * a seed and runs the script. `labs.ts` lists the tests. `npm run test:system` runs one seed of
  * each, and `npm run conformance` runs many.
  */
-import type { Crc32 } from '../../src/storage/crc32.js';
-import type { Recorder } from '../../src/trace/record.js';
+import type { Crc32 } from '../../src/runtime/storage/crc32.js';
+import type { Recorder } from '../../src/runtime/trace/record.js';
 
 /** The labs' limit for each test. */
 export const LIMIT_MILLIS = 120_000;

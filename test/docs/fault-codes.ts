@@ -1,7 +1,7 @@
 /** The catalogue of known faults that comments cite by code, such as `J6`. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Scenario } from '../../src/sim/index.js';
+import type { Scenario } from '../../src/tools/sim/index.js';
 import { pathsBelow } from '../paths-below.js';
 
 const FOLDERS = ['machines', 'actors', 'src'];
@@ -40,7 +40,7 @@ export interface FaultRow {
 
 /** The bugs of the zoos that are such faults, in the order of their codes. */
 export function injectedFaults(root: string, scenarios: readonly Scenario[]): readonly FaultRow[] {
-  const folder = 'src/sim/scenarios';
+  const folder = 'src/tools/sim/scenarios';
   const zoos = pathsBelow(join(root, folder))
     .filter((name) => /bugs.*\.ts$/.test(name))
     .sort()

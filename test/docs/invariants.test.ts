@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { test } from 'tap';
-import { SCENARIOS } from '../../src/sim/index.js';
-import { INVARIANTS, invariantIdOf } from '../../src/sim/invariants.js';
+import { SCENARIOS } from '../../src/tools/sim/index.js';
+import { INVARIANTS, invariantIdOf } from '../../src/tools/sim/invariants.js';
 import { namesOfChecks, ROOT } from '../sim/check-names.js';
 import { unpadded } from './documents.js';
 

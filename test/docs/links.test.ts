@@ -3,7 +3,7 @@ import { basename, join, posix } from 'node:path';
 import { test } from 'tap';
 import type { AnyStateNode } from 'xstate';
 import { CHARTS } from '../../machines/charts.js';
-import { COMMANDS } from '../../src/cli/commands.js';
+import { COMMANDS } from '../../src/tools/cli/commands.js';
 import { pathsBelow } from '../paths-below.js';
 import { anchorsOf, DOCUMENTS, fileNamesOf, linksOf, pathsOf, ROOT } from './documents.js';
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
-import { COMMANDS } from '../../src/redis/store/commands.js';
+import { COMMANDS } from '../../src/services/redis/store/commands.js';
 import { MachineServer } from '../redis/differential/machine-server.js';
 import type { Value } from '../redis/differential/resp2.js';
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { INVARIANTS } from '../../src/sim/invariants.js';
+import { INVARIANTS } from '../../src/tools/sim/invariants.js';
 import { ROOT } from './documents.js';
 import { References } from './references.js';
 

@@ -3,13 +3,13 @@ import { basename, join } from 'node:path';
 import { test } from 'tap';
 import { BENCHMARKS } from '../../bench/registry.js';
 import { DEFAULT_OPTIONS } from '../../machines/raft/state.js';
-import { serveOptions } from '../../src/cli/serve-options.js';
-import { DEFAULT_SUPERVISION } from '../../src/host/supervision.js';
-import { DEFAULT_TIMES } from '../../src/redis/server/port-thread-protocol.js';
-import { LABS, SCENARIOS } from '../../src/sim/index.js';
-import { ERROR_CODES } from '../../src/support/errors.js';
-import { EVENTS } from '../../src/telemetry/events.js';
-import { METRICS } from '../../src/telemetry/metrics.js';
+import { DEFAULT_SUPERVISION } from '../../src/runtime/host/supervision.js';
+import { ERROR_CODES } from '../../src/runtime/support/errors.js';
+import { DEFAULT_TIMES } from '../../src/services/redis/port/port-thread-protocol.js';
+import { EVENTS } from '../../src/store/telemetry/events.js';
+import { METRICS } from '../../src/store/telemetry/metrics.js';
+import { serveOptions } from '../../src/tools/cli/serve-options.js';
+import { LABS, SCENARIOS } from '../../src/tools/sim/index.js';
 import { Declarations } from './declared-options.js';
 import { DOCUMENTS, ROOT, unpadded } from './documents.js';
 import { injectedFaults, namedFaults } from './fault-codes.js';
@@ -17,24 +17,24 @@ import { commandTable, optionTable, table, withTables } from './tables.js';
 
 const DECLARATIONS = new Declarations(ROOT, [
   'machines/raft/state.ts',
-  'src/bootstrap/join-check.ts',
-  'src/durable/options.ts',
-  'src/host/actor-thread-pool.ts',
-  'src/host/supervision.ts',
-  'src/host/system-options.ts',
-  'src/kv/clerk.ts',
-  'src/kv/start-store.ts',
-  'src/mapreduce/options.ts',
-  'src/raft/cluster-options.ts',
-  'src/redis/server/port-thread-protocol.ts',
-  'src/redis/server/serve-redis.ts',
-  'src/redis/server/tls-option.ts',
-  'src/replicas/options.ts',
-  'src/rsm/start-replicated.ts',
-  'src/shards/sharded-system.ts',
-  'src/sim/prepared-run.ts',
-  'src/sim/simulate.ts',
-  'src/telemetry/telemetry.ts',
+  'src/store/bootstrap/join-check.ts',
+  'src/services/durable/options.ts',
+  'src/runtime/host/actor-thread-pool.ts',
+  'src/runtime/host/supervision.ts',
+  'src/runtime/host/system-options.ts',
+  'src/services/kv/clerk.ts',
+  'src/services/kv/start-store.ts',
+  'src/services/mapreduce/options.ts',
+  'src/services/raft/cluster-options.ts',
+  'src/services/redis/port/port-thread-protocol.ts',
+  'src/services/redis/server/serve-redis.ts',
+  'src/services/redis/server/tls-option.ts',
+  'src/store/replicas/options.ts',
+  'src/services/replicated/start-replicated.ts',
+  'src/store/topology/sharded-system.ts',
+  'src/tools/sim/prepared-run.ts',
+  'src/tools/sim/simulate.ts',
+  'src/store/telemetry/telemetry.ts',
 ]);
 /** Defaults that are constants of the code. */
 const CONSTANTS: Readonly<Record<string, object>> = {

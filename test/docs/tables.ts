@@ -1,5 +1,5 @@
 /** Generates the documentation tables that follow a `<!-- table: NAME -->` marker. */
-import type { OptionTable } from '../../src/cli/options.js';
+import type { OptionTable } from '../../src/tools/cli/options.js';
 import type { OptionRow } from './declared-options.js';
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {

@@ -1,7 +1,7 @@
 /** The limits on undelivered messages and notices. They take tens of megabytes to reach. */
 import { test } from 'tap';
 import { type AnyEventObject, assign, createMachine, sendTo } from 'xstate';
-import { instanceRef } from '../../src/durable/index.js';
+import { instanceRef } from '../../src/entry/durable.js';
 import { TestCluster } from './test-cluster.js';
 
 const LEASE_MS = 5_000;

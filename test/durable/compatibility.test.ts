@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: these machines are written as in JavaScript.
 import { test } from 'tap';
 import * as xstate from 'xstate';
-import { instanceRef, type MachineOptions } from '../../src/durable/index.js';
+import { instanceRef, type MachineOptions } from '../../src/entry/durable.js';
 import { TestCluster } from './test-cluster.js';
 
 const { assign, createMachine, enqueueActions, fromCallback, fromPromise } = xstate as any;

@@ -2,11 +2,15 @@
 import { deepStrictEqual } from 'node:assert';
 import { setImmediate } from 'node:timers/promises';
 import type { AnyActorRef } from 'xstate';
-import type { Definition, RunningJob, Signal } from '../../src/durable/definition.js';
-import { settingsOf } from '../../src/durable/options.js';
-import { ActorTree, deadlineOf, type TreeOptions } from '../../src/durable/xstate/actor-tree.js';
-import { loadTree, saveTree } from '../../src/durable/xstate/record.js';
-import { stream } from '../../src/random/prng.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import type { Definition, RunningJob, Signal } from '../../src/services/durable/definition.js';
+import { settingsOf } from '../../src/services/durable/options.js';
+import {
+  ActorTree,
+  deadlineOf,
+  type TreeOptions,
+} from '../../src/services/durable/xstate/actor-tree.js';
+import { loadTree, saveTree } from '../../src/services/durable/xstate/record.js';
 import { EVENTS, generateMachine, type Outside, Total, type XState } from './generated-machine.js';
 
 const INPUT = { name: 'root' };

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { createMachine, fromPromise } from 'xstate';
-import { idempotencyKeyOf, startDurable } from '../../src/durable/index.js';
+import { idempotencyKeyOf, startDurable } from '../../src/entry/durable.js';
 import { account, DAY_MS, order } from './machines.js';
 
 async function idsOf(listed: AsyncIterable<{ readonly id: string }>): Promise<string[]> {

@@ -1,7 +1,7 @@
 /** Generates random machines that use most of XState, for the differential test. */
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 import type { AnyStateMachine } from 'xstate';
-import type { Prng } from '../../src/random/prng.js';
+import type { Prng } from '../../src/runtime/random/prng.js';
 
 export type XState = typeof import('xstate');
 

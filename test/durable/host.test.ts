@@ -10,7 +10,7 @@ import {
   fromPromise,
   sendTo,
 } from 'xstate';
-import { idempotencyKeyOf, instanceRef, startDurable } from '../../src/durable/index.js';
+import { idempotencyKeyOf, instanceRef, startDurable } from '../../src/entry/durable.js';
 import { account, order } from './machines.js';
 import { TestCluster } from './test-cluster.js';
 

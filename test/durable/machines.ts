@@ -1,6 +1,6 @@
 /** Machines that the tests of durable statecharts share. */
 import { assign, emit, fromPromise, sendTo, setup } from 'xstate';
-import { instanceRef } from '../../src/durable/index.js';
+import { instanceRef } from '../../src/entry/durable.js';
 
 export const DAY_MS = 86_400_000;
 

@@ -16,7 +16,7 @@ import {
 } from 'xstate';
 import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
 import { SYNC } from '../../actors/durable/protocol.js';
-import { instanceRef, type Migrate } from '../../src/durable/index.js';
+import { instanceRef, type Migrate } from '../../src/entry/durable.js';
 import { order } from './machines.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 

@@ -11,11 +11,11 @@ import {
   setup,
   spawnChild,
 } from 'xstate';
-import type { Definition } from '../../src/durable/definition.js';
-import { idempotencyKeyOf, type MachineOptions, type Migrate } from '../../src/durable/index.js';
-import { settingsOf } from '../../src/durable/options.js';
-import { deadlineOf } from '../../src/durable/xstate/actor-tree.js';
-import { loadTree } from '../../src/durable/xstate/record.js';
+import { idempotencyKeyOf, type MachineOptions, type Migrate } from '../../src/entry/durable.js';
+import type { Definition } from '../../src/services/durable/definition.js';
+import { settingsOf } from '../../src/services/durable/options.js';
+import { deadlineOf } from '../../src/services/durable/xstate/actor-tree.js';
+import { loadTree } from '../../src/services/durable/xstate/record.js';
 import { TestCluster } from './test-cluster.js';
 
 /** Without a cache, each call restores the instance from its bytes. */

@@ -1,7 +1,7 @@
 /** The machines of the crash test. They record every event that they handle. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assign, fromPromise, sendTo, setup } from 'xstate';
-import { idempotencyKeyOf, instanceRef } from '../../src/durable/index.js';
+import { idempotencyKeyOf, instanceRef } from '../../src/entry/durable.js';
 
 /** These delays leave timers pending and promises running when a process is killed. */
 export const HOLD_MS = 1_500;

@@ -1,6 +1,6 @@
 /** One process of the crash test. Its parent calls `METHODS` through the IPC channel. */
 import type { AnyEventObject } from 'xstate';
-import { type DurableOptions, type Machines, startDurable } from '../../src/durable/index.js';
+import { type DurableOptions, type Machines, startDurable } from '../../src/entry/durable.js';
 import { account, order } from './shop-machines.js';
 
 process.on('disconnect', () => process.exit());

@@ -15,10 +15,10 @@ import {
   type RequestOf,
   SYNC,
 } from '../../actors/durable/protocol.js';
-import { durableScenario, instanceRef, type Workflow } from '../../src/durable/index.js';
-import type { HostPorts } from '../../src/durable/ports.js';
-import { DurableRun } from '../../src/durable/sim/scenario.js';
-import { type Scenario, simulate } from '../../src/sim/index.js';
+import { durableScenario, instanceRef, type Workflow } from '../../src/entry/durable.js';
+import type { HostPorts } from '../../src/services/durable/ports.js';
+import { DurableRun } from '../../src/tools/sim/durable/scenario.js';
+import { type Scenario, simulate } from '../../src/tools/sim/index.js';
 import { DAY_MS, order } from './machines.js';
 
 const IDS = ['a', 'b', 'c', 'd'];

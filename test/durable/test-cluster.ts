@@ -3,12 +3,12 @@ import { setImmediate } from 'node:timers/promises';
 import type { AnyStateMachine } from 'xstate';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { keyOf } from '../../actors/durable/protocol.js';
-import { call, DurableRef } from '../../src/durable/durable-ref.js';
-import { Host } from '../../src/durable/host.js';
-import { type MachineOptions, settingsOf } from '../../src/durable/options.js';
-import { SimStore } from '../../src/durable/sim/sim-store.js';
-import type { ConclaveError } from '../../src/support/errors.js';
-import type { EventLoop } from '../../src/support/event-loop.js';
+import type { ConclaveError } from '../../src/runtime/support/errors.js';
+import type { EventLoop } from '../../src/runtime/support/event-loop.js';
+import { call, DurableRef } from '../../src/services/durable/durable-ref.js';
+import { Host } from '../../src/services/durable/host.js';
+import { type MachineOptions, settingsOf } from '../../src/services/durable/options.js';
+import { SimStore } from '../../src/tools/sim/durable/sim-store.js';
 
 interface Timer {
   readonly owner: object;

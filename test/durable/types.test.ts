@@ -1,6 +1,6 @@
 /** The compiler checks most of this file: the build fails if an expected error is missing. */
 import { test } from 'tap';
-import { type Durable, durableScenario } from '../../src/durable/index.js';
+import { type Durable, durableScenario } from '../../src/entry/durable.js';
 import { account, order } from './machines.js';
 
 export async function use(

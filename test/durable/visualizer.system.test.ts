@@ -1,7 +1,7 @@
 import { t as file, test } from 'tap';
 import { createMachine, fromPromise } from 'xstate';
-import { startDurable } from '../../src/durable/index.js';
-import type { ToPage } from '../../src/viz/live/protocol.js';
+import { startDurable } from '../../src/entry/durable.js';
+import type { ToPage } from '../../src/tools/viz/live/protocol.js';
 import { ask, BrowserLine } from '../live/browser-line.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { order } from './machines.js';

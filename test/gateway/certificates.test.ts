@@ -1,9 +1,12 @@
 import { copyFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { Certificates } from '../../src/gateway/certificates.js';
-import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
-import { describeSocketError } from '../../src/gateway/socket-connection.js';
+import { Certificates } from '../../src/runtime/gateway/certificates.js';
+import {
+  makeAuthority,
+  makeServerCertificate,
+} from '../../src/runtime/gateway/make-certificates.js';
+import { describeSocketError } from '../../src/runtime/gateway/socket-connection.js';
 
 test('certificates: files that do not fit are refused, and while they are replaced the old ones hold', async (t) => {
   const folder = t.testdir();

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { joinCluster } from '../../src/bootstrap/join-cluster.js';
+import { joinCluster } from '../../src/store/bootstrap/join-cluster.js';
 import { configure, enterOwnNetwork, filter, setHosts } from '../own-network.js';
 import { Authority, NO_OPENSSL } from './certificates.js';
 import { serverOf } from './pair.js';

@@ -7,7 +7,7 @@ import {
   type Hello,
   helloOf,
   refusalOf,
-} from '../../src/gateway/hello.js';
+} from '../../src/runtime/gateway/hello.js';
 
 const disk = { id: 'disk', life: 5 };
 const a = { cluster: 'shop', server: 'a', instance: '1', disk };

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { MajorityClock } from '../../src/gateway/majority-clock.js';
+import { MajorityClock } from '../../src/runtime/gateway/majority-clock.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;

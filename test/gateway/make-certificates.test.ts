@@ -2,8 +2,11 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { Certificates } from '../../src/gateway/certificates.js';
-import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
+import { Certificates } from '../../src/runtime/gateway/certificates.js';
+import {
+  makeAuthority,
+  makeServerCertificate,
+} from '../../src/runtime/gateway/make-certificates.js';
 
 const DAY_MS = 86_400_000;
 

@@ -8,8 +8,8 @@ import {
   FrameReader,
   frameOf,
   MESSAGE,
-} from '../../src/gateway/frames.js';
-import { MessageReader, MessageWriter } from '../../src/gateway/messages.js';
+} from '../../src/runtime/gateway/frames.js';
+import { MessageReader, MessageWriter } from '../../src/runtime/gateway/messages.js';
 import { inPieces } from '../pieces.js';
 
 const name = fc.oneof(fc.constantFrom('a', 'b', 'counter'), fc.string({ minLength: 1 }));

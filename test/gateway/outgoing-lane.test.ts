@@ -7,12 +7,12 @@ import {
   HELLO,
   PING,
   receivedFrame,
-} from '../../src/gateway/frames.js';
-import { encodeGreeting } from '../../src/gateway/hello.js';
-import { MessageReader } from '../../src/gateway/messages.js';
-import { OutgoingLane } from '../../src/gateway/outgoing-lane.js';
-import type { Connection, Transport } from '../../src/gateway/transport.js';
-import type { Lane } from '../../src/router/lanes.js';
+} from '../../src/runtime/gateway/frames.js';
+import { encodeGreeting } from '../../src/runtime/gateway/hello.js';
+import { MessageReader } from '../../src/runtime/gateway/messages.js';
+import { OutgoingLane } from '../../src/runtime/gateway/outgoing-lane.js';
+import type { Connection, Transport } from '../../src/runtime/gateway/transport.js';
+import type { Lane } from '../../src/runtime/router/lanes.js';
 
 const MIB = 2 ** 20;
 const IDENTITY = { cluster: 'shop', server: 'b', instance: '2' };

@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { test } from 'tap';
-import { isLoopback, parsePlace } from '../../src/gateway/place.js';
+import { isLoopback, parsePlace } from '../../src/runtime/gateway/place.js';
 
 test('gateway: addresses as people write them', (t) => {
   t.same(parsePlace('b.example:7000'), { host: 'b.example', port: 7000 });

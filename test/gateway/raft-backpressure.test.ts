@@ -2,7 +2,7 @@ import { test } from 'tap';
 import type { Envelope } from '../../actors/ports.js';
 import { appendHeader, decodeMessage, snapshotHeader } from '../../actors/raft/wire.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
-import { RaftBackpressure } from '../../src/gateway/raft-backpressure.js';
+import { RaftBackpressure } from '../../src/runtime/gateway/raft-backpressure.js';
 
 class StillLane {
   readonly got: Envelope[] = [];

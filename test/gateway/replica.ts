@@ -4,14 +4,14 @@ import type { RsmSpawnInput } from '../../actors/rsm/rsm-actor.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
 import { DEFAULT_OPTIONS } from '../../machines/raft/state.js';
 import type { ActorSystem } from '../../src/index.js';
-import { Clerk } from '../../src/kv/clerk.js';
-import { groupRouter } from '../../src/kv/key-router.js';
-import { RsmEndpoint } from '../../src/rsm/rsm-endpoint.js';
+import { Clerk } from '../../src/services/kv/clerk.js';
+import { groupRouter } from '../../src/services/kv/key-router.js';
+import { RsmEndpoint } from '../../src/store/clients/rsm-endpoint.js';
 
 export const SERVERS = ['a', 'b', 'c'] as const;
 export type Server = (typeof SERVERS)[number];
 
-const MODULE = new URL('../../src/kv/kv-replica.js', import.meta.url);
+const MODULE = new URL('../../src/services/kv/kv-replica.js', import.meta.url);
 
 export function replicaOf(server: string): string {
   return `replica@${server}`;

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { Envelope } from '../../actors/ports.js';
-import { askPlace } from '../../src/gateway/questions.js';
-import { SocketTransport } from '../../src/gateway/socket-transport.js';
+import { askPlace } from '../../src/runtime/gateway/questions.js';
+import { SocketTransport } from '../../src/runtime/gateway/socket-transport.js';
 import { ECHO, HERE, pairOf, serverOf } from './pair.js';
 
 test('gateway: an actor of another server answers by its name, as one of this server does', async (t) => {

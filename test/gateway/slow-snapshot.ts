@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { SingleGroupLayout } from '../../src/replicas/group-layout.js';
-import { Replicas } from '../../src/replicas/replicas.js';
+import { Replicas } from '../../src/store/replicas/replicas.js';
+import { SingleGroupLayout } from '../../src/store/topology/group-layout.js';
 import { until } from '../bootstrap/fleet.js';
 import { serverOf } from './pair.js';
 import { clientOf, replicaOf, spawnReplica } from './replica.js';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { t as file, type Test, test } from 'tap';
-import type { RsmEndpoint } from '../../src/rsm/rsm-endpoint.js';
+import type { RsmEndpoint } from '../../src/store/clients/rsm-endpoint.js';
 import { HERE, serverOf } from './pair.js';
 import { clientOf, replicaOf, SERVERS, type Server, spawnReplica } from './replica.js';
 import { type WireTap, wireTap } from './wire-tap.js';

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { ReceiverWatch, SenderWatch, TICK_MS } from '../../src/gateway/watch.js';
+import { ReceiverWatch, SenderWatch, TICK_MS } from '../../src/runtime/gateway/watch.js';
 
 /** How many ticks pass until it is noticed that nothing comes any more. */
 function ticksUntil(isSilent: () => boolean): number {

@@ -1,9 +1,9 @@
 import { setImmediate as tick } from 'node:timers/promises';
 import { test } from 'tap';
-import { ActorThread } from '../../src/host/actor-thread.js';
-import type { RunningThread } from '../../src/host/actor-thread-pool.js';
-import { Cell } from '../../src/host/cell.js';
-import type { FromThread, ThreadBoot } from '../../src/host/control-protocol.js';
+import { ActorThread } from '../../src/runtime/host/actor-thread.js';
+import type { RunningThread } from '../../src/runtime/host/actor-thread-pool.js';
+import { Cell } from '../../src/runtime/host/cell.js';
+import type { FromThread, ThreadBoot } from '../../src/runtime/host/control-protocol.js';
 
 const SPECS = [{ name: 'a', module: 'nowhere' }];
 

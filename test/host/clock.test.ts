@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { ProcessClock } from '../../src/host/clock.js';
+import { ProcessClock } from '../../src/runtime/host/clock.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;

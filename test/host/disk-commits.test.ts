@@ -1,13 +1,13 @@
 import { test } from 'tap';
-import { DiskCommits } from '../../src/host/disk-commits.js';
-import { livenessTicks } from '../../src/host/liveness-ticks.js';
-import { stream } from '../../src/random/prng.js';
-import { SimulatedDisk } from '../../src/sim/simulated-disk.js';
-import type { LogFiles, SegmentFile } from '../../src/storage/log-files.js';
-import { MemoryLog } from '../../src/storage/memory-log.js';
-import { TICK_MICROS } from '../../src/storage/sync-meter.js';
-import { ReplicaProbe } from '../../src/telemetry/replica-probe.js';
-import { ReplicaStats } from '../../src/telemetry/replica-stats.js';
+import { DiskCommits } from '../../src/runtime/host/disk-commits.js';
+import { livenessTicks } from '../../src/runtime/host/liveness-ticks.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import type { LogFiles, SegmentFile } from '../../src/runtime/storage/log-files.js';
+import { MemoryLog } from '../../src/runtime/storage/memory-log.js';
+import { TICK_MICROS } from '../../src/runtime/storage/sync-meter.js';
+import { ReplicaProbe } from '../../src/store/telemetry/replica-probe.js';
+import { ReplicaStats } from '../../src/store/telemetry/replica-stats.js';
+import { SimulatedDisk } from '../../src/tools/sim/simulated-disk.js';
 
 const MILLI = 1000;
 

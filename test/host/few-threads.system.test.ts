@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { t as file, test } from 'tap';
-import { ActorSystem } from '../../src/system/actor-system.js';
+import { ActorSystem } from '../../src/runtime/system/actor-system.js';
 import { noSuchUser, runWithThreads } from '../fixtures/few-threads-user.js';
 
 file.setTimeout(120_000);

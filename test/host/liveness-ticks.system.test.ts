@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { test } from 'tap';
-import { ActorSystem } from '../../src/system/actor-system.js';
+import { ActorSystem } from '../../src/runtime/system/actor-system.js';
 
-const MODULE = new URL('../../src/host/liveness-ticks.js', import.meta.url).href;
+const MODULE = new URL('../../src/runtime/host/liveness-ticks.js', import.meta.url).href;
 
 /** Never returns to its event loop, like a thread in a slow sync. */
 const BLOCKED = `import(${JSON.stringify(MODULE)}).then(({ livenessTicks }) => {

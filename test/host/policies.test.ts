@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { test } from 'tap';
-import { describeFailure, failureError } from '../../src/host/failure.js';
-import { Registrar } from '../../src/host/registrar.js';
-import { Supervisor } from '../../src/host/supervision.js';
-import { Directory, NOWHERE } from '../../src/router/thread-directory.js';
-import { ConclaveError } from '../../src/support/errors.js';
+import { describeFailure, failureError } from '../../src/runtime/host/failure.js';
+import { Registrar } from '../../src/runtime/host/registrar.js';
+import { Supervisor } from '../../src/runtime/host/supervision.js';
+import { Directory, NOWHERE } from '../../src/runtime/router/thread-directory.js';
+import { ConclaveError } from '../../src/runtime/support/errors.js';
 
 test('directory: every thread sees names, places and lives that the main thread writes', (t) => {
   const main = new Registrar({ capacity: 4 });
@@ -74,7 +74,7 @@ test('directory: a reader never sees half of a name while slots change hands', a
   main.claim('stays');
   main.release(main.claim('first'));
   const done = new Int32Array(new SharedArrayBuffer(4));
-  const directory = new URL('../../src/router/thread-directory.js', import.meta.url).href;
+  const directory = new URL('../../src/runtime/router/thread-directory.js', import.meta.url).href;
   const code = `
     const { workerData: { buffer, done }, parentPort } = require('node:worker_threads');
     import('${directory}').then(({ Directory }) => {

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'tap';
-import { StateSampler } from '../../src/host/state-sampler.js';
-import { ThreadObserver } from '../../src/host/thread-observer.js';
-import type { ThreadRouter } from '../../src/router/thread-router.js';
-import { type EventBatch, unpackEvents } from '../../src/trace/event-ring.js';
+import { StateSampler } from '../../src/runtime/host/state-sampler.js';
+import { ThreadObserver } from '../../src/runtime/host/thread-observer.js';
+import type { ThreadRouter } from '../../src/runtime/router/thread-router.js';
+import { type EventBatch, unpackEvents } from '../../src/runtime/trace/event-ring.js';
 
 test('thread observer: one batch at a time; the next waits until that has been taken', async (t) => {
   const router = { observer: undefined } as ThreadRouter;

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { t as file, test } from 'tap';
-import { TaskPool } from '../../src/host/task-pool.js';
 import { ActorSystem } from '../../src/index.js';
+import { TaskPool } from '../../src/runtime/host/task-pool.js';
 
 file.setTimeout(0);
 

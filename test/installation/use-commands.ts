@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { COMMANDS } from '../../src/cli/commands.js';
+import { COMMANDS } from '../../src/tools/cli/commands.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { conclave, type Ended } from '../cli/child.js';
 import { WireClient } from '../redis/wire-client.js';

@@ -1,9 +1,9 @@
 /** Shared helpers for the thread host tests: a system, its events, and calls to actors. */
 import type { Test } from 'tap';
 import { decode, type Encodable, encode } from '../../actors/codec/positional.js';
-import type { Endpoint } from '../../src/host/endpoint.js';
-import type { ActorSystemOptions, SystemEvent } from '../../src/host/system-options.js';
-import { ActorSystem } from '../../src/system/actor-system.js';
+import type { Endpoint } from '../../src/runtime/host/endpoint.js';
+import type { ActorSystemOptions, SystemEvent } from '../../src/runtime/host/system-options.js';
+import { ActorSystem } from '../../src/runtime/system/actor-system.js';
 
 export const UNRULY = new URL('../fixtures/unruly-actor.js', import.meta.url);
 

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { t as file, test } from 'tap';
-import { flagsOfThreads, refusedFlags } from '../../src/host/actor-thread-pool.js';
+import { flagsOfThreads, refusedFlags } from '../../src/runtime/host/actor-thread-pool.js';
 import type { Holdings } from '../fixtures/leak-rounds.js';
 
 file.setTimeout(0);

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { t as file, test } from 'tap';
-import { ActorSystem } from '../../src/system/actor-system.js';
+import { ActorSystem } from '../../src/runtime/system/actor-system.js';
 import { rejection, scene, UNRULY } from './host-actors.js';
 
 file.setTimeout(0);

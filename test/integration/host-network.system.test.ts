@@ -2,7 +2,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { decode, encode } from '../../actors/codec/positional.js';
-import { PLAIN_LINK } from '../../src/router/link-settings.js';
+import { PLAIN_LINK } from '../../src/runtime/router/link-settings.js';
 import { rejection, type Scene, scene, UNRULY } from './host-actors.js';
 
 file.setTimeout(0);

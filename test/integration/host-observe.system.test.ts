@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { encode } from '../../actors/codec/positional.js';
-import { replayTrace } from '../../src/sim/replay-trace.js';
-import { writeTrace } from '../../src/system/trace-writer.js';
-import { type UnplacedEvent, unpackEvents } from '../../src/trace/event-ring.js';
-import type { TraceEvent } from '../../src/trace/record.js';
-import { readTrace } from '../../src/trace/trace-file.js';
+import { writeTrace } from '../../src/runtime/system/trace-writer.js';
+import { type UnplacedEvent, unpackEvents } from '../../src/runtime/trace/event-ring.js';
+import type { TraceEvent } from '../../src/runtime/trace/record.js';
+import { readTrace } from '../../src/runtime/trace/trace-file.js';
+import { replayTrace } from '../../src/tools/sim/replay-trace.js';
 import { scene, UNRULY } from './host-actors.js';
 
 file.setTimeout(0);

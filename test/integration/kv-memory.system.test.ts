@@ -1,5 +1,5 @@
 import { t as file, test } from 'tap';
-import { startStore } from '../../src/kv/start-store.js';
+import { startStore } from '../../src/services/kv/start-store.js';
 
 file.setTimeout(60_000);
 

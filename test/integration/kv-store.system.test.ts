@@ -1,5 +1,5 @@
 import { t as file, test } from 'tap';
-import { startKvServer, startReplicated, startStore } from '../../src/kv/index.js';
+import { startKvServer, startReplicated, startStore } from '../../src/services/kv/index.js';
 
 file.setTimeout(0);
 

@@ -1,6 +1,6 @@
 /** Calls to a store without a majority end on a timeout, an abort signal or `close()`. */
 import { test } from 'tap';
-import { startStore } from '../../src/kv/index.js';
+import { startStore } from '../../src/services/kv/index.js';
 
 test('store: without a majority every call of a lock ends by its time-out or signal', async (t) => {
   const store = await startStore({ replicas: 3 });

@@ -2,9 +2,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { mapReduce } from '../../src/mapreduce/job/job.js';
-import type { JobControl, MapReduceOptions } from '../../src/mapreduce/options.js';
-import { ConclaveError } from '../../src/support/errors.js';
+import { ConclaveError } from '../../src/runtime/support/errors.js';
+import { mapReduce } from '../../src/services/mapreduce/job/job.js';
+import type { JobControl, MapReduceOptions } from '../../src/services/mapreduce/options.js';
 import * as earlyExit from '../fixtures/mapreduce/early-exit.js';
 import * as slow from '../fixtures/mapreduce/slow.js';
 import { fixture, lines, prepare, sequential } from './mapreduce-jobs.js';

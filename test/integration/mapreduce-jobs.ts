@@ -2,8 +2,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import type { MapReduceOptions } from '../../src/mapreduce/options.js';
-import { runSequentially, type SequentialApp } from '../../src/mapreduce/sequential.js';
+import type { MapReduceOptions } from '../../src/services/mapreduce/options.js';
+import { runSequentially, type SequentialApp } from '../../src/services/mapreduce/sequential.js';
 
 const WORDS = 'the sherlock of tom sawyer über river île night a lamp голос went out'.split(' ');
 

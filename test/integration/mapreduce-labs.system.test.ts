@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
-import { mapReduce } from '../../src/mapreduce/job/job.js';
+import { mapReduce } from '../../src/services/mapreduce/job/job.js';
 import * as crash from '../fixtures/mapreduce/crash.js';
 import * as earlyExit from '../fixtures/mapreduce/early-exit.js';
 import { books, fixture, lines, prepare, sequential } from './mapreduce-jobs.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { RaftCluster } from '../../src/raft/index.js';
+import { RaftCluster } from '../../src/services/raft/index.js';
 import type { SumReport } from '../fixtures/sum-service.js';
 import {
   bytesOf,

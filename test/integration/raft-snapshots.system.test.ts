@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import type { RaftCluster, RaftClusterEvent } from '../../src/raft/index.js';
+import type { RaftCluster, RaftClusterEvent } from '../../src/services/raft/index.js';
 import type { LargeInput, LargeReport } from '../fixtures/large-service.js';
 import { others, system } from './raft-systems.js';
 

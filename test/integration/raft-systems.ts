@@ -1,6 +1,6 @@
 /** Shared helpers for the tests of Raft on threads. */
 import type { Test } from 'tap';
-import { RaftCluster, type RaftClusterOptions } from '../../src/raft/index.js';
+import { RaftCluster, type RaftClusterOptions } from '../../src/services/raft/index.js';
 
 /**
  * Where a busy machine gives a thread its turn only after seconds everything takes longer: nothing

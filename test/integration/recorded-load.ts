@@ -1,7 +1,7 @@
 /** Clerks that continuously put, append and get, and record their history. */
 
-import type { Operation } from '../../src/checker/public.js';
-import type { Clerk, KvStore } from '../../src/kv/index.js';
+import type { Clerk, KvStore } from '../../src/services/kv/index.js';
+import type { Operation } from '../../src/tools/checker/public.js';
 
 export interface LoadOptions {
   readonly clerks: number;

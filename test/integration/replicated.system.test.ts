@@ -1,8 +1,8 @@
 import { t as file, test } from 'tap';
 import { encode } from '../../actors/codec/positional.js';
-import { startReplicated } from '../../src/kv/index.js';
-import { type Prng, stream } from '../../src/random/prng.js';
-import { PlainMachine, resultOf } from '../../src/rsm/plain-machine.js';
+import { type Prng, stream } from '../../src/runtime/random/prng.js';
+import { startReplicated } from '../../src/services/kv/index.js';
+import { PlainMachine, resultOf } from '../../src/services/replicated/plain-machine.js';
 
 file.setTimeout(0);
 

@@ -12,7 +12,7 @@ test('time: a clock that is set changes Unix time in the log, and no time to liv
   setClock(2);
   // The main thread reads the clock too. The library captures the clock when it is imported.
   await import('../fixtures/set-clock.js');
-  const { startReplicated } = await import('../../src/kv/index.js');
+  const { startReplicated } = await import('../../src/services/kv/index.js');
   const began = performance.now();
   const warnings: string[] = [];
   const start = async () => {

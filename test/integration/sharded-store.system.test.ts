@@ -1,7 +1,7 @@
 import { t as file, test } from 'tap';
-import { checkLinearizable, models } from '../../src/checker/public.js';
-import { startStore } from '../../src/kv/index.js';
-import { shardOf, slotOf } from '../../src/redis/store/slots.js';
+import { shardOf, slotOf } from '../../actors/shards/slots.js';
+import { startStore } from '../../src/services/kv/index.js';
+import { checkLinearizable, models } from '../../src/tools/checker/public.js';
 import { RecordedLoad } from './recorded-load.js';
 
 file.setTimeout(0);

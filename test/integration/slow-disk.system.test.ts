@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { startReplicated } from '../../src/rsm/start-replicated.js';
+import { startReplicated } from '../../src/services/replicated/start-replicated.js';
 
 const BANK = new URL('../fixtures/slow-bank.js', import.meta.url);
 

@@ -1,10 +1,10 @@
 import { test } from 'tap';
-import { clientBinding, serverBinding } from '../../src/sim/scenarios/ledger.js';
-import { ActorSystem } from '../../src/system/actor-system.js';
-import { replay } from '../../src/trace/actor-recording.js';
-import { decodeRecording } from '../../src/trace/recording-codec.js';
+import { ActorSystem } from '../../src/runtime/system/actor-system.js';
+import { replay } from '../../src/runtime/trace/actor-recording.js';
+import { decodeRecording } from '../../src/runtime/trace/recording-codec.js';
+import { clientBinding, serverBinding } from '../../src/tools/sim/scenarios/ledger.js';
 
-const LEDGER = new URL('../../src/sim/scenarios/ledger.js', import.meta.url);
+const LEDGER = new URL('../../src/tools/sim/scenarios/ledger.js', import.meta.url);
 const SERVER_INPUT = { answersEarly: false, addsTwice: false, forgets: false };
 const GOAL = 8;
 

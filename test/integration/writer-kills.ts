@@ -2,7 +2,7 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { Prng } from '../../src/random/prng.js';
+import { Prng } from '../../src/runtime/random/prng.js';
 import { type Scene, scene, UNRULY } from './host-actors.js';
 
 const RECORD_BYTES = 256 * 1024;

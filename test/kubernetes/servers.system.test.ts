@@ -9,7 +9,10 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, type Test, test } from 'tap';
 import { isInstalled } from '../../bench/systems/installed.js';
-import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
+import {
+  makeAuthority,
+  makeServerCertificate,
+} from '../../src/runtime/gateway/make-certificates.js';
 import { askOn, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
 import { install, ROOT } from '../libraries/install.js';
 import { WireClient } from '../redis/wire-client.js';

@@ -1,7 +1,7 @@
 /** Failure hints and lease reads on worker threads. */
 import { t as file, test } from 'tap';
-import { startStore } from '../../src/kv/start-store.js';
-import { RaftCluster } from '../../src/raft/index.js';
+import { startStore } from '../../src/services/kv/start-store.js';
+import { RaftCluster } from '../../src/services/raft/index.js';
 
 file.setTimeout(120_000);
 

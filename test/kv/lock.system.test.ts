@@ -1,8 +1,13 @@
 /** Lock queues and release on close, in each kind of store. */
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { type KvServer, type KvStore, startKvServer, startStore } from '../../src/kv/index.js';
-import { LockHub } from '../../src/kv/lock-session.js';
+import {
+  type KvServer,
+  type KvStore,
+  startKvServer,
+  startStore,
+} from '../../src/services/kv/index.js';
+import { LockHub } from '../../src/services/kv/lock-session.js';
 import { freePorts } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);

@@ -3,12 +3,12 @@ import { setImmediate } from 'node:timers/promises';
 import { type Test, test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import type { Done, RequestKind } from '../../actors/rsm/requests.js';
-import { Clerk } from '../../src/kv/clerk.js';
-import { Election, Leadership } from '../../src/kv/election.js';
-import { Lock, type LockContext } from '../../src/kv/lock.js';
-import { LockHub, LockSession } from '../../src/kv/lock-session.js';
-import { Asker } from '../../src/rsm/asker.js';
-import { performance } from '../../src/support/timers.js';
+import { performance } from '../../src/runtime/support/timers.js';
+import { Clerk } from '../../src/services/kv/clerk.js';
+import { Election, Leadership } from '../../src/services/kv/election.js';
+import { Lock, type LockContext } from '../../src/services/kv/lock.js';
+import { LockHub, LockSession } from '../../src/services/kv/lock-session.js';
+import { Asker } from '../../src/store/clients/asker.js';
 
 interface Asked {
   isOver: boolean;

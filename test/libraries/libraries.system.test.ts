@@ -6,7 +6,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, test } from 'tap';
-import { type RedisServer, startServer } from '../../src/redis/index.js';
+import { type RedisServer, startServer } from '../../src/services/redis/index.js';
 import { unpadded } from '../docs/documents.js';
 import { table } from '../docs/tables.js';
 import { WireClient } from '../redis/wire-client.js';

@@ -1,8 +1,8 @@
 /** A raw client for the live visualizer's server, without a browser. */
 import { request } from 'node:http';
 import { WebSocket } from 'ws';
-import type { TraceEvent } from '../../src/trace/record.js';
-import { LIVE_PATH, type ToPage } from '../../src/viz/live/protocol.js';
+import type { TraceEvent } from '../../src/runtime/trace/record.js';
+import { LIVE_PATH, type ToPage } from '../../src/tools/viz/live/protocol.js';
 
 export interface Answer {
   readonly status: number | undefined;

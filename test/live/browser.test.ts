@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { test } from 'tap';
 import type { WebSocket } from 'ws';
-import { Browser } from '../../src/live/browser.js';
+import { Browser } from '../../src/tools/live/browser.js';
 
 test('live page: who asks on and on and reads no answer is cut off', (t) => {
   const socket = Object.assign(new EventEmitter(), {

@@ -1,9 +1,9 @@
 /** The visualizer's sockets with hundreds of messages in flight, split at arbitrary points. */
 import { createServer } from 'node:net';
 import { t as file, test } from 'tap';
-import { CommandClient } from '../../src/live/command-client.js';
-import { LivePage } from '../../src/live/live-page.js';
-import { ReplyReader } from '../../src/redis/protocol/reply-reader.js';
+import { ReplyReader } from '../../src/services/redis/protocol/reply-reader.js';
+import { CommandClient } from '../../src/tools/live/command-client.js';
+import { LivePage } from '../../src/tools/live/live-page.js';
 import { cutting, eachChunk, listening, writeCut } from '../cut-streams.js';
 import { ask, BrowserLine } from './browser-line.js';
 

@@ -1,5 +1,5 @@
 import { t as file, type Test, test } from 'tap';
-import { LivePage, type LivePageOptions } from '../../src/live/live-page.js';
+import { LivePage, type LivePageOptions } from '../../src/tools/live/live-page.js';
 import { scene, UNRULY } from '../integration/host-actors.js';
 import { ask, BrowserLine } from './browser-line.js';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { Outbox, UNTAKEN_MAX, WAITING_MAX } from '../../src/live/outbox.js';
-import { countEvents, type EventBatch, gapBatch } from '../../src/trace/event-ring.js';
+import { countEvents, type EventBatch, gapBatch } from '../../src/runtime/trace/event-ring.js';
+import { Outbox, UNTAKEN_MAX, WAITING_MAX } from '../../src/tools/live/outbox.js';
 
 /** A number is an event count of a batch that comes. */
 const turns = fc.array(

@@ -14,7 +14,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { LivePage } from '../../src/live/live-page.js';
+import { LivePage } from '../../src/tools/live/live-page.js';
 
 file.setTimeout(100_000);
 

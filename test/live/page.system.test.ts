@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { type Test, test } from 'tap';
-import { readTrace } from '../../src/trace/trace-file.js';
+import { readTrace } from '../../src/runtime/trace/trace-file.js';
 import { served } from '../cli/served.js';
 import { inChromium, openBrowser, openPage, PAGE } from '../viz/chromium.js';
 

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import type { WebSocket } from 'ws';
-import { Browser, CLOSED_FOR } from '../../src/live/browser.js';
-import { LivePage } from '../../src/live/live-page.js';
-import { PageServer } from '../../src/live/page-server.js';
-import type { TraceEvent } from '../../src/trace/record.js';
+import type { TraceEvent } from '../../src/runtime/trace/record.js';
+import { Browser, CLOSED_FOR } from '../../src/tools/live/browser.js';
+import { LivePage } from '../../src/tools/live/live-page.js';
+import { PageServer } from '../../src/tools/live/page-server.js';
 import { scene, UNRULY } from '../integration/host-actors.js';
 import { ask, BrowserLine } from './browser-line.js';
 

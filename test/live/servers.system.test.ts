@@ -1,7 +1,7 @@
 /** One server's visualizer shows all servers, including those that do not run a visualizer. */
 import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
-import { readTrace } from '../../src/trace/trace-file.js';
+import { readTrace } from '../../src/runtime/trace/trace-file.js';
 import { Fleet, ServerProcess } from '../bootstrap/fleet.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 

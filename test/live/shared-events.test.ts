@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { sharedEvents } from '../../src/live/shared-events.js';
+import { sharedEvents } from '../../src/tools/live/shared-events.js';
 
 const VIEW = { own: '@a', away: ['@c'], nodes: ['g1n1', 'g1n4@b', 'g1n5@c', 'c1'], port: 'port' };
 const FIELDS = { at: 0, message: 1, rpc: 'none', correlation: 0, sizeBytes: 0 } as const;

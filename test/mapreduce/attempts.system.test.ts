@@ -12,8 +12,8 @@ import type {
   RecordId,
   ResultFile,
 } from '../../machines/mapreduce/job-spec.js';
-import { PiscinaTasks } from '../../src/mapreduce/attempt/piscina-tasks.js';
-import { prepareApp } from '../../src/mapreduce/job/job-plan.js';
+import { PiscinaTasks } from '../../src/services/mapreduce/attempt/piscina-tasks.js';
+import { prepareApp } from '../../src/services/mapreduce/job/job-plan.js';
 import { makeJob, scratchDirectory } from './engine.js';
 
 file.setTimeout(0);
@@ -319,8 +319,8 @@ test('attempts: modules of all kinds are loaded, and what they print is not on s
     'console.log("chatter"); exports["map"] = async (f, c) => { console.log(c); return [["k", 1]] }; exports["reduce"] = (k, v) => v[0];';
   const attempt = mapAttempt(directory, source, { type: 'cjs' });
   const program = `
-    import { AttemptPool } from ${JSON.stringify(new URL('../../src/mapreduce/attempt/attempt-pool.js', import.meta.url).href)};
-    import { makeProgressBuffer } from ${JSON.stringify(new URL('../../src/mapreduce/attempt/attempt-progress.js', import.meta.url).href)};
+    import { AttemptPool } from ${JSON.stringify(new URL('../../src/services/mapreduce/attempt/attempt-pool.js', import.meta.url).href)};
+    import { makeProgressBuffer } from ${JSON.stringify(new URL('../../src/services/mapreduce/attempt/attempt-progress.js', import.meta.url).href)};
     const pool = new AttemptPool();
     const reply = await pool.run(${JSON.stringify(attempt)}, makeProgressBuffer()).ended;
     await pool.close();

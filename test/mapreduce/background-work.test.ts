@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { BackgroundWork } from '../../src/mapreduce/attempt/background-work.js';
+import { BackgroundWork } from '../../src/services/mapreduce/attempt/background-work.js';
 
 test('mapreduce: work that never ends holds up one attempt, and is told once', async (t) => {
   const told: string[] = [];

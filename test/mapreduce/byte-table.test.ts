@@ -1,8 +1,8 @@
 /** Compares the optimized byte loops of counting jobs with simple implementations. */
 import { t as file, test } from 'tap';
-import { countLineFeeds } from '../../src/mapreduce/input/split-reader.js';
-import { forEachWord, WORD } from '../../src/mapreduce/input/words.js';
-import { ByteTable } from '../../src/mapreduce/sort/byte-table.js';
+import { countLineFeeds } from '../../src/services/mapreduce/input/split-reader.js';
+import { forEachWord, WORD } from '../../src/services/mapreduce/input/words.js';
+import { ByteTable } from '../../src/services/mapreduce/sort/byte-table.js';
 
 file.setTimeout(0);
 

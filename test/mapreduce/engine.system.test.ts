@@ -5,14 +5,14 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { t as file, test } from 'tap';
 import type { AppReference } from '../../machines/mapreduce/job-spec.js';
-import type { App } from '../../src/mapreduce/app.js';
-import { loadApp } from '../../src/mapreduce/app-loader.js';
-import { findInputs } from '../../src/mapreduce/input/inputs.js';
+import type { App } from '../../src/services/mapreduce/app.js';
+import { loadApp } from '../../src/services/mapreduce/app-loader.js';
+import { findInputs } from '../../src/services/mapreduce/input/inputs.js';
 import {
   runSequentially,
   type SequentialApp,
   sequentialApp,
-} from '../../src/mapreduce/sequential.js';
+} from '../../src/services/mapreduce/sequential.js';
 import {
   type EngineOptions,
   runEngine,
@@ -280,7 +280,7 @@ test('engine: equals a sequential run for any input, split, memory and form of a
 });
 
 test('indexer: a line of millions of words needs little more memory than the line', (t) => {
-  const app = new URL('../../src/mapreduce/apps/indexer.js', import.meta.url).href;
+  const app = new URL('../../src/services/mapreduce/apps/indexer.js', import.meta.url).href;
   const source = `import { map } from ${JSON.stringify(app)};
     map('f', 'a b '.repeat(4e6), (word) => process.stdout.write(word));`;
   const args = ['--max-old-space-size=64', '--input-type=module', '-e', source];

@@ -8,17 +8,17 @@ import type {
   ReduceInput,
   ResultFile,
 } from '../../machines/mapreduce/job-spec.js';
-import type { App } from '../../src/mapreduce/app.js';
+import type { App } from '../../src/services/mapreduce/app.js';
 import {
   makeProgressBuffer,
   ProgressWriter,
-} from '../../src/mapreduce/attempt/attempt-progress.js';
-import { BackgroundWork } from '../../src/mapreduce/attempt/background-work.js';
-import { runMapAttempt } from '../../src/mapreduce/attempt/map-attempt.js';
-import { runReduceAttempt } from '../../src/mapreduce/attempt/reduce-attempt.js';
-import { findInputs } from '../../src/mapreduce/input/inputs.js';
-import { sampleBounds } from '../../src/mapreduce/input/sample.js';
-import { planMapTasks } from '../../src/mapreduce/input/splits.js';
+} from '../../src/services/mapreduce/attempt/attempt-progress.js';
+import { BackgroundWork } from '../../src/services/mapreduce/attempt/background-work.js';
+import { runMapAttempt } from '../../src/services/mapreduce/attempt/map-attempt.js';
+import { runReduceAttempt } from '../../src/services/mapreduce/attempt/reduce-attempt.js';
+import { findInputs } from '../../src/services/mapreduce/input/inputs.js';
+import { sampleBounds } from '../../src/services/mapreduce/input/sample.js';
+import { planMapTasks } from '../../src/services/mapreduce/input/splits.js';
 
 /** A directory that is removed when the test ends. */
 export function scratchDirectory(t: { teardown(cleanup: () => void): void }): string {

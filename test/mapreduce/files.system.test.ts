@@ -12,11 +12,11 @@ import {
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import type { ResultFile } from '../../machines/mapreduce/job-spec.js';
-import { findInputs, type InputFile } from '../../src/mapreduce/input/inputs.js';
-import { planMapTasks } from '../../src/mapreduce/input/splits.js';
-import { planJob } from '../../src/mapreduce/job/job-plan.js';
-import { newJobId, OutputDirectory } from '../../src/mapreduce/job/output-directory.js';
-import type { MapReduceOptions } from '../../src/mapreduce/options.js';
+import { findInputs, type InputFile } from '../../src/services/mapreduce/input/inputs.js';
+import { planMapTasks } from '../../src/services/mapreduce/input/splits.js';
+import { planJob } from '../../src/services/mapreduce/job/job-plan.js';
+import type { MapReduceOptions } from '../../src/services/mapreduce/options.js';
+import { newJobId, OutputDirectory } from '../../src/services/mapreduce/output-directory.js';
 import { scratchDirectory } from './engine.js';
 
 file.setTimeout(0);
@@ -231,7 +231,7 @@ test('output: what others keep under such a name is theirs', async (t) => {
 
 test('output: what a killed job left is removed, and a commit that had begun is finished', async (t) => {
   const out = scratchDirectory(t);
-  const module = new URL('../../src/mapreduce/job/output-directory.js', import.meta.url).href;
+  const module = new URL('../../src/services/mapreduce/output-directory.js', import.meta.url).href;
   const killed = (body: string) => {
     const source = `import { OutputDirectory } from ${JSON.stringify(module)};
       import fs from 'node:fs';

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { reduce } from '../../src/mapreduce/apps/indexer.js';
+import { reduce } from '../../src/services/mapreduce/apps/indexer.js';
 
 test('indexer: names stand in the order of their bytes, which thousands get without encoding', (t) => {
   const names = ['ｚ.md', 'b.md', '😀.md', 'é.md', 'b.md', 'a.md'];

@@ -4,7 +4,7 @@ import {
   type KeyValues,
   lineOfPair,
   linesOf,
-} from '../../src/mapreduce/external/pair-lines.js';
+} from '../../src/services/mapreduce/external/pair-lines.js';
 
 /** As they arrive through a pipe, which cuts anywhere. */
 async function* pieces(text: string, size: number): AsyncGenerator<Uint8Array> {

@@ -4,11 +4,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { ChunkReader } from '../../src/mapreduce/input/split-reader.js';
-import { compareBytes } from '../../src/mapreduce/sort/key-order.js';
-import { Merge } from '../../src/mapreduce/sort/merge.js';
-import { SectionReader } from '../../src/mapreduce/sort/run-reader.js';
-import { RunWriter } from '../../src/mapreduce/sort/run-writer.js';
+import { ChunkReader } from '../../src/services/mapreduce/input/split-reader.js';
+import { compareBytes } from '../../src/services/mapreduce/sort/key-order.js';
+import { Merge } from '../../src/services/mapreduce/sort/merge.js';
+import { SectionReader } from '../../src/services/mapreduce/sort/run-reader.js';
+import { RunWriter } from '../../src/services/mapreduce/sort/run-writer.js';
 
 type Pair = readonly [key: Uint8Array, value: Uint8Array];
 

@@ -3,11 +3,11 @@ import { syncBuiltinESMExports } from 'node:module';
 import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';
-import { planElsewhere } from '../../src/mapreduce/external/plan-elsewhere.js';
-import { PlannedJob, type TaskResult } from '../../src/mapreduce/external/planned-job.js';
-import { commit } from '../../src/mapreduce/external/planned-output.js';
-import { runPlannedTask } from '../../src/mapreduce/external/planned-task.js';
-import { planJob } from '../../src/mapreduce/job/job-plan.js';
+import { planElsewhere } from '../../src/services/mapreduce/external/plan-elsewhere.js';
+import { PlannedJob, type TaskResult } from '../../src/services/mapreduce/external/planned-job.js';
+import { commit } from '../../src/services/mapreduce/external/planned-output.js';
+import { runPlannedTask } from '../../src/services/mapreduce/external/planned-task.js';
+import { planJob } from '../../src/services/mapreduce/job/job-plan.js';
 
 async function planned(t: Test): Promise<{ folder: string; job: PlannedJob }> {
   const folder = mkdtempSync(join(tmpdir(), 'conclave-planned-'));

@@ -7,8 +7,8 @@ import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
 import {
   makeProgressBuffer,
   ProgressReader,
-} from '../../src/mapreduce/attempt/attempt-progress.js';
-import { ProcessPool } from '../../src/mapreduce/attempt/process-pool.js';
+} from '../../src/services/mapreduce/attempt/attempt-progress.js';
+import { ProcessPool } from '../../src/services/mapreduce/attempt/process-pool.js';
 import { makeJob, scratchDirectory } from './engine.js';
 
 file.setTimeout(90_000);

@@ -2,10 +2,16 @@
 import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';
-import { hashSources, planElsewhere } from '../../src/mapreduce/external/plan-elsewhere.js';
-import { runPlannedTask } from '../../src/mapreduce/external/planned-task.js';
-import { cancel, statesOf, submit } from '../../src/mapreduce/external/slurm.js';
-import { runOnSlurm, type SlurmJobOptions } from '../../src/mapreduce/external/slurm-job.js';
+import {
+  hashSources,
+  planElsewhere,
+} from '../../src/services/mapreduce/external/plan-elsewhere.js';
+import { runPlannedTask } from '../../src/services/mapreduce/external/planned-task.js';
+import { cancel, statesOf, submit } from '../../src/services/mapreduce/external/slurm.js';
+import {
+  runOnSlurm,
+  type SlurmJobOptions,
+} from '../../src/services/mapreduce/external/slurm-job.js';
 
 const inShell = { skip: !existsSync('/bin/sh') && 'needs /bin/sh for the commands of Slurm' };
 const { signal } = new AbortController();

@@ -7,7 +7,7 @@ import {
   pendingElements,
   requireSlurm,
   scriptOf,
-} from '../../src/mapreduce/external/slurm.js';
+} from '../../src/services/mapreduce/external/slurm.js';
 
 const inShell = { skip: process.platform === 'win32' && 'needs the /bin/sh of a node of Slurm' };
 

@@ -4,8 +4,8 @@ import { mkdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { t as file, test } from 'tap';
-import { mapReduce } from '../../src/mapreduce/job/job.js';
-import type { MapReduceOptions } from '../../src/mapreduce/options.js';
+import { mapReduce } from '../../src/services/mapreduce/job/job.js';
+import type { MapReduceOptions } from '../../src/services/mapreduce/options.js';
 import { MAIN } from '../cli/child.js';
 import { scratchDirectory } from './engine.js';
 

@@ -1,7 +1,7 @@
 /** Keys and values that UTF-8 cannot encode fail the job instead of turning into U+FFFD. */
 import { test } from 'tap';
-import type { App } from '../../src/mapreduce/app.js';
-import { BadOutputError } from '../../src/mapreduce/attempt/attempt-errors.js';
+import type { App } from '../../src/services/mapreduce/app.js';
+import { BadOutputError } from '../../src/services/mapreduce/attempt-errors.js';
 import { runEngine, scratchDirectory, writeInputs } from './engine.js';
 
 const HALF = '😀'.slice(0, 1);

@@ -48,7 +48,7 @@ export async function bundleMutants(
   };
   const { outputFiles } = await build({
     stdin: {
-      contents: `export { simulate } from './src/sim/simulate.js';
+      contents: `export { simulate } from './src/tools/sim/simulate.js';
         export { choose, eventEnded, watched } from '${SWITCH}';`,
       resolveDir: root,
       sourcefile: 'mutants.ts',

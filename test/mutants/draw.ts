@@ -1,5 +1,5 @@
 /** Samples mutants by seed, in proportion to the number of mutants in each file. */
-import { stream } from '../../src/random/prng.js';
+import { stream } from '../../src/runtime/random/prng.js';
 import type { Mutant } from './mutant.js';
 
 /**

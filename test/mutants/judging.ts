@@ -4,7 +4,7 @@
  * failing shared run is bisected, and a mutant counts as caught only when it fails alone.
  */
 import { crc32 } from 'node:zlib';
-import type { SimulateOptions, SimulationResult } from '../../src/sim/simulate.js';
+import type { SimulateOptions, SimulationResult } from '../../src/tools/sim/simulate.js';
 
 /** What `bundleMutants` exports. */
 export interface Bundle {

@@ -19,12 +19,12 @@ const BUILDERS = [
   /^redis\/(anything\.ts$|port\/)/,
 ];
 
-const SCENARIOS = 'src/sim/scenarios/';
+const SCENARIOS = 'src/tools/sim/scenarios/';
 
 /** `importer` and `imported` are names from the root, of a module that is no copy for judges. */
 export function isForChecker(importer: string, imported: string): boolean {
   const isProtocol = /^(machines|actors|src\/redis\/(store|lua))\//.test(imported);
-  if (!isProtocol || !importer.startsWith('src/sim/')) return false;
+  if (!isProtocol || !importer.startsWith('src/tools/sim/')) return false;
   if (imported.endsWith('/invariants.ts')) return true;
   const name = importer.slice(SCENARIOS.length);
   return importer.startsWith(SCENARIOS) && !BUILDERS.some((it) => it.test(name));

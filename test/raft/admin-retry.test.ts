@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { AdminOutcome, Refusal } from '../../machines/raft/effects.js';
-import { retryAdminRequest } from '../../src/raft/admin-retry.js';
-import { Deadline } from '../../src/raft/leader-watch.js';
+import { Deadline } from '../../src/services/raft/leader-watch.js';
+import { retryAdminRequest } from '../../src/store/replicas/admin-retry.js';
 
 const transfer = { type: 'transfer', target: 'b' } as const;
 const change = { type: 'change', membership: { voters: ['a'], learners: [] } } as const;

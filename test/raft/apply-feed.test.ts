@@ -2,9 +2,13 @@ import { test } from 'tap';
 import { LogCache } from '../../actors/log-cache.js';
 import { SnapshotStore } from '../../actors/raft/snapshot-store.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
-import { ApplyFeed, type FeedPort } from '../../src/raft/apply-feed.js';
-import { type Applied, ApplyStream, FEED_WINDOW_BYTES } from '../../src/raft/apply-stream.js';
-import type { FromNode, ToNode } from '../../src/raft/node-protocol.js';
+import { ApplyFeed, type FeedPort } from '../../src/services/raft/apply-feed.js';
+import {
+  type Applied,
+  ApplyStream,
+  FEED_WINDOW_BYTES,
+} from '../../src/services/raft/apply-stream.js';
+import type { FromNode, ToNode } from '../../src/services/raft/node-protocol.js';
 
 const SIZE_BYTES = 5_000_000;
 const configuration = simpleConfiguration({ voters: ['a'], learners: [] });

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { type Notice, NoticeBoard } from '../../src/host/notices.js';
-import { connectFailureHints } from '../../src/raft/failure-hints.js';
+import { type Notice, NoticeBoard } from '../../src/runtime/host/notices.js';
+import { connectFailureHints } from '../../src/store/replicas/thread/failure-hints.js';
 
 function node() {
   const [hints, published]: [unknown[], Notice[]] = [[], []];

@@ -19,10 +19,10 @@ import {
   termAt,
 } from '../../machines/raft/log-metadata.js';
 import type { SnapshotBytes } from '../../machines/raft/messages.js';
-import { agreeAfterPowerFailure } from '../../src/replicas/power-failure-recovery.js';
-import { DataDirectory } from '../../src/storage/data-directory.js';
-import { openDiskLog, openDiskSnapshots } from '../../src/storage/disk-log.js';
-import { syncMarkOf } from '../../src/storage/sync-mark.js';
+import { DataDirectory } from '../../src/runtime/storage/data-directory.js';
+import { openDiskLog, openDiskSnapshots } from '../../src/runtime/storage/disk-log.js';
+import { syncMarkOf } from '../../src/runtime/storage/sync-mark.js';
+import { agreeAfterPowerFailure } from '../../src/store/replicas/power-failure-recovery.js';
 
 const ABC = simpleConfiguration({ voters: ['a', 'b', 'c'], learners: [] });
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import type { SnapshotStore } from '../../actors/raft/snapshot-store.js';
-import { SnapshotTaker } from '../../src/raft/snapshot-taker.js';
+import { SnapshotTaker } from '../../src/store/replicas/thread/snapshot-taker.js';
 
 const MEBI = 1024 * 1024;
 const STATE_BYTES = 8 * MEBI;

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { Prng, parseSeed, stream } from '../../src/random/prng.js';
+import { Prng, parseSeed, stream } from '../../src/runtime/random/prng.js';
 
 test('prng: matches the reference xoshiro128**', (t) => {
   // The reference's first outputs for the state 1, 2, 3, 4.

@@ -3,9 +3,9 @@ import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { askServer } from '../../src/redis/admin/admin-client.js';
-import { ADMIN_VERBS } from '../../src/redis/admin/admin-request.js';
-import { type RedisServerOptions, startServer } from '../../src/redis/index.js';
+import { askServer } from '../../src/services/redis/admin/admin-client.js';
+import { ADMIN_VERBS } from '../../src/services/redis/admin/admin-request.js';
+import { type RedisServerOptions, startServer } from '../../src/services/redis/index.js';
 import { conclave } from '../cli/child.js';
 import { served } from '../cli/served.js';
 import { listening } from '../cut-streams.js';

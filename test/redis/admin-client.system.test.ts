@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { t as file, test } from 'tap';
-import { askServer } from '../../src/redis/admin/admin-client.js';
-import { ReplyReader } from '../../src/redis/protocol/reply-reader.js';
+import { askServer } from '../../src/services/redis/admin/admin-client.js';
+import { ReplyReader } from '../../src/services/redis/protocol/reply-reader.js';
 import { conclave } from '../cli/child.js';
 import { eachChunk, listening, writeCut } from '../cut-streams.js';
 

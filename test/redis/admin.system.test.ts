@@ -1,6 +1,6 @@
 /** Groups, replicas and shards of a running server are changed by `conclave admin`. */
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { conclave } from '../cli/child.js';
 import { WireClient } from './wire-client.js';
 

@@ -2,8 +2,8 @@
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
-import { ARGUMENTS_MAX } from '../../src/redis/protocol/limits.js';
+import { startServer } from '../../src/services/redis/index.js';
+import { ARGUMENTS_MAX } from '../../src/services/redis/protocol/limits.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);

@@ -5,8 +5,8 @@
  */
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { checkLinearizable, models, type Operation } from '../../src/checker/public.js';
-import { type RedisServer, startServer } from '../../src/redis/index.js';
+import { type RedisServer, startServer } from '../../src/services/redis/index.js';
+import { checkLinearizable, models, type Operation } from '../../src/tools/checker/public.js';
 import { served } from '../cli/served.js';
 import { count, drive, nanos } from './recorded-clients.js';
 import { WireClient } from './wire-client.js';

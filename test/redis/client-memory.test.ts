@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { clientBytesMax, clientsToEvict } from '../../src/redis/connection/client-memory.js';
+import { clientBytesMax, clientsToEvict } from '../../src/services/redis/clients/client-memory.js';
 
 test('clients: while all together keep too much, those that keep the most have to go', (t) => {
   const state = {

@@ -1,12 +1,12 @@
 import { test } from 'tap';
 import type { ShardConfiguration } from '../../machines/shards/configuration.js';
-import type { Announced } from '../../src/redis/cluster/announced.js';
-import { CLUSTER_COMMANDS } from '../../src/redis/cluster/cluster-commands.js';
-import { ClusterMap } from '../../src/redis/cluster/cluster-map.js';
-import { SENTINEL_COMMANDS } from '../../src/redis/cluster/sentinel-commands.js';
-import type { LocalCall } from '../../src/redis/commands/local-command.js';
-import { ClientState } from '../../src/redis/connection/client-state.js';
-import type { Reply } from '../../src/redis/store/reply.js';
+import { ClientState } from '../../src/services/redis/clients/client-state.js';
+import type { Announced } from '../../src/services/redis/cluster/announced.js';
+import { ClusterMap } from '../../src/services/redis/cluster/cluster-map.js';
+import { CLUSTER_COMMANDS } from '../../src/services/redis/commands/cluster-commands.js';
+import { SENTINEL_COMMANDS } from '../../src/services/redis/commands/sentinel-commands.js';
+import type { LocalCall } from '../../src/services/redis/dispatch/local-command.js';
+import type { Reply } from '../../src/services/redis/store/reply.js';
 
 function nodes(announced: Announced): readonly string[][] {
   const cluster = new ClusterMap(2);

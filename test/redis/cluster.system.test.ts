@@ -6,8 +6,8 @@ import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:c
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { t as file, test } from 'tap';
-import { checkLinearizable, models, type Operation } from '../../src/checker/public.js';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
+import { checkLinearizable, models, type Operation } from '../../src/tools/checker/public.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);

@@ -1,10 +1,10 @@
 import { setImmediate as nextRound } from 'node:timers/promises';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { type Prng, stream } from '../../src/random/prng.js';
-import { INPUT_BYTES_HIGH, OUTPUT_BYTES_HIGH } from '../../src/redis/protocol/limits.js';
-import type { PortServices } from '../../src/redis/server/port-services.js';
-import { DEFAULT_TIMES } from '../../src/redis/server/port-thread-protocol.js';
+import { type Prng, stream } from '../../src/runtime/random/prng.js';
+import type { PortServices } from '../../src/services/redis/port/port-services.js';
+import { DEFAULT_TIMES } from '../../src/services/redis/port/port-thread-protocol.js';
+import { INPUT_BYTES_HIGH, OUTPUT_BYTES_HIGH } from '../../src/services/redis/protocol/limits.js';
 import { connect, makeServices, met, PatientShards, type SlowSocket } from './in-process.js';
 import { Script } from './known-replies.js';
 

@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import type { SystemEvent } from '../../src/host/system-options.js';
-import { startServer } from '../../src/redis/index.js';
+import type { SystemEvent } from '../../src/runtime/host/system-options.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);

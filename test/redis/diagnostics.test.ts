@@ -1,7 +1,7 @@
 /** `MEMORY USAGE`, `SLOWLOG`, and the hint for types that Conclave does not have. */
 import { test } from 'tap';
-import { RedisMachine } from '../../src/redis/store/redis-machine.js';
-import { encodeCommand } from '../../src/redis/store/request.js';
+import { RedisMachine } from '../../src/services/redis/store/redis-machine.js';
+import { encodeCommand } from '../../src/services/redis/store/request.js';
 import { InProcessClient } from './in-process.js';
 
 test('MEMORY USAGE: it is what the key adds to the memory usage of a replica', async (t) => {

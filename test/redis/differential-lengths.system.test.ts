@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto';
 import { Redis } from 'ioredis';
 import { t as file, test } from 'tap';
-import { type Prng, stream } from '../../src/random/prng.js';
-import { startServer } from '../../src/redis/index.js';
+import { type Prng, stream } from '../../src/runtime/random/prng.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { startRedis, whyNoRedis } from './differential/servers.js';
 
 file.setTimeout(0);

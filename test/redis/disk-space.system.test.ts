@@ -1,6 +1,6 @@
 /** How the server behaves when its disk is nearly full. */
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);

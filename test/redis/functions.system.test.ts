@@ -1,6 +1,6 @@
 /** Function libraries, and scripts on a full store, through the Redis server. */
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { startServed } from './differential/served.js';
 import { type Connection, startRedis, whyNoRedis } from './differential/servers.js';
 import { WireClient } from './wire-client.js';

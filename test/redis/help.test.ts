@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { HELP, helpOf } from '../../src/redis/commands/help.js';
-import { COMMANDS } from '../../src/redis/store/commands.js';
+import { HELP, helpOf } from '../../src/services/redis/dispatch/help.js';
+import { COMMANDS } from '../../src/services/redis/store/commands.js';
 
 test('HELP: each container tells of each of its subcommands', (t) => {
   for (const spec of COMMANDS.values()) {

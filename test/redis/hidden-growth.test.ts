@@ -1,8 +1,8 @@
 import { test } from 'tap';
-import { bulk } from '../../src/redis/commands/arguments.js';
-import { HiddenGrowth } from '../../src/redis/dispatch/hidden-growth.js';
-import { VALUE_BYTES_MAX } from '../../src/redis/protocol/limits.js';
-import { commandOf } from '../../src/redis/store/commands.js';
+import { bulk } from '../../src/services/redis/protocol/arguments.js';
+import { VALUE_BYTES_MAX } from '../../src/services/redis/protocol/limits.js';
+import { HiddenGrowth } from '../../src/services/redis/requests/hidden-growth.js';
+import { commandOf } from '../../src/services/redis/store/commands.js';
 
 test('memory: what a command adds beside its words counts until replicas have told of it', (t) => {
   const growth = new HiddenGrowth();

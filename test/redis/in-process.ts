@@ -5,24 +5,27 @@ import type { PendingLoad } from '../../actors/client/client.js';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { ByteWriter } from '../../actors/codec/bytes.js';
 import type { Done, RequestKind } from '../../actors/rsm/requests.js';
-import { type Prng, stream } from '../../src/random/prng.js';
-import { LOCAL_COMMANDS } from '../../src/redis/commands/local-commands.js';
-import { Settings } from '../../src/redis/commands/settings.js';
-import { SlowLog } from '../../src/redis/commands/slow-log.js';
-import { ClientState } from '../../src/redis/connection/client-state.js';
-import { Connection, type ConnectionOptions } from '../../src/redis/connection/connection.js';
-import { Execution } from '../../src/redis/dispatch/execution.js';
-import { HiddenGrowth } from '../../src/redis/dispatch/hidden-growth.js';
-import { ScriptTexts } from '../../src/redis/dispatch/script-texts.js';
-import { createStore, type StoreClient } from '../../src/redis/dispatch/store.js';
-import { Monitors } from '../../src/redis/pubsub/monitors.js';
-import { Subscriptions } from '../../src/redis/pubsub/subscriptions.js';
-import { Tracking } from '../../src/redis/pubsub/tracking.js';
-import { scriptEngine } from '../../src/redis/script-engine.js';
-import type { PortServices } from '../../src/redis/server/port-services.js';
-import { DEFAULT_TIMES } from '../../src/redis/server/port-thread-protocol.js';
-import { ON_ALL_SHARDS, repliesIn } from '../../src/redis/store/pipeline.js';
-import { RedisMachine } from '../../src/redis/store/redis-machine.js';
+import { type Prng, stream } from '../../src/runtime/random/prng.js';
+import { ClientState } from '../../src/services/redis/clients/client-state.js';
+import { Settings } from '../../src/services/redis/clients/settings.js';
+import { SlowLog } from '../../src/services/redis/clients/slow-log.js';
+import { LOCAL_COMMANDS } from '../../src/services/redis/commands/local-commands.js';
+import {
+  Connection,
+  type ConnectionOptions,
+} from '../../src/services/redis/dispatch/connection.js';
+import { Execution } from '../../src/services/redis/dispatch/execution.js';
+import type { PortServices } from '../../src/services/redis/port/port-services.js';
+import { DEFAULT_TIMES } from '../../src/services/redis/port/port-thread-protocol.js';
+import { Monitors } from '../../src/services/redis/pubsub/monitors.js';
+import { Subscriptions } from '../../src/services/redis/pubsub/subscriptions.js';
+import { Tracking } from '../../src/services/redis/pubsub/tracking.js';
+import { HiddenGrowth } from '../../src/services/redis/requests/hidden-growth.js';
+import { ScriptTexts } from '../../src/services/redis/requests/script-texts.js';
+import { createStore, type StoreClient } from '../../src/services/redis/requests/store.js';
+import { scriptEngine } from '../../src/services/redis/script-engine.js';
+import { ON_ALL_SHARDS, repliesIn } from '../../src/services/redis/store/pipeline.js';
+import { RedisMachine } from '../../src/services/redis/store/redis-machine.js';
 import { asArray, repliesOf, type Shown } from './wire-client.js';
 
 const SHARDS = 5;

@@ -1,7 +1,7 @@
 /** Keyspace notifications match those of Redis. */
 import { t as file, test } from 'tap';
-import { stream } from '../../src/random/prng.js';
-import { type RedisServer, startServer } from '../../src/redis/index.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import { type RedisServer, startServer } from '../../src/services/redis/index.js';
 import { compareKeyEvents } from './differential/key-events.js';
 import { startServed } from './differential/served.js';
 import { startRedis, whyNoRedis } from './differential/servers.js';

@@ -3,12 +3,12 @@ import fc from 'fast-check';
 import { test } from 'tap';
 import type { Envelope, Input, RouterPort } from '../../actors/ports.js';
 import type { ShardConfiguration } from '../../machines/shards/configuration.js';
-import { Settings } from '../../src/redis/commands/settings.js';
-import { SILENT_CHECKS } from '../../src/redis/pubsub/event-gaps.js';
-import { KeyListener } from '../../src/redis/pubsub/key-listener.js';
-import { EventSpeaker } from '../../src/redis/store/event-speaker.js';
-import { EVENT } from '../../src/redis/store/key-events.js';
-import { THREAD_LOOP } from '../../src/support/event-loop.js';
+import { THREAD_LOOP } from '../../src/runtime/support/event-loop.js';
+import { Settings } from '../../src/services/redis/clients/settings.js';
+import { SILENT_CHECKS } from '../../src/services/redis/pubsub/event-gaps.js';
+import { KeyListener } from '../../src/services/redis/pubsub/key-listener.js';
+import { EventSpeaker } from '../../src/services/redis/store/event-speaker.js';
+import { EVENT } from '../../src/services/redis/store/key-events.js';
 
 const LEADER = 'g1n0@b';
 const CONFIGURATION = { groups: [{ gid: 1, servers: [LEADER] }] } as unknown as ShardConfiguration;

@@ -2,7 +2,7 @@
  * Generates random commands on a client's private keys, with the exact RESP2 reply expected for
  * each. No value is written twice, so a reply delivered to the wrong read is always detected.
  */
-import type { Prng } from '../../src/random/prng.js';
+import type { Prng } from '../../src/runtime/random/prng.js';
 import { asArray } from './wire-client.js';
 
 export interface Exchange {

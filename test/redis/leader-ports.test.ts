@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { LeaderPorts } from '../../src/redis/cluster/leader-ports.js';
+import { LeaderPorts } from '../../src/services/redis/cluster/leader-ports.js';
 
 const SERVERS = ['@a', '@b', '@c'];
 

@@ -3,7 +3,7 @@
  * and automatic pipelining.
  */
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 
 file.setTimeout(0);
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
-import { type RedisServerOptions, startServer } from '../../src/redis/index.js';
+import { type RedisServerOptions, startServer } from '../../src/services/redis/index.js';
 import { asArray, WireClient } from './wire-client.js';
 
 file.setTimeout(0);

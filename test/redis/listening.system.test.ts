@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { test } from 'tap';
-import { isLoopback, plainHost } from '../../src/redis/server/addresses.js';
-import { assertFree, listenAt, listenError, portOf } from '../../src/redis/server/listening.js';
+import { isLoopback, plainHost } from '../../src/runtime/support/addresses.js';
+import { assertFree, listenAt, listenError, portOf } from '../../src/runtime/support/listening.js';
 
 test('port: localhost is opened at all addresses that it has, under one number', async (t) => {
   const servers = await listenAt('localhost', 0, createServer);

@@ -1,12 +1,12 @@
 /** Reading a long value in chunks while other clients write. */
 import { test } from 'tap';
 import type { Done } from '../../actors/rsm/requests.js';
-import { ShardBatch } from '../../src/redis/dispatch/shard-batch.js';
-import type { Store } from '../../src/redis/dispatch/store.js';
-import { LIMITS } from '../../src/redis/store/errors.js';
-import { RedisMachine } from '../../src/redis/store/redis-machine.js';
-import { decodeReply } from '../../src/redis/store/reply.js';
-import { encodeCommand } from '../../src/redis/store/request.js';
+import { ShardBatch } from '../../src/services/redis/requests/shard-batch.js';
+import type { Store } from '../../src/services/redis/requests/store.js';
+import { LIMITS } from '../../src/services/redis/store/errors.js';
+import { RedisMachine } from '../../src/services/redis/store/redis-machine.js';
+import { decodeReply } from '../../src/services/redis/store/reply.js';
+import { encodeCommand } from '../../src/services/redis/store/request.js';
 
 const CONTEXT = { index: 1, timeMicros: 1, nowMicros: 1 };
 const LENGTH = LIMITS.valueBytes + 1;

@@ -1,7 +1,7 @@
 /** Values that exceed the maximum size of a log entry. */
 import { Redis } from 'ioredis';
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { asArray, type Shown, WireClient } from './wire-client.js';
 
 file.setTimeout(0);

@@ -1,6 +1,6 @@
 /** With one replica group, the default, the server behaves like a standalone Redis. */
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { asArray, type Shown, WireClient } from './wire-client.js';
 
 file.setTimeout(0);

@@ -2,7 +2,7 @@
 import { setImmediate as nextRound } from 'node:timers/promises';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { stream } from '../../src/random/prng.js';
+import { stream } from '../../src/runtime/random/prng.js';
 import { InProcessClient, TRACKING_BYTES } from './in-process.js';
 
 const OF_KEYS = [

@@ -3,7 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { t as file, type Test, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { whyNoRedis } from './differential/servers.js';
 import { WireClient } from './wire-client.js';

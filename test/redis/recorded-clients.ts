@@ -1,5 +1,5 @@
 /** Redis clients that record their operations for the linearizability checker. */
-import type { Operation } from '../../src/checker/public.js';
+import type { Operation } from '../../src/tools/checker/public.js';
 import type { Shown, WireClient } from './wire-client.js';
 
 export const nanos = (): number => Math.round(performance.now() * 1e6);

@@ -1,6 +1,6 @@
 /** The requests that the Redis front end rejects. The error texts are compared with Redis. */
 import { t as file, test } from 'tap';
-import { COMMANDS, type CommandSpec } from '../../src/redis/store/commands.js';
+import { COMMANDS, type CommandSpec } from '../../src/services/redis/store/commands.js';
 import { startServed } from './differential/served.js';
 import { type Connection, startRedis, whyNoRedis } from './differential/servers.js';
 

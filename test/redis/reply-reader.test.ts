@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { ReplyReader } from '../../src/redis/protocol/reply-reader.js';
+import { ReplyReader } from '../../src/services/redis/protocol/reply-reader.js';
 import { inPieces } from '../pieces.js';
 
 /** Line ends, multi-byte characters and what begins replies, also within values. */

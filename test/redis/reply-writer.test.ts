@@ -1,7 +1,10 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { type ProtocolVersion, ReplyWriter } from '../../src/redis/protocol/reply-writer.js';
-import type { Reply } from '../../src/redis/store/reply.js';
+import {
+  type ProtocolVersion,
+  ReplyWriter,
+} from '../../src/services/redis/protocol/reply-writer.js';
+import type { Reply } from '../../src/services/redis/store/reply.js';
 
 function written(reply: Reply, version: ProtocolVersion): string {
   const writer = new ReplyWriter();

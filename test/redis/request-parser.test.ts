@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { Refusal, RequestParser } from '../../src/redis/protocol/request-parser.js';
+import { Refusal, RequestParser } from '../../src/services/redis/protocol/request-parser.js';
 import { parseWhole } from './reference-parser.js';
 
 const MIB = 1024 * 1024;

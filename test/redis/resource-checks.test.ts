@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { mayRunScriptUnderShortage } from '../../src/redis/dispatch/resource-checks.js';
-import { type CommandSpec, commandOf } from '../../src/redis/store/commands.js';
+import { mayRunScriptUnderShortage } from '../../src/services/redis/dispatch/resource-checks.js';
+import { type CommandSpec, commandOf } from '../../src/services/redis/store/commands.js';
 
 function isBegun(line: string, usedBytes: number, freeBytes: number): boolean {
   const argv = line.split(' ').map((word) => Buffer.from(word));

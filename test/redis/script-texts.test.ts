@@ -1,9 +1,9 @@
 import { test } from 'tap';
 import { sha1 } from '../../actors/codec/sha1.js';
-import { ScriptTexts } from '../../src/redis/dispatch/script-texts.js';
-import { StoreRequest } from '../../src/redis/dispatch/store-request.js';
-import type { Reply } from '../../src/redis/store/reply.js';
-import type { Argv } from '../../src/redis/store/request.js';
+import { ScriptTexts } from '../../src/services/redis/requests/script-texts.js';
+import { StoreRequest } from '../../src/services/redis/requests/store-request.js';
+import type { Reply } from '../../src/services/redis/store/reply.js';
+import type { Argv } from '../../src/services/redis/store/request.js';
 
 const words = (...argv: readonly string[]): Argv => argv.map((it) => Buffer.from(it));
 const plain = (argv: Argv): string[] => argv.map((it) => Buffer.from(it).toString());

@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis';
 import { createSentinel } from 'redis';
 import { t as file, type Test, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { Fleet } from '../bootstrap/fleet.js';
 import { masterOfRedisPy, whyNoRedisPy } from './redis-py.js';
 import { WireClient } from './wire-client.js';

@@ -1,6 +1,10 @@
 /** When a server publishes `+switch-master`. */
 import { test } from 'tap';
-import { masterNamesOf, type PeerStatus, Sentinel } from '../../src/redis/cluster/sentinel.js';
+import {
+  masterNamesOf,
+  type PeerStatus,
+  Sentinel,
+} from '../../src/services/redis/cluster/sentinel.js';
 
 const UP: PeerStatus = { address: { host: 'b', port: 2 }, isServing: true };
 const SWITCH = '+switch-master main b 2 a 1';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { test } from 'tap';
-import { groupsOfNew } from '../../src/redis/server/server-layout.js';
-import { ShardedLayout } from '../../src/shards/sharded-layout.js';
+import { groupsOfNew } from '../../src/services/redis/server/server-layout.js';
+import { ShardedLayout } from '../../src/store/topology/sharded-layout.js';
 
 test('serve: a new store has one group, a cluster has several, and another keeps its own', (t) => {
   t.equal(groupsOfNew(undefined, undefined), 1);

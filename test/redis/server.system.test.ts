@@ -1,6 +1,6 @@
 import { t as file, test } from 'tap';
-import { packageVersion } from '../../src/platform/package-version.js';
-import { startServer } from '../../src/redis/index.js';
+import { packageVersion } from '../../src/runtime/platform/package-version.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { asArray, type Shown, WireClient } from './wire-client.js';
 
 file.setTimeout(0);

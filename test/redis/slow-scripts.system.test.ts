@@ -1,6 +1,6 @@
 /** With a short `busy-reply-threshold`, scripts can be killed and still give the same results. */
 import { t as file, type Test, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { asArray, type Shown, WireClient } from './wire-client.js';
 
 file.setTimeout(0);

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { ask } from '../../bench/peers/resp-ask.js';
-import { startServer } from '../../src/redis/server/serve-redis.js';
+import { startServer } from '../../src/services/redis/server/serve-redis.js';
 
 const HOUR_MS = 3_600_000;
 

@@ -2,18 +2,21 @@ import { test } from 'tap';
 import { Client } from '../../actors/client/client.js';
 import { ByteWriter } from '../../actors/codec/bytes.js';
 import type { Done, Outcome } from '../../actors/rsm/requests.js';
-import { Run } from '../../src/redis/dispatch/run.js';
-import { spreadOverKeys } from '../../src/redis/dispatch/spread.js';
+import { ReplyWriter } from '../../src/services/redis/protocol/reply-writer.js';
+import { Run } from '../../src/services/redis/requests/run.js';
+import { spreadOverKeys } from '../../src/services/redis/requests/spread.js';
 import {
   createStore,
   errorOf,
   type Store,
   type StoreClient,
-} from '../../src/redis/dispatch/store.js';
-import { type SpreadRequest, StoreRequest } from '../../src/redis/dispatch/store-request.js';
-import { ReplyWriter } from '../../src/redis/protocol/reply-writer.js';
-import { encodeReply } from '../../src/redis/store/reply.js';
-import { timeWithDisk } from '../../src/rsm/disk-time.js';
+} from '../../src/services/redis/requests/store.js';
+import {
+  type SpreadRequest,
+  StoreRequest,
+} from '../../src/services/redis/requests/store-request.js';
+import { encodeReply } from '../../src/services/redis/store/reply.js';
+import { timeWithDisk } from '../../src/store/clients/disk-time.js';
 
 /** After these some clients send a command again without asking anybody. */
 const SENT_AGAIN =

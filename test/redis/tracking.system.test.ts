@@ -1,7 +1,7 @@
 /** `CLIENT TRACKING`: clients cache their reads and receive invalidations. */
 import { BasicClientSideCache, createClient } from 'redis';
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);

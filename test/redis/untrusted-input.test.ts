@@ -1,12 +1,12 @@
 /** Dumps and scripts from clients: what is accepted, and how much memory it may take. */
 import { test } from 'tap';
-import { ErrorCounts } from '../../src/redis/connection/error-counts.js';
-import { HiddenGrowth } from '../../src/redis/dispatch/hidden-growth.js';
-import { ScriptTexts } from '../../src/redis/dispatch/script-texts.js';
-import { newEngine } from '../../src/redis/script-engine.js';
-import { commandOf } from '../../src/redis/store/commands.js';
-import { crc64 } from '../../src/redis/store/keys/crc64.js';
-import { lengthBytes } from '../../src/redis/store/keys/dump-format.js';
+import { ErrorCounts } from '../../src/services/redis/protocol/error-counts.js';
+import { HiddenGrowth } from '../../src/services/redis/requests/hidden-growth.js';
+import { ScriptTexts } from '../../src/services/redis/requests/script-texts.js';
+import { newEngine } from '../../src/services/redis/script-engine.js';
+import { commandOf } from '../../src/services/redis/store/commands.js';
+import { crc64 } from '../../src/services/redis/store/keys/crc64.js';
+import { lengthBytes } from '../../src/services/redis/store/keys/dump-format.js';
 import { InProcessClient, type Line } from './in-process.js';
 import { ALONE, ScriptServer } from './store/scripts/script-server.js';
 

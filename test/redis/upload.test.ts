@@ -1,11 +1,11 @@
 import { test } from 'tap';
 import type { Done } from '../../actors/rsm/requests.js';
-import type { ClientState } from '../../src/redis/connection/client-state.js';
-import type { Store } from '../../src/redis/dispatch/store.js';
-import { StoreRequest } from '../../src/redis/dispatch/store-request.js';
-import { Upload } from '../../src/redis/dispatch/upload.js';
-import { LONG_WORD_BYTES } from '../../src/redis/protocol/limits.js';
-import { THREAD_LOOP } from '../../src/support/event-loop.js';
+import { THREAD_LOOP } from '../../src/runtime/support/event-loop.js';
+import type { ClientState } from '../../src/services/redis/clients/client-state.js';
+import { Upload } from '../../src/services/redis/dispatch/upload.js';
+import { LONG_WORD_BYTES } from '../../src/services/redis/protocol/limits.js';
+import type { Store } from '../../src/services/redis/requests/store.js';
+import { StoreRequest } from '../../src/services/redis/requests/store-request.js';
 
 test('upload: after a part others have the log for as long as it took, up to a bound', (t) => {
   let nowMs = 0;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { test } from 'tap';
 import { MESSAGE_KINDS } from '../../actors/message-kinds.js';
-import { type FrameHeader, FramePacker, unpackFrames } from '../../src/router/frame.js';
+import { type FrameHeader, FramePacker, unpackFrames } from '../../src/runtime/router/frame.js';
 
 type Sent = readonly [FrameHeader, Uint8Array];
 

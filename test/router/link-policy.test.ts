@@ -1,11 +1,11 @@
 import { test } from 'tap';
 import type { MessageKind } from '../../actors/message-kinds.js';
 import type { Rpc } from '../../actors/ports.js';
-import { type Fate, LinkPolicy } from '../../src/router/link-policy.js';
-import { type LinkSettings, PLAIN_LINK } from '../../src/router/link-settings.js';
-import { DOWN_CUT, LinkTable } from '../../src/router/link-table.js';
-import { Network } from '../../src/router/network.js';
-import { PRESETS, type PresetName } from '../../src/router/presets.js';
+import { type Fate, LinkPolicy } from '../../src/runtime/router/link-policy.js';
+import { type LinkSettings, PLAIN_LINK } from '../../src/runtime/router/link-settings.js';
+import { DOWN_CUT, LinkTable } from '../../src/runtime/router/link-table.js';
+import { Network } from '../../src/runtime/router/network.js';
+import { PRESETS, type PresetName } from '../../src/runtime/router/presets.js';
 
 const NAMES = ['a', 'b', 'c', 'd'];
 const nameOf = (id: number): string => NAMES[id] as string;

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { payloadBytes, payloadCopy } from '../../src/router/payload.js';
-import { recordBytes } from '../../src/storage/actor-log.js';
+import { payloadBytes, payloadCopy } from '../../src/runtime/router/payload.js';
+import { recordBytes } from '../../src/runtime/storage/actor-log.js';
 
 test('router, storage: what is not bytes, whole or in parts, is refused', (t) => {
   t.equal(payloadBytes([Uint8Array.of(1, 2), Buffer.from('3')]), 3);

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { PendingRequests } from '../../src/router/pending-requests.js';
+import { PendingRequests } from '../../src/runtime/router/pending-requests.js';
 
 function open(pending: PendingRequests, correlation: number, deadline: number): void {
   pending.open({ to: 'server', kind: 'custom', correlation, deadline });

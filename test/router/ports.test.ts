@@ -4,10 +4,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { Registrar } from '../../src/host/registrar.js';
-import { LinkPolicy } from '../../src/router/link-policy.js';
-import { LinkTable } from '../../src/router/link-table.js';
-import { ThreadRouter } from '../../src/router/thread-router.js';
+import { Registrar } from '../../src/runtime/host/registrar.js';
+import { LinkPolicy } from '../../src/runtime/router/link-policy.js';
+import { LinkTable } from '../../src/runtime/router/link-table.js';
+import { ThreadRouter } from '../../src/runtime/router/thread-router.js';
 
 const CAPACITY = 2;
 const [ALICE, BOB] = [0, 1];

@@ -1,5 +1,9 @@
 import { test } from 'tap';
-import { identityMismatch, nextIncarnation, withTwin } from '../../src/router/server-identity.js';
+import {
+  identityMismatch,
+  nextIncarnation,
+  withTwin,
+} from '../../src/runtime/router/server-identity.js';
 
 const after = (marks: string) => [...marks].reduce(nextIncarnation, { id: 'disk', life: 0 });
 

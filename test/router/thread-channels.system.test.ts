@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { t as file, test } from 'tap';
-import { PostCounts } from '../../src/router/thread-posts.js';
+import { PostCounts } from '../../src/runtime/router/thread-posts.js';
 import type { FrameSenderData } from '../fixtures/frame-sender.js';
 import { NumberedFrames } from '../fixtures/numbered-frames.js';
 

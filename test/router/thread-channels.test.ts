@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { MessageChannel } from 'node:worker_threads';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { POSTS_BEFORE_RING, RINGS_MAX } from '../../src/router/thread-channels.js';
-import { PostCounts } from '../../src/router/thread-posts.js';
-import { FrameRing, RING_BYTES } from '../../src/router/thread-ring.js';
+import { POSTS_BEFORE_RING, RINGS_MAX } from '../../src/runtime/router/thread-channels.js';
+import { PostCounts } from '../../src/runtime/router/thread-posts.js';
+import { FrameRing, RING_BYTES } from '../../src/runtime/router/thread-ring.js';
 import { NumberedFrames } from '../fixtures/numbered-frames.js';
 
 const RECEIVER = 0;

@@ -1,12 +1,12 @@
 import { MessageChannel } from 'node:worker_threads';
 import { type Test, test } from 'tap';
 import type { Envelope } from '../../actors/ports.js';
-import { Registrar } from '../../src/host/registrar.js';
-import { HELD_FRAMES_MAX, HeldFrames } from '../../src/router/held-frames.js';
-import { LinkPolicy } from '../../src/router/link-policy.js';
-import { type LinkSettings, PLAIN_LINK } from '../../src/router/link-settings.js';
-import { LinkTable } from '../../src/router/link-table.js';
-import { ThreadRouter } from '../../src/router/thread-router.js';
+import { Registrar } from '../../src/runtime/host/registrar.js';
+import { HELD_FRAMES_MAX, HeldFrames } from '../../src/runtime/router/held-frames.js';
+import { LinkPolicy } from '../../src/runtime/router/link-policy.js';
+import { type LinkSettings, PLAIN_LINK } from '../../src/runtime/router/link-settings.js';
+import { LinkTable } from '../../src/runtime/router/link-table.js';
+import { ThreadRouter } from '../../src/runtime/router/thread-router.js';
 
 const CAPACITY = 4;
 const ALICE = 0;

@@ -1,6 +1,6 @@
 import { type Test, test } from 'tap';
-import type { ClusterClock } from '../../src/router/thread-directory.js';
-import { ClockWatch } from '../../src/rsm/clock-watch.js';
+import type { ClusterClock } from '../../src/runtime/router/thread-directory.js';
+import { ClockWatch } from '../../src/store/replicas/thread/clock-watch.js';
 
 const SECOND = 1_000_000;
 const HOUR = 3600 * SECOND;

@@ -1,16 +1,16 @@
 import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { describeFailure, failureError } from '../../src/host/failure.js';
-import { diskSpaceReader } from '../../src/replicas/disk-space.js';
-import { isShort } from '../../src/replicas/shortage.js';
+import { describeFailure, failureError } from '../../src/runtime/host/failure.js';
 import {
   type FreeSpaceSource,
   freeBytesReader,
   type Numbers,
   SYSTEM,
-} from '../../src/storage/free-space.js';
-import { ConclaveError, codeOf, isDiskFull, messageOf } from '../../src/support/errors.js';
+} from '../../src/runtime/storage/free-space.js';
+import { ConclaveError, codeOf, isDiskFull, messageOf } from '../../src/runtime/support/errors.js';
+import { diskSpaceReader } from '../../src/store/replicas/disk-space.js';
+import { isShort } from '../../src/store/replicas/shortage.js';
 
 const MB = 1024 * 1024;
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { Gathering } from '../../src/rsm/gathering.js';
-import { THREAD_LOOP } from '../../src/support/event-loop.js';
+import { THREAD_LOOP } from '../../src/runtime/support/event-loop.js';
+import { Gathering } from '../../src/store/clients/gathering.js';
 
 /** After how many rounds of the loop it is sent, when round n brings requests of those sizes. */
 function roundsUntilSent(brought: (round: number) => readonly number[], isMoreNear = true): number {

@@ -1,5 +1,8 @@
 import { test } from 'tap';
-import { type LastSnapshotsOptions, takeLastSnapshots } from '../../src/replicas/last-snapshots.js';
+import {
+  type LastSnapshotsOptions,
+  takeLastSnapshots,
+} from '../../src/store/replicas/last-snapshots.js';
 
 const MIB = 1024 * 1024;
 const ROOMY = { freeBytes: 1000 * MIB, reserveBytes: 100 * MIB };

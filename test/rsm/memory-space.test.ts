@@ -1,15 +1,15 @@
 import { test } from 'tap';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
-import { Keyspace } from '../../src/redis/store/keyspace/keyspace.js';
+import { Keyspace } from '../../src/services/redis/store/keyspace/keyspace.js';
 import {
   defaultMaxBytes,
   logBytesWithin,
   memoryAdviceOn,
   memorySpaceOf,
   type ReplicaMemory,
-} from '../../src/replicas/memory-space.js';
-import { rsmOptions } from '../../src/replicas/options.js';
-import { isMemoryShort } from '../../src/replicas/shortage.js';
+} from '../../src/store/replicas/memory-space.js';
+import { rsmOptions } from '../../src/store/replicas/options.js';
+import { isMemoryShort } from '../../src/store/replicas/shortage.js';
 
 const MB = 2 ** 20;
 const NO_HEAP = { index: 1, keys: 1, keyBytes: 0, heapBytes: 0, heapLimitBytes: 100 * MB };

@@ -4,8 +4,8 @@ import { commandOf, packCommands } from '../../actors/raft/entries.js';
 import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import type { RsmPorts } from '../../actors/rsm/rsm-actor.js';
 import { encodeCommand } from '../../actors/rsm/wire.js';
-import type { PortContext } from '../../src/host/binding.js';
-import { replicaBinding } from '../../src/rsm/replica-node.js';
+import type { PortContext } from '../../src/runtime/host/binding.js';
+import { replicaBinding } from '../../src/store/replicas/thread/replica-node.js';
 
 const NOTHING = new Uint8Array(0);
 

@@ -15,7 +15,7 @@ const HOARDER = `export default () => {
   };
 };`;
 
-const MODULE = new URL('../../src/rsm/start-replicated.js', import.meta.url);
+const MODULE = new URL('../../src/services/replicated/start-replicated.js', import.meta.url);
 
 test("replicated: the owner is warned when half of a replica's heap is taken", async (t) => {
   const directory = t.testdir({ 'hoarder.mjs': HOARDER });

@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { t as file, test } from 'tap';
-import { startReplicated } from '../../src/kv/index.js';
-import { RaftCluster } from '../../src/raft/index.js';
+import { startReplicated } from '../../src/services/kv/index.js';
+import { RaftCluster } from '../../src/services/raft/index.js';
 
 file.setTimeout(60_000);
 

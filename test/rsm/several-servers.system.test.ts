@@ -10,7 +10,7 @@ import {
   type StoreReport,
   startReplicated,
   startStore,
-} from '../../src/kv/index.js';
+} from '../../src/services/kv/index.js';
 import { freePorts, until } from '../bootstrap/fleet.js';
 import { Authority, NO_OPENSSL } from '../gateway/certificates.js';
 

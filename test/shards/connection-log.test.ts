@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { ConnectionLog } from '../../src/shards/connection-log.js';
+import { ConnectionLog } from '../../src/store/topology/connection-log.js';
 
 const up = { server: 'b', isConnected: true, reason: undefined };
 const down = (reason: string) => ({ server: 'b', isConnected: false, reason });

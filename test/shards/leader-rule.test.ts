@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { Status } from '../../actors/raft/clients.js';
-import type { GroupHealth } from '../../src/shards/group-health.js';
-import { nextTakeover } from '../../src/shards/leader-rule.js';
+import type { GroupHealth } from '../../src/store/topology/group-health.js';
+import { nextTakeover } from '../../src/store/topology/leader-rule.js';
 
 const nodes = ['a', 'b', 'c'];
 

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { assertMemoryFor, type ChangeOfHolders } from '../../src/shards/memory-check.js';
+import { assertMemoryFor, type ChangeOfHolders } from '../../src/store/topology/memory-check.js';
 
 const MB = 2 ** 20;
 

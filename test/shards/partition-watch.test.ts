@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { CHECK_MS, PartitionWatch } from '../../src/shards/partition-watch.js';
+import { CHECK_MS, PartitionWatch } from '../../src/store/topology/partition-watch.js';
 
 /** What is told when, in 20 s. */
 async function toldWhile(isAway: boolean, isUnserved: (ms: number) => boolean): Promise<string[]> {

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import type { LeaderWork } from '../../actors/rsm/leader-work.js';
-import { PublishingWork, type Speaker } from '../../src/shards/publishing-work.js';
+import { PublishingWork, type Speaker } from '../../src/store/replicas/thread/publishing-work.js';
 
 /** Notes the names of what is called. */
 function noting<T extends object>(calls: string[]): T {

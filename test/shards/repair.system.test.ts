@@ -2,8 +2,8 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { startServer } from '../../src/redis/index.js';
-import { shardOf, slotOf } from '../../src/redis/store/slots.js';
+import { shardOf, slotOf } from '../../actors/shards/slots.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { WireClient } from '../redis/wire-client.js';
 import { unpackReleased } from '../storage/released-data.js';
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { t as file, test } from 'tap';
-import { startStore } from '../../src/kv/index.js';
+import { startStore } from '../../src/services/kv/index.js';
 
 file.setTimeout(0);
 

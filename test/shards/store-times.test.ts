@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { raftOptions, sharedSettings } from '../../src/replicas/options.js';
+import { raftOptions, sharedSettings } from '../../src/store/replicas/options.js';
 
 function millisOf(...given: Parameters<typeof raftOptions>): number[] {
   const { electionMinMicros, heartbeatMicros, reserveMicros } = raftOptions(...given);

@@ -2,8 +2,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
-import { slashed } from '../../src/platform/system.js';
-import { SCENARIOS } from '../../src/sim/index.js';
+import { slashed } from '../../src/runtime/platform/system.js';
+import { SCENARIOS } from '../../src/tools/sim/index.js';
 
 const DIST = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -11,10 +11,10 @@ const DIST = fileURLToPath(new URL('../..', import.meta.url));
 const PRODUCTION = [
   'actors/index.js',
   'machines/index.js',
-  'src/system/actor-system.js',
-  'src/host/worker-entry.js',
-  'src/mapreduce/index.js',
-  'src/raft/index.js',
+  'src/runtime/system/actor-system.js',
+  'src/runtime/host/worker-entry.js',
+  'src/services/mapreduce/index.js',
+  'src/services/raft/index.js',
 ];
 
 /** The compiled files that a file imports, at once or later, all the way down. */
@@ -44,7 +44,11 @@ test('zoo: no bug of any zoo is in what runs a system', (t) => {
     if (found.length > 0) t.fail(`${file} names ${found}`);
   }
   // The same walk does find them from where they belong.
-  t.ok([...reachedFrom(['src/sim/index.js'])].some((file) => file.endsWith('raft/bugs/index.js')));
+  t.ok(
+    [...reachedFrom(['src/tools/sim/index.js'])].some((file) =>
+      file.endsWith('raft/bugs/index.js'),
+    ),
+  );
   t.end();
 });
 

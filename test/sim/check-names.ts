@@ -7,7 +7,7 @@ import { pathsBelow } from '../paths-below.js';
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** Where a simulated run is judged. Bugs of a zoo name invariants too, and check nothing. */
-const JUDGES = ['machines', 'src/sim', 'src/cli'];
+const JUDGES = ['machines', 'src/tools/sim', 'src/tools/cli'];
 const IS_BUG_FILE = /[/-](zoo|bugs)(\/|\.ts$)/;
 
 /** `fail('S6', …)`, `violate('raft.L2', …)`, `invariant('ledger.once', …)`. */
@@ -23,7 +23,7 @@ export function namesOfChecks(): ReadonlyMap<string, readonly string[]> {
   for (const folder of JUDGES) {
     for (const entry of pathsBelow(join(ROOT, folder))) {
       const file = `${folder}/${entry}`;
-      if (!file.endsWith('.ts') || IS_BUG_FILE.test(file) || file === 'src/sim/invariants.ts')
+      if (!file.endsWith('.ts') || IS_BUG_FILE.test(file) || file === 'src/tools/sim/invariants.ts')
         continue;
       const text = withoutComments(readFileSync(join(ROOT, file), 'utf8'));
       for (const pattern of [CALLED, NUMBERED, GENERAL]) {

@@ -3,7 +3,7 @@ import { test } from 'tap';
 import type { Client } from '../../actors/client/client.js';
 import { encodePut } from '../../actors/kv/commands.js';
 import type { RaftSnapshot } from '../../machines/raft/invariants.js';
-import { connectClient } from '../../src/sim/scenarios/sim-client.js';
+import { connectClient } from '../../src/tools/sim/scenarios/sim-client.js';
 import { kvTest } from '../conformance/kv/kv-bed.js';
 import type { KvLab } from '../conformance/kv/kv-lab.js';
 import { awaited, Pending, type Script } from '../conformance/script.js';

@@ -6,9 +6,9 @@ import {
   type ChartTransition,
   type Marks,
   TRANSITIONS,
-} from '../../src/sim/coverage.js';
-import { reasonOfCode, staleReasons } from '../../src/sim/coverage-reasons.js';
-import { simulate } from '../../src/sim/index.js';
+} from '../../src/tools/sim/coverage.js';
+import { reasonOfCode, staleReasons } from '../../src/tools/sim/coverage-reasons.js';
+import { simulate } from '../../src/tools/sim/index.js';
 
 const OPTIONS = { scenario: 'raft', seed: 3, nodes: 3, durationMicros: 3_000_000 };
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { SimDisk } from '../../src/sim/disk.js';
-import { Kernel } from '../../src/sim/kernel.js';
+import { SimDisk } from '../../src/tools/sim/disk.js';
+import { Kernel } from '../../src/tools/sim/kernel.js';
 
 const owner = { synced: () => {}, failed: () => {} };
 

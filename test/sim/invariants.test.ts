@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { SCENARIOS } from '../../src/sim/index.js';
-import { INVARIANTS, invariantIdOf } from '../../src/sim/invariants.js';
+import { SCENARIOS } from '../../src/tools/sim/index.js';
+import { INVARIANTS, invariantIdOf } from '../../src/tools/sim/invariants.js';
 import { namesOfChecks } from './check-names.js';
 
 /** Oracles that hear of every event, and fail by the name of what they have found. */
@@ -12,7 +12,7 @@ test('invariants: no check fails by a name that the register does not have', (t)
   const unknown = [...checks].filter(([name]) => {
     return !SILENT.includes(name) && invariantIdOf(name) === undefined;
   });
-  t.same(unknown, [], 'src/sim/invariants.ts has a line for each');
+  t.same(unknown, [], 'src/tools/sim/invariants.ts has a line for each');
   const promised = SCENARIOS.flatMap(({ caughtBy = {} }) => Object.values(caughtBy).flat());
   const missing = promised.filter((name) => invariantIdOf(name) === undefined);
   t.same(missing, [], 'nor does a bug of a zoo name another');

@@ -1,5 +1,5 @@
 import { t as file, test } from 'tap';
-import { simulate } from '../../src/sim/simulate.js';
+import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Seeds end, however busy the machine is. */

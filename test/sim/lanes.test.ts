@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { PLAIN_LINK } from '../../src/router/link-settings.js';
-import { Simulation } from '../../src/sim/simulation.js';
+import { PLAIN_LINK } from '../../src/runtime/router/link-settings.js';
+import { Simulation } from '../../src/tools/sim/simulation.js';
 
 /** Sends 0 … 199 in turn over two lanes of a link that keeps its order; returns what comes. */
 function travelled(isSplit: boolean): number[] {

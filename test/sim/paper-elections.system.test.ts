@@ -7,7 +7,7 @@ import { raftActor, raftPorts } from '../../actors/raft/raft-actor.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../machines/raft/invariants.js';
 import { DEFAULT_OPTIONS, type RaftContext, type RaftOptions } from '../../machines/raft/state.js';
-import { Simulation } from '../../src/sim/simulation.js';
+import { Simulation } from '../../src/tools/sim/simulation.js';
 
 file.setTimeout(0);
 

@@ -1,8 +1,8 @@
 import { test } from 'tap';
 import { BinaryHeap } from '../../actors/binary-heap.js';
-import { stream } from '../../src/random/prng.js';
-import { SimClock } from '../../src/sim/clock.js';
-import { Simulation } from '../../src/sim/index.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import { SimClock } from '../../src/tools/sim/clock.js';
+import { Simulation } from '../../src/tools/sim/index.js';
 
 test('heap: gives back in order, whatever is pushed, popped and filtered', (t) => {
   const random = stream(1, 'heap');

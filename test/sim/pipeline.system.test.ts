@@ -1,6 +1,6 @@
 import { t as file, test } from 'tap';
-import { SCENARIOS, simulate } from '../../src/sim/index.js';
-import { pipelineScenario } from '../../src/sim/scenarios/pipeline.js';
+import { SCENARIOS, simulate } from '../../src/tools/sim/index.js';
+import { pipelineScenario } from '../../src/tools/sim/scenarios/pipeline.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Seeds end, however busy the machine is. */

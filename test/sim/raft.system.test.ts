@@ -1,10 +1,13 @@
 import { t as file, test } from 'tap';
-import { FAULT_SCRIPT_STATES, FAULT_SCRIPTS } from '../../src/sim/scenarios/raft/fault-scripts.js';
-import { drawPlan } from '../../src/sim/scenarios/raft/plan.js';
-import { raftScenarioWith } from '../../src/sim/scenarios/raft/raft.js';
-import { TARGETED_FAULTS } from '../../src/sim/scenarios/raft/targeted-faults.js';
-import { withFaultScript } from '../../src/sim/scenarios/raft/worlds.js';
-import { simulate } from '../../src/sim/simulate.js';
+import {
+  FAULT_SCRIPT_STATES,
+  FAULT_SCRIPTS,
+} from '../../src/tools/sim/scenarios/raft/fault-scripts.js';
+import { drawPlan } from '../../src/tools/sim/scenarios/raft/plan.js';
+import { raftScenarioWith } from '../../src/tools/sim/scenarios/raft/raft.js';
+import { TARGETED_FAULTS } from '../../src/tools/sim/scenarios/raft/targeted-faults.js';
+import { withFaultScript } from '../../src/tools/sim/scenarios/raft/worlds.js';
+import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Seeds end, however busy the machine is. */

@@ -1,8 +1,8 @@
 import { t as file, test } from 'tap';
-import { scriptEngine } from '../../src/redis/script-engine.js';
-import type { Violation } from '../../src/sim/kernel.js';
-import { redisWithScripts } from '../../src/sim/scenarios/redis/redis.js';
-import { simulate } from '../../src/sim/simulate.js';
+import { scriptEngine } from '../../src/services/redis/script-engine.js';
+import type { Violation } from '../../src/tools/sim/kernel.js';
+import { redisWithScripts } from '../../src/tools/sim/scenarios/redis/redis.js';
+import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
 file.setTimeout(0);

@@ -3,7 +3,7 @@
  * batches that reach the rare states are in separate files.
  */
 import { t as file, test } from 'tap';
-import { SCENARIOS, simulate } from '../../src/sim/index.js';
+import { SCENARIOS, simulate } from '../../src/tools/sim/index.js';
 
 file.setTimeout(0);
 

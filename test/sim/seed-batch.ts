@@ -1,6 +1,6 @@
 /** A batch of seeds of a scenario: none may fail, and together they must reach its rare states. */
 import type { Test } from 'tap';
-import type { SimulationResult } from '../../src/sim/simulate.js';
+import type { SimulationResult } from '../../src/tools/sim/simulate.js';
 
 export interface SeedBatch {
   /** The seeds 1 … `seeds` are run. */

@@ -1,5 +1,7 @@
 import { test } from 'tap';
 import type { RaftSnapshot } from '../../machines/raft/invariants.js';
+import { MemoryRecorder } from '../../src/runtime/trace/record.js';
+import { formatTrace, readTrace } from '../../src/runtime/trace/trace-file.js';
 import {
   type PlacedAction,
   readActions,
@@ -8,9 +10,7 @@ import {
   type SimAction,
   SimulationSession,
   simulate,
-} from '../../src/sim/index.js';
-import { MemoryRecorder } from '../../src/trace/record.js';
-import { formatTrace, readTrace } from '../../src/trace/trace-file.js';
+} from '../../src/tools/sim/index.js';
 
 const LAB = { scenario: 'raft-lab', seed: 5, isCalm: true };
 

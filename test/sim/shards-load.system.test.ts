@@ -1,9 +1,9 @@
 import { t as file, test } from 'tap';
-import { DEFAULT_MOVER } from '../../actors/shards/mover.js';
-import { SimulationSession } from '../../src/sim/index.js';
-import { shardOf } from '../../src/sim/scenarios/shards/client.js';
-import { labPlan } from '../../src/sim/scenarios/shards/plan.js';
-import { shardsScenarioWith } from '../../src/sim/scenarios/shards/shards.js';
+import { DEFAULT_MOVER } from '../../actors/mover/mover.js';
+import { SimulationSession } from '../../src/tools/sim/index.js';
+import { shardOf } from '../../src/tools/sim/scenarios/shards/client.js';
+import { labPlan } from '../../src/tools/sim/scenarios/shards/plan.js';
+import { shardsScenarioWith } from '../../src/tools/sim/scenarios/shards/shards.js';
 
 /** Seeds end, however busy the machine is. */
 file.setTimeout(0);

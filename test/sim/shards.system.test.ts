@@ -1,7 +1,7 @@
 import { t as file, test } from 'tap';
-import { drawPlan } from '../../src/sim/scenarios/shards/plan.js';
-import { shardsScenarioWith } from '../../src/sim/scenarios/shards/shards.js';
-import { simulate } from '../../src/sim/simulate.js';
+import { drawPlan } from '../../src/tools/sim/scenarios/shards/plan.js';
+import { shardsScenarioWith } from '../../src/tools/sim/scenarios/shards/shards.js';
+import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Seeds end, however busy the machine is. */

@@ -4,11 +4,11 @@ import { decode, encode } from '../../actors/codec/positional.js';
 import { defineActor } from '../../actors/define-actor.js';
 import type { ActorPorts, Input, SendTiming } from '../../actors/ports.js';
 import { reducerFor } from '../../machines/reducer.js';
-import { type Endpoint, Simulation, type SimulationOptions } from '../../src/sim/index.js';
-import type { Flight } from '../../src/sim/wire.js';
-import { replay } from '../../src/trace/actor-recording.js';
-import { MemoryRecorder } from '../../src/trace/record.js';
-import { decodeRecording, encodeRecording } from '../../src/trace/recording-codec.js';
+import { replay } from '../../src/runtime/trace/actor-recording.js';
+import { MemoryRecorder } from '../../src/runtime/trace/record.js';
+import { decodeRecording, encodeRecording } from '../../src/runtime/trace/recording-codec.js';
+import { type Endpoint, Simulation, type SimulationOptions } from '../../src/tools/sim/index.js';
+import type { Flight } from '../../src/tools/sim/wire.js';
 
 /**
  * An actor that does what the messages to it say, in order: the words of a message are orders.

@@ -1,6 +1,6 @@
 /** The scenario `servers` finds the faults by which admin commands once deleted data. */
 import { t as file, test } from 'tap';
-import { simulate } from '../../src/sim/index.js';
+import { simulate } from '../../src/tools/sim/index.js';
 
 file.setTimeout(0);
 

@@ -1,12 +1,12 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { SYNCS_DIRECTORIES } from '../../src/platform/system.js';
+import { SYNCS_DIRECTORIES } from '../../src/runtime/platform/system.js';
 import {
   syncDirectory,
   syncDirectorySoon,
   writeFileAtomic,
-} from '../../src/storage/atomic-file.js';
+} from '../../src/runtime/storage/atomic-file.js';
 
 /** Linux has one file system that syncs no directory and is always there. */
 const NO_SYNC = '/proc/self';

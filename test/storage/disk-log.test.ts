@@ -16,12 +16,12 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'tap';
-import type { FsyncPolicy } from '../../src/storage/actor-log.js';
-import { openDiskLog } from '../../src/storage/disk-log.js';
-import { LOG_ID_BYTES } from '../../src/storage/log-format.js';
-import { NodeFiles } from '../../src/storage/node-files.js';
-import { SegmentedLog } from '../../src/storage/segmented-log.js';
-import type { ConclaveError } from '../../src/support/errors.js';
+import type { FsyncPolicy } from '../../src/runtime/storage/actor-log.js';
+import { openDiskLog } from '../../src/runtime/storage/disk-log.js';
+import { LOG_ID_BYTES } from '../../src/runtime/storage/log-format.js';
+import { NodeFiles } from '../../src/runtime/storage/node-files.js';
+import { SegmentedLog } from '../../src/runtime/storage/segmented-log.js';
+import type { ConclaveError } from '../../src/runtime/support/errors.js';
 
 const SMALL = { firstBytes: 4096, maxBytes: 8192 };
 const FIRST = '00000001.log';
@@ -234,7 +234,7 @@ const WRITER = `
 
 test('disk log: what a killed process had synced is there, in order, life after life', async (t) => {
   const directory = t.testdir();
-  const module = new URL('../../src/storage/disk-log.js', import.meta.url).href;
+  const module = new URL('../../src/runtime/storage/disk-log.js', import.meta.url).href;
   for (let life = 1; life <= 4; life++) {
     const child = spawn(
       process.execPath,

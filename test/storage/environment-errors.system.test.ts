@@ -5,8 +5,8 @@ import fs, { chownSync, closeSync, mkdirSync, openSync, readdirSync, statSync } 
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { Supervisor } from '../../src/host/supervision.js';
 import { recover, restore, startStore } from '../../src/index.js';
+import { Supervisor } from '../../src/runtime/host/supervision.js';
 import { ask, freePorts, until } from '../bootstrap/fleet.js';
 import { MAIN } from '../cli/child.js';
 

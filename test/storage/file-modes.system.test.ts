@@ -2,9 +2,9 @@
 import { mkdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, test } from 'tap';
-import { newJobId, OutputDirectory } from '../../src/mapreduce/job/output-directory.js';
-import { startServer } from '../../src/redis/index.js';
-import { isLockName } from '../../src/storage/process-lock.js';
+import { isLockName } from '../../src/runtime/storage/process-lock.js';
+import { newJobId, OutputDirectory } from '../../src/services/mapreduce/output-directory.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { pathsBelow } from '../paths-below.js';
 import { WireClient } from '../redis/wire-client.js';

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { retryWhileHeld } from '../../src/storage/held-files.js';
-import { codeOf } from '../../src/support/errors.js';
+import { retryWhileHeld } from '../../src/runtime/storage/held-files.js';
+import { codeOf } from '../../src/runtime/support/errors.js';
 
 /** What comes of a change that fails so many times. */
 function outcomeOf(times: number, code: string, shouldRetry = true) {

@@ -9,10 +9,10 @@ import {
 import { join } from 'node:path';
 import { crc32 as nodeCrc32 } from 'node:zlib';
 import { test } from 'tap';
-import { stream } from '../../src/random/prng.js';
-import type { ActorLog } from '../../src/storage/actor-log.js';
-import { crc32 } from '../../src/storage/crc32.js';
-import { openDiskLog } from '../../src/storage/disk-log.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import type { ActorLog } from '../../src/runtime/storage/actor-log.js';
+import { crc32 } from '../../src/runtime/storage/crc32.js';
+import { openDiskLog } from '../../src/runtime/storage/disk-log.js';
 import {
   batchBytes,
   corruptionInTail,
@@ -21,9 +21,9 @@ import {
   readBatchHeader,
   sealBatch,
   splitBody,
-} from '../../src/storage/log-format.js';
-import { MemoryLog } from '../../src/storage/memory-log.js';
-import type { ConclaveError } from '../../src/support/errors.js';
+} from '../../src/runtime/storage/log-format.js';
+import { MemoryLog } from '../../src/runtime/storage/memory-log.js';
+import type { ConclaveError } from '../../src/runtime/support/errors.js';
 
 const PLACE = { seed: 77, offset: 1000 };
 

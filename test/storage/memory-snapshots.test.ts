@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { MemorySnapshots } from '../../src/storage/memory-snapshots.js';
+import { MemorySnapshots } from '../../src/runtime/storage/memory-snapshots.js';
 
 test('snapshots in memory: any range is what was appended, until it is not kept', (t) => {
   const snapshots = new MemorySnapshots();

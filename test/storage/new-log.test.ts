@@ -1,7 +1,7 @@
 import { test } from 'tap';
-import { stream } from '../../src/random/prng.js';
-import { SimulatedDisk } from '../../src/sim/simulated-disk.js';
-import type { LogFiles, SegmentFile } from '../../src/storage/log-files.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import type { LogFiles, SegmentFile } from '../../src/runtime/storage/log-files.js';
+import { SimulatedDisk } from '../../src/tools/sim/simulated-disk.js';
 
 /** Notes what waits for the disk. */
 function watched(files: LogFiles, waits: string[]): LogFiles {

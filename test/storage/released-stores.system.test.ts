@@ -5,7 +5,7 @@ import { t as file, type Test, test } from 'tap';
 import { assign, createMachine, fromPromise, setup } from 'xstate';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { restore, startDurable, startReplicated, startStore } from '../../src/index.js';
-import { startServer } from '../../src/redis/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { WireClient } from '../redis/wire-client.js';
 import { unpackReleased } from './released-data.js';
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { startStore } from '../../src/kv/index.js';
-import { RaftCluster } from '../../src/raft/index.js';
-import { startServer } from '../../src/redis/index.js';
+import { startStore } from '../../src/services/kv/index.js';
+import { RaftCluster } from '../../src/services/raft/index.js';
+import { startServer } from '../../src/services/redis/index.js';
 import { WireClient } from '../redis/wire-client.js';
 import { unpackReleased } from './released-data.js';
 

@@ -1,9 +1,13 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { stream } from '../../src/random/prng.js';
-import { type Crash, SimulatedDisk, type SimulatedLog } from '../../src/sim/simulated-disk.js';
-import { SEGMENT_HEADER_BYTES } from '../../src/storage/log-format.js';
-import type { ConclaveError } from '../../src/support/errors.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import { SEGMENT_HEADER_BYTES } from '../../src/runtime/storage/log-format.js';
+import type { ConclaveError } from '../../src/runtime/support/errors.js';
+import {
+  type Crash,
+  SimulatedDisk,
+  type SimulatedLog,
+} from '../../src/tools/sim/simulated-disk.js';
 
 const SIZES = { firstBytes: 2048, maxBytes: 4096 };
 

@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { stream } from '../../src/random/prng.js';
-import { SimulatedDisk, type SimulatedLog } from '../../src/sim/simulated-disk.js';
-import type { FsyncPolicy } from '../../src/storage/actor-log.js';
-import { openDiskLog } from '../../src/storage/disk-log.js';
-import { repairIfInDoubt } from '../../src/storage/disk-repair.js';
-import { SYNC_MARK } from '../../src/storage/sync-mark.js';
+import { stream } from '../../src/runtime/random/prng.js';
+import type { FsyncPolicy } from '../../src/runtime/storage/actor-log.js';
+import { openDiskLog } from '../../src/runtime/storage/disk-log.js';
+import { repairIfInDoubt } from '../../src/runtime/storage/disk-repair.js';
+import { SYNC_MARK } from '../../src/runtime/storage/sync-mark.js';
+import { SimulatedDisk, type SimulatedLog } from '../../src/tools/sim/simulated-disk.js';
 
 const SEEDS = 150;
 const LIVES = 4;

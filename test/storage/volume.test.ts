@@ -2,9 +2,9 @@
 import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { findInputs } from '../../src/mapreduce/input/inputs.js';
-import { diskSpaceReader } from '../../src/replicas/disk-space.js';
-import { DataDirectory } from '../../src/storage/data-directory.js';
+import { DataDirectory } from '../../src/runtime/storage/data-directory.js';
+import { findInputs } from '../../src/services/mapreduce/input/inputs.js';
+import { diskSpaceReader } from '../../src/store/replicas/disk-space.js';
 
 const VOLUME = { 'lost+found': { '#12': '' }, 'System Volume Information': {}, '.Trashes': {} };
 

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { PassThrough, Writable } from 'node:stream';
 import { t as file, type Test, test } from 'tap';
 import { assign, createMachine } from 'xstate';
-import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
 import {
   type LogRecord,
   restore,
@@ -15,7 +14,11 @@ import {
   startStore,
   startTelemetry,
 } from '../../src/index.js';
-import { type CheckedReplicas, ReplicaHealth } from '../../src/replicas/replica-health.js';
+import {
+  makeAuthority,
+  makeServerCertificate,
+} from '../../src/runtime/gateway/make-certificates.js';
+import { type CheckedReplicas, ReplicaHealth } from '../../src/store/replicas/replica-health.js';
 import { ask, until } from '../bootstrap/fleet.js';
 import { WireClient } from '../redis/wire-client.js';
 import { sumIn, valuesIn } from './scrape.js';

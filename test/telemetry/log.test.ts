@@ -1,10 +1,16 @@
 import { test } from 'tap';
-import { describeFailure, failureError } from '../../src/host/failure.js';
-import { ConclaveError } from '../../src/support/errors.js';
-import { BOUNDS, HISTOGRAM_LENGTH, SUM } from '../../src/telemetry/buckets.js';
-import { BATCHES_MAX, CommitTimer } from '../../src/telemetry/commit-timer.js';
-import { describeForLog, type LogEvent } from '../../src/telemetry/events.js';
-import { BURST, formatRecord, KINDS_MAX, Log, type LogRecord } from '../../src/telemetry/log.js';
+import { describeFailure, failureError } from '../../src/runtime/host/failure.js';
+import { ConclaveError } from '../../src/runtime/support/errors.js';
+import { BOUNDS, HISTOGRAM_LENGTH, SUM } from '../../src/store/telemetry/buckets.js';
+import { BATCHES_MAX, CommitTimer } from '../../src/store/telemetry/commit-timer.js';
+import { describeForLog, type LogEvent } from '../../src/store/telemetry/events.js';
+import {
+  BURST,
+  formatRecord,
+  KINDS_MAX,
+  Log,
+  type LogRecord,
+} from '../../src/store/telemetry/log.js';
 
 function openLog() {
   const records: LogRecord[] = [];

@@ -6,8 +6,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { t as file, type Test, test } from 'tap';
 import { isInstalled } from '../../bench/systems/installed.js';
-import { makeAuthority, makeServerCertificate } from '../../src/gateway/make-certificates.js';
 import type { LogRecord } from '../../src/index.js';
+import {
+  makeAuthority,
+  makeServerCertificate,
+} from '../../src/runtime/gateway/make-certificates.js';
 import { ask, Fleet, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
 import { conclave } from '../cli/child.js';
 import { ROOT } from '../docs/documents.js';

@@ -7,7 +7,7 @@ import {
   makeAuthority,
   makeClientCertificate,
   makeServerCertificate,
-} from '../../src/gateway/make-certificates.js';
+} from '../../src/runtime/gateway/make-certificates.js';
 import { WireClient } from '../redis/wire-client.js';
 
 export const HOST = '127.0.0.1';

@@ -2,9 +2,13 @@ import { X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { makeServerCertificate } from '../../src/gateway/make-certificates.js';
-import { finishRotation, reissueAll, startRotation } from '../../src/gateway/rotate-authority.js';
-import { readCertificates } from '../../src/tls/tls-files.js';
+import { makeServerCertificate } from '../../src/runtime/gateway/make-certificates.js';
+import {
+  finishRotation,
+  reissueAll,
+  startRotation,
+} from '../../src/runtime/gateway/rotate-authority.js';
+import { readCertificates } from '../../src/runtime/tls/tls-files.js';
 import { makeCertificates } from './fixtures.js';
 
 test('cert rotate: steps run in order, can be repeated, and keep every key', async (t) => {

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { EventHub } from '../../src/host/event-hub.js';
+import { EventHub } from '../../src/runtime/host/event-hub.js';
 import {
   countEvents,
   type EventBatch,
@@ -8,8 +8,8 @@ import {
   renumberMessages,
   type UnplacedEvent,
   unpackEvents,
-} from '../../src/trace/event-ring.js';
-import type { TraceBody, TraceEvent } from '../../src/trace/record.js';
+} from '../../src/runtime/trace/event-ring.js';
+import type { TraceBody, TraceEvent } from '../../src/runtime/trace/record.js';
 
 const NAMES = ['alice', 'bob'];
 const nameOf = (id: number): string | undefined => NAMES[id];

@@ -5,11 +5,15 @@ import { encode } from '../../actors/codec/positional.js';
 import { defineActor } from '../../actors/define-actor.js';
 import type { ActorPorts, Input, Outgoing } from '../../actors/ports.js';
 import { reducerFor } from '../../machines/reducer.js';
-import { type ActorRecording, recordActor, replay } from '../../src/trace/actor-recording.js';
-import { hashOf, TraceHash } from '../../src/trace/hash.js';
-import { MemoryRecorder, type TraceHeader } from '../../src/trace/record.js';
-import { decodeRecording, encodeRecording } from '../../src/trace/recording-codec.js';
-import { formatTrace, readTrace, TRACE_LIMITS } from '../../src/trace/trace-file.js';
+import {
+  type ActorRecording,
+  recordActor,
+  replay,
+} from '../../src/runtime/trace/actor-recording.js';
+import { hashOf, TraceHash } from '../../src/runtime/trace/hash.js';
+import { MemoryRecorder, type TraceHeader } from '../../src/runtime/trace/record.js';
+import { decodeRecording, encodeRecording } from '../../src/runtime/trace/recording-codec.js';
+import { formatTrace, readTrace, TRACE_LIMITS } from '../../src/runtime/trace/trace-file.js';
 
 const HEADER: TraceHeader = {
   trace: 'conclave',

@@ -12,7 +12,7 @@ import { Sessions } from '../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../actors/rsm/state-machine.js';
 import { ControllerMachine } from '../../actors/shards/controller-machine.js';
 import { GroupMachine } from '../../actors/shards/group-machine.js';
-import { RedisMachine } from '../../src/redis/store/redis-machine.js';
+import { RedisMachine } from '../../src/services/redis/store/redis-machine.js';
 
 const ADVICE = 'if a format has changed, follow docs/inside/upgrades.md and then update this test';
 
@@ -26,9 +26,9 @@ const CODES = {
   'actors/kv/kv-machine.ts': 3,
   'actors/shards/controller-commands.ts': 9,
   'actors/shards/group-commands.ts': 11,
-  'src/redis/store/request.ts': 16,
-  'src/redis/store/reply.ts': 15,
-  'src/redis/store/keyspace/keyspace.ts': 7,
+  'src/services/redis/store/request.ts': 16,
+  'src/services/redis/store/reply.ts': 15,
+  'src/services/redis/store/keyspace/keyspace.ts': 7,
 };
 
 function codeCount(path: string): number {

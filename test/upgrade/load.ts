@@ -1,6 +1,6 @@
 /** Redis clients that keep working during an upgrade, and record a history for the checker. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { OperationResult, RecordedOperation } from '../../src/checker/public.js';
+import type { OperationResult, RecordedOperation } from '../../src/tools/checker/public.js';
 import { asArray, type Shown, WireClient } from '../redis/wire-client.js';
 
 const KEYS = 24;

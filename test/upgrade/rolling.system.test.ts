@@ -2,9 +2,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { checkLinearizable, models } from '../../src/checker/public.js';
-import { packageVersion } from '../../src/platform/package-version.js';
-import type { MeasuredServer } from '../../src/shards/peers.js';
+import { packageVersion } from '../../src/runtime/platform/package-version.js';
+import type { MeasuredServer } from '../../src/store/topology/peers.js';
+import { checkLinearizable, models } from '../../src/tools/checker/public.js';
 import { ask, Fleet, freePorts, until } from '../bootstrap/fleet.js';
 import { conclave, MAIN } from '../cli/child.js';
 import { commandsUnder } from '../docs/procedures.js';

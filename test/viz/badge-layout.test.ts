@@ -1,7 +1,7 @@
 import { test } from 'tap';
-import { BADGE_HEIGHT, badgeAreaOf, layoutBadges } from '../../src/viz/page/badge-layout.js';
-import { layoutChips } from '../../src/viz/page/chip-layout.js';
-import { type Area, areTouching } from '../../src/viz/page/cluster-layout.js';
+import { BADGE_HEIGHT, badgeAreaOf, layoutBadges } from '../../src/tools/viz/page/badge-layout.js';
+import { layoutChips } from '../../src/tools/viz/page/chip-layout.js';
+import { type Area, areTouching } from '../../src/tools/viz/page/cluster-layout.js';
 
 function areApartWithin(boxes: readonly Area[], width: number, height: number): boolean {
   return boxes.every((box, at) => {

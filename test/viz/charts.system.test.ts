@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
-import { chartModel } from '../../src/charts/index.js';
 import { ActorSystem, visualize, writeTrace } from '../../src/index.js';
+import { chartModel } from '../../src/tools/charts/index.js';
 import { large, MARKUP } from '../charts/sample-machines.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { areTouching, boxOf, layoutCluster } from '../../src/viz/page/cluster-layout.js';
+import { areTouching, boxOf, layoutCluster } from '../../src/tools/viz/page/cluster-layout.js';
 
 const names = (prefix: string, count: number) =>
   Array.from({ length: count }, (_, at) => `${prefix}${at + 1}`);

@@ -1,8 +1,12 @@
 import { test } from 'tap';
 import { encodeQueries } from '../../actors/rsm/wire.js';
-import { encodePipeline, IN_PORTIONS, ON_ALL_SHARDS } from '../../src/redis/store/pipeline.js';
-import { queriesText, shortened } from '../../src/viz/model/command-text.js';
-import { answerText } from '../../src/viz/model/words.js';
+import {
+  encodePipeline,
+  IN_PORTIONS,
+  ON_ALL_SHARDS,
+} from '../../src/services/redis/store/pipeline.js';
+import { queriesText, shortened } from '../../src/tools/viz/model/command-text.js';
+import { answerText } from '../../src/tools/viz/model/words.js';
 
 test('page: commands of Redis are shown by their words, however they are answered', async (t) => {
   const argv = ['set', 'greeting', 'hello'].map((word) => Buffer.from(word));

@@ -1,9 +1,9 @@
 import { test } from 'tap';
-import type { EventGroup } from '../../src/viz/model/describe.js';
-import { rowsAround } from '../../src/viz/model/event-rows.js';
-import { faultText } from '../../src/viz/model/fault-text.js';
-import { Player } from '../../src/viz/model/player.js';
-import { lab, PLAIN, propose, timeOut } from '../../src/viz/stories/phrases.js';
+import type { EventGroup } from '../../src/tools/viz/model/describe.js';
+import { rowsAround } from '../../src/tools/viz/model/event-rows.js';
+import { faultText } from '../../src/tools/viz/model/fault-text.js';
+import { Player } from '../../src/tools/viz/model/player.js';
+import { lab, PLAIN, propose, timeOut } from '../../src/tools/viz/stories/phrases.js';
 
 const GROUPS = new Set<EventGroup>(['steps', 'messages', 'faults', 'remarks']);
 const ALL = { groups: GROUPS, actor: undefined, words: [], areHeartbeatsShown: false };

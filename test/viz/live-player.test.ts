@@ -1,12 +1,12 @@
 import { test } from 'tap';
 import type { Attempt } from '../../actors/mapreduce/attempt-log.js';
-import type { TraceBody, TraceHeader } from '../../src/trace/record.js';
-import { OperationLog } from '../../src/viz/live/operation-log.js';
-import { Attempts } from '../../src/viz/model/attempts.js';
-import { LivePlayer } from '../../src/viz/model/live-player.js';
-import { Player } from '../../src/viz/model/player.js';
-import { raftNodeOf } from '../../src/viz/model/raft-node.js';
-import { lab, PLAIN, propose, timeOut } from '../../src/viz/stories/phrases.js';
+import type { TraceBody, TraceHeader } from '../../src/runtime/trace/record.js';
+import { OperationLog } from '../../src/tools/viz/live/operation-log.js';
+import { Attempts } from '../../src/tools/viz/model/attempts.js';
+import { LivePlayer } from '../../src/tools/viz/model/live-player.js';
+import { Player } from '../../src/tools/viz/model/player.js';
+import { raftNodeOf } from '../../src/tools/viz/model/raft-node.js';
+import { lab, PLAIN, propose, timeOut } from '../../src/tools/viz/stories/phrases.js';
 
 const HEADER: TraceHeader = {
   trace: 'conclave',

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
-import { replayTrace } from '../../src/sim/index.js';
-import { readTrace } from '../../src/trace/trace-file.js';
+import { readTrace } from '../../src/runtime/trace/trace-file.js';
+import { replayTrace } from '../../src/tools/sim/index.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 
 const nodeNamed = (actor: string) => `.node[data-actor="${actor}"]`;

@@ -1,7 +1,7 @@
 import { test } from 'tap';
-import { Player, type Setup } from '../../src/viz/model/player.js';
-import { raftNodeOf } from '../../src/viz/model/raft-node.js';
-import { fromHash, toHash } from '../../src/viz/model/share.js';
+import { Player, type Setup } from '../../src/tools/viz/model/player.js';
+import { raftNodeOf } from '../../src/tools/viz/model/raft-node.js';
+import { fromHash, toHash } from '../../src/tools/viz/model/share.js';
 
 const LAB: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
 const SECOND = 1_000_000;

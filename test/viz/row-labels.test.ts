@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { LABEL_PIXELS_MIN, rowLabels } from '../../src/viz/model/row-labels.js';
+import { LABEL_PIXELS_MIN, rowLabels } from '../../src/tools/viz/model/row-labels.js';
 
 const clients = new Set(['client1', 'client2', 'operator']);
 const replicas = ['c', 'g1n', 'g2n', 'g3n'].flatMap((it) => [1, 2, 3].map((n) => `${it}${n}`));

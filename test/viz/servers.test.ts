@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { shortName } from '../../src/viz/model/groups.js';
-import { Recording } from '../../src/viz/model/recording.js';
+import { shortName } from '../../src/tools/viz/model/groups.js';
+import { Recording } from '../../src/tools/viz/model/recording.js';
 
 test('servers: a replica is down with its server, and up in whichever life comes', async (t) => {
   const recording = new Recording();

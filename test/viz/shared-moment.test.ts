@@ -1,8 +1,13 @@
 import { test } from 'tap';
-import { addMoment, momentFrom, reachText, storyFrom } from '../../src/viz/model/shared-moment.js';
-import { STORIES } from '../../src/viz/stories/index.js';
-import { kill } from '../../src/viz/stories/phrases.js';
-import { StoryRun } from '../../src/viz/stories/story-run.js';
+import {
+  addMoment,
+  momentFrom,
+  reachText,
+  storyFrom,
+} from '../../src/tools/viz/model/shared-moment.js';
+import { STORIES } from '../../src/tools/viz/stories/index.js';
+import { kill } from '../../src/tools/viz/stories/phrases.js';
+import { StoryRun } from '../../src/tools/viz/stories/story-run.js';
 
 test('share: a link is the moment: event, time, what is chosen, and the tab', (t) => {
   const chosen = [

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { Player } from '../../src/viz/model/player.js';
-import { StatsCounter } from '../../src/viz/model/stats.js';
+import { Player } from '../../src/tools/viz/model/player.js';
+import { StatsCounter } from '../../src/tools/viz/model/stats.js';
 
 const SECOND = 1_000_000;
 

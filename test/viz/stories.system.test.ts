@@ -1,7 +1,7 @@
 import { test } from 'tap';
-import { holds } from '../../src/viz/stories/claims.js';
-import { STORIES } from '../../src/viz/stories/index.js';
-import { StoryRun } from '../../src/viz/stories/story-run.js';
+import { holds } from '../../src/tools/viz/stories/claims.js';
+import { STORIES } from '../../src/tools/viz/stories/index.js';
+import { StoryRun } from '../../src/tools/viz/stories/story-run.js';
 
 test('stories: what the text of each claims is what happens', (t) => {
   t.ok(STORIES.length >= 10);

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { lostAfter, ticksUpTo } from '../../src/viz/page/time-axis.js';
+import { lostAfter, ticksUpTo } from '../../src/tools/viz/page/time-axis.js';
 
 test('space and time: what is lost at once ends on nobody else’s row', (t) => {
   const ends = [1, 2, 3, 4, 15].map(lostAfter);

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { operationKey } from '../../src/viz/live/operation-log.js';
-import { checkHistories } from '../../src/viz/model/verdict.js';
+import { operationKey } from '../../src/tools/viz/live/operation-log.js';
+import { checkHistories } from '../../src/tools/viz/model/verdict.js';
 
 const put = { client: 'a', op: 'put', key: 'k', value: '1', result: { ok: true } };
 const get = { client: 'b', op: 'get', key: 'k' };

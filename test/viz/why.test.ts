@@ -1,12 +1,20 @@
 import { test } from 'tap';
-import { Player } from '../../src/viz/model/player.js';
-import { brokenAt } from '../../src/viz/model/violation.js';
-import { whyEntry } from '../../src/viz/model/why-entry.js';
-import { whyMessage } from '../../src/viz/model/why-message.js';
-import { whyNode } from '../../src/viz/model/why-node.js';
-import { STORIES } from '../../src/viz/stories/index.js';
-import { alone, HEAL, kill, lab, PLAIN, propose, timeOut } from '../../src/viz/stories/phrases.js';
-import { StoryRun } from '../../src/viz/stories/story-run.js';
+import { Player } from '../../src/tools/viz/model/player.js';
+import { brokenAt } from '../../src/tools/viz/model/violation.js';
+import { whyEntry } from '../../src/tools/viz/model/why-entry.js';
+import { whyMessage } from '../../src/tools/viz/model/why-message.js';
+import { whyNode } from '../../src/tools/viz/model/why-node.js';
+import { STORIES } from '../../src/tools/viz/stories/index.js';
+import {
+  alone,
+  HEAL,
+  kill,
+  lab,
+  PLAIN,
+  propose,
+  timeOut,
+} from '../../src/tools/viz/stories/phrases.js';
+import { StoryRun } from '../../src/tools/viz/stories/story-run.js';
 
 const ROUND = 200_000;
 

@@ -3,12 +3,12 @@ import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type Test, test } from 'tap';
-import { isSameFile } from '../../src/cli/named-files.js';
-import { EXCLUSIVE_OPEN } from '../../src/platform/system.js';
-import { writeFileAtomic } from '../../src/storage/atomic-file.js';
-import { DataDirectory } from '../../src/storage/data-directory.js';
-import { removeFile, removeTree, renameFile } from '../../src/storage/held-files.js';
-import { moduleUrl } from '../../src/support/user-module.js';
+import { EXCLUSIVE_OPEN } from '../../src/runtime/platform/system.js';
+import { writeFileAtomic } from '../../src/runtime/storage/atomic-file.js';
+import { DataDirectory } from '../../src/runtime/storage/data-directory.js';
+import { removeFile, removeTree, renameFile } from '../../src/runtime/storage/held-files.js';
+import { moduleUrl } from '../../src/runtime/support/user-module.js';
+import { isSameFile } from '../../src/tools/cli/named-files.js';
 
 /** Holds a file as a virus scanner does, until `change` has met that and pauses. */
 function scanned(t: Test, path: string, change: (path: string) => void): void {

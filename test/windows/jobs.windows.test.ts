@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { findInputs } from '../../src/mapreduce/input/inputs.js';
+import { findInputs } from '../../src/services/mapreduce/input/inputs.js';
 import { conclave } from '../cli/child.js';
 import { BOOKS, outputOf, workshop } from '../cli/workshop.js';
 

@@ -7,7 +7,7 @@ import {
   encodeBehind,
 } from '../../../actors/codec/positional.js';
 import { SmallLists } from '../../../actors/codec/small-lists.js';
-import { stream } from '../../../src/random/prng.js';
+import { stream } from '../../../src/runtime/random/prng.js';
 
 const smallLists = new SmallLists();
 const packr = new Packr({ useRecords: false, variableMapSize: true });

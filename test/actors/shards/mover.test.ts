@@ -1,8 +1,8 @@
 import { test } from 'tap';
+import { DEFAULT_MOVER, Mover } from '../../../actors/mover/mover.js';
 import type { Outgoing, TimersPort } from '../../../actors/ports.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
-import { DEFAULT_MOVER, Mover } from '../../../actors/shards/mover.js';
 
 const nothing: StateMachine = {
   apply: () => new Uint8Array(),

@@ -1,5 +1,5 @@
 /** The fault schedule. About half of the faults hit a server in the middle of an admin command. */
-import type { Prng } from '../../../src/random/prng.js';
+import type { Prng } from '../../../src/runtime/random/prng.js';
 import { NAMES_WITH_SPARE, type Name } from '../machines.js';
 import type { Cluster } from './cluster.js';
 import { anyCommand, groupChange, topologyAt } from './operator.js';

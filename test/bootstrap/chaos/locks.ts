@@ -3,7 +3,7 @@
  * from the reply until the TTL has passed since it sent the request, or until it sends the release.
  * These intervals must not overlap. All clients run in this process, so they share one clock.
  */
-import type { Prng } from '../../../src/random/prng.js';
+import type { Prng } from '../../../src/runtime/random/prng.js';
 import { NAMES_WITH_SPARE, type Name } from '../machines.js';
 import type { Run } from './run.js';
 

@@ -1,5 +1,5 @@
 /** An impatient operator, who abandons, repeats and contradicts admin commands at any server. */
-import type { Prng } from '../../../src/random/prng.js';
+import type { Prng } from '../../../src/runtime/random/prng.js';
 import { NAMES_WITH_SPARE, type Name } from '../machines.js';
 import type { Run } from './run.js';
 

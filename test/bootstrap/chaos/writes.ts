@@ -1,5 +1,5 @@
 /** Clients that write at every server, and the checks that no acknowledged write is lost. */
-import type { Prng } from '../../../src/random/prng.js';
+import type { Prng } from '../../../src/runtime/random/prng.js';
 import type { Shown } from '../../redis/wire-client.js';
 import { NAMES_WITH_SPARE, type Name } from '../machines.js';
 import type { Connection, Run } from './run.js';

@@ -12,7 +12,7 @@ import {
   encodePutIf,
 } from '../../../actors/kv/commands.js';
 import type { Address } from '../../../actors/ports.js';
-import type { HistoryOperation } from '../../../src/sim/index.js';
+import type { HistoryOperation } from '../../../src/tools/sim/index.js';
 import type { Script } from '../script.js';
 import { LabClient, type LabClientParts } from './lab-client.js';
 

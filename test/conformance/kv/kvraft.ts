@@ -1,5 +1,5 @@
 /** The lab tests of the replicated store, from 2024 and 2025. */
-import type { Clerk } from '../../../src/kv/index.js';
+import type { Clerk } from '../../../src/services/kv/index.js';
 import { type Script, sleep } from '../script.js';
 import type { LabTest } from '../suite.js';
 import type { LabClerk } from './clerk.js';

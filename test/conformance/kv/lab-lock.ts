@@ -2,7 +2,7 @@
  * The labs' lock: a key that holds its owner, or is empty when free. Versioned puts acquire and
  * release it. After a put with an unknown outcome, the client reads the key to learn the owner.
  */
-import type { Prng } from '../../../src/random/prng.js';
+import type { Prng } from '../../../src/runtime/random/prng.js';
 import { type Script, sleep } from '../script.js';
 import type { LabClerk } from './clerk.js';
 

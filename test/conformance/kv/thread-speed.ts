@@ -5,8 +5,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Clerk, startStore } from '../../../src/kv/index.js';
-import { messageOf } from '../../../src/support/errors.js';
+import { messageOf } from '../../../src/runtime/support/errors.js';
+import { type Clerk, startStore } from '../../../src/services/kv/index.js';
 import type { Outcome } from '../suite.js';
 
 /** Writes number `at`, and says what is wrong. */

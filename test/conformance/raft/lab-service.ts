@@ -7,7 +7,7 @@
  */
 import { decode, encode } from '../../../actors/codec/positional.js';
 import type { RaftService } from '../../../actors/raft/raft-actor.js';
-import { foldEntry } from '../../../src/sim/scenarios/raft/state-hash.js';
+import { foldEntry } from '../../../src/tools/sim/scenarios/raft/state-hash.js';
 
 /** What the labs' tests propose. */
 export type Command = number | string;

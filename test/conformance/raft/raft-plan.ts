@@ -8,7 +8,7 @@
  */
 import type { Address } from '../../../actors/ports.js';
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../machines/raft/state.js';
-import type { LabSettings } from '../../../src/router/link-settings.js';
+import type { LabSettings } from '../../../src/runtime/router/link-settings.js';
 import type { Script } from '../script.js';
 import type { RaftLab } from './raft-lab.js';
 

@@ -1,6 +1,6 @@
 /**
  * The simulated fixture for the Raft labs: production nodes (`raftActor`) with the labs' service
- * and network. The Raft invariants (`src/sim/scenarios/raft/checker.ts`) are checked after every
+ * and network. The Raft invariants (`scenarios/raft/checker.ts`) are checked after every
  * event.
  */
 
@@ -10,9 +10,9 @@ import { defineRaftActor, raftActor, raftPorts } from '../../../actors/raft/raft
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import { createRaftMachine } from '../../../machines/raft/machine.js';
 import { RAFT_REDUCERS } from '../../../machines/raft/reducers.js';
-import type { SimPorts } from '../../../src/sim/index.js';
-import { RAFT_BUGS, raftDefinition } from '../../../src/sim/scenarios/raft/bugs/index.js';
-import { RaftChecker } from '../../../src/sim/scenarios/raft/checker.js';
+import type { SimPorts } from '../../../src/tools/sim/index.js';
+import { RAFT_BUGS, raftDefinition } from '../../../src/tools/sim/scenarios/raft/bugs/index.js';
+import { RaftChecker } from '../../../src/tools/sim/scenarios/raft/checker.js';
 import { LabNetwork } from '../lab-network.js';
 import { SimWorld } from '../sim-world.js';
 import { LIMIT_MILLIS, type Outcome, type RunOptions } from '../suite.js';

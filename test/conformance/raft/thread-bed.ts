@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { RaftCluster } from '../../../src/raft/index.js';
+import { RaftCluster } from '../../../src/services/raft/index.js';
 import { LabNetwork } from '../lab-network.js';
 import { LIMIT_MILLIS, type Outcome } from '../suite.js';
 import { RaftLab } from './raft-lab.js';

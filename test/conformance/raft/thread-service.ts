@@ -1,5 +1,5 @@
 /** The labs' service on a node's worker thread. The node reports applied entries to the harness. */
-import type { CreateService } from '../../../src/raft/index.js';
+import type { CreateService } from '../../../src/services/raft/index.js';
 import { LabService } from './lab-service.js';
 
 export const service: CreateService = ({ input, snapshot }) => {

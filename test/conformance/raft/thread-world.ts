@@ -5,9 +5,9 @@
 import { decode } from '../../../actors/codec/positional.js';
 import type { Address } from '../../../actors/ports.js';
 import type { ProposeResult, Status } from '../../../actors/raft/clients.js';
-import type { Applied, ApplyStream, RaftCluster } from '../../../src/raft/index.js';
-import { type Prng, type Seed, stream } from '../../../src/random/prng.js';
-import type { Network } from '../../../src/router/network.js';
+import { type Prng, type Seed, stream } from '../../../src/runtime/random/prng.js';
+import type { Network } from '../../../src/runtime/router/network.js';
+import type { Applied, ApplyStream, RaftCluster } from '../../../src/services/raft/index.js';
 import { LabFailure, type LabWorld } from '../lab-world.js';
 import { Pending, play, type Script } from '../script.js';
 import { type Command, type Report, readSnapshot } from './lab-service.js';

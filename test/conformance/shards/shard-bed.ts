@@ -3,16 +3,16 @@
  * network, with the invariants of the `shards` scenario (S15, S18, S20–S23).
  */
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
+import { DEFAULT_MOVER } from '../../../actors/mover/mover.js';
 import { DEFAULT_RSM_OPTIONS, type RsmOptions } from '../../../actors/rsm/rsm.js';
 import { type RsmPorts, rsmActor } from '../../../actors/rsm/rsm-actor.js';
-import { DEFAULT_MOVER } from '../../../actors/shards/mover.js';
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import type { GroupId, Shard } from '../../../machines/shards/configuration.js';
-import type { LabSettings } from '../../../src/router/link-settings.js';
-import type { SimPorts } from '../../../src/sim/index.js';
-import { partsOf, SHARDS_BUGS } from '../../../src/sim/scenarios/shards/bugs.js';
-import { ShardsChecker } from '../../../src/sim/scenarios/shards/checker.js';
-import { type Cluster, replicaPorts } from '../../../src/sim/scenarios/shards/replica.js';
+import type { LabSettings } from '../../../src/runtime/router/link-settings.js';
+import type { SimPorts } from '../../../src/tools/sim/index.js';
+import { partsOf, SHARDS_BUGS } from '../../../src/tools/sim/scenarios/shards/bugs.js';
+import { ShardsChecker } from '../../../src/tools/sim/scenarios/shards/checker.js';
+import { type Cluster, replicaPorts } from '../../../src/tools/sim/scenarios/shards/replica.js';
 import { LabCluster } from '../lab-cluster.js';
 import { LabNetwork } from '../lab-network.js';
 import { LAB_OPTIONS } from '../raft/raft-plan.js';

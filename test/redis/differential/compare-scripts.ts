@@ -4,7 +4,7 @@
  *     node dist/test/redis/differential/compare-scripts.js [scripts] [seed]
  */
 import { pathToFileURL } from 'node:url';
-import { stream } from '../../../src/random/prng.js';
+import { stream } from '../../../src/runtime/random/prng.js';
 import type { Difference } from './differential.js';
 import { MachineServer } from './machine-server.js';
 import { RandomScripts } from './random-scripts.js';

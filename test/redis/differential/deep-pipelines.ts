@@ -5,7 +5,7 @@
  */
 import type { Duplex } from 'node:stream';
 import { setImmediate as nextRound } from 'node:timers/promises';
-import { type Prng, stream } from '../../../src/random/prng.js';
+import { type Prng, stream } from '../../../src/runtime/random/prng.js';
 import { type Exchange, Script } from '../known-replies.js';
 
 export interface SocketServer {

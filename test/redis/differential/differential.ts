@@ -7,7 +7,7 @@
  */
 import { pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
-import { stream } from '../../../src/random/prng.js';
+import { stream } from '../../../src/runtime/random/prng.js';
 import { type Argv, KEYS, RandomCommands, VALUES } from './random-commands.js';
 import type { Frame, Value } from './resp2.js';
 import { type Connection, type RedisServer, startRedis, whyNoRedis } from './servers.js';

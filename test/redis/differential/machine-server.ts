@@ -3,22 +3,30 @@
  */
 
 import type { ApplyContext, ReadContext, Whole } from '../../../actors/rsm/state-machine.js';
-import { ScriptTexts } from '../../../src/redis/dispatch/script-texts.js';
-import { scriptEngine } from '../../../src/redis/script-engine.js';
-import { databaseIn } from '../../../src/redis/store/call.js';
-import { commandOf, hasArity } from '../../../src/redis/store/commands.js';
-import { EXEC_ABORTED, unknownCommand, wrongArity } from '../../../src/redis/store/errors.js';
-import { encodePipeline, ON_ALL_SHARDS, repliesIn } from '../../../src/redis/store/pipeline.js';
-import { RedisMachine } from '../../../src/redis/store/redis-machine.js';
-import { decodeReply, type Reply } from '../../../src/redis/store/reply.js';
+import { ScriptTexts } from '../../../src/services/redis/requests/script-texts.js';
+import { scriptEngine } from '../../../src/services/redis/script-engine.js';
+import { databaseIn } from '../../../src/services/redis/store/call.js';
+import { commandOf, hasArity } from '../../../src/services/redis/store/commands.js';
+import {
+  EXEC_ABORTED,
+  unknownCommand,
+  wrongArity,
+} from '../../../src/services/redis/store/errors.js';
+import {
+  encodePipeline,
+  ON_ALL_SHARDS,
+  repliesIn,
+} from '../../../src/services/redis/store/pipeline.js';
+import { RedisMachine } from '../../../src/services/redis/store/redis-machine.js';
+import { decodeReply, type Reply } from '../../../src/services/redis/store/reply.js';
 import {
   type Argv,
   encodeCommand,
   encodeTransaction,
   encodeVersions,
   type Watched,
-} from '../../../src/redis/store/request.js';
-import { SingleRequestMachine } from '../../../src/sim/scenarios/redis/single-request-machine.js';
+} from '../../../src/services/redis/store/request.js';
+import { SingleRequestMachine } from '../../../src/tools/sim/scenarios/redis/single-request-machine.js';
 import { encodeResp2, type Frame, frameOf } from './resp2.js';
 import type { Connection, RedisServer } from './servers.js';
 

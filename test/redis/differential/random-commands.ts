@@ -4,8 +4,8 @@
  * milliseconds apart agree on which keys exist.
  */
 
-import type { Prng } from '../../../src/random/prng.js';
-import { dumpOf } from '../../../src/redis/store/keys/dump-format.js';
+import type { Prng } from '../../../src/runtime/random/prng.js';
+import { dumpOf } from '../../../src/services/redis/store/keys/dump-format.js';
 
 export type Argv = readonly Uint8Array[];
 

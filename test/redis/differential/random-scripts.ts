@@ -2,7 +2,7 @@
  * Random Lua scripts that target likely differences between implementations: number formats, table
  * order, reply conversion, errors, JSON, MessagePack and struct packing.
  */
-import type { Prng } from '../../../src/random/prng.js';
+import type { Prng } from '../../../src/runtime/random/prng.js';
 
 const NUMBERS = [
   ...['0', '-0', '1', '-1', '3.99', '-3.99', '0.1', '1/3', '2^31', '2^32+5', '-2^31-1', '2^53'],

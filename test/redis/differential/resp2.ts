@@ -1,7 +1,7 @@
 /** A minimal RESP2 codec for the differential test, independent of the server's codec. */
 
-import { ReplyWriter } from '../../../src/redis/protocol/reply-writer.js';
-import type { Reply } from '../../../src/redis/store/reply.js';
+import { ReplyWriter } from '../../../src/services/redis/protocol/reply-writer.js';
+import type { Reply } from '../../../src/services/redis/store/reply.js';
 
 export type Value = number | bigint | string | Buffer | null | Value[] | { error: string };
 

@@ -1,7 +1,7 @@
 /** Runs `conclave serve` in this process on a TCP port, for the differential tests. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { type RedisServerOptions, startServer } from '../../../src/redis/index.js';
+import { type RedisServerOptions, startServer } from '../../../src/services/redis/index.js';
 import type { SocketServer } from './deep-pipelines.js';
 import { type RedisServer, SocketConnection } from './servers.js';
 

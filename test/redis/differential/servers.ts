@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { VALUE_BYTES_MAX } from '../../../src/redis/protocol/limits.js';
+import { VALUE_BYTES_MAX } from '../../../src/services/redis/protocol/limits.js';
 import type { SocketServer } from './deep-pipelines.js';
 import { encodeArgv, type Frame, FrameReader } from './resp2.js';
 

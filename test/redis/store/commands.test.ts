@@ -7,14 +7,14 @@ import {
   SLOTS,
   shardOf,
   slotOf,
-} from '../../../src/redis/store/commands.js';
-import { decodeReply, encodeReply, type Reply } from '../../../src/redis/store/reply.js';
+} from '../../../src/services/redis/store/commands.js';
+import { decodeReply, encodeReply, type Reply } from '../../../src/services/redis/store/reply.js';
 import {
   decodeRequest,
   encodeCommand,
   encodeTransaction,
   encodeVersions,
-} from '../../../src/redis/store/request.js';
+} from '../../../src/services/redis/store/request.js';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const words = (line: string): Uint8Array[] => line.split(' ').map(bytes);

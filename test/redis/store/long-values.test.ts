@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { LIMITS } from '../../../src/redis/store/errors.js';
-import { encodePipeline, repliesIn } from '../../../src/redis/store/pipeline.js';
-import { RedisMachine } from '../../../src/redis/store/redis-machine.js';
-import { decodeReply } from '../../../src/redis/store/reply.js';
+import { LIMITS } from '../../../src/services/redis/store/errors.js';
+import { encodePipeline, repliesIn } from '../../../src/services/redis/store/pipeline.js';
+import { RedisMachine } from '../../../src/services/redis/store/redis-machine.js';
+import { decodeReply } from '../../../src/services/redis/store/reply.js';
 import {
   encodeCommand,
   encodePart,
   encodeTransaction,
   encodeUploaded,
-} from '../../../src/redis/store/request.js';
+} from '../../../src/services/redis/store/request.js';
 
 const CONTEXT = { index: 1, timeMicros: 1 };
 const PART_BYTES = 256 * 1024;

@@ -1,21 +1,21 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { matches } from '../../../src/redis/store/glob.js';
+import { matches } from '../../../src/services/redis/store/glob.js';
 import {
   addIntegers,
   INT64_MAX,
   INT64_MIN,
   parseInteger,
-} from '../../../src/redis/store/integers.js';
-import { NEVER } from '../../../src/redis/store/keyspace/item.js';
-import { hashOf } from '../../../src/redis/store/keyspace/key-hash.js';
-import { Keyspace } from '../../../src/redis/store/keyspace/keyspace.js';
+} from '../../../src/services/redis/store/integers.js';
+import { NEVER } from '../../../src/services/redis/store/keyspace/item.js';
+import { hashOf } from '../../../src/services/redis/store/keyspace/key-hash.js';
+import { Keyspace } from '../../../src/services/redis/store/keyspace/keyspace.js';
 import {
   addLongDoubles,
   formatLongDouble,
   type LongDouble,
   parseLongDouble,
-} from '../../../src/redis/store/strings/long-double.js';
+} from '../../../src/services/redis/store/strings/long-double.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 

@@ -1,17 +1,17 @@
 import fc from 'fast-check';
 import { test } from 'tap';
 import { concatenate } from '../../../actors/codec/bytes.js';
-import { ShardDatabases } from '../../../src/redis/store/databases.js';
-import { dumpOf } from '../../../src/redis/store/keys/dump-format.js';
-import { decodeReply, type Reply } from '../../../src/redis/store/reply.js';
+import { ShardDatabases } from '../../../src/services/redis/store/databases.js';
+import { dumpOf } from '../../../src/services/redis/store/keys/dump-format.js';
+import { decodeReply, type Reply } from '../../../src/services/redis/store/reply.js';
 import {
   encodeCommand,
   encodeStatistics,
   encodeTransaction,
   encodeVersions,
   type Watched,
-} from '../../../src/redis/store/request.js';
-import { SingleRequestMachine } from '../../../src/sim/scenarios/redis/single-request-machine.js';
+} from '../../../src/services/redis/store/request.js';
+import { SingleRequestMachine } from '../../../src/tools/sim/scenarios/redis/single-request-machine.js';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const words = (line: string): Uint8Array[] => line.split(' ').map(bytes);

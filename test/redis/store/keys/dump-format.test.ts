@@ -1,7 +1,10 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { crc64 } from '../../../../src/redis/store/keys/crc64.js';
-import { dumpOf, valueIn as limitedValueIn } from '../../../../src/redis/store/keys/dump-format.js';
+import { crc64 } from '../../../../src/services/redis/store/keys/crc64.js';
+import {
+  dumpOf,
+  valueIn as limitedValueIn,
+} from '../../../../src/services/redis/store/keys/dump-format.js';
 
 const valueIn = (dump: Uint8Array) => limitedValueIn(dump, 2 ** 20);
 const latin1 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'latin1'));

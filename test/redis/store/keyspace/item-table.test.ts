@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { test } from 'tap';
-import { type Item, NEVER } from '../../../../src/redis/store/keyspace/item.js';
-import { ItemTable } from '../../../../src/redis/store/keyspace/item-table.js';
-import { KeyIndex, NOWHERE } from '../../../../src/redis/store/keyspace/key-index.js';
+import { type Item, NEVER } from '../../../../src/services/redis/store/keyspace/item.js';
+import { ItemTable } from '../../../../src/services/redis/store/keyspace/item-table.js';
+import { KeyIndex, NOWHERE } from '../../../../src/services/redis/store/keyspace/key-index.js';
 
 /** What is known of an item: its value is `length` times the lowest byte of `version`. */
 interface Known {

@@ -4,8 +4,8 @@
  * not the value.
  */
 import { test } from 'tap';
-import { newEngine } from '../../../../src/redis/script-engine.js';
-import { encodePart, PARTS_DATABASE } from '../../../../src/redis/store/request.js';
+import { newEngine } from '../../../../src/services/redis/script-engine.js';
+import { encodePart, PARTS_DATABASE } from '../../../../src/services/redis/store/request.js';
 import { ALONE, ScriptServer } from './script-server.js';
 
 const WRITTEN = [

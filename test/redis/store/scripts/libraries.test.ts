@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { newEngine } from '../../../../src/redis/script-engine.js';
+import { newEngine } from '../../../../src/services/redis/script-engine.js';
 import { ALONE, ScriptServer } from './script-server.js';
 
 function load(name: string, body: string, before = ''): string[] {

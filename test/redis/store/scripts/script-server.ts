@@ -1,15 +1,15 @@
 /** An in-process keyspace that executes scripts. */
 
 import { ByteWriter } from '../../../../actors/codec/bytes.js';
-import { scriptEngine } from '../../../../src/redis/script-engine.js';
-import type { RedisMachineOptions } from '../../../../src/redis/store/redis-machine.js';
-import { decodeReply, isError, type Reply } from '../../../../src/redis/store/reply.js';
+import { scriptEngine } from '../../../../src/services/redis/script-engine.js';
+import type { RedisMachineOptions } from '../../../../src/services/redis/store/redis-machine.js';
+import { decodeReply, isError, type Reply } from '../../../../src/services/redis/store/reply.js';
 import {
   encodeCommand,
   encodeTransaction,
   writeCommand,
-} from '../../../../src/redis/store/request.js';
-import { SingleRequestMachine } from '../../../../src/sim/scenarios/redis/single-request-machine.js';
+} from '../../../../src/services/redis/store/request.js';
+import { SingleRequestMachine } from '../../../../src/tools/sim/scenarios/redis/single-request-machine.js';
 
 const latin1 = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { concatenate } from '../../../../actors/codec/bytes.js';
-import { stream } from '../../../../src/random/prng.js';
-import { newEngine } from '../../../../src/redis/script-engine.js';
+import { stream } from '../../../../src/runtime/random/prng.js';
+import { newEngine } from '../../../../src/services/redis/script-engine.js';
 import { RandomScripts } from '../../differential/random-scripts.js';
 import { ALONE, ScriptServer } from './script-server.js';
 

@@ -1,6 +1,6 @@
 /** A script pays for the work of its commands. The tests count calls, and measure no time. */
 import { test } from 'tap';
-import { newEngine } from '../../../../src/redis/script-engine.js';
+import { newEngine } from '../../../../src/services/redis/script-engine.js';
 import { ALONE, ScriptServer } from './script-server.js';
 
 const engine = newEngine(1_000_000);

@@ -1,0 +1,301 @@
+/**
+ * The gateway connects this server's actors to other servers. A message to `counter@b` reaches the
+ * gateway's thread like any message between threads. It then crosses a connection, and the gateway
+ * of `b` passes it to the thread of `counter`. This is transparent to machines and actors.
+ */
+
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
+import type { Address, Envelope } from '../../../actors/ports.js';
+import type { Relay } from '../host/binding.js';
+import type { Notice } from '../host/notices.js';
+import { serverAddress, splitAddress } from '../router/server-address.js';
+import { type ServerIdentity, withTwin } from '../router/server-identity.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '../support/timers.js';
+import {
+  answerMismatch,
+  diskMismatch,
+  type Hello,
+  type Identity,
+  type KnownPeers,
+  refusalOf,
+  SWITCHING,
+  UNCONFIRMED,
+} from './hello.js';
+import { IncomingConnection } from './incoming-connection.js';
+import { type ClockSample, MajorityClock } from './majority-clock.js';
+import { Peer, type PeerStats } from './peer.js';
+import { type Answerer, answerQuestion } from './questions.js';
+import { noticeMessage, readNotice } from './remote-notices.js';
+import type { Accepted, Listener, Place, Transport } from './transport.js';
+import { TICK_MS } from './watch.js';
+
+/** At shutdown, queued messages that a peer has not accepted within this time are dropped. */
+const CLOSE_MS = 1_000;
+
+/** Called when a peer becomes reachable or unreachable, with the reason if it is unreachable. */
+export type ChangeListener = (
+  server: string,
+  isConnected: boolean,
+  reason: string | undefined,
+) => void;
+
+export interface GatewayOptions {
+  readonly self: Identity;
+  readonly transport: Transport;
+  readonly relay: Relay;
+  readonly now: () => number;
+  readonly onChange: ChangeListener;
+  readonly answer: Answerer;
+  /** Called with each notice from a peer, and when a peer's process appears to have ended. */
+  readonly onNotice: (notice: Notice) => void;
+  /** Called when a peer presents a new disk identity or incarnation, so that it can be stored. */
+  readonly onMet: (server: string, disk: ServerIdentity) => void;
+  /** Called when a member uses a newer cluster version. It is refused until `useVersion`. */
+  readonly onNewerVersion: (version: number) => void;
+  /** Called when the time that a majority of servers agree on changes, or with a clock warning. */
+  readonly onClock: (agreed: ClockSample | undefined, warning: string | undefined) => void;
+}
+
+/**
+ * The state of this server's connections to other servers, as returned by `Servers.stats`.
+ *
+ * @example
+ * const { servers }: GatewayStats = await system.servers.stats();
+ * console.log(servers.b.isConnected, servers.b.lanes.control.roundTripMicros);
+ */
+export interface GatewayStats {
+  /** The state of each peer, by name. */
+  readonly servers: Readonly<Record<string, PeerStats>>;
+  /** The number of incoming connections that were closed without authenticating as a peer. */
+  readonly strangerCount: number;
+  /** The number of received messages of kinds that only another version knows. */
+  readonly unknownCount: number;
+}
+
+export class Gateway implements KnownPeers {
+  readonly #options: GatewayOptions;
+  readonly #disks = new Map<string, ServerIdentity>();
+  readonly #peers = new Map<Address, Peer>();
+  readonly #incoming = new Set<IncomingConnection>();
+  readonly #timer: NodeJS.Timeout;
+  readonly #clock = new MajorityClock();
+  #self: Identity;
+  #listener: Listener | undefined;
+  #rejectedCount = 0;
+  #unknownCount = 0;
+
+  constructor(options: GatewayOptions) {
+    this.#options = options;
+    this.#self = options.self;
+    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+  }
+
+  /** Starts accepting connections and resolves with the port. Rejects with `LISTEN`. */
+  async listen(place: Place): Promise<number> {
+    const { transport } = this.#options;
+    this.#listener = await transport.listen(place, (accepted) => this.#accept(accepted));
+    return this.#listener.port;
+  }
+
+  has(server: string): boolean {
+    return this.#peers.has(serverAddress(server));
+  }
+
+  diskOf(server: string): ServerIdentity | undefined {
+    return this.#disks.get(server);
+  }
+
+  /** Sets a peer's disk identity. With undefined, the next disk that it presents is accepted. */
+  know(server: string, disk: ServerIdentity | undefined): void {
+    if (disk === undefined) this.#disks.delete(server);
+    else this.#disks.set(server, disk);
+  }
+
+  /**
+   * Adds a peer or changes its address, and starts connecting to it. A peer without an address
+   * counts as a member, but has no connections.
+   */
+  add(server: string, place: Place | undefined): void {
+    const address = serverAddress(server);
+    void this.#peers.get(address)?.close();
+    const { transport, now, onChange, onNotice } = this.#options;
+    const self = this.#self;
+    const peer = new Peer({
+      self,
+      transport,
+      now,
+      server,
+      place,
+      authenticate: (other) => answerMismatch(other, self, server) ?? this.#checkDisk(other),
+      onChange: (...change) => onChange(server, ...change),
+      onDown: () => onNotice({ type: 'down', node: address, at: now(), isCertain: false }),
+      onClockSample: () => this.#compareClocks(),
+    });
+    this.#peers.set(address, peer);
+  }
+
+  /**
+   * Switches to a newer cluster version. All connections are opened again, so that every later
+   * message goes only to a peer that has switched too.
+   */
+  useVersion(protocol: number): void {
+    if (protocol === this.#self.protocol) return;
+    this.#self = { ...this.#self, protocol };
+    for (const { options } of [...this.#peers.values()]) this.add(options.server, options.place);
+    for (const incoming of [...this.#incoming]) incoming.destroy();
+  }
+
+  /** Closes a peer's connections and refuses new ones. */
+  remove(server: string): void {
+    const address = serverAddress(server);
+    void this.#peers.get(address)?.close();
+    this.#peers.delete(address);
+  }
+
+  /** Sends a message to its receiver's server, or drops it if that server is not a peer. */
+  send(message: Envelope): void {
+    const to = splitAddress(message.to);
+    const peer = to && this.#peers.get(to.server);
+    if (to === undefined || peer === undefined) return;
+    const from = splitAddress(message.from);
+    // Remove this server's name from the sender's address, because the receiving gateway appends
+    // it.
+    const hasServerPart = from?.server === serverAddress(this.#options.self.server);
+    peer.send(message, hasServerPart ? from.name : message.from, to.name);
+  }
+
+  /** Forwards a notice about an actor of this server to the connected peers. */
+  announce(notice: Notice): void {
+    const message = noticeMessage(notice);
+    for (const peer of this.#peers.values()) {
+      if (peer.isReachable) peer.send(message, message.from, message.to);
+    }
+  }
+
+  stats(): GatewayStats {
+    const servers = [...this.#peers.values()].map(
+      (peer) => [peer.options.server, peer.stats()] as const,
+    );
+    const unknown = [...this.#incoming].map((incoming) => incoming.unknownCount);
+    return {
+      servers: Object.fromEntries(servers),
+      strangerCount: this.#rejectedCount + this.#options.transport.strangerCount,
+      unknownCount: unknown.reduce((sum, count) => sum + count, this.#unknownCount),
+    };
+  }
+
+  /** Sends the queued messages, waiting at most `CLOSE_MS`, and closes all connections. */
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    this.#listener?.close();
+    const peers = [...this.#peers.values()];
+    const timer = setTimeout(() => {
+      for (const peer of peers) peer.destroy();
+    }, CLOSE_MS);
+    await Promise.all(peers.map((peer) => peer.close()));
+    clearTimeout(timer);
+    for (const incoming of this.#incoming) incoming.destroy();
+  }
+
+  #accept(accepted: Accepted): IncomingConnection {
+    const { relay } = this.#options;
+    const self = this.#self;
+    const { connection } = accepted;
+    const incoming: IncomingConnection = new IncomingConnection({
+      connection,
+      self,
+      authenticate: (hello) =>
+        accepted.refusal ??
+        refusalOf(hello, self, this) ??
+        this.#checkCaller(hello, accepted) ??
+        this.#checkDisk(hello) ??
+        this.#checkVersion(hello),
+      asked: (question) => {
+        const { refusal } = accepted;
+        const refuse = () => Promise.reject(new Error(refusal));
+        const answerer = refusal === undefined ? this.#options.answer : refuse;
+        answerQuestion(connection, question, answerer);
+      },
+      welcomed: () => {
+        accepted.welcomed?.();
+        this.#peers.get(serverAddress(incoming.server ?? ''))?.addIncoming(incoming);
+      },
+      deliver: (server, message) => this.#deliver(serverAddress(server), message),
+      delivered: () => relay.flush(),
+      closed: (wasUnauthenticated) => this.#closed(incoming, wasUnauthenticated),
+    });
+    this.#incoming.add(incoming);
+    return incoming;
+  }
+
+  #deliver(server: Address, message: Envelope): void {
+    const { relay, now, onNotice } = this.#options;
+    if (message.kind !== 'notice') {
+      relay.forward(server, message);
+      return;
+    }
+    const notice = readNotice(message.payload, server, now());
+    if (notice !== undefined) onNotice(notice);
+  }
+
+  /** Records a peer's disk identity, or returns a reason if it conflicts with the known one. */
+  #checkDisk(other: Identity): string | undefined {
+    const { server, disk } = other;
+    const mismatch = diskMismatch(other, this);
+    const known = this.#disks.get(server);
+    const hasChanged = disk !== undefined && (disk.id !== known?.id || disk.life !== known.life);
+    if (mismatch !== undefined || !hasChanged) return mismatch;
+    this.#remember(server, disk);
+    return undefined;
+  }
+
+  #checkVersion({ protocol }: Hello): string | undefined {
+    if (protocol === (this.#self.protocol ?? CLUSTER_VERSION)) return undefined;
+    this.#options.onNewerVersion(protocol);
+    return SWITCHING;
+  }
+
+  #remember(server: string, disk: ServerIdentity): void {
+    this.#disks.set(server, disk);
+    this.#options.onMet(server, disk);
+  }
+
+  /** Returns a reason if the caller cannot be the peer that it claims to be. */
+  #checkCaller({ server, instance, disk }: Identity, accepted: Accepted): string | undefined {
+    const peer = this.#peers.get(serverAddress(server)) as Peer;
+    const { place } = peer.options;
+    if (place === undefined) return UNCONFIRMED;
+    // Record a copy even if it runs on another host. It could otherwise later pass as a server that
+    // has moved there.
+    if (!peer.hasOther(instance)) return accepted.checkHost(place.host);
+    peer.suspectDuplicate(() => {
+      const known = this.#disks.get(server);
+      if (known !== undefined && disk !== undefined) this.#remember(server, withTwin(known, disk));
+    });
+    return `another server '${server}' is connected: give each server a unique name`;
+  }
+
+  #closed(incoming: IncomingConnection, wasUnauthenticated: boolean): void {
+    this.#incoming.delete(incoming);
+    this.#unknownCount += incoming.unknownCount;
+    if (wasUnauthenticated) this.#rejectedCount++;
+    else this.#peers.get(serverAddress(incoming.server ?? ''))?.removeIncoming(incoming);
+  }
+
+  #tick(): void {
+    for (const peer of this.#peers.values()) peer.tick();
+    for (const incoming of this.#incoming) incoming.tick();
+    this.#compareClocks();
+  }
+
+  #compareClocks(): void {
+    if (this.#peers.size === 0) return;
+    const { now, onClock } = this.#options;
+    const [before, unixMicros, after] = [now(), unixMs() * 1000, now()];
+    const own = { epochMicros: unixMicros - before, errorMicros: after - before + 1000 };
+    const others = [...this.#peers.values()].flatMap((peer) => peer.clock ?? []);
+    const old = this.#clock.agreed;
+    const warning = this.#clock.compare(own, others, 1 + this.#peers.size, after);
+    if (this.#clock.agreed !== old || warning !== undefined) onClock(this.#clock.agreed, warning);
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * The handshake between two servers, and the reasons for refusing it. The dialling server sends its
+ * hello first. A refusal is one line that says what to do. It appears in the dialling server's log
+ * after the peer's name, so "it" in these messages is the server that refuses.
+ */
+import {
+  CLUSTER_VERSION,
+  CLUSTER_VERSION_1,
+  isSupportedVersion,
+} from '../../../actors/cluster-version.js';
+import { LANES, type Lane } from '../router/lanes.js';
+import {
+  identityMismatch,
+  isServerIdentity,
+  type ServerIdentity,
+} from '../router/server-identity.js';
+import { BadFrame } from './frames.js';
+
+/** The software that a server runs. */
+export interface Build {
+  /** The version of its package. */
+  readonly release: string;
+  /** The newest cluster version that it supports. */
+  readonly clusterVersionMax: number;
+}
+
+/** Release 0.1.0 does not send its build. */
+const BUILD_1: Build = { release: '0.1.0', clusterVersionMax: CLUSTER_VERSION_1 };
+
+/** The refusal between two servers of which only one has raised its cluster version so far. */
+export const SWITCHING = 'the servers are switching to a newer cluster version';
+
+/** The refusal of a server that has not yet found the caller, or that is in conflict. */
+export const UNCONFIRMED =
+  "it has not confirmed this server's address; if this persists, see its log";
+
+/** The identity that a server presents in the handshake. */
+export interface Identity {
+  /** The cluster's name, shared by all its servers. */
+  readonly cluster: string;
+  /** The settings that all servers must share. Empty or absent if there are none. */
+  readonly settings?: string;
+  readonly server: string;
+  /**
+   * A random id, generated at each start. It is used to detect a server that connects to itself,
+   * and two servers that use the same name.
+   */
+  readonly instance: string;
+  /** The identity stored in the data directory. Absent if the server has none. */
+  readonly disk?: ServerIdentity | undefined;
+  /**
+   * The cluster version that the server uses now; default: the newest. Two servers connect only if
+   * they use the same version.
+   */
+  readonly protocol?: number;
+  readonly build?: Build;
+}
+
+/** The dialling server's first frame on each lane. */
+export interface Hello extends Identity {
+  readonly protocol: number;
+  /** The name of the server that it expects to reach. */
+  readonly to: string;
+  readonly lane: Lane;
+}
+
+/** The reply to a hello: the listener's identity, or its reason for refusing. */
+export type Answer = Identity | { readonly refused: string };
+
+export function helloOf(self: Identity, to: string, lane: Lane): Hello {
+  return { protocol: CLUSTER_VERSION, ...self, to, lane };
+}
+
+export function buildOf({ build }: Identity): Build {
+  return build ?? BUILD_1;
+}
+
+export function encodeGreeting(greeting: Hello | Answer): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(greeting));
+}
+
+/** The peers that a server knows. */
+export interface KnownPeers {
+  has(server: string): boolean;
+  /** The disk identity that the peer presented most recently. */
+  diskOf(server: string): ServerIdentity | undefined;
+}
+
+/** Throws `BadFrame` if the body is not a hello. */
+export function decodeHello(body: Uint8Array): Hello {
+  const hello = decode(body);
+  const isHello =
+    typeof hello['protocol'] === 'number' &&
+    isIdentity(hello) &&
+    isText(hello['to']) &&
+    (!isSupportedVersion(hello['protocol']) || LANES.includes(hello['lane'] as Lane));
+  if (!isHello) throw new BadFrame('invalid hello');
+  return hello as unknown as Hello;
+}
+
+/** Throws `BadFrame` if the body is not an answer to a hello. */
+export function decodeAnswer(body: Uint8Array): Answer {
+  const answer = decode(body);
+  if (isText(answer['refused'])) return { refused: answer['refused'] as string };
+  if (!isIdentity(answer)) throw new BadFrame('invalid answer to a hello');
+  return answer as unknown as Identity;
+}
+
+/**
+ * Returns the reason for refusing a hello, or undefined to accept it. A hello with a newer cluster
+ * version that this release supports passes: the caller must then raise its own version.
+ */
+export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): string | undefined {
+  const { protocol, cluster, server, instance, to } = hello;
+  if (!isSupportedVersion(protocol)) {
+    const versions = `cluster version ${CLUSTER_VERSION} at most, not ${protocol}`;
+    return `it runs release ${buildOf(self).release}, which supports ${versions}: upgrade it`;
+  }
+  if (instance === self.instance) {
+    return 'that is the address of this server itself: correct it or remove it';
+  }
+  if (cluster !== self.cluster) {
+    const remedy = `correct the address or the 'cluster' option`;
+    return `it belongs to cluster '${self.cluster}', not '${cluster}': ${remedy}`;
+  }
+  const { protocol: version = CLUSTER_VERSION } = self;
+  if (protocol < version) {
+    if (buildOf(hello).clusterVersionMax >= version) return SWITCHING;
+    const remedy = `upgrade this server to release ${buildOf(self).release}`;
+    return `the cluster was upgraded to version ${version}: ${remedy}`;
+  }
+  // Release 0.1.0 sends no settings. No leader uses a lease at its version, so that is safe.
+  const hasSettings = version > CLUSTER_VERSION_1 || hello.build !== undefined;
+  if (hasSettings && (hello.settings ?? '') !== (self.settings ?? '')) {
+    const [its, ours] = [self, hello].map((it) => (it.settings ? `'${it.settings}'` : 'defaults'));
+    return `it runs with ${its} and this server with ${ours}: give all servers the same options`;
+  }
+  if (server === self.server) {
+    return `it is also named '${server}': give each server a unique name`;
+  }
+  if (to !== self.server) return `it is named '${self.server}', not '${to}': correct the name`;
+  if (!peers.has(server)) {
+    const remedy =
+      "if it was removed, rejoin with an empty data directory; in a program, add it to 'peers'";
+    return `it does not list '${server}' as a member: ${remedy}`;
+  }
+  return diskMismatch(hello, peers);
+}
+
+/** Returns a reason if the server that answered is not the one that was dialled. */
+export function answerMismatch(answer: Identity, self: Identity, to: string): string | undefined {
+  // A local socket can be assigned the very port that it dials, and then connects to itself.
+  if (answer.instance === self.instance) return 'connection refused';
+  const isMeant = answer.cluster === self.cluster && answer.server === to;
+  return isMeant ? undefined : `it is server '${answer.server}' of cluster '${answer.cluster}'`;
+}
+
+/**
+ * Returns a reason if a peer's disk is not the one known under its name. Such a peer has lost its
+ * earlier votes and acknowledgements.
+ */
+export function diskMismatch({ server, disk }: Identity, peers: KnownPeers): string | undefined {
+  const why = identityMismatch(peers.diskOf(server), disk);
+  if (why === undefined) return undefined;
+  const what = why === 'disk' ? 'is not its original one' : 'is an outdated copy';
+  const commands = `'conclave admin replace ${server} ${server}' (in a program, 'servers.forget')`;
+  const remedy = `start it with an empty one after ${commands}`;
+  return `the data directory of server '${server}' ${what}: restore the right one, or ${remedy}`;
+}
+
+function decode(body: Uint8Array): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(new TextDecoder().decode(body));
+    if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
+  } catch {
+    // Invalid JSON is reported below, like any other invalid greeting.
+  }
+  throw new BadFrame('the handshake is not a JSON object');
+}
+
+function isIdentity(it: Readonly<Record<string, unknown>>): boolean {
+  const hasDisk = it['disk'] === undefined || isServerIdentity(it['disk']);
+  const build = it['build'] as Partial<Build> | null | undefined;
+  const hasBuild =
+    build === undefined || (isText(build?.release) && Number.isInteger(build?.clusterVersionMax));
+  return hasDisk && hasBuild && [it['cluster'], it['server'], it['instance']].every(isText);
+}
+
+function isText(value: unknown): boolean {
+  return typeof value === 'string' && value !== '';
+}

@@ -1,0 +1,150 @@
+/**
+ * A connection that a peer has opened. Until its hello is accepted the peer is unauthenticated: it
+ * may send only small frames, and is disconnected after about two seconds.
+ */
+
+import type { Envelope } from '../../../actors/ports.js';
+import type { Lane } from '../router/lanes.js';
+import { unixMs } from '../support/timers.js';
+import {
+  BadFrame,
+  FRAME_BYTES_MAX,
+  FrameReader,
+  frameOf,
+  HELLO,
+  PING,
+  QUESTION,
+  receivedFrame,
+} from './frames.js';
+import {
+  type Build,
+  buildOf,
+  decodeHello,
+  encodeGreeting,
+  type Hello,
+  type Identity,
+} from './hello.js';
+import { MessageReader } from './messages.js';
+import type { Connection, ConnectionHandler } from './transport.js';
+import { ReceiverWatch } from './watch.js';
+
+export interface IncomingOptions {
+  readonly connection: Connection;
+  readonly self: Identity;
+  /** Returns the reason for refusing a hello, or undefined to accept it. */
+  readonly authenticate: (hello: Hello) => string | undefined;
+  /** Called if the peer sends a question instead of a hello; see `questions.ts`. */
+  readonly asked: (question: Buffer) => void;
+  /** Called when the hello is accepted. `server`, `instance` and `lane` are set from then on. */
+  readonly welcomed: () => void;
+  readonly deliver: (server: string, message: Envelope) => void;
+  /** Called after all the messages of one received chunk have been delivered. */
+  readonly delivered: () => void;
+  /** Called once. The argument is true if the peer sent neither a valid hello nor a question. */
+  readonly closed: (wasUnauthenticated: boolean) => void;
+}
+
+/** About 10 s, because answering a question may require a round of consensus. */
+const ANSWER_TICKS_MAX = 30;
+
+export class IncomingConnection implements ConnectionHandler {
+  readonly #options: IncomingOptions;
+  readonly #reader = new FrameReader((body) => this.#handleFrame(body));
+  readonly #messages: MessageReader;
+  readonly #watch = new ReceiverWatch();
+  #hello: Hello | undefined;
+  /** The ticks since the peer sent its question. Undefined if it has not sent one. */
+  #ticksSinceQuestion: number | undefined;
+  #receivedBytes = 0;
+  #acknowledgedBytes = 0;
+
+  constructor(options: IncomingOptions) {
+    this.#options = options;
+    this.#messages = new MessageReader((message) =>
+      options.deliver(this.#hello?.server ?? '', message),
+    );
+  }
+
+  /** The peer's name. Undefined until its hello is accepted. */
+  get server(): string | undefined {
+    return this.#hello?.server;
+  }
+
+  get instance(): string | undefined {
+    return this.#hello?.instance;
+  }
+
+  /** The software that the peer runs. */
+  get build(): Build | undefined {
+    return this.#hello && buildOf(this.#hello);
+  }
+
+  get lane(): Lane | undefined {
+    return this.#hello?.lane;
+  }
+
+  /** The number of messages of kinds that this version does not know. */
+  get unknownCount(): number {
+    return this.#messages.unknownCount;
+  }
+
+  received(bytes: Buffer): void {
+    if (this.#hello !== undefined) this.#receivedBytes += bytes.byteLength;
+    try {
+      this.#reader.read(bytes);
+    } catch (error) {
+      if (!(error instanceof BadFrame)) throw error;
+      this.#options.connection.destroy();
+    }
+    this.#options.delivered();
+  }
+
+  drained(): void {}
+
+  closed(): void {
+    this.#options.closed(this.#hello === undefined && this.#ticksSinceQuestion === undefined);
+  }
+
+  tick(): void {
+    if (this.#ticksSinceQuestion !== undefined) {
+      if (++this.#ticksSinceQuestion > ANSWER_TICKS_MAX) this.destroy();
+    } else if (this.#watch.isSilent(this.#receivedBytes)) this.#options.connection.destroy();
+    else if (this.#receivedBytes > this.#acknowledgedBytes) this.#acknowledge();
+  }
+
+  destroy(): void {
+    this.#options.connection.destroy();
+  }
+
+  #handleFrame(body: Buffer): void {
+    if (this.#hello === undefined) this.#handshake(body);
+    else if (body[0] === PING) this.#acknowledge();
+    else this.#messages.read(body);
+  }
+
+  #handshake(body: Buffer): void {
+    if (body[0] === QUESTION) {
+      if (this.#ticksSinceQuestion !== undefined) throw new BadFrame('more than one question');
+      this.#ticksSinceQuestion = 0;
+      this.#options.asked(body);
+      return;
+    }
+    if (body[0] !== HELLO) throw new BadFrame('expected a hello');
+    const hello = decodeHello(body.subarray(1));
+    const { connection, self, authenticate } = this.#options;
+    const refused = authenticate(hello);
+    if (refused !== undefined) {
+      connection.end(frameOf(HELLO, encodeGreeting({ refused })));
+      return;
+    }
+    this.#hello = hello;
+    this.#reader.limitBytes = FRAME_BYTES_MAX;
+    connection.write([frameOf(HELLO, encodeGreeting(self))]);
+    this.#options.welcomed();
+  }
+
+  #acknowledge(): void {
+    this.#acknowledgedBytes = this.#receivedBytes;
+    this.#options.connection.write([receivedFrame(this.#receivedBytes, unixMs() * 1000)]);
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * The messages between the main thread and an actor thread. They bypass the network and use one
+ * control port per thread. The thread is dead once that port has closed.
+ */
+import type { MessagePort } from 'node:worker_threads';
+import type { Address, LogLevel, Micros } from '../../../actors/ports.js';
+import type { LogStats } from '../storage/actor-log.js';
+import type { EventBatch, Interest } from '../trace/event-ring.js';
+import type { SharedClock } from './clock.js';
+import type { Failure } from './failure.js';
+import type { Notice } from './notices.js';
+
+/** The plain data that a thread needs to create one actor. */
+export interface ActorSeat {
+  readonly name: Address;
+  readonly id: number;
+  readonly incarnation: number;
+  /** URL of the module, and the name of the `ActorBinding` that it exports. */
+  readonly module: string;
+  readonly exportName: string;
+  readonly input: unknown;
+  /** The directory of the actor's log. If undefined, the log is in memory and lost on restart. */
+  readonly storageDir: string | undefined;
+}
+
+/** The startup parameters of a thread, passed as the argument of its Piscina task. */
+export interface ThreadBoot {
+  readonly thread: number;
+  readonly control: MessagePort;
+  readonly directory: SharedArrayBuffer;
+  readonly links: SharedArrayBuffer;
+  readonly flags: SharedArrayBuffer;
+  readonly clock: SharedClock;
+  readonly epochMicros: Micros;
+  readonly seed: string;
+  /** See `RequestNumbers`. */
+  readonly processOffset: number;
+  /** False: writes are not synced; a power failure may lose them. */
+  readonly fsync: boolean;
+  readonly recording: boolean;
+  /** The events that observers want, or undefined if there are no observers. */
+  readonly observed: Interest | undefined;
+  readonly seats: readonly ActorSeat[];
+}
+
+/** A port to another thread. The receiver takes ownership of it. */
+export interface Peer {
+  readonly thread: number;
+  readonly port: MessagePort;
+}
+
+/** The statistics of an actor thread. */
+export interface ThreadStats {
+  /** Share of the time since the thread's start in which its event loop was busy, 0 … 1. */
+  readonly utilization: number;
+  readonly heapUsedBytes: number;
+  /** The number of messages that its actors sent to unknown names. */
+  readonly unknownCount: number;
+  readonly actors: readonly ActorStats[];
+}
+
+export interface ActorStats {
+  readonly name: Address;
+  /** The number of turns, and the total number of inputs in them. */
+  readonly turnCount: number;
+  readonly inputCount: number;
+  /** Messages dropped because the mailbox was full. */
+  readonly droppedCount: number;
+  readonly storage: LogStats;
+}
+
+/** A notice on its way to the main thread, or from there to every thread. */
+interface NoticeMessage {
+  readonly type: 'notice';
+  readonly notice: Notice;
+  readonly isLocal: boolean;
+}
+
+export type ToThread =
+  | NoticeMessage
+  | { readonly type: 'connect'; readonly peer: Peer }
+  | { readonly type: 'channel'; readonly actor: Address; readonly port: MessagePort }
+  | { readonly type: 'stop' }
+  /** Starts observing, or stops if `interest` is undefined. A stop is answered with `observed`. */
+  | { readonly type: 'observe'; readonly interest: Interest | undefined }
+  /** Asks for the buffered trace events immediately. It is answered with `observed`. */
+  | { readonly type: 'shipEvents' }
+  | { readonly type: 'takeStats' }
+  | { readonly type: 'takeRecordings' };
+
+export type FromThread =
+  /** The thread is measuring its clock's offset, and waits for `processClock.publish()`. */
+  | { readonly type: 'clockWanted' }
+  /** All actors of the thread have booted. */
+  | { readonly type: 'ready' }
+  /** An actor threw an exception or failed to boot. The thread then exits. */
+  | { readonly type: 'failed'; readonly actor: Address; readonly error: Failure }
+  /** All actors have stopped cleanly, on request or because their machines are final. */
+  | { readonly type: 'stopped'; readonly reason: 'stopped' | 'finished' }
+  | { readonly type: 'stats'; readonly stats: ThreadStats }
+  | {
+      readonly type: 'recordings';
+      readonly recordings: readonly (readonly [Address, Uint8Array])[];
+    }
+  | { readonly type: 'events'; readonly batch: EventBatch }
+  /** All buffered trace events have been sent. */
+  | { readonly type: 'observed' }
+  | NoticeMessage
+  | LogLine;
+
+/** A line that an actor wrote for the operator. */
+export interface LogLine {
+  readonly type: 'log';
+  readonly actor: Address;
+  readonly at: Micros;
+  readonly level: LogLevel;
+  readonly message: string;
+  readonly fields: Readonly<Record<string, unknown>> | undefined;
+  /** The name of a structured event (`ThreadContext.report`). Absent in an actor's own lines. */
+  readonly event?: string;
+}
+
+/** The index of the word in `flags` that is 1 while the thread should pause between turns. */
+export const PAUSE_FLAG = 0;
+/**
+ * The index of the word in `flags` that is 1 while a batch of events is on its way to the main
+ * thread. A flag is used because acknowledgement messages would wake every thread of a busy system
+ * ten times a second.
+ */
+export const UNTAKEN_FLAG = 1;
+export const FLAG_WORDS = 4;

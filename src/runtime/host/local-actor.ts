@@ -1,0 +1,354 @@
+/**
+ * Hosts one `Actor` in a worker thread, with a bounded mailbox, a log and ports. The thread's loop
+ * (`thread-host.ts`) decides when its turns run.
+ */
+
+import type { MessagePort } from 'node:worker_threads';
+import { Actor, type ActorHost } from '../../../actors/actor.js';
+import type {
+  ActorPorts,
+  Address,
+  DropReason,
+  Envelope,
+  Input,
+  Micros,
+  Outgoing,
+} from '../../../actors/ports.js';
+import { cpuWaitMicros } from '../platform/cpu-wait.js';
+import { stream } from '../random/prng.js';
+import { PendingRequests } from '../router/pending-requests.js';
+import { RequestNumbers } from '../router/request-numbers.js';
+import type { ClusterClock } from '../router/thread-directory.js';
+import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
+import type { ActorLog } from '../storage/actor-log.js';
+import { openDiskSnapshots } from '../storage/disk-log.js';
+import { MemorySnapshots } from '../storage/memory-snapshots.js';
+import { SegmentedLog } from '../storage/segmented-log.js';
+import { TokenSequences } from '../storage/token-sequences.js';
+import { setImmediate, unixMs } from '../support/timers.js';
+import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
+import { encodeRecording } from '../trace/recording-codec.js';
+import type { ActorBinding, ThreadContext } from './binding.js';
+import type { ActorSeat, ActorStats, LogLine } from './control-protocol.js';
+import { DiskCommits } from './disk-commits.js';
+import { livenessTicks } from './liveness-ticks.js';
+import type { NoticeBoard } from './notices.js';
+import { observedHost } from './observed-host.js';
+import { StateSampler } from './state-sampler.js';
+import type { Resident, ThreadHost } from './thread-host.js';
+import type { ThreadObserver } from './thread-observer.js';
+
+/** The mailbox limit. Further messages are dropped and counted, and senders must retry. */
+export const MAILBOX_INPUTS_MAX = 65_536;
+/** The maximum number of inputs per turn, so that a flood of messages cannot starve timers. */
+export const TURN_INPUTS_MAX = 4_096;
+
+export interface LocalActorOptions {
+  readonly seat: ActorSeat;
+  readonly binding: ActorBinding;
+  readonly router: ThreadRouter;
+  readonly log: ActorLog;
+  /** Whether writes are fsynced. */
+  readonly fsync: boolean;
+  readonly seed: string;
+  /** See `RequestNumbers`. */
+  readonly processOffset: number;
+  readonly now: () => Micros;
+  /** See `ThreadContext.clusterClock`. */
+  readonly clusterClock: () => ClusterClock;
+  /** See `ThreadContext.clusterVersion`. */
+  readonly clusterVersion: () => number;
+  readonly notices: NoticeBoard;
+  /** The loop that runs this actor's turns. */
+  readonly host: Pick<ThreadHost, 'ready' | 'soon' | 'guard' | 'pausedMicros'>;
+  readonly observer: ThreadObserver;
+  readonly onLog: (line: LogLine) => void;
+  /** Called after each turn that ends in a final state. */
+  readonly onFinished: () => void;
+  /** Keep the actor's inputs, for `recording()`. */
+  readonly isRecorded: boolean;
+}
+
+/** See `ThreadContext.unixMs`. */
+function clusterUnixMs({ clusterClock, now }: LocalActorOptions): number {
+  const clock = clusterClock();
+  return typeof clock === 'object' ? Math.floor((clock.epochMicros + now()) / 1000) : unixMs();
+}
+
+function loggerOf({ seat, now, onLog }: LocalActorOptions): ActorPorts['logger'] {
+  return {
+    log: (level, message, fields) =>
+      onLog({ type: 'log', actor: seat.name, at: now(), level, message, fields }),
+  };
+}
+
+export class LocalActor implements Mailbox, Resident {
+  readonly #options: LocalActorOptions;
+  // biome-ignore lint/suspicious/noExplicitAny: a thread runs actors of every type.
+  readonly #actor: Actor<any, ActorPorts, any>;
+  readonly #recorder: ActorRecorder | undefined;
+  readonly #requests = new PendingRequests();
+  readonly #numbers: RequestNumbers;
+  readonly #commits: DiskCommits;
+  readonly #cleanups: (() => void | Promise<void>)[] = [];
+  readonly #turnListeners: Parameters<ThreadContext['onTurn']>[0][] = [];
+  #syncListener: ((micros: Micros, cpuMicros: Micros) => void) | undefined;
+  #channelListener: ((port: MessagePort) => void) | undefined;
+  #show: (() => unknown) | undefined;
+  #inbox: Input[] = [];
+  #alarm: Micros | undefined;
+  /** Records below this number are being deleted. 0: no deletion is in progress. */
+  #obsoleteBefore = 0;
+  #hasStarted = false;
+  #isStopped = false;
+  #turnCount = 0;
+  #inputCount = 0;
+  #droppedCount = 0;
+
+  constructor(options: LocalActorOptions) {
+    this.#options = options;
+    const { seat, binding, router, log } = options;
+    this.#numbers = new RequestNumbers(options.processOffset, seat.incarnation);
+    const own = binding.ports?.({
+      name: seat.name,
+      incarnation: seat.incarnation,
+      input: seat.input,
+      complete: (port, event) => {
+        this.#put({ type: 'completed', port, event });
+        options.host.soon(this);
+      },
+      onStop: (cleanup) => this.#cleanups.push(cleanup),
+      thread: this.#threadContext(),
+    });
+    const wake = (): void => options.host.soon(this);
+    // A paused thread sees the end of a background fsync late. That is not a slow disk.
+    const runningMicros = (): Micros => options.now() - options.host.pausedMicros;
+    const isSynced = options.fsync && seat.storageDir !== undefined;
+    const onSync = (micros: Micros, cpuMicros: Micros): void =>
+      this.#syncListener?.(micros, cpuMicros);
+    const commits = new DiskCommits({
+      log,
+      now: runningMicros,
+      ticks: livenessTicks,
+      wake,
+      ...(isSynced && { onSync, cpuWaitMicros }),
+    });
+    this.#commits = commits;
+    const tokens = new TokenSequences();
+    const host: ActorHost<ActorPorts> = {
+      ports: {
+        ...own,
+        router: { send: (message) => this.#send(message) },
+        storage: {
+          write: (record, token) => tokens.note(token, log.append(record, token)),
+          forget: (before) => {
+            // The records that replace the deleted ones must be durable first.
+            log.secure?.();
+            const sequence = tokens.takeFrom(before);
+            if (sequence !== undefined) this.#deleteBefore(sequence);
+          },
+        },
+        logger: loggerOf(options),
+      },
+      clock: { now: options.now },
+      random: stream(options.seed, `actor.${seat.name}.${seat.incarnation}`),
+      commit: (upTo) => {
+        router.flush();
+        return commits.commit(upTo);
+      },
+      syncMicros: () => commits.syncMicros,
+      wakeAt: (deadline) => {
+        this.#alarm = deadline;
+      },
+    };
+    const observed = observedHost(host, seat.name, options.observer);
+    options.observer.sample(
+      new StateSampler({
+        name: seat.name,
+        incarnation: seat.incarnation,
+        state: () => this.#actor.state,
+        shown: () => this.#show?.(),
+      }),
+    );
+    this.#recorder = options.isRecorded ? recordActor(observed) : undefined;
+    this.#actor = new Actor(binding.definition, this.#recorder?.host ?? observed);
+  }
+
+  #threadContext(): ThreadContext {
+    const options = this.#options;
+    const { seat, log } = options;
+    return {
+      onTurn: (listener) => this.#turnListeners.push(listener),
+      onSync: (listener) => {
+        this.#syncListener = listener;
+      },
+      report: (level, event, message, fields) => {
+        const at = options.now();
+        options.onLog({ type: 'log', actor: seat.name, at, level, message, fields, event });
+      },
+      onChannel: (listener) => {
+        this.#channelListener = listener;
+      },
+      onShow: (show) => {
+        this.#show = show;
+      },
+      guard: (work) => options.host.guard(this, work),
+      secureLog: () => log.secure?.(),
+      syncMicros: () => this.#commits.syncMicros,
+      now: options.now,
+      unixMs: () => clusterUnixMs(options),
+      clusterClock: options.clusterClock,
+      clusterVersion: options.clusterVersion,
+      notices: options.notices,
+      // A recording reads all records up front, so it cannot use the archive's positions.
+      archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
+      openSnapshots: () => {
+        if (seat.storageDir === undefined) {
+          return options.isRecorded ? undefined : new MemorySnapshots();
+        }
+        const snapshots = openDiskSnapshots(seat.storageDir, options.fsync && !this.#hasStarted);
+        if (options.log instanceof SegmentedLog) options.log.snapshots = snapshots;
+        return snapshots;
+      },
+    };
+  }
+
+  get name(): Address {
+    return this.#options.seat.name;
+  }
+
+  /** Whether the machine has reached a final state. */
+  get isFinished(): boolean {
+    return (this.#actor.state as { status?: string } | undefined)?.status === 'done';
+  }
+
+  stats(): ActorStats {
+    return {
+      name: this.name,
+      turnCount: this.#turnCount,
+      inputCount: this.#inputCount,
+      droppedCount: this.#droppedCount,
+      storage: this.#options.log.stats(),
+    };
+  }
+
+  /** The encoded inputs of this incarnation so far, or undefined if recording is off. */
+  recording(): Uint8Array | undefined {
+    const recording = this.#recorder?.finish(this.#actor.state);
+    return recording && encodeRecording(recording);
+  }
+
+  /** When this actor needs its next turn if no message arrives. */
+  nextDeadline(): Micros | undefined {
+    const request = this.#requests.nextDeadline();
+    if (request === undefined) return this.#alarm;
+    return this.#alarm === undefined ? request : Math.min(this.#alarm, request);
+  }
+
+  /** Boots the machine from its log. The actor's exceptions propagate. */
+  start(): void {
+    const { seat, log } = this.#options;
+    const { name, incarnation, input } = seat;
+    // A recording keeps the records, which are otherwise read lazily.
+    const records = this.#recorder === undefined ? log.records() : [...log.records()];
+    this.#recorder?.booted({ name, incarnation, input, records });
+    this.#hasStarted = true;
+    this.#actor.start({ name, incarnation, input, records });
+    this.#notifyTurn(this.#options.now());
+  }
+
+  /** Passes a new channel to the actor's ports, or closes it if they have no listener. */
+  channel(port: MessagePort): void {
+    if (this.#channelListener === undefined) port.close();
+    else this.#channelListener(port);
+  }
+
+  deliver(received: Envelope): DropReason | undefined {
+    // Check for a full mailbox first. A request whose reply is dropped must stay pending, so that
+    // it times out.
+    if (this.#inbox.length >= MAILBOX_INPUTS_MAX) {
+      this.#droppedCount++;
+      return 'overflow';
+    }
+    const envelope = this.#numbers.incoming(received);
+    if (envelope.rpc === 'reply' && !this.#requests.close(envelope.correlation)) return 'stray';
+    this.#put({ type: 'message', envelope });
+    return undefined;
+  }
+
+  lost(correlation: number): void {
+    const noReply = this.#requests.lose(this.#numbers.fromWire(correlation));
+    if (noReply !== undefined) this.#put(noReply);
+  }
+
+  /** Runs one turn with the queued inputs. Returns true if more inputs are queued. */
+  turn(now: Micros): boolean {
+    this.#notifyDurable();
+    for (const noReply of this.#requests.expire(now)) this.#put(noReply);
+    const inbox = this.#inbox;
+    const all = inbox.length <= TURN_INPUTS_MAX;
+    const batch = all ? inbox : inbox.slice(0, TURN_INPUTS_MAX);
+    this.#inbox = all ? [] : inbox.slice(TURN_INPUTS_MAX);
+    this.#turnCount++;
+    this.#inputCount += batch.length;
+    this.#actor.turn(batch);
+    this.#notifyTurn(now);
+    if (this.isFinished) this.#options.onFinished();
+    return this.#inbox.length > 0;
+  }
+
+  /** Stops cleanly: runs the ports' cleanups and closes the log. */
+  async stop(): Promise<void> {
+    for (const cleanup of this.#cleanups) await cleanup();
+    this.#isStopped = true;
+    await this.#commits.idle();
+    this.#commits.takeDurable();
+    await this.#commits.idle();
+    this.#options.log.close();
+  }
+
+  /** Notifies the actor if a background fsync has finished. */
+  #notifyDurable(): void {
+    const upTo = this.#commits.takeDurable();
+    if (upTo === undefined) return;
+    const { observer, now } = this.#options;
+    if (observer.isOn) observer.record(now(), this.name, { type: 'persisted', upTo });
+    this.#actor.durable(upTo);
+  }
+
+  #deleteBefore(sequence: number): void {
+    const isDeleting = this.#obsoleteBefore > 0;
+    this.#obsoleteBefore = Math.max(this.#obsoleteBefore, sequence);
+    if (!isDeleting) this.#removeSegment();
+  }
+
+  /** Deletes one segment at a time between turns, because each deletion blocks on the disk. */
+  #removeSegment(): void {
+    const { log, host } = this.#options;
+    if (this.#isStopped) return;
+    const isMore = log.truncateBefore(this.#obsoleteBefore, 1);
+    if (isMore) setImmediate(() => host.guard(this, () => this.#removeSegment()));
+    else this.#obsoleteBefore = 0;
+  }
+
+  #notifyTurn(startedAt: Micros): void {
+    if (this.#turnListeners.length === 0) return;
+    const now = this.#options.now();
+    for (const listener of this.#turnListeners) listener(this.#actor.state, now, startedAt);
+  }
+
+  #send(message: Outgoing): void {
+    const { seat, router, now } = this.#options;
+    if (message.rpc === 'request') {
+      const { to, kind, correlation = 0, timeoutMicros = Number.POSITIVE_INFINITY } = message;
+      this.#requests.open({ to, kind, correlation, deadline: now() + timeoutMicros });
+    }
+    router.send(seat.id, seat.incarnation, this.#numbers.outgoing(message));
+  }
+
+  /** Queues an input. The mailbox limit applies only to messages, so completions are never lost. */
+  #put(input: Input): void {
+    this.#inbox.push(input);
+    this.#options.host.ready(this);
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * Samples an actor's state for observers: the machine's snapshot and the ports' summary, as plain
+ * data. A sample is taken after a state transition. Another is taken before a batch of events is
+ * sent, if the state has changed. A large state is sampled less often, which bounds the share of
+ * time spent on sampling.
+ */
+
+import type { AnyStateMachine } from 'xstate';
+import type { Address, Micros } from '../../../actors/ports.js';
+import { chartModel } from '../chart-model/extract.js';
+import { performance } from '../support/timers.js';
+import { plainCopy } from '../trace/plain-copy.js';
+import type { StateValue, TraceBody } from '../trace/record.js';
+
+/** The interval between samples is at least this multiple of the last sample's duration. */
+const COST_FACTOR = 50;
+/**
+ * The sampling interval of a state that keeps changing. The first change after an idle period is
+ * sampled without this delay.
+ */
+const PAUSE_MICROS = 250_000;
+/** The maximum number of transitions per batch that trigger an immediate sample. */
+const MOVES_MAX = 8;
+/** A sample omits its chart if it would be longer. Lines of a trace file have 65,536 characters. */
+const SAMPLE_CHARS_MAX = 64_000;
+
+export interface SampledActor {
+  readonly name: Address;
+  readonly incarnation: number;
+  /** The machine's snapshot; undefined before it has booted. */
+  readonly state: () => unknown;
+  /** The ports' summary; see `ThreadContext.onShow`. */
+  readonly shown: () => unknown;
+}
+
+type Sample = Extract<TraceBody, { type: 'state' }>;
+
+interface Snapshot {
+  readonly value: StateValue;
+  readonly context: unknown;
+  readonly machine: AnyStateMachine;
+}
+
+export class StateSampler {
+  readonly #actor: SampledActor;
+  #sampled: unknown;
+  /** The earliest time for the next sample, given the cost of the last one. */
+  #readyAt: Micros = 0;
+  #sampledAt: Micros = Number.NEGATIVE_INFINITY;
+  #moves = 0;
+  /** Whether the observer has received the actor's chart. */
+  #hasSentChart = false;
+
+  constructor(actor: SampledActor) {
+    this.#actor = actor;
+  }
+
+  get name(): Address {
+    return this.#actor.name;
+  }
+
+  /** Whether the state has changed since the last sample. */
+  get isBehind(): boolean {
+    return this.#actor.state() !== this.#sampled;
+  }
+
+  /** Forces the next sample even if nothing has changed, for a new observer. */
+  forget(): void {
+    this.#sampled = undefined;
+    this.#hasSentChart = false;
+    this.#readyAt = 0;
+    this.#sampledAt = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Samples after a state transition. */
+  moved(state: unknown, now: Micros): TraceBody | undefined {
+    return this.#moves++ < MOVES_MAX ? this.#sample(state, now) : undefined;
+  }
+
+  /** Samples before a batch of events is sent. */
+  latest(now: Micros): TraceBody | undefined {
+    this.#moves = 0;
+    const state = this.#actor.state();
+    if (state === undefined || now < this.#sampledAt + PAUSE_MICROS) return undefined;
+    return this.#sample(state, now);
+  }
+
+  /** Takes a final sample, ignoring the rate limits. */
+  last(now: Micros): TraceBody | undefined {
+    this.#readyAt = 0;
+    const state = this.#actor.state();
+    return state === undefined ? undefined : this.#sample(state, now);
+  }
+
+  #sample(state: unknown, now: Micros): TraceBody | undefined {
+    if (state === this.#sampled || now < this.#readyAt) return undefined;
+    this.#sampled = state;
+    this.#sampledAt = now;
+    const { value, context, machine } = state as Snapshot;
+    const startedMs = performance.now();
+    const { incarnation } = this.#actor;
+    const shown = plainCopy(this.#actor.shown());
+    const body: Sample = {
+      type: 'state',
+      incarnation,
+      machine: machine.id,
+      value,
+      context: plainCopy(context) ?? null,
+      ...(shown !== undefined && { shown }),
+    };
+    this.#readyAt = now + Math.round((performance.now() - startedMs) * 1000 * COST_FACTOR);
+    if (this.#hasSentChart) return body;
+    this.#hasSentChart = true;
+    return withChart(body, machine);
+  }
+}
+
+/** Adds the machine's chart to the sample, so that the visualizer can draw any machine. */
+function withChart(sample: Sample, machine: AnyStateMachine): Sample {
+  try {
+    const charted = { ...sample, chart: JSON.stringify(chartModel(machine)) };
+    return JSON.stringify(charted).length <= SAMPLE_CHARS_MAX ? charted : sample;
+  } catch {
+    // Observing an actor must not crash it, even if its machine cannot be drawn.
+    return sample;
+  }
+}

@@ -1,0 +1,121 @@
+/** The options of an actor system, and the events that it reports. */
+import type { Address, Micros } from '../../../actors/ports.js';
+import type { PresetName } from '../router/presets.js';
+import { ConclaveError, messageOf } from '../support/errors.js';
+import type { ThreadDeath } from './actor-thread.js';
+import type { ResourceLimits } from './actor-thread-pool.js';
+import type { ActorSeat, LogLine } from './control-protocol.js';
+import type { SupervisionPolicy } from './supervision.js';
+
+/** The options of `ActorSystem.start`. */
+export interface ActorSystemOptions {
+  readonly network?: {
+    /** Seeds the loss, delay and duplication of messages on each link; default: random. */
+    readonly seed?: number | bigint | string;
+    /** The name of a network preset (`PRESETS`); default `reliable`. */
+    readonly preset?: PresetName;
+  };
+  /**
+   * The maximum number of names (actors, endpoints and names in network settings), from 1 to 4096;
+   * default 1024. Each link reserves 196 bytes of address space, which uses memory only once the
+   * link is used. In total that is 206 MB for 1024 names and 3.3 GB for 4096.
+   */
+  readonly namesMax?: number;
+  /** The directory for the actors' logs; default: in memory, lost when an actor restarts. */
+  readonly dataDir?: string;
+  /** Whether to fsync writes; default true. If false, a power failure may lose them. */
+  readonly fsync?: boolean;
+  /** Records every actor's inputs for replay in the simulator; default false. */
+  readonly recording?: boolean;
+  /** The `epochMicros` of another system, to share its clock; default: the clock starts at 0. */
+  readonly epochMicros?: Micros;
+  /**
+   * This server's name in a cluster, where remote actors are addressed as `NAME@SERVER`; default:
+   * no cluster.
+   */
+  readonly server?: string;
+  /** The `HOST:PORT` of each other server, by name. More can be added later. */
+  readonly peers?: Readonly<Record<string, string>>;
+  /**
+   * The address on which to listen for peers, `HOST:PORT` or `:PORT`; default port 6370, on all
+   * interfaces if `certs` is set.
+   */
+  readonly listen?: string;
+  /**
+   * The folder with the PEM files `ca.crt`, `server.crt` and `server.key` for mutual TLS; default:
+   * none, which allows only peers on the same machine.
+   */
+  readonly certs?: string;
+  /** The cluster's name. Peers with a different one are refused. Default `conclave`. */
+  readonly cluster?: string;
+  /** Settings that all servers must share. Peers with others are refused. Default: none. */
+  readonly settings?: string;
+  /** Called when a peer connects or disconnects, and when the reason for a failure changes. */
+  readonly onServer?: (event: ServerEvent) => void;
+  /** Called when an actor starts, exits or logs a line. */
+  readonly onEvent?: (event: SystemEvent) => void;
+  /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
+  readonly signal?: AbortSignal;
+}
+
+/** An event passed to `onEvent`. An exception in that listener is uncaught. */
+export type SystemEvent =
+  | { readonly type: 'spawned'; readonly actor: Address; readonly incarnation: number }
+  | {
+      readonly type: 'exited';
+      readonly actor: Address;
+      readonly incarnation: number;
+      readonly death: ThreadDeath;
+      /** The delay before the supervisor restarts the actor, or undefined if it will not. */
+      readonly restartInMs: number | undefined;
+    }
+  | LogLine;
+
+/** A change in the connection to another server. */
+export interface ServerEvent {
+  readonly server: string;
+  readonly isConnected: boolean;
+  /** Why the server is not connected, as a message for the operator. */
+  readonly reason: string | undefined;
+}
+
+/** Describes an actor to spawn. */
+export interface ActorSpec {
+  readonly name: Address;
+  /** The module that exports the actor's `ActorBinding`: a URL, or a path. */
+  readonly module: URL | string;
+  /** The name of that export; default `actor`. */
+  readonly exportName?: string;
+  /** Plain data for the actor's `boot`. It is the same after every restart. */
+  readonly input?: unknown;
+}
+
+/** The options of a thread. They apply to all actors in it, which form one failure domain. */
+export interface ThreadOptions {
+  /** Memory limits: `maxOldGenerationSizeMb`, `maxYoungGenerationSizeMb`, `stackSizeMb`. */
+  readonly limits?: ResourceLimits;
+  /** The restart policy after a crash (`SupervisionPolicy`). */
+  readonly supervision?: Partial<SupervisionPolicy>;
+  /** An actor that has not stopped after this long is killed; default 5,000. */
+  readonly stopTimeoutMs?: number;
+  /** Aborts the spawn: the thread ends, and the call rejects with `INTERRUPTED`. */
+  readonly signal?: AbortSignal;
+}
+
+/** Builds the description of an actor that is sent to its thread. */
+export function seatOf(
+  { name, module, exportName = 'actor', input }: ActorSpec,
+  placement: Pick<ActorSeat, 'id' | 'incarnation' | 'storageDir'>,
+): ActorSeat {
+  return { name, module: String(module), exportName, input, ...placement };
+}
+
+/** Checks early that `input` can be cloned. A failure during thread startup would go unreported. */
+export function assertPlain(name: Address, input: unknown): void {
+  try {
+    structuredClone(input);
+  } catch (cause) {
+    const message = `actor '${name}': its input is not plain data: ${messageOf(cause)}`;
+    throw new ConclaveError('ACTOR_FAILED', message, { cause });
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * Collects a thread's trace events in a fixed-size ring buffer. The buffer is sent to the main
+ * thread at most once per `SHIP_INTERVAL_MS`, and only after the previous batch was received.
+ * Observing therefore never blocks a message, and its cost is bounded.
+ */
+
+import type { Address, DropReason, Micros, Outgoing } from '../../../actors/ports.js';
+import type { FrameHeader } from '../router/frame.js';
+import type { ThreadRouter } from '../router/thread-router.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
+import { ALL_EVENTS, type EventBatch, EventRing, type Interest } from '../trace/event-ring.js';
+import type { Recorder, StateValue, TraceBody } from '../trace/record.js';
+import type { StateSampler } from './state-sampler.js';
+
+/** The maximum number of events per batch. Further events are only counted (`gap`). */
+const RING_EVENTS = 4_096;
+const SHIP_INTERVAL_MS = 100;
+/** A message number is the thread's number times 2^32, plus the thread's message count. */
+const TWO_32 = 2 ** 32;
+
+export interface ThreadObserverOptions {
+  readonly thread: number;
+  readonly now: () => Micros;
+  readonly router: ThreadRouter;
+  readonly nameOf: (id: number) => Address | undefined;
+  readonly ship: (batch: EventBatch) => void;
+  /** Whether the main thread has received the last batch. */
+  readonly isTaken: () => boolean;
+}
+
+export class ThreadObserver implements Recorder {
+  readonly #options: ThreadObserverOptions;
+  /** The actors of this thread. */
+  readonly #samplers = new Map<Address, StateSampler>();
+  #ring: EventRing | undefined;
+  #interest = ALL_EVENTS;
+  #messageCount = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: ThreadObserverOptions) {
+    this.#options = options;
+  }
+
+  get isOn(): boolean {
+    return this.#ring !== undefined;
+  }
+
+  /** Adds an actor whose state is sampled into the trace. */
+  sample(sampler: StateSampler): void {
+    this.#samplers.set(sampler.name, sampler);
+  }
+
+  /** Starts recording. All actors' states are sampled again, for the new observer. */
+  start(interest: Interest = ALL_EVENTS): void {
+    const { perSlot, payloadBytes } = this.#interest;
+    const isSame = perSlot === interest.perSlot && payloadBytes === interest.payloadBytes;
+    if (this.#ring === undefined || !isSame) {
+      this.flush();
+      this.#ring = new EventRing(RING_EVENTS, interest);
+      this.#interest = interest;
+    }
+    this.#options.router.observer = this;
+    for (const sampler of this.#samplers.values()) sampler.forget();
+    if (this.#samplers.size > 0) this.#arm();
+  }
+
+  /** Samples an actor's state after a transition. */
+  moved(actor: Address, state: unknown): void {
+    const now = this.#options.now();
+    const body = this.#samplers.get(actor)?.moved(state, now);
+    if (body !== undefined) this.record(now, actor, body);
+  }
+
+  /** Sends the remaining events and stops recording. */
+  stop(): void {
+    this.flush();
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#ring = undefined;
+    this.#options.router.observer = undefined;
+  }
+
+  /** Sends the buffered events immediately, for example before the thread exits. */
+  flush(): void {
+    this.#takeSamples((sampler, now) => sampler.last(now));
+    if (this.#ring?.isEmpty === false) this.#options.ship(this.#ring.take(this.#options.nameOf));
+  }
+
+  record(at: Micros, actor: Address, body: TraceBody): void {
+    this.#ring?.record(at, actor, body);
+    this.#arm();
+  }
+
+  /** Allocates the number of an outgoing message. */
+  numberOfNext(): number {
+    return this.#options.thread * TWO_32 + ++this.#messageCount;
+  }
+
+  sent(header: FrameHeader, sizeBytes: number, payload: Outgoing['payload']): void {
+    this.#ring?.sent(this.#options.now(), header, sizeBytes, payload);
+    this.#arm();
+  }
+
+  delivered(header: FrameHeader, sizeBytes: number): void {
+    this.#ring?.delivered(this.#options.now(), header, sizeBytes);
+    this.#arm();
+  }
+
+  dropped(header: FrameHeader, sizeBytes: number, reason: DropReason, isSender: boolean): void {
+    this.#ring?.dropped(this.#options.now(), header, sizeBytes, reason, isSender);
+    this.#arm();
+  }
+
+  #arm(): void {
+    if (this.#timer !== undefined) return;
+    this.#timer = setTimeout(this.#onTimer, SHIP_INTERVAL_MS);
+    this.#timer.unref();
+  }
+
+  #isBehind(): boolean {
+    return [...this.#samplers.values()].some((sampler) => sampler.isBehind);
+  }
+
+  #takeSamples(take: (sampler: StateSampler, now: Micros) => TraceBody | undefined): void {
+    if (this.#ring === undefined) return;
+    const now = this.#options.now();
+    for (const sampler of this.#samplers.values()) {
+      const body = take(sampler, now);
+      if (body !== undefined) this.#ring.record(now, sampler.name, body);
+    }
+  }
+
+  readonly #onTimer = (): void => {
+    this.#timer = undefined;
+    if (this.#ring === undefined) return;
+    if (!this.#options.isTaken()) {
+      this.#arm();
+      return;
+    }
+    this.#takeSamples((sampler, now) => sampler.latest(now));
+    if (!this.#ring.isEmpty) this.#options.ship(this.#ring.take(this.#options.nameOf));
+    if (this.#isBehind()) this.#arm();
+  };
+}
+
+/** The state value of a machine's snapshot. */
+export function stateValue(snapshot: unknown): StateValue {
+  return (snapshot as { value: StateValue }).value;
+}

@@ -1,0 +1,25 @@
+/**
+ * Locates the bundles that `build/bundles.mjs` makes. A bundle is one file that replaces the 100 to
+ * 200 modules which a thread would otherwise resolve, read and link. A bundle has its own copy of
+ * every class, so a thread can use one only if it loads no user code.
+ */
+import { existsSync } from 'node:fs';
+
+const SOURCES = new URL('../../', import.meta.url);
+const BUNDLES = new URL('../../../bundles/', import.meta.url);
+
+/** Returns the URL of a bundle, or undefined if the build has no bundle with this name. */
+export function bundle(name: string): string | undefined {
+  const file = new URL(`${name}.cjs`, BUNDLES);
+  return existsSync(file) ? file.href : undefined;
+}
+
+/**
+ * Returns the URL of the bundle with a built-in module's actors and the code that runs them.
+ * Returns undefined if there is none, or if the actors come from several modules.
+ */
+export function bundleOfActors(modules: readonly string[]): string | undefined {
+  const [module = '', ...others] = new Set(modules);
+  if (others.length > 0 || !module.startsWith(SOURCES.href)) return undefined;
+  return bundle(module.slice(SOURCES.href.length).replace('.js', '').replaceAll('/', '-'));
+}

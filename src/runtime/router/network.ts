@@ -1,0 +1,269 @@
+/**
+ * Controls the network by actor names. The thread host and the simulator both expose it as
+ * `network`. It writes the link table, which senders and receivers read.
+ *
+ * A name may be used before its actor exists. Settings, cuts and partitions then apply when the
+ * actor starts.
+ */
+import type { Address } from '../../../actors/ports.js';
+import { warnOfUnknownOptions } from '../support/misspelt.js';
+import type { LinkSettings } from './link-settings.js';
+import { PLAIN_LINK } from './link-settings.js';
+import {
+  DOWN_CUT,
+  DOWN_DISCONNECTED,
+  type LinkCounters,
+  type LinkTable,
+  NOTHING_COUNTED,
+} from './link-table.js';
+import { PRESETS, type PresetName } from './presets.js';
+
+/** Maps names to ids. `idOf` assigns an id on first use. */
+export interface Directory {
+  idOf(name: Address): number;
+  /** Returns the name's id without assigning one. */
+  find(name: Address): number | undefined;
+  /** All names that have an id, in the order of their ids. */
+  names(): readonly Address[];
+}
+
+/** Called for each change to the network. `actor` is empty unless the change is about one actor. */
+export type FaultListener = (fault: string, actor: Address, detail?: unknown) => void;
+
+/**
+ * Traffic counters summed over several links. The labs' RPC count is `sentRequests`.
+ *
+ * @example
+ * const totals: NetworkTotals = system.network.totals();
+ * console.log(`${totals.dropped} of ${totals.sent} messages were lost`);
+ */
+export type NetworkTotals = LinkCounters;
+
+/**
+ * Injects network faults between actors (partitions, loss, delay) and counts their traffic. Get
+ * one from the `network` property of a system, store or simulation.
+ *
+ * @example
+ * const store = await startStore({ replicas: 3 });
+ * store.network.disconnect(await store.leader());
+ * store.network.preset('lossy');
+ * store.network.heal();
+ */
+export class Network {
+  readonly #table: LinkTable;
+  readonly #directory: Directory;
+  readonly #onFault: FaultListener;
+  readonly #disconnected = new Set<Address>();
+  #defaults: LinkSettings = PLAIN_LINK;
+  #changes = 0;
+
+  constructor(table: LinkTable, directory: Directory, onFault: FaultListener = () => {}) {
+    this.#onFault = onFault;
+    this.#table = table;
+    this.#directory = directory;
+  }
+
+  /** All known names, in the order of their ids. */
+  get names(): readonly Address[] {
+    return this.#directory.names();
+  }
+
+  /** Increases whenever a link is changed through this object, so that a view knows to refresh. */
+  get changes(): number {
+    return this.#changes;
+  }
+
+  /**
+   * Returns a view of this network in which operations on all links affect only the links between
+   * `names`. The caller must report later names to the view with `added`.
+   */
+  among(names: () => readonly Address[]): Network {
+    const directory = this.#directory;
+    const known = {
+      idOf: (name: Address) => directory.idOf(name),
+      find: (name: Address) => directory.find(name),
+      names,
+    };
+    return new Network(this.#table, known, this.#onFault);
+  }
+
+  /** The host calls this once for each new name, to apply the current defaults to its links. */
+  added(name: Address): void {
+    const id = this.#directory.idOf(name);
+    const others = this.#ids();
+    this.#table.setAmong([id], others, this.#defaults);
+    this.#table.setAmong(others, [id], this.#defaults);
+    if (this.#disconnected.size === 0) return;
+    for (const other of this.#directory.names()) this.#applyDisconnected(name, other);
+  }
+
+  /**
+   * The host calls this before it releases a name's id, to clear the cuts that involve the name.
+   */
+  forgotten(name: Address): void {
+    this.#disconnected.delete(name);
+    const id = this.#directory.idOf(name);
+    for (const other of this.#directory.names()) {
+      const otherId = this.#directory.idOf(other);
+      this.#table.setDown(id, otherId, DOWN_CUT | DOWN_DISCONNECTED, false);
+      this.#table.setDown(otherId, id, DOWN_CUT | DOWN_DISCONNECTED, false);
+    }
+  }
+
+  /**
+   * Cuts every link between different groups and restores the cut links within each group. Links of
+   * actors that are in no group do not change. Throws if a name is in two groups.
+   *
+   * @example
+   * network.partition([['n1'], ['n2', 'n3']]);
+   */
+  partition(groups: readonly (readonly Address[])[]): void {
+    const groupOf = new Map<Address, number>();
+    for (const [index, group] of groups.entries()) {
+      for (const name of group) {
+        if (groupOf.has(name)) throw new RangeError(`'${name}' is in two groups of the partition`);
+        groupOf.set(name, index);
+      }
+    }
+    for (const [a, groupA] of groupOf) {
+      for (const [b, groupB] of groupOf) this.#cut(a, b, groupA !== groupB);
+    }
+    this.#onFault(
+      'partition',
+      '',
+      groups.map((group) => [...group]),
+    );
+  }
+
+  /** Cuts the link from one actor to another. The opposite direction does not change. */
+  cut(from: Address, to: Address): void {
+    this.#cut(from, to, true);
+    this.#onFault('cut', '', { from, to });
+  }
+
+  /** Undoes `cut` for one direction. */
+  mend(from: Address, to: Address): void {
+    this.#cut(from, to, false);
+    this.#onFault('mended', '', { from, to });
+  }
+
+  /**
+   * Restores all links and reconnects all actors. Settings such as loss and delay do not change.
+   */
+  heal(): void {
+    this.#changes++;
+    this.#disconnected.clear();
+    const ids = this.#ids();
+    for (const from of ids) {
+      for (const to of ids) this.#table.setDown(from, to, DOWN_CUT | DOWN_DISCONNECTED, false);
+    }
+    this.#onFault('healed', '');
+  }
+
+  /** Cuts all of an actor's links, including the one to itself. The actor keeps running. */
+  disconnect(name: Address): void {
+    this.#disconnected.add(name);
+    this.#directory.idOf(name);
+    for (const other of this.#directory.names()) this.#applyDisconnected(name, other);
+    this.#onFault('disconnected', name);
+  }
+
+  /** Undoes `disconnect`. Links to actors that are still disconnected stay down. */
+  connect(name: Address): void {
+    this.#disconnected.delete(name);
+    this.#directory.idOf(name);
+    for (const other of this.#directory.names()) this.#applyDisconnected(name, other);
+    this.#onFault('connected', name);
+  }
+
+  /** Returns false between `disconnect` and `connect` or `heal`. */
+  isConnected(name: Address): boolean {
+    return !this.#disconnected.has(name);
+  }
+
+  /** Whether the link is neither cut nor down because one end is disconnected. */
+  isUp(from: Address, to: Address): boolean {
+    const link = this.#find(from, to);
+    // A name without an id has no cut links, so only a disconnect can apply.
+    if (link === undefined) return this.isConnected(from) && this.isConnected(to);
+    return this.#table.isUp(...link);
+  }
+
+  /** Changes the given settings of the link from one actor to another, and keeps the rest. */
+  setLink(from: Address, to: Address, settings: Partial<LinkSettings>): void {
+    warnOfUnknownOptions('setLink', settings, PLAIN_LINK);
+    this.#changes++;
+    const fromId = this.#directory.idOf(from);
+    const toId = this.#directory.idOf(to);
+    this.#table.set(fromId, toId, { ...this.#table.get(fromId, toId), ...settings });
+    this.#onFault('link', '', { from, to, settings });
+  }
+
+  /** Returns the current settings of the link from one actor to another. */
+  link(from: Address, to: Address): LinkSettings {
+    const link = this.#find(from, to);
+    return link === undefined ? this.#defaults : this.#table.get(...link);
+  }
+
+  /** Applies these settings to all links, including those of future actors. Cuts remain. */
+  setAll(settings: LinkSettings): void {
+    warnOfUnknownOptions('setAll', settings, PLAIN_LINK);
+    this.#changes++;
+    this.#defaults = settings;
+    const ids = this.#ids();
+    this.#table.setAmong(ids, ids, settings);
+    this.#onFault('links', '', { settings });
+  }
+
+  /** Applies a named preset to all links, like `setAll`. */
+  preset(name: PresetName): void {
+    const settings = PRESETS[name];
+    if (settings === undefined) {
+      throw new RangeError(`no preset '${name}'; there are ${Object.keys(PRESETS).join(', ')}`);
+    }
+    this.setAll(settings);
+  }
+
+  /** Returns the counters of the link from one actor to another. */
+  counters(from: Address, to: Address): LinkCounters {
+    const link = this.#find(from, to);
+    return link === undefined ? NOTHING_COUNTED : this.#table.counters(...link);
+  }
+
+  /** Returns the counters summed over all links. */
+  totals(): NetworkTotals {
+    const ids = this.#ids();
+    return this.#table.sum(ids, ids);
+  }
+
+  /** Returns the counters summed over all links into one actor, like the labs' per-server count. */
+  totalsInto(name: Address): NetworkTotals {
+    const to = this.#directory.find(name);
+    return to === undefined ? NOTHING_COUNTED : this.#table.sum(this.#ids(), [to]);
+  }
+
+  #cut(from: Address, to: Address, isDown: boolean): void {
+    this.#changes++;
+    const fromId = this.#directory.idOf(from);
+    this.#table.setDown(fromId, this.#directory.idOf(to), DOWN_CUT, isDown);
+  }
+
+  #applyDisconnected(a: Address, b: Address): void {
+    this.#changes++;
+    const isDown = this.#disconnected.has(a) || this.#disconnected.has(b);
+    const idA = this.#directory.idOf(a);
+    const idB = this.#directory.idOf(b);
+    this.#table.setDown(idA, idB, DOWN_DISCONNECTED, isDown);
+    this.#table.setDown(idB, idA, DOWN_DISCONNECTED, isDown);
+  }
+
+  #find(from: Address, to: Address): readonly [from: number, to: number] | undefined {
+    const fromId = this.#directory.find(from);
+    const toId = this.#directory.find(to);
+    return fromId === undefined || toId === undefined ? undefined : [fromId, toId];
+  }
+
+  #ids(): number[] {
+    return this.#directory.names().map((name) => this.#directory.idOf(name));
+  }
+}

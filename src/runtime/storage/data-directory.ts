@@ -1,0 +1,199 @@
+/**
+ * The data directory of an actor system. It holds a version file, a lock that keeps other processes
+ * out, and a subdirectory for each actor. The main thread opens it and gives each worker thread the
+ * paths of its actors.
+ */
+
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { CLUSTER_VERSION, isSupportedVersion } from '../../../actors/cluster-version.js';
+import type { Address } from '../../../actors/ports.js';
+import { OF_DESKTOP, OF_VOLUME } from '../platform/system.js';
+import { ConclaveError, messageOf, storageError } from '../support/errors.js';
+import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
+import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
+import { makeDirectories } from './make-directories.js';
+import { holdDirectory, isLockName } from './process-lock.js';
+
+/** The file that makes a directory the member of a cluster; see `cluster-file.ts`. */
+export const CLUSTER_FILE = 'cluster.json';
+export const VERSION_FILE = 'conclave-data.json';
+export const ACTORS = 'actors';
+/** Longer encoded names are shortened with a hash. File systems allow 255 bytes. */
+const NAME_LENGTH_MAX = 160;
+/** Reserved device names. Most Windows programs cannot copy or delete a file with such a name. */
+const DEVICE = /^(con|prn|aux|nul|com\d|lpt\d)$/;
+/** Entries that the operating system creates. A directory with only these counts as empty. */
+const OF_SYSTEM = [...OF_VOLUME, ...OF_DESKTOP];
+
+export class DataDirectory {
+  readonly path: string;
+  readonly #release: () => void;
+  #version: number;
+  #isOpen = true;
+
+  private constructor(path: string, version: number, release: () => void) {
+    this.path = path;
+    this.#version = version;
+    this.#release = release;
+  }
+
+  /**
+   * Opens a data directory, and initializes it if the path is empty or missing. Rejects with
+   * `DATA_LOCKED` if a running process uses it, with `DATA_VERSION` if it has an unsupported format
+   * version or holds unrelated files, and with `STORAGE` if it cannot be created or written.
+   */
+  static async open(path: string): Promise<DataDirectory> {
+    const absolute = resolve(path);
+    try {
+      makeDirectory(absolute);
+      const release = await holdDirectory(absolute);
+      try {
+        const version = checkVersion(absolute);
+        makeDirectory(join(absolute, ACTORS));
+        return new DataDirectory(absolute, version, release);
+      } catch (error) {
+        release();
+        throw error;
+      }
+    } catch (error) {
+      throw asStorageError(absolute, error);
+    }
+  }
+
+  /** The cluster version of the data. A release that does not support it refuses the directory. */
+  get version(): number {
+    return this.#version;
+  }
+
+  /** Durably marks the directory with a newer cluster version. Throws `STORAGE`. */
+  raiseVersion(version: number): void {
+    if (!this.#isOpen) throw new ConclaveError('CLOSED', `${this.path} has been closed`);
+    try {
+      this.#version = writeVersion(join(this.path, VERSION_FILE), version);
+    } catch (error) {
+      throw asStorageError(this.path, error);
+    }
+  }
+
+  /** Returns an actor's directory, creating it if needed. Each name has its own directory. */
+  actorDirectory(name: Address): string {
+    if (!this.#isOpen) throw new ConclaveError('CLOSED', `${this.path} has been closed`);
+    const path = actorPath(this.path, name);
+    try {
+      makeDirectory(dirname(path));
+      // No sync here: `openDiskLog` does it on the actor's thread, so that actors start in parallel
+      // even on a slow disk.
+      makeDirectories(path, undefined, PRIVATE_DIRECTORY);
+    } catch (error) {
+      throw asStorageError(path, error);
+    }
+    return path;
+  }
+
+  /** Releases the lock. All actors must have stopped using their directories. */
+  close(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#release();
+  }
+}
+
+/** The path of an actor's directory, which exists once the actor has been started. */
+export function actorPath(dataDir: string, name: Address): string {
+  const plain = join(dataDir, ACTORS, name);
+  // Version 0.1.0 did not escape device names.
+  if (DEVICE.test(name) && existsSync(plain)) return plain;
+  return join(dataDir, ACTORS, directoryNameOf(name));
+}
+
+/**
+ * Encodes an actor's name so that it is valid and unique on every file system, including those that
+ * ignore case. Every UTF-8 byte other than a–z, 0–9, `_` and `-` becomes `%xx`. Long names end in a
+ * hash.
+ */
+export function directoryNameOf(name: Address): string {
+  if (DEVICE.test(name)) return `${name}%`;
+  let encoded = '';
+  for (const byte of Buffer.from(name)) {
+    const letter = String.fromCharCode(byte);
+    encoded += /[a-z0-9_-]/.test(letter) ? letter : `%${byte.toString(16).padStart(2, '0')}`;
+  }
+  if (encoded === '') return '%';
+  if (encoded.length <= NAME_LENGTH_MAX) return encoded;
+  const hash = createHash('sha256').update(name).digest('hex');
+  return `${encoded.slice(0, NAME_LENGTH_MAX - hash.length - 1)}~${hash}`;
+}
+
+/**
+ * Returns the directory's version. An older directory is upgraded at once, unless it belongs to a
+ * cluster: a member keeps its version, and can be downgraded, until the whole cluster is upgraded.
+ */
+function checkVersion(directory: string): number {
+  const path = join(directory, VERSION_FILE);
+  const names = readdirSync(directory).filter((name) => !OF_SYSTEM.includes(name));
+  if (names.includes(VERSION_FILE)) {
+    const version = supportedVersionOf(directory);
+    const isKept = version === CLUSTER_VERSION || names.includes(CLUSTER_FILE);
+    return isKept ? version : writeVersion(path);
+  }
+  if (names.some((name) => !isLockName(name) && !name.endsWith(TEMPORARY_SUFFIX))) {
+    throw new ConclaveError(
+      'DATA_VERSION',
+      `${directory} holds files but no ${VERSION_FILE}: it is not a data directory; ` +
+        'use an empty one',
+    );
+  }
+  // An empty directory that was prepared for us, by systemd for example, is usually 0755.
+  makePrivate(directory);
+  return writeVersion(path);
+}
+
+/** Reads a directory's version without changing it. Throws `DATA_VERSION` or `DATA_CORRUPT`. */
+export function supportedVersionOf(directory: string): number {
+  const version = readVersion(join(directory, VERSION_FILE));
+  if (isSupportedVersion(version)) return version;
+  throw new ConclaveError(
+    'DATA_VERSION',
+    `${directory} was written by version ${version} of the data format, this release has ` +
+      `${CLUSTER_VERSION}; use the release that wrote it, or another directory`,
+  );
+}
+
+/** Whether an entry can exist in a directory that has never held any data. */
+export function isUnusedEntry(directory: string, name: string): boolean {
+  if (name === ACTORS) return readdirSync(join(directory, name)).length === 0;
+  const isOurs = name === VERSION_FILE || isLockName(name) || name.endsWith(TEMPORARY_SUFFIX);
+  return isOurs || OF_SYSTEM.includes(name);
+}
+
+export function writeVersion(path: string, version = CLUSTER_VERSION): number {
+  const content = JSON.stringify({ format: 'conclave-data', version });
+  writeFileAtomic(path, [Buffer.from(`${content}\n`)], PRIVATE_FILE);
+  return version;
+}
+
+function readVersion(path: string): unknown {
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8');
+  } catch (cause) {
+    throw storageError(`${path} cannot be read`, cause);
+  }
+  try {
+    return (JSON.parse(text) as { version?: unknown } | null)?.version ?? 'unknown';
+  } catch (error) {
+    const message = `${path} is damaged at byte 0: ${messageOf(error)}`;
+    throw new ConclaveError('DATA_CORRUPT', message, { cause: error });
+  }
+}
+
+/** Durably creates a directory and its missing parents. */
+function makeDirectory(path: string): void {
+  makeDirectories(path, (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
+}
+
+function asStorageError(path: string, cause: unknown): ConclaveError {
+  return storageError(`the data directory ${path} cannot be used`, cause);
+}

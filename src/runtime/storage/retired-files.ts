@@ -1,0 +1,37 @@
+/**
+ * The folder `retired` of a data directory. The files of an actor that will never run again are
+ * moved there first and deleted later, so that a mistake can still be recovered from by hand.
+ */
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Address } from '../../../actors/ports.js';
+import { actorPath, directoryNameOf } from './data-directory.js';
+import { removeTree, renameDirectory } from './held-files.js';
+import { makeDirectories } from './make-directories.js';
+
+const RETIRED = 'retired';
+/** The actor's directory name, followed by the Unix time in milliseconds of the move. */
+const ENTRY = /^(.+)\.(\d+)$/;
+
+/** Does nothing if the actor has no files. The actor must not be running. */
+export function retireActorDirectory(dataDir: string, name: Address, nowMs: number): void {
+  const path = actorPath(dataDir, name);
+  if (!existsSync(path)) return;
+  makeDirectories(join(dataDir, RETIRED));
+  renameDirectory(path, join(dataDir, RETIRED, `${directoryNameOf(name)}.${nowMs}`));
+}
+
+/** Deletes the files that were moved aside up to that time, except those of the `kept` actors. */
+export function deleteRetired(
+  dataDir: string,
+  upToMs: number,
+  kept: readonly Address[] = [],
+): void {
+  const folder = join(dataDir, RETIRED);
+  if (!existsSync(folder)) return;
+  const keptNames = kept.map(directoryNameOf);
+  for (const entry of readdirSync(folder)) {
+    const [, name = '', movedMs] = ENTRY.exec(entry) ?? [];
+    if (Number(movedMs) <= upToMs && !keptNames.includes(name)) removeTree(join(folder, entry));
+  }
+}

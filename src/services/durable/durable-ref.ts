@@ -1,0 +1,317 @@
+/** The handle of one instance. It adds promises, timeouts and types to the host's callbacks. */
+import type {
+  AnyEventObject,
+  AnyMachineSnapshot,
+  AnyStateMachine,
+  EmittedFrom,
+  EventFromLogic,
+  Observer,
+  SnapshotFrom,
+  Subscription,
+} from 'xstate';
+import {
+  idOf,
+  machineOf,
+  type Operation,
+  READ,
+  shardOf,
+} from '../../../actors/durable/protocol.js';
+import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
+import { type RequestOptions, TIMEOUT_MS_MAX } from '../../store/clients/asker.js';
+import { notFound, type Request } from './batch.js';
+import { leavesOf } from './definition.js';
+import { closedError, type Host } from './host.js';
+import type { Subscriber } from './instance.js';
+import { checkEvent, checkName } from './options.js';
+import { ADDRESS, type Address, copyOf } from './values.js';
+import { deadlineOf } from './xstate/actor-tree.js';
+
+/** The options of `DurableRef.send`. */
+export interface SendOptions extends RequestOptions {
+  /** The instance ignores an event whose key is among the last 1,000 keys that it has received. */
+  readonly idempotencyKey?: string;
+}
+
+/**
+ * A timer that has not fired yet.
+ *
+ * @example
+ * const [timer]: readonly PendingTimer[] = await ref.timers();
+ * console.log(timer.event.type, timer.remainingMs);
+ */
+export interface PendingTimer {
+  /** The event to deliver. For `after`, its type is `xstate.after.DELAY.STATE`. */
+  readonly event: AnyEventObject;
+  /** The id of the actor that set the timer. For the instance's own machine, the instance's id. */
+  readonly actor: string;
+  readonly delayMs: number;
+  /** 0 if the timer is overdue. */
+  readonly remainingMs: number;
+}
+
+/** The parts of a `Durable` that its references use. */
+export interface Backend {
+  readonly host: Host;
+  /** The default timeout of calls. */
+  readonly timeoutMs: number | undefined;
+  /** Throws `MEMORY_FULL` or `DISK_FULL`. */
+  assertCapacity(): void;
+  /** Counts a call or a query that has timed out, for the metrics. */
+  readonly onTimeout?: () => void;
+}
+
+export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
+const SEND_OPTIONS = { ...CALL_OPTIONS, idempotencyKey: 0 };
+
+/**
+ * One instance of a machine. The handle holds no state, so it is cheap to create. A machine can
+ * receive it in an input or an event, and use it as the target of `sendTo`.
+ *
+ * @example
+ * const ref = durable.get('order', '42');
+ * await ref.send({ type: 'pay' });
+ * const { context } = await ref.waitFor((snapshot) => snapshot.matches('paid'));
+ */
+export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
+  /** The name of the machine. */
+  readonly machine: string;
+  readonly id: string;
+  readonly [ADDRESS]: Address;
+  readonly #backend: Backend;
+  readonly #key: string;
+
+  constructor(backend: Backend, key: string) {
+    this.machine = machineOf(key);
+    this.id = idOf(key);
+    this[ADDRESS] = { key, actor: 0 };
+    this.#backend = backend;
+    this.#key = key;
+  }
+
+  /**
+   * Sends an event, and resolves with the resulting snapshot once a majority has stored it. Rejects
+   * with `STEP_FAILED` if the machine throws; the instance is then unchanged.
+   */
+  send(event: EventFromLogic<Machine>, options?: SendOptions): Promise<SnapshotFrom<Machine>> {
+    return call(this.#backend, this.#key, options, () => {
+      if (options !== undefined) warnOfUnknownOptions('send', options, SEND_OPTIONS);
+      checkEvent(event);
+      this.#backend.assertCapacity();
+      const request = { type: 'send', event: copyOf(event) } as const;
+      const idempotencyKey = options?.idempotencyKey;
+      if (idempotencyKey === undefined) return request;
+      checkName('an idempotency key', idempotencyKey);
+      return { ...request, idempotencyKey };
+    });
+  }
+
+  /** Resolves with a snapshot that includes every send that has finished, in any process. */
+  getSnapshot(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
+    warnOfUnknownOptions('getSnapshot', options, CALL_OPTIONS);
+    return call(this.#backend, this.#key, options, () => ({ type: 'read' }));
+  }
+
+  /** Deletes the instance, cancels its timers and stops its jobs. No exit action runs. */
+  delete(options?: RequestOptions): Promise<void> {
+    warnOfUnknownOptions('delete', options, CALL_OPTIONS);
+    return call(this.#backend, this.#key, options, () => ({ type: 'delete' }));
+  }
+
+  /** Resolves with the pending timers of the instance and of its children, earliest first. */
+  async timers(options?: RequestOptions): Promise<readonly PendingTimer[]> {
+    warnOfUnknownOptions('timers', options, CALL_OPTIONS);
+    const { host } = this.#backend;
+    const shard = shardOf(this.#key, host.links.length);
+    const view = await query(this.#backend, shard, READ, { host: '', key: this.#key }, options);
+    if (view.record === '') throw notFound(this.#key);
+    const tree = host.load(view);
+    tree.committed(view.nowMicros);
+    return tree.timers
+      .toSorted((a, b) => deadlineOf(a) - deadlineOf(b))
+      .map((timer) => ({
+        event: timer.event,
+        actor: timer.source.id,
+        delayMs: timer.delayMicros / 1000,
+        remainingMs: Math.max(0, deadlineOf(timer) - view.nowMicros) / 1000,
+      }));
+  }
+
+  /**
+   * Resolves with the first snapshot that satisfies the predicate, starting with the current one.
+   * Rejects with `FINISHED` if the instance finishes first. It has no timeout by default.
+   */
+  waitFor(
+    predicate: (snapshot: SnapshotFrom<Machine>) => boolean,
+    options?: RequestOptions,
+  ): Promise<SnapshotFrom<Machine>> {
+    warnOfUnknownOptions('waitFor', options, CALL_OPTIONS);
+    return limited(`waiting for ${this.#key}`, options, undefined, (resolve, reject) => {
+      checkFunction('the predicate of waitFor', predicate);
+      const check = (snapshot: AnyMachineSnapshot): void => {
+        const typed = snapshot as SnapshotFrom<Machine>;
+        try {
+          if (predicate(typed)) resolve(typed);
+          else if (snapshot.status === 'active') return;
+          else reject(finishedError(this.#key, snapshot));
+        } catch (error) {
+          reject(error);
+        }
+        unsubscribe();
+      };
+      const subscriber = { snapshot: check, emitted: () => {}, failed: reject };
+      const unsubscribe = this.#backend.host.subscribe(this.#key, subscriber);
+      return () => {
+        unsubscribe();
+        return '';
+      };
+    });
+  }
+
+  /**
+   * Calls the listener with the current snapshot, and then after each committed change in any
+   * process. The subscription ends when the instance finishes or is deleted.
+   */
+  subscribe(
+    listener: Observer<SnapshotFrom<Machine>> | ((snapshot: SnapshotFrom<Machine>) => void),
+  ): Subscription {
+    if (typeof listener !== 'object' || !listener) checkFunction('a listener', listener);
+    const observer = typeof listener === 'function' ? { next: listener } : listener;
+    return this.#subscribe(observer as Observer<AnyMachineSnapshot>, () => {});
+  }
+
+  /** Calls the listener with the events of this type that the machine emits; `*` matches all. */
+  on<Type extends EmittedFrom<Machine>['type'] | '*'>(
+    type: Type,
+    listener: (event: EmittedFrom<Machine> & (Type extends '*' ? unknown : { type: Type })) => void,
+  ): Subscription {
+    checkName('an event type', type);
+    checkFunction('a listener', listener);
+    return this.#subscribe({}, (event) => {
+      return type === '*' || type === event.type ? listener(event as never) : undefined;
+    });
+  }
+
+  #subscribe(observer: Observer<AnyMachineSnapshot>, emitted: Subscriber['emitted']): Subscription {
+    const { host } = this.#backend;
+    let hasStarted = false;
+    const unsubscribe = host.subscribe(this.#key, {
+      emitted,
+      snapshot: (snapshot) => {
+        hasStarted = true;
+        if (snapshot.status === 'active') return observer.next?.(snapshot);
+        unsubscribe();
+        observer.next?.(snapshot);
+        if (snapshot.status === 'error') return observer.error?.(snapshot.error);
+        return observer.complete?.();
+      },
+      failed: (error) => {
+        const isEnd = error.code === 'CLOSED' || (error.code === 'NOT_FOUND' && hasStarted);
+        if (isEnd) observer.complete?.();
+        else if (observer.error !== undefined) observer.error(error);
+        else host.ports.onError(error);
+      },
+    });
+    return { unsubscribe };
+  }
+
+  /** `JSON.stringify` shows the reference in a context like this. */
+  toJSON(): { readonly machine: string; readonly id: string } {
+    return { machine: this.machine, id: this.id };
+  }
+}
+
+/** Queues the request that `prepare` returns. An error of `prepare` rejects the promise. */
+export function call<T>(
+  { host, timeoutMs, onTimeout }: Backend,
+  key: string,
+  options: RequestOptions | undefined,
+  prepare: () => Request,
+): Promise<T> {
+  return limited<T>(`a call to ${key}`, options, timeoutMs, (resolve, reject) => {
+    const request = prepare();
+    const withdraw = host.call(key, request, (result) => {
+      if (result instanceof ConclaveError) reject(result);
+      else resolve(result as T);
+    });
+    return (isTimeout) => {
+      if (isTimeout) onTimeout?.();
+      const hasNoEffect = withdraw() || request.type === 'read';
+      return hasNoEffect ? '; it has had no effect' : '; it may have taken effect, or may still';
+    };
+  });
+}
+
+export function query<Query, Reply>(
+  { host, timeoutMs, onTimeout }: Backend,
+  shard: number,
+  operation: Operation<Query, Reply>,
+  request: Query,
+  options: RequestOptions | undefined,
+): Promise<Reply> {
+  return limited<Reply>('a query', options, timeoutMs, (resolve, reject) => {
+    if (host.isClosed) throw closedError();
+    host.link(shard).request(operation, request, (reply) => {
+      if (reply instanceof ConclaveError) reject(reply);
+      else resolve(reply);
+    });
+    return (isTimeout) => {
+      if (isTimeout) onTimeout?.();
+      return '';
+    };
+  });
+}
+
+type Cancel = (isTimeout: boolean) => string;
+
+/**
+ * A promise with a timeout and an abort signal. `start` returns a function that cancels the work,
+ * and that returns the end of the error's message.
+ */
+function limited<T>(
+  what: string,
+  options: RequestOptions | undefined,
+  defaultTimeoutMs: number | undefined,
+  start: (resolve: (value: T) => void, reject: (error: unknown) => void) => Cancel,
+): Promise<T> {
+  const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
+  const signal = signalOf(options);
+  if (timeoutMs === undefined && signal === undefined) return new Promise(start);
+  let cleanUp = (): void => {};
+  return new Promise<T>((resolve, reject) => {
+    checkTimeout(timeoutMs);
+    if (signal?.aborted) throw interrupted(`${what} was aborted; it has had no effect`, signal);
+    const cancel = start(resolve, reject);
+    const timeOut = (): void => {
+      reject(
+        new ConclaveError('TIMEOUT', `${what} timed out after ${timeoutMs} ms${cancel(true)}`),
+      );
+    };
+    const isTimed = timeoutMs !== undefined && timeoutMs <= TIMEOUT_MS_MAX;
+    const timer = isTimed ? setTimeout(timeOut, timeoutMs) : undefined;
+    const abort = (): void => reject(interrupted(`${what} was aborted${cancel(false)}`, signal));
+    const unsubscribe = onAbort(signal, abort);
+    cleanUp = () => {
+      clearTimeout(timer);
+      unsubscribe();
+    };
+  }).finally(() => cleanUp());
+}
+
+export function checkTimeout(timeoutMs: unknown): void {
+  if (timeoutMs === undefined || (typeof timeoutMs === 'number' && timeoutMs >= 0)) return;
+  throw usage(`timeoutMs must be a number of milliseconds, not ${String(timeoutMs)}`);
+}
+
+function checkFunction(what: string, value: unknown): void {
+  if (typeof value !== 'function') throw usage(`${what} must be a function, not ${typeof value}`);
+}
+
+function finishedError(key: string, { status, value, error }: AnyMachineSnapshot): ConclaveError {
+  const verb = status === 'error' ? 'failed' : 'finished';
+  const how = `${verb} in state '${leavesOf(value).join(', ')}'`;
+  const message = `${key} ${how} without satisfying the predicate of waitFor`;
+  return new ConclaveError('FINISHED', message, status === 'error' ? { cause: error } : {});
+}

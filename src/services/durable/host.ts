@@ -1,0 +1,232 @@
+/**
+ * Runs durable statecharts in one process. The host keeps the instances that are in use, a cache of
+ * idle instances, and a link to each shard. It uses callbacks and ports only, so the simulator runs
+ * this code unchanged.
+ */
+import { LEAVE, machineOf, type View } from '../../../actors/durable/protocol.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import type { Timer } from '../../runtime/support/event-loop.js';
+import { loadFailure, type Request, type Result } from './batch.js';
+import type { Definition, Signal } from './definition.js';
+import { Instance, type InstanceOwner, type Subscriber } from './instance.js';
+import type { HostPorts, HostSettings } from './ports.js';
+import { HEARTBEATS_PER_LEASE, ShardLink, type Update } from './shard-link.js';
+import type { ActorTree } from './xstate/actor-tree.js';
+import { loadTree } from './xstate/record.js';
+
+const NOT_STARTED = (): boolean => false;
+
+export class Host implements InstanceOwner {
+  readonly ports: HostPorts;
+  /** The name of this host's leases. A restarted process has a new name. */
+  readonly name: string;
+  readonly leaseMs: number;
+  readonly machines: readonly string[];
+  readonly links: readonly ShardLink[];
+  isClosed = false;
+  readonly #settings: HostSettings;
+  /** The instances with calls, jobs or subscribers. */
+  readonly #active = new Map<string, Instance>();
+  /** The other instances in memory, least recently used first. */
+  readonly #cache = new Map<string, Instance>();
+  readonly #heartbeat: Timer;
+  /** The results of jobs whose steps failed. They are retried after a lease. */
+  readonly #retries = new Set<Timer>();
+  #pendingCalls = 0;
+
+  constructor(ports: HostPorts, settings: HostSettings) {
+    this.ports = ports;
+    this.#settings = settings;
+    this.name = `${ports.address} ${this.#randomName()}`;
+    this.leaseMs = settings.leaseMs;
+    this.machines = [...settings.definitions.keys()];
+    this.links = Array.from({ length: ports.shards }, (_, shard) => new ShardLink(this, shard));
+    this.#heartbeat = ports.loop.every(this.leaseMs / HEARTBEATS_PER_LEASE, () => this.heartbeat());
+    this.heartbeat();
+  }
+
+  get freeCapacity(): number {
+    return Math.max(0, this.#settings.maxInstances - this.#active.size);
+  }
+
+  /** The work in this process, for the metrics. */
+  get usage(): { readonly activeInstances: number; readonly pendingCalls: number } {
+    return { activeInstances: this.#active.size, pendingCalls: this.#pendingCalls };
+  }
+
+  link(shard: number): ShardLink {
+    return this.links[shard] as ShardLink;
+  }
+
+  /** Checks and renews the leases, and looks for work that is due. */
+  heartbeat(): void {
+    if (!this.isClosed) for (const link of this.links) link.heartbeat();
+  }
+
+  /** A leader has reported that the shard has notices for this host. */
+  notified(shard: number): void {
+    this.links[shard]?.sync();
+  }
+
+  /**
+   * Queues a request. Returns a function that withdraws it. That function returns false if the
+   * request has started; otherwise `done` is never called.
+   */
+  call(key: string, request: Request, done: (result: Result) => void): () => boolean {
+    const isResult = request.type === 'signal' && request.signal.isResult;
+    const refusal = isResult ? undefined : this.#refusal(key);
+    if (refusal !== undefined) {
+      done(refusal);
+      return NOT_STARTED;
+    }
+    const instance = this.#activate(key);
+    const call = {
+      request,
+      done: (result: Result): void => {
+        this.#pendingCalls--;
+        done(result);
+      },
+    };
+    this.#pendingCalls++;
+    instance.call(call);
+    return () => {
+      const isWithdrawn = instance.withdraw(call);
+      if (isWithdrawn) this.#pendingCalls--;
+      return isWithdrawn;
+    };
+  }
+
+  /** Reports the current snapshot and all later ones. Returns a function that unsubscribes. */
+  subscribe(key: string, subscriber: Subscriber): () => void {
+    let hasSnapshot = false;
+    let isOver = false;
+    const refusal = this.#refusal(key);
+    if (refusal !== undefined) throw refusal;
+    const inner: Subscriber = {
+      ...subscriber,
+      snapshot: (snapshot) => (hasSnapshot ? subscriber.snapshot(snapshot) : undefined),
+      failed: (error) => {
+        end();
+        subscriber.failed(error);
+      },
+    };
+    const unsubscribe = this.#activate(key).subscribe(inner);
+    const end = (): void => {
+      isOver = true;
+      unsubscribe();
+    };
+    this.call(key, { type: 'read', endsBatch: true }, (result) => {
+      if (isOver || result === undefined) return;
+      hasSnapshot = true;
+      try {
+        if (result instanceof ConclaveError) inner.failed(result);
+        else inner.snapshot(result);
+      } catch (cause) {
+        const message = `a listener of ${key} threw: ${messageOf(cause)}`;
+        this.ports.onError(new ConclaveError('APP', message, { cause }));
+      }
+    });
+    return end;
+  }
+
+  /** Loads a view without caching it. Throws `INCOMPATIBLE`. */
+  load({ key, record, committedMicros }: View): ActorTree {
+    const options = { key, definition: this.#definitionOf(key), post: this.#post };
+    try {
+      return loadTree(options, record, committedMicros);
+    } catch (error) {
+      throw loadFailure(key, error);
+    }
+  }
+
+  update(update: Update): void {
+    this.#activate(update.view.key).update(update);
+  }
+
+  idle(instance: Instance): void {
+    this.#active.delete(instance.key);
+    this.#cache.set(instance.key, instance);
+    if (this.#cache.size <= this.#settings.cacheSize) return;
+    // Evict a tenth at a time: finding the oldest key is slow in a Map with many deleted keys.
+    const kept = Math.floor(0.9 * this.#settings.cacheSize);
+    for (const key of this.#cache.keys()) {
+      if (this.#cache.size <= kept) break;
+      this.#cache.delete(key);
+    }
+  }
+
+  /** Stops the jobs and fails the queued calls. `done` is called when the leases have ended. */
+  close(done: () => void): void {
+    const { loop } = this.ports;
+    this.isClosed = true;
+    for (const timer of [this.#heartbeat, ...this.#retries]) loop.cancel(timer);
+    for (const link of this.links) link.close();
+    for (const instance of this.#active.values()) instance.close(closedError());
+    this.#cache.clear();
+    const used = this.links.filter((link) => link.wasUsed);
+    let left = used.length;
+    if (left === 0) done();
+    for (const link of used) link.request(LEAVE, { host: this.name }, () => --left === 0 && done());
+  }
+
+  #refusal(key: string): ConclaveError | undefined {
+    const { maxPending, maxInstances } = this.#settings;
+    if (this.isClosed) return closedError();
+    let problem: string;
+    if (this.#pendingCalls >= maxPending) problem = `${maxPending} calls are pending (maxPending)`;
+    else if (this.freeCapacity === 0 && !this.#active.has(key)) {
+      problem = `${maxInstances} instances have calls, jobs or subscribers (maxInstances)`;
+    } else return undefined;
+    const advice = 'retry when some have finished, or raise the limit';
+    return new ConclaveError('LIMIT', `a call to ${key} was refused: ${problem}; ${advice}`);
+  }
+
+  #activate(key: string): Instance {
+    let instance = this.#active.get(key);
+    if (instance !== undefined) return instance;
+    instance = this.#cache.get(key);
+    this.#cache.delete(key);
+    instance ??= new Instance(this, {
+      key,
+      definition: this.#definitionOf(key),
+      post: this.#post,
+      newIncarnation: this.#randomName,
+      maxRecordBytes: this.#settings.maxRecordBytes,
+      expireAfterMs: this.#settings.expireAfterMs.get(machineOf(key)) ?? Infinity,
+    });
+    this.#active.set(key, instance);
+    return instance;
+  }
+
+  #definitionOf(key: string): Definition {
+    return this.#settings.definitions.get(machineOf(key)) as Definition;
+  }
+
+  readonly #post = (key: string, signal: Signal): void => {
+    if (this.isClosed) return;
+    if (!this.machines.includes(machineOf(key))) {
+      const problem = `cannot send to ${key}, because this process does not have its machine`;
+      this.ports.onError(new ConclaveError('USAGE', `${problem}; use the action sendTo`));
+      return;
+    }
+    this.call(key, { type: 'signal', signal }, (result) => {
+      if (!(result instanceof ConclaveError) || this.isClosed) return;
+      this.ports.onError(result);
+      if (!signal.isResult) return;
+      const timer = this.ports.loop.after(this.leaseMs, () => {
+        this.#retries.delete(timer);
+        this.#post(key, signal);
+      });
+      this.#retries.add(timer);
+    });
+  };
+
+  readonly #randomName = (): string => {
+    const { loop } = this.ports;
+    return ((loop.random() >>> 11) * 2 ** 32 + loop.random()).toString(36);
+  };
+}
+
+export function closedError(): ConclaveError {
+  return new ConclaveError('CLOSED', 'the store was closed; the call had no effect');
+}

@@ -1,0 +1,170 @@
+/** The options of durable statecharts, and the validation of options and arguments. */
+import type { AnyActorLogic, AnyEventObject, AnyStateMachine } from 'xstate';
+import { keyOf } from '../../../actors/durable/protocol.js';
+import { type ConclaveError, usage } from '../../runtime/support/errors.js';
+import type { NamesOf } from '../../runtime/support/misspelt.js';
+import type { Migrate } from './definition.js';
+import type { HostSettings } from './ports.js';
+import { constantsOf, isMachine } from './xstate/internals.js';
+
+/**
+ * XState machines by name.
+ *
+ * @example
+ * const machines = { order, account } satisfies Machines;
+ */
+export type Machines = Readonly<Record<string, AnyStateMachine>>;
+
+/** The options of `startDurable` that concern the machines. */
+export interface MachineOptions<M extends Machines = Machines> {
+  /** The machines that this process runs, by name. The name is stored with each instance. */
+  readonly machines: M;
+  /** Names for spawned actor logic that is not in a machine's `setup`; default: none. */
+  readonly actors?: Readonly<Record<string, AnyActorLogic>>;
+  /** The classes, functions and shared objects that contexts may hold, by name; default: none. */
+  readonly constants?: Readonly<Record<string, unknown>>;
+  /** For each machine, a function that converts the states of its earlier versions. */
+  readonly migrate?: { readonly [Name in keyof M]?: Migrate };
+  /** How long finished instances are kept, in general or per machine; default: forever. */
+  readonly expireAfterMs?: number | { readonly [Name in keyof M]?: number };
+  /** A process that is silent for this long loses its jobs to other processes; default 5,000. */
+  readonly leaseMs?: number;
+  /** The number of idle instances that this process keeps in memory; default 10,000. */
+  readonly cacheSize?: number;
+  /** The limit on instances with calls, jobs or subscribers in this process; default 50,000. */
+  readonly maxInstances?: number;
+  /** The limit on unfinished calls in this process; default 100,000. */
+  readonly maxPending?: number;
+  /** The limit on an instance's stored size, up to 4 MiB; default 1 MiB. */
+  readonly maxRecordBytes?: number;
+  /** Receives the errors that have no caller; default: a process warning. */
+  readonly onError?: (error: ConclaveError) => void;
+}
+
+export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
+  machines: 0,
+  actors: 0,
+  constants: 0,
+  migrate: 0,
+  expireAfterMs: 0,
+  leaseMs: 0,
+  cacheSize: 0,
+  maxInstances: 0,
+  maxPending: 0,
+  maxRecordBytes: 0,
+  onError: 0,
+};
+
+/** The longest machine name, id and idempotency key, in characters. */
+const NAME_LENGTH_MAX = 256;
+const MIB = 1024 * 1024;
+
+/** Throws `USAGE`. */
+export function settingsOf(options: MachineOptions): HostSettings {
+  const { machines, migrate = {}, expireAfterMs = {}, onError } = options;
+  if (Array.isArray(machines)) {
+    throw usage(
+      "the option 'machines' must be an object, not an array, because each instance is stored " +
+        "under its machine's name; write { machines: { order } }",
+    );
+  }
+  const entries = Object.entries(machines ?? {});
+  if (entries.length === 0 || isMachine(machines)) {
+    throw usage("the option 'machines' must name at least one machine: { machines: { order } }");
+  }
+  for (const [name, machine] of entries) {
+    checkMachineName(name);
+    if (!isMachine(machine)) {
+      throw usage(`machines.${name} is not an XState 5 machine; pass the result of createMachine`);
+    }
+  }
+  if (onError !== undefined && typeof onError !== 'function') {
+    throw usage('onError must be a function');
+  }
+  const actors = new Map([...entries, ...Object.entries(options.actors ?? {})]);
+  for (const [name, logic] of actors) {
+    if (typeof logic?.transition !== 'function') throw usage(`actors.${name} is not actor logic`);
+  }
+  const { constants: named = {} } = options;
+  if (typeof named !== 'object' || named === null || Array.isArray(named)) {
+    throw usage("the option 'constants' must be an object, such as { constants: { Money } }");
+  }
+  const constants = constantsOf(named, actors);
+  const migrations = perMachine('migrate', migrate, machines, 'a function', (it) => {
+    return typeof it === 'function';
+  });
+  const expiries =
+    typeof expireAfterMs === 'number'
+      ? Object.fromEntries(entries.map(([name]) => [name, expireAfterMs]))
+      : expireAfterMs;
+  return {
+    definitions: new Map(
+      entries.map(([name, machine]) => [
+        name,
+        { machine, actors, constants, migrate: migrations.get(name) },
+      ]),
+    ),
+    expireAfterMs: perMachine('expireAfterMs', expiries, machines, 'a number from 0', (it) => {
+      return typeof it === 'number' && it >= 0;
+    }),
+    leaseMs: integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000),
+    cacheSize: integer('cacheSize', options.cacheSize ?? 10_000, 0, 10_000_000),
+    maxInstances: integer('maxInstances', options.maxInstances ?? 50_000, 1, 10_000_000),
+    maxPending: integer('maxPending', options.maxPending ?? 100_000, 1, 100_000_000),
+    maxRecordBytes: integer('maxRecordBytes', options.maxRecordBytes ?? MIB, 1, 4 * MIB),
+  };
+}
+
+function perMachine<T>(
+  option: string,
+  values: Readonly<Record<string, T | undefined>>,
+  machines: Machines,
+  expected: string,
+  isValid: (value: unknown) => boolean,
+): ReadonlyMap<string, T> {
+  if (typeof values !== 'object' || values === null) {
+    throw usage(`${option} must be an object that has ${expected} for each machine name`);
+  }
+  const given = Object.entries(values).filter((it): it is [string, T] => it[1] !== undefined);
+  for (const [name, value] of given) {
+    if (!Object.hasOwn(machines, name)) throw usage(`${option}.${name} is not in 'machines'`);
+    if (!isValid(value)) throw usage(`${option}.${name} must be ${expected}`);
+  }
+  return new Map(given);
+}
+
+function integer(option: string, value: number, min: number, max: number): number {
+  if (Number.isInteger(value) && value >= min && value <= max) return value;
+  throw usage(`${option} must be a whole number from ${min} to ${max}, not ${String(value)}`);
+}
+
+export function checkName(what: string, name: unknown): void {
+  const isValid = typeof name === 'string' && name.length > 0 && name.length <= NAME_LENGTH_MAX;
+  if (isValid && name.isWellFormed()) return;
+  const given = typeof name === 'string' ? JSON.stringify(name.slice(0, 40)) : typeof name;
+  throw usage(
+    `${what} must be a Unicode string of 1 to ${NAME_LENGTH_MAX} characters, not ${given}`,
+  );
+}
+
+function checkMachineName(name: string): void {
+  checkName("a machine's name", name);
+  if (name.includes('/')) throw usage(`a machine's name must not contain a slash: '${name}'`);
+}
+
+/** Returns the key of an instance. Throws `USAGE`. */
+export function checkedKey(machine: string, id: string): string {
+  checkMachineName(machine);
+  checkName('an id', id);
+  return keyOf(machine, id);
+}
+
+export function checkEvent(event: unknown): asserts event is AnyEventObject {
+  const type = (event as Partial<AnyEventObject> | undefined)?.type;
+  if (typeof type !== 'string') {
+    throw usage("an event must be an object with a string type, such as { type: 'pay' }");
+  }
+  if (type === '*' || (type.startsWith('xstate.') && type !== 'xstate.route')) {
+    throw usage(`the event type '${type}' is reserved for XState; choose another type`);
+  }
+}

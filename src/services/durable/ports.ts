@@ -1,0 +1,31 @@
+/** The host's interface to the outside. Threads and the simulator implement it differently. */
+import type { Done } from '../../../actors/rsm/requests.js';
+import type { ConclaveError } from '../../runtime/support/errors.js';
+import type { EventLoop } from '../../runtime/support/event-loop.js';
+import type { Definition, Job, RunningJob } from './definition.js';
+
+export interface HostPorts {
+  /** Its `elapsedMs` measures leases, so it must count a suspension of the machine. */
+  readonly loop: EventLoop;
+  /** The address at which leaders notify this host. The notifications go to `Host.notified`. */
+  readonly address: string;
+  readonly shards: number;
+  /** Sends a request to a shard and retries until it has a reply. A command executes once. */
+  request(shard: number, kind: 'once' | 'read', bytes: Uint8Array, done: Done): void;
+  clusterVersion(): number;
+  /** See `Job.start`. */
+  startJob(job: Job, checkLease: () => void): RunningJob;
+  /** Receives the errors that have no caller. */
+  onError(error: ConclaveError): void;
+}
+
+/** The validated options. `DurableOptions` describes them. */
+export interface HostSettings {
+  readonly definitions: ReadonlyMap<string, Definition>;
+  readonly expireAfterMs: ReadonlyMap<string, number>;
+  readonly leaseMs: number;
+  readonly cacheSize: number;
+  readonly maxInstances: number;
+  readonly maxPending: number;
+  readonly maxRecordBytes: number;
+}

@@ -1,0 +1,42 @@
+/** The two functions that a machine's own code may call. */
+import type { ActorRef, AnyEventObject, EventObject, Snapshot } from 'xstate';
+import { usage } from '../../runtime/support/errors.js';
+import { checkedKey } from './options.js';
+import { referenceTo } from './xstate/actor-tree.js';
+
+/**
+ * A reference to another instance. Use it as the target of `sendTo`, keep it in the context, or put
+ * it in an event. The instance receives each event exactly once, in the order of sending.
+ *
+ * @example
+ * const credit = sendTo(
+ *   ({ event }) => instanceRef('account', event.to),
+ *   ({ event }) => ({ type: 'credit', cents: event.cents }),
+ * );
+ */
+export function instanceRef<Event extends EventObject = AnyEventObject>(
+  machine: string,
+  id: string,
+): ActorRef<Snapshot<unknown>, Event> {
+  const key = checkedKey(machine, id);
+  const reference = referenceTo({ key, actor: 0 }, () => {
+    throw usage(`cannot call send() on a reference to ${key}; use the action sendTo`);
+  });
+  return reference as unknown as ActorRef<Snapshot<unknown>, Event>;
+}
+
+/**
+ * The idempotency key of an invoked promise, callback or observable. The key stays the same when
+ * the job runs again after a crash, and differs for every other invocation. Under plain XState,
+ * each actor gets a random key.
+ *
+ * @example
+ * const charge = fromPromise(({ input, self }) => {
+ *   return payments.charge(input.cents, { idempotencyKey: idempotencyKeyOf(self) });
+ * });
+ */
+export function idempotencyKeyOf(self: { readonly sessionId: string }): string {
+  const actor = self as { idempotencyKey?: string };
+  actor.idempotencyKey ??= crypto.randomUUID();
+  return actor.idempotencyKey;
+}

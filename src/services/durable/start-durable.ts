@@ -1,0 +1,348 @@
+/** `startDurable()`: starts the replicas on worker threads, and a host in the calling thread. */
+import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
+import { stringOf } from '../../../actors/codec/byte-strings.js';
+import { COUNT, idOf, LIST, type View } from '../../../actors/durable/protocol.js';
+import { elapsedMs, processClock } from '../../runtime/host/clock.js';
+import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
+import { type ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
+import { refuseMisspelt, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { sleep } from '../../runtime/support/timers.js';
+import type { BackupInfo } from '../../store/backup/backup-file.js';
+import type { BackupDestination } from '../../store/backup/save-backup.js';
+import type { RequestOptions } from '../../store/clients/asker.js';
+import type { Replicas } from '../../store/replicas/replicas.js';
+import { groupClient } from '../../store/topology/replica-group.js';
+import type { ShardedSystem } from '../../store/topology/sharded-system.js';
+import { type DurableVisualizer, openVisualizer } from '../../tools/live/durable-visualizer.js';
+import { KvStore, openStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
+import { FAILED, indexPathsOf } from './definition.js';
+import { durableMetrics } from './durable-metrics.js';
+import {
+  type Backend,
+  CALL_OPTIONS,
+  call,
+  checkTimeout,
+  DurableRef,
+  query,
+} from './durable-ref.js';
+import { Host } from './host.js';
+import {
+  checkedKey,
+  MACHINE_OPTIONS,
+  type MachineOptions,
+  type Machines,
+  settingsOf,
+} from './options.js';
+import type { HostPorts, HostSettings } from './ports.js';
+import { copyOf } from './values.js';
+
+const CONTENTS = {
+  unsharded: { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) },
+  sharded: { name: 'durable', module: new URL('./durable-group.js', import.meta.url) },
+};
+const ENDPOINT = 'durable-host';
+/** `close()` waits this long for the store to end the leases. After that, they expire. */
+const LEAVE_MS_MAX = 2_000;
+/** The default `onError` remembers this many messages, and does not repeat them. */
+const WARNINGS_MAX = 1_000;
+
+/** The options of `startDurable`. The options of `startStore` configure the replicas. */
+export interface DurableOptions<M extends Machines = Machines>
+  extends MachineOptions<M>,
+    StoreOptions {
+  /** Calls other than `waitFor` reject with `TIMEOUT` after this long; default: no limit. */
+  readonly timeoutMs?: number;
+  /** Serves the visualizer on 127.0.0.1, at `port` or else at a free port; default false. */
+  readonly visualize?: boolean | { readonly port?: number };
+}
+
+/** The options of `Durable.create`. `input` is required if the machine requires an input. */
+export type CreateOptions<Machine extends AnyStateMachine> = RequestOptions &
+  (undefined extends InputFrom<Machine>
+    ? { readonly input?: InputFrom<Machine> }
+    : { readonly input: InputFrom<Machine> });
+
+type CreateArguments<Machine extends AnyStateMachine> =
+  undefined extends InputFrom<Machine>
+    ? [options?: CreateOptions<Machine>]
+    : [options: CreateOptions<Machine>];
+
+/** The options of `Durable.list`. The timeout applies to each page. */
+export interface ListOptions<Machine extends AnyStateMachine> extends RequestOptions {
+  /** Lists only the instances whose snapshot `matches` this state; default: all instances. */
+  readonly state?: SnapshotFrom<Machine> extends { matches(state: infer State): boolean }
+    ? State
+    : StateValue;
+  /** If true, lists only the instances with the status `error`. `state` alone omits them. */
+  readonly failed?: boolean;
+}
+
+/**
+ * The number of instances of a machine.
+ *
+ * @example
+ * const { total, states }: InstanceCounts = await durable.count('order');
+ * console.log(`${states['paying'] ?? 0} of ${total} orders are being paid`);
+ */
+export interface InstanceCounts {
+  readonly total: number;
+  /** The instances with the status `error`. They count in `total`, but not in `states`. */
+  readonly failed: number;
+  /** By the path of each active state, such as `shipping` and `shipping.packed`. */
+  readonly states: Readonly<Record<string, number>>;
+}
+
+/**
+ * Runs XState machines whose instances are replicated and survive crashes. Rejects with the errors
+ * of `startStore`.
+ *
+ * @example
+ * const durable = await startDurable({ machines: { order }, dataDir: './orders' });
+ * const ref = await durable.create('order', '42', { input: { cents: 1999 } });
+ * await ref.send({ type: 'pay' });
+ * await ref.waitFor((snapshot) => snapshot.matches('paid'));
+ * await durable.close();
+ */
+export async function startDurable<M extends Machines>(
+  options: DurableOptions<M>,
+): Promise<Durable<M>> {
+  const given = (options ?? {}) as DurableOptions;
+  const names = { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
+  refuseMisspelt('startDurable', given, names);
+  const settings = settingsOf(given);
+  checkTimeout(given.timeoutMs);
+  const forStore = Object.entries(given).filter(([name]) => Object.hasOwn(STORE_OPTIONS, name));
+  return abortableStart('startDurable', signalOf(given), async () => {
+    // Open the port first, so that a port in use fails the start before it creates any files.
+    const visualizer = await openVisualizer(given.visualize);
+    const opened = openStore(CONTENTS, Object.fromEntries(forStore));
+    const { replicas, sharded } = await opened.catch(async (error) => {
+      await visualizer?.close();
+      throw error;
+    });
+    const durable = new Durable(replicas, sharded, settings, options, visualizer);
+    replicas.onMissing = () => durable.close();
+    void sharded?.removed.then(() => durable.close()).catch(() => {});
+    return durable;
+  });
+}
+
+/**
+ * The instances of some machines, and the replicas that store them.
+ *
+ * @example
+ * const durable = await startDurable({ machines: { order } });
+ * await durable.store.kill(durable.store.leader()); // the other replicas elect a new leader
+ * for await (const { id } of durable.list('order', { state: 'paying' })) console.log(id);
+ */
+export class Durable<M extends Machines = Machines> {
+  /** The machines that this process runs. */
+  readonly machines: M;
+  /** Controls the replicas, like the result of `startStore`. */
+  readonly store: Pick<KvStore, 'nodes' | 'network' | 'admin' | 'leader' | 'kill' | 'restart'>;
+  /** The URL of the visualizer, with the option `visualize`. It contains a secret token. */
+  readonly visualizerAddress: string | undefined;
+  readonly #backend: Backend;
+  readonly #backup: KvStore['backup'];
+  readonly #closeStore: () => Promise<void>;
+  #closing: Promise<void> | undefined;
+
+  constructor(
+    replicas: Replicas,
+    sharded: ShardedSystem | undefined,
+    settings: HostSettings,
+    { machines, timeoutMs, onError }: DurableOptions<M>,
+    visualizer: DurableVisualizer | undefined,
+  ) {
+    const store = new KvStore(replicas, sharded);
+    const client = sharded?.client() ?? groupClient(replicas);
+    const endpoint = replicas.system.endpoint(ENDPOINT);
+    const ports: HostPorts = {
+      loop: { ...THREAD_LOOP, elapsedMs },
+      address: replicas.system.addressOf(ENDPOINT),
+      shards: sharded?.shards ?? 1,
+      request: (shard, kind, bytes, done) => {
+        (sharded ? client.shard(shard) : client).requestWithin(kind, bytes, undefined, done);
+      },
+      clusterVersion: () => replicas.system.clusterVersion,
+      startJob: (job, checkLease) => job.start(checkLease),
+      onError: errorReporter(onError, replicas),
+    };
+    const host = new Host(ports, settings);
+    const forgetResume = processClock.onResume(() => host.heartbeat());
+    endpoint.onMessage = ({ payload }) => host.notified(Number.parseInt(stringOf(payload), 10));
+    this.machines = machines;
+    this.store = store;
+    this.#backup = (destination, options) => store.backup(destination, options);
+    this.#backend = {
+      host,
+      timeoutMs,
+      assertCapacity: () => replicas.capacity?.assert(),
+      onTimeout: () => replicas.health.callFailed('TIMEOUT'),
+    };
+    replicas.health.collectors.push(durableMetrics(host, (...call) => this.count(...call)));
+    this.visualizerAddress = visualizer?.address;
+    visualizer?.show(this as Durable<Machines>);
+    this.#closeStore = async () => {
+      forgetResume();
+      client.close();
+      await Promise.all([store.close(), visualizer?.close()]);
+    };
+  }
+
+  /** Creates an instance and resolves once it is stored. An existing instance stays as it is. */
+  async create<Name extends keyof M & string>(
+    machine: Name,
+    id: string,
+    ...[options]: CreateArguments<M[Name]>
+  ): Promise<DurableRef<M[Name]>> {
+    const ref = this.get(machine, id);
+    const given = options as (RequestOptions & { readonly input?: unknown }) | undefined;
+    warnOfUnknownOptions('create', given, { ...CALL_OPTIONS, input: 0 });
+    await call(this.#backend, checkedKey(machine, id), given, () => {
+      this.#backend.assertCapacity();
+      return { type: 'create', input: copyOf(given?.input) };
+    });
+    return ref;
+  }
+
+  /** Returns the handle of an instance. Calls to a missing instance reject with `NOT_FOUND`. */
+  get<Name extends keyof M & string>(machine: Name, id: string): DurableRef<M[Name]> {
+    this.#checkMachine(machine);
+    return new DurableRef(this.#backend, checkedKey(machine, id));
+  }
+
+  /**
+   * Iterates over the instances of a machine, in no particular order. An instance that exists and
+   * matches during the whole iteration appears exactly once. If an instance does not fit the
+   * machine, reading its `snapshot` throws `INCOMPATIBLE`, and the iteration can continue.
+   */
+  async *list<Name extends keyof M & string>(
+    machine: Name,
+    options?: ListOptions<M[Name]>,
+  ): AsyncGenerator<{ readonly id: string; readonly snapshot: SnapshotFrom<M[Name]> }, void> {
+    this.#checkMachine(machine);
+    warnOfUnknownOptions('list', options, { ...CALL_OPTIONS, state: 0, failed: 0 });
+    const { host } = this.#backend;
+    const state: unknown = options?.state ?? {};
+    if (typeof state !== 'string' && typeof state !== 'object') {
+      throw usage(`state must be a state value, such as 'paying', not ${String(state)}`);
+    }
+    const failed: unknown = options?.failed ?? false;
+    if (typeof failed !== 'boolean') throw usage(`failed must be a boolean, not ${typeof failed}`);
+    const states = indexPathsOf(state as StateValue, failed);
+    for (const shard of host.links.keys()) {
+      for (let cursor = 0; cursor !== Infinity; ) {
+        const page = await query(this.#backend, shard, LIST, { machine, states, cursor }, options);
+        cursor = page.cursor;
+        for (const view of page.views) yield listed<SnapshotFrom<M[Name]>>(host, view);
+      }
+    }
+  }
+
+  /** Counts the instances in each state. The cost does not depend on the number of instances. */
+  async count(machine: keyof M & string, options?: RequestOptions): Promise<InstanceCounts> {
+    this.#checkMachine(machine);
+    warnOfUnknownOptions('count', options, CALL_OPTIONS);
+    const replies = await Promise.all(
+      this.#backend.host.links.map((_, at) =>
+        query(this.#backend, at, COUNT, { machine }, options),
+      ),
+    );
+    const states = new Map<string, number>();
+    let [total, failed] = [0, 0];
+    for (const { state, count } of replies.flat()) {
+      total += count;
+      if (state === FAILED || state.startsWith(`${FAILED}.`)) {
+        failed += count;
+        continue;
+      }
+      const paths = state.split('\n').flatMap((leaf) => {
+        return leaf.split('.').map((_, at, names) => names.slice(0, at + 1).join('.'));
+      });
+      for (const path of new Set(paths)) states.set(path, (states.get(path) ?? 0) + count);
+    }
+    states.delete('');
+    return { total, failed, states: Object.fromEntries(states) };
+  }
+
+  /**
+   * Writes a backup of all instances to a file or a stream; see `KvStore.backup`.
+   *
+   * @example
+   * await durable.backup('durable.backup');
+   */
+  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
+    return this.#backup(destination, options);
+  }
+
+  /**
+   * Stops this process's jobs and replicas. Pending calls reject with `CLOSED`. Another process, or
+   * the next start, runs the unfinished jobs again.
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(): Promise<void> {
+    const left = new AbortController();
+    this.#backend.host.close(() => left.abort());
+    await sleep(LEAVE_MS_MAX, left);
+    await this.#closeStore();
+  }
+
+  #checkMachine(machine: string): void {
+    const { machines } = this.#backend.host;
+    if (machines.includes(machine)) return;
+    throw usage(
+      `there is no machine '${String(machine)}'; the machines are: ${machines.join(', ')}`,
+    );
+  }
+}
+
+/** An item of `list`. An instance that cannot be loaded must not hide the other instances. */
+function listed<Snapshot>(host: Host, view: View): { id: string; readonly snapshot: Snapshot } {
+  const id = idOf(view.key);
+  try {
+    return { id, snapshot: host.load(view).snapshot as Snapshot };
+  } catch (error) {
+    return {
+      id,
+      get snapshot(): never {
+        throw error;
+      },
+    };
+  }
+}
+
+/** Wraps the user's `onError`, so that an error in that function cannot stop the host. */
+function errorReporter(
+  onError: DurableOptions['onError'],
+  replicas: Replicas,
+): HostPorts['onError'] {
+  const warned = new Set<string>();
+  const warn = ({ code, message }: Pick<ConclaveError, 'code' | 'message'>): void => {
+    if (warned.has(message)) return;
+    if (warned.size === WARNINGS_MAX) warned.clear();
+    warned.add(message);
+    process.emitWarning(message, { type: 'ConclaveWarning', code: `CONCLAVE_${code}` });
+  };
+  return (error) => {
+    // The error's message names the instance and may quote its data, so the log has only the code.
+    const { code } = error;
+    const message = `an instance reported the error ${code}; onError has the details`;
+    const logged = { event: 'statechart_failed', level: 'warn', source: 'durable' } as const;
+    replicas.health.report({ ...logged, message, fields: { code } });
+    try {
+      (onError ?? warn)(error);
+    } catch (thrown) {
+      warn({ code: 'APP', message: `onError threw: ${messageOf(thrown)}` });
+    }
+  };
+}

@@ -1,0 +1,427 @@
+/**
+ * One instance in memory: real XState actors, whose system is replaced so that a step has no side
+ * effects. Timers become data, jobs become placeholders, and everything else becomes an `Effect`.
+ */
+import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import { idOf } from '../../../../actors/durable/protocol.js';
+import type { Constants } from '../constants.js';
+import type { Definition, Effect, Job, LocalEvent, Signal } from '../definition.js';
+import {
+  ADDRESS,
+  type Address,
+  addressOf,
+  type Convert,
+  decode,
+  encode,
+  flattener,
+  rebind,
+  reviver,
+} from '../values.js';
+import {
+  type Action,
+  type Actor,
+  type ActorOptions,
+  catalogOf,
+  type Inspection,
+  isInTransition,
+  isMachine,
+  isRunning,
+  kindOf,
+  machineSnapshotOf,
+  newActor,
+  type System,
+} from './internals.js';
+import { JOB_UPDATE, PlaceholderJob, placeholderFor } from './jobs.js';
+import { Origins } from './origins.js';
+import { runPlainAction } from './plain-actions.js';
+import { heldSnapshotOf, restoreHeldSnapshot } from './snapshots.js';
+
+/** A step fails after this many transitions and events, because it is probably an endless loop. */
+export const MICROSTEPS_MAX = 100_000;
+
+export interface TreeOptions {
+  readonly key: string;
+  readonly definition: Definition;
+  /** Queues a signal for the instance with the given key. */
+  post(key: string, signal: Signal): void;
+}
+
+export interface Timer {
+  readonly number: number;
+  readonly source: Actor;
+  /** An actor of this instance, or a reference to another instance. */
+  readonly target: Actor;
+  readonly event: AnyEventObject;
+  /** The id that `cancel` uses. */
+  readonly id: string | undefined;
+  /**
+   * XState keeps one handle per id. It loses a timer's handle when a second timer has the same id,
+   * and the timer can then no longer be cancelled.
+   */
+  isDetached?: boolean;
+  readonly delayMicros: number;
+  /** The time of the commit that added the timer. It is undefined until that commit. */
+  startMicros: number | undefined;
+}
+
+/** The built-in actions that change only the actor tree. All other actions wait for the commit. */
+const TREE_ACTIONS = new Set(
+  ['raise', 'cancel', 'sendTo', 'spawnChild', 'stopChild', 'emit'].map((it) => `xstate.${it}`),
+);
+
+export class ActorTree {
+  readonly options: TreeOptions;
+  readonly incarnation: string;
+  /** The actors by number. Saving removes the stopped actors that nothing refers to. */
+  readonly actors = new Map<number, Actor>();
+  timers: Timer[] = [];
+  /** The number of the next actor or timer. */
+  nextNumber = 0;
+  /** Whether loading adapted the instance to a changed machine, and that is not yet committed. */
+  isUpgraded = false;
+  #origins: Origins | undefined;
+  #effects: Effect[] = [];
+  #isStepping = false;
+  #isRestoring = false;
+  #microsteps = 0;
+  #findLatest: (() => ActorTree | undefined) | undefined;
+
+  constructor(options: TreeOptions, incarnation: string) {
+    this.options = options;
+    this.incarnation = incarnation;
+  }
+
+  get root(): Actor {
+    return this.actors.get(0) as Actor;
+  }
+
+  get snapshot(): AnyMachineSnapshot {
+    return machineSnapshotOf(this.root);
+  }
+
+  get origins(): Origins {
+    this.#origins ??= new Origins(this);
+    return this.#origins;
+  }
+
+  get isFinished(): boolean {
+    return this.root._snapshot.status !== 'active';
+  }
+
+  /** The jobs that must be running. */
+  get jobs(): readonly Job[] {
+    const jobs: Job[] = [];
+    for (const actor of this.actors.values()) {
+      if (actor.jobLogic === undefined || !isRunning(actor) || this.isFinished) continue;
+      const system = (): System => this.#latest.root.system;
+      jobs.push(new PlaceholderJob(actor, this.#idempotencyKey(actor), this.#post, system));
+    }
+    return jobs;
+  }
+
+  /**
+   * A job keeps the actors of the tree that started it, but a failed step or another host's commit
+   * replaces that tree. After this call, the actors report the snapshots of the latest tree.
+   */
+  follow(findLatest: () => ActorTree | undefined): this {
+    this.#findLatest = findLatest;
+    return this;
+  }
+
+  get #latest(): ActorTree {
+    const latest = this.#isStepping ? undefined : this.#findLatest?.();
+    return latest?.incarnation === this.incarnation ? latest : this;
+  }
+
+  // Each of the next five methods is a step. If a step throws, the tree must be discarded.
+
+  start(given: unknown): void {
+    const { definition, key } = this.options;
+    const input = rebind(given, this.resolve);
+    this.step(() => this.#newActor(definition.machine, { id: idOf(key), input }).start());
+  }
+
+  /**
+   * The step gets its own copy of the event, because the step may run again. The actors in the
+   * event may come from a snapshot of an earlier tree, so this tree's actors replace them.
+   */
+  send(event: AnyEventObject): void {
+    this.step(() => this.#relay(this.root, rebind(event, this.resolve)));
+  }
+
+  /** Handles a message from an inbox. */
+  receive(body: string): void {
+    const [to, event, incarnation] = this.#decode(body) as [number, AnyEventObject, string?];
+    this.signal({ incarnation, to, event });
+  }
+
+  /** Ignores the signal if its sender or its recipient has stopped. */
+  signal({ incarnation = this.incarnation, to, from = to, event }: Signal): void {
+    const [target, source] = [this.actors.get(to), this.actors.get(from)];
+    if (incarnation !== this.incarnation || !target || !source || !isRunning(source)) return;
+    const failure = event.type === JOB_UPDATE ? event['snapshot'] : undefined;
+    this.step(() => this.#relay(target, event), failure);
+  }
+
+  /** Ignores the timer if an earlier step has cancelled it. */
+  fire(number: number): void {
+    const timer = this.timers.find((it) => it.number === number);
+    if (timer === undefined) return;
+    this.timers = this.timers.filter((it) => it !== timer);
+    this.#detach(timer.source, timer.id);
+    this.step(() => this.#relay(timer.target, timer.event));
+  }
+
+  /**
+   * Throws the error that stopped the root, unless that is the error of the job in `failure`. A
+   * job's error that no state handles finishes the instance, as it does in XState.
+   */
+  step(run: () => void, failure?: { readonly status: string; readonly error?: unknown }): void {
+    if (this.actors.size > 0 && this.isFinished) return;
+    this.#isStepping = true;
+    this.#microsteps = 0;
+    try {
+      run();
+    } finally {
+      this.#isStepping = false;
+    }
+    this.#checkProgress();
+    const { status, error } = this.root._snapshot;
+    if (status === 'error' && !(failure?.status === 'error' && failure.error === error))
+      throw error;
+    if (this.isFinished) this.timers = [];
+  }
+
+  takeEffects(): readonly Effect[] {
+    return this.#effects.splice(0);
+  }
+
+  /** Starts the timers that the committed steps have added. */
+  committed(nowMicros: number): void {
+    for (const timer of this.timers) timer.startMicros ??= nowMicros;
+    this.isUpgraded = false;
+  }
+
+  /** The numbers of the timers that are due, earliest first. */
+  dueTimers(nowMicros: number): readonly number[] {
+    if (this.timers.length === 0) return [];
+    const due = this.timers.filter((timer) => deadlineOf(timer) <= nowMicros);
+    return due.sort((a, b) => deadlineOf(a) - deadlineOf(b)).map(({ number }) => number);
+  }
+
+  /** `reference` sees each address that is stored, and may shorten it. */
+  flattener(reference = (address: Address): Partial<Address> => address): Convert {
+    return flattener(this, reference);
+  }
+
+  get constants(): Constants {
+    return this.options.definition.constants;
+  }
+
+  dataOf(snapshot: AnyMachineSnapshot): unknown {
+    return heldSnapshotOf(snapshot, this.actors.values());
+  }
+
+  reviver(): Convert {
+    return reviver({
+      constants: this.constants,
+      resolve: this.resolve,
+      snapshot: restoreHeldSnapshot,
+    });
+  }
+
+  /** The named logic that a parent can spawn, in the order of precedence. */
+  catalogsOf({ logic }: Actor): readonly ReadonlyMap<string, AnyActorLogic>[] {
+    const { actors } = this.options.definition;
+    return isMachine(logic) ? [catalogOf(logic), actors] : [actors];
+  }
+
+  nameOf(parent: Actor, logic: unknown): string | undefined {
+    for (const catalog of this.catalogsOf(parent)) {
+      for (const [name, it] of catalog) if (it === logic) return name;
+    }
+    return undefined;
+  }
+
+  encodeEvent({ job, event }: LocalEvent): string {
+    return encode(this.flattener()([job, event]));
+  }
+
+  decodeEvent(encoded: string): LocalEvent {
+    const [job, event] = this.#decode(encoded) as [string, AnyEventObject];
+    return { type: 'event', job, event };
+  }
+
+  /** Creates an actor that has no state yet and is not started. */
+  restoreActor(number: number, logic: AnyActorLogic, options: ActorOptions): Actor {
+    this.nextNumber = number;
+    this.#isRestoring = true;
+    const actor = this.#newActor(logic, options);
+    this.#isRestoring = false;
+    return actor;
+  }
+
+  /** Returns the local actor with this address, or else a reference that `sendTo` accepts. */
+  readonly resolve = ({ key, actor = 0, ...rest }: Partial<Address>): Actor => {
+    const address = key === undefined ? this.#addressOf(actor) : { key, actor, ...rest };
+    const local = this.contains(address) ? this.actors.get(actor) : undefined;
+    if (local !== undefined) return local;
+    const reference = referenceTo(address, (event) => this.#relay(reference, event));
+    return reference;
+  };
+
+  /** False for another instance, including a deleted instance that had the same key. */
+  contains({ key, incarnation = this.incarnation }: Address): boolean {
+    return key === this.options.key && incarnation === this.incarnation;
+  }
+
+  #addressOf(actor: number): Address {
+    const { key } = this.options;
+    return actor === 0 ? { key, actor } : { key, actor, incarnation: this.incarnation };
+  }
+
+  #decode(encoded: string): unknown {
+    return this.reviver()(decode(encoded));
+  }
+
+  #newActor(logic: AnyActorLogic, options: ActorOptions): Actor {
+    return newActor(logic, { ...options, inspect: this.#inspect });
+  }
+
+  /** XState reports each actor before the actor has a state, and reports each microstep. */
+  readonly #inspect = ({ type, actorRef }: Inspection): void => {
+    if (type === '@xstate.actor') this.#adopt(actorRef);
+    else if (type === '@xstate.microstep') {
+      this.#microsteps++;
+      this.#checkProgress();
+    }
+  };
+
+  #checkProgress(): void {
+    if (this.#microsteps <= MICROSTEPS_MAX) return;
+    throw new RangeError(
+      `the machine took more than ${MICROSTEPS_MAX} transitions without becoming stable; ` +
+        "look for a cycle of 'always' transitions or of raised events",
+    );
+  }
+
+  #adopt(actor: Actor): void {
+    const number = this.nextNumber++;
+    const { logic, _actorScope: scope, _parent: parent } = actor;
+    actor[ADDRESS] = this.#addressOf(number);
+    actor.sessionId = `x:${number}`;
+    actor.getSnapshot = () => {
+      if (this.#origins?.isReplaying) return this.#origins.snapshotOf(actor);
+      return (this.#latest.actors.get(number) ?? actor)._snapshot;
+    };
+    // A replayed actor never starts. In a closure, it refers to the original by its address.
+    const isReplayed = this.#origins?.isReplaying;
+    if (!isReplayed) this.actors.set(number, actor);
+    if (parent !== undefined && (isReplayed || (isInTransition(parent) && !this.#isRestoring))) {
+      this.origins.created(actor, parent);
+    }
+    if (isMachine(logic)) actor.machineVersion = logic.version;
+    if (kindOf(logic) === 'job') this.makeJob(actor, logic);
+    const execute = scope.actionExecutor;
+    scope.actionExecutor = (action) => execute(this.#postponed(action));
+    if (this.#isRestoring) {
+      actor._initState = () => {
+        actor._snapshot = { status: 'active' };
+      };
+    }
+    if (number > 0) return;
+    this.#replaceSystem(actor.system);
+    // Without an error observer, XState would throw the error from a timer.
+    actor.subscribe({ error: () => {} });
+    actor.on('*', (event) => this.#effects.push({ type: 'event', job: '', event }));
+  }
+
+  makeJob(actor: Actor, logic: AnyActorLogic): void {
+    actor.jobLogic = logic;
+    actor.logic = placeholderFor(logic, (event) => {
+      this.#effects.push({ type: 'event', job: this.#idempotencyKey(actor), event });
+    });
+  }
+
+  #postponed(action: Action): Action {
+    const { type, exec } = action;
+    if (exec === undefined || TREE_ACTIONS.has(type)) return action;
+    const run = (): unknown => runPlainAction(this.options.key, action);
+    return { ...action, exec: () => this.#effects.push({ type: 'action', run }) };
+  }
+
+  #replaceSystem(system: System): void {
+    system._sendInspectionEvent = this.#inspect;
+    // XState numbers anonymous actors per process, so their ids would collide after a restart.
+    system._bookId = () => `x:${this.nextNumber}`;
+    system._relay = (_source, target, event) => this.#relay(target, event);
+    system.scheduler = {
+      schedule: (source, target, event, delayMs, id) => {
+        this.#detach(source, id);
+        const delayMicros = microsOf(delayMs);
+        const number = this.nextNumber++;
+        this.timers.push({
+          number,
+          source,
+          target,
+          event,
+          id,
+          delayMicros,
+          startMicros: undefined,
+        });
+      },
+      cancel: (source, id) => {
+        if (id !== undefined) this.#cancel((it) => it.source === source && it.id === id);
+      },
+      cancelAll: (source) => this.#cancel((it) => it.source === source),
+    };
+  }
+
+  #cancel(matches: (timer: Timer) => boolean): void {
+    this.timers = this.timers.filter((it) => it.isDetached || !matches(it));
+  }
+
+  #detach(source: Actor, id: string | undefined): void {
+    if (id === undefined) return;
+    for (const it of this.timers) if (it.source === source && it.id === id) it.isDetached = true;
+  }
+
+  #relay(target: Actor, event: AnyEventObject): void {
+    if (this.#origins?.isReplaying) return;
+    const address = addressOf(target);
+    const isLocal = address !== undefined && this.contains(address);
+    if (address === undefined) {
+      // The target is an ordinary XState actor, which the machine has in a closure.
+      this.#effects.push({ type: 'action', run: () => target.send(event) });
+    } else if (!this.#isStepping) {
+      const incarnation = isLocal ? this.incarnation : address.incarnation;
+      this.options.post(address.key, { incarnation, to: address.actor, event });
+    } else if (!isLocal) {
+      const body = encode(this.flattener()([address.actor, event, address.incarnation]));
+      this.#effects.push({ type: 'message', key: address.key, body });
+    } else if (++this.#microsteps <= MICROSTEPS_MAX) this.actors.get(address.actor)?._send(event);
+  }
+
+  readonly #post = (signal: Omit<Signal, 'incarnation'>): void => {
+    this.options.post(this.options.key, { ...signal, incarnation: this.incarnation });
+  };
+
+  #idempotencyKey(job: Actor): string {
+    return `${this.options.key}/${this.incarnation}/${job[ADDRESS].actor}`;
+  }
+}
+
+/** Infinity for a timer that is not committed yet. */
+export function deadlineOf({ startMicros = Infinity, delayMicros }: Timer): number {
+  return startMicros + delayMicros;
+}
+
+/** Like `setTimeout`, treats a negative delay and NaN as 0. */
+export function microsOf(delayMs: number): number {
+  return delayMs > 0 ? Math.ceil(1000 * delayMs) : 0;
+}
+
+/** An object that `sendTo` accepts as the actor with this address. */
+export function referenceTo(address: Address, send: (event: AnyEventObject) => void): Actor {
+  return { [ADDRESS]: address, id: idOf(address.key), send } as Actor;
+}

@@ -1,0 +1,314 @@
+/**
+ * Converts an actor tree to a record and back. XState's persisted snapshots lose timers, references
+ * to parents and children without ids. A record therefore has its own table of actors, and each
+ * reference is an actor's number.
+ */
+import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import { idOf } from '../../../../actors/durable/protocol.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { ADDRESS, decode, encode, warnOnce } from '../values.js';
+import { ActorTree, type Timer, type TreeOptions } from './actor-tree.js';
+import {
+  type Actor,
+  childrenOf,
+  isMachine,
+  isRunning,
+  kindOf,
+  machineSnapshotOf,
+  type Origin,
+  RUNNING,
+  type Snapshot,
+  STOPPED,
+} from './internals.js';
+import { historyOf, orderOf } from './snapshots.js';
+import { declarationsOf, type MachineState, Upgrade } from './upgrade.js';
+
+/** The first item of a record. The tuples below keep records small; only append to them. */
+const FORMAT = 1;
+/** The positions are stored. */
+const KINDS = ['machine', 'job', 'reducer'] as const;
+
+type StoredRecord = readonly [
+  format: number,
+  incarnation: string,
+  nextNumber: number,
+  actors: readonly StoredActor[],
+  timers: readonly StoredTimer[],
+  /** The flattened `Origin` of each actor whose logic has no name. */
+  origins?: readonly (readonly [actor: number, origin: unknown])[],
+];
+
+type StoredActor = readonly [
+  number: number,
+  kind: number,
+  isRunning: boolean,
+  /** A `StoredMachine`, or the snapshot of other logic. */
+  state: unknown,
+  // The root has none of the remaining items.
+  parent?: number,
+  id?: string,
+  src?: string,
+  systemId?: string | undefined,
+  syncSnapshot?: boolean,
+];
+
+type StoredMachine = readonly [
+  value: MachineState['value'],
+  context: unknown,
+  version: string | undefined,
+  /** Undefined while the machine is active. */
+  result: Snapshot | undefined,
+  children: readonly (readonly [id: string, actor: number])[],
+  history: MachineState['history'],
+  order: MachineState['order'],
+  delays: MachineState['delays'],
+  invokes: MachineState['invokes'],
+  completed: MachineState['completed'],
+];
+
+type StoredTimer = readonly [
+  number: number,
+  source: number,
+  delayMicros: number,
+  startMicros: number | undefined,
+  id: string | undefined,
+  /** Undefined if the event is `{ type: id }`, as it is for `after`. */
+  event: unknown,
+  /** Undefined if the target is the source. */
+  target: unknown,
+  isDetached?: boolean,
+];
+
+type Flatten = (value: unknown) => unknown;
+
+/** Replaces the logic of an actor that the machine no longer has. */
+const MISSING: AnyActorLogic = {
+  getInitialSnapshot: () => ({ status: 'stopped' }),
+  getPersistedSnapshot: (snapshot) => snapshot,
+  transition: (snapshot) => snapshot,
+};
+
+/** Throws if a value cannot be stored. */
+export function saveTree(tree: ActorTree): string {
+  const { actors } = tree;
+  const kept = new Set([tree.root]);
+  for (const actor of actors.values()) if (isRunning(actor)) kept.add(actor);
+  for (const { source } of tree.timers) kept.add(source);
+  const flatten = tree.flattener((address) => {
+    if (!tree.contains(address)) return address;
+    const actor = actors.get(address.actor);
+    if (actor !== undefined) kept.add(actor);
+    return { actor: address.actor };
+  });
+  const timers = tree.timers.map((timer) => saveTimer(timer, flatten));
+  const stored: StoredActor[] = [];
+  // The loop also visits the actors that are added to the set while it runs.
+  for (const actor of kept) stored.push(saveActor(tree, actor, flatten, kept));
+  const origins = kept.size > 1 ? saveOrigins(tree, flatten, kept, stored) : undefined;
+  for (const actor of actors.values()) if (!kept.has(actor)) actors.delete(actor[ADDRESS].actor);
+  if (stored.length > 1) stored.sort((a, b) => a[0] - b[0]);
+  const record = [FORMAT, tree.incarnation, tree.nextNumber, stored, timers] as const;
+  return encode((origins ? [...record, origins] : record) satisfies StoredRecord);
+}
+
+/** Also adds the stopped actors that only origins refer to. Their own origins are not stored. */
+function saveOrigins(
+  tree: ActorTree,
+  flatten: Flatten,
+  kept: Set<Actor>,
+  stored: StoredActor[],
+): StoredRecord[5] {
+  const origins = [...kept]
+    .filter((it) => it.origin !== undefined && (isRunning(it) || isMachine(it.logic)))
+    .map((it) => [it[ADDRESS].actor, flatten(it.origin)] as const);
+  let skipped = stored.length;
+  for (const actor of kept) if (skipped-- <= 0) stored.push(saveActor(tree, actor, flatten, kept));
+  return origins.length > 0 ? origins : undefined;
+}
+
+function saveTimer(timer: Timer, flatten: Flatten): StoredTimer {
+  const { number, source, target, event, id, delayMicros, startMicros } = timer;
+  if (!(ADDRESS in target)) throw new TypeError('a delayed event needs a durable recipient');
+  const isBare = event.type === id && Object.keys(event).length === 1;
+  const storedEvent = isBare ? undefined : flatten(event);
+  const storedTarget = target === source ? undefined : flatten(target);
+  const from = source[ADDRESS].actor;
+  const { isDetached = false } = timer;
+  return [number, from, delayMicros, startMicros, id, storedEvent, storedTarget, isDetached];
+}
+
+function saveActor(tree: ActorTree, actor: Actor, flatten: Flatten, kept: Set<Actor>): StoredActor {
+  const kind = kindOf(actor.jobLogic ?? actor.logic);
+  let state: unknown;
+  if (kind === 'machine') state = saveMachine(tree, actor, flatten, kept);
+  else if (isRunning(actor)) state = flatten(actor.getPersistedSnapshot());
+  else
+    state = flattenOr(tree, flatten, actor.getPersistedSnapshot(), {
+      status: actor._snapshot.status,
+    });
+  const head = [actor[ADDRESS].actor, KINDS.indexOf(kind), isRunning(actor), state] as const;
+  const { _parent: parent, id, systemId, system } = actor;
+  if (parent === undefined) return head;
+  kept.add(parent);
+  const registered = systemId && system.get(systemId) === actor ? systemId : undefined;
+  const src = nameOf(tree, actor);
+  return [...head, parent[ADDRESS].actor, id, src, registered, actor._syncSnapshot === true];
+}
+
+function saveMachine(
+  tree: ActorTree,
+  actor: Actor,
+  flatten: Flatten,
+  kept: Set<Actor>,
+): StoredMachine {
+  const snapshot = machineSnapshotOf(actor);
+  const { value, context, status, output, error, _nodes: nodes = [] } = snapshot;
+  const children: [string, number][] = [];
+  for (const [id, child] of Object.entries(childrenOf(actor) ?? {})) {
+    if (child === undefined) continue;
+    kept.add(child);
+    children.push([id, child[ADDRESS].actor]);
+  }
+  const result =
+    status === 'active'
+      ? undefined
+      : {
+          status,
+          output: flatten(output),
+          error: flattenOr(tree, flatten, error, messageOf(error)),
+        };
+  const { delays, invokes, completed } = declarationsOf(nodes);
+  const [state, data] = [flatten(value) as MachineState['value'], flatten(context)];
+  const version = actor.machineVersion;
+  return [
+    state,
+    data,
+    version,
+    result,
+    children,
+    historyOf(snapshot),
+    orderOf(nodes),
+    delays,
+    invokes,
+    completed,
+  ];
+}
+
+/** The results of jobs often hold sockets and the like. They must not block the instance. */
+function flattenOr(tree: ActorTree, flatten: Flatten, value: unknown, fallback: unknown): unknown {
+  try {
+    // A failed attempt would leave partial copies in `flatten`, so try with a new function first.
+    tree.flattener()(value);
+  } catch (error) {
+    warnOnce(`a finished actor is restored without its result: ${messageOf(error)}`);
+    return fallback;
+  }
+  return flatten(value);
+}
+
+/** The name under which a restore finds the logic of a child. */
+function nameOf(tree: ActorTree, actor: Actor): string {
+  if (typeof actor.src === 'string') return actor.src;
+  const name = tree.nameOf(actor._parent as Actor, actor.src);
+  if (name !== undefined) actor.src = name;
+  if (name !== undefined || !isRunning(actor)) return name ?? '';
+  const { id, originProblem = 'no transition spawned it' } = actor;
+  throw new TypeError(
+    `the logic of the actor '${id}' has no name: ${originProblem}; define the logic once, add it ` +
+      "to setup({ actors }) or to the option 'actors', and pass its data as 'input'",
+  );
+}
+
+/**
+ * Restores an instance. Its timers without a start time count from `committedMicros`. Throws
+ * `INCOMPATIBLE` if the record does not fit the machine.
+ */
+export function loadTree(
+  options: TreeOptions,
+  record: string,
+  committedMicros: number | undefined,
+): ActorTree {
+  const [format, incarnation, nextNumber, actors, timers, origins] = decode(record) as StoredRecord;
+  if (format !== FORMAT) {
+    const problem = `${options.key} is stored in format ${format}, which this release cannot read`;
+    throw new ConclaveError('INCOMPATIBLE', `${problem}; upgrade Conclave`);
+  }
+  const tree = new ActorTree(options, incarnation);
+  // One function revives everything, so that objects stay shared between actors.
+  const revive = tree.reviver();
+  const originOf = origins && new Map(origins);
+  for (const stored of actors) {
+    // An origin refers only to actors with lower numbers, which already exist.
+    createActor(tree, stored, revive(originOf?.get(stored[0])) as Origin | undefined);
+  }
+  tree.nextNumber = nextNumber;
+  const [revivedActors, revivedTimers] = revive([actors, timers]) as [typeof actors, typeof timers];
+  const upgrade = new Upgrade(tree, (actor) => actor.logic === MISSING);
+  for (const stored of revivedActors) restoreState(tree, stored, upgrade);
+  tree.timers = revivedTimers.map((stored) => {
+    const [number, from, delayMicros, startMicros = committedMicros, id, event, target] = stored;
+    const source = tree.resolve({ actor: from });
+    const rest = { event: event ?? { type: id }, target: target ?? source, isDetached: stored[7] };
+    return { number, source, delayMicros, startMicros, id, ...rest } as Timer;
+  });
+  upgrade.finish();
+  return tree;
+}
+
+function createActor(tree: ActorTree, stored: StoredActor, origin: Origin | undefined): void {
+  const { definition, key } = tree.options;
+  const [number, kind, , , parentNumber, id = '', src = '', systemId, syncSnapshot = false] =
+    stored;
+  if (parentNumber === undefined) {
+    tree.restoreActor(number, definition.machine, { id: idOf(key) });
+    return;
+  }
+  const parent = tree.resolve({ actor: parentNumber });
+  const named = tree.catalogsOf(parent).find((it) => it.has(src));
+  const found = named?.get(src) ?? (origin && tree.origins.find(parent, origin));
+  const logic = found !== undefined && kindOf(found) === KINDS[kind] ? found : MISSING;
+  const actor = tree.restoreActor(number, logic, { id, src, parent, systemId, syncSnapshot });
+  if (origin !== undefined) actor.origin = origin;
+}
+
+/** Sets an actor's state, and activates the actor without the side effects of `start()`. */
+function restoreState(tree: ActorTree, stored: StoredActor, upgrade: Upgrade): void {
+  const [number, kind, wasRunning, state] = stored;
+  const actor = tree.resolve({ actor: number });
+  actor._processingStatus = wasRunning ? RUNNING : STOPPED;
+  if (KINDS[kind] === 'machine') restoreMachine(tree, actor, state as StoredMachine, upgrade);
+  else {
+    const scope = actor._actorScope as never;
+    actor._snapshot = actor.logic.restoreSnapshot?.(state as never, scope) ?? state;
+    if (KINDS[kind] === 'job' && actor.logic === MISSING) upgrade.missingJobs.add(actor);
+  }
+  if (!isRunning(actor)) return;
+  actor.mailbox.start();
+  if (!actor._syncSnapshot) return;
+  actor.subscribe({
+    next: (snapshot) => {
+      if (snapshot.status !== 'active') return;
+      actor._parent?.send({ type: `xstate.snapshot.${actor.id}`, snapshot });
+    },
+    error: () => {},
+  });
+}
+
+function restoreMachine(
+  tree: ActorTree,
+  actor: Actor,
+  stored: StoredMachine,
+  upgrade: Upgrade,
+): void {
+  const [value, context, version, result, childNumbers, history, order, ...declared] = stored;
+  const [delays, invokes, completed] = declared;
+  const children = Object.fromEntries(
+    childNumbers.map(([id, number]) => [id, tree.resolve({ actor: number })]),
+  );
+  const state = { value, context, version, children, history, order, delays, invokes, completed };
+  let snapshot: AnyMachineSnapshot | undefined;
+  if (actor.logic !== MISSING)
+    snapshot = upgrade.restore(actor, actor.logic as AnyStateMachine, state);
+  if (snapshot === undefined) actor.logic = MISSING;
+  actor._snapshot = Object.assign(snapshot ?? { status: 'active', value, context }, result);
+}

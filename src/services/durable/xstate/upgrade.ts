@@ -1,0 +1,325 @@
+/**
+ * Checks a stored state against the machine that is deployed now. Changed delays are adapted. Any
+ * other difference that could leave the instance waiting forever needs a `migrate` function.
+ */
+import type {
+  AnyActorLogic,
+  AnyMachineSnapshot,
+  AnyStateMachine,
+  AnyStateNode,
+  StateValue,
+} from 'xstate';
+import { idOf } from '../../../../actors/durable/protocol.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { leavesOf } from '../definition.js';
+import { type ActorTree, microsOf } from './actor-tree.js';
+import {
+  type Actor,
+  catalogOf,
+  childrenOf,
+  isRunning,
+  kindOf,
+  machineSnapshotOf,
+  newActor,
+  nodesOf,
+  STOPPED,
+} from './internals.js';
+import { type SnapshotData, snapshotOf } from './snapshots.js';
+
+/** The timers and actors that the active states declare. A record stores them for comparison. */
+export interface Declarations {
+  /** The event type of each `after`. */
+  readonly delays: readonly string[];
+  readonly invokes: readonly Invoke[];
+  /** The paths of the states that have completed, but whose `onDone` has not left them. */
+  readonly completed: readonly string[];
+}
+
+type Invoke = readonly [id: string, src: string];
+
+export interface MachineState extends Declarations, SnapshotData {
+  readonly version: string | undefined;
+}
+
+type InvokeDefinition = AnyStateNode['invoke'][number];
+
+export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
+  const delays: string[] = [];
+  const invokes: Invoke[] = [];
+  for (const { config, after, invoke } of nodes.filter(declaresAny)) {
+    if (config.after) delays.push(...new Set(after.map(({ eventType }) => eventType)));
+    for (const { id, src } of invoke) invokes.push([id, String(src)]);
+  }
+  return { delays, invokes, completed: completedOf(nodes).map(({ path }) => path.join('.')) };
+}
+
+/** The active states that have completed, and that have an `onDone` with a target. */
+function completedOf(nodes: readonly AnyStateNode[]): AnyStateNode[] {
+  const isComplete = (node: AnyStateNode): boolean => {
+    const active = nodes.filter(({ parent }) => parent === node);
+    if (node.type === 'parallel') return active.every(isComplete);
+    return node.type === 'final' || active.some(({ type }) => type === 'final');
+  };
+  return nodes.filter((node) => {
+    const onDone = node.config.onDone ? node.transitions.get(doneEventType(node)) : undefined;
+    return onDone?.some(({ target }) => target !== undefined) && isComplete(node);
+  });
+}
+
+function doneEventType({ id }: AnyStateNode): string {
+  return `xstate.done.state.${id}`;
+}
+
+function declaresAny({ config }: AnyStateNode): boolean {
+  return config.after !== undefined || config.invoke !== undefined;
+}
+
+/** The checks and changes of one load. */
+export class Upgrade {
+  /** The jobs whose logic the machine no longer has. */
+  readonly missingJobs = new Set<Actor>();
+  readonly #tree: ActorTree;
+  readonly #isMissing: (actor: Actor) => boolean;
+  readonly #changed = new Map<Actor, MachineState>();
+
+  constructor(tree: ActorTree, isMissing: (actor: Actor) => boolean) {
+    this.#tree = tree;
+    this.#isMissing = isMissing;
+  }
+
+  /** Returns undefined for a stopped child whose state no longer exists. Throws `INCOMPATIBLE`. */
+  restore(
+    actor: Actor,
+    machine: AnyStateMachine,
+    stored: MachineState,
+  ): AnyMachineSnapshot | undefined {
+    const { key, definition } = this.#tree.options;
+    const { value, context, version } = stored;
+    const snapshot = snapshotOf(machine, stored);
+    actor.machineVersion = version;
+    if (!isRunning(actor) && actor._parent !== undefined) return snapshot;
+    const problem = this.#problemOf(actor, snapshot, stored);
+    const isOutdated = definition.migrate !== undefined && version !== machine.version;
+    if (snapshot !== undefined && problem === undefined && !isOutdated) {
+      if (isRunning(actor) && needsUpdate(snapshot, stored)) this.#changed.set(actor, stored);
+      return snapshot;
+    }
+    const input = { id: idOf(key), path: pathOf(actor), version, value, context, problem };
+    const result = this.#guarded(actor, value, () => definition.migrate?.(input));
+    if (!result) throw this.#refusal(actor, value, problem ?? `it has the version ${version}`);
+    if (result.value && result.context === undefined) {
+      throw this.#refusal(actor, value, 'migrate returned no context', 'return { value, context }');
+    }
+    const migrated =
+      result.value &&
+      snapshotOf(machine, { ...stored, value: result.value, context: result.context, order: [] });
+    if (!migrated || (migrated.status === 'done' && actor._parent !== undefined)) {
+      const state = JSON.stringify(result.value);
+      throw this.#refusal(actor, value, `migrate returned the unusable state ${state}`);
+    }
+    actor.machineVersion = machine.version;
+    this.#changed.set(actor, stored);
+    return migrated;
+  }
+
+  /** Starts and stops timers and invoked actors, once all actors have their states. */
+  finish(): void {
+    const tree = this.#tree;
+    for (const [actor, stored] of this.#changed) {
+      tree.isUpgraded = true;
+      const update = (): void => {
+        if (!isRunning(actor)) return;
+        this.#updateInvokes(actor, stored);
+        this.#updateTimers(actor, stored);
+        sendDoneEvents(actor, stored);
+        // This event selects no transition, but makes XState evaluate the `always` transitions.
+        if (hasUnguardedAlways(machineSnapshotOf(actor))) actor.send({ type: 'xstate.init' });
+      };
+      this.#guarded(actor, stored.value, () => tree.step(update));
+    }
+    if (tree.isFinished) {
+      tree.timers = [];
+      for (const actor of tree.actors.values()) actor._processingStatus = STOPPED;
+    }
+    for (const actor of tree.actors.values()) {
+      if (!this.#isLost(actor)) continue;
+      const problem = `the logic '${actor.src}' of its actor '${actor.id}' no longer exists`;
+      const advice = "list the logic under that name in the option 'actors'";
+      throw this.#refusal(tree.root, tree.snapshot.value, problem, advice);
+    }
+  }
+
+  #isLost(actor: Actor | undefined): boolean {
+    return actor !== undefined && isRunning(actor) && this.#isMissing(actor);
+  }
+
+  #problemOf(
+    actor: Actor,
+    snapshot: AnyMachineSnapshot | undefined,
+    stored: MachineState,
+  ): string | undefined {
+    if (snapshot === undefined) return 'the machine no longer has this state';
+    if (!isRunning(actor)) return undefined;
+    if (snapshot.status === 'done') return 'this state is now final';
+    const forgotten = stored.history.find(([id]) => !(id in snapshot.historyValue));
+    if (forgotten !== undefined && nodesOf(snapshot.machine).has(forgotten[0])) {
+      return `the history state '${forgotten[0]}' refers to a state that no longer exists`;
+    }
+    const { invokes, completed } = declarationsOf(snapshot._nodes);
+    const done = completed.find((it) => !stored.completed.includes(it));
+    if (done !== undefined) return `the state '${done}' is now complete, but its onDone never ran`;
+    const removed = stored.invokes.find((it) => {
+      return !includes(invokes, it) || this.#isLost(stored.children[it[0]]);
+    });
+    if (removed !== undefined) return `the invoked actor '${removed[1]}' was removed or replaced`;
+    const added = invokes.find((it) => !includes(stored.invokes, it));
+    return added && `the state now invokes '${added[1]}', which was never started`;
+  }
+
+  #updateInvokes(actor: Actor, stored: MachineState): void {
+    const { _nodes: nodes } = machineSnapshotOf(actor);
+    const { invokes } = declarationsOf(nodes);
+    const children = childrenOf(actor);
+    const kept = stored.invokes.filter((it) => {
+      return includes(invokes, it) && !this.#isLost(children[it[0]]);
+    });
+    const unused = new Set<Actor>();
+    for (const [id] of stored.invokes.filter((it) => !kept.includes(it))) {
+      if (children[id] !== undefined) unused.add(children[id]);
+      delete children[id];
+    }
+    const added = nodes
+      .flatMap((node: AnyStateNode) => node.invoke)
+      .filter((it) => !includes(kept, [it.id, String(it.src)]))
+      .filter((it) => !this.#carryOver(actor, it, unused));
+    for (const other of this.#tree.actors.values()) {
+      if (ancestorsOf(other).some((it) => unused.has(it))) other._stop();
+    }
+    for (const definition of added) this.#invoke(actor, definition);
+  }
+
+  /** Continues a renamed actor. A job keeps its input and its idempotency key. */
+  #carryOver(parent: Actor, definition: InvokeDefinition, unused: Set<Actor>): boolean {
+    const { id, src } = definition;
+    const old = [...unused].find((it) => it.id === id) ?? [...unused].find((it) => it.src === src);
+    if (old === undefined) return false;
+    const logic = logicOf(parent, definition);
+    const wasJob = old.jobLogic !== undefined || this.missingJobs.has(old);
+    if (wasJob && kindOf(logic) === 'job') this.#tree.makeJob(old, logic);
+    else if (old.logic !== logic) return false;
+    Object.assign(old, { id, src });
+    childrenOf(parent)[id] = old;
+    return unused.delete(old);
+  }
+
+  #invoke(parent: Actor, definition: InvokeDefinition): void {
+    const { id, src, systemId, input, onSnapshot } = definition;
+    const child = newActor(logicOf(parent, definition), {
+      ...{ id, src: String(src), parent, systemId, syncSnapshot: onSnapshot !== undefined },
+      input: typeof input === 'function' ? input(argumentsOf(parent)) : input,
+    });
+    childrenOf(parent)[id] = child;
+    child.start();
+  }
+
+  /** A changed delay counts from the start of the timer that it replaces. */
+  #updateTimers(source: Actor, stored: MachineState): void {
+    const tree = this.#tree;
+    const { _nodes: nodes, machine } = machineSnapshotOf(source);
+    const { delays } = declarationsOf(nodes);
+    const removed = tree.timers.filter(({ source: owner, id = '' }) => {
+      return owner === source && stored.delays.includes(id) && !delays.includes(id);
+    });
+    tree.timers = tree.timers.filter((it) => !removed.includes(it));
+    for (const node of nodes as readonly AnyStateNode[]) {
+      for (const [id, delay] of new Map(node.after.map((it) => [it.eventType, it.delay]))) {
+        if (stored.delays.includes(id)) continue;
+        const old =
+          removed.find((it) => it.id?.startsWith(`xstate.after.${delay}.`)) ??
+          removed.find((it) => it.id?.endsWith(`.${node.id}`));
+        const given = typeof delay === 'string' ? machine.implementations.delays[delay] : delay;
+        const delayMicros = old?.id?.startsWith(`xstate.after.${delay}.`)
+          ? old.delayMicros
+          : microsOf(
+              typeof given === 'function' ? given(argumentsOf(source), undefined) : Number(given),
+            );
+        const timer = { source, target: source, event: { type: id }, id, delayMicros };
+        tree.timers.push({ ...timer, number: tree.nextNumber++, startMicros: old?.startMicros });
+      }
+    }
+  }
+
+  #guarded<T>(actor: Actor, value: StateValue, run: () => T): T {
+    try {
+      return run();
+    } catch (cause) {
+      const problem = `the migration failed: ${messageOf(cause)}`;
+      throw Object.assign(this.#refusal(actor, value, problem), { cause });
+    }
+  }
+
+  #refusal(
+    actor: Actor,
+    value: StateValue,
+    problem: string,
+    advice = "convert it with the option 'migrate'",
+  ): ConclaveError {
+    const child = actor._parent === undefined ? '' : ` (child '${pathOf(actor).join('/')}')`;
+    const what = `${this.#tree.options.key}${child} in state '${leavesOf(value).join(', ')}'`;
+    const remedy = `The record is kept: deploy the previous machine, or ${advice}`;
+    return new ConclaveError('INCOMPATIBLE', `cannot load ${what}: ${problem}. ${remedy}`);
+  }
+}
+
+function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {
+  const { delays } = declarationsOf(snapshot._nodes);
+  const isSame =
+    delays.length === stored.delays.length && delays.every((it) => stored.delays.includes(it));
+  // An instance cannot have stayed in a leaf state that always leads to another state.
+  const isTransient = ({ type, always }: AnyStateNode): boolean =>
+    type === 'atomic' && always?.some((it) => !it.guard && it.target !== undefined) === true;
+  return !isSame || snapshot._nodes.some(isTransient);
+}
+
+/** Raises the done event of each state that the migration has completed, innermost first. */
+function sendDoneEvents(actor: Actor, stored: MachineState): void {
+  const nodes: readonly AnyStateNode[] = machineSnapshotOf(actor)._nodes;
+  for (const node of completedOf(nodes).sort((a, b) => b.path.length - a.path.length)) {
+    if (stored.completed.includes(node.path.join('.'))) continue;
+    const last = node.type === 'compound' ? nodes.find((it) => it.parent === node) : undefined;
+    const given: unknown = last?.output;
+    const output = typeof given === 'function' ? given(argumentsOf(actor)) : given;
+    actor.send({ type: doneEventType(node), output });
+  }
+}
+
+function hasUnguardedAlways({ _nodes: nodes }: AnyMachineSnapshot): boolean {
+  return nodes.some((node: AnyStateNode) => node.always?.some((it) => !it.guard && it.target));
+}
+
+/** The argument of the delay and input functions that an upgrade calls. */
+function argumentsOf(self: Actor): never {
+  const { context } = machineSnapshotOf(self);
+  return { context, event: { type: 'xstate.migrate' }, self, system: self.system } as never;
+}
+
+function logicOf(parent: Actor, { src }: InvokeDefinition): AnyActorLogic {
+  const logic = catalogOf(parent.logic as AnyStateMachine).get(String(src));
+  if (logic === undefined) throw new Error(`the machine does not implement the actor '${src}'`);
+  return logic;
+}
+
+function includes(invokes: readonly Invoke[], [id, src]: Invoke): boolean {
+  return invokes.some((it) => it[0] === id && it[1] === src);
+}
+
+/** The actor and its ancestors, starting with the root. */
+function ancestorsOf(actor: Actor | undefined): readonly Actor[] {
+  return actor === undefined ? [] : [...ancestorsOf(actor._parent), actor];
+}
+
+function pathOf(actor: Actor): readonly string[] {
+  return ancestorsOf(actor)
+    .slice(1)
+    .map(({ id }) => id);
+}

@@ -1,0 +1,38 @@
+/**
+ * Validates a clerk's arguments in the calling thread. An error from the replicas would arrive
+ * later, and could only describe the encoded bytes.
+ */
+import { ConclaveError } from '../../runtime/support/errors.js';
+
+/** A value to store: bytes, or a string, which is stored as UTF-8. */
+export type Value = Uint8Array | string;
+
+/** Validates a key, or the name of a lock or an election. */
+export function checkedName(name: string): string {
+  if (typeof name === 'string') return wellFormed(name);
+  throw new ConclaveError('USAGE', `a key or name must be a string, not ${typeof name}`);
+}
+
+/** UTF-8 cannot encode a lone surrogate: distinct keys would collide and values would change. */
+function wellFormed(text: string): string {
+  if (text.isWellFormed()) return text;
+  throw new ConclaveError('USAGE', 'a string with a lone surrogate cannot be encoded as UTF-8');
+}
+
+export function checkedVersion(version: number): number {
+  if (Number.isSafeInteger(version) && version >= 0) return version;
+  throw new ConclaveError('USAGE', `a version must be a non-negative integer, not ${version}`);
+}
+
+/** Validates a TTL and converts it to whole microseconds. */
+export function ttlMicrosOf(ttlMs: number): number {
+  const micros = Math.round(ttlMs * 1000);
+  if (Number.isSafeInteger(micros) && micros > 0) return micros;
+  throw new ConclaveError('USAGE', `ttlMs must be a number of milliseconds above 0, not ${ttlMs}`);
+}
+
+export function bytesOf(value: Value): Uint8Array {
+  if (typeof value === 'string') return new TextEncoder().encode(wellFormed(value));
+  if (value instanceof Uint8Array) return value;
+  throw new ConclaveError('USAGE', `a value must be a string or a Uint8Array, not ${typeof value}`);
+}

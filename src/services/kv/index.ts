@@ -1,0 +1,45 @@
+/**
+ * `conclave/kv`: the replicated key/value store, and replication of your own state machines.
+ *
+ * @example
+ * const store = await startStore({ replicas: 3, dataDir: 'store-data' });
+ * const clerk = store.clerk();
+ * await clerk.append('k', 'v');
+ * const { token } = await clerk.lock('job').acquire({ ttlMs: 5000 });
+ */
+export type { Holder } from '../../../actors/kv/commands.js';
+export type { ApplyContext, ReadContext } from '../../../actors/rsm/state-machine.js';
+export type { ShardConfiguration } from '../../../machines/shards/configuration.js';
+export type { Abortable } from '../../runtime/support/aborted.js';
+export type { RequestOptions } from '../../store/clients/asker.js';
+export type { ReplicaGroupOptions } from '../../store/replicas/options.js';
+export type { MeasuredServer } from '../../store/topology/peers.js';
+export type {
+  AddReplicaOptions,
+  AdminOptions,
+  GroupReport,
+  Joining,
+  ReplicaStatus,
+  ShardAdmin,
+  StoreReport,
+} from '../../store/topology/shard-admin.js';
+export type { CreateStateMachine, UserStateMachine } from '../replicated/plain-machine.js';
+export {
+  type OperationOptions,
+  type ReplicatedAdmin,
+  type ReplicatedMachine,
+  type ReplicatedOptions,
+  type SubmitOptions,
+  startReplicated,
+} from '../replicated/start-replicated.js';
+export type { Value } from './arguments.js';
+export type { Clerk, ClerkOptions, PutIfResult } from './clerk.js';
+export type { CampaignOptions, Election, Leader, Leadership } from './election.js';
+export type { AcquireOptions, HeldLock, Lock } from './lock.js';
+export { type KvServer, type KvServerOptions, startKvServer } from './start-kv-server.js';
+export {
+  type KvStore,
+  type StoreClerkOptions,
+  type StoreOptions,
+  startStore,
+} from './start-store.js';

@@ -1,0 +1,241 @@
+/**
+ * One call of `acquire` or `tryAcquire`. A waiting attempt takes a place in the lock's queue,
+ * renews it with heartbeats, and claims the lock when the leader notifies it.
+ *
+ * A timeout, an abort or `close()` rejects the caller at once. The attempt then continues in the
+ * background until it has left the queue, or has released a lock that was granted too late.
+ */
+import { randomUUID } from 'node:crypto';
+import {
+  decodeAcquired,
+  decodeWaited,
+  encodeAcquire,
+  encodeLeave,
+  encodeRelease,
+  encodeWait,
+  type WaitOutcome,
+} from '../../../actors/kv/commands.js';
+import { elapsedMs } from '../../runtime/host/clock.js';
+import { interrupted, onAbort } from '../../runtime/support/aborted.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
+import { type Asker, TIMEOUT_MS_MAX } from '../../store/clients/asker.js';
+import type { LockClaim, LockSession } from './lock-session.js';
+
+/** A waiter's queue entry expires after the lock's TTL, clamped to these bounds. */
+const PLACE_MS_MIN = 1_500;
+const PLACE_MS_MAX = 6_000;
+const HEARTBEATS_PER_PLACE = 3;
+/** How often a waiter tries again while it cannot queue; see `LockHub.canQueue`. */
+const POLL_MICROS = 50_000;
+/** An attempt waits at least this long for each reply, even if the caller's timeout is shorter. */
+export const ANSWER_MS_MIN = 1_000;
+
+export interface AttemptOptions<Held> {
+  readonly name: string;
+  readonly owner: string;
+  readonly ttlMicros: number;
+  /** False: the attempt ends after the first answer, and takes no place in the queue. */
+  readonly isWaiting: boolean;
+  /**
+   * The timeout of the whole attempt. If `isWaiting` is false, it is the timeout of the single
+   * request, and `ANSWER_MS_MIN` does not apply.
+   */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+  /** The store's client, which stays open while the clerk closes. */
+  readonly client: Asker;
+  readonly session: LockSession;
+  /**
+   * Creates the caller's handle for a granted lock. Returns undefined if the lock is already lost.
+   */
+  readonly hold: (token: number, askedMs: number) => Promise<Held | undefined>;
+}
+
+export class LockAttempt<Held> implements LockClaim {
+  readonly untilMs = Number.POSITIVE_INFINITY;
+  /** Resolves with undefined only if the attempt does not wait. */
+  readonly result: Promise<Held | undefined>;
+  readonly #options: AttemptOptions<Held>;
+  readonly #ticket = randomUUID();
+  readonly #endMs: number;
+  readonly #placeMs: number;
+  /** Settles when the attempt has no more requests in flight. Undefined until it has sent one. */
+  #running: Promise<unknown> | undefined;
+  #resolve: (held: Held | undefined) => void = () => {};
+  #reject: (error: unknown) => void = () => {};
+  #isSettled = false;
+  readonly #unsubscribes: (() => void)[] = [];
+  /** The timeout of the request in flight, or the pause before the next request. */
+  #timer: NodeJS.Timeout | undefined;
+  #endPause: (() => void) | undefined;
+  /** A notification has arrived since the last request was sent. */
+  #isNotified = false;
+  #hasQueued = false;
+
+  constructor(options: AttemptOptions<Held>) {
+    const { name, signal, session, client, timeoutMs, ttlMicros } = options;
+    this.#options = options;
+    this.#endMs = elapsedMs() + timeoutMs;
+    this.#placeMs = Math.min(Math.max(Math.ceil(ttlMicros / 1000), PLACE_MS_MIN), PLACE_MS_MAX);
+    this.result = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+    const abort = (): void =>
+      this.#cancel(interrupted(`waiting for '${name}' was aborted`, signal));
+    if (signal?.aborted) abort();
+    else if (session.isClosed) void this.abandon();
+    if (this.#isSettled) return;
+    session.add(this);
+    this.#armTimeout();
+    this.#unsubscribes.push(
+      onAbort(signal, abort),
+      session.hub.subscribe(this.#ticket, () => this.#notified()),
+      AbandonedAttempts.of(client).whenNone(name, () => this.#start()),
+    );
+  }
+
+  async abandon(): Promise<void> {
+    const message = `the clerk was closed; '${this.#options.name}' is not held`;
+    this.#cancel(new ConclaveError('CLOSED', message));
+    await this.#running;
+  }
+
+  #start(): void {
+    this.#running = this.#run()
+      .catch((error: unknown) => this.#settle(() => this.#reject(error)))
+      .finally(() => this.#options.session.delete(this));
+  }
+
+  async #run(): Promise<void> {
+    const { name, client, isWaiting, timeoutMs, hold } = this.#options;
+    for (;;) {
+      const askedMs = elapsedMs();
+      this.#isNotified = false;
+      const outcome = await this.#ask();
+      if (outcome.isHeld) {
+        const { token } = outcome.holder;
+        const held = this.#isSettled ? undefined : await hold(token, askedMs);
+        if (this.#isSettled) return void (await client.ask('once', encodeRelease(name, token)));
+        if (held !== undefined) return this.#settle(() => this.#resolve(held));
+      } else if (isWaiting) await this.#pause(outcome.expiresInMicros);
+      if (!isWaiting) return this.#settle(() => this.#resolve(undefined));
+      if (elapsedMs() >= this.#endMs) {
+        this.#cancel(new ConclaveError('TIMEOUT', `'${name}' was not free within ${timeoutMs} ms`));
+      }
+      if (this.#isSettled && !this.#hasQueued) return;
+      if (this.#isSettled) return void (await client.ask('once', encodeLeave(name, this.#ticket)));
+      this.#armTimeout();
+    }
+  }
+
+  async #ask(): Promise<WaitOutcome> {
+    const { name, owner, ttlMicros, client, session, isWaiting } = this.#options;
+    if (!isWaiting || !session.hub.canQueue) {
+      const command = encodeAcquire(name, owner, ttlMicros);
+      const { isHeld, holder } = await client.result('once', command, decodeAcquired);
+      return isHeld ? { isHeld, holder } : { isHeld, expiresInMicros: POLL_MICROS };
+    }
+    this.#hasQueued = true;
+    const place = { ticket: this.#ticket, address: session.hub.address };
+    const placeMicros = 1000 * this.#placeMs;
+    const command = encodeWait(name, { ...place, placeMicros, owner, ttlMicros });
+    return client.result('once', command, decodeWaited);
+  }
+
+  /** Waits for a notification, the holder's expiry, the next heartbeat or the caller's timeout. */
+  async #pause(expiresInMicros: number): Promise<void> {
+    clearTimeout(this.#timer);
+    if (this.#isSettled || this.#isNotified) return;
+    const pauseMs = Math.min(
+      this.#placeMs / HEARTBEATS_PER_PLACE,
+      this.#endMs - elapsedMs(),
+      expiresInMicros > 0 ? expiresInMicros / 1000 : Number.POSITIVE_INFINITY,
+    );
+    await new Promise<void>((resolve) => {
+      this.#endPause = resolve;
+      // Node's timers may fire up to a millisecond early.
+      this.#timer = setTimeout(resolve, Math.max(0, Math.ceil(pauseMs)) + 1);
+    });
+    this.#endPause = undefined;
+    clearTimeout(this.#timer);
+  }
+
+  #notified(): void {
+    this.#isNotified = true;
+    this.#endPause?.();
+  }
+
+  /** Limits the wait for the next answer. */
+  #armTimeout(): void {
+    const { name, isWaiting, timeoutMs } = this.#options;
+    const leftMs = isWaiting ? Math.max(ANSWER_MS_MIN, this.#endMs - elapsedMs()) : timeoutMs;
+    clearTimeout(this.#timer);
+    if (leftMs > TIMEOUT_MS_MAX) return;
+    this.#timer = setTimeout(() => {
+      this.#cancel(new ConclaveError('TIMEOUT', `the request timed out; '${name}' is not held`));
+    }, leftMs);
+  }
+
+  #cancel(error: ConclaveError): void {
+    if (this.#isSettled) return;
+    this.#settle(() => this.#reject(error));
+    this.#endPause?.();
+    const { name, client, session } = this.#options;
+    if (this.#running === undefined) session.delete(this);
+    else AbandonedAttempts.of(client).add(name, this.#running);
+  }
+
+  #settle(answerCaller: () => void): void {
+    this.#isSettled = true;
+    clearTimeout(this.#timer);
+    for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
+    answerCaller();
+  }
+}
+
+interface PendingAttempts {
+  count: number;
+  readonly waiters: Set<() => void>;
+}
+
+const OF_CLIENTS = new WeakMap<Asker, AbandonedAttempts>();
+
+/**
+ * Tracks lock attempts whose callers have stopped waiting. Each abandoned attempt still has to
+ * leave the queue or release a late grant. The client's next attempt for the same lock waits for
+ * that cleanup. Otherwise the new attempt could find the lock held by the old one, and retries
+ * would pile up requests while the store has no majority.
+ */
+class AbandonedAttempts {
+  readonly #byName = new Map<string, PendingAttempts>();
+
+  /** The abandoned attempts of all locks that use this client. */
+  static of(client: Asker): AbandonedAttempts {
+    const tries = OF_CLIENTS.get(client) ?? new AbandonedAttempts();
+    OF_CLIENTS.set(client, tries);
+    return tries;
+  }
+
+  /** Tracks an attempt until `cleanedUp` settles. If that fails, the lock expires by its TTL. */
+  add(name: string, cleanedUp: Promise<unknown>): void {
+    const late = this.#byName.get(name) ?? { count: 0, waiters: new Set() };
+    this.#byName.set(name, late);
+    late.count++;
+    const over = (): void => {
+      if (--late.count > 0) return;
+      this.#byName.delete(name);
+      for (const waiter of late.waiters) waiter();
+    };
+    cleanedUp.then(over, over);
+  }
+
+  /** Calls `then` once no attempt is pending, possibly at once. Returns a function that cancels. */
+  whenNone(name: string, then: () => void): () => void {
+    const waiters = this.#byName.get(name)?.waiters;
+    if (waiters === undefined) then();
+    else waiters.add(then);
+    return () => waiters?.delete(then);
+  }
+}

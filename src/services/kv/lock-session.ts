@@ -1,0 +1,141 @@
+/**
+ * The locks that clerks hold or wait for. When a clerk or its store closes, the held locks are
+ * released and the waiters leave their queues, so that other clients need not wait for an expiry.
+ */
+import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
+import { stringOf } from '../../../actors/codec/byte-strings.js';
+import { performance, sleep } from '../../runtime/support/timers.js';
+import type { ActorSystem } from '../../runtime/system/actor-system.js';
+
+/** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
+const RELEASE_MS_MAX = 2_000;
+/** A set of claims or sessions is not pruned of expired locks while it is smaller than this. */
+const PRUNE_SIZE_MIN = 64;
+const ENDPOINT = 'lock-waiters';
+
+type LockSystem = Pick<ActorSystem, 'endpoint' | 'addressOf' | 'clusterVersion'>;
+
+/** A held lock, or a pending attempt to get one. */
+export interface LockClaim {
+  /** When the claim expires, by `performance.now()`. After that it needs no release. */
+  readonly untilMs: number;
+  /** Releases the claim. Resolves when the store has confirmed that, or the request has failed. */
+  abandon(): Promise<unknown>;
+}
+
+/** The lock state that all clerks of one store share. */
+export class LockHub {
+  /** The sessions that have claims. */
+  readonly sessions = new Set<LockSession>();
+  readonly #waiters = new Map<string, () => void>();
+  readonly #system: LockSystem | undefined;
+  #address: string | undefined;
+  #pruneSize = PRUNE_SIZE_MIN;
+  #isClosed = false;
+
+  /** Without a system, waiters receive no notifications and rely on their heartbeats. */
+  constructor(system?: LockSystem) {
+    this.#system = system;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Whether all replicas know the commands of a lock's queue. Those of release 0.1.0 do not. */
+  get canQueue(): boolean {
+    return this.#system?.clusterVersion !== CLUSTER_VERSION_1;
+  }
+
+  /** Where the leader sends notifications. The endpoint is opened for the first waiter. */
+  get address(): string {
+    if (this.#address === undefined && this.#system !== undefined) {
+      this.#system.endpoint(ENDPOINT).onMessage = ({ payload }) => this.wake(stringOf(payload));
+      this.#address = this.#system.addressOf(ENDPOINT);
+    }
+    return this.#address ?? '';
+  }
+
+  /** Calls `wake` with each notification for the ticket. Returns a function that unsubscribes. */
+  subscribe(ticket: string, wake: () => void): () => void {
+    this.#waiters.set(ticket, wake);
+    return () => this.#waiters.delete(ticket);
+  }
+
+  wake(ticket: string): void {
+    this.#waiters.get(ticket)?.();
+  }
+
+  /** Registers a session. Whenever their number has doubled, drops those without live claims. */
+  add(session: LockSession): void {
+    if (this.sessions.size >= this.#pruneSize) {
+      for (const other of this.sessions) if (!other.prune()) this.sessions.delete(other);
+      this.#pruneSize = Math.max(PRUNE_SIZE_MIN, 2 * this.sessions.size);
+    }
+    this.sessions.add(session);
+  }
+
+  /** Closes the clerks that have claims. Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.sessions].map((session) => session.close()));
+  }
+}
+
+/** The claims of one clerk. */
+export class LockSession {
+  readonly hub: LockHub;
+  readonly #claims = new Set<LockClaim>();
+  readonly #onClose: () => void;
+  #pruneSize = PRUNE_SIZE_MIN;
+  #isClosed = false;
+  #closing: Promise<void> | undefined;
+
+  /** `onClose` is called before anything is released, so that leaders step down first. */
+  constructor(hub: LockHub, onClose: () => void = () => {}) {
+    this.hub = hub;
+    this.#onClose = onClose;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed || this.hub.isClosed;
+  }
+
+  add(claim: LockClaim): void {
+    if (this.#claims.size >= this.#pruneSize) this.prune();
+    this.#claims.add(claim);
+    this.hub.add(this);
+  }
+
+  delete(claim: LockClaim): void {
+    this.#claims.delete(claim);
+    if (this.#claims.size === 0 && !this.#isClosed) this.hub.sessions.delete(this);
+  }
+
+  /** Gives up all claims. Never rejects. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#isClosed = true;
+    this.#onClose();
+    this.prune();
+    if (this.#claims.size > 0) {
+      const timeout = new AbortController();
+      const abandoned = Promise.allSettled([...this.#claims].map((claim) => claim.abandon()));
+      await Promise.race([abandoned, sleep(RELEASE_MS_MAX, timeout)]);
+      timeout.abort();
+    }
+    this.hub.sessions.delete(this);
+  }
+
+  /** Forgets the locks that their holders have left to expire. Returns true if claims remain. */
+  prune(): boolean {
+    const nowMs = performance.now();
+    for (const claim of this.#claims) if (claim.untilMs < nowMs) this.#claims.delete(claim);
+    this.#pruneSize = Math.max(PRUNE_SIZE_MIN, 2 * this.#claims.size);
+    return this.#claims.size > 0;
+  }
+}

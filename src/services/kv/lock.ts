@@ -1,0 +1,177 @@
+/**
+ * A lock of the store. Each grant has a larger fencing token than the one before, and expires by
+ * log time unless it is renewed. Callers of `acquire` get the lock in the order in which their
+ * requests reach the store.
+ */
+import { randomUUID } from 'node:crypto';
+import {
+  decodeHolder,
+  decodeWasHeld,
+  encodeHolder,
+  encodeRelease,
+  encodeRenew,
+  type Holder,
+} from '../../../actors/kv/commands.js';
+import { elapsedMs, processClock } from '../../runtime/host/clock.js';
+import { signalOf } from '../../runtime/support/aborted.js';
+import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { type Asker, limitsOf, type RequestOptions } from '../../store/clients/asker.js';
+import { ttlMicrosOf } from './arguments.js';
+import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
+import type { LockClaim, LockSession } from './lock-session.js';
+
+/** The options of `Lock.acquire` and `Lock.tryAcquire`. */
+export interface AcquireOptions {
+  /** The lock expires after this many milliseconds unless it is renewed; default 10,000. */
+  readonly ttlMs?: number;
+  /** Rejects with `TIMEOUT` if the lock is not granted in time; by default `acquire` waits. */
+  readonly timeoutMs?: number;
+  /** Aborts the attempt, which then rejects with `INTERRUPTED`. */
+  readonly signal?: AbortSignal | undefined;
+  /** The name that other clients see as the holder; default: a random UUID for each `Lock`. */
+  readonly owner?: string;
+  /**
+   * If false, the lock stays held after its clerk or store closes, until its TTL ends; default
+   * true.
+   */
+  readonly releaseOnClose?: boolean;
+}
+
+/** A granted lock. It can expire without notice, so check `untilMs` or use the fencing token. */
+export interface HeldLock {
+  /** The fencing token, which is larger than that of every earlier holder. */
+  readonly token: number;
+  /**
+   * The lock is held at least until this time, by the holder's `performance.now()`. That clock
+   * stops while the machine is suspended, so a suspension lowers this value: read it each time.
+   */
+  readonly untilMs: number;
+  /** Extends the lock to at least `ttlMs` from now. Resolves with false if it has been lost. */
+  renew(ttlMs?: number, options?: RequestOptions): Promise<boolean>;
+  /** Releases the lock. Resolves with false if it had already been lost. */
+  release(options?: RequestOptions): Promise<boolean>;
+}
+
+/** The services that a clerk provides to its locks. */
+export interface LockContext {
+  /** The clerk's client for this lock. Its requests reject once the clerk closes. */
+  readonly client: Asker;
+  /** The store's client, which stays open to release locks while the clerk closes. */
+  readonly storeClient: Asker;
+  readonly session: LockSession;
+  /** The clerk's timeout. It applies to calls that do not wait in the lock's queue. */
+  readonly timeoutMs?: number | undefined;
+}
+
+const TTL_MS = 10_000;
+/**
+ * The holder can rely on the lock for this fraction of its TTL. The rest allows for clock drift.
+ */
+const GUARANTEED_SHARE = 0.999;
+const OPTIONS = { ttlMs: 0, timeoutMs: 0, signal: 0, owner: 0, releaseOnClose: 0 };
+
+/**
+ * A named lock with a TTL, fencing tokens and a first-come, first-served queue.
+ *
+ * @example
+ * const held = await clerk.lock('job').acquire({ ttlMs: 5000 });
+ * console.log(held.token); // pass it to the resource that the lock protects
+ * await held.release();
+ */
+export class Lock {
+  readonly name: string;
+  readonly #context: LockContext;
+  readonly #owner = randomUUID();
+
+  constructor(name: string, context: LockContext) {
+    this.name = name;
+    this.#context = context;
+  }
+
+  /** Waits in the lock's queue, and takes the lock when it is the caller's turn. */
+  async acquire(options: AcquireOptions = {}): Promise<HeldLock> {
+    return (await this.#attempt(options, true, options.timeoutMs)) as HeldLock;
+  }
+
+  /** Takes the lock if it has no holder and no waiter. */
+  async tryAcquire(options: AcquireOptions = {}): Promise<HeldLock | undefined> {
+    const own = options.timeoutMs;
+    const timeoutMs = own === undefined ? this.#context.timeoutMs : Math.max(ANSWER_MS_MIN, own);
+    return await this.#attempt(options, false, timeoutMs);
+  }
+
+  /** The current holder, or null. */
+  async holder(options?: RequestOptions): Promise<Holder | null> {
+    const { client, timeoutMs } = this.#context;
+    const limits = limitsOf('holder', options, timeoutMs);
+    return await client.result('read', encodeHolder(this.name), decodeHolder, ...limits);
+  }
+
+  /** The timeout of a renewal, or undefined for none. */
+  protected renewalMs(): number | undefined {
+    return this.#context.timeoutMs;
+  }
+
+  /** Called with each grant. Returns the caller's result, or undefined if the lock is lost. */
+  protected granted(held: HeldLock, _ttlMs: number): Promise<HeldLock | undefined> | HeldLock {
+    return held;
+  }
+
+  #attempt(options: AcquireOptions, isWaiting: boolean, timeoutMs = Number.POSITIVE_INFINITY) {
+    refuseMisspelt('a lock', options, OPTIONS);
+    const { ttlMs = TTL_MS, owner = this.#owner, releaseOnClose = true } = options;
+    const { storeClient: client, session } = this.#context;
+    return new LockAttempt({
+      name: this.name,
+      owner,
+      ttlMicros: ttlMicrosOf(ttlMs),
+      isWaiting,
+      timeoutMs,
+      signal: signalOf(options),
+      client,
+      session,
+      hold: async (token, askedMs) => {
+        const endMs = askedMs + GUARANTEED_SHARE * ttlMs;
+        return this.granted(this.#held(token, endMs, ttlMs, releaseOnClose), ttlMs);
+      },
+    }).result;
+  }
+
+  /** `endMs` is a value of `elapsedMs()`. */
+  #held(token: number, endMs: number, ttlMs: number, releaseOnClose: boolean): HeldLock {
+    const { client, storeClient, session, timeoutMs } = this.#context;
+    const release = encodeRelease(this.name, token);
+    const held = {
+      token,
+      get untilMs() {
+        return endMs - processClock.suspendedMicros() / 1000;
+      },
+      renew: async (nextMs = ttlMs, options?: RequestOptions): Promise<boolean> => {
+        const askedMs = elapsedMs();
+        const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
+        const limits = limitsOf('renew', options, this.renewalMs());
+        const isHeld = await client.result('once', command, decodeWasHeld, ...limits);
+        const renewedMs = askedMs + GUARANTEED_SHARE * nextMs;
+        if (isHeld && !session.isClosed) endMs = Math.max(endMs, renewedMs);
+        return isHeld;
+      },
+      release: async (options?: RequestOptions): Promise<boolean> => {
+        const limits = limitsOf('release', options, timeoutMs);
+        const wasHeld = await client.result('once', release, decodeWasHeld, ...limits);
+        session.delete(claim);
+        return wasHeld;
+      },
+    };
+    const claim: LockClaim = {
+      get untilMs() {
+        return held.untilMs;
+      },
+      abandon: () => {
+        endMs = Math.min(endMs, elapsedMs());
+        return storeClient.ask('once', release);
+      },
+    };
+    if (releaseOnClose) session.add(claim);
+    return held;
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Lets the clerks of a store share one client, so that their concurrent requests form one batch and
+ * one log entry. Each clerk can still be closed separately.
+ */
+import type { Done, Outcome, RequestKind } from '../../../actors/rsm/requests.js';
+import { Asker, type Pending } from '../../store/clients/asker.js';
+import type { KeyRouter } from './key-router.js';
+
+/** One clerk's view of the shared router. */
+export class SharedRouter implements KeyRouter {
+  readonly #router: KeyRouter;
+  readonly #askers = new Map<Asker, OwnAsker>();
+  #isClosed = false;
+
+  constructor(router: KeyRouter) {
+    this.#router = router;
+  }
+
+  of(key: string): Asker {
+    const shared = this.#router.of(key);
+    let own = this.#askers.get(shared);
+    if (own === undefined) {
+      own = new OwnAsker(shared);
+      if (this.#isClosed) own.close();
+      this.#askers.set(shared, own);
+    }
+    return own;
+  }
+
+  /** Fails this clerk's pending requests with `closed`. Other clerks are not affected. */
+  close(): void {
+    this.#isClosed = true;
+    for (const asker of this.#askers.values()) asker.close();
+  }
+}
+
+const REFUSED: Outcome = { ok: false, error: 'closed', isUnknown: false };
+const OVER: Pending = { isOver: true };
+
+class OwnAsker extends Asker {
+  readonly #shared: Asker;
+  readonly #open = new Set<Pending>();
+  #isClosed = false;
+
+  constructor(shared: Asker) {
+    super();
+    this.#shared = shared;
+  }
+
+  requestWithin(
+    kind: RequestKind,
+    bytes: Uint8Array,
+    timeoutMs: number | undefined,
+    done: Done,
+  ): Pending {
+    if (this.#isClosed) {
+      done(REFUSED);
+      return OVER;
+    }
+    let request: Pending | undefined;
+    request = this.#shared.requestWithin(kind, bytes, timeoutMs, (outcome) => {
+      if (request !== undefined) this.#open.delete(request);
+      done(this.#isClosed && !outcome.ok ? { ...outcome, error: 'closed' } : outcome);
+    });
+    if (!request.isOver) this.#open.add(request);
+    return request;
+  }
+
+  giveUp(request: Pending): void {
+    if (!request.isOver) this.#shared.giveUp(request);
+  }
+
+  /** Calls the listener when this clerk or the store closes. */
+  override onClose(listener: () => void): () => void {
+    const ends = [super.onClose(listener), this.#shared.onClose(listener)];
+    return () => {
+      for (const end of ends) end();
+    };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const request of this.#open) this.#shared.giveUp(request);
+    this.notifyClosed();
+  }
+}

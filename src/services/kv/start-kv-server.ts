@@ -1,0 +1,99 @@
+/**
+ * `startKvServer()`: an unreplicated, in-memory key/value server, as in lab 2. It has the same
+ * clerks as the replicated store.
+ */
+
+import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
+import type { ActorSystemOptions } from '../../runtime/host/system-options.js';
+import type { Network } from '../../runtime/router/network.js';
+import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
+import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { unixMs } from '../../runtime/support/timers.js';
+import { ActorSystem } from '../../runtime/system/actor-system.js';
+import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
+import { Clerk, type ClerkOptions } from './clerk.js';
+import { groupRouter } from './key-router.js';
+import type { SingleInput } from './kv-single.js';
+import { LockHub } from './lock-session.js';
+
+const SERVER = 'kv-server';
+const MODULE = new URL('./kv-single.js', import.meta.url);
+
+/** The options of `startKvServer`. */
+export interface KvServerOptions {
+  /** The simulated network between the server and its clerks. */
+  readonly network?: ActorSystemOptions['network'];
+  /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Starts an unreplicated key/value server on a worker thread. Its data is in memory only.
+ *
+ * @example
+ * const server = await startKvServer();
+ * await server.clerk().put('k', 'v');
+ * await server.close();
+ */
+export async function startKvServer(options: KvServerOptions = {}): Promise<KvServer> {
+  warnOfUnknownOptions('startKvServer', options, { network: 0, signal: 0 });
+  return abortableStart('startKvServer', signalOf(options), () => start(options));
+}
+
+async function start({ network }: KvServerOptions): Promise<KvServer> {
+  const system = await ActorSystem.start(network === undefined ? {} : { network });
+  const { sessionTtlMicros } = DEFAULT_RSM_OPTIONS;
+  const epochMicros = unixMs() * 1000 - system.now();
+  const input: SingleInput = { sessionTtlMicros, epochMicros };
+  await system.spawn({ name: SERVER, module: MODULE, input, supervision: { restart: 'never' } });
+  return new KvServer(system, sessionTtlMicros);
+}
+
+/**
+ * A running unreplicated key/value server.
+ *
+ * @example
+ * const server = await startKvServer();
+ * server.network.preset('lossy'); // clerks retry, and each write still takes effect once
+ * await server.clerk().append('k', 'v');
+ * await server.close();
+ */
+export class KvServer {
+  readonly #system: ActorSystem;
+  readonly #sessionTtlMicros: number;
+  readonly #clerks: Clerk[] = [];
+  readonly #locks: LockHub;
+
+  constructor(system: ActorSystem, sessionTtlMicros: number) {
+    this.#system = system;
+    this.#locks = new LockHub(system);
+    this.#sessionTtlMicros = sessionTtlMicros;
+  }
+
+  /** The links between the server and its clerks. */
+  get network(): Network {
+    return this.#system.network;
+  }
+
+  /** Creates a clerk in this thread, with its own network endpoint. */
+  clerk(options: ClerkOptions = {}): Clerk {
+    warnOfUnknownOptions('clerk', options, { timeoutMs: 0, reads: 0 });
+    const endpoint = this.#system.endpoint(`clerk-${this.#clerks.length + 1}`);
+    const sessionTtlMicros = this.#sessionTtlMicros;
+    const given = { nodes: [SERVER], sessionTtlMicros };
+    const client = new RsmEndpoint(endpoint, () => this.#system.now(), given);
+    const clerk = new Clerk(groupRouter(client), options, { locks: this.#locks });
+    this.#clerks.push(clerk);
+    return clerk;
+  }
+
+  /** Closes the clerks and stops the server. Its data is lost. */
+  async close(): Promise<void> {
+    await Promise.all(this.#clerks.map((clerk) => clerk.close()));
+    await this.#system.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

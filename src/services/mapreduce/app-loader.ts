@@ -1,0 +1,141 @@
+/**
+ * Finds and loads apps: built-in apps by name, and user modules by path. `findApp` validates an app
+ * without running user code. A job calls `loadApp` for a user module only in an isolated thread
+ * (attempt/attempt-worker.ts).
+ */
+import { existsSync, statSync } from 'node:fs';
+import { isAbsolute, resolve } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import type { AppOptions, AppReference } from '../../../machines/mapreduce/job-spec.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { localPath, moduleUrl, UserModule } from '../../runtime/support/user-module.js';
+import type { App, Combine, MapBytesFunction, MapFunction, ReduceFunction } from './app.js';
+import { makeGrep } from './apps/grep.js';
+import * as indexer from './apps/indexer.js';
+import * as sort from './apps/sort.js';
+import * as wc from './apps/wc.js';
+import { AppError, WrongExportsError } from './attempt-errors.js';
+
+export const BUILTIN_APPS = ['wc', 'indexer', 'grep', 'sort'] as const;
+
+const MODULE = /\.[cm]?[jt]s$/;
+
+/**
+ * Resolves `app`, which is a built-in name or the path or URL of a module. Throws `USAGE` if it is
+ * none of these, or if `grep` has no valid pattern.
+ */
+export function findApp(app: string | URL, options: AppOptions): AppReference {
+  if (typeof app === 'string' && (BUILTIN_APPS as readonly string[]).includes(app)) {
+    if (app === 'grep') requirePattern(options);
+    return { type: 'builtin', name: app };
+  }
+  const path = pathOf(app);
+  if (path !== undefined && !existsSync(path)) {
+    throw usage(`there is no module ${path} for the app '${String(app)}'`);
+  }
+  if (path === undefined || !statSync(path).isFile()) {
+    throw usage(
+      `unknown app '${String(app)}': use one of ${BUILTIN_APPS.join(', ')}, or the path of a ` +
+        'module (.js, .mjs, .cjs or .ts) that exports map and reduce',
+    );
+  }
+  return { type: 'module', url: pathToFileURL(path).href };
+}
+
+function pathOf(app: string | URL): string | undefined {
+  const text = String(app);
+  if (text.startsWith('file:')) return localPath(text);
+  return MODULE.test(text)
+    ? localPath(moduleUrl(isAbsolute(text) ? text : resolve(text)))
+    : undefined;
+}
+
+function requirePattern(options: AppOptions): string {
+  const { pattern } = options;
+  if (typeof pattern !== 'string') {
+    throw usage("grep needs --pattern, a JavaScript regular expression: --pattern 'error|fail'");
+  }
+  try {
+    new RegExp(pattern, 'u');
+  } catch (cause) {
+    throw new ConclaveError('USAGE', `--pattern is not valid: ${messageOf(cause)}`, { cause });
+  }
+  return pattern;
+}
+
+/** Loads the app in this thread. Throws AppError when a module fails to load or lacks exports. */
+export async function loadApp(reference: AppReference, options: AppOptions): Promise<App> {
+  if (reference.type === 'builtin') return builtinApp(reference.name, options);
+  const path = fileURLToPath(reference.url);
+  let module: UserModule;
+  try {
+    module = await UserModule.load(reference.url);
+    const isMade = ['map', 'mapBytes', 'reduce'].some((name) => module.named(name) !== undefined);
+    if (!isMade) module = await module.made();
+  } catch (cause) {
+    throw new AppError(`${path} failed to load: ${messageOf(cause)}`, { cause });
+  }
+  const app = appOf(path, module);
+  if (typeof app === 'string') throw new WrongExportsError(app);
+  return app;
+}
+
+function builtinApp(name: string, options: AppOptions): App {
+  switch (name) {
+    case 'wc':
+      return { name, granularity: 'lines', output: 'pairs', ...wc };
+    case 'indexer':
+      return {
+        name,
+        granularity: 'lines',
+        output: 'pairs',
+        map: indexer.makeMap(new Set(String(options['sharedNames'] ?? '').split('/'))),
+        reduce: indexer.reduce,
+      };
+    case 'grep':
+      return {
+        name,
+        granularity: 'chunks',
+        output: 'pairs',
+        ...makeGrep(requirePattern(options)),
+      };
+    case 'sort':
+      return { name, granularity: 'lines', output: 'keys', ...sort };
+    default:
+      throw new AppError(`there is no built-in app '${name}'`);
+  }
+}
+
+/** Builds an app from a module's exports. Returns an error message if they are invalid. */
+function appOf(name: string, module: UserModule): App | string {
+  const exported = (key: string): unknown => module.named(key);
+  const [map, mapBytes] = [exported('map'), exported('mapBytes')];
+  const [reduce, combine, partition] = [
+    exported('reduce'),
+    exported('combine'),
+    exported('partition'),
+  ];
+  if (typeof map !== 'function' && typeof mapBytes !== 'function') {
+    return `${name} exports no function map (or mapBytes)`;
+  }
+  if (typeof reduce !== 'function') return `${name} exports no function reduce`;
+  if (combine !== undefined && combine !== 'sum' && typeof combine !== 'function') {
+    return `${name}: combine must be a function or 'sum'`;
+  }
+  if (partition !== undefined && typeof partition !== 'function') {
+    return `${name}: partition must be a function (key, partitions) → number`;
+  }
+  return {
+    name,
+    granularity: exported('splittable') === true ? 'lines' : 'files',
+    output: 'pairs',
+    reduce: reduce as ReduceFunction,
+    ...(typeof mapBytes === 'function'
+      ? { mapBytes: mapBytes as MapBytesFunction }
+      : { map: map as MapFunction }),
+    ...(combine === undefined ? {} : { combine: combine as Combine }),
+    ...(partition === undefined
+      ? {}
+      : { partition: partition as (key: string, partitions: number) => number }),
+  };
+}

@@ -1,0 +1,164 @@
+/**
+ * Runs attempts in one Piscina thread. The thread starts on demand and is reused after a successful
+ * attempt. After a failure or an abort it is discarded, together with any state that user code left
+ * in it.
+ */
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import type { TaskAttempt } from '../../../../actors/mapreduce/tasks-port.js';
+import type { AttemptFailure, JobSpec } from '../../../../machines/mapreduce/job-spec.js';
+import { NoThreadError, TaskPool } from '../../../runtime/host/task-pool.js';
+import { messageOf } from '../../../runtime/support/errors.js';
+import { baseHeapMebibytes, HEAP_MIB_MIN } from '../input/text-limit.js';
+import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
+
+const MEBIBYTE = 1 << 20;
+/** An unsplit file is in memory both as bytes and as a string of up to two bytes per character. */
+const WHOLE_FILE_FACTOR = 4;
+/** An idle thread exits after this long. Starting a new one takes about 40 ms. */
+const IDLE_MILLIS = 30_000;
+
+/**
+ * Returns the heap limit for an attempt. The limit includes space for the attempt's largest unsplit
+ * file.
+ */
+export function heapMebibytes(job: JobSpec, attempt: TaskAttempt): number {
+  const usual = baseHeapMebibytes(job);
+  if (attempt.task.kind === 'reduce' || job.splittable) return usual;
+  const largest = attempt.task.splits.reduce((max, s) => Math.max(max, s.end - s.start), 0);
+  const whole = Math.ceil((largest * WHOLE_FILE_FACTOR) / MEBIBYTE);
+  return usual + whole;
+}
+
+/** Returns the error message for an attempt that has exhausted its heap. */
+export function memoryMessage(heapMebibytes: number): string {
+  const limit = `its limit is ${heapMebibytes} MiB`;
+  return (
+    `the app ran out of memory: ${limit}; to raise it, set --memory to more than that per ` +
+    'worker'
+  );
+}
+
+export interface RunningAttempt {
+  /** Resolves once the thread or process has stopped writing for this attempt. Never rejects. */
+  readonly ended: Promise<WorkerReply>;
+  /** Terminates the attempt. `ended` still resolves. */
+  kill(): void;
+}
+
+/**
+ * Runs attempts in isolation from the actors: in a thread, or in a process
+ * (attempt/process-pool.ts).
+ */
+export interface AttemptRunner {
+  /** Runs one attempt. The caller must await `ended` before it runs the next. */
+  run(attempt: TaskAttempt, progress: SharedArrayBuffer): RunningAttempt;
+  /** Loads an app and returns its traits. */
+  inspect(
+    request: Extract<WorkerRequest, { type: 'inspect' }>,
+    signal: AbortSignal,
+  ): Promise<WorkerReply>;
+  /** Terminates the thread or process. */
+  close(): Promise<void>;
+}
+
+type Pool = TaskPool<WorkerRequest, WorkerReply>;
+
+export class AttemptPool implements AttemptRunner {
+  #pool: Pool | undefined;
+  #heapMebibytes = 0;
+
+  run(attempt: TaskAttempt, progress: SharedArrayBuffer): RunningAttempt {
+    const heap = heapMebibytes(attempt.job, attempt);
+    if (heap > this.#heapMebibytes) {
+      this.#heapMebibytes = heap;
+      void this.close();
+    }
+    const pool = this.#open();
+    const { port1, port2 } = new MessageChannel();
+    const closed = closeOf(port1);
+    const controller = new AbortController();
+    const reply = pool
+      .run(
+        { type: 'attempt', attempt, progress, alive: port2 },
+        { transferList: [port2], signal: controller.signal },
+      )
+      .catch((error: unknown): WorkerReply => {
+        // If the thread never started, it never took its end of the channel.
+        port2.close();
+        return failureOf(error, memoryMessage(this.#heapMebibytes));
+      });
+    return {
+      ended: this.#settle(reply, closed),
+      kill: () => controller.abort(),
+    };
+  }
+
+  async inspect(
+    request: Extract<WorkerRequest, { type: 'inspect' }>,
+    signal: AbortSignal,
+  ): Promise<WorkerReply> {
+    this.#heapMebibytes = HEAP_MIB_MIN;
+    return await this.#open()
+      .run(request, { signal })
+      .catch((error: unknown) => failureOf(error, 'the app ran out of memory'));
+  }
+
+  async close(): Promise<void> {
+    const pool = this.#pool;
+    this.#pool = undefined;
+    await pool?.destroy();
+  }
+
+  async #settle(reply: Promise<WorkerReply>, closed: Promise<void>): Promise<WorkerReply> {
+    const result = await reply;
+    if (result.type === 'failed' || result.type === 'notStarted') await this.close();
+    await closed;
+    return result;
+  }
+
+  #open(): Pool {
+    if (this.#pool !== undefined) return this.#pool;
+    const pool: Pool = new TaskPool({
+      what: 'a thread for the app',
+      filename: new URL('./attempt-entry.cjs', import.meta.url).href,
+      maxThreads: 1,
+      concurrentTasksPerWorker: 1,
+      idleTimeout: IDLE_MILLIS,
+      resourceLimits: { maxOldGenerationSizeMb: this.#heapMebibytes },
+      // Background work that user code started can throw after the attempt has ended. In that case,
+      // replace the thread.
+      onStray: () => {
+        if (this.#pool === pool) void this.close();
+      },
+    });
+    this.#pool = pool;
+    return pool;
+  }
+}
+
+function closeOf(port: MessagePort): Promise<void> {
+  return new Promise((resolve) => {
+    port.once('close', () => resolve());
+    // A port delivers events and keeps its thread alive only after `start` and `ref`.
+    port.start();
+    port.ref();
+  });
+}
+
+function failureOf(error: unknown, memory: string): WorkerReply {
+  if (error instanceof NoThreadError) return { type: 'notStarted', message: error.message };
+  return { type: 'failed', failure: crashOf(error, memory) };
+}
+
+/** Converts the error with which a thread died into the failure of its attempt. */
+function crashOf(error: unknown, memory: string): AttemptFailure {
+  const message = messageOf(error);
+  const exit = /worker exited with code: (\d+)/i.exec(message);
+  if (exit !== null)
+    return { kind: 'exit', message: `the app ended its thread (exit code ${exit[1]})` };
+  if ((error as { code?: unknown }).code === 'ERR_WORKER_OUT_OF_MEMORY') {
+    return { kind: 'memory', message: memory };
+  }
+  const stack = error instanceof Error ? error.stack : undefined;
+  return { kind: 'exception', message, ...(stack === undefined ? {} : { stack }) };
+}

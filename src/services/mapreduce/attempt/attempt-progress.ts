@@ -1,0 +1,175 @@
+/**
+ * The progress of an attempt, in memory that its thread shares with the worker actor. The attempt
+ * updates it with cheap plain stores, and the actor polls it. The memory outlives the thread, so
+ * after a crash it identifies the record that caused the crash.
+ */
+import { closeSync, openSync, writeSync } from 'node:fs';
+import type { JobSpec, Progress, RecordId } from '../../../../machines/mapreduce/job-spec.js';
+import type { FrequentKey } from '../sort/frequent-key.js';
+
+/** Progress is polled ten times per task timeout, but the interval stays within these bounds. */
+const REPORT_MILLIS_MAX = 100;
+const REPORT_MILLIS_MIN = 5;
+
+const BYTES = 0;
+const RECORDS = 1;
+const PAIRS = 2;
+/** The number of the current input plus one, or 0 for none. */
+const INPUT = 3;
+const OFFSET = 4;
+/** 1 while a record is being processed. */
+const HAS_RECORD = 5;
+/** 1 once the attempt's thread is running. */
+const HAS_BEGUN = 6;
+/**
+ * The cells that describe the current frequent key: the number of its values read so far (0 if
+ * there is no such key), its length, and its UTF-16 code units.
+ */
+const KEY_VALUES = 7;
+const KEY_LENGTH = 8;
+const KEY = 9;
+const KEY_UNITS_MAX = 48;
+const LENGTH = KEY + KEY_UNITS_MAX;
+
+/** Returns the interval at which progress is polled. */
+export function reportMillis(job: JobSpec): number {
+  const tenthMillis = job.taskTimeoutMicros / 10_000;
+  return Math.max(REPORT_MILLIS_MIN, Math.min(REPORT_MILLIS_MAX, tenthMillis));
+}
+
+export function makeProgressBuffer(): SharedArrayBuffer {
+  return new SharedArrayBuffer(LENGTH * Float64Array.BYTES_PER_ELEMENT);
+}
+
+/** The writing side, in the thread of the attempt. */
+export class ProgressWriter {
+  readonly #cells: Float64Array;
+  /** A local copy of the cell, which saves a read from shared memory for every pair. */
+  #pairs = 0;
+  #file: number | undefined;
+
+  constructor(buffer: SharedArrayBuffer) {
+    this.#cells = new Float64Array(buffer);
+    this.#cells[HAS_BEGUN] = 1;
+  }
+
+  /**
+   * Also writes the current input, record or key to a file until `close()`, because shared memory
+   * is lost when the process dies. The file needs no fsync, since it only has to survive a process
+   * crash.
+   */
+  keepPositionIn(path: string): void {
+    this.#file = openSync(path, 'w');
+  }
+
+  close(): void {
+    if (this.#file !== undefined) closeSync(this.#file);
+    this.#file = undefined;
+  }
+
+  addBytes(bytes: number): void {
+    this.#add(BYTES, bytes);
+  }
+
+  addRecords(records: number): void {
+    this.#add(RECORDS, records);
+  }
+
+  addPair(): void {
+    this.#cells[PAIRS] = ++this.#pairs;
+  }
+
+  get pairs(): number {
+    return this.#pairs;
+  }
+
+  get records(): number {
+    return this.#cells[RECORDS] as number;
+  }
+
+  get bytes(): number {
+    return this.#cells[BYTES] as number;
+  }
+
+  beginInput(input: number): void {
+    this.#cells[INPUT] = input + 1;
+    this.#cells[HAS_RECORD] = 0;
+    this.#keepPosition();
+  }
+
+  beginRecord(offset: number): void {
+    this.#cells[OFFSET] = offset;
+    this.#cells[HAS_RECORD] = 1;
+    this.#keepPosition();
+  }
+
+  endInput(): void {
+    this.#cells[INPUT] = 0;
+    this.#cells[HAS_RECORD] = 0;
+    this.#keepPosition();
+  }
+
+  beginFrequentKey({ key, values }: FrequentKey): void {
+    const short = key.length > KEY_UNITS_MAX ? `${key.slice(0, KEY_UNITS_MAX - 1)}…` : key;
+    for (let i = 0; i < short.length; i++) this.#cells[KEY + i] = short.charCodeAt(i);
+    this.#cells[KEY_LENGTH] = short.length;
+    this.#cells[KEY_VALUES] = values;
+    this.#keepPosition();
+  }
+
+  endKey(): void {
+    if (this.#cells[KEY_VALUES] === 0) return;
+    this.#cells[KEY_VALUES] = 0;
+    this.#keepPosition();
+  }
+
+  #keepPosition(): void {
+    if (this.#file !== undefined) writeSync(this.#file, this.#cells, 0, undefined, 0);
+  }
+
+  #add(cell: number, amount: number): void {
+    this.#cells[cell] = (this.#cells[cell] as number) + amount;
+  }
+}
+
+export interface Position {
+  /** The current input, if any. */
+  readonly input: number | undefined;
+  /** The current record, if the app is called once per record. */
+  readonly record: RecordId | undefined;
+}
+
+/** The reading side, in the thread of the actor. */
+export class ProgressReader {
+  readonly #cells: Float64Array;
+
+  constructor(buffer: SharedArrayBuffer) {
+    this.#cells = new Float64Array(buffer);
+  }
+
+  get position(): Position {
+    const current = this.#cells[INPUT] as number;
+    if (current === 0) return { input: undefined, record: undefined };
+    const input = current - 1;
+    if (this.#cells[HAS_RECORD] === 0) return { input, record: undefined };
+    return { input, record: { input, offset: this.#cells[OFFSET] as number } };
+  }
+
+  get frequentKey(): FrequentKey | undefined {
+    const values = this.#cells[KEY_VALUES] as number;
+    if (values === 0) return undefined;
+    const units = this.#cells.subarray(KEY, KEY + (this.#cells[KEY_LENGTH] as number));
+    return { key: String.fromCharCode(...units), values };
+  }
+
+  read(): Progress {
+    const { record } = this.position;
+    return {
+      bytes: this.#cells[BYTES] as number,
+      records: this.#cells[RECORDS] as number,
+      pairs: this.#cells[PAIRS] as number,
+      ...(record === undefined ? {} : { record }),
+      ...(this.#cells[HAS_BEGUN] === 0 && { isStarting: true }),
+    };
+  }
+}

@@ -1,0 +1,184 @@
+/**
+ * The thread that runs attempts, separate from all actors. It loads user code, runs one map or
+ * reduce attempt at a time, and converts exceptions to an `AttemptFailure`. The thread's owner
+ * (attempt/attempt-pool.ts) handles the failures that the thread cannot catch: an exit, running out
+ * of memory, or an endless loop.
+ */
+
+import { readFileSync } from 'node:fs';
+import type { MessagePort } from 'node:worker_threads';
+import type { TaskAttempt } from '../../../../actors/mapreduce/tasks-port.js';
+import type {
+  AppOptions,
+  AppReference,
+  AttemptFailure,
+  Counters,
+  FailureKind,
+  JobSpec,
+  ResultFile,
+} from '../../../../machines/mapreduce/job-spec.js';
+import { removeFile, removeTree } from '../../../runtime/storage/held-files.js';
+import { messageOf } from '../../../runtime/support/errors.js';
+import { performance } from '../../../runtime/support/timers.js';
+import { type App, type AppTraits, traitsOf } from '../app.js';
+import { loadApp } from '../app-loader.js';
+import {
+  AppError,
+  BadInputError,
+  BadOutputError,
+  InputLostError,
+  IoError,
+  TooLargeError,
+  WrongExportsError,
+} from '../attempt-errors.js';
+import { positionPath, resultPath, scratchPath } from './attempt-files.js';
+import { ProgressWriter } from './attempt-progress.js';
+import { BackgroundWork } from './background-work.js';
+import { type AttemptContext, runMapAttempt } from './map-attempt.js';
+import { runReduceAttempt } from './reduce-attempt.js';
+
+// Standard output is reserved for the command's result, so user code prints to standard error.
+process.stdout.write = process.stderr.write.bind(process.stderr) as typeof process.stdout.write;
+
+/** A request to the thread. */
+export type WorkerRequest =
+  | {
+      readonly type: 'attempt';
+      readonly attempt: TaskAttempt;
+      readonly progress: SharedArrayBuffer;
+      /**
+       * Closes when the attempt ends or the thread dies. After that the attempt writes no files.
+       */
+      readonly alive: MessagePort;
+    }
+  /** Loads the app and returns its traits. */
+  | { readonly type: 'inspect'; readonly app: AppReference; readonly options: AppOptions };
+
+export type WorkerReply =
+  | {
+      readonly type: 'finished';
+      readonly files: readonly ResultFile[];
+      readonly counters: Counters;
+    }
+  | { readonly type: 'failed'; readonly failure: AttemptFailure }
+  | { readonly type: 'traits'; readonly traits: AppTraits }
+  /** The module loaded, but does not have the exports of an app. */
+  | { readonly type: 'wrongExports'; readonly message: string }
+  /** No thread or process could be started, so nothing has run. */
+  | { readonly type: 'notStarted'; readonly message: string };
+
+/** The most recently loaded app. `key` identifies the app and its options. */
+let loaded: { readonly key: string; readonly app: Promise<App> } | undefined;
+
+const backgroundWork = new BackgroundWork({
+  warn: (message) => void process.stderr.write(`${message}\n`),
+});
+
+function loadOnce(job: JobSpec): Promise<App> {
+  const key = JSON.stringify([job.app, job.options]);
+  if (loaded?.key !== key) loaded = { key, app: loadApp(job.app, job.options) };
+  return loaded.app;
+}
+
+/** The entry point that Piscina calls. */
+export default async function run(request: WorkerRequest): Promise<WorkerReply> {
+  const reply = request.type === 'inspect' ? await inspect(request) : await handleAttempt(request);
+  await flushOutput();
+  return reply;
+}
+
+async function handleAttempt(request: WorkerRequest & { type: 'attempt' }): Promise<WorkerReply> {
+  try {
+    return await runAttempt(request.attempt, new ProgressWriter(request.progress));
+  } catch (error) {
+    return { type: 'failed', failure: failureOf(error) };
+  } finally {
+    request.alive.close();
+  }
+}
+
+/** Flushes the output of user code, because the owner may terminate the thread after the reply. */
+async function flushOutput(): Promise<void> {
+  if (process.stderr.writableLength === 0) return;
+  await new Promise<void>((resolve) => {
+    process.stderr.write('', () => resolve());
+  });
+}
+
+async function inspect(request: WorkerRequest & { type: 'inspect' }): Promise<WorkerReply> {
+  try {
+    return { type: 'traits', traits: traitsOf(await loadApp(request.app, request.options)) };
+  } catch (error) {
+    if (error instanceof WrongExportsError) return { type: 'wrongExports', message: error.message };
+    return { type: 'failed', failure: failureOf(error) };
+  }
+}
+
+async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promise<WorkerReply> {
+  const { job, id } = attempt;
+  const startMicros = threadCpuMicros();
+  const app = await loadOnce(job);
+  const scratch = scratchPath(job.directory, id);
+  const path = resultPath(job.directory, id);
+  const context: AttemptContext = { app, job, progress, backgroundWork, scratch, path };
+  if (job.app.type === 'module') {
+    progress.keepPositionIn(positionPath(job.directory, id));
+    await backgroundWork.begin();
+  }
+  try {
+    const result = isMap(attempt)
+      ? await runMapAttempt(attempt, context)
+      : await runReduceAttempt(attempt, context);
+    if (job.app.type === 'module') await backgroundWork.ended(job.taskTimeoutMicros / 1000);
+    const counters: Counters = {
+      bytesIn: progress.bytes,
+      recordsIn: progress.records,
+      pairsOut: progress.pairs,
+      bytesOut: result.files.reduce((sum, file) => sum + file.bytes, 0),
+      spills: result.spills,
+      cpuMicros: threadCpuMicros() - startMicros,
+    };
+    return { type: 'finished', files: result.files, counters };
+  } finally {
+    progress.close();
+    removeFile(positionPath(job.directory, id));
+    removeTree(scratch);
+  }
+}
+
+function isMap(attempt: TaskAttempt): attempt is Extract<TaskAttempt, { skip: unknown }> {
+  return attempt.task.kind === 'map';
+}
+
+function kindOf(error: unknown): FailureKind {
+  if (error instanceof InputLostError) return 'inputLost';
+  if (error instanceof BadInputError) return 'badInput';
+  if (error instanceof BadOutputError) return 'badOutput';
+  if (error instanceof TooLargeError) return 'tooLarge';
+  if (error instanceof AppError) return 'app';
+  return error instanceof IoError ? 'io' : 'exception';
+}
+
+function failureOf(error: unknown): AttemptFailure {
+  const stack = error instanceof Error ? error.stack : undefined;
+  return {
+    kind: kindOf(error),
+    message: messageOf(error),
+    ...(stack === undefined ? {} : { stack }),
+    ...(error instanceof InputLostError ? { lostMap: error.lostMap } : {}),
+  };
+}
+
+/**
+ * Returns the CPU time of this thread. Linux reports it per thread. On other systems Node.js 20
+ * offers only the event loop's active time, which includes waiting for the disk.
+ */
+function threadCpuMicros(): number {
+  try {
+    return Math.round(
+      Number(readFileSync('/proc/thread-self/schedstat', 'utf8').split(' ')[0]) / 1000,
+    );
+  } catch {
+    return Math.round(performance.eventLoopUtilization().active * 1000);
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Tracks asynchronous work that user code starts but does not await. Pairs that such work emits
+ * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
+ * end, and fails if the work throws or emits late.
+ */
+import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js';
+
+/** Work that never ends, such as an open connection, delays one attempt by at most this long. */
+const WAIT_MS_MAX = 5_000;
+const POLL_MS = 2;
+const STABLE_SAMPLES = 3;
+
+export interface BackgroundWorkOptions {
+  /** Lists the types of the resources that keep this thread alive. */
+  readonly active?: () => readonly string[];
+  /** Called at most once, if background work does not end in time. */
+  readonly warn: (message: string) => void;
+}
+
+export class BackgroundWork {
+  readonly #active: () => readonly string[];
+  readonly #warn: (message: string) => void;
+  #shouldWait = true;
+  /** The resources that were active when the attempt began. */
+  #before: readonly string[] = [];
+  #lateEmit: Error | undefined;
+
+  constructor({ active, warn }: BackgroundWorkOptions) {
+    // Bun does not have this function.
+    this.#active = active ?? (() => process.getActiveResourcesInfo?.() ?? []);
+    this.#warn = warn;
+  }
+
+  /**
+   * Records the active resources after the app has loaded and before an attempt starts. A resource
+   * left over from loading could end and mask one that the attempt creates, so only resources that
+   * are present in several consecutive samples count.
+   */
+  async begin(): Promise<void> {
+    this.#lateEmit = undefined;
+    this.#before = this.#active();
+    for (let same = 0; same < STABLE_SAMPLES; ) {
+      await sleep(1);
+      const lasting = without(this.#before, without(this.#before, this.#active()));
+      same = lasting.length === this.#before.length ? same + 1 : 0;
+      this.#before = lasting;
+    }
+  }
+
+  /**
+   * Throws for a pair emitted after `map` returned. The attempt fails even if the app catches it.
+   */
+  emittedLate(): never {
+    this.#lateEmit ??= new Error(
+      'emit was called after map had ended; await the code that calls it',
+    );
+    throw this.#lateEmit;
+  }
+
+  /**
+   * Resolves when the background work has ended, and rejects if it emitted a pair. The wait is
+   * shorter than `stalledMs`, after which the attempt would count as stalled.
+   */
+  async ended(stalledMs: number): Promise<void> {
+    const endMs = performance.now() + Math.min(WAIT_MS_MAX, stalledMs / 2);
+    // One turn of the event loop settles all promises that wait only for other promises.
+    await nextTurn();
+    while (this.#shouldWait && this.#lateEmit === undefined && this.#pending().length > 0) {
+      if (performance.now() > endMs) {
+        this.#shouldWait = false;
+        const kinds = [...new Set(this.#pending())].join(', ');
+        this.#warn(
+          `the app is still running background work (${kinds}); any pairs that it emits now ` +
+            'are lost',
+        );
+      } else await sleep(POLL_MS);
+    }
+    if (this.#lateEmit !== undefined) throw this.#lateEmit;
+  }
+
+  /** Lists the resources that were created during the attempt and are still active. */
+  #pending(): readonly string[] {
+    return without(this.#active(), this.#before);
+  }
+}
+
+/** Multiset difference: each element of `others` removes one equal element of `kinds`. */
+function without(kinds: readonly string[], others: readonly string[]): readonly string[] {
+  const rest = [...others];
+  return kinds.filter((kind) => {
+    const at = rest.indexOf(kind);
+    if (at >= 0) rest.splice(at, 1);
+    return at < 0;
+  });
+}

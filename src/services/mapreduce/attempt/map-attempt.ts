@@ -1,0 +1,294 @@
+/**
+ * Runs one map attempt: reads its splits, calls the app, and writes a sorted section per partition.
+ */
+import { constants, isUtf8 } from 'node:buffer';
+import type {
+  JobSpec,
+  MapAttempt,
+  RecordId,
+  ResultFile,
+  Split,
+} from '../../../../machines/mapreduce/job-spec.js';
+import { codeOf, messageOf } from '../../../runtime/support/errors.js';
+import { firstBadLine } from '../../../runtime/text/text-encoding.js';
+import type { App, EmitBytes, MapResult } from '../app.js';
+import { BadInputError, BadOutputError, TooLargeError } from '../attempt-errors.js';
+import { ChunkReader, countLineFeeds, readWhole } from '../input/split-reader.js';
+import {
+  baseHeapMebibytes,
+  FILE_TOO_LARGE_MESSAGE,
+  requireHeapFor,
+  SHORT_TEXT_BYTES,
+  type TextPlace,
+} from '../input/text-limit.js';
+import { requireWholeCharacters } from '../output-line.js';
+import { MapOutput } from '../sort/map-output.js';
+import { COUNT_MAX } from '../sort/record-stream.js';
+import type { ProgressWriter } from './attempt-progress.js';
+import type { BackgroundWork } from './background-work.js';
+
+const LINE_FEED = 10;
+/** The chunk size for `map`. Larger chunks let an app aggregate more before it emits. */
+const TEXT_CHUNK_BYTES = 1 << 20;
+/** Chunks for `mapBytes` are small, so that they fit into the CPU cache with the hash table. */
+const BYTES_CHUNK_BYTES = 1 << 16;
+
+export interface AttemptContext {
+  readonly app: App;
+  readonly job: JobSpec;
+  readonly progress: ProgressWriter;
+  readonly backgroundWork: BackgroundWork;
+  /** The directory for temporary files. The caller removes it. */
+  readonly scratch: string;
+  /** The path of the result file. */
+  readonly path: string;
+}
+
+export interface AttemptResult {
+  readonly files: readonly ResultFile[];
+  readonly spills: number;
+}
+
+export async function runMapAttempt(
+  attempt: MapAttempt,
+  context: AttemptContext,
+): Promise<AttemptResult> {
+  const { app, job, scratch, path, progress } = context;
+  const output = new MapOutput({ app, job, id: attempt.id, scratch, path });
+  const runner = new MapRunner(context, output, attempt.skip);
+  for (const split of attempt.task.splits) {
+    progress.beginInput(split.input);
+    await runner.run(split);
+  }
+  progress.endInput();
+  return { files: await output.finish(), spills: output.spills };
+}
+
+/** Passes splits to the app as whole files, chunks or single lines. */
+class MapRunner {
+  readonly #context: AttemptContext;
+  readonly #output: MapOutput;
+  /** The offsets of the records to skip, by input. */
+  readonly #skip = new Map<number, Set<number>>();
+  /** Built-in apps never emit after their map has returned, so they need no check for that. */
+  readonly #isBuiltin: boolean;
+  #buffer: Buffer;
+  /** The chunk that `mapBytes` is processing. `#place` is its position in the file. */
+  #bytes: Buffer = Buffer.alloc(0);
+  #place: TextPlace = { file: '', offset: 0 };
+
+  constructor(context: AttemptContext, output: MapOutput, skip: readonly RecordId[]) {
+    this.#context = context;
+    this.#output = output;
+    this.#isBuiltin = context.job.app.type === 'builtin';
+    this.#buffer = Buffer.allocUnsafeSlow(chunkBytes(context));
+    for (const { input, offset } of skip) {
+      const offsets = this.#skip.get(input) ?? new Set();
+      this.#skip.set(input, offsets.add(offset));
+    }
+  }
+
+  async run(split: Split): Promise<void> {
+    if (this.#context.app.granularity === 'files') await this.#runWhole(split);
+    else await this.#runLines(split);
+  }
+
+  async #runWhole(split: Split): Promise<void> {
+    const { progress } = this.#context;
+    if (split.end > constants.MAX_LENGTH) throw new BadInputError(FILE_TOO_LARGE_MESSAGE);
+    const bytes = readWhole(split);
+    progress.addBytes(bytes.length);
+    await this.#callMap(split, bytes, { offset: split.start, line: 1 });
+    progress.addRecords(1);
+  }
+
+  async #runLines(split: Split): Promise<void> {
+    const { app, job, progress } = this.#context;
+    const reader = new ChunkReader(split, this.#buffer);
+    try {
+      let line = 1;
+      for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) {
+        progress.addBytes(chunk.bytes.length);
+        const lines = lineCount(chunk.bytes);
+        const place = {
+          offset: chunk.offset,
+          line: app.granularity === 'chunks' ? line : undefined,
+        };
+        if (job.skipBadRecords) await this.#runEachLine(split, chunk.bytes, place);
+        else {
+          await this.#callMap(split, chunk.bytes, place);
+          progress.addRecords(lines);
+        }
+        line += lines;
+      }
+    } finally {
+      this.#buffer = reader.buffer;
+      reader.close();
+    }
+  }
+
+  /**
+   * Calls `map` once per line, so that a failure can be attributed to a record (MapReduce §4.6).
+   */
+  async #runEachLine(
+    split: Split,
+    bytes: Buffer,
+    place: { offset: number; line: number | undefined },
+  ): Promise<void> {
+    const { progress } = this.#context;
+    const skipped = this.#skip.get(split.input);
+    let line = place.line;
+    for (let start = 0; start < bytes.length; ) {
+      const lineFeed = bytes.indexOf(LINE_FEED, start);
+      const end = lineFeed < 0 ? bytes.length : lineFeed + 1;
+      const offset = place.offset + start;
+      progress.beginRecord(offset);
+      if (skipped?.has(offset) !== true) {
+        await this.#callMap(split, bytes.subarray(start, end), { offset, line }).catch(asSkippable);
+        progress.addRecords(1);
+      }
+      if (line !== undefined) line++;
+      start = end;
+    }
+    // A failure to read the next chunk is not the fault of this chunk's last record.
+    progress.beginInput(split.input);
+  }
+
+  async #callMap(
+    split: Split,
+    bytes: Buffer,
+    place: { offset: number; line: number | undefined },
+  ): Promise<void> {
+    const { app } = this.#context;
+    const textPlace = { file: split.file, offset: place.offset };
+    this.#place = textPlace;
+    if (this.#isBuiltin && bytes.length > SHORT_TEXT_BYTES) {
+      // Valid UTF-8 for `mapBytes` is never converted to one string, so it needs no heap.
+      if (app.mapBytes === undefined || !isUtf8(bytes)) requireHeapFor(bytes, textPlace);
+    }
+    let isOpen = true;
+    const stillOpen = (): void => {
+      if (!isOpen) this.#context.backgroundWork.emittedLate();
+    };
+    try {
+      if (app.mapBytes !== undefined) {
+        this.#bytes = this.#asText(bytes, place.offset);
+        const emit: EmitBytes = (start, end, count) => {
+          stillOpen();
+          this.#emitBytes(start, end, count);
+        };
+        const isTrusted = this.#isBuiltin;
+        const result = app.mapBytes(split.file, this.#bytes, isTrusted ? this.#emitBytes : emit);
+        if (result !== undefined) await result;
+      } else if (app.map !== undefined) {
+        const result = app.map(
+          split.file,
+          this.#asString(bytes, place.offset),
+          (key, value) => {
+            stillOpen();
+            this.#emit(key, value);
+          },
+          place,
+        );
+        this.#emitAll(isThenable(result) ? await result : result);
+      }
+    } finally {
+      isOpen = false;
+    }
+  }
+
+  #asString(bytes: Buffer, offset: number): string {
+    try {
+      return this.#asText(bytes, offset).toString('utf8');
+    } catch (cause) {
+      if (codeOf(cause) !== 'ERR_STRING_TOO_LONG') throw cause;
+      const { granularity } = this.#context.app;
+      const line = `the line at byte ${offset} exceeds the maximum length of a string`;
+      throw new BadInputError(granularity === 'files' ? FILE_TOO_LARGE_MESSAGE : line, { cause });
+    }
+  }
+
+  /**
+   * Validates UTF-8. By default invalid bytes fail the job, because replacing them with U+FFFD
+   * could merge different words. Invalid bytes are replaced only if the user has given an encoding.
+   * `sort` with text output only moves lines, so it leaves invalid bytes unchanged.
+   */
+  #asText(bytes: Buffer, offset: number): Buffer {
+    if (isUtf8(bytes)) return bytes;
+    const { app, job } = this.#context;
+    if (job.options['encoding'] !== undefined) return Buffer.from(bytes.toString('utf8'));
+    if (app.output === 'keys' && job.format === 'text') return bytes;
+    throw new BadInputError(
+      `the line at byte ${offset + firstBadLine(bytes).offset} is not UTF-8; give the file's ` +
+        'encoding, such as --encoding windows-1252, or use --encoding utf-8 to replace invalid ' +
+        'bytes with U+FFFD',
+    );
+  }
+
+  #emit(key: unknown, value: unknown): void {
+    // Check that the value will fit into the heap of a reduce task. A map task that reads an
+    // unsplit file has a larger heap than a reduce task.
+    if (this.#isBuiltin && typeof value === 'string' && value.length > SHORT_TEXT_BYTES) {
+      const heap = baseHeapMebibytes(this.#context.job);
+      requireHeapFor(Buffer.from(value), this.#place, heap);
+    }
+    this.#context.progress.addPair();
+    this.#output.emitText(key, value);
+  }
+
+  /** Emits the pairs that `map` returned, if any. */
+  #emitAll(pairs: MapResult): void {
+    if (pairs === undefined || pairs === null) return;
+    if (typeof pairs[Symbol.iterator] !== 'function') {
+      throw new TypeError('map must return nothing or an array of [key, value] pairs');
+    }
+    for (const pair of pairs) {
+      if (!Array.isArray(pair) || pair.length !== 2) {
+        throw new TypeError('map returned something that is not a [key, value] pair');
+      }
+      this.#emit(pair[0], pair[1]);
+    }
+  }
+
+  /**
+   * Emits a range of the current chunk. The same function serves the whole attempt, because a new
+   * closure per chunk would make V8 deoptimize the caller.
+   */
+  readonly #emitBytes: EmitBytes = (start, end, count = 1) => {
+    const bytes = this.#bytes;
+    if (!(start >= 0 && start <= end && end <= bytes.length && Number.isInteger(start + end))) {
+      throw new RangeError(`emit(${start}, ${end}) is not a range of ${bytes.length} bytes`);
+    }
+    if (!(Number.isInteger(count) && Math.abs(count) <= COUNT_MAX)) {
+      throw new TypeError(`emit's count must be an integer, not ${count}`);
+    }
+    if (!this.#isBuiltin) requireWholeCharacters(bytes, start, end);
+    else if (end - start > SHORT_TEXT_BYTES) {
+      const { file, offset } = this.#place;
+      requireHeapFor(bytes.subarray(start, end), { file, offset: offset + start });
+    }
+    this.#context.progress.addPair();
+    this.#output.emitBytes(bytes, start, end, count);
+  };
+}
+
+/** These errors fail a job at once. As plain errors they count against the current record. */
+function asSkippable(error: unknown): never {
+  const isFatal = [BadInputError, BadOutputError, TooLargeError].some((it) => error instanceof it);
+  throw isFatal ? new Error(messageOf(error), { cause: error }) : error;
+}
+
+function isThenable<T>(value: T | Promise<T>): value is Promise<T> {
+  return typeof (value as { then?: unknown } | undefined)?.then === 'function';
+}
+
+/** Returns the chunk size, which is smaller if the memory limit is low. */
+function chunkBytes({ app, job }: AttemptContext): number {
+  const most = app.mapBytes === undefined ? TEXT_CHUNK_BYTES : BYTES_CHUNK_BYTES;
+  return Math.max(4096, Math.min(most, Math.floor(job.memoryBytes / 8)));
+}
+
+function lineCount(bytes: Buffer): number {
+  const lineFeeds = countLineFeeds(bytes);
+  return bytes[bytes.length - 1] === LINE_FEED ? lineFeeds : lineFeeds + 1;
+}

@@ -1,0 +1,220 @@
+/**
+ * Runs an app's `map` and `reduce` as text filters, for engines that do their own sorting,
+ * scheduling and retries. The map filter runs an ordinary attempt, with combining and spilling, and
+ * then writes its result as lines.
+ */
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { AppOptions, JobSpec, MapAttempt } from '../../../../machines/mapreduce/job-spec.js';
+import { removeTree } from '../../../runtime/storage/held-files.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { requireEncoding } from '../../../runtime/text/text-encoding.js';
+import { type App, traitsOf, valueKind } from '../app.js';
+import { findApp, loadApp } from '../app-loader.js';
+import { makeProgressBuffer, ProgressWriter } from '../attempt/attempt-progress.js';
+import { BackgroundWork } from '../attempt/background-work.js';
+import { runMapAttempt } from '../attempt/map-attempt.js';
+import { WrongExportsError } from '../attempt-errors.js';
+import { textsOf } from '../input/input-texts.js';
+import { requireWholeTexts } from '../input/text-limit.js';
+import { asText, quoted, requireText } from '../output-line.js';
+import { Groups } from '../sort/groups.js';
+import { mergeSections } from '../sort/merge-sections.js';
+import { reportStatusToHadoop } from './hadoop-status.js';
+import { groupsOf, lineOfPair } from './pair-lines.js';
+
+const MEMORY_BYTES = 64 << 20;
+/** Output is written in batches of about this many UTF-16 code units. */
+const TEXT_UNITS = 1 << 16;
+/** The default task timeout of a job. It bounds the wait for the app's background work. */
+const STALLED_MS = 10_000;
+
+export interface FilterOptions {
+  readonly app: string;
+  readonly pattern?: string | undefined;
+  readonly encoding?: string | undefined;
+  /** Default: true if the app has a combiner. */
+  readonly combine?: boolean | undefined;
+  readonly format: 'text' | 'jsonl';
+  readonly memoryBytes?: number | undefined;
+  readonly signal: AbortSignal;
+  /** Writes output. The promise provides backpressure. */
+  readonly write: (text: string) => Promise<void>;
+  readonly warn: (message: string) => void;
+}
+
+/** Maps standard input, passing `file` as its name. Rejects with `USAGE`, `APP` or `INPUT`. */
+export async function filterMap(options: FilterOptions, file: string): Promise<void> {
+  const progress = startProgress(options);
+  const { job, app } = await prepare(options);
+  const directory = mkdtempSync(join(tmpdir(), 'conclave-map-'));
+  try {
+    const input = { file, path: '/dev/stdin', sizeBytes: 0, isStream: true } as const;
+    const { encoding, signal } = options;
+    const [text] = await textsOf([input], { directory, encoding, signal });
+    const { path, sizeBytes } = text as typeof input;
+    if (traitsOf(app).takesWholeTexts) requireWholeTexts([{ file, path, sizeBytes }]);
+    const splits = [{ input: 0, file, path, start: 0, end: sizeBytes }];
+    const task = { kind: 'map', index: 0, splits, bytes: sizeBytes } as const;
+    await mapAndWrite({ id: 'm0.1', attempt: 1, task, skip: [] }, { ...job, directory }, app, {
+      ...options,
+      progress,
+    });
+  } finally {
+    removeTree(directory);
+  }
+}
+
+/** Reduces sorted lines. Rejects with `USAGE`, `APP` or `INPUT`. */
+export async function filterReduce(
+  options: FilterOptions,
+  lines: AsyncIterable<string>,
+): Promise<void> {
+  const progress = startProgress(options);
+  const { job, app } = await prepare(options);
+  const backgroundWork = new BackgroundWork({ warn: options.warn });
+  const text = new TextWriter(options.write);
+  if (job.app.type === 'module') await backgroundWork.begin();
+  const isSumming = app.combine === 'sum' && job.combine;
+  for await (const { key, values } of groupsOf(lines)) {
+    options.signal.throwIfAborted();
+    progress.addRecords(1);
+    if (app.output === 'keys') {
+      const line = lineOf(job, key);
+      for (let count = sumOf(values); count > 0; count--) await text.add(line);
+      continue;
+    }
+    const result = await callApp(app, () => {
+      return app.reduce(key, isSumming ? [String(sumOf(values))] : values);
+    });
+    const what = `reduce returned, for ${quoted(key)}, a value`;
+    await text.add(await callApp(app, () => lineOf(job, key, asText(result, what))));
+  }
+  if (job.app.type === 'module') await callApp(app, () => backgroundWork.ended(STALLED_MS));
+  await text.end();
+}
+
+function startProgress({ warn }: FilterOptions): ProgressWriter {
+  const buffer = makeProgressBuffer();
+  reportStatusToHadoop(buffer, warn);
+  return new ProgressWriter(buffer);
+}
+
+async function prepare(options: FilterOptions): Promise<{ job: JobSpec; app: App }> {
+  const { pattern, encoding } = options;
+  const appOptions: AppOptions = {
+    ...(pattern !== undefined && { pattern }),
+    ...(encoding !== undefined && { encoding: requireEncoding(encoding) }),
+  };
+  const reference = findApp(options.app, appOptions);
+  const app = await loadApp(reference, appOptions).catch((cause: unknown) => {
+    const code = cause instanceof WrongExportsError ? 'USAGE' : 'APP';
+    throw new ConclaveError(code, messageOf(cause), { cause });
+  });
+  const { combines, splittable } = traitsOf(app);
+  if (options.combine === true && !combines) {
+    throw new ConclaveError('USAGE', `${options.app} has no combiner: remove --combine`);
+  }
+  const job: JobSpec = {
+    jobId: 'filter',
+    app: reference,
+    options: appOptions,
+    reduces: 1,
+    partitioning: { type: 'hash' },
+    format: options.format,
+    combine: options.combine ?? combines,
+    splittable,
+    skipBadRecords: false,
+    maxAttempts: 1,
+    taskTimeoutMicros: STALLED_MS * 1000,
+    memoryBytes: options.memoryBytes ?? MEMORY_BYTES,
+    directory: '',
+  };
+  return { job, app };
+}
+
+/** Reports an exception from the app as an `APP` error. */
+async function callApp<T>({ name }: App, call: () => T | Promise<T>): Promise<T> {
+  try {
+    return await call();
+  } catch (cause) {
+    if (cause instanceof ConclaveError) throw cause;
+    throw new ConclaveError('APP', `${name} failed: ${messageOf(cause)}`, { cause });
+  }
+}
+
+async function mapAndWrite(
+  attempt: MapAttempt,
+  job: JobSpec,
+  app: App,
+  { write, warn, progress }: FilterOptions & { readonly progress: ProgressWriter },
+): Promise<void> {
+  const backgroundWork = new BackgroundWork({ warn });
+  const scratch = join(job.directory, 'scratch');
+  // Intermediate lines escape line feeds, so the restrictions of the text output format do not
+  // apply until `reduce`.
+  const context = {
+    app,
+    job: { ...job, format: 'jsonl' as const },
+    progress,
+    backgroundWork,
+    scratch,
+    path: join(job.directory, 'pairs'),
+  };
+  const isModule = job.app.type === 'module';
+  if (isModule) await backgroundWork.begin();
+  const { files } = await callApp(app, async () => {
+    const result = await runMapAttempt(attempt, context);
+    if (isModule) await backgroundWork.ended(STALLED_MS);
+    return result;
+  });
+  const sections = files.map((file) => ({ file, writer: attempt.id }));
+  const memoryBytes = job.memoryBytes;
+  const pairs = new Groups(
+    mergeSections(sections, { memoryBytes, scratch }),
+    valueKind(app, job.combine),
+  );
+  const text = new TextWriter(write);
+  while (pairs.next()) {
+    const key = pairs.keyText;
+    while (pairs.nextValue()) await text.add(lineOfPair(key, pairs.valueText));
+  }
+  await text.end();
+}
+
+/** Formats a line like a job's output. `value` is undefined for apps that output only keys. */
+function lineOf({ format }: JobSpec, key: string, value?: string): string {
+  if (format === 'jsonl') return `${JSON.stringify([key, value ?? ''])}\n`;
+  requireText(key, 'key');
+  return value === undefined ? `${key}\n` : `${key} ${requireText(value, 'value', key)}\n`;
+}
+
+function sumOf(values: readonly string[]): number {
+  let sum = 0;
+  for (const value of values) sum += Number(value);
+  if (Number.isSafeInteger(sum)) return sum;
+  const wrong = values.find((value) => !Number.isSafeInteger(Number(value))) ?? sum;
+  throw new ConclaveError('INPUT', `a count must be an integer, not ${quoted(String(wrong))}`);
+}
+
+/** Batches lines into larger writes. */
+class TextWriter {
+  readonly #write: (text: string) => Promise<void>;
+  #text = '';
+
+  constructor(write: (text: string) => Promise<void>) {
+    this.#write = write;
+  }
+
+  async add(line: string): Promise<void> {
+    this.#text += line;
+    if (this.#text.length >= TEXT_UNITS) await this.end();
+  }
+
+  async end(): Promise<void> {
+    const text = this.#text;
+    this.#text = '';
+    if (text !== '') await this.#write(text);
+  }
+}

@@ -1,0 +1,103 @@
+/**
+ * The `key TAB value` lines that the map filter writes and the reduce filter reads. Hadoop
+ * Streaming, Spark or `sort` sorts them in between. Tabs, line feeds, carriage returns and
+ * backslashes are escaped as `\t`, `\n`, `\r` and `\\`.
+ */
+import { ConclaveError } from '../../../runtime/support/errors.js';
+
+const SPECIAL = /[\t\n\r\\]/;
+const ESCAPES: Readonly<Record<string, string>> = { '\t': 't', '\n': 'n', '\r': 'r', '\\': '\\' };
+const ESCAPED = /\\([tnr\\])/g;
+const UNESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', '\\': '\\' };
+
+export function lineOfPair(key: string, value: string): string {
+  return `${escaped(key)}\t${escaped(value)}\n`;
+}
+
+function escaped(text: string): string {
+  if (!SPECIAL.test(text)) return text;
+  return text.replace(/[\t\n\r\\]/g, (special) => `\\${ESCAPES[special]}`);
+}
+
+function unescaped(text: string): string {
+  if (!text.includes('\\')) return text;
+  return text.replace(ESCAPED, (_, letter: string) => UNESCAPES[letter] as string);
+}
+
+/**
+ * Splits the input at LF or CRLF only, not at other Unicode line separators. Rejects with `INPUT`
+ * if the input is not UTF-8.
+ */
+export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  // A leading U+FEFF belongs to the first key.
+  const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+  const decode = (chunk?: Uint8Array): string => {
+    try {
+      return chunk === undefined ? decoder.decode() : decoder.decode(chunk, { stream: true });
+    } catch (cause) {
+      throw new ConclaveError('INPUT', 'the pairs on standard input are not UTF-8', { cause });
+    }
+  };
+  let partial: string[] = [];
+  for await (const chunk of chunks) {
+    const [first = '', ...lines] = decode(chunk).split('\n');
+    partial.push(first);
+    if (lines.length === 0) continue;
+    yield withoutReturn(partial.join(''));
+    partial = [lines.pop() as string];
+    for (const line of lines) yield withoutReturn(line);
+  }
+  const last = partial.join('') + decode();
+  if (last !== '') yield withoutReturn(last);
+}
+
+function withoutReturn(line: string): string {
+  return line.endsWith('\r') ? line.slice(0, -1) : line;
+}
+
+/** All values of a key, in the order of their lines. */
+export interface KeyValues {
+  readonly key: string;
+  readonly values: readonly string[];
+}
+
+/**
+ * Groups lines by key. Rejects unsorted lines with `INPUT`, because a key whose lines are not
+ * adjacent would be reduced twice. A line without a tab is a key with an empty value.
+ */
+export async function* groupsOf(lines: AsyncIterable<string>): AsyncGenerator<KeyValues> {
+  let last: string | undefined;
+  let values: string[] = [];
+  for await (const line of lines) {
+    const tab = line.indexOf('\t');
+    const key = tab < 0 ? line : line.slice(0, tab);
+    const value = tab < 0 ? '' : unescaped(line.slice(tab + 1));
+    if (key !== last) {
+      if (last !== undefined) {
+        requireOrder(last, key);
+        yield { key: unescaped(last), values };
+      }
+      last = key;
+      values = [];
+    }
+    values.push(value);
+  }
+  if (last !== undefined) yield { key: unescaped(last), values };
+}
+
+/**
+ * Checks that two lines are in order. Three orders are accepted: by the bytes of the keys (Hadoop),
+ * by the bytes of whole lines (`sort`), and by UTF-16 code units (Spark). Other orders, such as a
+ * locale's, may separate equal keys.
+ */
+function requireOrder(before: string, after: string): void {
+  if (before < after) return;
+  if (Buffer.compare(Buffer.from(before), Buffer.from(after)) < 0) return;
+  if (Buffer.compare(Buffer.from(`${before}\t`), Buffer.from(`${after}\t`)) < 0) return;
+  const [first, second] = [JSON.stringify(before), JSON.stringify(after)];
+  throw new ConclaveError(
+    'INPUT',
+    `the lines are not sorted by the bytes of their keys: ${second} comes after ${first}; ` +
+      'sort them with LC_ALL=C sort',
+  );
+}

@@ -1,0 +1,66 @@
+/** Plans a job whose tasks run on other machines, with `conclave mapreduce --task`. */
+import { createHash } from 'node:crypto';
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { packageVersion } from '../../../runtime/platform/package-version.js';
+import { ConclaveError } from '../../../runtime/support/errors.js';
+import { findApp } from '../app-loader.js';
+import { findInputs } from '../input/inputs.js';
+import { planJob } from '../job/job-plan.js';
+import type { MapReduceOptions } from '../options.js';
+import { PlannedJob } from './planned-job.js';
+
+/** Identifies a command by its directory and options, ignoring `workers` and `force`. */
+export function requestOf(options: MapReduceOptions): string {
+  const { signal, force, workers, ...rest } = options;
+  const entries = Object.entries(rest).filter(([, value]) => typeof value !== 'function');
+  return JSON.stringify([process.cwd(), entries.sort(([a], [b]) => (a < b ? -1 : 1))]);
+}
+
+/**
+ * Returns a hash of Conclave's version and of each source file's path, size and modification time.
+ * The source files are the inputs and the app's module, but not the module's imports. Returns
+ * undefined if an input is a pipe or a file is missing.
+ */
+export function hashSources(options: MapReduceOptions): string | undefined {
+  const { inputs, out = 'mr-out', pattern } = options;
+  try {
+    const files = findInputs(inputs, { out });
+    if (files.some(({ isStream }) => isStream)) return undefined;
+    const app = findApp(options.app, pattern === undefined ? {} : { pattern });
+    const modules = app.type === 'module' ? [new URL(app.url)] : [];
+    const hash = createHash('sha256').update(packageVersion());
+    for (const path of [...modules, ...files.map((file) => file.path)]) {
+      const { size, mtimeMs } = statSync(path);
+      hash.update(JSON.stringify([path, size, mtimeMs]));
+    }
+    return hash.digest('hex');
+  } catch {
+    // `planJob` reports the error.
+    return undefined;
+  }
+}
+
+/**
+ * Rejects like `planJob`, and with `OUTPUT` if the output directory has an unfinished planned job.
+ * `isAwaited` means that the caller will collect the report.
+ */
+export async function planElsewhere(
+  options: MapReduceOptions,
+  isAwaited: boolean,
+): Promise<PlannedJob> {
+  if (options.replicatedCoordinator === true) {
+    const message =
+      'a cluster job has no coordinator to replicate: remove --replicated-coordinator';
+    throw new ConclaveError('USAGE', message);
+  }
+  const sources = isAwaited ? hashSources(options) : undefined;
+  // Plan for one worker, so that limits such as the memory apply to each task.
+  const plan = await planJob({ ...options, out: resolve(options.out ?? 'mr-out'), workers: 1 });
+  try {
+    return PlannedJob.create(plan, { request: requestOf(options), sources, isAwaited });
+  } catch (error) {
+    plan.output.close();
+    throw error;
+  }
+}

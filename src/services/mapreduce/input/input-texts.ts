@@ -1,0 +1,196 @@
+/**
+ * Prepares a job's inputs for splitting, so that tasks read only regular UTF-8 files. A file that
+ * is already in that form is read in place. Anything else (other encodings, compressed files, pipes
+ * and files in `/proc`) is converted once into the job's directory, where any attempt in any
+ * process can read any part of it.
+ */
+import {
+  closeSync,
+  createReadStream,
+  createWriteStream,
+  fstatSync,
+  openSync,
+  readSync,
+  statSync,
+} from 'node:fs';
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { ConclaveError, isDiskFull, messageOf } from '../../../runtime/support/errors.js';
+import { detectCompression } from '../../../runtime/text/compression.js';
+import {
+  COMPRESSION_LAYERS_MAX,
+  CompressedError,
+  decoderOf,
+  detectEncoding,
+  HEAD_BYTES,
+  NotTextError,
+} from '../../../runtime/text/text-encoding.js';
+import { BadInputError } from '../attempt-errors.js';
+import { inputChanged, requireUnchanged, takeFingerprint } from './input-fingerprint.js';
+import type { InputFile } from './inputs.js';
+
+/**
+ * The paths of this process's standard input. It may be a socket, which cannot be opened by path.
+ */
+const STANDARD_INPUT = /^\/(dev\/stdin|dev\/fd\/0|proc\/self\/fd\/0)$/;
+const READ_BYTES = 1 << 16;
+
+export interface TextOptions {
+  /** The directory for converted copies. The caller removes it. */
+  readonly directory: string;
+  /** The canonical encoding of files without a byte order mark. It disables binary detection. */
+  readonly encoding?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Returns the inputs as UTF-8 files. Rejects with `INPUT` if one is not text. For a UTF-8 file only
+ * the start is checked here, and the map task validates the rest.
+ */
+export async function textsOf(
+  inputs: readonly InputFile[],
+  options: TextOptions,
+): Promise<readonly InputFile[]> {
+  const head = Buffer.allocUnsafeSlow(HEAD_BYTES);
+  // Fingerprint all files before converting any, because a conversion can take minutes.
+  const inspected = inputs.map((input) => {
+    try {
+      if (input.isStream === true) return { input, isPlain: false };
+      return inspect(input, { head, filesCount: inputs.length, encoding: options.encoding });
+    } catch (cause) {
+      throw asInputError(input, cause);
+    }
+  });
+  const texts: InputFile[] = [];
+  for (const [number, { input, isPlain }] of inspected.entries()) {
+    try {
+      texts.push(isPlain ? input : await convertToUtf8(input, number, options));
+    } catch (cause) {
+      throw asInputError(input, cause);
+    }
+  }
+  return texts;
+}
+
+function asInputError({ file }: InputFile, cause: unknown): ConclaveError {
+  if (cause instanceof BadInputError) return new ConclaveError('INPUT', cause.message, { cause });
+  const advice =
+    cause instanceof NotTextError && !(cause instanceof CompressedError)
+      ? '; to read it anyway, give its encoding with --encoding, such as utf-8 or utf-16le'
+      : '';
+  const code = isDiskFull(cause) ? 'OUTPUT' : 'INPUT';
+  return new ConclaveError(code, `cannot read ${file}: ${messageOf(cause)}${advice}`, { cause });
+}
+
+interface InspectOptions {
+  /** A reusable buffer of `HEAD_BYTES`. */
+  readonly head: Buffer;
+  readonly filesCount: number;
+  readonly encoding: string | undefined;
+}
+
+/** Adds the fingerprint to a file, and checks whether tasks can read the file in place. */
+function inspect(
+  listed: InputFile,
+  { head: buffer, filesCount, encoding }: InspectOptions,
+): { readonly input: InputFile; readonly isPlain: boolean } {
+  const fd = openSync(listed.path, 'r');
+  try {
+    const fingerprint = takeFingerprint(fd, filesCount);
+    const { sizeBytes } = fingerprint;
+    const head = buffer.subarray(0, readSync(fd, buffer, 0, HEAD_BYTES, 0));
+    if (fstatSync(fd).size < listed.sizeBytes) throw inputChanged(listed.file, 'it was truncated');
+    // Files in /proc report a size of 0, and files in /sys report a wrong size.
+    if (head.length !== Math.min(sizeBytes, HEAD_BYTES)) return { input: listed, isPlain: false };
+    const input = { ...listed, sizeBytes, fingerprint };
+    if (detectCompression(head) !== undefined) return { input, isPlain: false };
+    const form = detectEncoding(head, encoding);
+    return { input, isPlain: form.encoding === 'utf-8' && form.bomBytes === 0 };
+  } finally {
+    closeSync(fd);
+  }
+}
+
+async function convertToUtf8(
+  input: InputFile,
+  number: number,
+  { directory, encoding, signal }: TextOptions,
+): Promise<InputFile> {
+  const path = join(directory, `input-${number}`);
+  const text = (chunks: AsyncIterable<Buffer>) => utf8Of(chunks, encoding);
+  await pipeline(sourceOf(input), text, createWriteStream(path), signal ? { signal } : {});
+  return { file: input.file, path, sizeBytes: statSync(path).size };
+}
+
+function sourceOf(input: InputFile): Readable {
+  if (STANDARD_INPUT.test(input.path)) return process.stdin;
+  if (input.fingerprint === undefined) return createReadStream(input.path);
+  return Readable.from(plannedBytesOf(input), { objectMode: false });
+}
+
+/** Reads a file up to its planned size, and checks its fingerprint before and after. */
+async function* plannedBytesOf(input: InputFile): AsyncGenerator<Buffer> {
+  const { file, path, sizeBytes, fingerprint } = input;
+  const handle = await open(path);
+  try {
+    requireUnchanged(handle.fd, file, fingerprint);
+    for (let position = 0; position < sizeBytes; ) {
+      const buffer = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, sizeBytes - position));
+      const { bytesRead } = await handle.read(buffer, 0, buffer.length, position);
+      if (bytesRead === 0) throw inputChanged(file, 'it was truncated');
+      position += bytesRead;
+      yield buffer.subarray(0, bytesRead);
+    }
+    requireUnchanged(handle.fd, file, fingerprint);
+  } finally {
+    await handle.close();
+  }
+}
+
+/** Decompresses and decodes a file to UTF-8, without a byte order mark. */
+async function* utf8Of(
+  file: AsyncIterable<Buffer>,
+  encoding: string | undefined,
+  layers = 0,
+): AsyncGenerator<Uint8Array> {
+  const { head, chunks } = await peekHead(file);
+  const compression = layers < COMPRESSION_LAYERS_MAX ? detectCompression(head) : undefined;
+  if (compression !== undefined) {
+    yield* utf8Of(compression.stream(chunks), encoding, layers + 1);
+    return;
+  }
+  const form = detectEncoding(head.subarray(0, HEAD_BYTES), encoding);
+  if (form.encoding === 'utf-8') {
+    let skipped = form.bomBytes;
+    for await (const chunk of chunks) {
+      yield chunk.subarray(skipped);
+      skipped = 0;
+    }
+    return;
+  }
+  const decoder = decoderOf(form.encoding);
+  for await (const chunk of chunks) yield Buffer.from(decoder.decode(chunk));
+  yield Buffer.from(decoder.end());
+}
+
+/** Reads enough to detect the file's format. `chunks` yields the whole file, including `head`. */
+async function peekHead(
+  file: AsyncIterable<Buffer>,
+): Promise<{ readonly head: Buffer; readonly chunks: AsyncIterable<Buffer> }> {
+  const iterator = file[Symbol.asyncIterator]();
+  const parts: Buffer[] = [];
+  for (let size = 0; size < HEAD_BYTES; ) {
+    const { done, value } = await iterator.next();
+    if (done === true) break;
+    parts.push(value);
+    size += value.length;
+  }
+  const head = Buffer.concat(parts);
+  async function* chunks(): AsyncGenerator<Buffer> {
+    if (head.length > 0) yield head;
+    yield* { [Symbol.asyncIterator]: () => iterator };
+  }
+  return { head, chunks: chunks() };
+}

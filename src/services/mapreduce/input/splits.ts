@@ -1,0 +1,128 @@
+/**
+ * Divides the input into map tasks (MapReduce §3.1: 16 to 64 MB per task). By default each file is
+ * one task. For a splittable app, large files are split, and smaller files share a task as long as
+ * all workers have enough tasks. A larger task lets the combiner merge more pairs, which leaves
+ * less work for the reduces. If there are very many small files, they share tasks even if the app
+ * is not splittable.
+ */
+import type { MapTask, Split } from '../../../../machines/mapreduce/job-spec.js';
+import { usage } from '../../../runtime/support/errors.js';
+import type { InputFile } from './inputs.js';
+
+const MEBIBYTE = 1 << 20;
+const SPLIT_BYTES_MIN = 4 * MEBIBYTE;
+const SPLIT_BYTES_MAX = 64 * MEBIBYTE;
+/** Enough tasks per worker to balance the load, but few enough to keep the overhead low. */
+const TASKS_PER_WORKER = 2;
+/** With more files than this, small files share tasks. */
+const FILES_UNGROUPED_MAX = 256;
+const GROUP_BYTES_MAX = 4 * MEBIBYTE;
+/** The approximate number of tasks that many small files are grouped into. */
+const GROUPED_TASKS = 128;
+/** The most tasks that `--split-size` may produce. Each costs memory and a few milliseconds. */
+const TASKS_MAX = 100_000;
+
+export interface SplitOptions {
+  /** The app accepts parts of files. */
+  readonly splittable: boolean;
+  readonly workers: number;
+  /** Default: 4 to 64 MiB, depending on the input size and the number of workers. */
+  readonly splitSizeBytes?: number | undefined;
+}
+
+/**
+ * Returns the map tasks, ordered by input and position. Throws `USAGE` if the requested split size
+ * would produce too many tasks.
+ */
+export function planMapTasks(inputs: readonly InputFile[], options: SplitOptions): MapTask[] {
+  const totalBytes = inputs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const splitBytes = options.splittable
+    ? (options.splitSizeBytes ?? defaultSplitBytes(totalBytes, options.workers))
+    : Number.POSITIVE_INFINITY;
+  if (options.splitSizeBytes !== undefined) requireFewTasks(totalBytes, splitBytes);
+  const even = totalBytes / (Math.max(1, options.workers) * TASKS_PER_WORKER);
+  // For a small input, keep one task per file as in the labs. Grouping files would only spread the
+  // work less evenly among the workers.
+  const isShared = options.splittable && options.splitSizeBytes === undefined;
+  const shareBytes = isShared && even >= SPLIT_BYTES_MIN ? Math.min(splitBytes, even) : 0;
+  const groups = new Grouping(inputs.length, shareBytes);
+  for (const [input, file] of inputs.entries()) {
+    for (const split of cut(input, file, splitBytes)) groups.add(split);
+  }
+  return groups.tasks();
+}
+
+function requireFewTasks(totalBytes: number, splitBytes: number): void {
+  const tasks = Math.ceil(totalBytes / splitBytes);
+  if (tasks <= TASKS_MAX) return;
+  throw usage(
+    `--split-size ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, but ` +
+      `the limit is ${TASKS_MAX}; use at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
+  );
+}
+
+function defaultSplitBytes(totalBytes: number, workers: number): number {
+  const even = Math.ceil(totalBytes / (Math.max(1, workers) * TASKS_PER_WORKER));
+  return Math.max(SPLIT_BYTES_MIN, Math.min(SPLIT_BYTES_MAX, even));
+}
+
+/** Splits a file into nearly equal parts of at most `splitBytes`. An empty file is one part. */
+function cut(input: number, inputFile: InputFile, splitBytes: number): Split[] {
+  const { file, path, sizeBytes, fingerprint } = inputFile;
+  const parts = Math.max(1, Math.ceil(sizeBytes / splitBytes));
+  const partBytes = Math.ceil(sizeBytes / parts);
+  return Array.from({ length: parts }, (_, i) => ({
+    input,
+    file,
+    path,
+    start: Math.min(sizeBytes, i * partBytes),
+    end: Math.min(sizeBytes, (i + 1) * partBytes),
+    ...(fingerprint !== undefined && { fingerprint }),
+  }));
+}
+
+class Grouping {
+  readonly #filesPerTask: number;
+  readonly #shareBytes: number;
+  readonly #groups: Split[][] = [];
+  #groupBytes = 0;
+  #totalBytes = 0;
+  #share = 0;
+
+  /** If `shareBytes` is positive, adjacent splits are grouped into tasks of about that size. */
+  constructor(files: number, shareBytes: number) {
+    this.#shareBytes = shareBytes;
+    this.#filesPerTask = files > FILES_UNGROUPED_MAX ? Math.ceil(files / GROUPED_TASKS) : 1;
+  }
+
+  add(split: Split): void {
+    const bytes = split.end - split.start;
+    const last = this.#groups.at(-1);
+    // Assign a split by the position of its midpoint in the whole input. Rounding errors then do
+    // not accumulate, and there are never more tasks than shares.
+    const share = Math.floor((this.#totalBytes + bytes / 2) / this.#shareBytes);
+    const isSameShare = this.#shareBytes > 0 && share === this.#share;
+    const together = this.#groupBytes + bytes;
+    const fits =
+      isSameShare ||
+      (last !== undefined && last.length < this.#filesPerTask && together <= GROUP_BYTES_MAX);
+    this.#totalBytes += bytes;
+    this.#share = share;
+    if (last !== undefined && fits) {
+      last.push(split);
+      this.#groupBytes = together;
+    } else {
+      this.#groups.push([split]);
+      this.#groupBytes = bytes;
+    }
+  }
+
+  tasks(): MapTask[] {
+    return this.#groups.map((splits, index) => ({
+      kind: 'map',
+      index,
+      splits,
+      bytes: splits.reduce((sum, { start, end }) => sum + end - start, 0),
+    }));
+  }
+}

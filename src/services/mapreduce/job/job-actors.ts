@@ -1,0 +1,172 @@
+/**
+ * Manages the actors of one job. It starts the coordinator (or its replicas) and the workers, keeps
+ * at least one worker alive, and stops them all at the end.
+ */
+
+import type { CoordinatorInput } from '../../../../actors/mapreduce/coordinator-actor.js';
+import type { MrWorkerSpawn } from '../../../../actors/mapreduce/mr-worker-actor.js';
+import { encodeWorkerLost } from '../../../../actors/mapreduce/wire.js';
+import type { Address } from '../../../../actors/ports.js';
+import type { Endpoint } from '../../../runtime/host/endpoint.js';
+import type { SystemEvent } from '../../../runtime/host/system-options.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { ActorSystem } from '../../../runtime/system/actor-system.js';
+import type { JobControl, MapReduceOptions } from '../options.js';
+import { ReplicatedCoordinator } from './replicated-coordinator.js';
+
+const COORDINATOR = 'mr-coordinator';
+const CLIENT = 'mr-client';
+
+type Exit = Extract<SystemEvent, { type: 'exited' }>;
+type OnEvent = NonNullable<MapReduceOptions['onEvent']>;
+
+export class JobActors implements JobControl {
+  readonly system: ActorSystem;
+  readonly client: Endpoint;
+  readonly coordinator: Address = COORDINATOR;
+  /** Rejects if the job cannot continue because the coordinator or all workers have died. */
+  readonly lost: Promise<never>;
+  readonly #alive = new Set<Address>();
+  readonly #onEvent: OnEvent;
+  #fail: (error: Error) => void = () => {};
+  #workersCount = 0;
+  #isClosing = false;
+  #replicated: ReplicatedCoordinator | undefined;
+
+  static async start(
+    input: CoordinatorInput,
+    workersCount: number,
+    options: Pick<
+      MapReduceOptions,
+      'network' | 'epochMicros' | 'onEvent' | 'replicatedCoordinator'
+    >,
+  ): Promise<JobActors> {
+    let actors: JobActors | undefined;
+    const { network, epochMicros } = options;
+    const system = await ActorSystem.start({
+      ...(network !== undefined && { network }),
+      ...(epochMicros !== undefined && { epochMicros }),
+      onEvent: (event) => actors?.handleSystemEvent(event),
+    });
+    actors = new JobActors(system, options.onEvent ?? (() => {}));
+    try {
+      await actors.#begin(input, workersCount, options.replicatedCoordinator === true);
+      return actors;
+    } catch (error) {
+      await actors.close();
+      throw error;
+    }
+  }
+
+  private constructor(system: ActorSystem, onEvent: OnEvent) {
+    this.system = system;
+    this.client = system.endpoint(CLIENT);
+    this.#onEvent = onEvent;
+    this.lost = new Promise<never>((_, reject) => {
+      this.#fail = reject;
+    });
+    // Prevent an unhandled rejection before the caller awaits the promise.
+    this.lost.catch(() => {});
+  }
+
+  // These are arrow functions so that a caller can destructure the control object.
+  readonly workers = (): readonly string[] => [...this.#alive].sort();
+
+  readonly killWorker = (name: string): Promise<void> => this.system.kill(name);
+
+  readonly addWorker = async (): Promise<string> => {
+    this.#workersCount += 1;
+    const name = `mr-worker-${this.#workersCount}`;
+    const input: MrWorkerSpawn = { coordinator: COORDINATOR };
+    await this.system.spawn({ name, module: new URL('./mr-worker.js', import.meta.url), input });
+    return name;
+  };
+
+  readonly killCoordinator = (): Promise<string> => {
+    if (this.#replicated !== undefined) return this.#replicated.killLeader();
+    const message = 'killCoordinator requires the option replicatedCoordinator';
+    return Promise.reject(new ConclaveError('USAGE', message));
+  };
+
+  /** Stops all actors and their running attempts. */
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    await Promise.all([this.system.close(), this.#replicated?.close()]);
+  }
+
+  async #begin(
+    input: CoordinatorInput,
+    workersCount: number,
+    isReplicated: boolean,
+  ): Promise<void> {
+    // Start the coordinator first, so that its mailbox can queue the workers' first requests.
+    const coordinator = isReplicated ? this.#replicate(input) : this.#spawnCoordinator(input);
+    const workers = Array.from({ length: workersCount }, () => this.addWorker());
+    await Promise.all([coordinator, ...workers]);
+  }
+
+  async #spawnCoordinator(input: CoordinatorInput): Promise<void> {
+    const module = new URL('./coordinator.js', import.meta.url);
+    const supervision = { restart: 'never' } as const;
+    await this.system.spawn({ name: COORDINATOR, module, input, supervision });
+  }
+
+  async #replicate(input: CoordinatorInput): Promise<void> {
+    const proxy = this.system.endpoint(COORDINATOR);
+    this.#replicated = await ReplicatedCoordinator.start(proxy, input, (event) => {
+      if (event.type === 'exited' && !this.#isClosing) this.#replicaExited(event);
+    });
+  }
+
+  /** A killed replica is restarted. A replica that crashes and is not restarted fails the job. */
+  #replicaExited({ actor, death, restartInMs }: Exit): void {
+    const why = death.error === undefined ? death.cause : messageOf(death.error);
+    this.#onEvent({
+      level: 'warn',
+      message: `replica ${actor} of the coordinator has died: ${why}`,
+    });
+    if (death.cause === 'killed' || restartInMs !== undefined) return;
+    const message = `replica ${actor} of the job's coordinator has failed permanently: ${why}`;
+    this.#fail(new ConclaveError('ACTOR_FAILED', message, { cause: death.error }));
+  }
+
+  /** Tracks the actors as they start and exit. */
+  handleSystemEvent(event: SystemEvent): void {
+    switch (event.type) {
+      case 'spawned':
+        if (event.actor !== COORDINATOR) this.#alive.add(event.actor);
+        break;
+      case 'exited':
+        if (!this.#isClosing) this.#exited(event);
+        break;
+      case 'log':
+        this.#onEvent({ level: 'info', message: `${event.actor}: ${event.message}` });
+        break;
+    }
+  }
+
+  #exited({ actor, incarnation, death, restartInMs }: Exit): void {
+    const why = death.error === undefined ? death.cause : messageOf(death.error);
+    this.#alive.delete(actor);
+    // A worker exits normally when the job has ended or the coordinator stops replying.
+    if (death.cause === 'finished') return;
+    if (actor === COORDINATOR) {
+      const message = `the job's coordinator has died: ${why}`;
+      this.#fail(new ConclaveError('ACTOR_FAILED', message, { cause: death.error }));
+      return;
+    }
+    // Notify the coordinator, so that it does not have to wait for the timeout.
+    this.client.send({
+      to: COORDINATOR,
+      kind: 'workerLost',
+      payload: encodeWorkerLost({ worker: actor, incarnation }),
+    });
+    this.#onEvent({ level: 'warn', message: `worker ${actor} has died: ${why}` });
+    if (restartInMs !== undefined || this.#alive.size > 0) return;
+    if (death.cause === 'killed') this.addWorker().catch(this.#fail);
+    else {
+      const message = `all workers have died; the last, ${actor}: ${why}`;
+      this.#fail(new ConclaveError('ACTOR_FAILED', message, { cause: death.error }));
+    }
+  }
+}

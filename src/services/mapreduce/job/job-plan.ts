@@ -1,0 +1,214 @@
+/**
+ * Turns the options of `mapReduce()` into a runnable job: finds the app, lists and splits the
+ * input, and locks the output directory. Invalid options are reported here, before any worker
+ * starts.
+ */
+import { availableParallelism } from 'node:os';
+import { fileURLToPath } from 'node:url';
+import type {
+  AppOptions,
+  AppReference,
+  JobSpec,
+  MapTask,
+  Partitioning,
+} from '../../../../machines/mapreduce/job-spec.js';
+import { ConclaveError, usage } from '../../../runtime/support/errors.js';
+import { requireEncoding } from '../../../runtime/text/text-encoding.js';
+import { type AppTraits, traitsOf } from '../app.js';
+import { findApp, loadApp } from '../app-loader.js';
+import { ProcessPool } from '../attempt/process-pool.js';
+import { textsOf } from '../input/input-texts.js';
+import { findInputs, type InputFile } from '../input/inputs.js';
+import { sampleBounds } from '../input/sample.js';
+import { planMapTasks } from '../input/splits.js';
+import { requireWholeTexts } from '../input/text-limit.js';
+import type { MapReduceOptions } from '../options.js';
+import { newJobId, OutputDirectory } from '../output-directory.js';
+
+const DEFAULT_OUT = './mr-out';
+const DEFAULT_REDUCES = 10;
+const DEFAULT_TASK_TIMEOUT_MS = 10_000;
+const DEFAULT_MAX_ATTEMPTS = 10;
+/** The buffer memory of one attempt. The job's total is this value times the number of workers. */
+const DEFAULT_MEMORY_BYTES_PER_WORKER = 64 << 20;
+const MEMORY_BYTES_MIN = 1 << 20;
+const WORKERS_MAX = 64;
+const REDUCES_MAX = 10_000;
+
+export interface JobPlan {
+  readonly spec: JobSpec;
+  readonly tasks: readonly MapTask[];
+  readonly output: OutputDirectory;
+  readonly appName: string;
+  readonly inputsCount: number;
+  readonly workersCount: number;
+}
+
+/**
+ * Prepares a job. The caller must `close()` the plan's output directory. Throws `USAGE`, `APP`,
+ * `INPUT` and `OUTPUT`.
+ */
+export async function planJob(options: MapReduceOptions): Promise<JobPlan> {
+  requireTypes(options);
+  const numbers = readNumbers(options);
+  const { pattern, signal } = options;
+  const encoding = options.encoding === undefined ? undefined : requireEncoding(options.encoding);
+  const appOptions = {
+    ...(pattern !== undefined && { pattern }),
+    ...(encoding !== undefined && { encoding }),
+  };
+  const { reference, traits } = await prepareApp(options.app, appOptions);
+  const appName = reference.type === 'builtin' ? reference.name : fileURLToPath(reference.url);
+  requireTraits({ name: appName, isModule: reference.type === 'module' }, options, traits);
+  const out = options.out ?? DEFAULT_OUT;
+  const files = findInputs(options.inputs, { out });
+  if (traits.takesWholeTexts) requireWholeTexts(files);
+  const jobId = newJobId();
+  const output = await OutputDirectory.open({ out, jobId, force: options.force ?? false });
+  try {
+    const inputs = await textsOf(files, { directory: output.directory, encoding, signal });
+    const spec: JobSpec = {
+      jobId,
+      app: reference,
+      options: appName === 'indexer' ? { ...appOptions, ...sharedNames(inputs) } : appOptions,
+      reduces: numbers.reduces,
+      partitioning: partitioningOf(traits, inputs, numbers.reduces),
+      format: options.format ?? 'text',
+      combine: options.combine ?? traits.combines,
+      splittable: traits.splittable,
+      skipBadRecords: options.skipBadRecords ?? false,
+      maxAttempts: numbers.maxAttempts,
+      taskTimeoutMicros: numbers.taskTimeoutMs * 1000,
+      memoryBytes: numbers.memoryBytes,
+      directory: output.directory,
+    };
+    const { workers: workersCount } = numbers;
+    const { splittable } = traits;
+    const splitSizeBytes = options.splitSizeBytes;
+    const tasks = planMapTasks(inputs, { splittable, workers: workersCount, splitSizeBytes });
+    return { spec, tasks, output, appName, inputsCount: inputs.length, workersCount };
+  } catch (error) {
+    output.close();
+    throw error;
+  }
+}
+
+/** Lists the base names that several inputs share. `indexer` uses full paths for those files. */
+function sharedNames(inputs: readonly InputFile[]): AppOptions {
+  const names = new Set<string>();
+  const shared = new Set<string>();
+  for (const { file } of inputs) {
+    const name = file.slice(file.lastIndexOf('/') + 1);
+    if (names.has(name)) shared.add(name);
+    names.add(name);
+  }
+  return shared.size === 0 ? {} : { sharedNames: [...shared].join('/') };
+}
+
+function partitioningOf(
+  traits: AppTraits,
+  inputs: readonly InputFile[],
+  reduces: number,
+): Partitioning {
+  if (!traits.sorts) return { type: 'hash' };
+  return { type: 'ranges', bounds: sampleBounds(inputs, reduces) };
+}
+
+/** Checks the option types for callers in plain JavaScript. */
+function requireTypes({ inputs, out, format }: MapReduceOptions): void {
+  if (!Array.isArray(inputs) || inputs.some((input) => typeof input !== 'string')) {
+    throw usage('inputs must be an array of paths or globs, all strings');
+  }
+  if (out !== undefined && (typeof out !== 'string' || out === '')) {
+    throw usage(`out must be the path of a directory, not '${String(out)}'`);
+  }
+  if (format !== undefined && format !== 'text' && format !== 'jsonl') {
+    throw usage(`format must be 'text' or 'jsonl', not '${String(format)}'`);
+  }
+}
+
+function readNumbers(options: MapReduceOptions) {
+  const cores = Math.min(availableParallelism(), WORKERS_MAX);
+  const workers = requireInteger('workers', options.workers ?? cores, 1, WORKERS_MAX);
+  const memory = options.memoryBytes ?? workers * DEFAULT_MEMORY_BYTES_PER_WORKER;
+  requireInteger('memoryBytes', memory, MEMORY_BYTES_MIN, Number.MAX_SAFE_INTEGER);
+  if (options.splitSizeBytes !== undefined) {
+    requireInteger('splitSizeBytes', options.splitSizeBytes, 1, Number.MAX_SAFE_INTEGER);
+  }
+  const timeout = options.taskTimeoutMs ?? DEFAULT_TASK_TIMEOUT_MS;
+  return {
+    workers,
+    memoryBytes: Math.max(MEMORY_BYTES_MIN, Math.trunc(memory / workers)),
+    reduces: requireInteger('reduces', options.reduces ?? DEFAULT_REDUCES, 1, REDUCES_MAX),
+    taskTimeoutMs: requireInteger('taskTimeoutMs', timeout, 10, 86_400_000),
+    maxAttempts: requireInteger(
+      'maxAttempts',
+      options.maxAttempts ?? DEFAULT_MAX_ATTEMPTS,
+      1,
+      1000,
+    ),
+  };
+}
+
+function requireInteger(name: string, value: number, min: number, max: number): number {
+  if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
+  const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
+  throw usage(`${name} must be a whole number ${range}, not ${value}`);
+}
+
+function requireTraits(
+  { name, isModule }: { name: string; isModule: boolean },
+  options: MapReduceOptions,
+  traits: AppTraits,
+): void {
+  if (options.combine === true && !traits.combines) {
+    throw usage(`${name} has no combiner: remove --combine`);
+  }
+  if (options.skipBadRecords === true && !traits.splittable) {
+    const remedy = isModule ? ', or export splittable from the module' : '';
+    throw usage(
+      `${name} takes whole files, so it cannot skip records: remove --skip-bad-records${remedy}`,
+    );
+  }
+}
+
+// Finds an app and determines its traits before a job starts. A user module is loaded in a child
+// process, so it cannot exit, block or modify the calling process.
+
+/** The timeout for loading a module. */
+const LOAD_MILLIS_MAX = 30_000;
+
+/**
+ * Throws `USAGE` for an unknown app, a module with missing or invalid exports, or `grep` without a
+ * pattern. Throws `APP` if the module throws while it loads.
+ */
+export async function prepareApp(
+  app: string | URL,
+  options: AppOptions,
+): Promise<{ reference: AppReference; traits: AppTraits }> {
+  const reference = findApp(app, options);
+  if (reference.type === 'builtin') {
+    return { reference, traits: traitsOf(await loadApp(reference, options)) };
+  }
+  return { reference, traits: await inspectModule(reference, options) };
+}
+
+async function inspectModule(reference: AppReference, options: AppOptions): Promise<AppTraits> {
+  const pool = new ProcessPool();
+  const timeout = AbortSignal.timeout(LOAD_MILLIS_MAX);
+  try {
+    const reply = await pool.inspect({ type: 'inspect', app: reference, options }, timeout);
+    if (reply.type === 'traits') return reply.traits;
+    if (reply.type === 'wrongExports') throw usage(reply.message);
+    const reason = timeout.aborted
+      ? `did not finish loading within ${LOAD_MILLIS_MAX / 1000} s`
+      : reply.type === 'failed'
+        ? reply.failure.message
+        : reply.type === 'notStarted'
+          ? reply.message
+          : 'could not be inspected';
+    throw new ConclaveError('APP', `the app cannot be loaded: ${reason}`);
+  } finally {
+    await pool.close();
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * The reference implementation, which runs an app over the files in one thread, with a Map. It
+ * shares only the app loader with the engine, so tests can use it to check the engine's results.
+ */
+import { readFileSync } from 'node:fs';
+import { basename } from 'node:path';
+import type { AppOptions, AppReference } from '../../../machines/mapreduce/job-spec.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import { loadApp } from './app-loader.js';
+
+/** An app in its simplest form. `map` can emit or return its pairs, and may be asynchronous. */
+export interface SequentialApp {
+  map?(file: string, contents: string, emit: (key: string, value: string) => void): unknown;
+  mapBytes?(
+    file: string,
+    bytes: Uint8Array,
+    emit: (start: number, end: number, count?: number) => void,
+  ): unknown;
+  reduce(key: string, values: string[]): unknown;
+  /** The output has only the key, once per value (`sort`). */
+  readonly keysOnly?: boolean;
+}
+
+export interface SequentialFile {
+  /** The file name that the app sees. */
+  readonly file: string;
+  readonly path: string;
+}
+
+/** Returns the job's `key value` lines, sorted by the bytes of their keys. */
+export async function runSequentially(
+  app: SequentialApp,
+  files: readonly SequentialFile[],
+): Promise<string[]> {
+  const groups = new Map<string, string[]>();
+  const emit = (key: string, value: string): void => {
+    const values = groups.get(String(key));
+    if (values === undefined) groups.set(String(key), [String(value)]);
+    else values.push(String(value));
+  };
+  for (const { file, path } of files) await mapOne(app, file, readFileSync(path), emit);
+  const keys = [...groups.keys()].map((key) => ({ key, bytes: Buffer.from(key) }));
+  keys.sort((a, b) => Buffer.compare(a.bytes, b.bytes));
+  const lines: string[] = [];
+  for (const { key } of keys) {
+    const values = groups.get(key) as string[];
+    if (app.keysOnly === true) for (const _ of values) lines.push(key);
+    else lines.push(`${key} ${String(await app.reduce(key, values))}`);
+  }
+  return lines;
+}
+
+async function mapOne(
+  app: SequentialApp,
+  file: string,
+  bytes: Buffer,
+  emit: (key: string, value: string) => void,
+): Promise<void> {
+  const contents = bytes.toString('utf8');
+  if (app.map !== undefined) {
+    const pairs = (await app.map(file, contents, emit)) as Iterable<[string, string]> | undefined;
+    for (const [key, value] of pairs ?? []) emit(key, value);
+    return;
+  }
+  const utf8 = Buffer.from(contents);
+  await app.mapBytes?.(file, utf8, (start, end, count = 1) =>
+    emit(utf8.toString('utf8', start, end), String(count)),
+  );
+}
+
+/** Returns a simple, independent version of a built-in app, or loads a user module. */
+export async function sequentialApp(
+  reference: AppReference,
+  { pattern }: AppOptions,
+): Promise<SequentialApp> {
+  if (reference.type === 'module') {
+    return (await loadApp(reference, {})) as unknown as SequentialApp;
+  }
+  switch (reference.name) {
+    case 'wc':
+      return wc;
+    case 'indexer':
+      return indexer;
+    case 'grep':
+      return grep(String(pattern));
+    case 'sort':
+      return sort;
+    default:
+      throw new ConclaveError('USAGE', `there is no built-in app '${reference.name}'`);
+  }
+}
+
+/** A word is a run of letters with their combining marks. */
+const WORD = /\p{L}[\p{L}\p{M}\u200c\u200d]*/gu;
+
+const wc: SequentialApp = {
+  map: (_file, contents) => (contents.match(WORD) ?? []).map((word) => [word, '1']),
+  reduce: (_word, counts) => counts.length,
+};
+
+const indexer: SequentialApp = {
+  map: (file, contents) => (contents.match(WORD) ?? []).map((word) => [word, basename(file)]),
+  reduce: (_word, names) => {
+    const files = [...new Set(names)].map((name) => Buffer.from(name)).sort(Buffer.compare);
+    return `${files.length} ${files.join(',')}`;
+  },
+};
+
+function linesOf(contents: string): string[] {
+  const lines = contents.split(/\r?\n/);
+  if (lines.at(-1) === '') lines.pop();
+  return lines;
+}
+
+function grep(pattern: string): SequentialApp {
+  const expression = new RegExp(pattern, 'u');
+  return {
+    map: (file, contents) =>
+      linesOf(contents)
+        .map((line, i) => [`${file}:${i + 1}`, line] as const)
+        .filter(([, line]) => expression.test(line)),
+    reduce: (_place, lines) => lines[0],
+  };
+}
+
+const sort: SequentialApp = {
+  map: (_file, contents) => linesOf(contents).map((line) => [line, '']),
+  reduce: () => '',
+  keysOnly: true,
+};

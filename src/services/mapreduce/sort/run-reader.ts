@@ -1,0 +1,142 @@
+/** Reads one section of a sorted run as a stream of pairs, checking its length and checksum. */
+import { closeSync, openSync, readSync } from 'node:fs';
+import { crc32 } from 'node:zlib';
+import type { AttemptId, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
+import { InputLostError } from '../attempt-errors.js';
+import { type RecordStream, VARINT_BYTES_MAX } from './record-stream.js';
+
+export interface SectionOptions {
+  readonly file: ResultFile;
+  /** The attempt that wrote the section. The error names it if the section is corrupt. */
+  readonly writer: AttemptId;
+  /** The size of the read buffer, which grows if a pair is larger. */
+  readonly bufferBytes: number;
+  /** Called with the number of bytes after each read. */
+  readonly onBytes?: ((bytes: number) => void) | undefined;
+}
+
+/** Opens the file on the first read, and closes it at the end of the section or on `close`. */
+export class SectionReader implements RecordStream {
+  readonly #options: SectionOptions;
+  #buffer: Buffer;
+  #fd: number | undefined;
+  /** Buffer offsets: the end of the data, the start of the current pair, and the read position. */
+  #filled = 0;
+  #start = 0;
+  #at = 0;
+  #unread: number;
+  #checksum = 0;
+  keyStart = 0;
+  keyEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+
+  constructor(options: SectionOptions) {
+    this.#options = options;
+    this.#unread = options.file.bytes;
+    this.#buffer = Buffer.allocUnsafeSlow(Math.min(options.bufferBytes, options.file.bytes));
+  }
+
+  get bytes(): Uint8Array {
+    return this.#buffer;
+  }
+
+  next(): boolean {
+    if (this.#at === this.#filled && this.#unread === 0) {
+      this.#end();
+      return false;
+    }
+    this.#start = this.#at;
+    const keyLength = this.#length();
+    this.#need(keyLength);
+    const keyOffset = this.#at - this.#start;
+    this.#at += keyLength;
+    const valueLength = this.#length();
+    this.#need(valueLength);
+    this.keyStart = this.#start + keyOffset;
+    this.keyEnd = this.keyStart + keyLength;
+    this.valueStart = this.#at;
+    this.#at += valueLength;
+    this.valueEnd = this.#at;
+    return true;
+  }
+
+  close(): void {
+    if (this.#fd !== undefined) closeSync(this.#fd);
+    this.#fd = undefined;
+  }
+
+  #length(): number {
+    let value = 0;
+    let scale = 1;
+    for (let size = 0; size < VARINT_BYTES_MAX; size++) {
+      this.#need(1);
+      const byte = this.#buffer[this.#at++] as number;
+      value += (byte & 0x7f) * scale;
+      if (byte < 0x80) return value;
+      scale *= 128;
+    }
+    throw this.#corrupt('has an impossible length');
+  }
+
+  #need(bytes: number): void {
+    if (this.#at + bytes > this.#filled) this.#refill(bytes);
+  }
+
+  /**
+   * Moves the current pair to the front of the buffer, and reads until `bytes` more are available.
+   */
+  #refill(bytes: number): void {
+    const total = this.#at - this.#start + bytes;
+    if (total - (this.#filled - this.#start) > this.#unread) {
+      throw this.#corrupt('ends within a pair');
+    }
+    if (total > this.#buffer.length) {
+      const larger = Buffer.allocUnsafeSlow(Math.max(total, this.#buffer.length * 2));
+      this.#buffer.copy(larger, 0, this.#start, this.#filled);
+      this.#buffer = larger;
+    } else {
+      this.#buffer.copyWithin(0, this.#start, this.#filled);
+    }
+    this.#at -= this.#start;
+    this.#filled -= this.#start;
+    this.#start = 0;
+    while (this.#filled - this.#at < bytes) this.#read();
+  }
+
+  #read(): void {
+    const { file } = this.#options;
+    const wanted = Math.min(this.#buffer.length - this.#filled, this.#unread);
+    let count: number;
+    try {
+      this.#fd ??= openSync(file.path, 'r');
+      const position = file.offset + file.bytes - this.#unread;
+      count = readSync(this.#fd, this.#buffer, this.#filled, wanted, position);
+    } catch (error) {
+      throw this.#corrupt(`cannot be read: ${(error as Error).message}`);
+    }
+    if (count === 0) throw this.#corrupt('is truncated');
+    const fresh = this.#buffer.subarray(this.#filled, this.#filled + count);
+    this.#checksum = crc32(fresh, this.#checksum);
+    this.#filled += count;
+    this.#unread -= count;
+    this.#options.onBytes?.(count);
+    // The checksum is verified only at the end, when earlier pairs have already been used. That is
+    // safe, because the output of a failed attempt is discarded.
+    if (this.#unread === 0 && this.#checksum !== file.checksum) {
+      throw this.#corrupt('does not match its checksum');
+    }
+  }
+
+  #end(): void {
+    this.close();
+    this.#buffer = Buffer.alloc(0);
+    this.#at = 0;
+    this.#filled = 0;
+  }
+
+  #corrupt(what: string): InputLostError {
+    const { file, writer } = this.#options;
+    return new InputLostError(writer, `map output ${file.path} (attempt ${writer}) ${what}`);
+  }
+}

@@ -1,0 +1,94 @@
+/** Tracks the leader from the state that the nodes report, and lets callers wait for changes. */
+
+import { ConclaveError } from '../../runtime/support/errors.js';
+import { clearTimeout, performance, setTimeout } from '../../runtime/support/timers.js';
+import type { NodeLink } from './node-link.js';
+
+/** How long a call may still wait. No time remains once its signal is aborted. */
+export class Deadline {
+  readonly #atMs: number;
+  readonly totalMs: number;
+  readonly signal: AbortSignal | undefined;
+
+  constructor(timeoutMs: number, signal?: AbortSignal) {
+    this.signal = signal;
+    this.totalMs = timeoutMs;
+    this.#atMs = performance.now() + timeoutMs;
+  }
+
+  get remainingMs(): number {
+    return this.signal?.aborted ? 0 : Math.max(0, this.#atMs - performance.now());
+  }
+}
+
+export class LeaderWatch {
+  readonly #links: () => Iterable<NodeLink>;
+  #waiting: (() => void)[] = [];
+  #isClosed = false;
+
+  constructor(links: () => Iterable<NodeLink>) {
+    this.#links = links;
+  }
+
+  /**
+   * The live leader with the highest term above `newerThan`, if any. A partitioned leader may not
+   * know yet that it was replaced, so two nodes can claim to be the leader.
+   */
+  current(newerThan = 0): NodeLink | undefined {
+    let best: NodeLink | undefined;
+    for (const link of this.#links()) {
+      const { state } = link;
+      if (state?.isLeader !== true || state.term <= newerThan) continue;
+      if (best?.state === undefined || state.term > best.state.term) best = link;
+    }
+    return best;
+  }
+
+  /** Resolves with the leader as soon as there is one. Rejects with `TIMEOUT` or `CLOSED`. */
+  async leader(deadline: Deadline, newerThan = 0): Promise<NodeLink> {
+    for (;;) {
+      // The caller's promise has already been rejected, so no request may be sent on its behalf.
+      deadline.signal?.throwIfAborted();
+      const leader = this.current(newerThan);
+      if (leader !== undefined) return leader;
+      if (this.#isClosed) throw new ConclaveError('CLOSED', 'the system is closed');
+      if (deadline.remainingMs === 0) {
+        const states = [...this.#links()].map(describe).join(', ');
+        const which = newerThan > 0 ? `leader of a term after ${newerThan}` : 'leader';
+        throw new ConclaveError('TIMEOUT', `no ${which} within ${deadline.totalMs} ms: ${states}`);
+      }
+      await this.changed(deadline.remainingMs);
+    }
+  }
+
+  /** Resolves when any node's state changes, or after `timeoutMs`. */
+  changed(timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, timeoutMs);
+      this.#waiting.push(() => {
+        clearTimeout(timer);
+        resolve();
+      });
+    });
+  }
+
+  /** Wakes all waiters. Called when a node's state changes or the node dies. */
+  tell(): void {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const wake of waiting) wake();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.tell();
+  }
+}
+
+function describe({ name, state, isAlive }: NodeLink): string {
+  if (!isAlive) return `${name} is dead`;
+  if (state === undefined) return `${name} is starting`;
+  const { term, isLeader, leader } = state;
+  if (isLeader) return `${name} leads term ${term}`;
+  return `${name} follows ${leader ?? 'nobody'} in term ${term}`;
+}

@@ -1,0 +1,124 @@
+/** Rebuilds the state of a stopped replica from its snapshot and its log. No file is changed. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { LogCache } from '../../../actors/log-cache.js';
+import { commandOf } from '../../../actors/raft/entries.js';
+import { type Recovered, recover } from '../../../actors/raft/records.js';
+import { SnapshotStore } from '../../../actors/raft/snapshot-store.js';
+import { Replicated } from '../../../actors/rsm/replicated.js';
+import { Sessions } from '../../../actors/rsm/sessions.js';
+import type { StateMachine } from '../../../actors/rsm/state-machine.js';
+import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
+import type { SegmentFile } from '../../runtime/storage/log-files.js';
+import {
+  CorruptLogError,
+  openSegments,
+  recoverRecords,
+} from '../../runtime/storage/log-recovery.js';
+import { NodeFiles, SEGMENT_NAME } from '../../runtime/storage/node-files.js';
+import { SNAPSHOT_NAME, StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
+
+const PIECE_BYTES = 1024 * 1024;
+
+/**
+ * The session timeout of the old store is not on its disk. With a shorter timeout, a replay would
+ * skip acknowledged commands, so no session expires during a replay.
+ */
+export class LastingSessions extends Sessions {
+  constructor() {
+    super(0);
+  }
+
+  override expire(): void {}
+}
+
+/** Ignores the repairs and deletions that reading a log normally makes. */
+class ReadOnlyFiles extends NodeFiles {
+  readonly #names: RegExp;
+
+  constructor(path: string, names: RegExp) {
+    super(path, names);
+    this.#names = names;
+  }
+
+  override list(): readonly string[] {
+    const names = readdirSync(this.path).filter((name) => this.#names.test(name));
+    return names.sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
+  }
+
+  override open(name: string): SegmentFile {
+    const file = super.open(name);
+    return {
+      path: file.path,
+      sizeBytes: () => file.sizeBytes(),
+      read: (offset, length) => file.read(offset, length),
+      write: () => {},
+      sync: () => {},
+      close: () => file.close(),
+    };
+  }
+
+  override remove(): void {}
+  override removeSoon(): void {}
+  override syncDirectory(): void {}
+}
+
+export class StoppedReplica {
+  readonly state: Recovered;
+  /** The position of corruption in the log. The entries after it are not read. */
+  corruptAt: string | undefined;
+  readonly #cache = new LogCache();
+  readonly #snapshots: SnapshotStore;
+
+  /** Reads the log. Throws if the log or the snapshot cannot be used. */
+  constructor(directory: string) {
+    const hasFiles = readdirSync(directory).includes('snapshots');
+    const files = new ReadOnlyFiles(
+      hasFiles ? join(directory, 'snapshots') : directory,
+      SNAPSHOT_NAME,
+    );
+    const stored = new StoredSnapshots({ files, crc: crc32, randomId: () => new Uint8Array() });
+    this.#snapshots = new SnapshotStore({ files: stored });
+    this.state = recover(this.#records(directory), NO_MEMBERS, this.#cache, this.#snapshots);
+  }
+
+  /**
+   * Applies the whole log. The commit index is not on disk, and the last entries may have been
+   * acknowledged, so entries that were never committed are applied too.
+   */
+  replay(machine: StateMachine): Replicated {
+    const replicated = new Replicated(machine, new LastingSessions());
+    const { snapshot, lastIndex } = this.state.log;
+    const source = this.#snapshots.latest?.source;
+    if (source !== undefined) {
+      const sink = replicated.beginRestore(snapshot.index);
+      for (let at = 0; at < source.sizeBytes; at += PIECE_BYTES) {
+        sink.take(source.read(at, PIECE_BYTES));
+      }
+      sink.end();
+    }
+    if (lastIndex > snapshot.index) {
+      this.#cache.forEach(snapshot.index + 1, lastIndex, (index, entry) => {
+        replicated.apply(index, commandOf(entry), false);
+      });
+    }
+    return replicated;
+  }
+
+  close(): void {
+    (this.#snapshots.latest?.source as { close?(): void } | undefined)?.close?.();
+  }
+
+  *#records(directory: string): Generator<Uint8Array> {
+    const disk = { files: new ReadOnlyFiles(directory, SEGMENT_NAME), crc: crc32 };
+    const segments = openSegments(disk);
+    if (segments.length === 0) return;
+    try {
+      yield* recoverRecords(disk, segments, { durable: false, isNew: false, clearedBytesMax: 0 });
+    } catch (error) {
+      if (!(error instanceof CorruptLogError)) throw error;
+      this.corruptAt = `byte ${error.offset} of ${error.path}`;
+    }
+  }
+}

@@ -1,0 +1,99 @@
+/** Keeps `LeaderPorts` up to date by polling the local replicas and the other servers. */
+import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
+import type { Address, Envelope } from '../../../../actors/ports.js';
+import type { Status } from '../../../../actors/raft/clients.js';
+import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
+import type { Endpoint } from '../../../runtime/host/endpoint.js';
+import { splitAddress } from '../../../runtime/router/server-address.js';
+import type { PortAddress } from './announced.js';
+import type { Claim, LeaderPorts, LeaderReport } from './leader-ports.js';
+
+const ANSWER_MS_MAX = 1_000;
+const NOTHING = new Uint8Array();
+
+export interface LeaderPollerOptions {
+  readonly endpoint: Pick<Endpoint, 'name' | 'request' | 'reply'>;
+  /** See `EndpointContext.servers`. */
+  readonly servers: () => readonly Address[];
+  readonly status: (node: string) => Promise<Status | null>;
+  /** This server's advertised address. Undefined while it does not accept clients. */
+  readonly address: () => PortAddress | undefined;
+}
+
+export class LeaderPoller {
+  readonly #ports: LeaderPorts;
+  readonly #options: LeaderPollerOptions;
+  /**
+   * The servers with a poll in flight. Each server has at most one, so that the timeout of an old
+   * poll cannot override the answer to a newer one.
+   */
+  readonly #asked = new Set<Address>();
+
+  constructor(ports: LeaderPorts, options: LeaderPollerOptions) {
+    this.#ports = ports;
+    this.#options = options;
+  }
+
+  /** Polls each local replica and each other server once. Never rejects. */
+  async gather({ groups }: ShardConfiguration): Promise<void> {
+    const { own } = this.#ports;
+    const servers = this.#options.servers();
+    const gids = groups.map(({ gid }) => gid);
+    this.#ports.keep(servers, gids);
+    const looks = groups.flatMap(({ gid, servers: nodes }) => {
+      const here = nodes.filter((node) => (splitAddress(node)?.server ?? own) === own);
+      return here.map(async (node) => {
+        const status = await this.#options.status(node);
+        if (status?.isLeader) this.#ports.claim({ gid, term: status.currentTerm, server: own });
+      });
+    });
+    await Promise.all([...looks, ...servers.map((server) => this.#ask(server, gids))]);
+  }
+
+  /** A remote replica is reported dead only when its whole server is unreachable. */
+  nodeDied(node: Address): void {
+    this.#ports.lose(splitAddress(node)?.server ?? '');
+  }
+
+  /** Answers a poll from another server. Returns false for any other message. */
+  take(envelope: Envelope): boolean {
+    if (envelope.kind !== 'portLeaders') return false;
+    const address = this.#options.address();
+    const { claims } = this.#ports;
+    const payload = address === undefined ? NOTHING : encodeLeaderReport({ address, claims });
+    this.#options.endpoint.reply(envelope, { kind: 'portLeadersResult', payload });
+    return true;
+  }
+
+  async #ask(server: Address, gids: readonly number[]): Promise<void> {
+    if (this.#asked.has(server)) return;
+    this.#asked.add(server);
+    const { endpoint } = this.#options;
+    const request = { to: endpoint.name + server, kind: 'portLeaders', payload: NOTHING } as const;
+    try {
+      const { payload } = await endpoint.request({ ...request, timeoutMs: ANSWER_MS_MAX });
+      const { address, claims } = decodeLeaderReport(payload);
+      this.#ports.hear(server, { address, claims: claims.filter(({ gid }) => gids.includes(gid)) });
+    } catch {
+      // The server timed out, or sent an empty answer because it does not accept clients.
+      this.#ports.lose(server);
+    }
+    this.#asked.delete(server);
+  }
+}
+
+function encodeLeaderReport({ address, claims }: LeaderReport): Uint8Array {
+  const writer = new ByteWriter().text(address.host).u32(address.port);
+  for (const { gid, term, server } of claims) writer.u32(gid).u32(term).text(server);
+  return writer.finish();
+}
+
+function decodeLeaderReport(bytes: Uint8Array): LeaderReport {
+  const reader = new ByteReader(bytes);
+  const address = { host: reader.text(), port: reader.u32() };
+  const claims: Claim[] = [];
+  while (!reader.isAtEnd) {
+    claims.push({ gid: reader.u32(), term: reader.u32(), server: reader.text() });
+  }
+  return { address, claims };
+}

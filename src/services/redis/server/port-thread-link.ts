@@ -1,0 +1,201 @@
+/**
+ * The main thread's handle to the Redis thread. It opens the ports at startup and after each
+ * restart of the thread. It also tells the thread which replicas are alive, and runs admin commands
+ * on the thread's behalf.
+ */
+
+import type { MessagePort } from 'node:worker_threads';
+import type { Micros } from '../../../../actors/ports.js';
+import type { SystemEvent } from '../../../runtime/host/system-options.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { listenError } from '../../../runtime/support/listening.js';
+import { setImmediate, setTimeout } from '../../../runtime/support/timers.js';
+import type { ActorSystem } from '../../../runtime/system/actor-system.js';
+import type { DiskSpace, MemorySpace } from '../../../store/replicas/shortage.js';
+import type { LogEvent } from '../../../store/telemetry/events.js';
+import type {
+  Administered,
+  FromPortThread,
+  PortOfGroup,
+  PortThreadInput,
+  ToPortThread,
+} from '../port/port-thread-protocol.js';
+
+const MODULE = new URL('../port-thread.js', import.meta.url);
+export const PORT_THREAD_NAME = 'redis-port';
+const DRAIN_MS_MAX = 4_000;
+
+export interface PortThreadLinkOptions {
+  readonly system: ActorSystem;
+  readonly input: PortThreadInput;
+  /** The ports to open at startup. */
+  readonly ports: readonly PortOfGroup[];
+  /** Returns the replicas that are currently dead. */
+  readonly dead: () => readonly string[];
+  /** Runs an admin command. Resolves with its output, or rejects with the error. */
+  readonly administer: (words: readonly string[]) => Promise<string>;
+  readonly report: (event: LogEvent) => void;
+  readonly warn: (message: string) => void;
+}
+
+export class PortThreadLink {
+  readonly #options: PortThreadLinkOptions;
+  #channel: MessagePort | undefined;
+  #ports: readonly PortOfGroup[];
+  #listeners: ((message: FromPortThread) => void)[] = [];
+  #controllers: readonly string[];
+  #isOpen = false;
+  #isClosing = false;
+
+  constructor(options: PortThreadLinkOptions) {
+    this.#options = options;
+    this.#ports = options.ports;
+    this.#controllers = options.input.controllers;
+  }
+
+  /** The open ports, with the numbers that were actually bound. */
+  get ports(): readonly PortOfGroup[] {
+    return this.#ports;
+  }
+
+  /** Starts the Redis thread without opening a port. */
+  async begin(): Promise<void> {
+    const { system, input } = this.#options;
+    const supervision = { restart: 'onFailure' } as const;
+    await system.spawn({
+      name: PORT_THREAD_NAME,
+      module: MODULE,
+      exportName: 'portThread',
+      input,
+      supervision,
+    });
+  }
+
+  /** Opens the ports and resolves when every shard is available. Rejects with `LISTEN`. */
+  async open(): Promise<void> {
+    const ready = this.#message('ready');
+    this.#isOpen = true;
+    this.#post({ type: 'open', ports: this.#ports });
+    await ready;
+  }
+
+  /** Opens a port for a group that is about to join. Rejects with `LISTEN`. */
+  async add(port: PortOfGroup): Promise<void> {
+    const opened = this.#message('opened');
+    this.#post({ type: 'open', ports: [port] });
+    await opened;
+  }
+
+  /** Reports the free space in the data directory. */
+  reportSpace(space: DiskSpace): void {
+    this.#post({ type: 'space', space });
+  }
+
+  /** Reports the memory usage of the replicas, and the sync latency of the slowest disk. */
+  reportMemory(memory: MemorySpace, syncMicros: Micros): void {
+    this.#post({ type: 'memory', memory, syncMicros });
+  }
+
+  /** Handles an actor lifecycle event. */
+  hear(event: SystemEvent): void {
+    if (event.type === 'log') return;
+    const { type, actor } = event;
+    if (actor !== PORT_THREAD_NAME) {
+      this.#post({ type: type === 'exited' ? 'died' : 'lives', node: actor });
+    } else if (type === 'spawned') {
+      // Each incarnation of the Redis thread needs a new channel.
+      setImmediate(() => this.#connect());
+    }
+  }
+
+  /** Updates the controller's replicas. The list is sent again if the thread restarts. */
+  readdress(controllers: readonly string[]): void {
+    this.#controllers = controllers;
+    this.#post({ type: 'controllers', nodes: controllers });
+  }
+
+  /** Reports that a replica on another server has become reachable or unreachable. */
+  turned(node: string, isAlive: boolean): void {
+    this.#post({ type: isAlive ? 'lives' : 'died', node });
+  }
+
+  /** Reports why this server cannot serve clients. Undefined means that it has recovered. */
+  cutOff(why: string | undefined): void {
+    this.#post({ type: 'cutOff', why });
+  }
+
+  /** Reports a conflict with another cluster. Undefined means that it is over. */
+  conflict(why: string | undefined): void {
+    this.#post({ type: 'conflict', why });
+    this.cutOff(why);
+  }
+
+  /** Drains the server. Resolves when all accepted requests are answered, or after a timeout. */
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    const drained = this.#message('drained');
+    this.#post({ type: 'drain' });
+    const late = new Promise((resolve) => setTimeout(resolve, DRAIN_MS_MAX).unref());
+    await Promise.race([drained, late]).catch(() => {});
+    this.#channel?.close();
+    this.#channel = undefined;
+  }
+
+  #connect(): void {
+    if (this.#isClosing) return;
+    this.#channel?.close();
+    const channel = this.#options.system.channel(PORT_THREAD_NAME);
+    this.#channel = channel;
+    channel.on('message', (message: FromPortThread) => this.#handleMessage(message));
+    this.#post({ type: 'controllers', nodes: this.#controllers });
+    for (const node of this.#options.dead()) this.#post({ type: 'died', node });
+    if (this.#isOpen) this.#post({ type: 'open', ports: this.#ports });
+  }
+
+  #handleMessage(message: FromPortThread): void {
+    if (message.type === 'opened') {
+      const others = this.#ports.filter(({ gid }) => message.ports.every((it) => it.gid !== gid));
+      this.#ports = [...others, ...message.ports];
+    } else if (message.type === 'administer') void this.#administer(message.id, message.words);
+    else if (message.type === 'tlsRefused') this.#reportRefusal(message.client, message.reason);
+    else if (message.type === 'warning') this.#options.warn(message.message);
+    for (const listen of [...this.#listeners]) listen(message);
+  }
+
+  #reportRefusal(client: string, reason: string): void {
+    const logged = { event: 'tls_refused', level: 'warn', source: 'redis port' } as const;
+    this.#options.report({
+      ...logged,
+      message: `refused ${client}: ${reason}`,
+      fields: { client },
+    });
+  }
+
+  async #administer(id: number, words: readonly string[]): Promise<void> {
+    let outcome: Administered;
+    try {
+      outcome = { text: await this.#options.administer(words) };
+    } catch (error) {
+      const isTyped = error instanceof ConclaveError && error.code !== 'USAGE';
+      outcome = { error: `${isTyped ? error.code : 'ERR'} ${messageOf(error)}` };
+    }
+    this.#post({ type: 'administered', id, outcome });
+  }
+
+  #post(message: ToPortThread): void {
+    this.#channel?.postMessage(message);
+  }
+
+  /** Waits for the next message of this type. Rejects if a port cannot be opened. */
+  #message(type: FromPortThread['type']): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const listen = (message: FromPortThread): void => {
+        if (message.type !== type && message.type !== 'refused') return;
+        this.#listeners = this.#listeners.filter((it) => it !== listen);
+        if (message.type === 'refused') reject(listenError(this.#options.input.host, message));
+        else resolve();
+      };
+      this.#listeners.push(listen);
+    });
+  }
+}

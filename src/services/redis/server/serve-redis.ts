@@ -1,0 +1,519 @@
+/**
+ * `startServer()`: a Redis-compatible server backed by the sharded, replicated store. The replicas
+ * and the Redis front end run on worker threads. Reads and writes bypass the calling thread.
+ */
+
+import { createHash } from 'node:crypto';
+import type { GroupId } from '../../../../machines/shards/configuration.js';
+import type { SystemEvent } from '../../../runtime/host/system-options.js';
+import { packageVersion } from '../../../runtime/platform/package-version.js';
+import type { Network } from '../../../runtime/router/network.js';
+import { type Abortable, abortableCall, aborted } from '../../../runtime/support/aborted.js';
+import { isLoopback, plainHost } from '../../../runtime/support/addresses.js';
+import { messageOf, usage } from '../../../runtime/support/errors.js';
+import { assertFree } from '../../../runtime/support/listening.js';
+import { type NamesOf, refuseMisspelt } from '../../../runtime/support/misspelt.js';
+import {
+  clearInterval,
+  setImmediate,
+  setInterval,
+  unixMs,
+} from '../../../runtime/support/timers.js';
+import type { ActorSystem } from '../../../runtime/system/actor-system.js';
+import {
+  type CertificateExpiry,
+  expiryWarning,
+  type TlsFiles,
+  type TlsPaths,
+} from '../../../runtime/tls/tls-files.js';
+import type { BackupInfo } from '../../../store/backup/backup-file.js';
+import type { BackupDestination } from '../../../store/backup/save-backup.js';
+import { backUp, subjectOf } from '../../../store/backup/take-backup.js';
+import { JOIN_OPTIONS, type JoinOptions } from '../../../store/bootstrap/join-check.js';
+import { joinCluster } from '../../../store/bootstrap/join-cluster.js';
+import { GROUP_OPTIONS } from '../../../store/replicas/options.js';
+import type { DiskSpace } from '../../../store/replicas/shortage.js';
+import { type ShardedOptions, ShardedSystem } from '../../../store/topology/sharded-system.js';
+import { type AdminToken, createAdminToken, removeAdminToken } from '../admin/admin-token.js';
+import { ServerAdmin } from '../admin/server-admin.js';
+import type { Announced } from '../cluster/announced.js';
+import { masterNamesOf } from '../cluster/sentinel.js';
+import { CommandStats } from '../port/command-stats.js';
+import {
+  CLIENTS_MAX,
+  DEFAULT_TIMES,
+  type PortOfGroup,
+  type PortThreadInput,
+  type PortTimes,
+} from '../port/port-thread-protocol.js';
+import { announcedAs } from './announce-option.js';
+import { PORT_THREAD_NAME, PortThreadLink } from './port-thread-link.js';
+import { assertLayout, groupsOfNew } from './server-layout.js';
+import { openTlsFiles, type RedisTlsOptions } from './tls-option.js';
+
+/** The options of `startServer`. All of them are optional. */
+export interface RedisServerOptions
+  extends Omit<ShardedOptions, 'content' | 'member' | 'diskSpace'>,
+    JoinOptions {
+  /**
+   * The number of replica groups that share the shards. An existing data directory keeps its
+   * groups. Default: 1. With `cluster`, the default is 2 on a single server, or one per server in
+   * `join`.
+   */
+  readonly groups?: number;
+  /**
+   * The address to listen on. Default: 127.0.0.1. `localhost` listens on ::1 too. Any address other
+   * than loopback requires a `password` or client certificates.
+   */
+  readonly host?: string;
+  /**
+   * The port to listen on; 0 selects a free one. Default: 6380. With `cluster` on a single server,
+   * the first group uses this port and the other groups use the following ones.
+   */
+  readonly port?: number;
+  /** Enables Redis Cluster mode, with one port per group or per server. Default: false. */
+  readonly cluster?: boolean;
+  /**
+   * The address to advertise to clients, as `HOST[:PORT]`. Set it behind a NAT or in a container.
+   * Default: the address that the client connected to. With `join`, the default is `host`, or this
+   * server's peer host if `host` is a wildcard.
+   */
+  readonly announce?: string;
+  /**
+   * The master names that `SENTINEL MASTERS` lists. Clients such as redis-py look for their
+   * master's name in that list. Default: `conclave` and `mymaster`.
+   */
+  readonly sentinelNames?: readonly string[];
+  /** The password that clients must send with `AUTH`. Default: none. */
+  readonly password?: string;
+  /**
+   * Serves clients over TLS only. `true` uses the certificate in `certs`. See `RedisTlsOptions`.
+   * Default: false.
+   */
+  readonly tls?: boolean | RedisTlsOptions;
+  /**
+   * Lets any loopback client run `CONCLAVE.ADMIN` without the password. That includes every client
+   * that connects through a local proxy. Default: false.
+   */
+  readonly adminTrustLoopback?: boolean;
+  /** The maximum number of client connections. Default: 10,000. */
+  readonly clientsMax?: number;
+  /** Overrides for the request and connection timeouts. See `PortTimes`. */
+  readonly times?: Partial<PortTimes>;
+  /**
+   * Measures free disk space; called about once per second. While space is low, commands that add
+   * data are rejected. Default: the file system of `dataDir`.
+   */
+  readonly diskSpace?: () => Promise<DiskSpace>;
+}
+
+const OPTIONS: NamesOf<RedisServerOptions> = {
+  ...GROUP_OPTIONS,
+  groups: 0,
+  shards: 0,
+  balanceMs: 0,
+  mover: 0,
+  maxMemory: 0,
+  diskSpace: 0,
+  host: 0,
+  port: 0,
+  cluster: 0,
+  announce: 0,
+  sentinelNames: 0,
+  password: 0,
+  tls: 0,
+  adminTrustLoopback: 0,
+  clientsMax: 0,
+  times: 0,
+  ...JOIN_OPTIONS,
+};
+
+type BoundedOptions = RedisServerOptions & {
+  readonly announced: Announced;
+  readonly adminToken?: AdminToken | undefined;
+  readonly tlsFiles: TlsFiles | undefined;
+  readonly member?: ShardedOptions['member'];
+  readonly sentinelNames: readonly string[];
+};
+
+const CONTENT = { name: 'redis', module: new URL('../redis-group.js', import.meta.url) };
+const OPEN_PEER_PORT =
+  'the password does not protect the peer port: without --certs, any user of this machine can ' +
+  'join the cluster and read its data';
+const CLEAR_TEXT =
+  'the password and all data cross the network in clear text: pass --tls, unless the network or ' +
+  'a proxy encrypts them';
+const DAY_MS = 86_400_000;
+export const DEFAULT_HOST = '127.0.0.1';
+export const DEFAULT_PORT = 6380;
+
+/**
+ * Starts a Redis-compatible server, and resolves when every shard accepts reads and writes. Rejects
+ * with `USAGE` for invalid options, with `LISTEN` if the port cannot be opened, and with any error
+ * of `startStore`.
+ *
+ * @example
+ * const server = await startServer({ port: 0, replicas: 3 });
+ * console.log(`redis://${server.host}:${server.port}`);
+ * await server.close();
+ */
+export async function startServer(options: RedisServerOptions = {}): Promise<RedisServer> {
+  refuseMisspelt('startServer', options, OPTIONS);
+  refuseMisspelt('times', options.times, DEFAULT_TIMES);
+  const { password, dataDir, signal, replicas, shards, cluster } = options;
+  const host = plainHost(options.host ?? DEFAULT_HOST);
+  const tlsFiles = openTlsFiles(options.tls, options.certs);
+  if (!isLoopback(host) && password === undefined && tlsFiles?.paths.ca === undefined) {
+    const remedy = 'give a password, or require client certificates';
+    throw usage(`'${host}' can be reached from other machines: ${remedy}`);
+  }
+  const sentinelNames = masterNamesOf(options.sentinelNames);
+  if (password === '') throw usage('a password must not be empty');
+  if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
+  await assertFree(host, options.port ?? DEFAULT_PORT);
+  const groupsNow = () => options.groups ?? groupsOfNew(dataDir, cluster, options.join?.length);
+  // A single server uses `certs` only for its clients.
+  const { certs: _, ...withoutCerts } = options;
+  const joining = options.join === undefined && tlsFiles !== undefined ? withoutCerts : options;
+  const member = await joinCluster({ ...joining, content: CONTENT, groups: groupsNow() });
+  // Joining a cluster writes its layout to the data directory, so read the layout again.
+  const groups = groupsNow();
+  const announced = announcedAs(
+    options.announce,
+    host,
+    member?.members.find(({ name }) => name === member.name)?.place,
+  );
+  const bounded = { ...options, host, announced, sentinelNames, tlsFiles };
+  let server: RedisServer | undefined;
+  const onEvent = (event: SystemEvent): void => {
+    server?.hear(event);
+    options.onEvent?.(event);
+  };
+  const store = await ShardedSystem.open({
+    ...bounded,
+    content: CONTENT,
+    onEvent,
+    member,
+    ...(groups !== undefined && { groups }),
+  });
+  const warn = (message: string): void => store.replicas.warn(PORT_THREAD_NAME, message);
+  if (password !== undefined && member !== undefined && member.certs === undefined)
+    warn(OPEN_PEER_PORT);
+  if (!isLoopback(host) && tlsFiles === undefined) warn(CLEAR_TEXT);
+  const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
+  try {
+    server = new RedisServer(store, { ...bounded, adminToken, member });
+    await Promise.race([server.open(), aborted(signal)]);
+    return server;
+  } catch (error) {
+    if (adminToken !== undefined) removeAdminToken(adminToken);
+    // Wait for the replicas to stop, so that the caller can reuse the data directory.
+    await store.close().catch(() => {});
+    throw error;
+  }
+}
+
+/** A server that cannot write its token still serves, because the password works without it. */
+function tryAdminToken(
+  dataDir: string | undefined,
+  warn: (message: string) => void,
+): AdminToken | undefined {
+  try {
+    return createAdminToken(dataDir);
+  } catch (error) {
+    const effect = "'conclave admin' needs --password-file";
+    warn(`cannot write the admin token, so ${effect}: ${messageOf(error)}`);
+    return undefined;
+  }
+}
+
+/**
+ * A running Redis-compatible server, as returned by `startServer`.
+ *
+ * @example
+ * const server = await startServer({ port: 0 });
+ * await server.kill(server.leader()); // the other replicas elect a new leader
+ * await server.close();
+ */
+export class RedisServer {
+  readonly #store: ShardedSystem;
+  readonly #options: BoundedOptions;
+  readonly #portThread: PortThreadLink;
+  readonly #admin: ServerAdmin;
+  readonly #stats = new CommandStats();
+  #closing: Promise<void> | undefined;
+  #expiryTimer: NodeJS.Timeout | undefined;
+  #tellStopped = (): void => {};
+  /** Resolves when the server has stopped, whether by `close()` or by `conclave admin stop`. */
+  readonly stopped = new Promise<void>((resolve) => {
+    this.#tellStopped = resolve;
+  });
+
+  /** Internal. Call `startServer` instead. */
+  constructor(store: ShardedSystem, options: BoundedOptions) {
+    this.#store = store;
+    this.#options = options;
+    this.#admin = new ServerAdmin(store, {
+      openPort: (gid) => this.#openFor(gid),
+      stopSoon: () => this.#stopSoon(),
+    });
+    this.#portThread = new PortThreadLink({
+      system: store.system,
+      input: this.#input(),
+      ports: this.#firstPorts(),
+      dead: () => store.nodes.filter((node) => store.replicas.isDead(node)),
+      administer: (words) => this.#admin.execute(words),
+      report: (event) => store.replicas.health.report(event),
+      warn: (message) => store.replicas.warn(PORT_THREAD_NAME, message),
+    });
+    store.replicas.health.collectors.push(this.#stats);
+    store.replicas.health.watchCertificates('redis', options.tlsFiles);
+    void store.removed.then(() => this.#stopSoon());
+    store.onControllers = (controllers) => this.#portThread.readdress(controllers);
+    if (store.fleet !== undefined) {
+      store.fleet.onTurned = (node, isAlive) => this.#portThread.turned(node, isAlive);
+      store.fleet.onConflict = (why) => this.#portThread.conflict(why);
+      store.fleet.onCutOff = (why) => this.#portThread.cutOff(why);
+    }
+  }
+
+  /** The address that the server listens on. */
+  get host(): string {
+    return this.#options.host ?? DEFAULT_HOST;
+  }
+
+  /** The port that the server listens on. If each group has a port, that of the first group. */
+  get port(): number {
+    return this.ports[0]?.port ?? 0;
+  }
+
+  /** All open ports, ordered by group. There are several only in single-server cluster mode. */
+  get ports(): readonly PortOfGroup[] {
+    return [...this.#portThread.ports].sort((a, b) => (a.gid ?? 0) - (b.gid ?? 0));
+  }
+
+  /** The files that the Redis port uses for TLS, or undefined if it does not use TLS. */
+  get tls(): TlsPaths | undefined {
+    return this.#options.tlsFiles?.paths;
+  }
+
+  /**
+   * The expiry of every certificate that this server currently uses or trusts, on the peer port and
+   * on the Redis port.
+   *
+   * @example
+   * const first = Math.min(...server.certificates().map(({ expiresMs }) => expiresMs));
+   */
+  certificates(): readonly CertificateExpiry[] {
+    const { member, tlsFiles } = this.#options;
+    const ofPeerPort = member?.certificates?.expiries('peer') ?? [];
+    return [...ofPeerPort, ...(tlsFiles?.expiries('redis') ?? [])];
+  }
+
+  /** The sharded store behind the server. */
+  get store(): ShardedSystem {
+    return this.#store;
+  }
+
+  /** The actor system that runs the threads. Use it to observe them or to spawn more actors. */
+  get system(): ActorSystem {
+    return this.#store.system;
+  }
+
+  /** The names of all replicas, including the controller's. */
+  get nodes(): readonly string[] {
+    return this.#store.nodes;
+  }
+
+  /** The number of shards. */
+  get shards(): number {
+    return this.#store.shards;
+  }
+
+  /** The groups with the names of their replicas. */
+  get groups(): ShardedSystem['groups'] {
+    return this.#store.groups;
+  }
+
+  /** Rejects with the cause if the controller or a group permanently loses its majority. */
+  get lost(): Promise<never> {
+    return this.#store.replicas.lost;
+  }
+
+  /** The network between the replicas and the Redis thread, for fault injection and counters. */
+  get network(): Network {
+    return this.#store.network;
+  }
+
+  /**
+   * Resolves with the name of a group's leader. `gid` defaults to the first group.
+   *
+   * @example
+   * console.log(await server.leader());
+   */
+  leader(gid?: GroupId, options?: Abortable): Promise<string> {
+    return abortableCall('leader', options, () => this.#store.leader(gid));
+  }
+
+  /**
+   * A readiness check. Resolves with the reason why this server cannot serve clients, or with
+   * undefined if it reaches every leader and its replicas have caught up.
+   *
+   * @example
+   * console.log((await server.whyNotReady()) ?? 'ready');
+   */
+  whyNotReady(): Promise<string | undefined> {
+    return this.#store.replicas.health.whyNotReady();
+  }
+
+  /**
+   * Terminates a replica's thread abruptly, to simulate a crash.
+   *
+   * @example
+   * await server.kill(server.leader());
+   */
+  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return this.#store.replicas.kill(node, options);
+  }
+
+  /**
+   * Restarts a replica, which recovers from disk. Rejects with `USAGE` without a `dataDir`.
+   *
+   * @example
+   * const server = await startServer({ port: 0, dataDir: 'data' });
+   * const node = await server.leader();
+   * await server.kill(node);
+   * await server.restart(node);
+   */
+  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    return this.#store.replicas.restart(node, options);
+  }
+
+  /**
+   * Writes a backup of all keys to a file or a stream; see `KvStore.backup`.
+   *
+   * @example
+   * await server.backup('server.backup');
+   */
+  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
+    return backUp(subjectOf(this.#store.replicas, this.#store), destination, options);
+  }
+
+  /** Internal. Called once, by `startServer`. */
+  async open(): Promise<void> {
+    // The Redis thread starts in parallel with the replicas, but listens only once they are up.
+    const [replicas, port] = [this.#store.begin(), this.#portThread.begin()];
+    // If the replicas fail to start, the Redis thread fails too. Report the replicas' error.
+    port.catch(() => {});
+    await replicas;
+    await port;
+    await this.#portThread.open();
+    this.#store.replicas.monitor(PORT_THREAD_NAME, {
+      onMemory: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
+      onDisk: (space) => this.#portThread.reportSpace(space),
+    });
+    this.#checkExpiry();
+    this.#expiryTimer = setInterval(() => this.#checkExpiry(), DAY_MS).unref();
+  }
+
+  /** Warns of the Redis port's certificates. The gateway warns of the peer port's. */
+  #checkExpiry(): void {
+    const warning = expiryWarning(this.#options.tlsFiles?.expiries('redis') ?? [], unixMs());
+    if (warning !== undefined) this.#store.replicas.warn(PORT_THREAD_NAME, warning);
+  }
+
+  /** Internal. Forwards an actor lifecycle event to the Redis thread. */
+  hear(event: SystemEvent): void {
+    this.#portThread.hear(event);
+  }
+
+  /**
+   * Shuts down gracefully: answers the pending requests, then stops all threads. Idempotent.
+   *
+   * @example
+   * await server.close();
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  /** Calls `close()`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(): Promise<void> {
+    clearInterval(this.#expiryTimer);
+    const { adminToken } = this.#options;
+    if (adminToken !== undefined) removeAdminToken(adminToken);
+    const { replicas, fleet } = this.#store;
+    replicas.beginClose();
+    try {
+      await fleet?.handOver();
+      await this.#portThread.close();
+      await replicas.takeLastSnapshots();
+      await this.#store.close();
+    } finally {
+      this.#tellStopped();
+    }
+  }
+
+  /** Stops in a later turn, so that the reply to the admin command is sent first. */
+  #stopSoon(): void {
+    setImmediate(() => void this.close().catch(() => {}));
+  }
+
+  get #hasGroupPorts(): boolean {
+    return this.#options.cluster === true && this.#store.fleet === undefined;
+  }
+
+  #firstPorts(): readonly PortOfGroup[] {
+    const { port = DEFAULT_PORT } = this.#options;
+    if (!this.#hasGroupPorts) return [{ gid: null, port }];
+    return this.#store.groups.map(({ gid }, at) => ({ gid, port: port === 0 ? 0 : port + at }));
+  }
+
+  /** Opens a group's port. It stays open if the group leaves, to redirect its clients. */
+  async #openFor(gid: GroupId): Promise<void> {
+    const { ports } = this.#portThread;
+    if (!this.#hasGroupPorts || ports.some((it) => it.gid === gid)) return;
+    const { port = DEFAULT_PORT } = this.#options;
+    const next = port === 0 ? 0 : Math.max(...ports.map((it) => it.port)) + 1;
+    await this.#portThread
+      .add({ gid, port: next })
+      .catch(() => this.#portThread.add({ gid, port: 0 }));
+  }
+
+  #input(): PortThreadInput {
+    const { password, clientsMax = CLIENTS_MAX, times, fsync = true, dataDir } = this.#options;
+    const { layout, maxMemory } = this.#store.replicas;
+    const digest = password && createHash('sha256').update(password).digest();
+    return {
+      host: this.host,
+      announced: this.#options.announced,
+      sentinelNames: this.#options.sentinelNames,
+      controllers: layout.controllerAddresses,
+      server: this.#store.fleet && this.system.servers.address,
+      isCluster: this.#options.cluster ?? false,
+      sessionTtlMicros: this.#store.sessionTtlMicros,
+      passwordDigest: digest === undefined || digest === '' ? undefined : Uint8Array.from(digest),
+      tls: this.tls,
+      adminToken: this.#options.adminToken,
+      adminTrustLoopback: this.#options.adminTrustLoopback === true,
+      clientsMax,
+      times: { ...DEFAULT_TIMES, ...times },
+      waitsForDisks: times?.requestMs === undefined,
+      stats: this.#stats.buffer,
+      about: {
+        version: packageVersion(),
+        pid: process.pid,
+        fsync,
+        dataDir: dataDir ?? null,
+        shards: this.#store.shards,
+        hasSeveralGroups: this.#store.groups.length > 1,
+        maxMemoryBytes: maxMemory,
+      },
+    };
+  }
+}

@@ -1,0 +1,46 @@
+/**
+ * Checks the layout options against an existing data directory. A store keeps the layout that it
+ * was created with, and only admin commands change it.
+ */
+
+import { usage } from '../../../runtime/support/errors.js';
+import {
+  type AskedSize,
+  readStoreLayout,
+  sizeConflict,
+} from '../../../store/topology/sharded-layout.js';
+
+/** For each flag, how to change that part of the layout. */
+const CHANGED_BY: Readonly<Record<keyof AskedSize, string>> = {
+  groups: "change it with 'conclave admin join' and 'conclave admin leave'",
+  replicas: "change it with 'conclave admin add-replica' and 'conclave admin remove-replica'",
+  shards: "the shard count is fixed; 'conclave admin move' moves shards",
+};
+
+/**
+ * Returns the default number of groups. A new store gets one, so that multi-key commands are atomic
+ * as in Redis. In cluster mode it gets one per server. Returns undefined if the store already
+ * exists, or in single-server cluster mode, where the store's own default applies.
+ */
+export function groupsOfNew(
+  dataDir: string | undefined,
+  isCluster: boolean | undefined,
+  servers?: number,
+): number | undefined {
+  if (dataDir !== undefined && readStoreLayout(dataDir) !== undefined) return undefined;
+  return isCluster === true ? servers : 1;
+}
+
+/**
+ * Throws `USAGE` if the requested layout conflicts with the data directory. Also throws the errors
+ * of `readStoreLayout`.
+ */
+export function assertLayout(dataDir: string, asked: AskedSize): void {
+  const found = readStoreLayout(dataDir);
+  const conflict = found && sizeConflict(found, asked);
+  if (conflict === undefined) return;
+  const { what, now, wanted } = conflict;
+  throw usage(
+    `${dataDir} has --${what} ${now}, not ${wanted}: leave the flag out; ${CHANGED_BY[what]}`,
+  );
+}

@@ -1,0 +1,134 @@
+/**
+ * Adapts a user's state machine to the byte-oriented `StateMachine` interface. Operations, results
+ * and snapshots are copied as by structured cloning. An exception becomes the result of the
+ * operation that caused it.
+ */
+
+import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rsm/state-machine.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { UserModule } from '../../runtime/support/user-module.js';
+import { decodeStructured, encodeStructured } from './structured.js';
+
+/**
+ * A state machine for `startReplicated`. It must be deterministic: every replica applies the same
+ * operations in the same order, and must reach the same state and results. Do not use random
+ * numbers, files, or any clock except `context.timeMicros`. Methods must be synchronous, because
+ * asynchronous work would interleave differently on each replica.
+ */
+export interface UserStateMachine {
+  /**
+   * Applies an operation and returns its result. The caller receives null for undefined. An
+   * exception rejects the caller's `submit` with `APP`.
+   */
+  apply(operation: unknown, context: ApplyContext): unknown;
+  /** Answers a query. It must not change the state. */
+  read?(question: unknown, context: ReadContext): unknown;
+  /**
+   * Returns the whole state as data that structured cloning supports. Functions in it are restored
+   * as undefined.
+   */
+  snapshot(): unknown;
+  /** Replaces the whole state with a value that `snapshot` returned. */
+  restore(state: unknown): void;
+}
+
+/** The default export of a state machine module: a function or class without parameters. */
+export type CreateStateMachine = (() => UserStateMachine) | (new () => UserStateMachine);
+
+/** Results and snapshots may contain functions, which are dropped. Operations may not. */
+const OF_MACHINE = { isStrict: false };
+
+export class PlainMachine implements StateMachine {
+  readonly #machine: UserStateMachine;
+
+  constructor(machine: UserStateMachine) {
+    this.#machine = machine;
+  }
+
+  apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+    return answer(() => this.#machine.apply(decodeStructured(command), withoutShards(context)));
+  }
+
+  read(query: Uint8Array, context: ReadContext): Uint8Array {
+    return answer(() => {
+      if (this.#machine.read === undefined) throw new TypeError('it has no read() method');
+      return this.#machine.read(decodeStructured(query), withoutShards(context));
+    });
+  }
+
+  snapshot(): Uint8Array {
+    return encodeStructured(this.#machine.snapshot(), OF_MACHINE);
+  }
+
+  restore(bytes: Uint8Array): void {
+    this.#machine.restore(decodeStructured(bytes));
+  }
+}
+
+/**
+ * A group's `whole` gives access to internal state machines, so the user's code does not get it.
+ */
+function withoutShards<Context extends ApplyContext>(context: Context): Context {
+  return context.whole === undefined ? context : { ...context, whole: undefined };
+}
+
+/** Encodes the result or the exception of `run`. A result that cannot be encoded is an error. */
+function answer(run: () => unknown): Uint8Array {
+  try {
+    const result = run() ?? null;
+    if (result instanceof Promise) {
+      result.catch(() => {});
+      throw new TypeError('it returned a promise, but its methods must be synchronous');
+    }
+    return encodeStructured([true, result], OF_MACHINE);
+  } catch (error) {
+    return encodeStructured([false, messageOf(error)], OF_MACHINE);
+  }
+}
+
+/** Encodes an error that the state machine did not throw. `resultOf` throws it unchanged. */
+export function encodeFailure(message: string): Uint8Array {
+  return encodeStructured([null, message], OF_MACHINE);
+}
+
+/** Decodes a result. Throws `APP` if the state machine threw an exception. */
+export function resultOf(bytes: Uint8Array): unknown {
+  const [isDone, value] = decodeStructured(bytes) as [boolean | null, unknown];
+  if (isDone) return value;
+  if (isDone === null) throw new ConclaveError('APP', String(value));
+  throw new ConclaveError('APP', `the state machine refused it: ${String(value)}`);
+}
+
+/**
+ * Imports a user's module. It may export an instance instead of a factory, because each replica
+ * loads the module in its own thread. Throws `APP` if the module exports no state machine.
+ */
+export async function loadStateMachine(module: string): Promise<() => UserStateMachine> {
+  let exported: UserModule;
+  try {
+    exported = await UserModule.load(module);
+  } catch (cause) {
+    const message = `the state machine ${module} cannot be loaded: ${messageOf(cause)}`;
+    throw new ConclaveError('APP', message, { cause });
+  }
+  const machine = exported.whole((it) => typeof it['apply'] === 'function');
+  if (machine === undefined) {
+    const message = `${module} does not export a state machine; export default class { apply() … }`;
+    throw new ConclaveError('APP', message);
+  }
+  return () => checked(module, typeof machine === 'function' ? machine() : machine);
+}
+
+function checked(module: string, made: unknown): UserStateMachine {
+  const machine = made as Partial<Record<keyof UserStateMachine, unknown>> | null | undefined;
+  for (const method of ['apply', 'snapshot', 'restore'] as const) {
+    const it = machine?.[method];
+    if (typeof it !== 'function') {
+      throw new ConclaveError('APP', `the state machine of ${module} has no method '${method}'`);
+    }
+    if (it.constructor.name !== 'AsyncFunction') continue;
+    const message = `'${method}' of ${module} is async; state machine methods must be synchronous`;
+    throw new ConclaveError('APP', message);
+  }
+  return machine as UserStateMachine;
+}

@@ -1,0 +1,231 @@
+/**
+ * Encodes user values. It follows structured cloning, with three differences. A class instance with
+ * `toJSON` is replaced by that method's result. Errors keep a custom `name` and `code`. Views that
+ * share a buffer are decoded with separate buffers, each holding only the visible bytes.
+ */
+import { ByteWriter } from '../../../actors/codec/bytes.js';
+import { ERROR_FIELDS, ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
+
+/** Thrown for a value that cannot be encoded. The message names the offending part. */
+export class NotCloneable extends Error {
+  constructor(what: string, place?: string | number) {
+    super(`${what} cannot be encoded${place === undefined ? '' : ` (at '${place}')`}`);
+    this.name = 'NotCloneable';
+  }
+}
+
+export interface StructuredOptions {
+  /**
+   * If true, functions, promises and similar values are refused. If false, a function becomes
+   * undefined and a thread-bound object becomes an empty object, so states and results may have
+   * methods.
+   */
+  readonly isStrict: boolean;
+}
+
+/** Throws `NotCloneable`, or a `RangeError` if the value is nested too deeply. */
+export function writeStructured(value: unknown, { isStrict }: StructuredOptions): Uint8Array {
+  return new StructuredWriter(isStrict).finish(value);
+}
+
+/** Built-in classes whose instances are bound to one thread. */
+const THREAD_BOUND = new Set([
+  ...['Promise', 'WeakMap', 'WeakSet', 'WeakRef', 'FinalizationRegistry', 'SharedArrayBuffer'],
+  ...['Generator', 'AsyncGenerator', 'Map Iterator', 'Set Iterator', 'Array Iterator'],
+  ...['Blob', 'File', 'MessagePort', 'ReadableStream', 'WritableStream'],
+]);
+
+type Plain = Readonly<Record<string, unknown>>;
+
+class StructuredWriter {
+  readonly #bytes = new ByteWriter();
+  readonly #isStrict: boolean;
+  readonly #known = new Map<object, number>();
+  /** The most recent key or index, for error messages. */
+  #place: string | number | undefined;
+
+  constructor(isStrict: boolean) {
+    this.#isStrict = isStrict;
+  }
+
+  finish(value: unknown): Uint8Array {
+    this.#bytes.u8(STRUCTURED);
+    this.#value(value);
+    return this.#bytes.finish();
+  }
+
+  #value(value: unknown): void {
+    const bytes = this.#bytes;
+    switch (typeof value) {
+      case 'string':
+        this.#text(value);
+        break;
+      case 'number':
+        if (value >>> 0 === value && !Object.is(value, -0)) bytes.u8(KIND.natural).u32(value);
+        else bytes.u8(KIND.number).number(value);
+        break;
+      case 'boolean':
+        bytes.u8(value ? KIND.true : KIND.false);
+        break;
+      case 'undefined':
+        bytes.u8(KIND.undefined);
+        break;
+      case 'bigint':
+        bytes.u8(KIND.bigint).text(value.toString(16));
+        break;
+      case 'object':
+        if (value === null) bytes.u8(KIND.null);
+        else this.#object(value);
+        break;
+      case 'function':
+        if (this.#isStrict) throw new NotCloneable('a function', this.#place);
+        bytes.u8(KIND.undefined);
+        break;
+      default:
+        throw new NotCloneable('a symbol', this.#place);
+    }
+  }
+
+  #text(text: string): void {
+    if (text.isWellFormed()) {
+      this.#bytes.u8(KIND.text).text(text);
+      return;
+    }
+    this.#bytes.u8(KIND.brokenText).u32(text.length);
+    for (let at = 0; at < text.length; at++) {
+      const unit = text.charCodeAt(at);
+      this.#bytes.u8(unit & 0xff).u8(unit >>> 8);
+    }
+  }
+
+  #object(value: object): void {
+    const number = this.#known.get(value);
+    if (number !== undefined) {
+      this.#bytes.u8(KIND.known).u32(number);
+      return;
+    }
+    const prototype = Object.getPrototypeOf(value);
+    if (prototype === Object.prototype || prototype === null) this.#fields(value as Plain);
+    else if (Array.isArray(value)) this.#array(value);
+    else if (ArrayBuffer.isView(value)) this.#view(value);
+    else this.#instance(value);
+  }
+
+  /** Assigns the object its number and writes its kind. */
+  #begin(value: object, kind: number): ByteWriter {
+    this.#known.set(value, this.#known.size);
+    return this.#bytes.u8(kind);
+  }
+
+  #instance(value: object): void {
+    const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
+    if (kind === 'Date') {
+      this.#begin(value, KIND.date).number((value as Date).getTime());
+      return;
+    }
+    const { toJSON } = value as { readonly toJSON?: unknown };
+    const json: unknown = typeof toJSON === 'function' ? toJSON.call(value) : value;
+    if (json !== value) this.#value(json);
+    else if (value instanceof Map) this.#map(value);
+    else if (value instanceof Set) this.#set(value);
+    else if (kind === 'Error' || value instanceof Error) this.#error(value as Error);
+    else if (kind === 'ArrayBuffer') {
+      this.#begin(value, KIND.buffer).bytes(new Uint8Array(value as ArrayBuffer));
+    } else if (value instanceof RegExp) {
+      this.#begin(value, KIND.regExp).text(value.source).text(value.flags);
+    } else if (isBox(value)) {
+      this.#begin(value, KIND.boxed);
+      this.#value(value.valueOf());
+    } else if (this.#isStrict && THREAD_BOUND.has(kind)) {
+      throw new NotCloneable(`${article(kind)} ${kind}`, this.#place);
+    } else this.#fields(value as Plain);
+  }
+
+  #fields(value: Plain): void {
+    const keys = Object.keys(value);
+    this.#begin(value, KIND.object).u32(keys.length);
+    for (const key of keys) {
+      this.#text(key);
+      this.#place = key;
+      this.#value(value[key]);
+    }
+  }
+
+  #array(value: readonly unknown[]): void {
+    if (hasHole(value)) {
+      const there = Object.keys(value).filter((key) => String(Number(key) >>> 0) === key);
+      this.#begin(value, KIND.sparse).u32(value.length).u32(there.length);
+      for (const key of there) {
+        this.#bytes.u32(Number(key));
+        this.#place = key;
+        this.#value(value[Number(key)]);
+      }
+      return;
+    }
+    this.#begin(value, KIND.array).u32(value.length);
+    for (let at = 0; at < value.length; at++) {
+      this.#place = at;
+      this.#value(value[at]);
+    }
+  }
+
+  #map(value: ReadonlyMap<unknown, unknown>): void {
+    this.#begin(value, KIND.map).u32(value.size);
+    for (const [key, it] of value) {
+      this.#value(key);
+      this.#place = typeof key === 'object' ? 'a value of a Map' : String(key);
+      this.#value(it);
+    }
+  }
+
+  #set(value: ReadonlySet<unknown>): void {
+    this.#begin(value, KIND.set).u32(value.size);
+    for (const it of value) this.#value(it);
+  }
+
+  #error(value: Error): void {
+    const kinds = [...ERRORS].find(([, kind]) => value instanceof kind);
+    const fields = ERROR_FIELDS.filter((field) => {
+      // A DOMException has its message in a getter of its prototype.
+      if (field === 'message' && value.message) return true;
+      return Object.hasOwn(value, field) && (field !== 'stack' || typeof value.stack === 'string');
+    });
+    this.#begin(value, KIND.error).text(kinds?.[0] ?? 'Error');
+    this.#text(String(value.name));
+    this.#bytes.u32(fields.length);
+    for (const field of fields) {
+      this.#bytes.text(field);
+      this.#place = field;
+      this.#value((value as unknown as Plain)[field]);
+    }
+  }
+
+  #view(value: ArrayBufferView): void {
+    const { buffer, byteOffset, byteLength } = value;
+    const bytes = new Uint8Array(buffer, byteOffset, byteLength);
+    const name = value instanceof Uint8Array ? 'Uint8Array' : nameOfView(value);
+    if (name === 'Uint8Array') this.#begin(value, KIND.bytes).bytes(bytes);
+    else this.#begin(value, KIND.view).text(name).bytes(bytes);
+  }
+}
+
+/** The name of the built-in view class that `value` is an instance of. */
+function nameOfView(value: ArrayBufferView): string {
+  const found = [...VIEWS].find(([, view]) => value instanceof view);
+  return found?.[0] ?? Object.prototype.toString.call(value).slice('[object '.length, -1);
+}
+
+function isBox(value: object): boolean {
+  return [Number, String, Boolean, BigInt].some((box) => value instanceof box);
+}
+
+function hasHole(value: readonly unknown[]): boolean {
+  for (let at = 0; at < value.length; at++) {
+    if (value[at] === undefined && !(at in value)) return true;
+  }
+  return false;
+}
+
+function article(name: string): 'a' | 'an' {
+  return /^[AEIOU]/.test(name) ? 'an' : 'a';
+}

@@ -1,0 +1,95 @@
+/**
+ * Encodes user values, preserving everything that structured cloning preserves. Plain data uses
+ * MessagePack, which all releases can read and which is three times as fast. Other values use the
+ * format in `structured-format.ts`.
+ */
+import { type Encodable, encode } from '../../../actors/codec/positional.js';
+import { NotCloneable, type StructuredOptions, writeStructured } from './structured-writer.js';
+
+export { decodeStructured } from './structured-reader.js';
+export { NotCloneable } from './structured-writer.js';
+
+/** Throws `NotCloneable`. */
+export function encodeStructured(value: unknown, options: StructuredOptions): Uint8Array {
+  try {
+    return isPlain(value) ? encode(value as Encodable) : writeStructured(value, options);
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new NotCloneable(`a value that is too deep or too large (${error.message})`);
+  }
+}
+
+/** The maximum size of a `Set` in V8. */
+const SET_SIZE_MAX = 2 ** 24;
+/** Searching a list of this length is faster than hashing new objects. */
+const LIST_LENGTH_MAX = 24;
+
+/** A set of any size that is fast while it is small. */
+class SeenObjects {
+  readonly #first: object[] = [];
+  readonly #sets: Set<object>[] = [];
+
+  /** Returns false if the object was added before. */
+  add(value: object): boolean {
+    if (this.#first.includes(value)) return false;
+    if (this.#first.length < LIST_LENGTH_MAX) return this.#first.push(value) > 0;
+    for (const set of this.#sets) if (set.has(value)) return false;
+    const last = this.#sets.at(-1);
+    if (last !== undefined && last.size < SET_SIZE_MAX) last.add(value);
+    else this.#sets.push(new Set([value]));
+    return true;
+  }
+}
+
+/**
+ * Whether the value survives a MessagePack round trip. A shared reference does not, because it
+ * would be duplicated. The check is iterative, so it handles any depth that the encoder does.
+ */
+function isPlain(root: unknown): boolean {
+  if (typeof root !== 'object' || root === null) return isPlainLeaf(root);
+  const seen = new SeenObjects();
+  const left: object[] = [root];
+  const isPlainPart = (value: unknown): boolean => {
+    if (typeof value !== 'object' || value === null) return isPlainLeaf(value);
+    left.push(value);
+    return true;
+  };
+  for (let value = left.pop(); value !== undefined; value = left.pop()) {
+    if (!seen.add(value)) return false;
+    const prototype = Object.getPrototypeOf(value);
+    if (prototype === Object.prototype) {
+      if (!hasPlainFields(value, isPlainPart)) return false;
+    } else if (prototype === Array.prototype) {
+      if (!hasPlainItems(value as readonly unknown[], isPlainPart)) return false;
+    } else if (!(value instanceof Uint8Array)) return false;
+  }
+  return true;
+}
+
+function isPlainLeaf(value: unknown): boolean {
+  if (typeof value === 'string') return value.isWellFormed();
+  if (typeof value === 'number') return value !== 0 || !Object.is(value, -0);
+  return value === null || value === undefined || typeof value === 'boolean';
+}
+
+function hasPlainItems(
+  items: readonly unknown[],
+  isPlainPart: (value: unknown) => boolean,
+): boolean {
+  for (let at = 0; at < items.length; at++) {
+    const item = items[at];
+    // MessagePack would turn a hole into undefined.
+    if (item === undefined ? !(at in items) : !isPlainPart(item)) return false;
+  }
+  return true;
+}
+
+function hasPlainFields(value: object, isPlainPart: (value: unknown) => boolean): boolean {
+  // MessagePack's encoder and decoder treat these two keys specially.
+  if (value.constructor !== Object || Object.hasOwn(value, '__proto__')) return false;
+  for (const key of Object.keys(value)) {
+    const field = (value as Readonly<Record<string, unknown>>)[key];
+    if (!(key.isWellFormed() && isPlainPart(field))) return false;
+  }
+  return true;
+}

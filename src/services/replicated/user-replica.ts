@@ -1,0 +1,136 @@
+/** A replica of a user's state machine, which is imported in the replica's thread. */
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import type { ApplyContext, MemoryUse, ReadContext } from '../../../actors/rsm/state-machine.js';
+import { RESULT_BYTES_MAX } from '../../../actors/rsm/wire.js';
+import type { ActorBinding } from '../../runtime/host/binding.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import { performance } from '../../runtime/support/timers.js';
+import { groupReplica } from '../../store/replicas/thread/group-replica.js';
+import { heapLimitBytes, oldBytes } from '../../store/replicas/thread/memory-gauge.js';
+import { replicaBinding } from '../../store/replicas/thread/replica-node.js';
+import { CODE_TAG_BYTES, codeTagOf, hashOf } from './code-record.js';
+import {
+  encodeFailure,
+  loadStateMachine,
+  resultOf,
+  type UserStateMachine,
+} from './plain-machine.js';
+import { CHECK_SNAPSHOT, SnapshotCheckedMachine } from './snapshot-check.js';
+
+export interface UserReplicaInput {
+  readonly stateMachine: string;
+  /** The state is measured once the thread uses this much memory. Undefined: never. */
+  readonly measureFromBytes: number | undefined;
+  /** `Content.code` in a cluster. Undefined in a single process. */
+  readonly code?: string;
+  /** The hash that the module must still have when a replica loads it. */
+  readonly sha256?: string | undefined;
+}
+
+/** The pause after a measurement, as a multiple of its duration. Measuring takes 2% of the time. */
+const PAUSE_FACTOR = 50;
+
+/** The `BindingFactory` of such a replica. */
+export async function actor(given: unknown): Promise<ActorBinding> {
+  const input = given as UserReplicaInput;
+  const { stateMachine, code, sha256 } = input;
+  if (sha256 !== undefined && sha256 !== hashOf(stateMachine)) {
+    const remedy = 'restore the file, or stop all servers and start them with the new code';
+    throw new ConclaveError('APP', `${stateMachine} was edited while its cluster runs: ${remedy}`);
+  }
+  const machine = new UserMachine(await loadStateMachine(stateMachine), input);
+  if (code === undefined) return replicaBinding(input, () => machine);
+  // In a cluster the state is the only shard of the only group. That shard never moves, and a
+  // snapshot replaces the whole state, so the thread needs only one machine.
+  const unused = { index: 0, timeMicros: 0, nowMicros: 0 };
+  const check = () => resultOf(machine.read(CHECK_SNAPSHOT, unused));
+  return groupReplica(() => machine, undefined, check)(input);
+}
+
+/** Adds the size of the state and, in a cluster, the detection of replays with other code. */
+class UserMachine extends SnapshotCheckedMachine {
+  readonly #measureFromBytes: number;
+  readonly #codeTag: Uint8Array | undefined;
+  #hasWarned = false;
+  #sizeBytes = 0;
+  #hasChanged = true;
+  #measureAtMs = 0;
+
+  constructor(create: () => UserStateMachine, { measureFromBytes, code }: UserReplicaInput) {
+    super(create);
+    this.#measureFromBytes = measureFromBytes ?? Number.POSITIVE_INFINITY;
+    this.#codeTag = code === undefined ? undefined : codeTagOf(code);
+  }
+
+  override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+    this.#hasChanged = true;
+    if (this.#codeTag === undefined) return super.apply(command, context);
+    if (!this.#hasWarned && this.#codeTag.some((byte, at) => byte !== command[at])) {
+      this.#hasWarned = true;
+      const message =
+        `this replica applies log entry ${context.index} with other code than the server that ` +
+        'submitted it, so replicas may disagree. If other replicas applied it before the ' +
+        'upgrade, replace this one with admin().addReplica() and admin().removeReplica()';
+      process.emitWarning(message, { type: 'ConclaveWarning', code: 'CONCLAVE_REPLAY' });
+    }
+    return withinLimit(super.apply(command.subarray(CODE_TAG_BYTES), context), 'apply');
+  }
+
+  override read(query: Uint8Array, context: ReadContext): Uint8Array {
+    const result = super.read(query, context);
+    return this.#codeTag === undefined ? result : withinLimit(result, 'read');
+  }
+
+  override restore(bytes: Uint8Array): void {
+    this.#sizeBytes = bytes.length;
+    super.restore(bytes);
+  }
+
+  /** The size of the state is that of its snapshot. */
+  memoryUse(): MemoryUse {
+    if (this.#measureFromBytes === Number.POSITIVE_INFINITY) return NOTHING;
+    const startMs = performance.now();
+    if (this.#hasChanged && startMs >= this.#measureAtMs) {
+      this.#hasChanged = false;
+      this.#measure();
+      this.#measureAtMs = startMs + PAUSE_FACTOR * (performance.now() - startMs);
+    }
+    return { ...NOTHING, bufferBytes: this.#sizeBytes };
+  }
+
+  #measure(): void {
+    // The live heap is known only after a full collection. A replica that refuses operations makes
+    // too little garbage to cause one, and would never notice that the state has shrunk.
+    if (2 * oldBytes() >= heapLimitBytes()) collectGarbage();
+    const { used_heap_size, external_memory } = getHeapStatistics();
+    try {
+      const isSmall = used_heap_size + external_memory < this.#measureFromBytes;
+      this.#sizeBytes = isSmall ? 0 : this.snapshot().length;
+    } catch {
+      // The size stays as it was. The next real snapshot reports the exception.
+    }
+  }
+}
+
+/** Replaces a result that could not be sent to another server with an error. */
+function withinLimit(result: Uint8Array, method: 'apply' | 'read'): Uint8Array {
+  if (result.length <= RESULT_BYTES_MAX) return result;
+  const effect = method === 'apply' ? 'the operation was applied, but ' : '';
+  const size = `${method}() returned ${result.length} bytes`;
+  const limit = `a cluster allows ${RESULT_BYTES_MAX}: return the data in smaller parts`;
+  return encodeFailure(`${effect}${size}, and ${limit}`);
+}
+
+const NOTHING: MemoryUse = { keys: 0, heapBytes: 0, bufferBytes: 0 };
+
+let collector = globalThis.gc;
+
+function collectGarbage(): void {
+  if (collector === undefined) {
+    setFlagsFromString('--expose-gc');
+    collector = runInNewContext('globalThis.gc');
+    setFlagsFromString('--no-expose-gc');
+  }
+  collector?.();
+}

@@ -1,0 +1,319 @@
+/**
+ * The format of a backup file, with its only writer and its only reader. Both stream, and hold one
+ * record at a time. Integers are little-endian. docs/inside/backup.md describes the records.
+ *
+ *     file    magic 8 · version 4 · records
+ *     record  kind 1 · length 4 · `length` bytes
+ */
+import { createHash } from 'node:crypto';
+import { closeSync, openSync, readSync } from 'node:fs';
+import { PassThrough, pipeline } from 'node:stream';
+import type { Watermarks } from '../../../actors/rsm/backup-protocol.js';
+import { interrupted, onAbort } from '../../runtime/support/aborted.js';
+import { ConclaveError, messageWithRemedy } from '../../runtime/support/errors.js';
+import { nextTurn } from '../../runtime/support/timers.js';
+
+/** "CONCBAK" and a non-ASCII byte, which a transfer in text mode would alter. */
+const MAGIC = Buffer.from('CONCBAK\x8a', 'latin1');
+const VERSION = 1;
+const FILE_HEAD_BYTES = MAGIC.length + 4;
+const RECORD_HEAD_BYTES = 5;
+const RECORD_BYTES_MAX = 1024 * 1024;
+
+/** A `BackupHeader` as JSON. A later header discards all records before it. */
+const HEADER = 1;
+/** No bytes. Starts the snapshot of the next shard. */
+const SHARD = 2;
+/** Part of a shard's snapshot. */
+const DATA = 3;
+/** The SHA-256 of all bytes before this record. It is the last record. */
+const END = 4;
+
+/** The `content` of a store that `startReplicated` runs. */
+export const USER_CONTENT = 'state machine';
+
+/** A restored store counts its downtime from `unixMicros`. */
+export interface BackupHeader extends Watermarks {
+  /** See `Content.name`. */
+  readonly content: string;
+  readonly shards: number;
+  readonly isSharded: boolean;
+  /** The Unix time in milliseconds of the capture. An export has that of its last entry. */
+  readonly createdMs: number;
+  /** See `BackupInfo.clusterId`. */
+  readonly cluster?: string | undefined;
+}
+
+/**
+ * A summary of a backup.
+ *
+ * @example
+ * const { sizeBytes, createdAt } = await store.backup('store.backup');
+ */
+export interface BackupInfo {
+  /** The kind of store: `redis`, `kv`, `durable` or `state machine`. */
+  readonly content: string;
+  /** The number of shards, which is 1 for an unsharded store. */
+  readonly shards: number;
+  /** The time at which the backup was taken, as ISO 8601. */
+  readonly createdAt: string;
+  readonly sizeBytes: number;
+  /** The checksum that the file ends with, in hexadecimal. */
+  readonly checksum: string;
+  /** The id of the cluster that it was taken of. Absent for a single server, and before 0.3.0. */
+  readonly clusterId?: string;
+}
+
+/** The result of reading a whole file. */
+export interface VerifiedBackup {
+  readonly header: BackupHeader;
+  readonly info: BackupInfo;
+  /** The offset of each shard's first data record. */
+  readonly offsets: readonly number[];
+}
+
+export function highestWatermarks(groups: readonly Watermarks[]): Watermarks {
+  // JSON cannot represent an infinite lag.
+  const highest = (name: keyof Watermarks): number =>
+    Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, ...groups.map((it) => it[name])));
+  return {
+    unixMicros: highest('unixMicros'),
+    lagMicros: highest('lagMicros'),
+    versionFloor: highest('versionFloor'),
+  };
+}
+
+/** The end of the error for a server of release 0.1.0. */
+export const NO_ONLINE_BACKUP =
+  'runs a release without online backups: stop one server, and run ' +
+  "'conclave recover --data DIR --output FILE' of this release on its directory";
+
+function infoOf(header: BackupHeader, sizeBytes: number, digest: Buffer): BackupInfo {
+  const { content, shards, createdMs, cluster } = header;
+  const createdAt = new Date(createdMs).toISOString();
+  const info = { content, shards, createdAt, sizeBytes, checksum: digest.toString('hex') };
+  return cluster === undefined ? info : { ...info, clusterId: cluster };
+}
+
+/** The bytes of a backup file. The generator returns the backup's summary. */
+export type BackupStream = AsyncGenerator<Uint8Array, BackupInfo>;
+
+/** Encodes a file. The caller must write all returned bytes, in order. */
+export class BackupEncoder {
+  readonly #hash = createHash('sha256');
+  #sizeBytes = 0;
+  #header: BackupHeader | undefined;
+
+  /** Starts the backup, or starts it again after a failed attempt. */
+  begin(header: BackupHeader): Uint8Array {
+    const record = recordOf(HEADER, Buffer.from(JSON.stringify(header)));
+    const isFirst = this.#header === undefined;
+    this.#header = header;
+    return this.#count(isFirst ? Buffer.concat([fileHead(), record]) : record);
+  }
+
+  /** Starts the next shard. Shards are written in ascending order. */
+  shard(): Uint8Array {
+    return this.#count(recordOf(SHARD, new Uint8Array()));
+  }
+
+  *data(bytes: Uint8Array): Generator<Uint8Array> {
+    for (let at = 0; at < bytes.length; at += RECORD_BYTES_MAX) {
+      yield this.#count(recordOf(DATA, bytes.subarray(at, at + RECORD_BYTES_MAX)));
+    }
+  }
+
+  *end(): Generator<Uint8Array, BackupInfo> {
+    const digest = this.#hash.digest();
+    const record = recordOf(END, digest);
+    yield record;
+    return infoOf(this.#header as BackupHeader, this.#sizeBytes + record.length, digest);
+  }
+
+  #count(bytes: Uint8Array): Uint8Array {
+    this.#hash.update(bytes);
+    this.#sizeBytes += bytes.length;
+    return bytes;
+  }
+}
+
+function fileHead(): Buffer {
+  const head = Buffer.concat([MAGIC], FILE_HEAD_BYTES);
+  head.writeUInt32LE(VERSION, MAGIC.length);
+  return head;
+}
+
+function recordOf(kind: number, body: Uint8Array): Buffer {
+  const record = Buffer.allocUnsafe(RECORD_HEAD_BYTES + body.length);
+  record.writeUInt32LE(body.length, record.writeUInt8(kind));
+  record.set(body, RECORD_HEAD_BYTES);
+  return record;
+}
+
+/**
+ * Checks a whole backup. The generator yields the number of bytes that it needs next, and receives
+ * them. It receives fewer only at the end of the input. `name` is the backup's name in messages.
+ */
+function* check(name: string): Generator<number, VerifiedBackup, Buffer> {
+  const corrupt = (why: string): ConclaveError => {
+    const message = `${name} is corrupt: ${why}. Use another copy, or another backup`;
+    return new ConclaveError('DATA_CORRUPT', message);
+  };
+  function* take(length: number): Generator<number, Buffer, Buffer> {
+    const bytes = yield length;
+    if (bytes.length < length) throw corrupt('it is truncated');
+    return bytes;
+  }
+  const magic = yield MAGIC.length;
+  if (!magic.equals(MAGIC.subarray(0, magic.length))) {
+    const remedy = "use a file that 'conclave admin backup' or backup() wrote";
+    throw new ConclaveError('INPUT', `${name} is not a Conclave backup: ${remedy}`);
+  }
+  const version = (yield* take(FILE_HEAD_BYTES - MAGIC.length)).readUInt32LE();
+  if (version !== VERSION) {
+    throw new ConclaveError(
+      'DATA_VERSION',
+      `${name} has version ${version} of the backup format, and this release reads ` +
+        `version ${VERSION}: use the release that wrote it`,
+    );
+  }
+  const hash = createHash('sha256').update(fileHead());
+  let headerText: string | undefined;
+  let offsets: number[] = [];
+  for (let at = FILE_HEAD_BYTES; ; ) {
+    const head = yield* take(RECORD_HEAD_BYTES);
+    const [kind, length] = [head.readUInt8(0), head.readUInt32LE(1)];
+    if (kind < HEADER || kind > END || length > RECORD_BYTES_MAX) {
+      throw corrupt(`the record at byte ${at} is invalid`);
+    }
+    if (kind !== END) hash.update(head);
+    const body = yield* take(length);
+    at += RECORD_HEAD_BYTES + length;
+    if (kind === END) {
+      const digest = hash.digest();
+      if (!digest.equals(body)) throw corrupt('its checksum does not match');
+      if ((yield 1).length > 0) throw corrupt('other data follows its checksum');
+      const header = JSON.parse(headerText ?? '{}') as BackupHeader;
+      if (header.shards !== offsets.length) throw corrupt('it lacks shards');
+      return { header, offsets, info: infoOf(header, at, digest) };
+    }
+    hash.update(body);
+    if (kind === HEADER) [headerText, offsets] = [body.toString(), []];
+    else if (kind === SHARD) offsets.push(at);
+  }
+}
+
+/** An open backup file. Methods throw `INPUT`, `DATA_CORRUPT` or `DATA_VERSION`. */
+export class BackupReader {
+  readonly #name: string;
+  readonly #fd: number;
+  readonly #buffer = Buffer.allocUnsafe(RECORD_BYTES_MAX);
+
+  /** `name` is the file's name in messages. */
+  constructor(path: string, name = path) {
+    this.#name = name;
+    this.#fd = this.#guard(() => openSync(path, 'r'));
+  }
+
+  /** Checks the whole file. It yields after each read, so that the caller can do other work. */
+  *verify(): Generator<void, VerifiedBackup> {
+    const checker = check(this.#name);
+    let step = checker.next();
+    for (let at = 0; step.done !== true; yield) {
+      const bytes = this.#read(at, step.value);
+      at += bytes.length;
+      step = checker.next(bytes);
+    }
+    return step.value;
+  }
+
+  /** Reads a shard's snapshot from a verified file. Each piece is valid until the next is read. */
+  *shardAt(offset: number): Generator<Uint8Array> {
+    for (let at = offset; ; ) {
+      const head = this.#read(at, RECORD_HEAD_BYTES);
+      const [kind, length] = [head.readUInt8(0), head.readUInt32LE(1)];
+      if (kind !== DATA) return;
+      yield this.#read(at + RECORD_HEAD_BYTES, length);
+      at += RECORD_HEAD_BYTES + length;
+    }
+  }
+
+  close(): void {
+    closeSync(this.#fd);
+  }
+
+  /** Returns fewer than `length` bytes only at the end of the file. The next read reuses them. */
+  #read(position: number, length: number): Buffer {
+    let done = 0;
+    for (let count = 1; done < length && count > 0; done += count) {
+      const from = done;
+      count = this.#guard(() => {
+        return readSync(this.#fd, this.#buffer, from, length - from, position + from);
+      });
+    }
+    return this.#buffer.subarray(0, done);
+  }
+
+  #guard<T>(run: () => T): T {
+    try {
+      return run();
+    } catch (cause) {
+      throw unreadable(this.#name, cause);
+    }
+  }
+}
+
+function unreadable(name: string, cause: unknown): ConclaveError {
+  return new ConclaveError('INPUT', `cannot read ${name}: ${messageWithRemedy(cause)}`, { cause });
+}
+
+/** Passes a stream's bytes on, and checks them. Throws the errors of `verifyFile`. */
+export async function* verifyStream(
+  source: AsyncIterable<Uint8Array | string>,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Uint8Array, VerifiedBackup> {
+  const name = 'the backup';
+  // Destroying this stream ends the loop below, even if the source has stalled.
+  const pieces = pipeline(source, new PassThrough(), () => {});
+  const unsubscribe = onAbort(signal, () => pieces.destroy());
+  const checker = check(name);
+  let step = checker.next();
+  let rest = Buffer.alloc(0);
+  try {
+    signal?.throwIfAborted();
+    for await (const piece of pieces) {
+      rest = Buffer.concat([rest, piece]);
+      while (step.done !== true && step.value <= rest.length) {
+        const length = step.value;
+        step = checker.next(rest.subarray(0, length));
+        rest = rest.subarray(length);
+      }
+      yield piece;
+    }
+    for (; step.done !== true; rest = Buffer.alloc(0)) step = checker.next(rest);
+    return step.value;
+  } catch (cause) {
+    if (signal?.aborted) throw interrupted(`the check of ${name} was aborted`, signal);
+    throw cause instanceof ConclaveError ? cause : unreadable(name, cause);
+  } finally {
+    unsubscribe();
+    pieces.destroy();
+  }
+}
+
+/** Checks a whole file without blocking the thread. Rejects with the errors of `BackupReader`. */
+export async function verifyFile(
+  path: string,
+  { name = path, signal }: { name?: string; signal?: AbortSignal | undefined } = {},
+): Promise<VerifiedBackup> {
+  const reader = new BackupReader(path, name);
+  try {
+    for (const steps = reader.verify(); ; await nextTurn()) {
+      if (signal?.aborted) throw interrupted(`the check of ${name} was aborted`, signal);
+      const step = steps.next();
+      if (step.done === true) return step.value;
+    }
+  } finally {
+    reader.close();
+  }
+}

@@ -1,0 +1,102 @@
+/** Validates the cluster options and finds the server's cluster, before the store starts. */
+
+import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
+import { Certificates } from '../../runtime/gateway/certificates.js';
+import { usage } from '../../runtime/support/errors.js';
+import { sleep } from '../../runtime/support/timers.js';
+import type { Content } from '../replicas/options.js';
+import {
+  checkReplicasOptions,
+  handleEarlyEvent,
+  type ReplicasOptions,
+} from '../replicas/replicas.js';
+import { type ClusterMember, removalNotice } from '../topology/cluster-member.js';
+import {
+  type AskedSize,
+  CLUSTER_SIZE,
+  readStoreLayout,
+  sizeOf,
+} from '../topology/sharded-layout.js';
+import { assertSameCode, bootstrap, listenPlace } from './bootstrap.js';
+import { readClusterFile, writeClusterFile } from './cluster-file.js';
+import { introductionOf } from './introduction.js';
+import { certificateEnd, checkJoinOptions, type JoinOptions } from './join-check.js';
+
+/** The server options that bootstrap needs. */
+export type MemberOptions = JoinOptions &
+  AskedSize &
+  ReplicasOptions & { readonly content?: Content };
+
+/** How often a starting member compares its code with that of its peers. */
+const CODE_CHECK_MS = 500;
+
+/**
+ * Returns undefined without `join`. Otherwise waits for the other servers, with no timeout. Rejects
+ * with `USAGE` or the errors of `bootstrap`.
+ */
+export async function joinCluster(options: MemberOptions): Promise<ClusterMember | undefined> {
+  const { join, certs, peerPort, name, dataDir, signal, fsync, advertise } = options;
+  if (join === undefined) {
+    const known = dataDir === undefined ? undefined : readClusterFile(dataDir);
+    if (known !== undefined) {
+      const remedy = `give the same --join; ${RECOVERY_HINT}`;
+      throw usage(`${dataDir} belongs to cluster member '${known.name}': ${remedy}`);
+    }
+    if ([certs, peerPort, name, advertise].every((it) => it === undefined)) return undefined;
+    throw usage('--certs, --peer-port, --name and --advertise need --join, the list of servers');
+  }
+  if (dataDir === undefined) {
+    throw usage('a cluster member needs a data directory, or a restart would lose its votes');
+  }
+  if (fsync === false) {
+    throw usage('a cluster member must sync its writes to disk: fsync must be on');
+  }
+  checkJoinOptions(options);
+  checkReplicasOptions({ ...options, deployment: 'cluster' });
+  const workload = { content: options.content?.name, code: options.content?.code };
+  const found = await bootstrap({
+    ...options,
+    dataDir,
+    signal,
+    workload,
+    wishes: sizeOf(options, CLUSTER_SIZE),
+    warn: (message) => {
+      const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;
+      handleEarlyEvent(options, { ...line, fields: undefined });
+    },
+  });
+  const { cluster, whereabouts } = found;
+  const members = (readStoreLayout(dataDir)?.servers ?? found.members).map((it) => {
+    return it.name === found.name ? { ...it, place: whereabouts.place } : it;
+  });
+  const own = members.find((it) => it.name === found.name);
+  if (own === undefined) throw usage(removalNotice(found.name));
+  const places = [...Object.values(whereabouts.addresses), ...whereabouts.join];
+  const checkCode = async () =>
+    workload.code && assertSameCode(options, workload, { cluster, members, places });
+  // The first check comes before any replica can replay its log with the wrong code.
+  await checkCode();
+  const listen = listenPlace(options);
+  const certificates = certs === undefined ? undefined : new Certificates(certs);
+  return {
+    name: found.name,
+    cluster,
+    place: own.place,
+    members,
+    whereabouts,
+    saveWhereabouts: (changed) => {
+      writeClusterFile(dataDir, { ...found, whereabouts: changed }, true);
+    },
+    listen: `${listen.host}:${listen.port}`,
+    introduction: { ...introductionOf(cluster, own.name, own.place), ...workload },
+    watchCode: async (over) => {
+      while (workload.code !== undefined && !over.aborted) {
+        await sleep(CODE_CHECK_MS, { signal: over });
+        if (!over.aborted) await checkCode();
+      }
+    },
+    certificateEnd: () => (certs === undefined ? null : certificateEnd(certs)),
+    certificates,
+    ...(certs !== undefined && { certs }),
+  };
+}

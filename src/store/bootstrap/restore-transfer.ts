@@ -1,0 +1,72 @@
+/**
+ * Copies a pending restore between bootstrapping servers. All initial members must have the same
+ * backup before they agree to create the cluster, so the operator may restore on any of them.
+ */
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { askPlace } from '../../runtime/gateway/questions.js';
+import type { Place, Transport } from '../../runtime/gateway/transport.js';
+import {
+  BACKUP_FILE,
+  type PendingRestore,
+  writePendingRestore,
+} from '../backup/pending-restore.js';
+import { saveToFile } from '../backup/save-backup.js';
+
+/** In base64, a piece must fit in the answer to a question. */
+const PIECE_BYTES = 180 * 1024;
+const PIECE_MS = 5_000;
+export const RESTORE_QUESTION = 'restore';
+
+/** Answers a request for one piece of this server's backup. */
+export async function answerRestoreQuestion(
+  dataDir: string,
+  { offset }: Readonly<Record<string, unknown>>,
+): Promise<object> {
+  if (typeof offset !== 'number' || !Number.isSafeInteger(offset) || offset < 0) {
+    throw new Error('the offset is invalid');
+  }
+  const file = await open(join(dataDir, BACKUP_FILE));
+  try {
+    const { buffer, bytesRead } = await file.read(
+      Buffer.alloc(PIECE_BYTES),
+      0,
+      PIECE_BYTES,
+      offset,
+    );
+    return { piece: buffer.toString('base64', 0, bytesRead) };
+  } finally {
+    await file.close();
+  }
+}
+
+interface RestoreSource {
+  readonly transport: Transport;
+  readonly place: Place;
+  readonly restore: PendingRestore;
+}
+
+/** Makes a peer's pending restore this server's own. After an error, nothing is pending. */
+export async function copyRestore(
+  dataDir: string,
+  { transport, place, restore }: RestoreSource,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    for (let offset = 0; offset < restore.sizeBytes; ) {
+      const question = { type: RESTORE_QUESTION, offset };
+      const { piece } = await askPlace(transport, place, question, PIECE_MS);
+      if (typeof piece !== 'string' || piece === '') throw new Error('it no longer has the backup');
+      const bytes = Buffer.from(piece, 'base64');
+      offset += bytes.length;
+      yield bytes;
+    }
+  }
+  await saveToFile(pieces(), join(dataDir, BACKUP_FILE), {
+    signal,
+    beforeRename: ({ info }) => {
+      if (info.checksum !== restore.checksum) throw new Error('it now has another backup');
+      writePendingRestore(dataDir, restore);
+    },
+  });
+}

@@ -1,0 +1,203 @@
+/**
+ * Monitors the memory of this server's replicas and the free space on its data disk. Near either
+ * limit, writes that add data are refused before they enter a log, while reads and deletes
+ * continue. A log can only be compacted after a snapshot, so a store with a completely full disk
+ * could not even delete keys.
+ */
+
+import type { MessagePort } from 'node:worker_threads';
+import type { Micros } from '../../../actors/ports.js';
+import { ConclaveError, hasCode } from '../../runtime/support/errors.js';
+import {
+  clearInterval,
+  clearTimeout,
+  performance,
+  setInterval,
+  setTimeout,
+} from '../../runtime/support/timers.js';
+import { adviceOn } from './disk-space.js';
+import {
+  memoryAdviceOn,
+  memorySpaceOf,
+  mostAdvancedOf,
+  type ReplicaMemory,
+  WATCH_MEMORY,
+} from './memory-space.js';
+import { type DiskSpace, isMemoryShort, isShort, type MemorySpace } from './shortage.js';
+
+export interface CapacityMonitorOptions {
+  readonly maxBytes: number;
+  /** The names of the replicas, by group. */
+  readonly groups: () => readonly (readonly string[])[];
+  /** Opens a port to a replica's current incarnation (`ActorSystem.channel`). */
+  readonly channel: (node: string) => MessagePort;
+  /** Reads the free disk space. Undefined if there is no disk to monitor. */
+  readonly readDisk: (() => Promise<DiskSpace>) | undefined;
+  /** Frees disk space by writing snapshots and compacting the logs. Never rejects. */
+  readonly compact: () => Promise<void>;
+  /** Called when memory or disk space runs low, and when there is enough again. */
+  readonly warn: (message: string, isLow: boolean) => void;
+  /** Called after each report of a replica, with the totals and the highest fsync latency. */
+  readonly onMemory?: (space: MemorySpace, syncMicros: Micros) => void;
+  readonly onDisk?: (space: DiskSpace) => void;
+  /** Returns the reason why no write can succeed any more, which `assert` then throws. */
+  readonly failure?: () => Error | undefined;
+  /** Called for each write that `assert` refuses. */
+  readonly onRefused?: (code: 'MEMORY_FULL' | 'DISK_FULL') => void;
+  /** If set, a full memory causes only this warning, and `assert` does not throw. */
+  readonly memoryWarning?: (space: MemorySpace) => string;
+  /** How the user frees space; default `DELETE_KEYS`. */
+  readonly remedy?: string;
+}
+
+interface Watched {
+  port: MessagePort;
+  reportedMs: number;
+  /** The last report. It is kept across a restart, because the replica will reload its data. */
+  memory: ReplicaMemory | undefined;
+}
+
+const POLL_MS = 250;
+/** A replica that has not reported for this long may have restarted, so it is reconnected. */
+const SILENT_MS = 3_000;
+const DISK_POLL_MS = 1_000;
+/**
+ * The interval between compactions while space is low. Deleting keys frees disk space only at the
+ * next compaction.
+ */
+const COMPACT_MS = 60_000;
+
+export class CapacityMonitor {
+  readonly #options: CapacityMonitorOptions;
+  readonly #watched = new Map<string, Watched>();
+  readonly #timer: NodeJS.Timeout;
+  #diskTimer: NodeJS.Timeout | undefined;
+  /** The errors for refused writes. Each is undefined while there is enough space. */
+  #memoryMessage: string | undefined;
+  #diskMessage: string | undefined;
+  /** The earliest time of the next compaction. Infinite while one is running. */
+  #compactAtMs = 0;
+  #isClosed = false;
+  #space: MemorySpace | undefined;
+  /** The last reading of the free disk space. */
+  disk: DiskSpace | undefined;
+
+  constructor(options: CapacityMonitorOptions) {
+    this.#options = options;
+    this.#poll();
+    this.#timer = setInterval(() => this.#poll(), POLL_MS);
+    this.#timer.unref();
+    if (options.readDisk !== undefined) void this.#pollDisk(options.readDisk);
+  }
+
+  /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
+  readonly assert = (): void => {
+    const failure = this.#options.failure?.();
+    if (failure !== undefined) throw failure;
+    const memoryMessage = this.#options.memoryWarning ? undefined : this.#memoryMessage;
+    const message = memoryMessage ?? this.#diskMessage;
+    if (message === undefined) return;
+    const code = memoryMessage === undefined ? 'DISK_FULL' : 'MEMORY_FULL';
+    this.#options.onRefused?.(code);
+    throw new ConclaveError(code, message);
+  };
+
+  get remedy(): string | undefined {
+    return this.#options.remedy;
+  }
+
+  /** The totals as of the last report. */
+  get space(): MemorySpace | undefined {
+    return this.#space;
+  }
+
+  /** The highest fsync latency in the replicas' latest reports. */
+  get syncMicros(): Micros {
+    let longest = 0;
+    for (const { memory } of this.#watched.values()) {
+      longest = Math.max(longest, memory?.syncMicros ?? 0);
+    }
+    return longest;
+  }
+
+  /** The memory use of a group's most advanced replica. */
+  memoryOf(nodes: readonly string[]): ReplicaMemory | undefined {
+    return mostAdvancedOf(nodes.map((node) => this.#watched.get(node)?.memory));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+    clearTimeout(this.#diskTimer);
+    for (const { port } of this.#watched.values()) port.close();
+  }
+
+  /** Connects to new and restarted replicas, and disconnects from removed ones. */
+  #poll(): void {
+    const nodes = new Set(this.#options.groups().flat());
+    for (const [node, { port, reportedMs }] of this.#watched) {
+      if (!nodes.has(node)) {
+        port.close();
+        this.#watched.delete(node);
+      } else if (performance.now() > reportedMs + SILENT_MS) this.#connect(node);
+    }
+    for (const node of nodes) if (!this.#watched.has(node)) this.#connect(node);
+  }
+
+  #connect(node: string): void {
+    const before = this.#watched.get(node);
+    before?.port.close();
+    const port = this.#channelTo(node);
+    if (port === undefined) return;
+    const watched = { port, reportedMs: performance.now(), memory: before?.memory };
+    this.#watched.set(node, watched);
+    port.on('message', (memory: ReplicaMemory) => {
+      watched.memory = memory;
+      watched.reportedMs = performance.now();
+      this.#decide();
+    });
+    port.unref();
+    port.postMessage(WATCH_MEMORY);
+  }
+
+  /** Returns undefined if the replica has not started yet or is stopping. */
+  #channelTo(node: string): MessagePort | undefined {
+    try {
+      return this.#options.channel(node);
+    } catch (error) {
+      if (hasCode(error, 'NO_SUCH_ACTOR')) return undefined;
+      throw error;
+    }
+  }
+
+  #decide(): void {
+    const { groups, maxBytes, onMemory, memoryWarning, remedy, warn } = this.#options;
+    const reports = groups().map((nodes) => nodes.map((node) => this.#watched.get(node)?.memory));
+    const space = memorySpaceOf(reports, maxBytes);
+    this.#space = space;
+    onMemory?.(space, this.syncMicros);
+    if (isMemoryShort(space) === (this.#memoryMessage !== undefined)) return;
+    const message = memoryWarning?.(space) ?? memoryAdviceOn(space, remedy);
+    this.#memoryMessage = isMemoryShort(space) ? message : undefined;
+    warn(message, isMemoryShort(space));
+  }
+
+  async #pollDisk(read: () => Promise<DiskSpace>): Promise<void> {
+    const space = await read().catch(() => undefined);
+    if (this.#isClosed) return;
+    this.#diskTimer = setTimeout(() => void this.#pollDisk(read), DISK_POLL_MS);
+    // A failed reading leaves the previous state in place.
+    if (space === undefined) return;
+    const { onDisk, warn, compact, remedy } = this.#options;
+    this.disk = space;
+    onDisk?.(space);
+    if (isShort(space) !== (this.#diskMessage !== undefined)) {
+      this.#diskMessage = isShort(space) ? adviceOn(space, remedy) : undefined;
+      warn(adviceOn(space, remedy), isShort(space));
+    }
+    if (!isShort(space) || performance.now() < this.#compactAtMs) return;
+    this.#compactAtMs = Number.POSITIVE_INFINITY;
+    await compact();
+    this.#compactAtMs = performance.now() + COMPACT_MS;
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * Measures the free space of a data directory and the reserve that its actors need. A snapshot is
+ * written before the files that it replaces are deleted, and can be as large as those files.
+ */
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ACTORS } from '../../runtime/storage/data-directory.js';
+import { freeBytesReader } from '../../runtime/storage/free-space.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import { DELETE_KEYS, type DiskSpace, isShort } from './shortage.js';
+
+const RESERVE_BYTES_MIN = 64 * 1024 * 1024;
+
+/** The message for the operator when disk space runs low or recovers. */
+export function adviceOn(space: DiskSpace, remedy = DELETE_KEYS): string {
+  const free = `${Math.floor(space.freeBytes / 2 ** 20)} MiB free on the data disk`;
+  return isShort(space)
+    ? `${free}: writes that add data are refused; free disk space, or ${remedy}`
+    : `${free}: writes are accepted again`;
+}
+
+/**
+ * Returns a function that reads the disk space. That function rejects with the file system's error,
+ * or with `STORAGE` if the free space is unknown. While `isOutOfRoom` reports a recent disk-full
+ * error, the free space counts as 0, because the file system does not report quotas.
+ */
+export function diskSpaceReader(
+  dataDir: string,
+  isOutOfRoom: () => boolean = () => false,
+): () => Promise<DiskSpace> {
+  const readFree = freeBytesReader(dataDir);
+  return async () => {
+    const [found, reserveBytes] = await Promise.all([readFree(), reserveOf(dataDir)]);
+    const freeBytes = isOutOfRoom() ? 0 : found;
+    if (freeBytes !== undefined) return { freeBytes, reserveBytes };
+    throw new ConclaveError('STORAGE', `cannot determine the free disk space of ${dataDir}`);
+  };
+}
+
+async function reserveOf(dataDir: string): Promise<number> {
+  if (!(await readdir(dataDir)).includes(ACTORS)) return RESERVE_BYTES_MIN;
+  // Scan only the actors' folder. The volume may have other folders that are unreadable.
+  const actors = join(dataDir, ACTORS);
+  const names = await readdir(actors, { recursive: true });
+  // Temporary files need no reserve: they have their space already, or will be deleted.
+  const lasting = names.filter((name) => !name.endsWith('.tmp'));
+  const sizes = await Promise.all(lasting.map((name) => fileBytes(join(actors, name))));
+  const usedBytes = sizes.reduce((sum, size) => sum + size, 0);
+  return Math.max(RESERVE_BYTES_MIN, usedBytes);
+}
+
+/** The size of a file. Returns 0 for a directory, or a file that has just been deleted. */
+async function fileBytes(path: string): Promise<number> {
+  const found = await stat(path).catch(() => undefined);
+  return found?.isFile() === true ? found.size : 0;
+}

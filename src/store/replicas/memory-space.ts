@@ -1,0 +1,120 @@
+/**
+ * Computes the memory that a server's data uses, and the limit at which writes are refused. A store
+ * that ran out of memory could neither delete keys nor restart. The size is computed from the
+ * stored keys and values, because a measurement of the heap would include garbage and deleted keys.
+ */
+
+import { totalmem } from 'node:os';
+import type { Micros } from '../../../actors/ports.js';
+import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
+import { cgroupMemoryLimit } from '../../runtime/platform/cgroup.js';
+import { DELETE_KEYS, isMemoryShort, type MemorySpace } from './shortage.js';
+
+/** The message that subscribes to memory reports on a replica's channel. */
+export const WATCH_MEMORY = 'memory';
+
+/** A replica's report of its memory use. */
+export interface ReplicaMemory {
+  /** The index of the last log entry that the replica has applied. */
+  readonly index: number;
+  /** The number of keys. */
+  readonly keys: number;
+  /** The size of the data: keys, values and their overhead. */
+  readonly dataBytes: number;
+  /** The part of `dataBytes` that is on the heap: the keys, and the objects that hold them. */
+  readonly keyBytes: number;
+  /** The estimated live heap of the replica's thread, including the keys. */
+  readonly heapBytes: number;
+  /** V8 terminates the thread when its heap exceeds this size. */
+  readonly heapLimitBytes: number;
+  /** The fsync latency of the replica's log, which is sent in the same report. */
+  readonly syncMicros?: Micros;
+}
+
+/** The reports of a group's replicas, including dead ones. Undefined: no report has arrived. */
+export type GroupMemory = readonly (ReplicaMemory | undefined)[];
+
+const MEBIBYTE = 2 ** 20;
+
+/**
+ * The share of a heap that data may use. The rest is for garbage, growing tables, and deleted
+ * entries that a snapshot in progress still needs.
+ */
+const HEAP_SHARE = 1 / 2;
+
+/** The approximate memory of a server thread that holds no data. */
+const THREAD_BYTES = 28 * MEBIBYTE;
+/** Threads other than data replicas: controllers, Redis server, visualizer and main thread. */
+const OTHER_THREADS = 6;
+/** The data's share of the remaining memory. The rest is for garbage, logs and clients. */
+const MACHINE_SHARE = 1 / 2;
+const MAX_BYTES_MIN = 16 * MEBIBYTE;
+
+/** The limit on all in-memory logs together, as a share of the data limit. */
+const LOGS_SHARE = 1 / 4;
+const LOG_BYTES_MIN = MEBIBYTE;
+
+/** The live heap size at which a replica should receive no more data. */
+export function replicaHeapMax({ heapLimitBytes }: ReplicaMemory): number {
+  return Math.floor(HEAP_SHARE * heapLimitBytes);
+}
+
+/** The report with the highest applied index. The other replicas will reach the same size. */
+export function mostAdvancedOf(replicas: GroupMemory): ReplicaMemory | undefined {
+  let foremost: ReplicaMemory | undefined;
+  for (const replica of replicas) {
+    if (replica !== undefined && replica.index > (foremost?.index ?? -1)) foremost = replica;
+  }
+  return foremost;
+}
+
+export function memorySpaceOf(groups: readonly GroupMemory[], maxBytes: number): MemorySpace {
+  let [usedBytes, copies, meanBytes] = [0, 1, 0];
+  let fullest = { heapBytes: 0, heapMaxBytes: Number.POSITIVE_INFINITY };
+  for (const replicas of groups) {
+    for (const replica of replicas) {
+      if (replica === undefined) continue;
+      const { heapBytes } = replica;
+      const heapMaxBytes = replicaHeapMax(replica);
+      if (heapBytes / heapMaxBytes >= fullest.heapBytes / fullest.heapMaxBytes) {
+        fullest = { heapBytes, heapMaxBytes };
+      }
+    }
+    const { keys = 0, dataBytes = 0 } = mostAdvancedOf(replicas) ?? {};
+    usedBytes += replicas.length * dataBytes;
+    copies = Math.max(copies, replicas.length);
+    meanBytes = Math.max(meanBytes, dataBytes / Math.max(1, keys));
+  }
+  return { usedBytes, maxBytes, copies, meanBytes, ...fullest };
+}
+
+/** The message for the operator when memory runs low or recovers. */
+export function memoryAdviceOn(space: MemorySpace, remedy = DELETE_KEYS): string {
+  const { usedBytes, maxBytes, heapBytes, heapMaxBytes } = space;
+  const isOfHeap = heapBytes >= heapMaxBytes;
+  const [used, max, what, more] = isOfHeap
+    ? [heapBytes, heapMaxBytes, "a replica's heap", "raise Node's --max-old-space-size"]
+    : [usedBytes, maxBytes, 'the data memory limit', 'raise the limit'];
+  const taken = `${Math.ceil(used / MEBIBYTE)} of ${Math.floor(max / MEBIBYTE)} MiB of ${what}`;
+  return isMemoryShort(space)
+    ? `${taken}: writes that add data are refused; ${remedy}, or ${more}`
+    : `${taken}: writes are accepted again`;
+}
+
+/** The memory available to this process: that of the machine, or a smaller cgroup limit. */
+export function machineBytes(): number {
+  const constrained = process.constrainedMemory() || Number.POSITIVE_INFINITY;
+  return Math.min(totalmem(), constrained, cgroupMemoryLimit());
+}
+
+/** The default of `maxMemory` on a machine with `machine` bytes of memory. */
+export function defaultMaxBytes(machine: number, replicas: number): number {
+  const base = (replicas + OTHER_THREADS) * THREAD_BYTES;
+  return Math.max(MAX_BYTES_MIN, Math.floor(MACHINE_SHARE * (machine - base)));
+}
+
+/** The size that each replica's log may reach before a snapshot compacts it. */
+export function logBytesWithin(maxBytes: number, replicas: number): number {
+  const share = Math.floor((LOGS_SHARE * maxBytes) / replicas);
+  return Math.min(DEFAULT_RSM_OPTIONS.maxRaftState, Math.max(LOG_BYTES_MIN, share));
+}

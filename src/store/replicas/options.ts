@@ -1,0 +1,210 @@
+/** The options and defaults of replicas. Every entry point validates its options here. */
+
+import { DEFAULT_RSM_OPTIONS, type RsmOptions } from '../../../actors/rsm/rsm.js';
+import { MEMBERS_MAX } from '../../../machines/raft/configuration.js';
+import { DEFAULT_OPTIONS, type RaftOptions } from '../../../machines/raft/state.js';
+import type { SystemEvent } from '../../runtime/host/system-options.js';
+import type { PresetName } from '../../runtime/router/presets.js';
+import { usage } from '../../runtime/support/errors.js';
+import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import type { Telemetry } from '../telemetry/telemetry.js';
+import type { DiskSpace } from './shortage.js';
+
+/** The state machine that replicas run. This is all that a new kind of content has to provide. */
+export interface Content {
+  /** A label that is recorded in the data directory. It must match when that is reopened. */
+  readonly name: string;
+  /**
+   * The module that a replica's thread loads. It exports `actor`, which is created by
+   * `replicaBinding` for an unsharded group, or by `groupReplica` for a sharded one.
+   */
+  readonly module: URL;
+  /** Plain data that is merged into the input of `actor`. */
+  readonly input?: object;
+  /** Identifies a user's code. Servers whose `code` differs refuse to work together. */
+  readonly code?: string;
+  /** The state cannot be split by key, so it stays in one shard of one group. */
+  readonly isIndivisible?: boolean;
+}
+
+/** The options that `startStore` and `startReplicated` have in common. */
+export interface ReplicaGroupOptions {
+  /** The number of replicas (`n1`, `n2`, …), or their names; default 3. */
+  readonly replicas?: number | readonly string[];
+  /** The directory for the replicas' logs; default: in memory, so replicas cannot restart. */
+  readonly dataDir?: string;
+  /** Keeps the logs in memory. It cannot be combined with `dataDir`. */
+  readonly memory?: boolean;
+  /** Whether to fsync writes; default true. If false, a power failure may lose them. */
+  readonly fsync?: boolean;
+  /**
+   * The range of the election timeout, in milliseconds; default 150 to 300, or 300 to
+   * 600 in a sharded store, or 600 to 1,200 with `join`.
+   */
+  readonly electionMs?: readonly [min: number, max: number];
+  /** Other Raft options (`RaftOptions`). Here `leaseReads` is on unless `join` is set. */
+  readonly options?: Partial<RaftOptions>;
+  /** The initial settings of all links, including those of clients. */
+  readonly network?: {
+    /** Seeds the loss, delay and duplication of messages on each link; default: random. */
+    readonly seed?: number | bigint | string;
+    /** The name of a network preset (`PRESETS`); default `reliable`. */
+    readonly preset?: PresetName;
+  };
+  /** Called when a replica starts, exits or logs a line, and with the store's warnings. */
+  readonly onEvent?: (event: SystemEvent) => void;
+  /** The result of `startTelemetry`, for logs, metrics and health checks; default: none. */
+  readonly telemetry?: Telemetry | undefined;
+  /** Aborts the start, which rejects once all threads have stopped. It has no effect later. */
+  readonly signal?: AbortSignal;
+  /**
+   * The log size in bytes that forces a snapshot; default: up to 64 MiB. The default shrinks so
+   * that a server's logs fit in a quarter of `maxMemory`. -1 disables snapshots.
+   */
+  readonly maxRaftState?: number;
+  /** A client session expires after being idle for this long; default: one hour. */
+  readonly sessionTtlMs?: number;
+}
+
+export const GROUP_OPTIONS: NamesOf<ReplicaGroupOptions> = {
+  replicas: 0,
+  dataDir: 0,
+  memory: 0,
+  fsync: 0,
+  electionMs: 0,
+  options: 0,
+  network: 0,
+  onEvent: 0,
+  telemetry: 0,
+  maxRaftState: 0,
+  sessionTtlMs: 0,
+  signal: 0,
+};
+
+/** The limits at which writes that add data are refused. */
+export interface CapacityOptions {
+  /**
+   * The limit, in bytes, on the data in all replicas together. At the limit, writes that add data
+   * are refused. Default: half of the memory available in the machine or container. Writes are also
+   * refused when a replica's heap is half full.
+   */
+  readonly maxMemory?: number;
+  /**
+   * Reads the free disk space, about once a second. While there is too little, writes that add data
+   * reject with `DISK_FULL`. Default: the file system of `dataDir`.
+   */
+  readonly diskSpace?: () => Promise<DiskSpace>;
+}
+
+/** One unsharded group, a sharded store in one process, or a store on several servers. */
+export type Deployment = 'group' | 'sharded' | 'cluster';
+
+/** The default number of replicas in a group. */
+export const REPLICAS = 3;
+/** Long enough for a leader to survive scheduling delays when many threads share few cores. */
+export const ELECTION_MS = [300, 600] as const;
+/** For clusters, where latency varies more. Two rounds after a split vote still fit in 3 s. */
+export const ELECTION_BETWEEN_MS = [600, 1_200] as const;
+const HEARTBEAT_BETWEEN_MICROS = 100_000;
+/**
+ * How long a leader delays sending entries to a deferred follower. Under load a commit takes
+ * several milliseconds. With a shorter delay, the follower would receive each entry separately
+ * instead of in batches.
+ */
+const RESERVE_MICROS = 20_000;
+const RESERVES_PER_HEARTBEAT = 5;
+
+export type TimingOptions = Pick<ReplicaGroupOptions, 'electionMs' | 'options'> & {
+  readonly heartbeatMs?: number;
+};
+
+/** Computes and validates the Raft options of every replica. Throws `USAGE`. */
+export function raftOptions(given: TimingOptions, deployment: Deployment): RaftOptions {
+  refuseMisspelt('the protocol', given.options, DEFAULT_OPTIONS);
+  const options = { ...DEFAULT_OPTIONS, ...given.options };
+  const usesDefaults = deployment !== 'group' && given.options?.electionMinMicros === undefined;
+  const defaultMs = deployment === 'cluster' ? ELECTION_BETWEEN_MS : ELECTION_MS;
+  const electionMs = given.electionMs ?? (usesDefaults ? defaultMs : undefined);
+  const min = electionMs ? micros(electionMs[0]) : options.electionMinMicros;
+  const max = electionMs ? micros(electionMs[1]) : options.electionMaxMicros;
+  const longest = usesDefaults && deployment === 'cluster' ? HEARTBEAT_BETWEEN_MICROS : min;
+  const heartbeatMicros =
+    given.heartbeatMs === undefined
+      ? (given.options?.heartbeatMicros ?? Math.min(longest, Math.floor(min / 3)))
+      : micros(given.heartbeatMs);
+  if (!(min > 0 && min <= max)) throw usage(`invalid election timeout range: ${min} to ${max} µs`);
+  if (!(heartbeatMicros > 0 && heartbeatMicros < min)) {
+    throw usage(
+      `the heartbeat interval (${heartbeatMicros} µs) must be positive and less than the ` +
+        `minimum election timeout (${min} µs)`,
+    );
+  }
+  // Replicas in one process share a monotonic clock, so a lease needs no assumption about drift.
+  const leaseReads = given.options?.leaseReads ?? deployment !== 'cluster';
+  const timings = { electionMinMicros: min, electionMaxMicros: max, heartbeatMicros };
+  const timed = { ...options, ...timings, leaseReads };
+  if (deployment === 'group') return timed;
+  const reserveMicros = Math.min(
+    RESERVE_MICROS,
+    Math.ceil(heartbeatMicros / RESERVES_PER_HEARTBEAT),
+  );
+  return { ...timed, reserveMicros: given.options?.reserveMicros ?? reserveMicros };
+}
+
+/**
+ * The Raft settings that all servers of a cluster must share. A leader's lease is safe only if each
+ * follower knows of it and refuses votes for at least as long. A node without `checkQuorum` refuses
+ * no votes and holds no lease, so it counts as a node without lease reads.
+ */
+export function sharedSettings(options: RaftOptions): string {
+  const { leaseReads, checkQuorum, electionMinMicros } = options;
+  return leaseReads && checkQuorum ? `--lease-reads --election ${electionMinMicros / 1000}` : '';
+}
+
+/**
+ * The options of a replica that starts at cluster version 1, where a server cannot check that its
+ * peers honor leases. A drift of 100% makes every lease of this replica empty. As a follower, the
+ * replica still honors the lease of a leader that runs release 0.1.0.
+ */
+export function withoutLease(options: RaftOptions): RaftOptions {
+  return { ...options, clockDriftPpm: 1_000_000 };
+}
+
+/** Validates the storage and session options, and converts their units. Throws `USAGE`. */
+export function rsmOptions(
+  given: Omit<ReplicaGroupOptions, 'replicas'> & CapacityOptions,
+): Omit<RsmOptions, 'epochMicros'> {
+  const { maxRaftState = DEFAULT_RSM_OPTIONS.maxRaftState, sessionTtlMs, maxMemory } = given;
+  if (given.memory === true && given.dataDir !== undefined) {
+    throw usage('the options memory and dataDir cannot be used together');
+  }
+  if (maxMemory !== undefined && !(Number.isSafeInteger(maxMemory) && maxMemory > 0)) {
+    throw usage(`maxMemory must be a number of bytes above 0, not ${maxMemory}`);
+  }
+  if (!(maxRaftState >= 0 || maxRaftState === -1)) {
+    throw usage(`maxRaftState must be a number of bytes, or -1, not ${maxRaftState}`);
+  }
+  const sessionTtlMicros =
+    sessionTtlMs === undefined ? DEFAULT_RSM_OPTIONS.sessionTtlMicros : micros(sessionTtlMs);
+  if (!(Number.isSafeInteger(sessionTtlMicros) && sessionTtlMicros > 0)) {
+    throw usage(`sessionTtlMs must be a number of milliseconds above 0, not ${sessionTtlMs}`);
+  }
+  return { maxRaftState, sessionTtlMicros };
+}
+
+/** The names of the nodes. Throws `USAGE`. */
+export function nodeNames(nodes: number | readonly string[]): readonly string[] {
+  const isCount = typeof nodes === 'number';
+  if (isCount && !Number.isInteger(nodes))
+    throw usage(`the number of nodes must be an integer, not ${nodes}`);
+  const names = isCount ? Array.from({ length: nodes }, (_, i) => `n${i + 1}`) : [...nodes];
+  if (names.length < 1 || names.length > MEMBERS_MAX) {
+    throw usage(`a system has 1 to ${MEMBERS_MAX} nodes, not ${isCount ? nodes : names.length}`);
+  }
+  if (new Set(names).size < names.length) throw usage('a node is named twice');
+  return names;
+}
+
+function micros(ms: number): number {
+  return Math.round(ms * 1000);
+}

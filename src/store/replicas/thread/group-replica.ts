@@ -1,0 +1,89 @@
+/** A replica of a shard group. While it is the leader, it also drives the group's shard moves. */
+
+import { Mover, type MoverOptions } from '../../../../actors/mover/mover.js';
+import type { RsmSpawnInput } from '../../../../actors/rsm/rsm-actor.js';
+import type { ApplyContext, StateMachine } from '../../../../actors/rsm/state-machine.js';
+import type { GroupCommand, StepContext } from '../../../../actors/shards/group-commands.js';
+import { GroupMachine, type GroupOptions } from '../../../../actors/shards/group-machine.js';
+import type { GroupId, Shard } from '../../../../machines/shards/configuration.js';
+import type { ShardEffect } from '../../../../machines/shards/shard.js';
+import type { ActorBinding } from '../../../runtime/host/binding.js';
+import { PublishingWork, type Speaker } from './publishing-work.js';
+import { workingReplicaBinding } from './replica-node.js';
+import { ShardMoveWatch } from './shard-move-watch.js';
+
+/** The plain data that a group replica is spawned with. */
+export interface GroupReplicaInput extends RsmSpawnInput {
+  readonly gid: GroupId;
+  readonly shards: number;
+  readonly mover: MoverOptions;
+}
+
+/**
+ * Syncs the log after every step of a shard move, even if `fsync` is off. The source group deletes
+ * a shard once the destination confirms that it has stored the shard. The destination's copy must
+ * therefore survive a power failure.
+ */
+class SecureGroup extends GroupMachine {
+  /** Called after each entry that may be a step of a shard move. */
+  onStep: (index: number) => void = () => {};
+  readonly #secure: () => void;
+  readonly #speaker: Speaker | undefined;
+
+  constructor(options: GroupOptions, secure: () => void, speaker: Speaker | undefined) {
+    super(options);
+    this.#secure = secure;
+    this.#speaker = speaker;
+  }
+
+  protected override execute(command: GroupCommand, context: ApplyContext): Uint8Array {
+    const result = super.execute(command, context);
+    if (command.type === 'operate') return result;
+    this.#secure();
+    this.onStep(context.index);
+    return result;
+  }
+
+  protected override perform(shard: Shard, effect: ShardEffect, context: StepContext): void {
+    const perform = (): void => super.perform(shard, effect, context);
+    // The source group already published the events of the replayed entries.
+    if (effect.type === 'replay' && this.#speaker !== undefined) this.#speaker.quietly(perform);
+    else perform();
+  }
+}
+
+/** Makes the state machine of one shard. */
+type CreateSpeaking<S> = (shard: Shard, shards: number, speaker: S) => StateMachine;
+
+/**
+ * Creates the `BindingFactory` of a group replica. If `newSpeaker` is given, each incarnation gets
+ * its own speaker, which is passed to the shards' state machines. For `selfCheck`, see
+ * `ReplicaParts`.
+ */
+export function groupReplica<S extends Speaker | undefined = undefined>(
+  createOne: CreateSpeaking<S>,
+  newSpeaker: () => S = () => undefined as S,
+  selfCheck?: () => unknown,
+): (input: unknown) => ActorBinding {
+  return (input) => {
+    const { gid, shards, mover, rsm } = input as GroupReplicaInput;
+    const { sessionTtlMicros } = rsm;
+    return workingReplicaBinding(input, ({ thread }, probe) => {
+      const speaker = newSpeaker();
+      const create = (shard: Shard): StateMachine => createOne(shard, shards, speaker);
+      const clusterVersion = thread?.clusterVersion;
+      const options = { gid, shards, sessionTtlMicros, create, clusterVersion };
+      const machine = new SecureGroup(options, () => thread?.secureLog(), speaker);
+      if (thread !== undefined && probe !== undefined) {
+        const moves = new ShardMoveWatch(thread.report);
+        machine.onStep = (index) => moves.stepped(machine.slots, probe.isReplayed(index));
+      }
+      const work = new Mover(machine, mover);
+      return {
+        machine,
+        selfCheck,
+        work: speaker === undefined ? work : new PublishingWork(work, speaker),
+      };
+    });
+  };
+}

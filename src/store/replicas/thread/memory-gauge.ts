@@ -1,0 +1,121 @@
+/**
+ * Reports a replica's memory use from its thread to the store. The live heap size is known only
+ * after a major garbage collection. Between collections it is estimated from the state machine's
+ * own count.
+ */
+
+import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { type MessagePort, resourceLimits } from 'node:worker_threads';
+import type { Micros } from '../../../../actors/ports.js';
+import type { Replicated } from '../../../../actors/rsm/replicated.js';
+import type { MemoryUse } from '../../../../actors/rsm/state-machine.js';
+import { clearTimeout, performance, setTimeout } from '../../../runtime/support/timers.js';
+import type { ReplicaMemory } from '../memory-space.js';
+
+/** The minimum sampling interval. A sample costs microseconds, too much for every turn. */
+const SAMPLE_MS = 10;
+const REPORT_MS = 1_000;
+/** A change of this size is reported without waiting for the next periodic report. */
+const REPORT_BYTES = 256 * 1024;
+
+const NOTHING: MemoryUse = { keys: 0, heapBytes: 0, bufferBytes: 0 };
+const MEBIBYTE = 2 ** 20;
+const YOUNG_MB = 48;
+const NOT_OLD = new Set(['read_only_space', 'new_space', 'new_large_object_space']);
+
+/** A performance entry of type `gc`. */
+type Collection = PerformanceEntry & { readonly detail?: { readonly kind?: number } };
+
+export class MemoryGauge {
+  readonly #replicated: Replicated;
+  readonly #syncMicros: () => Micros;
+  readonly #observer: PerformanceObserver;
+  readonly #heapLimitBytes = heapLimitBytes();
+  #watchers: MessagePort[] = [];
+  /** The live heap after the last major collection, excluding the state machine's data. */
+  #overheadBytes: number;
+  #reportedBytes = 0;
+  #reportedMs = 0;
+  #sampledMs = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(replicated: Replicated, syncMicros: () => Micros) {
+    this.#replicated = replicated;
+    this.#syncMicros = syncMicros;
+    this.#overheadBytes = oldBytes();
+    this.#observer = new PerformanceObserver((list) => {
+      const collections = list.getEntries() as readonly Collection[];
+      const isMajor = collections.some(({ detail }) => {
+        return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+      });
+      if (isMajor) this.#overheadBytes = oldBytes() - this.#use().heapBytes;
+    });
+    this.#observer.observe({ entryTypes: ['gc'] });
+  }
+
+  /** Subscribes a port. It receives a report at once, and further reports as the replica works. */
+  watch(port: MessagePort): void {
+    port.on('close', () => {
+      this.#watchers = this.#watchers.filter((it) => it !== port);
+    });
+    this.#watchers.push(port);
+    this.#reportedMs = Number.NEGATIVE_INFINITY;
+    this.#sample();
+  }
+
+  /** Called after each turn. Sampling is throttled, and a timer covers the last turn of a burst. */
+  look(): void {
+    if (this.#watchers.length === 0 || this.#timer !== undefined) return;
+    const leftMs = this.#sampledMs + SAMPLE_MS - performance.now();
+    if (leftMs > 0) this.#timer = setTimeout(() => this.#sample(), leftMs);
+    else this.#sample();
+  }
+
+  close(): void {
+    clearTimeout(this.#timer);
+    this.#observer.disconnect();
+    for (const port of this.#watchers) port.close();
+    this.#watchers = [];
+  }
+
+  #sample(): void {
+    const nowMs = performance.now();
+    this.#timer = undefined;
+    this.#sampledMs = nowMs;
+    const { keys, heapBytes, bufferBytes } = this.#use();
+    const dataBytes = heapBytes + bufferBytes;
+    const isChanged = Math.abs(dataBytes - this.#reportedBytes) >= REPORT_BYTES;
+    if (!isChanged && nowMs < this.#reportedMs + REPORT_MS) return;
+    this.#reportedBytes = dataBytes;
+    this.#reportedMs = nowMs;
+    const memory: ReplicaMemory = {
+      index: this.#replicated.lastApplied,
+      keys,
+      dataBytes,
+      keyBytes: heapBytes,
+      heapBytes: Math.max(heapBytes, this.#overheadBytes + heapBytes),
+      heapLimitBytes: this.#heapLimitBytes,
+      syncMicros: this.#syncMicros(),
+    };
+    for (const port of this.#watchers) port.postMessage(memory);
+  }
+
+  #use(): MemoryUse {
+    return this.#replicated.machine.memoryUse?.() ?? NOTHING;
+  }
+}
+
+/** The used size of the old generation. V8 terminates a thread when that is full. */
+export function oldBytes(): number {
+  return getHeapSpaceStatistics().reduce((sum, { space_name, space_used_size }) => {
+    return NOT_OLD.has(space_name) ? sum : sum + space_used_size;
+  }, 0);
+}
+
+/** The limit of the old generation. V8's `heap_size_limit` includes the young generation. */
+export function heapLimitBytes(): number {
+  const youngMb = resourceLimits.maxYoungGenerationSizeMb ?? YOUNG_MB;
+  const { heap_size_limit: limitBytes } = getHeapStatistics();
+  return Math.max(limitBytes / 4, limitBytes - youngMb * MEBIBYTE);
+}

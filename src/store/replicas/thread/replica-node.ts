@@ -1,0 +1,127 @@
+/** Assembles a replica for a worker thread: a Raft node, its service and a state machine. */
+
+import { LogCache } from '../../../../actors/log-cache.js';
+import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';
+import { entriesIn } from '../../../../actors/raft/records.js';
+import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
+import type { LeaderWork } from '../../../../actors/rsm/leader-work.js';
+import { Replicated } from '../../../../actors/rsm/replicated.js';
+import { DEFAULT_PACE, Rsm, type RsmHost } from '../../../../actors/rsm/rsm.js';
+import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
+import { Sessions } from '../../../../actors/rsm/sessions.js';
+import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
+import type { ActorBinding, PortContext } from '../../../runtime/host/binding.js';
+import { type ProbedReplica, type RaftState, ReplicaProbe } from '../../telemetry/replica-probe.js';
+import { ReplicaStats } from '../../telemetry/replica-stats.js';
+import { WATCH_MEMORY } from '../memory-space.js';
+import { ClockWatch } from './clock-watch.js';
+import { connectFailureHints } from './failure-hints.js';
+import { MemoryGauge } from './memory-gauge.js';
+import { laterIn, SnapshotTaker } from './snapshot-taker.js';
+
+export const SELF_CHECK = 'check';
+
+/** The parts that are created for each incarnation of a replica. */
+export interface ReplicaParts {
+  readonly machine: StateMachine;
+  /** Background work that the replica does while it is the leader. */
+  readonly work?: LeaderWork;
+  /** Answers the message `SELF_CHECK` from the replica's own server, with plain data. */
+  readonly selfCheck?: (() => unknown) | undefined;
+}
+
+/** The binding of a replica. Each incarnation gets a new state machine. */
+export function replicaBinding(input: unknown, create: () => StateMachine): ActorBinding {
+  return workingReplicaBinding(input, () => ({ machine: create() }));
+}
+
+export function workingReplicaBinding(
+  input: unknown,
+  create: (context: PortContext, probe: ReplicaProbe | undefined) => ReplicaParts,
+): ActorBinding {
+  const { rsm, beginTogether = false } = input as RsmSpawnInput;
+  return {
+    definition: rsmActor,
+    ports: (context: PortContext) => {
+      const log = new LogCache({ archive: entriesIn(context.thread?.archive), isReused: true });
+      const snapshots = new SnapshotStore({ files: context.thread?.openSnapshots() });
+      const done = (event: SnapshotTaken) => context.complete('service', event);
+      const taker = new SnapshotTaker({ snapshots, log, later: laterIn(context), done });
+      const snapshotBytes = (): number => snapshots.latest?.source.sizeBytes ?? 0;
+      const probe = attachProbe(context, {
+        snapshotBytes,
+        appliedIndex: () => replicated.lastApplied,
+        logBytes: () => log.sizeBytes,
+      });
+      const { machine, selfCheck, ...work } = create(context, probe);
+      context.thread?.onShow(() => machine.show?.());
+      const replicated: Replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
+      const clockWatch = watchClocks(context);
+      const host = {
+        log,
+        complete: (port: string, event: unknown) => context.complete(port, event),
+        snapshot: (index, take) => {
+          if (taker.isTaking) return false;
+          probe?.snapshotStarted(index, context.thread?.now() ?? 0);
+          return taker.take(index, take());
+        },
+        snapshotBytes,
+        ...(clockWatch && { readClock: () => clockWatch.read() }),
+        clusterVersion: context.thread?.clusterVersion,
+        ...work,
+      } satisfies RsmHost;
+      const pace = { ...DEFAULT_PACE, yieldsAtStartup: beginTogether && context.incarnation === 1 };
+      const service = new Rsm(replicated, rsm, host, { pace });
+      const gauge = new MemoryGauge(replicated, () => context.thread?.syncMicros() ?? 0);
+      context.onStop(() => {
+        clockWatch?.close();
+        gauge.close();
+        taker.close();
+        service.shutDown();
+      });
+      connectFailureHints(context);
+      const { thread } = context;
+      thread?.onTurn(() => gauge.look());
+      // A message subscribes to memory reports, lists new addresses, carries a survey of the
+      // voters, or requests a check or a snapshot.
+      thread?.onChannel((port) => {
+        port.on('message', (wanted) => {
+          if (wanted === WATCH_MEMORY) return gauge.watch(port);
+          thread.guard(() => {
+            if (Array.isArray(wanted)) work.work?.readdress?.(wanted);
+            else if (wanted?.type === 'votersSurveyed') context.complete('survey', wanted);
+            else if (wanted === SELF_CHECK) port.postMessage(selfCheck?.());
+            else service.takeSnapshot();
+          });
+          port.close();
+        });
+      });
+      return { log, snapshots, service };
+    },
+  };
+}
+
+/** Returns undefined in the simulator, and if the replica was spawned without statistics. */
+function attachProbe(
+  { input, thread }: PortContext,
+  replica: Omit<ProbedReplica, 'stats' | 'report'>,
+): ReplicaProbe | undefined {
+  const buffer = (input as { readonly stats?: SharedArrayBuffer } | undefined)?.stats;
+  if (thread === undefined || buffer === undefined) return undefined;
+  const stats = new ReplicaStats(buffer);
+  const probe = new ReplicaProbe({ ...replica, stats, report: thread.report });
+  thread.onTurn((state, now, startedAt) => probe.turn(state as RaftState, startedAt, now));
+  thread.onSync((micros, cpuMicros) => probe.synced(micros, cpuMicros));
+  return probe;
+}
+
+function watchClocks({ complete, thread }: PortContext): ClockWatch | undefined {
+  if (thread === undefined) return undefined;
+  return new ClockWatch({
+    now: () => thread.now(),
+    // biome-ignore lint/plugin: only actor threads run replicas, and tests set their clock here.
+    unixMs: () => Date.now(),
+    clusterClock: () => thread.clusterClock(),
+    onChange: () => complete('clock', 'changed'),
+  });
+}

@@ -1,0 +1,134 @@
+/**
+ * The health of each group as seen from this server: which replicas reply, and which one leads. A
+ * starting store waits until its groups are healthy, and tells the operator what it is waiting for.
+ */
+
+import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
+import type { Status } from '../../../actors/raft/clients.js';
+import { specOf } from '../../../machines/topology/advance.js';
+import {
+  allGroups,
+  type GroupLayout,
+  groupTitle,
+  hasJoined,
+  LAYOUT_VERSION,
+  RECOVERY_HINT,
+} from '../../../machines/topology/layout.js';
+import { isRepairing } from '../../../machines/topology/repair.js';
+import { hasCode } from '../../runtime/support/errors.js';
+import { sleep } from '../../runtime/support/timers.js';
+import type { Replicas } from '../replicas/replicas.js';
+import type { ProgressClient } from './progress.js';
+import type { Reconciler } from './reconciler.js';
+
+const POLL_MS = 10;
+/** After this time the groups are looked up again, because they may have changed. */
+const REQUEST_MS = 2_000;
+const REPORT_MS = 1_000;
+/** Servers that start together may need a few seconds to find each other, and need no advice. */
+const ADVICE_AFTER_MS = 7_000;
+
+export interface GroupHealth extends Pick<GroupLayout, 'gid' | 'nodes'> {
+  readonly answers: readonly Status[];
+  readonly leader: Status | undefined;
+}
+
+export interface AskedStore {
+  readonly groups: readonly GroupLayout[];
+  readonly replicas: Pick<Replicas, 'survey'>;
+}
+
+/** Queries each live replica once. Never rejects. */
+export function healthOf({ groups, replicas }: AskedStore): Promise<readonly GroupHealth[]> {
+  const health = groups.map(async ({ gid, nodes }) => {
+    const answers = [...(await replicas.survey(nodes)).answers.values()];
+    const term = Math.max(...answers.map((it) => it.currentTerm));
+    const leader = answers.find((it) => it.isLeader && it.currentTerm === term);
+    return { gid, nodes, answers, leader };
+  });
+  return Promise.all(health);
+}
+
+/** Names the groups without a reachable leader. Returns undefined if there are none. */
+export async function whyUnserved(store: AskedStore): Promise<string | undefined> {
+  const gids = (await healthOf(store)).flatMap(({ gid, leader }) => (leader ? [] : [gid]));
+  return gids.length === 0 ? undefined : `no leader of group ${gids.join(', ')} is reachable`;
+}
+
+interface StartingStore {
+  readonly replicas: Replicas;
+  readonly placement: Reconciler;
+  readonly progress: ProgressClient;
+}
+
+/**
+ * Resolves when the controller owns the layout, the shard moves that were pending at the start
+ * have finished, and every group has a leader. After `quietMs`, which a normal start does not
+ * reach, it reports what it is waiting for. Rejects with `CLOSED`.
+ */
+export async function untilReady(store: StartingStore, quietMs: number): Promise<void> {
+  const over = new AbortController();
+  void reportWaiting(store, quietMs, over.signal);
+  try {
+    let wanted: number | undefined;
+    for (; ; await sleep(POLL_MS)) {
+      try {
+        const { current } = store.placement;
+        // The controller adopts the layout only once the cluster has left version 1.
+        const { clusterVersion } = store.replicas.system;
+        const isAdopted =
+          current.version === LAYOUT_VERSION || clusterVersion === CLUSTER_VERSION_1;
+        const isOwned = isAdopted && !isRepairing(current);
+        const { newest, complete } = await store.progress.now(REQUEST_MS);
+        if (!isOwned) continue;
+        wanted ??= newest;
+        if (complete >= wanted && (await askGroups(store))) return;
+      } catch (error) {
+        if (!hasCode(error, 'TIMEOUT')) throw error;
+      }
+    }
+  } finally {
+    over.abort();
+  }
+}
+
+/** A group answers a read only once it has a leader that has committed an entry in its term. */
+async function askGroups({ placement, progress }: StartingStore): Promise<boolean> {
+  if (!(await new Promise((resolve) => placement.refresh(resolve)))) return false;
+  const { current } = placement;
+  const groups = current.groups.filter(hasJoined).map((group) => specOf(current, group));
+  await Promise.all(groups.map(({ gid, servers }) => progress.group(gid, servers, REQUEST_MS)));
+  return current.servers !== undefined || !placement.isInCluster;
+}
+
+async function reportWaiting(
+  store: StartingStore,
+  quietMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  let last = '';
+  await sleep(quietMs, { signal, ref: false });
+  for (let waitedMs = quietMs; !signal.aborted; waitedMs += REPORT_MS) {
+    const message = await whyWaiting(store, waitedMs);
+    if (message !== last && !signal.aborted) store.replicas.warn('server', message);
+    last = message;
+    await sleep(REPORT_MS, { signal, ref: false });
+  }
+}
+
+async function whyWaiting(store: StartingStore, waitedMs: number): Promise<string> {
+  const { placement, replicas } = store;
+  const health = await healthOf({ groups: allGroups(placement.current), replicas });
+  const leaderless = health.filter(({ leader }) => leader === undefined);
+  const reasons = leaderless.map(({ gid, nodes, answers }) => {
+    const silent = nodes.filter((node) => !answers.some(({ id }) => id === node));
+    const why =
+      silent.length === 0 ? 'it is electing a leader' : `no answer from ${silent.join(', ')}`;
+    return `${groupTitle(gid)} (${why})`;
+  });
+  const awaited = reasons.join(' and for ') || 'the groups to receive their shards';
+  const lacksMajority = leaderless.some(({ nodes, answers }) => 2 * answers.length <= nodes.length);
+  const problem = `not ready: waiting for ${awaited}`;
+  if (!lacksMajority || !placement.isInCluster || waitedMs < ADVICE_AFTER_MS) return problem;
+  return `${problem}; start their servers and check the addresses in --join; ${RECOVERY_HINT}`;
+}

@@ -1,0 +1,551 @@
+/**
+ * The other servers of a store, as one server sees them. This module tracks which servers are
+ * reachable, answers servers that want to join or are out of date, and spreads group leaders.
+ */
+
+import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
+import type { TopologyResult } from '../../../actors/shards/controller-commands.js';
+import { execute, TopologyRefusal } from '../../../machines/topology/commands.js';
+import {
+  addressOf,
+  allGroups,
+  isNeeded,
+  nodesOn,
+  type StoreLayout,
+  type StoreServer,
+  serverOf,
+  stayingServers,
+} from '../../../machines/topology/layout.js';
+import type { LaneStats } from '../../runtime/gateway/outgoing-lane.js';
+import type { PeerStats } from '../../runtime/gateway/peer.js';
+import type { ServerEvent } from '../../runtime/host/system-options.js';
+import { packageVersion } from '../../runtime/platform/package-version.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
+import { clearTimeout, performance, setTimeout, sleep } from '../../runtime/support/timers.js';
+import { askerOf, askPeer } from '../identity/ask-peer.js';
+import { PeerWatch } from '../identity/peer-watch.js';
+import { LOCATE } from '../identity/rules.js';
+import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
+import type { ClusterMember } from './cluster-member.js';
+import { ConnectionLog } from './connection-log.js';
+import type { AskedStore } from './group-health.js';
+import { type GroupHealth, healthOf, whyUnserved } from './group-health.js';
+import { nextTakeover } from './leader-rule.js';
+import { catchUpAfterMove } from './moved-replicas.js';
+import { CHECK_MS, PartitionWatch } from './partition-watch.js';
+import type { Reconciler } from './reconciler.js';
+import type { ShardedLayout } from './sharded-layout.js';
+
+/** A server as `admin servers` and `admin status` show it, seen from the queried server. */
+export interface ServerReport {
+  readonly server: string;
+  readonly place: string;
+  readonly isConnected: boolean;
+  readonly isLeaving: boolean;
+  /** Some group would lose its majority without this server, even with all others running. */
+  readonly isNeeded: boolean;
+  readonly replicas: readonly string[];
+}
+
+/** Statistics of the link to a server. Fields are null if unknown, and for the queried server. */
+export interface LinkReport {
+  /** Why the server is unreachable. */
+  readonly reason: string | null;
+  readonly roundTripMs: number | null;
+  readonly clockAheadMs: number | null;
+  readonly lanes: Readonly<Record<string, LaneReport>> | null;
+}
+
+export interface MeasuredServer extends ServerReport, LinkReport {
+  /** The certificate's expiry as ISO 8601. Set only for the queried server, if it has one. */
+  readonly certificateEnd: string | null;
+  /** The version of the package that the server runs, or null if the server is unreachable. */
+  readonly release: string | null;
+  /** The cluster version that the server uses, or null if the server is unreachable. */
+  readonly clusterVersion: number | null;
+}
+
+type LaneReport = Pick<LaneStats, 'isUp' | 'sentCount' | 'droppedCount' | 'waitingBytes'>;
+
+const NO_ADDRESS = 'the servers in --join have not confirmed its address: start it, or list it';
+const SPREAD_LEADERS_MS = 1_000;
+const PROBE_MS = 100;
+/** Members at known addresses usually connect within this time, and then need not be asked. */
+const FIRST_QUESTION_MS = 250;
+/** The gateway drops a question that has had no answer for this long. */
+const ACTION_MS = 10_000;
+/**
+ * After a transfer, this server stays a follower for this long. The new leader may need it for its
+ * first commit, and clients learn the new leader from its redirects.
+ */
+const HANDOVER_GRACE_MS = 200;
+
+/** The parts of the store that `Peers` uses. */
+interface PeerStore extends AskedStore {
+  readonly replicas: Replicas<ShardedLayout>;
+  readonly placement: Reconciler;
+  readonly admin: Record<'drain' | 'remove', (server: string) => Promise<void>> & {
+    replace(server: string, by: string): Promise<void>;
+  };
+}
+
+export class Peers {
+  /** Called when a replica on another server becomes reachable or unreachable. */
+  onTurned: (node: string, isAlive: boolean) => void = () => {};
+  /** Called with the reason while this server is cut off from the cluster; see `PartitionWatch`. */
+  onCutOff: (why: string | undefined) => void = () => {};
+  /** Called when a conflict with another cluster begins, changes or ends. */
+  onConflict: (reason: string | undefined) => void = () => {};
+  /** Element 0 is 1 while this server's replicas may be old copies; see `RaftSpawnInput`. */
+  readonly mayBeOutdated = new Int32Array(new SharedArrayBuffer(4));
+  readonly #store: PeerStore;
+  readonly #partition: PartitionWatch;
+  readonly #watch: PeerWatch;
+  /** The address that the gateway has for each peer. Undefined: it must not connect. */
+  readonly #dialled = new Map<string, string | undefined>();
+  readonly #member: ClusterMember;
+  readonly #connected = new Set<string>();
+  readonly #log = new ConnectionLog((server, message, level, isConnected) => {
+    // A failure is expected while the peer is still starting (`info`), or this server is stopping.
+    const isExpected = level === 'info' || this.#isClosed;
+    this.#store.replicas.warn(`server ${server}`, message, level, {
+      event: isConnected ? 'peer_connected' : 'peer_unreachable',
+      level: isConnected ? 'info' : isExpected ? 'debug' : 'warn',
+      fields: { server },
+    });
+  });
+  /** The addresses that have been asked for their layout and have not answered yet. */
+  readonly #asked = new Set<string>();
+  #layout: StoreLayout;
+  #leaderTimer: NodeJS.Timeout | undefined;
+  #partitionTimer: NodeJS.Timeout | undefined;
+  #health: readonly GroupHealth[] = [];
+  #takingOver: Promise<unknown> | undefined;
+  #isServing = false;
+  #isHandingOver = false;
+  #isClosed = false;
+
+  constructor(store: PeerStore, member: ClusterMember) {
+    this.#store = store;
+    this.#member = member;
+    this.#layout = store.placement.current;
+    this.#expectDisks();
+    this.#partition = new PartitionWatch({
+      isAnyAway: () => this.#servers.some(({ name }) => !this.isReachable(name)),
+      whyUnserved: () => whyUnserved(store),
+      electionMs: store.replicas.raft.electionMaxMicros / 1000,
+      report: (why) => this.onCutOff(why),
+    });
+    this.mayBeOutdated[0] = member.whereabouts.mayBeOutdated ? 1 : 0;
+    this.#watch = this.#newWatch();
+    const knowsAll = this.#others.every((it) => this.#watch.addressOf(it) !== undefined);
+    this.#watch.wake(knowsAll ? FIRST_QUESTION_MS : 0);
+    this.#updateGateway();
+    store.replicas.system.servers.answerer = (question) => this.#answer(question);
+  }
+
+  #newWatch(): PeerWatch {
+    const { cluster, name, place, whereabouts, certificates } = this.#member;
+    const gateway = this.#store.replicas.system.servers;
+    return new PeerWatch({
+      ...whereabouts,
+      loop: THREAD_LOOP,
+      ask: askerOf(certificates),
+      self: () => ({
+        cluster,
+        name,
+        place,
+        restoredFrom: this.#layout.restoredFrom ?? null,
+        members: this.#others,
+        hasServed: this.#isServing,
+        layout: this.#layout.number,
+        identity: gateway.diskIdentity,
+      }),
+      onConflict: (reason) => this.#conflictChanged(reason),
+      connections: {
+        isConnected: (server) => this.isReachable(server),
+        acceptsDisk: (server, identity) => gateway.acceptsDisk(server, identity),
+        found: (member, address) => this.#found(member, address),
+        refreshLayout: (done) => this.#store.placement.refresh(done),
+      },
+    });
+  }
+
+  /** The reason why this server must not serve, if it is in conflict with another cluster. */
+  get conflict(): string | undefined {
+    return this.#watch.conflict;
+  }
+
+  /** Stops serving, or starts again. The replicas keep their state, and take no turns. */
+  #conflictChanged(reason: string | undefined): void {
+    const { replicas } = this.#store;
+    replicas.halt(reason);
+    this.#updateGateway();
+    const message = reason ? `not serving: ${reason}` : 'the conflict with another cluster is over';
+    const level = reason ? 'error' : 'info';
+    replicas.warn('server', message, 'warn', { event: 'cluster_conflict', level });
+    this.onConflict(reason);
+  }
+
+  #found({ name: server, place }: Pick<StoreServer, 'name' | 'place'>, address: string): void {
+    this.#updateGateway();
+    this.#saveWhereabouts();
+    if (address === place) return;
+    const details = { event: 'peer_moved', level: 'info', fields: { server, address } } as const;
+    this.#store.replicas.warn(`server ${server}`, `has moved to ${address}`, 'warn', details);
+  }
+
+  #saveWhereabouts(): void {
+    const known = this.#others.map((it) => [it.name, this.#watch.addressOf(it)]);
+    const addresses = Object.fromEntries(known);
+    const mayBeOutdated = this.mayBeOutdated[0] === 1;
+    try {
+      this.#member.saveWhereabouts({ ...this.#member.whereabouts, addresses, mayBeOutdated });
+    } catch (error) {
+      // The next start finds the addresses, and checks the replicas, again.
+      this.#store.replicas.warn('server', messageOf(error));
+    }
+  }
+
+  /** Resolves when the replicas of a server that has moved have caught up, or the store closes. */
+  async catchUpAfterMove(): Promise<void> {
+    if (this.mayBeOutdated[0] === 0) return;
+    const { replicas, placement } = this.#store;
+    const unknownAddresses = () => this.#watch.unknownAddresses;
+    const moved = { replicas, placement, unknownAddresses, ...this.#member.whereabouts };
+    if (!(await catchUpAfterMove(moved))) return;
+    Atomics.store(this.mayBeOutdated, 0, 0);
+    if (!this.#isClosed) this.#saveWhereabouts();
+    // A replica that restarted just before the flag was cleared waits for another survey.
+    await catchUpAfterMove(moved);
+  }
+
+  /** Gives the gateway the members, and the addresses at which it may contact them. */
+  #updateGateway(): void {
+    const { servers: gateway, clusterVersion } = this.#store.replicas.system;
+    // A new member of release 0.1.0 does not announce its address.
+    const usesLayout = clusterVersion === CLUSTER_VERSION_1 && this.#isServing;
+    for (const server of this.#others) {
+      const { name, place } = server;
+      const known = this.#watch.addressOf(server) ?? (usesLayout ? place : undefined);
+      const address = this.conflict === undefined ? known : undefined;
+      if (this.#dialled.has(name) && this.#dialled.get(name) === address) continue;
+      this.#dialled.set(name, address);
+      if (address === undefined) gateway.hold(name);
+      else gateway.add(name, address);
+      this.#connected.delete(name);
+      if (address !== undefined) continue;
+      if (known === undefined)
+        this.#log.report({ server: name, isConnected: false, reason: NO_ADDRESS });
+      for (const node of nodesOn(this.#layout, name)) this.#setReachable(node, false);
+    }
+    for (const name of this.#dialled.keys()) {
+      if (this.#others.some((it) => it.name === name)) continue;
+      gateway.remove(name);
+      this.#dialled.delete(name);
+      this.#connected.delete(name);
+      this.#watch.forget(name);
+    }
+    this.#watch.wake();
+  }
+
+  /** Handles a server, and with it its replicas, becoming reachable or unreachable. */
+  handleEvent(event: ServerEvent): void {
+    const { server, isConnected } = event;
+    const address = this.#dialled.get(server);
+    // The gateway may have sent this event before it was told to close the connections.
+    if (address === undefined) return;
+    this.#log.report(event);
+    if (isConnected) this.#connected.add(server);
+    else this.#connected.delete(server);
+    if (isConnected) void this.#learnFrom(address);
+    else this.#watch.wake();
+    for (const node of nodesOn(this.#layout, server)) {
+      if (isConnected) void this.#awaitReplica(server, node);
+      else this.#setReachable(node, false);
+    }
+  }
+
+  isReachable(server: string): boolean {
+    return server === this.#member.name || this.#connected.has(server);
+  }
+
+  /** Asks every other server for its layout. */
+  askPeers(): void {
+    if (this.conflict !== undefined) return;
+    for (const address of this.#watch.contacts) void this.#learnFrom(address);
+  }
+
+  /** Transfers this server's leaderships to other servers, so that a stop interrupts no client. */
+  async handOver(): Promise<void> {
+    this.#isHandingOver = true;
+    if (this.conflict !== undefined) return;
+    await this.#takingOver;
+    const { replicas } = this.#store;
+    const { isHere } = replicas.layout;
+    const groups = allGroups(this.#layout).map(({ nodes }) => nodes);
+    const resign = async (nodes: readonly string[]): Promise<boolean> => {
+      const others = nodes.filter((node) => !isHere(node) && !replicas.isDead(node));
+      let hasMoved = false;
+      for (const node of nodes.filter(isHere)) hasMoved ||= await replicas.resign(node, others);
+      return hasMoved;
+    };
+    // Clients wait only for the data groups, so the controller goes last.
+    const [controller = [], ...data] = groups;
+    const results = await Promise.all(data.map((nodes) => resign(nodes).catch(() => false)));
+    if (results.includes(true)) await sleep(HANDOVER_GRACE_MS);
+    await resign(controller).catch(() => {});
+  }
+
+  /**
+   * Lets this server kill, restart and snapshot the replicas of its peers, and lets them do so
+   * here.
+   */
+  shareReplicas(): void {
+    this.#store.replicas.forward = async (node, action) => {
+      const server = serverOf(this.#layout, node);
+      await this.#ask(server, { type: 'replica', node, action }).catch((cause) => {
+        const message = `cannot ${action} '${node}' on server '${server}': ${messageOf(cause)}`;
+        throw new ConclaveError((cause as ConclaveError).code, message, { cause });
+      });
+    };
+  }
+
+  /** Called once the store is serving requests. */
+  begin(): void {
+    this.#isServing = true;
+    void this.#spreadLeaders();
+    void this.#watchPartition();
+  }
+
+  /** Updates the gateway and the clients for a new layout. */
+  changed(layout: StoreLayout): void {
+    const before = this.#layout;
+    this.#layout = layout;
+    this.#updateGateway();
+    this.#expectDisks();
+    // Otherwise a client would wait for a timeout at each replica that is retired or unreachable.
+    const [old, now] = [nodesOf(before), nodesOf(layout)];
+    for (const node of old) if (!now.includes(node)) this.#setReachable(node, false);
+    for (const node of now.filter((it) => !old.includes(it))) {
+      if (!this.isReachable(serverOf(layout, node) ?? this.#member.name))
+        this.#setReachable(node, false);
+    }
+  }
+
+  /** All servers, in the order in which they joined. */
+  report(): readonly ServerReport[] {
+    return this.#servers.map(({ name, place, isLeaving = false }) => ({
+      server: name,
+      place: name === this.#member.name ? this.#member.place : (this.#dialled.get(name) ?? place),
+      isConnected: this.isReachable(name),
+      isLeaving,
+      isNeeded: isNeeded(this.#layout, name),
+      replicas: nodesOn(this.#layout, name),
+    }));
+  }
+
+  /** Like `report`, with statistics of the connection to each server. */
+  async measure(): Promise<readonly MeasuredServer[]> {
+    const { name, certificateEnd } = this.#member;
+    const { system } = this.#store.replicas;
+    const { servers } = await system.servers.stats();
+    return this.report().map((it) => ({
+      ...it,
+      ...linkReport(servers[it.server]),
+      ...(it.server !== name &&
+        !this.#dialled.get(it.server) && { reason: this.conflict ?? NO_ADDRESS }),
+      certificateEnd: it.server === name ? certificateEnd() : null,
+      release: it.server === name ? packageVersion() : (servers[it.server]?.build?.release ?? null),
+      // Servers connect only if they use the same version.
+      clusterVersion: it.isConnected ? system.clusterVersion : null,
+    }));
+  }
+
+  /** See `ShardAdmin.drain`. */
+  drain(server: string): Promise<void> {
+    return this.#store.admin.drain(server);
+  }
+
+  /** See `ShardAdmin.remove`. */
+  remove(server: string): Promise<void> {
+    return this.#store.admin.remove(server);
+  }
+
+  /** See `ShardAdmin.replace`. */
+  replace(server: string, by: string): Promise<void> {
+    return this.#store.admin.replace(server, by);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#log.close();
+    this.#watch.close();
+    clearTimeout(this.#leaderTimer);
+    clearTimeout(this.#partitionTimer);
+  }
+
+  get #servers(): readonly StoreServer[] {
+    return this.#layout.servers ?? this.#member.members;
+  }
+
+  get #others(): readonly StoreServer[] {
+    return this.#servers.filter(({ name }) => name !== this.#member.name);
+  }
+
+  /**
+   * Tells the gateway which disk the layout assigns to a server. If that disk was declared lost,
+   * the gateway still remembers it until a new disk is admitted, so that an old copy is not
+   * accepted.
+   */
+  #expectDisks(): void {
+    for (const { name, disk } of this.#servers) {
+      if (name !== this.#member.name && disk !== null)
+        this.#store.replicas.system.servers.expect(name, disk);
+    }
+  }
+
+  async #watchPartition(): Promise<void> {
+    await this.#partition.check(performance.now());
+    if (!this.#isClosed)
+      this.#partitionTimer = setTimeout(() => void this.#watchPartition(), CHECK_MS);
+  }
+
+  /**
+   * Asks a server for its layout. This uses a separate connection, because the peer's gateway would
+   * refuse this server if it has been removed.
+   */
+  async #learnFrom(address: string): Promise<void> {
+    if (this.#asked.has(address) || this.#isClosed) return;
+    this.#asked.add(address);
+    const { cluster, certificates } = this.#member;
+    const question = { type: 'layout', cluster, number: this.#layout.number ?? 0 };
+    const answer = await askPeer(certificates, address, question).catch(() => undefined);
+    this.#asked.delete(address);
+    if (answer?.['layout'] !== undefined)
+      this.#store.placement.learn(answer['layout'] as StoreLayout);
+  }
+
+  async #ask(server: string | undefined, question: object): Promise<object> {
+    const { cluster, certificates } = this.#member;
+    if (server === undefined || !this.#dialled.has(server)) {
+      throw new ConclaveError('NO_SUCH_ACTOR', 'there is no such server');
+    }
+    const address = this.#dialled.get(server);
+    if (address === undefined) throw new ConclaveError('UNREACHABLE', NO_ADDRESS);
+    return askPeer(certificates, address, { ...question, cluster }, ACTION_MS);
+  }
+
+  /**
+   * Treats a replica as dead until it has answered a request. A server connects before its replicas
+   * have booted, and messages to them are lost until then. Without this check, a client that looks
+   * for a leader would wait for a full timeout.
+   */
+  async #awaitReplica(server: string, node: string): Promise<void> {
+    const { replicas } = this.#store;
+    const isAwaited = () => !this.#isClosed && this.#connected.has(server) && replicas.isDead(node);
+    while (isAwaited() && nodesOn(this.#layout, server).includes(node)) {
+      replicas.status(node).then(
+        () => isAwaited() && this.#setReachable(node, true),
+        () => {},
+      );
+      await sleep(PROBE_MS);
+    }
+  }
+
+  #setReachable(node: string, isAlive: boolean): void {
+    this.#store.replicas.setReachable(node, isAlive);
+    this.onTurned(addressOf(this.#layout, node), isAlive);
+  }
+
+  /** Answers a server that is not connected as a member. */
+  async #answer(question: Readonly<Record<string, unknown>>): Promise<object> {
+    const { cluster, introduction } = this.#member;
+    const layout = this.#layout;
+    if (question['type'] === 'join') return { cluster, layout: await this.#admit(question) };
+    if (question['type'] === 'layout' && question['cluster'] === cluster) {
+      return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
+    }
+    if (question['type'] === LOCATE) return this.#watch.answer(question);
+    if (question['type'] === 'replica') return this.#perform(question);
+    const { clusterVersion } = this.#store.replicas.system;
+    return { ...introduction, clusterVersion, isServing: this.#isServing };
+  }
+
+  async #perform({ cluster, node, action }: Readonly<Record<string, unknown>>): Promise<object> {
+    const { replicas } = this.#store;
+    if (replicas.forward === undefined || cluster !== this.#member.cluster) {
+      throw usage('it does not accept commands for its replicas');
+    }
+    if (!nodesOn(this.#layout, this.#member.name).includes(String(node))) {
+      throw usage('it has no such replica');
+    }
+    await replicas.perform(String(node), action as ReplicaAction);
+    return {};
+  }
+
+  async #admit({ name, place, disk }: Readonly<Record<string, unknown>>): Promise<StoreLayout> {
+    if (typeof name !== 'string' || typeof place !== 'string' || typeof disk !== 'string') {
+      throw usage('a joining server must send its name, its address and its disk');
+    }
+    if (this.conflict !== undefined) throw usage('it is in conflict with another cluster');
+    const command = { type: 'admitServer', server: { name, place, disk } } as const;
+    // Check the command against the local layout first. Refusing it must not require a majority,
+    // because the controller may have none without the servers that are asking to join.
+    execute(this.#layout, command);
+    const result = await new Promise<TopologyResult | undefined>((resolve) => {
+      this.#store.placement.submit(command, resolve);
+    });
+    if (result === undefined) throw new ConclaveError('TIMEOUT', 'the controller does not answer');
+    if (!result.ok) throw new TopologyRefusal(result.code, result.detail);
+    // Otherwise this server would take itself for an old copy after a restart.
+    if ((this.#layout.number ?? 0) < (result.layout.number ?? 0)) {
+      throw new ConclaveError('TIMEOUT', 'it has not stored the new layout yet');
+    }
+    this.#watch.announced({ name, place });
+    return result.layout;
+  }
+
+  async #spreadLeaders(): Promise<void> {
+    await this.#takeOverGroup();
+    if (this.#isClosed) return;
+    this.#leaderTimer = setTimeout(() => void this.#spreadLeaders(), SPREAD_LEADERS_MS);
+  }
+
+  /** Takes over the leadership of one group from a server that leads too many groups. */
+  async #takeOverGroup(): Promise<void> {
+    const { name: server } = this.#member;
+    const layout = this.#layout;
+    const isStaying = stayingServers(layout).includes(server);
+    if (this.#store.groups.length < 2 || layout.moving !== undefined || !isStaying) return;
+    const [before, now] = [this.#health, await healthOf(this.#store)];
+    this.#health = now;
+    const next = nextTakeover({ server, before, now, serverOf: (node) => serverOf(layout, node) });
+    if (next === undefined || this.#isHandingOver) return;
+    this.#takingOver = this.#store.replicas.resign(next.from, [next.to]).catch(() => {});
+    await this.#takingOver;
+  }
+}
+
+function nodesOf(layout: StoreLayout): readonly string[] {
+  return allGroups(layout).flatMap(({ nodes }) => nodes);
+}
+
+function linkReport(peer: PeerStats | undefined): LinkReport {
+  const ping = peer?.isConnected ? peer.lanes.control : undefined;
+  const lanes = Object.entries(peer?.lanes ?? {}).map(([name, lane]) => {
+    const { isUp, sentCount, droppedCount, waitingBytes } = lane;
+    return [name, { isUp, sentCount, droppedCount, waitingBytes }] as const;
+  });
+  return {
+    reason: peer?.reason ?? null,
+    roundTripMs: millis(ping?.roundTripMicros),
+    clockAheadMs: millis(ping?.clockMicros),
+    lanes: peer === undefined ? null : Object.fromEntries(lanes),
+  };
+}
+
+function millis(micros: number | undefined): number | null {
+  return micros === undefined ? null : Math.round(micros) / 1000;
+}

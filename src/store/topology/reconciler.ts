@@ -1,0 +1,377 @@
+/**
+ * Makes one server match the layout that the controller owns. The reconciler watches the layout,
+ * and starts and retires the server's replicas. It asks the leaders on this server to change their
+ * groups' voters to match the layout, and reports the results to the controller.
+ *
+ * The reconciler decides nothing irreversible and stores nothing but its copy of the layout. It can
+ * therefore be killed, paused or out of date at any moment. The simulator runs this class
+ * unchanged.
+ */
+import {
+  type AdminRequest,
+  decodeAdminResult,
+  decodeStatus,
+} from '../../../actors/raft/clients.js';
+import type { RequestKind } from '../../../actors/rsm/requests.js';
+import {
+  decodePlacement,
+  decodeTopologyResult,
+  encodePlacementQuery,
+  encodeTopology,
+  type TopologyCommand,
+  type TopologyResult,
+} from '../../../actors/shards/controller-commands.js';
+import { decodeGroupStatus, encodeReset } from '../../../actors/shards/group-commands.js';
+import { NO_GROUP } from '../../../machines/shards/configuration.js';
+import {
+  allGroups,
+  type Damage,
+  dataGroups,
+  type GroupLayout,
+  isChanging,
+  isLost,
+  isOn,
+  LAYOUT_VERSION,
+  replicaState,
+  type StoreLayout,
+  type StoreServer,
+  serverIn,
+  wantedVoters,
+} from '../../../machines/topology/layout.js';
+import { nextPlacement } from '../../../machines/topology/placement.js';
+import { isRepairing, resetConfiguration } from '../../../machines/topology/repair.js';
+import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
+import type { Asker } from '../clients/asker.js';
+
+/** Receives the reply, or undefined if none came in time. */
+export type OnReply = (reply: Uint8Array | undefined) => void;
+
+export interface ReconcilerHost {
+  readonly loop: EventLoop;
+  /** This server. Undefined in a store on a single server. */
+  readonly self: StoreServer | undefined;
+  readonly controller: Asker;
+  /** A client of one group. Only a repair needs it. */
+  groupClient(group: GroupLayout): Asker;
+  /** Sends a request to a replica on this server. */
+  askReplica(node: string, request: AdminRequest, timeoutMs: number, done: OnReply): void;
+  /** Asks the other servers for their layouts, and passes their answers to `learn`. */
+  askPeers(): void;
+  isReachable(server: string): boolean;
+  /** Returns a reason while some replicas of the controller may not know topology commands. */
+  whyNotUpgraded?(): string | undefined;
+  /** Stores the layout durably. If it returns false, the reconciler keeps the previous layout. */
+  save(layout: StoreLayout): boolean;
+  /** Starts a replica, and calls `failed` if it cannot boot. */
+  start(group: GroupLayout, node: string, failed: () => void): void;
+  /** The cluster has removed this server. The reconciler does nothing after this call. */
+  removed(): void;
+  /** Stops a replica and leaves its files in place. */
+  stop(node: string): void;
+  /** Stops a replica if it runs, and moves its files aside. */
+  retire(node: string): void;
+}
+
+/** The polling interval doubles from the minimum to the maximum while nothing changes. */
+const POLL_MS_MIN = 10;
+const POLL_MS_MAX = 500;
+/** The maximum interval while a caller waits for the layout to change. */
+const POLL_MS_WATCHED = 50;
+/** An unanswered request is abandoned after this time, and made again if it is still needed. */
+const REQUEST_MS = 2_000;
+/**
+ * The minimum time between two replica moves. It also limits how often a failing move is retried.
+ */
+const PLACEMENT_MS = 1_000;
+/** A new replica is abandoned when its server has been unreachable for this long. */
+const GIVE_UP_MS = 10_000;
+
+export class Reconciler {
+  readonly #host: ReconcilerHost;
+  #layout: StoreLayout;
+  /** The replicas on this server that are not retired, and what has been done with each. */
+  readonly #local = new Map<string, 'started' | 'failed' | 'stopped'>();
+  /** The tasks that are waiting for a reply. Each task has at most one request in flight. */
+  readonly #inFlight = new Set<string>();
+  readonly #watchers = new Set<() => void>();
+  /** When each unreachable server was first found to be unreachable. */
+  readonly #downSinceMs = new Map<string, number>();
+  #pollMs = POLL_MS_MIN;
+  #nextPlacementMs = 0;
+  #timer: Timer | undefined;
+  #isRunning = false;
+  #isClosed = false;
+
+  constructor(host: ReconcilerHost, layout: StoreLayout) {
+    this.#host = host;
+    this.#layout = layout;
+  }
+
+  /** This server's copy of the layout. The controller may have a newer one. */
+  get current(): StoreLayout {
+    return this.#layout;
+  }
+
+  /** The cluster has removed this server, or has given its name to another data directory. */
+  get isRemoved(): boolean {
+    return isRemovedFrom(this.#layout, this.#host.self);
+  }
+
+  get isInCluster(): boolean {
+    return this.#host.self !== undefined;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get unreachable(): readonly string[] {
+    const names = this.#layout.servers?.map(({ name }) => name) ?? [];
+    return names.filter((name) => !this.#host.isReachable(name));
+  }
+
+  /** Starts this server's replicas, and begins to follow the controller. */
+  start(): void {
+    if (this.#isClosed) return;
+    this.#isRunning = true;
+    this.#syncReplicas();
+    if (this.isRemoved) this.#host.removed();
+    this.#tick();
+  }
+
+  close(): void {
+    this.#isRunning = false;
+    this.#isClosed = true;
+    this.#host.loop.cancel(this.#timer);
+    for (const watcher of [...this.#watchers]) watcher();
+  }
+
+  /** Adopts a layout that the controller has committed, unless this server has a newer one. */
+  learn(layout: StoreLayout): void {
+    if (!this.#isRunning || this.isRemoved) return;
+    if ((layout.number ?? 0) <= (this.#layout.number ?? 0)) return;
+    if (!this.#host.save(layout)) return;
+    this.#layout = layout;
+    this.#syncReplicas();
+    this.#pollMs = POLL_MS_MIN;
+    this.#schedule(0);
+    for (const watcher of [...this.#watchers]) watcher();
+    if (this.isRemoved) this.#host.removed();
+  }
+
+  /** Calls `watcher` when the layout changes and on `close`. Returns a function to stop that. */
+  watch(watcher: () => void): () => void {
+    this.#watchers.add(watcher);
+    return () => void this.#watchers.delete(watcher);
+  }
+
+  /** Fetches the newest layout. `done` receives false if the controller did not answer in time. */
+  refresh(done: (isFresh: boolean) => void): void {
+    const query = encodePlacementQuery(this.#layout.number ?? 0);
+    ask(this.#host.controller, 'read', query, (reply) => {
+      const text = reply === undefined ? '' : decodePlacement(reply).text;
+      if (text !== '') this.learn(JSON.parse(text) as StoreLayout);
+      done(reply !== undefined);
+    });
+  }
+
+  /** Submits a command. `done` receives undefined if the outcome is unknown. */
+  submit(command: TopologyCommand, done: (result: TopologyResult | undefined) => void): void {
+    const problem = this.#host.whyNotUpgraded?.();
+    if (problem !== undefined) {
+      done({ ok: false, code: 'REFUSED', detail: problem });
+      return;
+    }
+    // Operator commands use a session. Without one, a duplicated message could apply a command
+    // again after a later command has undone it. Other commands need no session, because they name
+    // the state that they apply to.
+    const kind = 'unreachable' in command || command.type === 'admitServer' ? 'once' : 'plain';
+    ask(this.#host.controller, kind, encodeTopology(command), (reply) => {
+      const result = reply && decodeTopologyResult(reply);
+      if (result?.ok === true) this.learn(result.layout);
+      done(result);
+    });
+  }
+
+  #schedule(delayMs: number): void {
+    const { loop } = this.#host;
+    loop.cancel(this.#timer);
+    this.#timer = loop.after(delayMs, () => this.#tick());
+  }
+
+  #tick(): void {
+    if (!this.#isRunning || this.isRemoved) return;
+    this.#schedule(this.#pollMs);
+    const limitMs = this.#watchers.size > 0 ? POLL_MS_WATCHED : POLL_MS_MAX;
+    this.#pollMs = Math.min(2 * this.#pollMs, limitMs);
+    this.#task('poll', (finished) => {
+      this.refresh((isFresh) => {
+        finished();
+        // All controller replicas that this server knows may have been replaced in the meantime.
+        if (!isFresh && this.#isRunning) this.#host.askPeers();
+      });
+    });
+    const layout = this.#layout;
+    if (layout.version < LAYOUT_VERSION) {
+      this.#report({ type: 'adopt', layout });
+      return;
+    }
+    this.#reportSelf();
+    for (const group of allGroups(layout)) if (isChanging(group)) this.#changeMembers(group);
+    if (layout.damage !== undefined && isRepairing(layout)) this.#repair(layout.damage);
+    else this.#place();
+  }
+
+  /** Runs `begin` unless the task with this name is still waiting for a reply. */
+  #task(name: string, begin: (finished: () => void) => void): void {
+    if (this.#inFlight.has(name) || !this.#isRunning) return;
+    this.#inFlight.add(name);
+    begin(() => this.#inFlight.delete(name));
+  }
+
+  /** Submits an observation. If it is lost, a later tick makes the same observation again. */
+  #report(command: TopologyCommand): void {
+    const name = `${command.type} ${'gid' in command ? command.gid : ''}`;
+    this.#task(name, (finished) => this.submit(command, finished));
+  }
+
+  // ---- this server's replicas
+
+  #syncReplicas(): void {
+    const layout = this.#layout;
+    const isHere = (node: string) => isOn(layout, node, this.#host.self?.name);
+    const listed = new Set<string>();
+    for (const group of allGroups(layout)) {
+      for (const node of group.nodes.filter(isHere)) {
+        listed.add(node);
+        // A replica that has lost its disk must not start empty: it would vote a second time.
+        if (isLost(layout, node) || this.isRemoved) this.#stop(node);
+        else if (!this.#local.has(node)) this.#start(group, node);
+      }
+    }
+    for (const node of [...this.#local.keys()].filter((it) => !listed.has(it))) {
+      this.#local.delete(node);
+      this.#host.retire(node);
+    }
+  }
+
+  #start(group: GroupLayout, node: string): void {
+    this.#local.set(node, 'started');
+    this.#host.start(group, node, () => {
+      if (this.#local.get(node) === 'started') this.#local.set(node, 'failed');
+    });
+  }
+
+  #stop(node: string): void {
+    if (this.#local.get(node) === 'started') this.#host.stop(node);
+    this.#local.set(node, 'stopped');
+  }
+
+  #reportSelf(): void {
+    const { self } = this.#host;
+    if (self === undefined || self.disk === null) return;
+    if (this.#layout.servers === undefined) this.#report({ type: 'formCluster', server: self });
+    else if (serverIn(this.#layout, self.name)?.disk === null) {
+      this.#report({ type: 'claimDisk', server: self.name, disk: self.disk });
+    } else if (serverIn(this.#layout, self.name)?.place !== self.place) {
+      this.#report({ type: 'moveServer', server: self.name, disk: self.disk, place: self.place });
+    }
+  }
+
+  // ---- membership
+
+  /**
+   * Each server sends the membership change only to its own replicas. The replica that leads the
+   * group makes the change.
+   */
+  #changeMembers(group: GroupLayout): void {
+    const { gid, epoch = 0, founders } = group;
+    const membership = { voters: wantedVoters(this.#layout, group), learners: [], epoch };
+    for (const node of group.nodes) {
+      const state = this.#local.get(node);
+      const isNew = group.state === 'starting' || replicaState(group, node) === 'adding';
+      if (state === 'failed' && isNew) this.#report({ type: 'startFailed', gid, node });
+      if (state !== 'started') continue;
+      this.#task(`members ${node} ${epoch}`, (finished) => {
+        this.#host.askReplica(node, { type: 'change', membership }, REQUEST_MS, (reply) => {
+          finished();
+          if (reply === undefined || !decodeAdminResult(reply).ok) return;
+          this.#report({ type: 'membersCommitted', gid, generation: founders[0] ?? '', epoch });
+        });
+      });
+    }
+  }
+
+  // ---- placement
+
+  /**
+   * Moves replicas between servers. Only the server that runs the controller's leader does this, so
+   * all moves are based on one server's view of which servers are down.
+   */
+  #place(): void {
+    if (this.#layout.servers === undefined) return;
+    const nowMs = this.#host.loop.elapsedMs();
+    const { unreachable } = this;
+    const downSince = this.#downSinceMs;
+    for (const name of downSince.keys()) if (!unreachable.includes(name)) downSince.delete(name);
+    for (const name of unreachable) if (!downSince.has(name)) downSince.set(name, nowMs);
+    if (nowMs < this.#nextPlacementMs) return;
+    const givenUp = unreachable.filter((it) => nowMs >= (downSince.get(it) ?? 0) + GIVE_UP_MS);
+    const command = nextPlacement(this.#layout, { unreachable, givenUp });
+    if (command === undefined) return;
+    this.#nextPlacementMs = nowMs + PLACEMENT_MS;
+    for (const node of this.#layout.controllers) {
+      if (this.#local.get(node) !== 'started') continue;
+      this.#host.askReplica(node, { type: 'status' }, REQUEST_MS, (reply) => {
+        if (reply !== undefined && decodeStatus(reply).isLeader) this.#report(command);
+      });
+    }
+  }
+
+  // ---- repair
+
+  /**
+   * Runs the current phase of the repair on all groups. Several servers may do so at the same time.
+   */
+  #repair(damage: Damage): void {
+    const layout = this.#layout;
+    const configuration = resetConfiguration(layout, damage);
+    const groups = dataGroups(layout);
+    const holders = Array.from({ length: layout.shards }, () => NO_GROUP);
+    this.#task('repair', (finished) => {
+      const next = (at: number): void => {
+        const group = groups[at];
+        if (group === undefined) {
+          const isHalting = damage.phase === 'halting';
+          this.submit(
+            isHalting ? { type: 'groupsHalted', holders } : { type: 'groupsReset' },
+            finished,
+          );
+          return;
+        }
+        ask(this.#host.groupClient(group), 'plain', encodeReset(configuration), (reply) => {
+          if (reply === undefined || !this.#isRunning) return finished();
+          for (const [shard, state] of decodeGroupStatus(reply).shards) {
+            // A copy that is being served is newer than the frozen copy that it came from.
+            if (state === 'serving' || holders[shard] === NO_GROUP) holders[shard] = group.gid;
+          }
+          next(at + 1);
+        });
+      };
+      next(0);
+    });
+  }
+}
+
+/** Whether the layout has no server with this name and this data directory. */
+export function isRemovedFrom(layout: StoreLayout, self: StoreServer | undefined): boolean {
+  if (self === undefined || layout.servers === undefined) return false;
+  const disk = serverIn(layout, self.name)?.disk;
+  return disk !== null && disk !== self.disk;
+}
+
+function ask(asker: Asker, kind: RequestKind, bytes: Uint8Array, done: OnReply): void {
+  asker.requestWithin(kind, bytes, REQUEST_MS, (outcome) => {
+    done(outcome.ok ? outcome.result : undefined);
+  });
+}

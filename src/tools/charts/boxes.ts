@@ -1,0 +1,93 @@
+/**
+ * Measures the boxes and labels of a chart. All text uses a monospaced font, so its width can be
+ * computed from the character count and nothing overlaps, whichever font is installed.
+ */
+import {
+  behaviourLines,
+  internalLines,
+  transitionLabel,
+  wrap,
+} from '../../runtime/chart-model/labels.js';
+import type { StateModel, TransitionModel } from '../../runtime/chart-model/model.js';
+import { columnsOf } from './text-width.js';
+
+/** A character's width as a fraction of the font size, slightly above that of common fonts. */
+const ADVANCE = 0.612;
+
+export const TITLE_SIZE = 14;
+export const TEXT_SIZE = 11;
+export const LINE_HEIGHT = 15;
+const TITLE_HEIGHT = 20;
+const PADDING = 10;
+/** The height of the divider between a state's description and its actions. */
+const RULE_HEIGHT = 9;
+export const STATE_COLUMNS = 44;
+
+/** The text in a state's box, and the size in pixels that it needs. */
+export interface Box {
+  readonly title: string;
+  readonly description: readonly string[];
+  readonly lines: readonly string[];
+  readonly width: number;
+  readonly height: number;
+}
+
+export interface Label {
+  readonly lines: readonly string[];
+  readonly width: number;
+  readonly height: number;
+}
+
+export function boxOf(state: StateModel, columns = STATE_COLUMNS): Box {
+  const description = wrap(state.description, columns);
+  const lines = [...behaviourLines(state), ...internalLines(state)];
+  const tags = state.tags.length === 0 ? '' : `  #${state.tags.join(' #')}`;
+  const title = `${state.key}${tags}`;
+  const width = Math.max(
+    textWidth([title], TITLE_SIZE),
+    textWidth([...description, ...lines], TEXT_SIZE),
+  );
+  const body = lines.length === 0 ? 0 : RULE_HEIGHT + lines.length * LINE_HEIGHT;
+  const height = TITLE_HEIGHT + description.length * LINE_HEIGHT + body;
+  return {
+    title,
+    description,
+    lines,
+    width: Math.ceil(Math.max(width, 40) + 2 * PADDING),
+    height: height + 2 * PADDING,
+  };
+}
+
+/** Builds an edge's label. The transitions between two states share an edge, one per line. */
+export function labelOf(transitions: readonly TransitionModel[]): Label {
+  const lines = transitions.map(transitionLabel);
+  return {
+    lines,
+    width: Math.ceil(textWidth(lines, TEXT_SIZE)) + 8,
+    height: lines.length * LINE_HEIGHT + 4,
+  };
+}
+
+/** Returns the y coordinates of a box's text lines and divider, measured from its top. */
+export function baselines({ description, lines }: Box): {
+  readonly title: number;
+  readonly description: readonly number[];
+  readonly rule: number;
+  readonly lines: readonly number[];
+} {
+  const first = PADDING + TITLE_HEIGHT;
+  const rule = first + description.length * LINE_HEIGHT + RULE_HEIGHT / 2;
+  const body = rule + RULE_HEIGHT / 2;
+  return {
+    title: PADDING + TITLE_SIZE - 1,
+    description: description.map((_, at) => first + at * LINE_HEIGHT + TEXT_SIZE),
+    rule,
+    lines: lines.map((_, at) => body + at * LINE_HEIGHT + TEXT_SIZE),
+  };
+}
+
+export const BOX_PADDING = PADDING;
+
+function textWidth(lines: readonly string[], size: number): number {
+  return Math.max(0, ...lines.map(columnsOf)) * size * ADVANCE;
+}

@@ -1,0 +1,66 @@
+/** Draws a machine in any format with one call. */
+import type { AnyStateMachine } from 'xstate';
+import { chartModel } from '../../runtime/chart-model/extract.js';
+import type { ChartModel } from '../../runtime/chart-model/model.js';
+import { toDot } from './dot.js';
+import { toGallery } from './gallery.js';
+import { toJson } from './json.js';
+import { layoutChart } from './layout.js';
+import { toMermaid } from './mermaid.js';
+import { overviewOf } from './overview.js';
+import { layoutOverview } from './overview-layout.js';
+import { overviewSvg } from './overview-svg.js';
+import { toScxml } from './scxml.js';
+import { toSvg } from './svg.js';
+
+/**
+ * The options of `drawMachine`.
+ *
+ * @example
+ * const options: DrawOptions = { format: 'svg', view: 'full' };
+ */
+export interface DrawOptions {
+  /** The default is `svg`. `html` is a page with all views. */
+  readonly format?: 'svg' | 'html' | 'mermaid' | 'scxml' | 'json' | 'dot';
+  /** The view for `svg`. The default is `overview`. `expanded` has no collapsed states. */
+  readonly view?: 'overview' | 'expanded' | 'full';
+  /** The title. The default is the machine's id. */
+  readonly name?: string;
+}
+
+type Drawer = (model: ChartModel) => string | Promise<string>;
+
+const VIEWS: Readonly<Record<string, Drawer>> = {
+  overview: async (model) => overviewSvg(await layoutOverview(overviewOf(model))),
+  expanded: async (model) => overviewSvg(await layoutOverview(overviewOf(model, { expand: true }))),
+  full: async (model) => toSvg(await layoutChart(model)),
+};
+
+/**
+ * Draws any XState 5 machine, without starting it. The text ends with a newline. Rejects with a
+ * `TypeError` if the value is not such a machine, or if the format or view is unknown.
+ *
+ * @example
+ * const machine = createMachine({ initial: 'a', states: { a: { after: { 2000: 'b' } }, b: {} } });
+ * console.log(await drawMachine(machine, { format: 'mermaid' }));
+ */
+export async function drawMachine(
+  machine: AnyStateMachine,
+  { format = 'svg', view = 'overview', name }: DrawOptions = {},
+): Promise<string> {
+  const formats: Readonly<Record<string, Drawer>> = {
+    svg: chosen('view', view, VIEWS),
+    html: (model) => toGallery([model]),
+    mermaid: toMermaid,
+    scxml: toScxml,
+    json: toJson,
+    dot: toDot,
+  };
+  const draw = chosen('format', format, formats);
+  return draw(chartModel(name === undefined ? machine : { name, machine }));
+}
+
+function chosen(option: string, value: string, drawers: Readonly<Record<string, Drawer>>): Drawer {
+  if (Object.hasOwn(drawers, value)) return drawers[value] as Drawer;
+  throw new TypeError(`there is no ${option} '${value}'; use ${Object.keys(drawers).join(', ')}`);
+}

@@ -1,0 +1,51 @@
+/**
+ * Finds loops of eventless transitions. The real machine leaves such a loop because its actions
+ * change the context that its guards read. An exported chart implements neither actions nor guards,
+ * so an interpreter could loop forever.
+ */
+import {
+  type StateModel,
+  statesOf,
+  type TransitionModel,
+} from '../../runtime/chart-model/model.js';
+import { isInside } from '../../runtime/chart-model/paths.js';
+
+/** Returns the eventless, unguarded transitions that are part of a cycle or have no target. */
+export function endlessTransitions(root: StateModel): ReadonlySet<TransitionModel> {
+  const all = new Map(statesOf(root).map((state) => [state.path, state]));
+  const free = [...all.values()].flatMap(freeTransitions);
+  return new Set(free.filter((transition) => leadsBack(transition, all)));
+}
+
+function freeTransitions({ transitions }: StateModel): TransitionModel[] {
+  return transitions.filter(({ event, guard }) => event === undefined && guard === undefined);
+}
+
+function leadsBack(start: TransitionModel, all: ReadonlyMap<string, StateModel>): boolean {
+  const seen = new Set<TransitionModel>();
+  const next = [start];
+  for (let at = next.pop(); at !== undefined; at = next.pop()) {
+    if (at.target === undefined && at === start) return true;
+    if (at.target === undefined) continue;
+    const following = activeAfter(at.target, all).flatMap(freeTransitions);
+    if (following.includes(start)) return true;
+    next.push(...following.filter((it) => !seen.has(it)));
+    for (const it of following) seen.add(it);
+  }
+  return false;
+}
+
+/**
+ * Returns the states active after entering `target`: its ancestors, itself and its initial states.
+ */
+function activeAfter(target: string, all: ReadonlyMap<string, StateModel>): StateModel[] {
+  const around = [...all.values()].filter(({ path }) => isInside(target, path));
+  return [...around, ...begun(all.get(target))];
+}
+
+function begun(state: StateModel | undefined): StateModel[] {
+  if (state === undefined) return [];
+  const { initial, states } = state;
+  const first = states.filter(({ key }) => initial === undefined || key === initial);
+  return [state, ...first.flatMap(begun)];
+}

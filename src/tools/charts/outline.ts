@@ -1,0 +1,61 @@
+/**
+ * Lays out a simplified chart for the visualizer, with states and transitions but no actions or
+ * descriptions. Each parallel region becomes a separate drawing.
+ */
+import type { Chart } from '../../../machines/chart.js';
+import { chartModel } from '../../runtime/chart-model/extract.js';
+import {
+  type StateModel,
+  statesOf,
+  type TransitionModel,
+} from '../../runtime/chart-model/model.js';
+import { layoutChart } from './layout.js';
+import type { ChartLayout } from './placed.js';
+
+/** A blank line that reserves space in each state for the visualizer's actor badges. */
+const BADGE_SPACE = '\u00a0'.repeat(19);
+
+/**
+ * Lays out a chart without its actions, timers and descriptions. Returns one layout per independent
+ * parallel region, or a single layout. State paths are those of the whole chart.
+ *
+ * @example
+ * const drawings = (await layoutOutline(chart)).map(toSvg);
+ */
+export async function layoutOutline(chart: Chart): Promise<readonly ChartLayout[]> {
+  const { name, root } = chartModel(chart);
+  const outline = outlineOf(root);
+  const isApart = outline.type === 'parallel' && outline.states.every(staysWithin);
+  const roots = isApart ? outline.states : [outline];
+  return Promise.all(roots.map((part) => layoutChart({ name, root: part })));
+}
+
+function outlineOf(state: StateModel): StateModel {
+  return {
+    ...state,
+    description: state.states.length === 0 ? BADGE_SPACE : '',
+    timers: {},
+    tags: [],
+    entry: [],
+    exit: [],
+    states: state.states.map(outlineOf),
+    transitions: mergedTransitions(state),
+  };
+}
+
+/** Merges the transitions to each target into one, labelled with all their events. */
+function mergedTransitions({ transitions }: StateModel): TransitionModel[] {
+  const targets = new Set(transitions.flatMap(({ target }) => target ?? []));
+  return [...targets].map((target) => {
+    const ways = transitions.filter((it) => it.target === target);
+    const names = ways.map(({ event, guard }) => event ?? `[${guard ?? 'always'}]`);
+    const event = [...new Set(names)].join(', ');
+    return { event, guard: undefined, actions: [], target, reenter: false };
+  });
+}
+
+function staysWithin(region: StateModel): boolean {
+  return statesOf(region).every(({ transitions }) =>
+    transitions.every(({ target }) => target?.startsWith(`${region.path}.`)),
+  );
+}

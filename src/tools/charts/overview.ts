@@ -1,0 +1,310 @@
+/**
+ * Reduces a chart to its overview: the states, and one arrow for each reason to change state. The
+ * result is plain data without positions.
+ *
+ * A machine controls its overview with metadata:
+ * - `collapsed: true` on a state hides the state's children.
+ * - `from: [key, …]` on a parent's transition lists the children in which its guard can be true.
+ * - `secondary: true` on a transition adds it to another arrow between the same states, if any.
+ */
+import {
+  behaviourLines,
+  causeText,
+  noteLines,
+  transitionLabel,
+} from '../../runtime/chart-model/labels.js';
+import {
+  type ChartModel,
+  type StateModel,
+  type StateType,
+  statesOf,
+  type TransitionModel,
+  targetsOf,
+} from '../../runtime/chart-model/model.js';
+import { isInside, isWithin } from '../../runtime/chart-model/paths.js';
+
+/**
+ * The states and arrows of a chart's overview. Parents come before their children in `states`.
+ *
+ * @example
+ * const overview: Overview = overviewOf(model);
+ * for (const { from, to, phrase } of overview.arrows) console.log(from, to, phrase);
+ */
+export interface Overview {
+  readonly name: string;
+  readonly description: string;
+  /** The root's behaviour and transitions, one per line. */
+  readonly details: readonly string[];
+  readonly states: readonly OverviewState[];
+  readonly arrows: readonly OverviewArrow[];
+}
+
+export interface OverviewState {
+  readonly path: string;
+  readonly key: string;
+  /** The path of the parent. It is '' for a child of the root. */
+  readonly parent: string;
+  readonly type: StateType;
+  readonly description: string;
+  /** True if the state has children that the overview hides. */
+  readonly isCollapsed: boolean;
+  readonly isInitial: boolean;
+  /** True if the parent is a parallel state. */
+  readonly isRegion: boolean;
+  /** The lines drawn under the name: invoked actors, or the kind of history. */
+  readonly notes: readonly string[];
+  /** The state's behaviour and every transition that can fire in it, one per line. */
+  readonly details: readonly string[];
+}
+
+export interface OverviewArrow {
+  /** Built from the ends and the phrase, so it does not depend on other arrows. */
+  readonly id: string;
+  readonly from: string;
+  readonly to: string;
+  readonly phrase: string;
+  /** Empty for the arrow from a history state to its default target. */
+  readonly transitions: readonly OverviewTransition[];
+}
+
+export interface OverviewTransition {
+  /** The path of the state that declares the transition. */
+  readonly source: string;
+  /** The event type. Undefined for an eventless transition. */
+  readonly event: string | undefined;
+  readonly guard: string | undefined;
+  readonly actions: readonly string[];
+  /** The transition's description, or else its event and guard. */
+  readonly phrase: string;
+  /** `event [guard] / actions`. */
+  readonly line: string;
+}
+
+export interface OverviewOptions {
+  /** The paths of collapsed states to expand, or true for all of them. */
+  readonly expand?: boolean | readonly string[];
+}
+
+/** One transition between two visible states. */
+interface Link {
+  readonly from: string;
+  readonly to: string;
+  readonly owner: StateModel;
+  readonly transition: TransitionModel;
+}
+
+/**
+ * Returns the overview of a chart: its states and the transitions that change state.
+ *
+ * @example
+ * const overview = overviewOf(model, { expand: true });
+ * console.log(overview.states.map(({ path }) => path));
+ */
+export function overviewOf({ name, root }: ChartModel, options: OverviewOptions = {}): Overview {
+  const tree = new VisibleTree(root, options.expand ?? false);
+  const links = statesOf(root).flatMap((owner) => {
+    return owner.transitions.flatMap((transition) => tree.linksOf(owner, transition));
+  });
+  const defaults = tree.visible.flatMap(({ path: from, history }) =>
+    (history?.targets ?? []).map((target): OverviewArrow => {
+      const to = tree.shownAs(target).path;
+      return { id: `${from}>${to}:default`, from, to, phrase: 'default', transitions: [] };
+    }),
+  );
+  return {
+    name,
+    description: root.description,
+    details: stateDetails(root, root),
+    states: tree.visible.map((state) => {
+      const parent = ancestorsOf(root, state).at(-1) as StateModel;
+      const isCollapsed = state.states.length > 0 && !tree.isOpen(state);
+      const hidden = isCollapsed ? statesOf(state).slice(1) : [];
+      return {
+        path: state.path,
+        key: state.key,
+        parent: parent.path,
+        type: state.type,
+        description: state.description,
+        isCollapsed,
+        isInitial: parent.initial === state.key,
+        isRegion: parent.type === 'parallel' && state.type !== 'history',
+        notes: noteLines(state),
+        details: [
+          ...stateDetails(root, state),
+          ...hidden.flatMap((it) => ownLines(it).map((line) => `in ${it.key}: ${line}`)),
+        ],
+      };
+    }),
+    arrows: [...arrowsOf(links), ...defaults],
+  };
+}
+
+/** Lists a state's behaviour, its transitions and the transitions it inherits, one per line. */
+export function stateDetails(root: StateModel, state: StateModel): string[] {
+  const inherited = ancestorsOf(root, state)
+    .reverse()
+    .flatMap((owner) =>
+      owner.transitions
+        .filter((transition) => firingStates(owner, transition).some((it) => holds(state, it)))
+        .map((transition) => `${transitionLine(transition)} (from ${owner.key})`),
+    );
+  return [...ownLines(state), ...inherited];
+}
+
+function ownLines(state: StateModel): string[] {
+  return [...behaviourLines(state), ...state.transitions.map(transitionLine)];
+}
+
+function transitionLine(transition: TransitionModel): string {
+  const targets = targetsOf(transition).map((path) => path || '(root)');
+  const arrow = targets.length === 0 ? '' : ` → ${targets.join(', ')}`;
+  return `${transitionLabel(transition)}${arrow}${transition.reenter ? ' (reenter)' : ''}`;
+}
+
+/** The part of a chart's tree that the overview shows. */
+class VisibleTree {
+  readonly visible: readonly StateModel[];
+  readonly #root: StateModel;
+  readonly #expand: boolean | readonly string[];
+
+  constructor(root: StateModel, expand: boolean | readonly string[]) {
+    this.#root = root;
+    this.#expand = expand;
+    this.visible = this.#below(root);
+  }
+
+  isOpen({ path, states, meta }: StateModel): boolean {
+    if (states.length === 0) return false;
+    if (path === '' || meta?.['collapsed'] !== true) return true;
+    return typeof this.#expand === 'boolean' ? this.#expand : this.#expand.includes(path);
+  }
+
+  /** Returns the state at a path, or the collapsed state that hides it. */
+  shownAs(path: string): StateModel {
+    return this.visible.findLast((it) => isWithin(path, it.path)) ?? this.#root;
+  }
+
+  linksOf(owner: StateModel, transition: TransitionModel): Link[] {
+    return targetsOf(transition).flatMap((target) => {
+      const shown = this.shownAs(target);
+      return this.#sources(owner, transition, shown).flatMap((from) => {
+        // An arrow cannot point at a box around its start, so it points at the initial state.
+        const ends = from !== shown && holds(shown, from) ? this.#entered(shown, from) : [shown];
+        // An inherited transition to the current state, or one between hidden states, is no change.
+        const isLoop = transition.reenter || (from === owner && this.isOpen(owner));
+        const isVisible = this.shownAs(owner.path) === owner;
+        return ends
+          .filter((to) => to !== from || (isLoop && isVisible && !isInside(target, to.path)))
+          .filter((to) => to.path !== '')
+          .map((to) => ({ from: from.path, to: to.path, owner, transition }));
+      });
+    });
+  }
+
+  #below(state: StateModel): StateModel[] {
+    return this.isOpen(state) ? state.states.flatMap((it) => [it, ...this.#below(it)]) : [];
+  }
+
+  /**
+   * Returns the states at which a transition's arrows start. A parent stands for its children if
+   * the transition can fire in all of them and the target is not one of them.
+   */
+  #sources(owner: StateModel, transition: TransitionModel, target: StateModel): StateModel[] {
+    const shown = this.shownAs(owner.path);
+    if (!this.isOpen(shown)) return [shown];
+    const firing = firingStates(owner, transition);
+    const cover = (state: StateModel): StateModel[] => {
+      const leaves = leavesOf(state);
+      if (!leaves.some((it) => firing.includes(it))) return [];
+      if (!this.isOpen(state)) return [state];
+      const isAround = state.path === '' || isInside(target.path, state.path);
+      const isEverywhere = leaves.every((it) => firing.includes(it) || it.type === 'final');
+      if (!isAround && (isEverywhere || transition.trigger?.type === 'stateDone')) return [state];
+      const region = state.type === 'parallel' && state.states.find((it) => holds(it, target));
+      if (region === target) return region.states.length > 0 ? region.states.flatMap(cover) : [];
+      return (region ? [region] : state.states).flatMap(cover);
+    };
+    return cover(owner);
+  }
+
+  /** Returns the visible state that replaces `from` when its ancestor `state` is entered. */
+  #entered(state: StateModel, from: StateModel): StateModel[] {
+    if (state === from || !holds(state, from)) return [state];
+    const next = state.states.filter((it) => {
+      return state.type === 'parallel' ? holds(it, from) : it.key === state.initial;
+    });
+    return next.flatMap((it) => this.#entered(it, from));
+  }
+}
+
+/** Returns the atomic states, at or below `owner`, in which one of its transitions can fire. */
+function firingStates(owner: StateModel, transition: TransitionModel): StateModel[] {
+  const declared = transition.meta?.['from'];
+  const search = (state: StateModel): StateModel[] => {
+    if (state.type === 'history') return [];
+    if (state !== owner && overrides(state, transition)) return [];
+    if (state.states.length === 0) return [state];
+    return state.states.flatMap(search);
+  };
+  if (owner.states.length === 0) return [owner];
+  if (transition.trigger?.type === 'stateDone') {
+    const finals = leavesOf(owner).filter(({ type }) => type === 'final');
+    return finals.filter((it) => owner.type === 'parallel' || owner.states.includes(it));
+  }
+  // The machine stops in a final child of the root.
+  const running = owner.states.filter(({ type }) => type !== 'final' || owner.path !== '');
+  const listed = running.filter(({ key }) => Array.isArray(declared) && declared.includes(key));
+  return (listed.length > 0 ? listed : running).flatMap(search);
+}
+
+/** True if the state takes the event whenever its ancestor's transition would. */
+function overrides({ transitions }: StateModel, inherited: TransitionModel): boolean {
+  const matching = transitions.filter(({ event }) => matches(event, inherited.event));
+  // XState tries wildcards only if the state has no transition for the exact event.
+  const exact = matching.filter(({ event }) => event === inherited.event);
+  // Two inline guards can have the same text, so only plain names are compared.
+  return (exact.length > 0 ? exact : matching).some(({ guard, condition }) => {
+    return guard === undefined || (guard === inherited.guard && condition === undefined);
+  });
+}
+
+/** True if an event descriptor, which can be `*` or end in `.*`, matches an event type. */
+export function matches(descriptor: string | undefined, event: string | undefined): boolean {
+  if (descriptor === undefined || event === undefined) return descriptor === event;
+  if (descriptor === event || descriptor === '*') return true;
+  return descriptor.endsWith('.*') && `${event}.`.startsWith(descriptor.slice(0, -1));
+}
+
+function arrowsOf(links: readonly Link[]): OverviewArrow[] {
+  const arrows = new Map<string, OverviewArrow & { transitions: OverviewTransition[] }>();
+  const isSecondary = ({ transition }: Link): boolean => transition.meta?.['secondary'] === true;
+  for (const link of [...links.filter((it) => !isSecondary(it)), ...links.filter(isSecondary)]) {
+    const { from, to, owner, transition } = link;
+    const phrase = transition.description ?? causeText(transition);
+    const id = `${from}>${to}:${phrase}`;
+    const parallel = [...arrows.values()].find((it) => it.from === from && it.to === to);
+    const shared = arrows.get(id) ?? (isSecondary(link) ? parallel : undefined);
+    const arrow = shared ?? { id, from, to, phrase, transitions: [] };
+    const { event, guard, actions } = transition;
+    const line = transitionLabel(transition);
+    arrows.set(arrow.id, arrow);
+    // A transition with several hidden targets gives the same link more than once.
+    if (arrow.transitions.some((it) => it.source === owner.path && it.line === line)) continue;
+    arrow.transitions.push({ source: owner.path, event, guard, actions, phrase, line });
+  }
+  return [...arrows.values()];
+}
+
+function leavesOf(state: StateModel): StateModel[] {
+  return statesOf(state).filter(({ states, type }) => states.length === 0 && type !== 'history');
+}
+
+/** Returns the ancestors of a state, starting with the root. */
+function ancestorsOf(root: StateModel, state: StateModel): StateModel[] {
+  const next = root.states.find((it) => holds(it, state));
+  return next === undefined ? [] : [root, ...ancestorsOf(next, state)];
+}
+
+function holds(ancestor: StateModel, state: StateModel): boolean {
+  return isWithin(state.path, ancestor.path);
+}

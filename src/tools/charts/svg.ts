@@ -1,0 +1,158 @@
+/**
+ * Renders the full view of a chart as SVG with selectable text and light and dark themes. Elements
+ * carry their state's path (`data-state`) or their edge's ends (`data-from`, `data-to`), so that
+ * a web page can highlight them.
+ */
+
+import type { StateModel } from '../../runtime/chart-model/model.js';
+import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
+import { n, type Point, roundedPath, type Size } from './geometry.js';
+import type { ChartLayout, PlacedEdge, PlacedState } from './placed.js';
+import { DARK_STYLE, look } from './styles.js';
+import { buttonAttributes, drawTip } from './svg-parts.js';
+import { escapeXml } from './xml.js';
+
+const RADIUS = 8;
+
+/**
+ * Draws a layout as an SVG document, ending with a newline.
+ *
+ * @example
+ * writeFileSync('raft.svg', toSvg(await layoutChart(model)));
+ */
+export function toSvg(layout: ChartLayout): string {
+  return draw(layout, false);
+}
+
+/** Draws a layout for use inside an HTML page. See `SvgOptions.embedded`. */
+export function toEmbeddedSvg(layout: ChartLayout): string {
+  return draw(layout, true);
+}
+
+function draw(layout: ChartLayout, isEmbedded: boolean): string {
+  const { name, width, height } = layout;
+  const title = `The statechart ${escapeXml(name)}`;
+  const role = isEmbedded
+    ? `role="group" aria-label="${title}"`
+    : 'role="img" aria-labelledby="title desc"';
+  const head = [
+    `<title id="title">${title}</title>`,
+    `<desc id="desc">${escapeXml(describe(layout))}</desc>`,
+    DARK_STYLE,
+  ];
+  // The root is invisible, unless an arrow ends at it.
+  const isFramed = layout.edges.some(({ to }) => to === '');
+  const button = (label: string): string => (isEmbedded ? buttonAttributes(label) : '');
+  const lines = [
+    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}"`,
+    `  height="${height}" ${role} class="chart"`,
+    `  font-family="${FONTS}" font-size="${TEXT_SIZE}" xml:space="preserve">`,
+    ...(isEmbedded ? [] : head),
+    `<rect class="page"${look('page')} width="${width}" height="${height}" rx="${RADIUS}"/>`,
+    ...layout.states.map((it) => drawState(it, isFramed, button(it.state.key))),
+    ...layout.edges.map(drawEdge),
+    ...layout.states.map(drawWords),
+    ...layout.anyStates.map(drawAnyState),
+    ...layout.dots.map(drawDot),
+    ...layout.edges.map((it) => drawLabel(it, button(`${it.from || name} to ${it.to || name}`))),
+    '</svg>',
+  ];
+  return `${lines.filter((line) => line !== '').join('\n')}\n`;
+}
+
+function describe({ states }: ChartLayout): string {
+  return states
+    .filter(({ state }) => state.path !== '')
+    .map(({ state }) => `${state.path}: ${state.description}`)
+    .join(' ');
+}
+
+function drawState(
+  { state, x, y, width, height }: PlacedState,
+  isFramed: boolean,
+  attributes: string,
+): string {
+  const kind = isFramed && state.path === '' ? 'group' : kindOf(state);
+  const inner =
+    kind === 'final'
+      ? `<rect class="inner"${look('inner')} x="3" y="3" width="${n(width - 6)}"` +
+        ` height="${n(height - 6)}" rx="6"/>`
+      : '';
+  return (
+    `<g class="state ${kind}" data-state="${escapeXml(state.path)}"${attributes}` +
+    ` transform="translate(${n(x)} ${n(y)})">` +
+    `<rect${look(kind)} width="${n(width)}" height="${n(height)}" rx="${RADIUS}"/>${inner}</g>`
+  );
+}
+
+function kindOf(state: StateModel): 'root' | 'group' | 'atomic' | 'final' | 'history' {
+  if (state.path === '') return 'root';
+  if (state.states.length > 0) return 'group';
+  return state.type === 'final' || state.type === 'history' ? state.type : 'atomic';
+}
+
+/** Draws a state's text. A parent's text gets a background, so that edges pass behind it. */
+function drawWords({ state, box, x, y, width, wordsY }: PlacedState): string {
+  const at = baselines(box);
+  const isPlated = state.states.length > 0;
+  const colour = look(state.path === '' ? 'rootPlate' : 'plate');
+  const size = `width="${n(box.width - 4)}" height="${n(box.height - 4)}"`;
+  const plate = isPlated ? `<rect${colour} x="2" y="2" ${size} rx="6"/>` : '';
+  const rule =
+    box.lines.length === 0
+      ? ''
+      : `<path class="rule"${look('rule')} d="M0 ${n(at.rule)}H${n(width)}"/>`;
+  return [
+    `<g class="words in-${kindOf(state)}" transform="translate(${n(x)} ${n(y + wordsY)})">` +
+      `${plate}${rule}`,
+    textAt('title', at.title, box.title),
+    ...box.description.map((line, i) => textAt('about', at.description[i] as number, line)),
+    ...box.lines.map((line, i) => textAt('does', at.lines[i] as number, line)),
+    '</g>',
+  ].join('');
+}
+
+function drawAnyState({ x, y, width, height }: Point & Size): string {
+  return (
+    `<g class="any" transform="translate(${n(x)} ${n(y)})">` +
+    `<rect${look('any')} width="${width}" height="${height}" rx="${height / 2}"/>` +
+    `<text${look('anyText')} x="${width / 2}" y="${height / 2 + 4}">any state</text></g>`
+  );
+}
+
+function drawDot({ x, y }: Point): string {
+  return `<circle class="dot"${look('dot')} cx="${n(x)}" cy="${n(y)}" r="5"/>`;
+}
+
+function textAt(kind: 'title' | 'about' | 'does', y: number, text: string): string {
+  const place = `x="${BOX_PADDING}" y="${n(y)}"`;
+  return `<text class="${kind}"${look(kind)} ${place}>${escapeXml(text)}</text>`;
+}
+
+function drawEdge({ from, to, points }: PlacedEdge): string {
+  const source = from === undefined ? '' : ` data-from="${escapeXml(from)}"`;
+  return (
+    `<path class="edge"${look('edge')}${source} data-to="${escapeXml(to)}"` +
+    ` d="${roundedPath(points)}"/>${drawTip(points.at(-2) as Point, points.at(-1) as Point)}`
+  );
+}
+
+function drawLabel({ label, from, to }: PlacedEdge, attributes: string): string {
+  if (label === undefined) return '';
+  const { x, y, width, height, lines } = label;
+  const texts = lines.map((line, i) => {
+    const baseline = y + 2 + i * LINE_HEIGHT + TEXT_SIZE;
+    return `<text${look('labelText')} x="${n(x + 4)}" y="${n(baseline)}">${escapeXml(line)}</text>`;
+  });
+  return [
+    `<g class="label" data-from="${escapeXml(from ?? '')}" data-to="${escapeXml(to)}"`,
+    `${attributes}>`,
+    `<rect${look('label')} x="${n(x)}" y="${n(y)}" width="${width}" height="${height}" rx="3"/>`,
+    ...texts,
+    '</g>',
+  ].join('');
+}
+
+/** These must be monospaced, because `boxes.ts` measures text by character count. */
+const FONTS =
+  "ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', 'Liberation Mono', monospace";

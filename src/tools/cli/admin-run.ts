@@ -1,0 +1,221 @@
+/** Runs `conclave admin`: sends a command to a running server and prints the reply. */
+import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
+import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
+import { isLoopback, plainHost } from '../../runtime/support/addresses.js';
+import { messageOf } from '../../runtime/support/errors.js';
+import {
+  askServer,
+  type ServerAddress,
+  withServer,
+} from '../../services/redis/admin/admin-client.js';
+import { parseAdminRequest, WITH_WARNINGS } from '../../services/redis/admin/admin-request.js';
+import type { MeasuredServer } from '../../store/topology/peers.js';
+import type { ExitCode } from './command.js';
+import type { AdminInvocation } from './commands/admin.js';
+import { passwordIn } from './input-text.js';
+import type { Output } from './output.js';
+import { renderTable } from './table.js';
+
+const READ_ONLY: readonly string[] = ['status', 'servers', 'query'];
+const CONTINUES = 'a change that has begun continues: repeat the command to wait for it again';
+
+export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
+  const { operands, values, output, signal } = invocation;
+  // Report invalid arguments before connecting.
+  const request = parseAdminRequest(operands);
+  const { verb } = request;
+  const address = addressOf(values, output);
+  if (request.verb === 'backup') {
+    return (await import('./backup-run.js')).runBackup(address, request.file, invocation);
+  }
+  if (!READ_ONLY.includes(verb)) return runChange(address, invocation);
+  const text = await askServer(address, operands, signal);
+  if (verb === 'status') show(output, JSON.parse(text), showStatus);
+  else if (verb === 'servers') show(output, JSON.parse(text), showMembers);
+  else show(output, JSON.parse(text), showConfiguration);
+  return 0;
+}
+
+async function runChange(
+  address: ServerAddress,
+  { operands, output, signal }: AdminInvocation,
+): Promise<ExitCode> {
+  const text = await withServer(address, signal, (ask) => {
+    return ask([WITH_WARNINGS, ...operands]).catch((error: unknown) => {
+      // A server of an earlier release has no warnings.
+      if (messageOf(error).startsWith(`unknown verb '${WITH_WARNINGS}'`)) return ask(operands);
+      throw error;
+    });
+  }).catch((error: unknown) => {
+    if (signal.aborted) output.note(CONTINUES);
+    throw error;
+  });
+  const warnings: readonly string[] = text === 'OK' ? [] : JSON.parse(text);
+  for (const warning of warnings) output.warn(warning);
+  show(output, { ok: true, ...(warnings.length > 0 && { warnings }) }, () => output.print('done'));
+  return 0;
+}
+
+/** Reads the connection options, and warns if they would send the password in clear text. */
+function addressOf(values: AdminInvocation['values'], output: Output): ServerAddress {
+  const { host, port, cacert, cert, key, sni } = values;
+  const password = passwordIn(values.passwordFile);
+  const usesTls = values.tls || [cacert, cert, key, sni].some((it) => it !== undefined);
+  if (password !== undefined && !usesTls && !isLoopback(plainHost(host))) {
+    output.warn(
+      'the password crosses the network in clear text: use --tls, here and on the server',
+    );
+  }
+  return { host, port, password, tls: usesTls ? { cacert, cert, key, sni } : undefined };
+}
+
+function show<T>(output: Output, document: T, print: (output: Output, document: T) => void): void {
+  output.report(document);
+  if (!output.settings.json) print(output, document);
+}
+
+interface Status {
+  readonly clusterId?: string;
+  readonly conflict?: string;
+  readonly servers?: readonly MeasuredServer[];
+  readonly unfinishedUpgrade?: string;
+  readonly lostShards?: readonly number[];
+  readonly disk: { readonly isShort: boolean } | null;
+  readonly configuration: number | null;
+  readonly groups: readonly {
+    readonly group: number;
+    readonly port?: number | null;
+    readonly shards: readonly number[];
+    readonly term: number | null;
+    readonly replicas: readonly {
+      readonly node: string;
+      readonly isAlive: boolean;
+      readonly isLeader: boolean;
+      readonly commitIndex: number | null;
+      readonly logBytes: number | null;
+    }[];
+  }[];
+}
+
+function showStatus(output: Output, status: Status): void {
+  const { configuration, groups, disk, servers, lostShards } = status;
+  const rows = groups.flatMap(({ group, shards, replicas }) =>
+    replicas.map((it, at) => [
+      at === 0 ? String(group) : '',
+      it.node,
+      it.isAlive ? (it.isLeader ? 'leader' : 'follower') : 'down',
+      String(it.commitIndex ?? ''),
+      at === 0 ? rangesOf(shards) : '',
+    ]),
+  );
+  const columns = {
+    group: 'right',
+    replica: 'left',
+    state: 'left',
+    committed: 'right',
+    shards: 'left',
+  } as const;
+  output.print(renderTable(columns, rows, output.colours));
+  if (status.clusterId !== undefined) output.print(`cluster ${status.clusterId}`);
+  if (status.conflict !== undefined) {
+    output.print(`not serving: ${status.conflict}`);
+    return;
+  }
+  output.print(`configuration ${configuration ?? 'unknown: the controller is not responding'}`);
+  for (const { group, replicas } of groups) {
+    if (replicas.some(({ isAlive, isLeader }) => isAlive && isLeader)) continue;
+    const aliveCount = replicas.filter(({ isAlive }) => isAlive).length;
+    const answering = `${aliveCount} of ${replicas.length} replicas are up`;
+    output.print(`no leader of group ${group} is reachable from this server: ${answering}`);
+    if (servers !== undefined && 2 * aliveCount <= replicas.length) output.print(RECOVERY_HINT);
+  }
+  if (lostShards !== undefined) {
+    output.print(
+      `shards ${rangesOf(lostShards)} were deleted by an earlier release and were recreated empty`,
+    );
+  }
+  if (disk?.isShort === true) {
+    output.print('the disk is nearly full: commands that add data are refused');
+  }
+  if (status.unfinishedUpgrade !== undefined) output.print(status.unfinishedUpgrade);
+  if (servers === undefined) return;
+  output.print('');
+  showServers(output, servers);
+  showLanes(output, servers);
+}
+
+function showMembers(output: Output, servers: readonly MeasuredServer[]): void {
+  showServers(output, servers);
+  if (2 * servers.filter(({ isConnected }) => isConnected).length > servers.length) return;
+  output.print(`no majority of the servers is reachable: start them; ${RECOVERY_HINT}`);
+}
+
+function showServers(output: Output, servers: readonly MeasuredServer[]): void {
+  const columns = {
+    server: 'left',
+    address: 'left',
+    state: 'left',
+    'round trip': 'right',
+    'clock offset': 'right',
+    release: 'left',
+    replicas: 'left',
+  } as const;
+  const ms = (value: number | null) => (value === null ? '' : `${value.toFixed(1)} ms`);
+  const rows = servers.map(({ server, place, isConnected, isLeaving, ...it }) => {
+    const state = isConnected ? (isLeaving ? 'draining' : 'up') : 'unreachable';
+    const times = [ms(it.roundTripMs), ms(it.clockAheadMs)];
+    return [server, place, state, ...times, it.release ?? '', it.replicas.join(', ')];
+  });
+  output.print(renderTable(columns, rows, output.colours));
+  // A server of release 0.1.0 reports no version.
+  const version = servers.find(({ isConnected }) => isConnected)?.clusterVersion;
+  output.print(`cluster version ${version ?? CLUSTER_VERSION_1}`);
+  for (const { server, reason, certificateEnd, isNeeded } of servers) {
+    if (isNeeded) output.print(`${server} must not stop: a group would lose its majority`);
+    if (reason !== null) output.print(`${server} cannot be reached: ${reason}`);
+    if (certificateEnd === null) continue;
+    output.print(`the certificate of ${server} expires on ${certificateEnd.slice(0, 10)}`);
+  }
+}
+
+function showLanes(output: Output, servers: readonly MeasuredServer[]): void {
+  const columns = {
+    to: 'left',
+    lane: 'left',
+    state: 'left',
+    sent: 'right',
+    dropped: 'right',
+    'bytes queued': 'right',
+  } as const;
+  const rows = servers.flatMap(({ server, lanes }) =>
+    Object.entries(lanes ?? {}).map(([lane, it], at) => {
+      const counts = [it.sentCount, it.droppedCount, it.waitingBytes].map(String);
+      return [at === 0 ? server : '', lane, it.isUp ? 'up' : 'down', ...counts];
+    }),
+  );
+  if (rows.length > 0) output.print(`\n${renderTable(columns, rows, output.colours)}`);
+}
+
+interface Configuration {
+  readonly number: number;
+  readonly isComplete: boolean;
+  readonly groups: readonly { readonly group: number; readonly shards: readonly number[] }[];
+}
+
+function showConfiguration(output: Output, { number, isComplete, groups }: Configuration): void {
+  output.print(`configuration ${number}${isComplete ? '' : ', shards are still moving'}`);
+  const columns = { group: 'right', shards: 'left' } as const;
+  const rows = groups.map(({ group, shards }) => [String(group), rangesOf(shards)]);
+  output.print(renderTable(columns, rows, output.colours));
+}
+
+/** Formats sorted shard numbers as ranges, such as `0-3, 7`. */
+function rangesOf(shards: readonly number[]): string {
+  const ranges: [number, number][] = [];
+  for (const shard of shards) {
+    const last = ranges.at(-1);
+    if (last !== undefined && last[1] === shard - 1) last[1] = shard;
+    else ranges.push([shard, shard]);
+  }
+  return ranges.map(([from, to]) => (from === to ? `${from}` : `${from}-${to}`)).join(', ');
+}

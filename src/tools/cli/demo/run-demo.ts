@@ -1,0 +1,154 @@
+/** Runs the stages of the demo in order and prints the results. */
+
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { removeTree } from '../../../runtime/storage/held-files.js';
+import { aborted, untilAborted } from '../../../runtime/support/aborted.js';
+import { ConclaveError } from '../../../runtime/support/errors.js';
+import { DEFAULT_PORT, type RedisServer } from '../../../services/redis/server/serve-redis.js';
+import { DEFAULT_HTTP_PORT, LivePage } from '../../live/live-page.js';
+import { exhibitOf } from '../../live/redis-exhibit.js';
+import type { ExitCode, Invocation } from '../command.js';
+import type { Output } from '../output.js';
+import { formatDuration, plural } from '../quantities.js';
+import { type Columns, renderTable } from '../table.js';
+import type { DemoStore } from './demo-store.js';
+import { STORE_TITLE, startStage } from './demo-store.js';
+import { indexAgain, indexStage, MAPREDUCE_TITLE } from './mapreduce-stage.js';
+import { atFirstFree, portsFrom } from './ports.js';
+import { RAFT_TITLE, raftStage } from './raft-stage.js';
+import { RESULT_TITLE, resultStage } from './result-stage.js';
+import type { StageContext, StageReport } from './stage.js';
+import { WORKFLOW_TITLE, workflowStage } from './workflow-stage.js';
+
+/** The options of `conclave demo`. */
+export interface DemoOptions {
+  readonly keep: boolean;
+  /** If undefined, the demo uses the default port of `conclave serve`, or any free port. */
+  readonly port?: number | undefined;
+  readonly httpPort?: number | undefined;
+}
+
+type Stage = 'raft' | 'store' | 'mapreduce' | 'result' | 'workflow';
+type Reports = Readonly<Record<Stage, StageReport>>;
+
+export async function runDemo(invocation: Invocation<DemoOptions>): Promise<ExitCode> {
+  const { output, signal, values } = invocation;
+  if (!values.keep && (values.port ?? values.httpPort) !== undefined) {
+    throw new ConclaveError('USAGE', '--port and --http-port need --keep; add it or remove them');
+  }
+  const startedMs = performance.now();
+  const scratch = mkdtempSync(join(tmpdir(), 'conclave-demo-'));
+  const context: StageContext = {
+    scratch,
+    output,
+    signal,
+    narrate: (text) => output.narrate(`  ${text}`),
+    nowMs: () => performance.now() - startedMs,
+  };
+  let store: DemoStore | undefined;
+  let page: LivePage | undefined;
+  try {
+    output.narrate(output.colours.bold(RAFT_TITLE));
+    const raft = await raftStage(context);
+    output.narrate(`\n${output.colours.bold(STORE_TITLE)}`);
+    const started = await startStage(
+      context,
+      values.keep ? portsFrom(values.port, DEFAULT_PORT) : [0],
+    );
+    store = started.store;
+    if (values.keep) {
+      page = await openPage(started.store.server, context, values.httpPort);
+      context.narrate(`watch it live in the visualizer: ${page.address}`);
+    }
+    // After an abort, closing the store ends the pending work.
+    const reports = await Promise.race([runStages(context, started.store, page), aborted(signal)]);
+    output.narrate(output.colours.bold(WORKFLOW_TITLE));
+    const workflow = await workflowStage(context);
+    output.narrate('');
+    const addresses = page === undefined ? {} : addressesOf(started.store.server, page);
+    conclude({ raft, store: started.report, ...reports, workflow }, addresses, context);
+    if (page !== undefined) await stayUp(addresses, context);
+    return 0;
+  } finally {
+    output.close();
+    await page?.close();
+    await store?.server.close();
+    removeTree(scratch);
+  }
+}
+
+/** Starts the live visualizer. */
+async function openPage(
+  server: RedisServer,
+  context: StageContext,
+  port: number | undefined,
+): Promise<LivePage> {
+  const page = await atFirstFree(portsFrom(port, DEFAULT_HTTP_PORT), (port) =>
+    LivePage.listen({ port, allowFaults: true }),
+  );
+  const runJob = (): Promise<string> => indexAgain(context, server, page);
+  page.show({ ...exhibitOf(server, undefined), runJob });
+  return page;
+}
+
+type Addresses = Readonly<Record<string, string>>;
+
+function addressesOf({ host, port }: RedisServer, page: LivePage): Addresses {
+  return { resp: `${host}:${port}`, http: page.address };
+}
+
+/** Prints the addresses, then waits until a signal stops the demo. */
+async function stayUp({ resp = '', http = '' }: Addresses, context: StageContext): Promise<void> {
+  const { output, signal } = context;
+  const port = resp.slice(resp.lastIndexOf(':') + 1);
+  output.print(
+    '\nThe store holds the index and keeps running until you press Ctrl-C:\n' +
+      `  redis-cli -p ${port} get worker\n` +
+      `  ${http}   watch the store and inject faults`,
+  );
+  await untilAborted(signal);
+}
+
+async function runStages(
+  context: StageContext,
+  store: DemoStore,
+  page: LivePage | undefined,
+): Promise<Pick<Reports, 'mapreduce' | 'result'>> {
+  const { output } = context;
+  const title = (text: string): void => output.narrate(`\n${output.colours.bold(text)}`);
+  store.begin();
+  title(MAPREDUCE_TITLE);
+  const { index, report: mapreduce } = await indexStage(context, store, page);
+  title(RESULT_TITLE);
+  const result = await resultStage(context, store, index);
+  output.narrate('');
+  return { mapreduce, result };
+}
+
+/** Prints the table of results. Throws an `INVARIANT` error if a check failed. */
+function conclude(reports: Reports, addresses: Addresses, { output, nowMs }: StageContext): void {
+  output.print(tableOf(Object.values(reports), output));
+  const checks = Object.values(reports).flatMap((report) => report.checks);
+  const broken = checks.filter(({ holds }) => !holds).map(({ claim }) => claim);
+  if (broken.length > 0)
+    throw new ConclaveError('INVARIANT', `failed checks: ${broken.join('; ')}`);
+  const { green } = output.colours;
+  output.print(green(`${plural(checks.length, 'check')} passed in ${formatDuration(nowMs())}`));
+  const stages = Object.entries(reports).map(([name, report]) => ({ name, ...report }));
+  output.report({ ok: true, wallSeconds: nowMs() / 1000, stages, ...addresses });
+}
+
+const COLUMNS: Columns = { at: 'right', what: 'left', took: 'right', outcome: 'left' };
+
+function tableOf(reports: readonly StageReport[], output: Output): string {
+  const rows = reports.flatMap((report) => report.rows).sort((a, b) => a.atMs - b.atMs);
+  const cells = rows.map(({ atMs, what, outcome, durationMs }) => [
+    `${(atMs / 1000).toFixed(1)} s`,
+    what,
+    durationMs === undefined ? '' : formatDuration(durationMs),
+    outcome,
+  ]);
+  return renderTable(COLUMNS, cells, output.colours);
+}

@@ -1,0 +1,137 @@
+/** Runs `conclave charts`: renders the requested statecharts. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { CHARTS } from '../../../machines/charts.js';
+import { makeDirectories } from '../../runtime/storage/make-directories.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { chartModel, drawMachine, exportNotes, toGallery } from '../charts/index.js';
+import { distinctNames } from '../charts/names.js';
+import { chartsNamed, isBuiltIn, type NamedMachine } from './chart-sources.js';
+import type { ExitCode } from './command.js';
+import type { ChartsInvocation } from './commands/charts.js';
+import { hanging } from './hanging.js';
+import type { Output } from './output.js';
+
+type Format = ChartsInvocation['values']['format'];
+
+const EXTENSIONS: Readonly<Record<Format, string>> = {
+  svg: 'svg',
+  html: 'html',
+  mermaid: 'mmd',
+  scxml: 'scxml',
+  json: 'json',
+  dot: 'dot',
+};
+
+const DEFAULT_DIRECTORY = 'charts';
+const GALLERY_FILE = 'index.html';
+/** The gallery starts with these charts. */
+const MAIN_CHARTS = ['raft', 'task', 'shard'];
+const FILE_NAME_LENGTH_MAX = 60;
+
+export async function runCharts({
+  operands,
+  values,
+  output,
+  signal,
+}: ChartsInvocation): Promise<ExitCode> {
+  const { format, view, out } = values;
+  if (view !== undefined && format !== 'svg') {
+    const message = `--view applies only to svg, because ${format} has all details; remove --view`;
+    throw new ConclaveError('USAGE', message);
+  }
+  const charts = operands.length === 0 ? CHARTS : await chartsNamed(operands);
+  if (values.list) return list(charts, output);
+  const draw = ({ name, machine }: NamedMachine): Promise<string> => {
+    if (format !== 'svg' && format !== 'html' && !isBuiltIn(machine)) {
+      const notes = exportNotes(chartModel({ name, machine }), format);
+      for (const note of notes) output.warn(`${name}: ${note}`);
+    }
+    return drawMachine(machine, { name, format, ...(view && { view }) });
+  };
+  const [only] = charts;
+  if (out === undefined && charts.length === 1 && only !== undefined && only.name === operands[0]) {
+    const text = await draw(only);
+    output.report({ name: only.name, format, text });
+    if (!output.settings.json) output.write(text);
+    return 0;
+  }
+  const directory = out ?? DEFAULT_DIRECTORY;
+  if (format === 'html') {
+    const file = resolve(directory, GALLERY_FILE);
+    const rank = ({ name }: NamedMachine): number => MAIN_CHARTS.indexOf(name) + 1 || Infinity;
+    const ordered = charts.toSorted((a, b) => rank(a) - rank(b) || 0);
+    output.note('Drawing the gallery. Open this file in a browser:');
+    writeDrawing(file, await toGallery(ordered.map((chart) => chartModel(chart))), format);
+    output.print(file);
+    output.report({ format, files: charts.map(({ name }) => ({ name, file })) });
+    return 0;
+  }
+  const stems = fileStems(charts.map(({ name }) => name));
+  const files: { readonly name: string; readonly file: string }[] = [];
+  for (const [at, chart] of charts.entries()) {
+    signal.throwIfAborted();
+    const file = join(directory, `${stems[at]}.${EXTENSIONS[format]}`);
+    writeDrawing(file, await draw(chart), format);
+    files.push({ name: chart.name, file });
+    output.print(file);
+  }
+  output.report({ format, files });
+  return 0;
+}
+
+/** Converts names to file names that are distinct even on a file system that ignores case. */
+function fileStems(names: readonly string[]): readonly string[] {
+  const safe = names.map((name) => {
+    const letters = [...name.replaceAll(/[^\p{L}\p{M}\p{N}_-]+/gu, '_')];
+    return letters.slice(0, FILE_NAME_LENGTH_MAX).join('') || 'machine';
+  });
+  const folded = safe.map((name) => name.toLowerCase());
+  const distinct = distinctNames(folded, (name) => name);
+  return safe.map((name, at) => name + distinct[at]?.slice(folded[at]?.length));
+}
+
+/**
+ * Patterns that match a chart written by any release. Any other file is assumed to belong to the
+ * user and is not overwritten.
+ */
+const MARKS: Readonly<Record<Format, RegExp>> = {
+  svg: /<title id="title">The statechart /,
+  html: /<meta name="generator" content="conclave charts">/,
+  mermaid: /^stateDiagram-v2$/m,
+  scxml: /<scxml /,
+  json: /"initial": |"type": "parallel"/,
+  dot: /^digraph /,
+};
+
+function refuseForeign(file: string, format: Format): void {
+  if (!existsSync(file)) return;
+  const old = readFileSync(file, 'utf8');
+  if (old === '' || MARKS[format].test(old)) return;
+  throw new Error('the file exists and is not a chart');
+}
+
+/** Writes a chart. Throws `OUTPUT` if the write fails or would overwrite an unrelated file. */
+export function writeDrawing(file: string, text: string, format: Format): void {
+  try {
+    makeDirectories(dirname(file));
+    refuseForeign(file, format);
+    writeFileSync(file, text);
+  } catch (cause) {
+    const message = `cannot write '${file}': ${messageOf(cause)}; choose another --out`;
+    throw new ConclaveError('OUTPUT', message, { cause });
+  }
+}
+
+function list(charts: readonly NamedMachine[], output: Output): ExitCode {
+  const rows = charts.map(({ name, machine }) => ({
+    name,
+    description: machine.root.description ?? '',
+  }));
+  output.report({ charts: rows });
+  const indent = Math.max(...rows.map(({ name }) => name.length)) + 2;
+  for (const { name, description } of rows) {
+    output.print(hanging(name.padEnd(indent), description, output.columns).trimEnd());
+  }
+  return 0;
+}

@@ -1,0 +1,40 @@
+/** Reads the files that the user names on the command line. */
+import { fstatSync, readFileSync, statSync } from 'node:fs';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { decodeText } from '../../runtime/text/text-encoding.js';
+
+/** A larger file would exceed the maximum length of a JavaScript string. */
+const FILE_BYTES_MAX = 500_000_000;
+
+/** The file name `-` means standard input. Use `./-` for a file with that name. */
+const STANDARD_INPUT = 0;
+
+/**
+ * Reads `file`, or throws an `INPUT` error. `what` names the file in that error, such as `history`.
+ * `encoding` applies if the file has no byte order mark.
+ */
+export function readInputText(what: string, file: string, encoding?: string): string {
+  try {
+    const source = file === '-' ? STANDARD_INPUT : file;
+    const { size } = source === STANDARD_INPUT ? fstatSync(source) : statSync(source);
+    if (size > FILE_BYTES_MAX) throw new RangeError(`it is larger than ${FILE_BYTES_MAX} bytes`);
+    return decodeText(readFileSync(source), { encoding, bytesMax: FILE_BYTES_MAX });
+  } catch (cause) {
+    const message = `cannot read the ${what} '${file}': ${messageOf(cause)}`;
+    throw new ConclaveError('INPUT', message, { cause });
+  }
+}
+
+/**
+ * Reads a password from the first line of a file, which keeps it out of the process list. Throws
+ * `INPUT` if the file cannot be read, and `USAGE` if the line is empty or ends in whitespace.
+ */
+export function passwordIn(file: string | undefined): string | undefined {
+  if (file === undefined) return undefined;
+  const [first = ''] = readInputText('password file', file).split(/[\r\n]/);
+  const line = `the first line of the password file '${file}'`;
+  if (first === '') throw new ConclaveError('USAGE', `${line} is empty`);
+  // Trailing whitespace is invisible, so clients would be configured without it and fail `AUTH`.
+  if (/\s$/.test(first)) throw new ConclaveError('USAGE', `${line} ends in whitespace: remove it`);
+  return first;
+}

@@ -1,0 +1,67 @@
+/**
+ * `conclave mapreduce map <app>` and `… reduce <app>`: filters on standard input and output, for
+ * Hadoop Streaming, Spark's `pipe` and the shell.
+ */
+import { once } from 'node:events';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import {
+  type FilterOptions,
+  filterMap,
+  filterReduce,
+} from '../../services/mapreduce/external/filters.js';
+import { linesOf } from '../../services/mapreduce/external/pair-lines.js';
+import type { ExitCode } from './command.js';
+import type { MapReduceInvocation } from './commands/mapreduce.js';
+
+const FILTERS = ['map', 'reduce'];
+/** The options that a filter accepts. The surrounding engine controls everything else. */
+const OPTIONS = ['pattern', 'encoding', 'combine', 'format', 'memoryBytes'];
+/** Hadoop passes the name of a map's input file in these variables. The newer name is first. */
+const FILE_VARIABLES = ['mapreduce_map_input_file', 'map_input_file'];
+
+/**
+ * True if the first operand is `map` or `reduce`. These words cannot clash with an app's name,
+ * because an app is either built in or has a file suffix such as `.js`.
+ */
+export function isFilter([first = '']: readonly string[]): boolean {
+  return FILTERS.includes(first);
+}
+
+export async function runFilter(invocation: MapReduceInvocation): Promise<ExitCode> {
+  const { operands, values, given, output, signal } = invocation;
+  const [which = '', app, ...rest] = operands;
+  if (app === undefined || rest.length > 0) {
+    const what = 'a filter from standard input to standard output';
+    throw new ConclaveError('USAGE', `usage: conclave mapreduce ${which} <app>, ${what}`);
+  }
+  const wrong = Object.keys(values).find((name) => given.has(name) && !OPTIONS.includes(name));
+  if (wrong !== undefined) {
+    const taken = '--pattern, --encoding, --combine, --format and --memory';
+    throw new ConclaveError('USAGE', `mapreduce ${which} is a filter: it takes ${taken} only`);
+  }
+  const { pattern, encoding, combine, format, memoryBytes } = values;
+  const options: FilterOptions = {
+    ...{ app, pattern, encoding, combine, memoryBytes, signal },
+    format: format === 'jsonl' ? 'jsonl' : 'text',
+    write: resultWriter(signal),
+    warn: (message) => output.warn(message),
+  };
+  if (which === 'map') {
+    const file = FILE_VARIABLES.map((name) => process.env[name]).find(Boolean);
+    await filterMap(options, file ?? '-');
+  } else {
+    await filterReduce(options, linesOf(process.stdin));
+  }
+  return 0;
+}
+
+/** Reserves standard output for the result, and redirects the app's output to standard error. */
+function resultWriter(signal: AbortSignal): (text: string) => Promise<void> {
+  const { stdout, stderr } = process;
+  const write = stdout.write.bind(stdout) as (text: string) => boolean;
+  stdout.write = stderr.write.bind(stderr) as typeof stdout.write;
+  return async (text) => {
+    signal.throwIfAborted();
+    if (!write(text)) await once(stdout, 'drain', { signal });
+  };
+}

@@ -1,0 +1,145 @@
+/** Runs a job for `conclave mapreduce`, shows its progress, and prints a summary. */
+import { relative } from 'node:path';
+import type { TaskKind } from '../../../machines/mapreduce/job-spec.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import { manifestOf, nameOf, podOptionsOf } from '../../services/mapreduce/external/kubernetes.js';
+import { planElsewhere } from '../../services/mapreduce/external/plan-elsewhere.js';
+import { runOnSlurm } from '../../services/mapreduce/external/slurm-job.js';
+import { mapReduce } from '../../services/mapreduce/job/job.js';
+import type {
+  MapReduceOptions,
+  MapReduceReport,
+  PhaseReport,
+} from '../../services/mapreduce/options.js';
+import type { ExitCode } from './command.js';
+import type { MapReduceInvocation } from './commands/mapreduce.js';
+import type { Output } from './output.js';
+import { formatBytes, formatCount, formatDuration, plural } from './quantities.js';
+import { type Columns, renderTable } from './table.js';
+
+export async function runMapReduce(invocation: MapReduceInvocation): Promise<ExitCode> {
+  const { operands, output, signal } = invocation;
+  const { on, onOptions, resume, task: _task, number, job, ...values } = invocation.values;
+  if (number !== undefined || job !== undefined) {
+    throw new ConclaveError('USAGE', '--number and --job need --task map or --task reduce');
+  }
+  if (onOptions.length > 0 && on !== 'slurm' && on !== 'kubernetes') {
+    throw new ConclaveError('USAGE', '--on-option needs --on slurm or --on kubernetes');
+  }
+  if (resume && on !== 'slurm') throw new ConclaveError('USAGE', '--resume needs --on slurm');
+  const [app = '', ...inputs] = operands;
+  if (on === 'elsewhere') return await planOnly({ ...values, app, inputs, signal }, output);
+  if (on === 'kubernetes') {
+    return await printManifest({ ...values, app, inputs, signal }, onOptions, output);
+  }
+  const progress = output.progress();
+  const options: MapReduceOptions = {
+    ...values,
+    app,
+    inputs,
+    signal,
+    onProgress: ({ phase, tasksDone, tasksTotal, bytesDone, bytesTotal }) => {
+      progress.update({
+        phase,
+        done: tasksDone,
+        total: tasksTotal,
+        unit: 'tasks',
+        // Show progress in bytes, because a few large tasks all finish near the end.
+        ...(phase === 'map' && bytesTotal > 0
+          ? {
+              share: bytesDone / bytesTotal,
+              detail: `${formatBytes(bytesDone)} of ${formatBytes(bytesTotal)}`,
+            }
+          : {}),
+      });
+    },
+    onEvent: ({ level, message }) => {
+      if (level === 'warn') output.note(message);
+      else output.detail(message);
+    },
+  };
+  const report = await (on === 'slurm'
+    ? runOnSlurm({ ...options, onOptions, resume, signal })
+    : mapReduce(options));
+  progress.stop();
+  output.report(report);
+  for (const { file, offset, message } of report.skippedRecords) {
+    output.warn(`skipped the record at byte ${offset} of ${file}: ${message}`);
+  }
+  output.narrate(summaryOf(report, output));
+  return 0;
+}
+
+async function planOnly(options: MapReduceOptions, output: Output): Promise<ExitCode> {
+  const job = await planElsewhere(options, false);
+  const [maps, reduces] = [job.countOf('map'), job.countOf('reduce')];
+  const { jobId } = job.plan.spec;
+  output.report({ jobId, out: job.out, maps, reduces });
+  const where = `--out ${job.out}${options.force === true ? ` --job ${jobId}` : ''}`;
+  const line = (kind: TaskKind, count: number): string => {
+    return `  conclave mapreduce --task ${kind} ${where} --number 0   # to ${count - 1}`;
+  };
+  output.print(
+    `${plural(maps, 'map task')} and ${plural(reduces, 'reduce task')} planned. Run each ` +
+      `with:\n${line('map', maps)}\n${line('reduce', reduces)}, once the maps are done`,
+  );
+  return 0;
+}
+
+async function printManifest(
+  options: MapReduceOptions,
+  words: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  const pods = podOptionsOf(words);
+  const job = await planElsewhere(options, false);
+  try {
+    output.write(`${JSON.stringify(manifestOf(job, pods, options.workers), null, 2)}\n`);
+  } catch (error) {
+    job.remove();
+    throw error;
+  }
+  const next = `kubectl patch job ${nameOf(job, 'reduce')} -p '{"spec":{"suspend":false}}'`;
+  output.note(`once ${nameOf(job, 'map')} is complete, start the reduces with:\n ${next}`);
+  return 0;
+}
+
+const COLUMNS: Columns = {
+  phase: 'left',
+  tasks: 'right',
+  attempts: 'right',
+  retries: 'right',
+  records: 'right',
+  read: 'right',
+  written: 'right',
+  wall: 'right',
+  cpu: 'right',
+};
+
+function summaryOf(report: MapReduceReport, output: Output): string {
+  const { map, reduce, inputs, files, out, workers } = report;
+  const where = relative(process.cwd(), out) || '.';
+  const head =
+    `${report.app}: ${plural(inputs, 'file')}, ${formatBytes(map.bytesIn)}, ` +
+    `${plural(workers, 'worker')}, ${formatDuration(report.wallSeconds * 1000)}`;
+  const skipped = report.skippedRecords.length;
+  const tail =
+    `${plural(reduce.pairsOut, 'line')} in ${plural(files.length, 'file')}: ${where}/mr-out-*` +
+    (skipped === 0 ? '' : `; ${plural(skipped, 'record')} skipped`);
+  const table = renderTable(COLUMNS, [row('map', map), row('reduce', reduce)], output.colours);
+  return `${output.colours.bold(head)}\n${table}\n${tail}`;
+}
+
+function row(name: string, phase: PhaseReport): string[] {
+  return [
+    name,
+    formatCount(phase.tasks),
+    formatCount(phase.attempts),
+    formatCount(phase.retries),
+    formatCount(phase.recordsIn),
+    formatBytes(phase.bytesIn),
+    formatBytes(phase.bytesOut),
+    formatDuration(phase.wallSeconds * 1000),
+    formatDuration(phase.cpuSeconds * 1000),
+  ];
+}

@@ -1,0 +1,199 @@
+/**
+ * The output of a command. Results go to standard output, as text or, with `--json`, as exactly one
+ * JSON document. Logs, progress and errors go to standard error.
+ */
+import { writeFileSync } from 'node:fs';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { type Colours, coloursFor } from './colours.js';
+import { describeFailure, stackOf } from './failures.js';
+import { isOpenAs } from './named-files.js';
+import { Progress } from './progress.js';
+
+/** The output options, which every command shares. */
+export interface OutputSettings {
+  readonly json: boolean;
+  readonly quiet: boolean;
+  readonly verbose: boolean;
+  /** `--no-color` was given. */
+  readonly plain: boolean;
+}
+
+export interface Streams {
+  readonly stdout: NodeJS.WriteStream;
+  readonly stderr: NodeJS.WriteStream;
+  readonly env: NodeJS.ProcessEnv;
+}
+
+/** Takes over the messages that would go to standard error, to add timestamps and levels. */
+export interface LogRedirection {
+  message(level: 'debug' | 'info' | 'warn', text: string): void;
+  /** Reports the first signal. */
+  interrupted(text: string): void;
+  /** Returns false if the failure should be printed as usual. */
+  failure(error: unknown): boolean;
+}
+
+export class Output {
+  readonly settings: OutputSettings;
+  /** Colours for text on standard output. */
+  readonly colours: Colours;
+  readonly #streams: Streams;
+  readonly #errorColours: Colours;
+  #progress: Progress | undefined;
+  #redirection: LogRedirection | undefined;
+  /** The streams that carry an output file, and must carry no messages. */
+  readonly #reserved = new Set<NodeJS.WriteStream>();
+
+  constructor(streams: Streams, settings: OutputSettings) {
+    this.#streams = streams;
+    this.settings = settings;
+    const { stdout, stderr, env } = streams;
+    const isPlain = settings.plain;
+    this.colours = coloursFor({ isTerminal: stdout.isTTY === true, env, isPlain });
+    this.#errorColours = coloursFor({ isTerminal: stderr.isTTY === true, env, isPlain });
+  }
+
+  /** The width of standard output, or 100 if it is not a terminal. */
+  get columns(): number {
+    return this.#streams.stdout.columns || 100;
+  }
+
+  /**
+   * Call this with each output file before printing anything. If the file is standard output or
+   * standard error, as /dev/stdout is, it returns that stream, and messages use the other stream
+   * from then on. Throws `USAGE` if `--json` needs the stream too.
+   */
+  reserve(file: string | undefined): NodeJS.WriteStream | undefined {
+    if (file === undefined) return undefined;
+    const { stdout, stderr } = this.#streams;
+    const streams = [stdout, stderr].filter((it) => 'fd' in it && isOpenAs(file, it.fd as number));
+    if (this.settings.json && streams.includes(stdout)) {
+      throw usage(
+        `'${file}' is standard output, which --json needs: give a file, or leave --json out`,
+      );
+    }
+    for (const stream of streams) if (stream.isTTY !== true) this.#reserved.add(stream);
+    return streams[0];
+  }
+
+  /** Writes an output file, or throws `OUTPUT`. `what` names the file in that error. */
+  writeFile(what: string, file: string, contents: string | Uint8Array): void {
+    const stream = this.reserve(file);
+    try {
+      if (stream === undefined) writeFileSync(file, contents);
+      else stream.write(contents);
+    } catch (cause) {
+      const message = `cannot write the ${what} '${file}': ${messageOf(cause)}`;
+      throw new ConclaveError('OUTPUT', `${message}; choose another file`, { cause });
+    }
+  }
+
+  /** Prints a result as text. Does nothing with `--json`. */
+  print(text: string): void {
+    if (!this.settings.json) this.#write(`${text}\n`);
+  }
+
+  /** Prints commentary. Does nothing with `--quiet` or `--json`. */
+  narrate(text: string): void {
+    if (!this.settings.quiet) this.print(text);
+  }
+
+  /** Prints the `--json` document. Does nothing without `--json`. Call it at most once. */
+  report(document: unknown): void {
+    if (this.settings.json) this.#write(`${JSON.stringify(document, null, 2)}\n`);
+  }
+
+  /** Writes preformatted text or JSON to standard output unchanged. */
+  write(text: string): void {
+    this.#write(text);
+  }
+
+  /** Logs a line to standard error, unless `--quiet` is set. */
+  note(text: string): void {
+    if (this.#redirection) this.#redirection.message('info', text);
+    else if (!this.settings.quiet) this.#log(text);
+  }
+
+  /** Reports the first signal, which starts a clean shutdown. */
+  interrupted(): void {
+    const text = 'stopping; interrupt again to exit immediately';
+    // Overwrite the `^C` that the terminal has echoed.
+    if (this.#streams.stderr.isTTY && !this.settings.quiet) this.#streams.stderr.write('\r');
+    if (this.#redirection) this.#redirection.interrupted(text);
+    else this.note(text);
+  }
+
+  /** Logs a line to standard error if `--verbose` is set. */
+  detail(text: string): void {
+    if (this.#redirection) this.#redirection.message('debug', text);
+    else if (this.settings.verbose) this.#log(this.#errorColours.dim(text));
+  }
+
+  warn(text: string): void {
+    if (this.#redirection) this.#redirection.message('warn', text);
+    else this.#log(`${this.#errorColours.yellow('warning:')} ${text}`);
+  }
+
+  /** Whether the command is a server, whose output is only a log. */
+  get isLog(): boolean {
+    return this.#redirection !== undefined;
+  }
+
+  redirect(redirection: LogRedirection): void {
+    this.#redirection = redirection;
+  }
+
+  /** Writes a formatted line to standard error, whatever the settings. */
+  log(line: string): void {
+    this.#log(line);
+  }
+
+  /** Prints an error, with its stack trace if `--verbose` is set. */
+  fail(error: unknown): void {
+    // The output file of a failed command is of no use, so the error may follow it.
+    this.#reserved.delete(this.#streams.stderr);
+    const failure = describeFailure(error);
+    if (this.#redirection?.failure(error) !== true) {
+      this.#log(`${this.#errorColours.red('error:')} ${failure.message}`);
+      if (this.settings.verbose) this.#log(this.#errorColours.dim(stackOf(error)));
+    }
+    this.report({ error: failure });
+  }
+
+  /**
+   * Returns the command's progress bar. The bar is drawn only if standard error is a terminal, and
+   * not with `--quiet` or in CI.
+   */
+  progress(): Progress {
+    const { stderr, env } = this.#streams;
+    const isDrawn =
+      stderr.isTTY === true && !this.settings.quiet && !isTrue(env['CI']) && env['TERM'] !== 'dumb';
+    this.#progress ??= new Progress(isDrawn ? stderr : undefined, this.#errorColours);
+    return this.#progress;
+  }
+
+  /** Erases the progress bar, so that the terminal is left on a clean line. */
+  close(): void {
+    this.#progress?.stop();
+  }
+
+  #write(text: string): void {
+    const { stdout, stderr } = this.#streams;
+    this.#send(this.#reserved.has(stdout) ? stderr : stdout, text);
+  }
+
+  #log(text: string): void {
+    const { stdout, stderr } = this.#streams;
+    this.#send(this.#reserved.has(stderr) && !this.settings.json ? stdout : stderr, `${text}\n`);
+  }
+
+  #send(stream: NodeJS.WriteStream, text: string): void {
+    if (this.#reserved.has(stream)) return;
+    if (this.#progress === undefined) stream.write(text);
+    else this.#progress.aside(() => stream.write(text));
+  }
+}
+
+function isTrue(value: string | undefined): boolean {
+  return value !== undefined && value !== '' && value !== '0' && value !== 'false';
+}

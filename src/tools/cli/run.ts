@@ -1,0 +1,125 @@
+/**
+ * Parses the command line, runs the command and turns the outcome into an exit code. This is the
+ * only place that exits the process. On a normal exit it flushes the output first.
+ */
+import { packageVersion } from '../../runtime/platform/package-version.js';
+import { SENDS_SIGNALS } from '../../runtime/platform/system.js';
+import { coloursFor } from './colours.js';
+import type { Invocation } from './command.js';
+import { exitCodeOf } from './command.js';
+import { COMMANDS } from './commands.js';
+import { Interruption } from './interruption.js';
+import { watchShell } from './npm-shell.js';
+import { Output, type OutputSettings } from './output.js';
+import { asksForJson, parseCommandLine, type Request } from './program.js';
+
+/** Runs the command line `words` (without the program name) and exits the process. */
+export async function runToExit(words: readonly string[]): Promise<never> {
+  const interruption = new Interruption();
+  let output = outputFor({
+    json: asksForJson(words),
+    quiet: false,
+    verbose: words.includes('--verbose'),
+    plain: words.includes('--no-color'),
+  });
+  const end = (exitCode: number): never => {
+    output.close();
+    process.exit(exitCode);
+  };
+  survivePipes(interruption, () => output.isLog);
+  for (const event of ['uncaughtException', 'unhandledRejection'] as const) {
+    process.on(event, (error: unknown) => {
+      output.fail(error);
+      end(1);
+    });
+  }
+  interruption.listen(process, {
+    hasTerminal: process.stdout.isTTY === true || process.stderr.isTTY === true,
+    onFirst: () => output.interrupted(),
+    onSecond: (exitCode, name) => {
+      output.close();
+      // `process.exit` waits for worker threads, which may be blocked on a slow disk, so re-raise
+      // the signal instead. PID 1 in a container ignores that signal and falls back to `exit`.
+      process.removeAllListeners(name);
+      process.kill(process.pid, SENDS_SIGNALS ? name : 'SIGKILL');
+      process.exit(exitCode);
+    },
+  });
+  watchShell(() => {
+    if (!interruption.isHungUp) process.emit('SIGTERM', 'SIGTERM');
+  });
+  const exitCode = await outcomeOf(async () => {
+    const request = parse(words);
+    if (request.kind === 'text') return printText(request.text);
+    output = outputFor(request.settings);
+    const { operands, values, given, spec } = request;
+    const invocation = { operands, values, given, output, signal: interruption.signal };
+    return await spec.run(invocation as unknown as Invocation<never>);
+  });
+  await drained();
+  return end(exitCode);
+
+  async function outcomeOf(work: () => Promise<number>): Promise<number> {
+    try {
+      return await work();
+    } catch (error) {
+      if (!interruption.signal.aborted) {
+        output.fail(error);
+        return exitCodeOf(error);
+      }
+      const interrupted = interruption.exitCode;
+      // No signal arrived, so the reader closed standard output. That is not an error.
+      if (interrupted === undefined) return 0;
+      output.fail(interruption.signal.reason);
+      return interrupted;
+    }
+  }
+}
+
+function parse(words: readonly string[]): Request {
+  const isTerminal = process.stdout.isTTY === true;
+  return parseCommandLine(words, {
+    specs: COMMANDS,
+    version: packageVersion(),
+    colours: coloursFor({
+      isTerminal,
+      env: process.env,
+      isPlain: words.includes('--no-color'),
+    }),
+    columns: Math.min(100, process.stdout.columns || 80),
+  });
+}
+
+function printText(text: string): number {
+  process.stdout.write(`${text}\n`);
+  return 0;
+}
+
+function outputFor(settings: OutputSettings): Output {
+  return new Output({ stdout: process.stdout, stderr: process.stderr, env: process.env }, settings);
+}
+
+/** The error codes for a closed pipe (`EOF` on Windows) and a closed terminal. */
+const CLOSED = ['EPIPE', 'EOF', 'EIO'];
+
+/**
+ * Stops the command quietly if its output is closed, as in `conclave … | head -1`. A message that
+ * cannot be logged, for example because the log's disk is full, is dropped.
+ */
+function survivePipes(interruption: Interruption, isLog: () => boolean): void {
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (CLOSED.includes(error.code ?? '')) interruption.abandon();
+    else if (!isLog()) throw error;
+  });
+  process.stderr.on('error', () => {});
+}
+
+/** Resolves when standard output and standard error are flushed or closed. */
+async function drained(): Promise<void> {
+  for (const stream of [process.stdout, process.stderr]) {
+    await new Promise<void>((resolve) => {
+      if (stream.destroyed) resolve();
+      else stream.write('', () => resolve());
+    });
+  }
+}

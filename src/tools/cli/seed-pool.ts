@@ -1,0 +1,50 @@
+/**
+ * The thread pool that runs seeds. If a run exhausts its memory, that seed fails and the other
+ * seeds continue.
+ */
+import { TaskPool } from '../../runtime/host/task-pool.js';
+import { crashedRun } from './seed-runs.js';
+import type { SeedOutcome, SeedTask } from './sim-worker.js';
+
+export interface SeedPoolOptions {
+  /** The worker module: `sim-worker.js` or `sim-coverage-worker.js`. */
+  readonly worker: URL;
+  /** The number of threads, from `--jobs`. */
+  readonly jobs: number;
+  /** Aborts the running seeds, which then reject with the signal's reason. */
+  readonly signal: AbortSignal;
+}
+
+/** Keeps an idle thread alive long enough to receive the next seed. */
+const IDLE_MS = 1_000;
+
+export class SeedPool {
+  readonly #pool: TaskPool<SeedTask, SeedOutcome>;
+  readonly #signal: AbortSignal;
+
+  constructor({ worker, jobs, signal }: SeedPoolOptions) {
+    this.#signal = signal;
+    this.#pool = new TaskPool({
+      what: `a thread of --jobs ${jobs}`,
+      filename: worker.href,
+      maxThreads: jobs,
+      idleTimeout: IDLE_MS,
+    });
+  }
+
+  async run(task: SeedTask): Promise<SeedOutcome> {
+    const signal = this.#signal;
+    try {
+      return await this.#pool.run(task, { signal });
+    } catch (error) {
+      // Piscina rejects aborted tasks with its own error. Throw the signal's reason instead.
+      signal.throwIfAborted();
+      if ((error as { code?: unknown }).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
+      return { result: crashedRun(task, 'the run exceeded the heap limit of its thread') };
+    }
+  }
+
+  destroy(): Promise<void> {
+    return this.#pool.destroy();
+  }
+}

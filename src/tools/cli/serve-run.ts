@@ -1,0 +1,249 @@
+/** Runs a server for `conclave serve` until a signal or an admin command stops it. */
+
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { resolve } from 'node:path';
+import type { SystemEvent } from '../../runtime/host/system-options.js';
+import { slashed } from '../../runtime/platform/system.js';
+import { untilAborted } from '../../runtime/support/aborted.js';
+import { hostAndPort } from '../../runtime/support/addresses.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { PORT_THREAD_NAME } from '../../services/redis/server/port-thread-link.js';
+import {
+  DEFAULT_HOST,
+  type RedisServer,
+  type RedisServerOptions,
+  startServer,
+} from '../../services/redis/server/serve-redis.js';
+import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../../store/replicas/options.js';
+import { assertPortFree, DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
+import { exhibitOf } from '../live/redis-exhibit.js';
+import { feedPages } from '../live/server-feed.js';
+import type { ExitCode } from './command.js';
+import { passwordIn, readInputText } from './input-text.js';
+import { longFlag } from './options.js';
+import type { Output } from './output.js';
+import { openLog } from './serve-log.js';
+import { serveOptions as options, type ServeInvocation } from './serve-options.js';
+
+type Values = ServeInvocation['values'];
+
+const DATA = './conclave-data';
+
+export async function runServer(invocation: ServeInvocation): Promise<ExitCode> {
+  const { output, signal } = invocation;
+  const values = withFile(invocation.values, invocation.given);
+  const telemetry = openLog(invocation, values);
+  const watch = new RedisThreadWatch();
+  const options = serverOptions(values);
+  // Check the port first, so that a conflict is reported before anything starts.
+  const { http, httpPort = DEFAULT_HTTP_PORT, httpSocket } = values;
+  if (http && httpSocket === undefined) await assertPortFree(httpPort);
+  const opening = openPage(values, output);
+  // The visualizer starts in parallel with the server. Its error is thrown at a later `await`.
+  opening.catch(() => {});
+  if (httpSocket !== undefined) await opening;
+  let server: RedisServer | undefined;
+  try {
+    if (values.healthPort !== undefined) {
+      await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
+    }
+    server = await startServer({ ...options, signal, telemetry, onEvent: watch.handle });
+    feedPages(server.store, { password: options.password, allowFaults: values.allowFaults });
+    const page = await opening;
+    page?.show(exhibitOf(server, options.password));
+    const { host, ports } = server;
+    const addresses = {
+      resp: ports.map(({ port }) => hostAndPort(host, port)).join(','),
+      ...(page !== undefined && { http: page.address }),
+      ...(telemetry.address !== undefined && { health: telemetry.address }),
+    };
+    output.write(readyLine(addresses, output.settings.json));
+    await Promise.race([untilAborted(signal), server.stopped, server.lost, watch.lost]);
+    return 0;
+  } catch (error) {
+    if (signal.aborted) return 0;
+    throw error;
+  } finally {
+    await opening.then((page) => page?.close()).catch(() => {});
+    await Promise.resolve(server?.close()).finally(() => telemetry.close());
+  }
+}
+
+async function openPage(values: Values, output: Output): Promise<LivePage | undefined> {
+  const { http, httpPort: port = DEFAULT_HTTP_PORT, httpSocket, allowFaults } = values;
+  if (!http) return undefined;
+  return LivePage.listen({
+    port,
+    socket: httpSocket === undefined ? undefined : resolve(httpSocket),
+    allowFaults,
+    onFailure: (error) => output.warn(`the visualizer failed and is restarting: ${error.message}`),
+  });
+}
+
+/** `ready resp=… http=…`, or the same addresses as JSON. */
+function readyLine(addresses: Readonly<Record<string, string>>, isJson: boolean): string {
+  if (isJson) return `${JSON.stringify(addresses)}\n`;
+  const words = Object.entries(addresses).map(([name, address]) => `${name}=${address}`);
+  return `ready ${words.join(' ')}\n`;
+}
+
+/** Converts flags to server options. Throws `USAGE` for conflicts, before any file is created. */
+function serverOptions(values: Values): RedisServerOptions {
+  const { groups, replicas, shards, host, port, memory, data, fsync, cluster } = values;
+  const { balance: balanceMs, maxMemory, join, certs, peerPort, name } = values;
+  const { announce, advertise, election, heartbeat } = values;
+  const { http, httpPort, httpSocket, allowFaults } = values;
+  if (!http && (httpPort !== undefined || httpSocket !== undefined || allowFaults)) {
+    const which = '--http-port, --http-socket and --allow-faults';
+    throw usage(`${which} need the visualizer, which --no-http disables`);
+  }
+  if (httpPort !== undefined && httpSocket !== undefined) {
+    throw usage('--http-port and --http-socket cannot be combined; pass only one of them');
+  }
+  if (memory && data !== undefined)
+    throw usage('--memory and --data cannot be combined; pass only one of them');
+  const electionMs = election ?? (join === undefined ? ELECTION_MS : ELECTION_BETWEEN_MS)[0];
+  if (heartbeat !== undefined && heartbeat >= electionMs) {
+    throw usage(`--heartbeat must be shorter than --election (${electionMs}); use a third or less`);
+  }
+  const options = {
+    ...(heartbeat !== undefined && { heartbeatMicros: 1000 * heartbeat }),
+    ...(values.leaseReads !== undefined && { leaseReads: values.leaseReads }),
+  };
+  const password = passwordIn(values.passwordFile);
+  const tls = {
+    ...(values.tlsCert !== undefined && { certFile: values.tlsCert }),
+    ...(values.tlsKey !== undefined && { keyFile: values.tlsKey }),
+    ...(values.tlsClientCa !== undefined && { clientCaFile: values.tlsClientCa }),
+  };
+  const dataDir = memory ? undefined : (data ?? DATA);
+  return {
+    cluster,
+    ...(values.adminTrustLoopback && { adminTrustLoopback: true }),
+    ...(groups !== undefined && { groups }),
+    ...(replicas !== undefined && { replicas }),
+    ...(shards !== undefined && { shards }),
+    ...(balanceMs !== undefined && { balanceMs }),
+    ...(maxMemory !== undefined && { maxMemory }),
+    ...(host !== undefined && { host }),
+    ...(port !== undefined && { port }),
+    ...(password !== undefined && { password }),
+    ...((values.tls || Object.keys(tls).length > 0) && { tls }),
+    ...(join !== undefined && { join: join.split(',') }),
+    ...(certs !== undefined && { certs }),
+    ...(peerPort !== undefined && { peerPort }),
+    ...(name !== undefined && { name }),
+    ...(announce !== undefined && { announce }),
+    ...(values.sentinelNames !== undefined && { sentinelNames: values.sentinelNames.split(',') }),
+    ...(advertise !== undefined && { advertise }),
+    ...(election !== undefined && { electionMs: [election, 2 * election] }),
+    ...(Object.keys(options).length > 0 && { options }),
+    ...(dataDir === undefined ? { memory: true } : { dataDir }),
+    fsync: fsync === 'always',
+  };
+}
+
+/**
+ * Maps an option to the options that conflict with it. If one of those is given on the command
+ * line, the option's value in the config file is ignored.
+ */
+const EXCLUDED: Readonly<Record<string, readonly (keyof Values)[]>> = {
+  memory: ['data'],
+  data: ['memory'],
+  http: ['httpPort', 'httpSocket', 'allowFaults'],
+  httpPort: ['http', 'httpSocket'],
+  httpSocket: ['http', 'httpPort'],
+  allowFaults: ['http'],
+};
+
+const PATHS: ReadonlySet<string> = new Set<keyof Values>([
+  'data',
+  'passwordFile',
+  'httpSocket',
+  'certs',
+  'tlsCert',
+  'tlsKey',
+  'tlsClientCa',
+]);
+
+/** Merges the config file into `values`. Options `given` on the command line take precedence. */
+export function withFile(values: Values, given: ReadonlySet<string>): Values {
+  const { config } = values;
+  if (config === undefined) return values;
+  const merged: Record<string, unknown> = { ...values };
+  for (const [name, value] of Object.entries(readConfig(config))) {
+    const entry = Object.entries(options).find(([, { flags }]) => {
+      return flags.some((it) => longFlag(it) === `--${name}`);
+    });
+    if (entry === undefined || name === 'config') {
+      throw usage(`'${config}' has an unknown option '${name}'; see 'conclave serve --help'`);
+    }
+    const [key, spec] = entry;
+    const where = `${config}: ${name}`;
+    const parsed = optionValue(where, spec, value, name.startsWith('no-'));
+    const fromFile = PATHS.has(key) ? pathValue(where, String(parsed)) : parsed;
+    const isOverridden = [key, ...(EXCLUDED[key] ?? [])].some((it) => given.has(it));
+    if (!isOverridden) merged[key] = fromFile;
+  }
+  return merged as unknown as Values;
+}
+
+type AnyOption = (typeof options)[keyof typeof options];
+
+function optionValue(where: string, spec: AnyOption, value: unknown, isNegated: boolean): unknown {
+  if (spec.parse === undefined) {
+    if (typeof value !== 'boolean') throw usage(`${where} must be true or false`);
+    return isNegated ? !value : value;
+  }
+  if (typeof value !== 'string' && typeof value !== 'number') {
+    throw usage(`${where} must be a string or a number`);
+  }
+  return spec.parse(String(value), undefined);
+}
+
+/** Expands a leading `~` as a shell would, and rejects control characters. */
+function pathValue(where: string, path: string): string {
+  // Earlier releases did not expand `~` and may have stored data under the literal path. If that
+  // path exists, keep using it.
+  if (existsSync(path)) return path;
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match them.
+  if (/[\0-\x1f\x7f]/.test(path)) {
+    const shown = JSON.stringify(path);
+    throw usage(`${where} has a control character: ${shown}; in JSON write each backslash twice`);
+  }
+  return /^~(\/|$)/.test(slashed(path)) ? homedir() + path.slice(1) : path;
+}
+
+function readConfig(file: string): Record<string, unknown> {
+  const text = readInputText('file', file);
+  let document: unknown;
+  try {
+    document = JSON.parse(text);
+  } catch (cause) {
+    const message = `the file '${file}' is not valid JSON: ${messageOf(cause)}`;
+    throw new ConclaveError('INPUT', message, { cause });
+  }
+  if (typeof document === 'object' && document !== null && !Array.isArray(document)) {
+    return document as Record<string, unknown>;
+  }
+  throw usage(`'${file}' is not a JSON object of options`);
+}
+
+class RedisThreadWatch {
+  #reject: (error: unknown) => void = () => {};
+  /** Rejects if the Redis front end's thread fails and will not be restarted. */
+  readonly lost = new Promise<never>((_, reject) => {
+    this.#reject = reject;
+  });
+
+  constructor() {
+    this.lost.catch(() => {});
+  }
+
+  readonly handle = (event: SystemEvent): void => {
+    if (event.type !== 'exited' || event.actor !== PORT_THREAD_NAME) return;
+    const { death, restartInMs } = event;
+    if (death.cause === 'failed' && restartInMs === undefined) this.#reject(death.error);
+  };
+}

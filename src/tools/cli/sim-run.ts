@@ -1,0 +1,356 @@
+/** Runs `conclave sim`: executes the requested seeds and reports their failures. */
+import { randomInt } from 'node:crypto';
+import { accessSync, constants, existsSync } from 'node:fs';
+import { dirname, join, parse } from 'node:path';
+import { isPlainFile } from '../../runtime/storage/plain-file.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { TraceHash } from '../../runtime/trace/hash.js';
+import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
+import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
+import type { ExitCode } from './command.js';
+import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
+import { printCoverage } from './coverage-text.js';
+import { hanging } from './hanging.js';
+import { isSameFile } from './named-files.js';
+import type { Output } from './output.js';
+import { originOf } from './proof/origin.js';
+import { formatCount, formatDuration, plural } from './quantities.js';
+import { SeedPool } from './seed-pool.js';
+import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
+import { BUG_SEEDS, runAllBugs } from './sim-bugs.js';
+import { SimCoverage } from './sim-coverage.js';
+import type { SeedOutcome, SeedTask } from './sim-worker.js';
+
+/** The value of `--bug` that tries every injected bug in turn. */
+const ALL_BUGS = 'all';
+
+const RANDOM_SEED_MAX = 2 ** 32;
+/** A run of at least this many seeds is expected to reach every rare state. */
+const SEEDS_TO_REACH_ALL = 1000;
+
+export async function runSim(given: SimInvocation): Promise<ExitCode> {
+  const { zoo, bug } = given.values;
+  if (zoo !== undefined && bug !== undefined) {
+    throw usage('--zoo is an alias of --bug; pass only one of them');
+  }
+  const invocation = { ...given, values: { ...given.values, zoo: zoo ?? bug } };
+  const { values, output, signal } = invocation;
+  if (values.list) return list(output);
+  const streams = [values.trace, values.history].map((file) => output.reserve(file));
+  const [module] = invocation.operands;
+  if (module !== undefined) await checkModule(module, values);
+  const scenario = module ?? scenarioFor(values);
+  const isAllBugs = values.zoo === ALL_BUGS;
+  const { first, last } = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
+  for (const kind of ['trace', 'history'] as const) {
+    const file = values[kind];
+    if (file !== undefined) checkFile(kind, file, first === last && !isAllBugs);
+  }
+  const { trace, history } = values;
+  const isSameStream = streams[0] !== undefined && streams[0] === streams[1];
+  if (
+    trace !== undefined &&
+    history !== undefined &&
+    (isSameStream || isSameFile(trace, history))
+  ) {
+    throw usage('--trace and --history name the same file; use different files');
+  }
+  if (values.coverage && isAllBugs) {
+    throw usage('--coverage cannot be combined with --bug all; pass only one of them');
+  }
+  const run = new SimRun(scenario, { first, last }, invocation);
+  const builtIn = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
+  const worker = module === undefined ? builtIn : './sim-module.js';
+  const pool = new SeedPool({
+    worker: new URL(worker, import.meta.url),
+    jobs: values.jobs,
+    signal,
+  });
+  const startedMs = performance.now();
+  try {
+    if (isAllBugs)
+      return await runAllBugs(scenario, { first, last }, bugRunner(pool, invocation), invocation);
+    const plan = { first, last, jobs: values.jobs, signal };
+    await runSeeds(plan, run.runner(pool), (result) => run.add(result));
+  } catch (error) {
+    run.printResumeHint();
+    throw error;
+  } finally {
+    await pool.destroy();
+    output.close();
+  }
+  return run.finish((performance.now() - startedMs) / 1000);
+}
+
+/** Loads a user's workflow before the first seed, so that a mistake in it is reported once. */
+async function checkModule(module: string, values: SimValues): Promise<void> {
+  const { scenario, zoo, coverage, history } = values;
+  if (scenario !== 'swarm' || coverage || (zoo ?? history) !== undefined) {
+    throw usage('--scenario, --bug, --coverage and --history cannot be combined with a module');
+  }
+  if (!existsSync(module)) {
+    throw usage(`there is no file '${module}'; to run a built-in scenario, use --scenario`);
+  }
+  await (await import('./sim-module.js')).loadScenario(module);
+}
+
+function bugRunner(pool: SeedPool, { values }: SimInvocation) {
+  const durationMicros = Math.round(values.durationSeconds * 1_000_000);
+  return async (scenario: string, bug: string, seed: number): Promise<SeedResult> => {
+    const fixed = { nodes: values.nodes, durationMicros, isTraced: false, hasHistory: false };
+    const task: SeedTask = { scenario, seed, bug, ...fixed };
+    return (await pool.run(task)).result;
+  };
+}
+
+/** The state of one `conclave sim` invocation: failures, combined hash and totals. */
+class SimRun {
+  readonly #scenario: string;
+  readonly #module: string | undefined;
+  readonly #range: SeedRange;
+  readonly #values: SimValues;
+  readonly #output: Output;
+  readonly #totals = new SeedTotals();
+  readonly #hash = new TraceHash();
+  readonly #failures: Failure[] = [];
+  readonly #coverage: SimCoverage | undefined;
+  /**
+   * The Git commit and the machine details for the report. They are read before the first seed
+   * runs, because the sources may change during the run.
+   */
+  readonly #origin = originOf();
+  readonly #explained = new Set<string>();
+  #last: SeedResult | undefined;
+
+  constructor(scenario: string, range: SeedRange, { values, output, operands }: SimInvocation) {
+    this.#scenario = scenario;
+    this.#module = operands[0];
+    this.#range = range;
+    this.#values = values;
+    this.#output = output;
+    this.#coverage = values.coverage ? new SimCoverage() : undefined;
+  }
+
+  runner(pool: SeedPool) {
+    const { nodes, durationSeconds, zoo, trace, history } = this.#values;
+    return async (seed: number): Promise<SeedResult> => {
+      const task: SeedTask = {
+        scenario: this.#scenario,
+        seed,
+        nodes,
+        durationMicros: Math.round(durationSeconds * 1_000_000),
+        bug: zoo,
+        isTraced: trace !== undefined,
+        hasHistory: history !== undefined,
+      };
+      const outcome = await pool.run(task);
+      if (outcome.coverage !== undefined) this.#coverage?.add(outcome.coverage);
+      if (trace !== undefined && outcome.trace !== undefined) {
+        this.#output.writeFile('trace', trace, outcome.trace);
+      }
+      if (history !== undefined) writeHistories(history, outcome, this.#output);
+      return outcome.result;
+    };
+  }
+
+  add(result: SeedResult): void {
+    this.#totals.add(result);
+    this.#hash.foldString(result.traceHash);
+    this.#last = result;
+    if (result.failure !== undefined) this.#report(result, result.failure);
+    this.#output.progress().update({
+      phase: 'sim',
+      done: this.#totals.seeds,
+      total: this.#range.last - this.#range.first + 1,
+      unit: 'seeds',
+      ...(this.#failures.length > 0 && { detail: plural(this.#failures.length, 'failure') }),
+    });
+  }
+
+  /** After an interruption, prints which seeds are done and how to resume. */
+  printResumeHint(): void {
+    const { first, last } = this.#range;
+    const next = first + this.#totals.seeds;
+    if (next === first || next > last) return;
+    const failed = this.#failures.map(({ seed }) => seed).join(', ') || 'none';
+    this.#output.note(`seeds ${first}..${next - 1} have run; failed: ${failed}`);
+    this.#output.note(`resume with --seeds ${next}..${last}`);
+  }
+
+  #report(result: SeedResult, failure: NonNullable<SeedResult['failure']>): void {
+    const { seed, scenario } = result;
+    const { step, invariant, detail } = failure;
+    const replay = replayOf(result, this.#values, this.#module);
+    const id = invariantIdOf(invariant);
+    const says = id === undefined ? undefined : INVARIANTS.get(id)?.says;
+    this.#failures.push({ seed, scenario, step, invariant, detail, ...(says && { says }), replay });
+    const line = `SEED=${seed} SCENARIO=${scenario} STEP=${step} INVARIANT=${invariant}`;
+    this.#output.print(`${this.#output.colours.red(line)} ${replay}`);
+    this.#output.note(`  ${detail}`);
+    if (id === undefined || this.#explained.has(id)) return;
+    this.#explained.add(id);
+    this.#output.note(`  violated invariant ${id}: ${says}`);
+  }
+
+  finish(wallSeconds: number): ExitCode {
+    const { seeds, simMicros } = this.#totals;
+    const simSeconds = simMicros / 1_000_000;
+    const ratio = simSeconds / wallSeconds;
+    // For a single seed, report the run's own trace hash instead of a combined hash, so that it can
+    // be compared with the result of `simulate()`.
+    const only = seeds === 1 ? this.#last : undefined;
+    const traceHash = only?.traceHash ?? this.#hash.digest();
+    const what = only === undefined ? '' : `of ${only.scenario} `;
+    const failures = this.#failures;
+    const rareStates = this.#values.zoo === undefined ? this.#totals.rareStates(SCENARIOS) : [];
+    const counters = this.#totals.counters(rareStates);
+    const unreached = rareStates.filter((name) => counters[name] === 0);
+    const { first: firstSeed, last: lastSeed } = this.#range;
+    const range = { seeds, firstSeed, lastSeed };
+    const coverage = this.#coverage?.report();
+    this.#output.report({
+      ...range,
+      scenario: this.#scenario,
+      ...(this.#values.zoo !== undefined && { zoo: this.#values.zoo }),
+      durationSeconds: this.#values.durationSeconds,
+      origin: this.#origin,
+      scenarios: this.#totals.runs,
+      failures,
+      simSeconds,
+      ratio,
+      traceHash,
+      counters,
+      ...(coverage && { coverage }),
+    });
+    if (coverage !== undefined) {
+      const which = seeds === 1 ? `seed ${firstSeed}` : `seeds ${firstSeed}..${lastSeed}`;
+      printCoverage(coverage, `${which} of ${this.#scenario}`, this.#output);
+    }
+    for (const [name, count] of Object.entries(counters)) {
+      this.#output.detail(`${name} ${formatCount(count)}`);
+    }
+    // Report unreached states only for large runs. A small run is expected to miss some.
+    if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
+      this.#output.print(`never reached: ${unreached.join('; ')}`);
+    }
+    if (this.#values.zoo !== undefined && failures.length === 0) {
+      this.#output.print(
+        `the injected bug was not caught; that can take up to ${BUG_SEEDS.last} seeds`,
+      );
+    }
+    this.#output.print(
+      `${plural(seeds, 'seed')}, ${plural(failures.length, 'failure')}; ` +
+        `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
+        `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time); ` +
+        `trace hash ${traceHash}`,
+    );
+    return failures.length === 0 ? 0 : 1;
+  }
+}
+
+interface Failure {
+  readonly seed: number;
+  readonly scenario: string;
+  readonly step: number;
+  readonly invariant: string;
+  readonly detail: string;
+  /** The invariant's description from `INVARIANTS`. */
+  readonly says?: string;
+  /** The command that reproduces the failure. */
+  readonly replay: string;
+}
+
+/**
+ * Returns the scenario to run. With an injected bug, `swarm` resolves to the scenario that defines
+ * the bug. Throws `USAGE` for an unknown scenario or bug.
+ */
+function scenarioFor({ scenario, zoo }: SimValues): string {
+  if (scenario !== 'swarm') findScenario(scenario);
+  if (zoo === undefined || zoo === ALL_BUGS) return scenario;
+  const candidates = scenario === 'swarm' ? SCENARIOS : [findScenario(scenario)];
+  const owner = candidates.find(({ bugs }) => Object.hasOwn(bugs, zoo));
+  if (owner !== undefined) return owner.name;
+  const known = candidates.flatMap(({ bugs }) => Object.keys(bugs)).join(', ') || 'none';
+  throw usage(`unknown bug '${zoo}'; the available bugs are: ${known}`);
+}
+
+function rangeOf(values: SimValues, output: Output, usual?: SeedRange): SeedRange {
+  const { seed, seeds } = values;
+  if (seed !== undefined && seeds !== undefined) {
+    throw usage('--seed and --seeds cannot be combined; pass only one of them');
+  }
+  if (seeds !== undefined) return seeds;
+  if (seed !== undefined) return { first: seed, last: seed };
+  if (usual !== undefined) return usual;
+  const drawn = randomInt(RANDOM_SEED_MAX);
+  output.print(`seed ${drawn}`);
+  return { first: drawn, last: drawn };
+}
+
+/** Checks an output file before the run, so that a bad path does not waste the run. */
+function checkFile(kind: 'trace' | 'history', file: string, isOneSeed: boolean): void {
+  if (!isOneSeed) {
+    throw usage(`--${kind} needs one seed; pass it with --seed`);
+  }
+  try {
+    if (!existsSync(file)) accessSync(dirname(file), constants.W_OK);
+  } catch (cause) {
+    const message = `cannot write the ${kind} '${file}': ${messageOf(cause)}`;
+    throw new ConclaveError('OUTPUT', message, { cause });
+  }
+}
+
+/**
+ * Writes the first model's history to `file`, and others to names like `run.versioned-kv.jsonl`.
+ */
+function writeHistories(file: string, { histories = {}, result }: SeedOutcome, output: Output) {
+  const [first, ...others] = Object.entries(histories);
+  if (first === undefined) {
+    const message = `the scenario '${result.scenario}' records no history; try 'kv'`;
+    throw usage(`--history: ${message}`);
+  }
+  output.writeFile('history', file, first[1]);
+  if (others.length > 0 && !isPlainFile(file)) {
+    const models = others.map(([model]) => model).join(', ');
+    output.warn(`the ${models} history is left out: it needs a regular file as --history`);
+    return;
+  }
+  const { dir, name, ext } = parse(file);
+  for (const [model, text] of others) {
+    const other = join(dir, `${name}.${model}${ext}`);
+    output.writeFile('history', other, text);
+    output.note(`wrote the ${model} history to ${other}`);
+  }
+}
+
+function replayOf(
+  { scenario, seed, nodes }: SeedResult,
+  values: SimValues,
+  module: string | undefined,
+): string {
+  const words = ['conclave sim', module ?? `--scenario ${scenario}`, `--seed ${seed}`];
+  if (nodes !== undefined) words.push(`--nodes ${nodes}`);
+  words.push(`--duration ${values.durationSeconds}`);
+  // Repeat the spelling of the flag that the user passed.
+  const flag = values.bug === undefined ? '--zoo' : '--bug';
+  if (values.zoo !== undefined) words.push(`${flag} ${values.zoo}`);
+  return words.join(' ');
+}
+
+function list(output: Output): ExitCode {
+  const describe = ({ name, description, bugs }: Scenario) => ({ name, description, bugs });
+  const all = [...SCENARIOS, ...LABS];
+  output.report({ scenarios: all.map(describe) });
+  const names = [...all.map(({ name }) => name), 'swarm'];
+  const indent = Math.max(...names.map((name) => name.length)) + 2;
+  const row = (head: string, text: string): void => {
+    output.print(hanging(head.padEnd(indent), text, output.columns));
+  };
+  row('swarm', 'Picks a scenario at random for each seed.');
+  for (const { name, description, bugs } of all) {
+    row(name, description);
+    if (LABS.some((lab) => lab.name === name)) continue;
+    for (const [bug, text] of Object.entries(bugs)) row('', `--bug ${bug}: ${text}`);
+  }
+  return 0;
+}

@@ -1,0 +1,107 @@
+/** Runs one seed on a worker thread, so that the main thread can still handle signals. */
+import { readFileSync } from 'node:fs';
+import { crc32 } from 'node:zlib';
+import { messageOf } from '../../runtime/support/errors.js';
+import { formatTrace, type Trace } from '../../runtime/trace/trace-file.js';
+import type { Marks } from '../sim/coverage.js';
+import {
+  type Histories,
+  type Scenario,
+  type Simulation,
+  simulateVerified,
+  usualNodes,
+} from '../sim/index.js';
+import type { RunCode } from './code-coverage.js';
+import { crashedRun, type SeedResult } from './seed-runs.js';
+
+/** The input of one run, as plain data that can be sent between threads. */
+export interface SeedTask {
+  readonly scenario: string;
+  readonly seed: number;
+  /** Undefined selects the default for the scenario and seed. */
+  readonly nodes: number | undefined;
+  readonly durationMicros: number;
+  readonly bug: string | undefined;
+  readonly isTraced: boolean;
+  readonly hasHistory: boolean;
+}
+
+export interface SeedOutcome {
+  readonly result: SeedResult;
+  /** The text of the trace file. */
+  readonly trace?: string;
+  /** The text of a history file for each model. */
+  readonly histories?: Readonly<Record<string, string>>;
+  /** Present only with `--coverage`. */
+  readonly coverage?: SeedCoverage;
+}
+
+export default function runSeed(
+  task: SeedTask,
+  watch?: (simulation: Simulation) => void,
+  loaded?: Scenario,
+): SeedOutcome {
+  const { scenario, seed } = task;
+  const startedMs = threadMs();
+  try {
+    const nodes = task.nodes ?? usualNodes(scenario, seed);
+    const { hasHistory: _, ...options } = task;
+    const run = simulateVerified({
+      ...options,
+      scenario: loaded ?? scenario,
+      nodes,
+      watch,
+      crc: crc32,
+    });
+    const [first] = run.violations;
+    const result: SeedResult = {
+      seed,
+      scenario: run.scenario,
+      nodes: run.nodes,
+      simMicros: run.simMicros,
+      threadMs: threadMs() - startedMs,
+      traceHash: run.traceHash,
+      counters: run.counters,
+      ...(first && { failure: first }),
+    };
+    const { histories } = run;
+    return {
+      result,
+      ...(run.trace && { trace: textOf(run.trace) }),
+      ...(task.hasHistory && histories && { histories: textsOf(histories) }),
+    };
+  } catch (error) {
+    return { result: { ...crashedRun(task, messageOf(error)), threadMs: threadMs() - startedMs } };
+  }
+}
+
+/**
+ * On Linux, returns this thread's CPU time, which other load on the machine does not skew. On other
+ * systems, returns wall-clock time.
+ */
+function threadMs(): number {
+  try {
+    const [nanos] = readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ', 1);
+    return Number(nanos) / 1_000_000 || performance.now();
+  } catch {
+    return performance.now();
+  }
+}
+
+function textOf({ header, events }: Trace): string {
+  return [...formatTrace(header, events)].join('');
+}
+
+function textsOf(histories: Histories): Readonly<Record<string, string>> {
+  const texts = Object.entries(histories).map(([model, operations]) => {
+    return [model, operations.map((operation) => `${JSON.stringify(operation)}\n`).join('')];
+  });
+  return Object.fromEntries(texts) as Readonly<Record<string, string>>;
+}
+
+export interface SeedCoverage {
+  readonly marks: Marks;
+  /** Code that ran at module load, regardless of the seed. */
+  readonly loaded: RunCode;
+  readonly code: RunCode;
+}

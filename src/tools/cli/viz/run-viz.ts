@@ -1,0 +1,118 @@
+/** Runs `conclave viz`: serves the visualizer and opens a browser, or exports it to a file. */
+
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { pathToFileURL } from 'node:url';
+import { browserCommand, hasDisplay } from '../../../runtime/platform/system.js';
+import { untilAborted } from '../../../runtime/support/aborted.js';
+import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import { readTrace } from '../../../runtime/trace/trace-file.js';
+import { readPage } from '../../live/page-file.js';
+import { type Content, PageServer } from '../../live/page-server.js';
+import { findScenario, LABS, usualNodes } from '../../sim/index.js';
+import type { ExitCode } from '../command.js';
+import type { VizInvocation } from '../commands/viz.js';
+import { readInputText } from '../input-text.js';
+
+export async function runViz({ values, output, signal }: VizInvocation): Promise<ExitCode> {
+  const { replay, port, live } = values;
+  if (values.export !== undefined) return exportPage(values.export, { values, output, signal });
+  if (live !== undefined) return openLive(live, { values, output, signal });
+  const trace = replay === undefined ? undefined : readChecked(replay);
+  const chosen = hashOf(values);
+  const contents = new Map<string, Content>([['/', readPage()]]);
+  // The token goes in the URL fragment, so only a user who has the URL can fetch the trace.
+  const token = randomBytes(16).toString('hex');
+  if (trace !== undefined) {
+    contents.set(`/trace-${token}.jsonl`, { type: 'application/jsonl', body: trace });
+  }
+  const server = await PageServer.listen({ port, contents }).catch((cause: unknown) => {
+    const message = `port ${port} cannot be used: ${messageOf(cause)}`;
+    throw new ConclaveError('LISTEN', `${message}; choose another one with --port`, { cause });
+  });
+  const hash = trace === undefined ? chosen : `#trace=${token}`;
+  const address = `${server.address}${hash}`;
+  output.report({ address });
+  output.print(address);
+  output.note('Press Ctrl-C to stop.');
+  if (values.open ?? hasDisplay()) openBrowser(address);
+  await untilAborted(signal);
+  await server.close();
+  return 0;
+}
+
+type Asked = Pick<VizInvocation, 'values' | 'output' | 'signal'>;
+
+/** Writes the visualizer to a file. The printed URL's fragment selects the run. */
+function exportPage(file: string, { values, output }: Asked): ExitCode {
+  if (values.live !== undefined || values.replay !== undefined) {
+    const message = '--export cannot be combined with --live or --replay; remove one of them';
+    throw usage(message);
+  }
+  const hash = hashOf(values);
+  output.writeFile('visualizer', file, readPage().body);
+  const address = `${pathToFileURL(file)}${hash}`;
+  output.report({ file, address });
+  output.print(address);
+  return 0;
+}
+
+/**
+ * Opens the visualizer of a running server. The server already serves the page, so this function
+ * only starts a browser.
+ */
+async function openLive(address: string, { values, output }: Asked): Promise<ExitCode> {
+  const { scenario, seed, replay, open = hasDisplay() } = values;
+  if ([scenario, seed, replay].some((it) => it !== undefined)) {
+    throw usage('--live cannot be combined with --scenario, --seed or --replay; remove them');
+  }
+  if (!/^http:\/\/(127\.0\.0\.1|localhost):\d+\/#t=[0-9a-f]{32}$/.test(address)) {
+    const how = "pass the whole http address that 'conclave serve' printed, in quotes";
+    throw usage(`'${address}' is not a live visualizer address: ${how}`);
+  }
+  await fetch(address).catch((cause: unknown) => {
+    const message = `no server answers at ${address}: is 'conclave serve' still running?`;
+    throw new ConclaveError('UNREACHABLE', message, { cause });
+  });
+  output.report({ address });
+  output.print(address);
+  if (open) openBrowser(address);
+  return 0;
+}
+
+/** Returns the URL fragment that selects the run. Throws `USAGE` for an unknown scenario. */
+function hashOf({ scenario, seed, replay }: VizInvocation['values']): string {
+  if (scenario === undefined && seed === undefined) return '';
+  if (replay !== undefined) {
+    throw usage('--replay cannot be combined with --scenario or --seed; remove them');
+  }
+  const { name } = findScenario(scenario ?? 'raft-lab');
+  const parts = new URLSearchParams({ scenario: name, seed: String(seed ?? 7) });
+  // These scenarios keep their default size and run without faults.
+  if (LABS.some((lab) => lab.name === name)) return `#${parts}`;
+  parts.set('faults', 'on');
+  // Use the same number of nodes as `conclave sim`, so that the seed gives the same run.
+  const nodes = usualNodes(name, seed ?? 7);
+  if (nodes !== undefined) parts.set('nodes', String(nodes));
+  return `#${parts}`;
+}
+
+/** Reads and validates a trace, so that a bad line is reported here and not in the browser. */
+function readChecked(file: string): string {
+  const text = readInputText('trace', file);
+  try {
+    readTrace(text.split('\n'));
+    return text;
+  } catch (cause) {
+    const message = `${file}: ${messageOf(cause)}; pass a file written by 'conclave sim --trace'`;
+    throw new ConclaveError('INPUT', message, { cause });
+  }
+}
+
+/** Tries to open a browser. Failure is ignored, because the address is also printed. */
+function openBrowser(address: string): void {
+  const [command, ...words] = browserCommand(address);
+  const child = spawn(command, words, { stdio: 'ignore', detached: true });
+  child.on('error', () => {});
+  child.unref();
+}

@@ -1,0 +1,243 @@
+/**
+ * The thread that serves the live visualizer: an HTTP server for the page and a WebSocket per
+ * browser. It is separate so that its load and its failures do not affect the observed system.
+ */
+
+import type { MessagePort } from 'node:worker_threads';
+import { WebSocketServer } from 'ws';
+import type { Address, Micros } from '../../../actors/ports.js';
+import { joinProcessClock, SystemClock } from '../../runtime/host/clock.js';
+import { EventHub } from '../../runtime/host/event-hub.js';
+import { messageOf } from '../../runtime/support/errors.js';
+import { setTimeout } from '../../runtime/support/timers.js';
+import type { TraceEvent } from '../../runtime/trace/record.js';
+import type { HistoryOperation } from '../sim/history.js';
+import { OperationLog } from '../viz/live/operation-log.js';
+import { type BrowserRequest, LIVE_PATH, type ToPage } from '../viz/live/protocol.js';
+import { Browser, SOCKET_OPTIONS } from './browser.js';
+import { CommandClient } from './command-client.js';
+import type { Exhibit, FromLive, LiveBoot, ToLive } from './live-protocol.js';
+import { readPage } from './page-file.js';
+import { PageServer, type TakeSocket } from './page-server.js';
+import { commandFor } from './requests.js';
+import { Roster } from './roster.js';
+import { TEST_CLIENTS, TestClients } from './test-clients.js';
+
+/** A new browser gets the known state after this long, even if some actors have not reported. */
+const KNOWN_AFTER_MS = 3_000;
+const NO_FAULTS = 'Faults are off. Start the server with --allow-faults to inject them from here.';
+const NO_COMMANDS = 'this system does not accept commands';
+
+/** Starts the server, which runs until the owner sends `close`. */
+export async function runLiveThread(boot: LiveBoot, owner: MessagePort): Promise<void> {
+  const thread = new LiveThread(boot, owner);
+  await thread.open();
+}
+
+type Welcome = Extract<ToLive, { type: 'welcome' }>;
+
+class LiveThread {
+  readonly #boot: LiveBoot;
+  readonly #owner: MessagePort;
+  readonly #browsers = new Map<number, Browser>();
+  readonly #roster = new Roster();
+  readonly #sockets = new WebSocketServer(SOCKET_OPTIONS);
+  #server: PageServer | undefined;
+  #exhibit: Exhibit | undefined;
+  #clock: SystemClock | undefined;
+  #events: EventHub | undefined;
+  #commands: CommandClient | undefined;
+  #testClients: TestClients | undefined;
+  /** The test clients' operations so far. `#newOperations` holds those not yet sent. */
+  readonly #operations = new OperationLog();
+  #newOperations: HistoryOperation[] = [];
+  #browserCount = 0;
+  /** Browsers that are waiting until every actor has reported its state. */
+  readonly #waiting = new Map<number, Welcome>();
+  /** The time of the last event sent to the browsers. */
+  #now: Micros = 0;
+  #seq = 0;
+
+  constructor(boot: LiveBoot, owner: MessagePort) {
+    this.#boot = boot;
+    this.#owner = owner;
+    owner.on('message', (message: ToLive) => this.#receive(message));
+  }
+
+  async open(): Promise<void> {
+    const take: TakeSocket = (request, socket, head) => {
+      this.#sockets.handleUpgrade(request, socket, head, (accepted) => {
+        const browser: number = ++this.#browserCount;
+        const known = new Browser({
+          socket: accepted,
+          token: this.#boot.token,
+          onJoined: () => {
+            this.#server?.markAuthenticated(request);
+            this.#browsers.set(browser, known);
+            this.#send({ type: 'joined', browser });
+          },
+          onRequest: (id, deed) => this.#do(browser, id, deed),
+          onGone: () => this.#left(browser),
+        });
+      });
+    };
+    try {
+      this.#server = await PageServer.listen({
+        port: this.#boot.port,
+        socket: this.#boot.socket,
+        contents: new Map([['/', readPage()]]),
+        sockets: new Map([[LIVE_PATH, take]]),
+      });
+      this.#send({ type: 'listening', port: this.#server.port });
+    } catch (error) {
+      const { code = 'UNKNOWN' } = error as NodeJS.ErrnoException;
+      this.#send({ type: 'refused', code, message: messageOf(error) });
+    }
+  }
+
+  #receive(message: ToLive): void {
+    switch (message.type) {
+      case 'exhibit':
+        this.#open(message.exhibit);
+        break;
+      case 'events':
+        for (const batch of message.batches) this.#events?.take(batch);
+        this.#send({ type: 'taken' });
+        break;
+      case 'welcome':
+        this.#waiting.set(message.browser, message);
+        setTimeout(() => this.#welcome(message), KNOWN_AFTER_MS).unref();
+        this.#welcomeAll();
+        break;
+      case 'done':
+        this.#answer(message.browser, message.id, message.error, message.text);
+        break;
+      case 'close':
+        for (const browser of this.#browsers.values()) browser.close();
+        this.#events?.close();
+        this.#testClients?.stop();
+        this.#commands?.close();
+        void this.#server?.close().then(() => this.#owner.close());
+        break;
+    }
+  }
+
+  #open(exhibit: Exhibit): void {
+    const { epochMicros, commands } = exhibit;
+    this.#exhibit = exhibit;
+    joinProcessClock(this.#boot.clock, () => this.#send({ type: 'clockWanted' }));
+    const clock = new SystemClock(epochMicros);
+    this.#clock = clock;
+    // Start above any sequence number that a previous visualizer thread could have used.
+    const firstSeq = clock.now();
+    this.#events = new EventHub(
+      () => clock.now(),
+      (events) => this.#show(clock.now(), events),
+      firstSeq,
+      exhibit.lateMicros,
+    );
+    if (commands !== undefined) this.#commands = new CommandClient(commands);
+  }
+
+  #show(now: Micros, events: readonly TraceEvent[]): void {
+    this.#now = events.at(-1)?.at ?? this.#now;
+    this.#seq = events.at(-1)?.seq ?? this.#seq;
+    this.#roster.update(events);
+    const text = JSON.stringify({ type: 'events', now, events } satisfies ToPage);
+    const operations = this.#newOperations;
+    this.#newOperations = [];
+    for (const browser of this.#browsers.values()) {
+      browser.events(now, events, text);
+      if (operations.length > 0) browser.operations(operations);
+    }
+    // Welcome new browsers only now, so that they receive exactly the events after this batch.
+    this.#welcomeAll();
+  }
+
+  #welcomeAll(): void {
+    for (const welcome of this.#waiting.values()) {
+      if (welcome.actors.every((name) => this.#roster.knows(name))) this.#welcome(welcome);
+    }
+  }
+
+  #welcome({ browser: number, faults }: Welcome): void {
+    const browser = this.#browsers.get(number);
+    if (!this.#waiting.delete(number) || browser === undefined) return;
+    if (this.#exhibit === undefined) return;
+    const { title, header, hasJob } = this.#exhibit;
+    const refusal = this.#boot.allowFaults ? null : NO_FAULTS;
+    const known = this.#roster.events(this.#now);
+    const wrong = faults.map((body): TraceEvent => {
+      return { at: this.#now, seq: this.#seq, actor: '' as Address, ...body } as TraceEvent;
+    });
+    browser.welcome(
+      { type: 'hello', title, header, refusal, hasJob },
+      { type: 'events', now: this.#now, events: [...known, ...wrong] },
+      { type: 'operations', operations: this.#operations.all },
+    );
+  }
+
+  #left(browser: number): void {
+    this.#browsers.delete(browser);
+    if (this.#browsers.size > 0) return;
+    this.#roster.forget();
+    this.#testClients?.stop();
+    this.#testClients = undefined;
+    this.#send({ type: 'deserted' });
+  }
+
+  #do(browser: number, id: number, deed: BrowserRequest): void {
+    if (!this.#boot.allowFaults) this.#answer(browser, id, NO_FAULTS);
+    else if (deed.type === 'command') this.#command(browser, id, (it) => it.line(deed.line));
+    else if (deed.type === 'ask' && deed.request.type === 'clients') {
+      this.#answer(browser, id, undefined, this.#toggleTestClients(deed.request['isOn'] === true));
+    } else if (deed.type === 'ask' && deed.request.type !== 'job') {
+      const shards = this.#exhibit?.commands?.shards ?? 1;
+      const words = commandFor(deed.request, shards);
+      if (words === undefined)
+        this.#answer(browser, id, `the store does not support '${deed.request.type}'`);
+      else this.#command(browser, id, (it) => it.words(words), words.join(' '));
+    } else this.#send({ type: 'do', browser, id, action: deed });
+  }
+
+  /** Starts or stops the test clients. Returns a status message. */
+  #toggleTestClients(isOn: boolean): string {
+    const port = this.#exhibit?.commands;
+    const clock = this.#clock;
+    if (port === undefined || clock === undefined) return NO_COMMANDS;
+    this.#testClients?.stop();
+    this.#testClients = undefined;
+    if (!isOn) return 'stopped the test clients';
+    const onOperation = (operation: HistoryOperation): void => {
+      this.#operations.add(operation);
+      this.#newOperations.push(operation);
+    };
+    this.#testClients = new TestClients({ port, now: () => clock.now(), onOperation });
+    return `started ${TEST_CLIENTS} test clients`;
+  }
+
+  #command(
+    browser: number,
+    id: number,
+    run: (client: CommandClient) => Promise<string>,
+    said = '',
+  ): void {
+    if (this.#commands === undefined) {
+      this.#answer(browser, id, NO_COMMANDS);
+      return;
+    }
+    run(this.#commands).then(
+      (reply) => this.#answer(browser, id, undefined, said === '' ? reply : `${said}: ${reply}`),
+      (error) => this.#answer(browser, id, messageOf(error)),
+    );
+  }
+
+  #answer(browser: number, id: number, error: string | undefined, text = ''): void {
+    const isError = error !== undefined;
+    this.#browsers.get(browser)?.send({ type: 'answer', id, isError, text: error ?? text });
+  }
+
+  #send(message: FromLive): void {
+    this.#owner.postMessage(message);
+  }
+}

@@ -1,0 +1,57 @@
+/** Keeps the latest known state of each actor, for browsers that connect later. */
+import type { Address, Micros } from '../../../actors/ports.js';
+import type { TraceBody, TraceEvent } from '../../runtime/trace/record.js';
+
+const KEPT: ReadonlySet<TraceBody['type']> = new Set<TraceBody['type']>([
+  'state',
+  'exit',
+  'server',
+  'pause',
+  'resume',
+]);
+
+export class Roster {
+  readonly #last = new Map<Address, Map<TraceBody['type'], TraceEvent>>();
+
+  update(events: readonly TraceEvent[]): void {
+    for (const event of events) {
+      if (event.type === 'restart' || event.type === 'spawn') this.#last.delete(event.actor);
+      if (event.type === 'server' && !event.isReached) {
+        // The server is unreachable, so the stored state of its actors is out of date. Discard it.
+        for (const actor of event.actors) this.#last.set(actor, new Map());
+      }
+      if (KEPT.has(event.type)) this.#keep(event);
+    }
+  }
+
+  knows(actor: Address): boolean {
+    return this.#last.has(actor);
+  }
+
+  forget(): void {
+    this.#last.clear();
+  }
+
+  /** Returns the kept events, all with the timestamp `at`. */
+  events(at: Micros): readonly TraceEvent[] {
+    const all = [...this.#last.values()].flatMap((events) => [...events.values()]);
+    return all.sort((a, b) => a.seq - b.seq).map((event) => ({ ...event, at }));
+  }
+
+  #keep(event: TraceEvent): void {
+    let events = this.#last.get(event.actor);
+    if (events === undefined) {
+      events = new Map();
+      this.#last.set(event.actor, events);
+    }
+    if (event.type === 'exit') events.clear();
+    if (event.type === 'resume') events.delete('pause');
+    else events.set(event.type, withChart(event, events.get('state')));
+  }
+}
+
+/** Only an actor's first sample has its chart, so the chart is copied to the later samples. */
+function withChart(event: TraceEvent, before: TraceEvent | undefined): TraceEvent {
+  if (event.type !== 'state' || before?.type !== 'state') return event;
+  return before.chart === undefined ? event : { chart: before.chart, ...event };
+}

@@ -1,0 +1,97 @@
+/**
+ * Test clients that the user can start from the visualizer. They put and get a few keys, and their
+ * operations are drawn and checked for linearizability. They retry until they get a reply. Each put
+ * carries a session sequence number, so the store applies it only once.
+ */
+
+import type { Micros } from '../../../actors/ports.js';
+import { sleep, unixMs } from '../../runtime/support/timers.js';
+import type { HistoryOperation } from '../sim/history.js';
+import { CommandClient } from './command-client.js';
+import type { CommandPort } from './live-protocol.js';
+
+export const TEST_CLIENTS = 3;
+/**
+ * The key suffixes. They hash to slots half the slot range apart, so with two groups each owns one
+ * key, and killing either leader visibly delays the clients.
+ */
+const KEYS = ['a', 'c'];
+/** Switch to fresh keys after this many operations, so that each key's history stays complete. */
+const OPERATIONS_OF_KEYS = 500;
+/** The pause between a client's operations, which keeps the load on the store negligible. */
+const THINK_MS = 60;
+const RETRY_MS = 100;
+const NANOS = 1_000;
+
+export interface TestClientsOptions {
+  readonly port: CommandPort;
+  readonly now: () => Micros;
+  /** Called when an operation starts, and again when its reply arrives. */
+  readonly onOperation: (operation: HistoryOperation) => void;
+}
+
+type Asked = Pick<HistoryOperation, 'client' | 'op' | 'key' | 'value'>;
+
+export class TestClients {
+  readonly #options: TestClientsOptions;
+  readonly #clients: readonly CommandClient[];
+  /** A prefix that makes this run's keys and sessions unique. */
+  readonly #run = `page:${unixMs().toString(36)}`;
+  #count = 0;
+  #isOver = false;
+
+  constructor(options: TestClientsOptions) {
+    this.#options = options;
+    this.#clients = Array.from({ length: TEST_CLIENTS }, () => new CommandClient(options.port));
+    for (const [at, client] of this.#clients.entries()) void this.#use(client, `client-${at + 1}`);
+  }
+
+  /** Stops the clients. Operations in flight stay without a result. */
+  stop(): void {
+    this.#isOver = true;
+    for (const client of this.#clients) client.close();
+  }
+
+  async #use(client: CommandClient, name: string): Promise<void> {
+    for (let number = 1; !this.#isOver; number++) {
+      const generation = Math.floor(this.#count++ / OPERATIONS_OF_KEYS);
+      const key = `${this.#run}:${generation}:${KEYS[number % KEYS.length]}`;
+      if (number % 3 === 0) {
+        const value = `${name}.${number}`;
+        const session = ['CONCLAVE.SESSION', `${this.#run}:${name}`, number];
+        const words = [...session, 'SET', key, value];
+        await this.#perform(client, { client: name, op: 'put', key, value }, words);
+      } else await this.#perform(client, { client: name, op: 'get', key }, ['GET', key]);
+      await sleep(THINK_MS);
+    }
+  }
+
+  async #perform(
+    client: CommandClient,
+    asked: Asked,
+    words: readonly (string | number)[],
+  ): Promise<void> {
+    const { now, onOperation } = this.#options;
+    const call = now() * NANOS;
+    onOperation({ ...asked, result: null, call, return: null });
+    const reply = await this.#answer(client, words);
+    if (reply === undefined) return;
+    const read = asked.op === 'get' ? { value: reply === '(nil)' ? null : reply } : {};
+    onOperation({ ...asked, result: { ok: true, ...read }, call, return: now() * NANOS });
+  }
+
+  /** Retries until there is a reply. Returns undefined if the clients were stopped first. */
+  async #answer(
+    client: CommandClient,
+    words: readonly (string | number)[],
+  ): Promise<string | undefined> {
+    while (!this.#isOver) {
+      try {
+        return await client.words(words);
+      } catch {
+        await sleep(RETRY_MS);
+      }
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,375 @@
+/**
+ * An actor's disk in virtual time. It runs the production log (`segmented-log.ts`) on a
+ * simulated disk with faults, so every simulated crash tests the real recovery code. This file
+ * schedules the syncs, and `synced-records.ts` checks the result of each recovery.
+ */
+import type { RecordArchive } from '../../../actors/ports.js';
+import type { Prng } from '../../runtime/random/prng.js';
+import type { Crc32 } from '../../runtime/storage/crc32.js';
+import type { LogFiles } from '../../runtime/storage/log-files.js';
+import type { StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
+import type { SyncMeter } from '../../runtime/storage/sync-meter.js';
+import { ConclaveError, isDiskFull, messageOf } from '../../runtime/support/errors.js';
+import type { Kernel, ScheduledEvent } from './kernel.js';
+import {
+  type Crash,
+  type Failure,
+  HEALTHY_DISK,
+  SimulatedDisk,
+  type SimulatedLog,
+  type DiskFaults as StorageFaults,
+} from './simulated-disk.js';
+import { SyncTimer } from './sync-timer.js';
+import { NOTHING_SYNCED, type SyncedCopy, SyncedRecords } from './synced-records.js';
+
+/**
+ * The latency and failure settings of a simulated disk.
+ *
+ * @example
+ * const faults: Partial<DiskFaults> = { isFull: true };
+ * new Simulation({ seed: 1 }).spawn('a', binding).disk.setFaults(faults);
+ */
+export interface DiskFaults extends StorageFaults {
+  /** While true, no sync completes. */
+  isHung: boolean;
+}
+
+/**
+ * The settings of a disk without faults, whose syncs take 1 ms.
+ *
+ * @example
+ * const { disk } = new Simulation({ seed: 1 }).spawn('a', binding);
+ * disk.setFaults({ isHung: true });
+ * disk.setFaults(GOOD_DISK); // repairs it
+ */
+export const GOOD_DISK: Readonly<DiskFaults> = {
+  ...HEALTHY_DISK,
+  syncMicrosMin: 1000,
+  isHung: false,
+};
+
+/** Small segments, so that even short runs create several. */
+const SEGMENT_SIZES = { firstBytes: 1024, maxBytes: 8192 };
+
+/** Callbacks to the actor that has the disk open. Each runs in a separate event. */
+export interface DiskOwner {
+  synced(upTo: number): void;
+  failed(reason: string): void;
+}
+
+export interface SimDiskOptions {
+  readonly crc?: Crc32 | undefined;
+  /** Wraps the log's file operations. Scenarios use it to inject storage bugs. */
+  readonly files?: ((right: LogFiles) => LogFiles) | undefined;
+  /** Creates the meter of each incarnation. Injected bugs replace it. */
+  readonly meter?: (() => SyncMeter) | undefined;
+}
+
+/** A backup of a disk. */
+export interface DiskCopy extends SyncedCopy {
+  readonly disk: SimulatedDisk;
+}
+
+/**
+ * A simulated actor's disk, which survives its restarts.
+ *
+ * @example
+ * const sim = new Simulation({ seed: 1 });
+ * const disk: SimDisk = sim.spawn('a', binding).disk;
+ * sim.kill('a');
+ * disk.wipe(); // the actor restarts with an empty disk
+ * sim.restart('a');
+ */
+export class SimDisk {
+  readonly #name: string;
+  readonly #kernel: Kernel;
+  readonly #random: Prng;
+  readonly #options: SimDiskOptions;
+  #disk: SimulatedDisk;
+  #isHung = false;
+  #owner: DiskOwner | undefined;
+  #log: SimulatedLog | undefined;
+  /** The completion event of the sync in flight. */
+  #completion: ScheduledEvent | undefined;
+  /** Measures the syncs of the current incarnation. */
+  #timer: SyncTimer;
+  /** True if a sync should have completed, but the disk is hung. */
+  #isDue = false;
+  readonly #synced: SyncedRecords;
+  /** Records that wait for the next sync, with their tokens. */
+  #waiting: (readonly [record: Uint8Array, token: number])[] = [];
+  /** The token of the last batch. */
+  #writtenUpTo = 0;
+  #isRotten = false;
+
+  constructor(name: string, kernel: Kernel, options: SimDiskOptions = {}) {
+    this.#name = name;
+    this.#kernel = kernel;
+    this.#random = kernel.stream(`disk.${name}`);
+    this.#options = options;
+    this.#synced = new SyncedRecords(name, kernel);
+    this.#disk = this.#newDisk();
+    this.#timer = new SyncTimer(options.meter?.());
+  }
+
+  get faults(): Readonly<DiskFaults> {
+    return { ...this.#disk.faults, isHung: this.#isHung };
+  }
+
+  /** Changes the given fault settings. They also apply to a sync in flight. */
+  setFaults({ isHung, ...faults }: Partial<DiskFaults>): void {
+    Object.assign(this.#disk.faults, faults);
+    if (isHung === undefined) return;
+    this.#isHung = isHung;
+    if (isHung || !this.#isDue) return;
+    this.#isDue = false;
+    this.#completion = this.#kernel.after(0, () => this.#end());
+  }
+
+  /** Makes the current incarnation's next operation of this kind fail. */
+  failNext(what: Failure): void {
+    this.#disk.failNext(what);
+  }
+
+  /** The sync times of the current incarnation. */
+  get timer(): SyncTimer {
+    return this.#timer;
+  }
+
+  /** The sync latency as the current incarnation has measured it. */
+  get syncMicros(): number {
+    return this.#timer.measuredMicros;
+  }
+
+  /** Returns the durable records, oldest first. */
+  records(): readonly Uint8Array[] {
+    return this.#synced.durable;
+  }
+
+  /** The sequence number of the next record, counted across restarts. */
+  get nextSequence(): number {
+    return this.#synced.nextSequence + this.#waiting.length;
+  }
+
+  /** The records that the current incarnation can reread. */
+  get archive(): RecordArchive {
+    return this.#openLog().log.archive;
+  }
+
+  /** Calls `watcher` for each record that becomes durable, before the actor is notified. */
+  watch(watcher: (record: Uint8Array) => void): void {
+    this.#synced.watch(watcher);
+  }
+
+  /** Drops records below `sequence`, as far as the log can. Throws `STORAGE` on failure. */
+  truncateBefore(sequence: number): void {
+    const { log } = this.#openLog();
+    this.#synced.forget(sequence);
+    log.truncateBefore(sequence);
+    this.#synced.truncated(log.firstSequence());
+  }
+
+  /**
+   * Opens the log for a new incarnation and returns the recovered records. Throws a `ConclaveError`
+   * and stays closed if recovery fails: `STORAGE` is transient, `DATA_CORRUPT` is permanent.
+   */
+  open(owner: DiskOwner): readonly Uint8Array[] {
+    if (this.#owner !== undefined) throw new Error(`the disk of '${this.#name}' is already open`);
+    const found = this.#recover();
+    this.#owner = owner;
+    this.#timer = new SyncTimer(this.#options.meter?.());
+    this.#synced.recovered(this.#openLog().log.firstSequence(), found);
+    return found;
+  }
+
+  get openSnapshotFiles(): number {
+    return this.#disk.openSnapshotFiles;
+  }
+
+  /** Opens the current incarnation's snapshot files. Their syncs take no virtual time. */
+  openSnapshots(blockBytes: number): StoredSnapshots {
+    return this.#disk.openSnapshots(blockBytes);
+  }
+
+  /**
+   * Writes a batch and syncs it after the previous sync. Only the last record carries the token
+   * `upTo`, because a log with a full buffer may sync in the middle of a batch. Throws `STORAGE` on
+   * failure.
+   */
+  write(records: readonly Uint8Array[], upTo: number): void {
+    const log = this.#openLog();
+    for (const [at, record] of records.entries()) {
+      const token = at === records.length - 1 ? upTo : this.#writtenUpTo;
+      log.append(record, token);
+      this.#waiting.push([record, upTo]);
+    }
+    this.#writtenUpTo = upTo;
+    this.#begin();
+  }
+
+  /** Closes the log on a clean stop. Syncs all pending writes, unless the disk fails. */
+  close(): void {
+    const log = this.#openLog();
+    try {
+      if (this.#completion !== undefined || this.#isDue) this.#complete();
+      if (this.#waiting.length > 0) {
+        this.#flush();
+        this.#complete();
+      }
+      log.log.close();
+    } catch (error) {
+      this.#count(error);
+    }
+    this.crash('process');
+  }
+
+  /** Simulates a process crash or a power failure. Also works while the disk is closed. */
+  crash(kind: Crash): void {
+    if (this.#completion !== undefined) this.#completion.run = undefined;
+    this.#completion = undefined;
+    this.#isDue = false;
+    this.#waiting = [];
+    this.#writtenUpTo = 0;
+    this.#owner = undefined;
+    this.#log = undefined;
+    this.#disk.crash(kind);
+  }
+
+  /**
+   * Flips a bit in data that was synced before the last batch. The next recovery must detect the
+   * corruption. Returns false if there is no such data.
+   */
+  rot(): boolean {
+    const before = this.#log?.log.lastBatchOffset();
+    if (before === undefined || this.records().length < 2) return false;
+    this.#isRotten = this.#disk.rot(before) !== undefined || this.#isRotten;
+    return this.#isRotten;
+  }
+
+  /** Erases all data, as if the disk were replaced. */
+  wipe(): void {
+    this.putBack({ disk: this.#newDisk(), ...NOTHING_SYNCED });
+  }
+
+  /** Returns a backup of the synced data. It can be restored once. */
+  backUp(): DiskCopy {
+    return { disk: this.#disk.copy(), ...this.#synced.copy() };
+  }
+
+  /** Restores a backup, discarding all later writes. The actor must be dead. */
+  putBack(copy: DiskCopy): void {
+    if (this.#owner !== undefined) throw new Error(`'${this.#name}' is alive: its disk is in use`);
+    const { faults } = this.#disk;
+    this.#disk = copy.disk;
+    Object.assign(this.#disk.faults, faults);
+    this.#synced.putBack(copy);
+    this.#isRotten = false;
+  }
+
+  #newDisk(): SimulatedDisk {
+    const { isHung: _, ...faults } = GOOD_DISK;
+    const { crc, files } = this.#options;
+    return new SimulatedDisk({
+      name: this.#name,
+      random: this.#random,
+      faults,
+      segmentSizes: SEGMENT_SIZES,
+      misused: (what) => this.#kernel.violate('S28', what),
+      ...(crc !== undefined && { crc }),
+      ...(files !== undefined && { files }),
+    });
+  }
+
+  #recover(): Uint8Array[] {
+    try {
+      const log = this.#disk.open();
+      const found = [...log.records()];
+      this.#log = log;
+      if (log.log.tornBytes() > 0) this.#kernel.sometimes('disk: torn tail');
+      if (log.log.hasTornRemains()) this.#kernel.violate('disk.recovery', 'a torn tail is left');
+      return found;
+    } catch (error) {
+      this.#disk.crash('process');
+      this.#count(error);
+      throw error;
+    }
+  }
+
+  #openLog(): SimulatedLog {
+    if (this.#log === undefined) throw new Error(`'${this.#name}' uses a disk that is not open`);
+    return this.#log;
+  }
+
+  #begin(): void {
+    if (this.#completion !== undefined || this.#isDue || this.#waiting.length === 0) return;
+    try {
+      const micros = this.#flush();
+      this.#timer.begin(this.#kernel.now);
+      this.#completion = this.#kernel.after(micros, () => this.#end());
+    } catch (error) {
+      this.#count(error);
+      throw error;
+    }
+  }
+
+  #flush(): number {
+    this.#synced.uncertain = this.#waiting.map((it) => it[0]);
+    this.#waiting = [];
+    const micros = this.#openLog().begin() ?? 0;
+    const { stallMicros } = this.#disk.faults;
+    if (stallMicros > 0 && micros >= stallMicros) this.#kernel.sometimes('disk: stall');
+    return micros;
+  }
+
+  /** Completes the sync in flight, unless the disk is hung. */
+  #end(): void {
+    this.#completion = undefined;
+    if (this.#isHung) {
+      this.#kernel.sometimes('disk: hung');
+      this.#isDue = true;
+      return;
+    }
+    const owner = this.#owner;
+    try {
+      const upTo = this.#complete();
+      this.#begin();
+      owner?.synced(upTo);
+    } catch (error) {
+      if (!(error instanceof ConclaveError)) throw error;
+      if (error.code !== 'STORAGE') throw error;
+      this.#count(error);
+      owner?.failed(messageOf(error));
+    }
+  }
+
+  #complete(): number {
+    const upTo = this.#openLog().complete();
+    const { hash, now } = this.#kernel;
+    this.#timer.end(now);
+    hash.fold(0xd15c);
+    hash.foldInteger(now);
+    hash.foldInteger(upTo);
+    for (const record of this.#synced.uncertain) this.#keep(record);
+    this.#synced.uncertain = [];
+    // If the log's buffer filled up, it has already synced some of the waiting batches.
+    const early = this.#waiting.filter((it) => it[1] <= upTo);
+    if (early.length > 0) this.#waiting = this.#waiting.slice(early.length);
+    for (const it of early) this.#keep(it[0]);
+    return upTo;
+  }
+
+  #keep(record: Uint8Array): void {
+    this.#kernel.hash.foldBytes(record);
+    this.#synced.keep(record);
+  }
+
+  #count(error: unknown): void {
+    if (!(error instanceof ConclaveError)) throw error;
+    if (error.code === 'STORAGE') {
+      this.#kernel.sometimes(isDiskFull(error) ? 'disk: full' : 'disk: write or sync failed');
+      return;
+    }
+    this.#kernel.sometimes('disk: damage refused');
+    if (!this.#isRotten) this.#kernel.violate('disk.recovery', error.message);
+  }
+}

@@ -1,0 +1,351 @@
+/** Runs a user's workflow in the simulator, on real hosts that crash and lose their connections. */
+import type { AnyMachineSnapshot } from 'xstate';
+import {
+  type COMMIT,
+  idOf,
+  machineOf,
+  POLL,
+  READ,
+  type RequestOf,
+  shardOf,
+  WATCH,
+} from '../../../../actors/durable/protocol.js';
+import type { Prng } from '../../../runtime/random/prng.js';
+import { messageOf, usage } from '../../../runtime/support/errors.js';
+import { type NamesOf, refuseMisspelt } from '../../../runtime/support/misspelt.js';
+import { type Definition, leavesOf } from '../../../services/durable/definition.js';
+import { MACHINE_OPTIONS, type Machines, settingsOf } from '../../../services/durable/options.js';
+import type { HostPorts, HostSettings } from '../../../services/durable/ports.js';
+import { HEARTBEATS_PER_LEASE } from '../../../services/durable/shard-link.js';
+import { encode, flattener } from '../../../services/durable/values.js';
+import type { ActorTree } from '../../../services/durable/xstate/actor-tree.js';
+import { loadTree } from '../../../services/durable/xstate/record.js';
+import type { Scenario, ScenarioRun, World } from '../scenario.js';
+import type { Simulation } from '../simulation.js';
+import { type ClientWorld, SimClient } from './sim-client.js';
+import { SimProcess } from './sim-process.js';
+import { SimStore } from './sim-store.js';
+import { VirtualClock } from './virtual-clock.js';
+import {
+  type Check,
+  defaultWorkload,
+  type SimulatedInstance,
+  type Stub,
+  type Workflow,
+} from './workflow.js';
+
+const SECOND = 1_000_000;
+const SHARDS = 3;
+/** The mean time between two faults. */
+const FAULT_MICROS = 2.5 * SECOND;
+/** How often the simulator checks whether it can skip time. */
+const IDLE_CHECK_MICROS = SECOND / 2;
+/** A workflow with endless timers stops after this much unskipped time or this many commits. */
+const RECOVERY_MICROS = 900 * SECOND;
+const RECOVERY_COMMITS = 10_000;
+/** Time is never skipped beyond 100 years, which keeps it a safe integer. */
+const SKIPPED_MICROS_MAX = 100 * 365 * 86_400 * SECOND;
+/** A failure shows this many of the last commits. */
+const HISTORY_LENGTH = 5;
+/** A failed check shows the states of this many instances. */
+const INSTANCES_SHOWN_MAX = 10;
+const DEFAULT_WORKLOAD_HINT =
+  " (the default workload sends inputs and events without data; define 'workload' to add data)";
+
+const { onError: _onError, migrate: _migrate, ...SHARED_OPTIONS } = MACHINE_OPTIONS;
+export const WORKFLOW_FIELDS: NamesOf<Workflow> = {
+  ...SHARED_OPTIONS,
+  stubs: 0,
+  workload: 0,
+  invariant: 0,
+  finalCheck: 0,
+};
+
+/**
+ * Turns a workflow into a scenario for `simulate()`. If the stubs or checks keep state, pass a
+ * function that creates the workflow, so that each run starts afresh. The option `nodes` of
+ * `simulate()` is the number of processes.
+ *
+ * @example
+ * const scenario = durableScenario({ machines: { order }, stubs: { charge: () => 'receipt' } });
+ * console.log(simulate({ scenario, seed: 1 }).violations);
+ */
+export function durableScenario<M extends Machines>(
+  workflow: Workflow<M> | (() => Workflow<M>),
+): Scenario {
+  const create = (): Workflow => {
+    return (typeof workflow === 'function' ? workflow() : workflow) as unknown as Workflow;
+  };
+  checkWorkflow(create());
+  return {
+    name: 'durable',
+    description: 'Durable statecharts under crashes, partitions, failovers and shard moves.',
+    defaultNodes: 3,
+    bugs: {},
+    start: (world) => new DurableRun(world, create()),
+  };
+}
+
+function checkWorkflow(workflow: Workflow): void {
+  refuseMisspelt('a workflow', workflow, WORKFLOW_FIELDS);
+  settingsOf(workflow ?? {});
+  const { workload, invariant, finalCheck, stubs } = workflow;
+  for (const [name, value] of Object.entries({ ...stubs, workload, invariant, finalCheck })) {
+    if (value === undefined || typeof value === 'function') continue;
+    throw usage(`the workflow's '${name}' must be a function, not ${typeof value}`);
+  }
+}
+
+export class DurableRun implements ScenarioRun, ClientWorld {
+  /** The processes are not actors of the simulator, so this class injects the faults itself. */
+  readonly faults = { actors: [], servers: [], network: [], classes: [] };
+  readonly livenessMicros = 4 * RECOVERY_MICROS;
+  readonly sim: Simulation;
+  readonly random: Prng;
+  readonly clock: VirtualClock;
+  readonly store: SimStore;
+  readonly settings: HostSettings;
+  readonly stubs: Readonly<Record<string, Stub>>;
+  readonly wrapPorts: (ports: HostPorts) => HostPorts;
+  readonly #workflow: Workflow;
+  readonly #processes: SimProcess[];
+  readonly #clients: SimClient[] = [];
+  /** The committed state of each instance. */
+  readonly #instances = new Map<string, ActorTree>();
+  /** The last snapshot that a subscriber of each of some instances has received. */
+  readonly #seen = new Map<string, AnyMachineSnapshot>();
+  readonly #history: string[] = [];
+  /** The faults that have begun and not ended, and how many of them stop the store. */
+  #activeFaults = 0;
+  #outages = 0;
+  #commits = 0;
+  /** When the last commit happened, or the last fault ended. */
+  #changedMicros = 0;
+  #healed: { readonly atMicros: number; readonly commits: number } | undefined;
+  #isSettled = false;
+
+  constructor(world: World, workflow: Workflow, wrapPorts = (ports: HostPorts) => ports) {
+    this.sim = world.sim;
+    this.random = world.random;
+    this.clock = new VirtualClock(world.sim, world.sim.stream('workflow'));
+    this.settings = settingsOf(workflow);
+    this.stubs = workflow.stubs ?? {};
+    this.wrapPorts = wrapPorts;
+    this.#workflow = workflow;
+    this.store = new SimStore({
+      shards: SHARDS,
+      nowMicros: () => this.clock.nowMicros,
+      notify: (name, shard) => this.#processes.find((it) => it.host.name === name)?.notify(shard),
+      committed: (commit) => this.#committed(commit),
+    });
+    this.#processes = Array.from(
+      { length: world.nodes },
+      (_, at) => new SimProcess(this, `p${at}`),
+    );
+    const client = (): SimClient => {
+      this.#clients.push(new SimClient(this, `client-${this.#clients.length}`));
+      return this.#clients.at(-1) as SimClient;
+    };
+    const tools = { client, random: this.clock.random };
+    const workload = workflow.workload ?? ((it) => defaultWorkload(workflow.machines, it));
+    this.clock.enter(() => workload(tools));
+    if (!world.isCalm) this.#scheduleFault();
+    this.#watchIdleness();
+  }
+
+  get isStoreDown(): boolean {
+    return this.#outages > 0;
+  }
+
+  pickProcess(): SimProcess {
+    return this.random.pick(this.#processes);
+  }
+
+  isRunning(idempotencyKey: string): boolean {
+    return this.#processes.some(({ jobs }) => jobs.has(idempotencyKey));
+  }
+
+  fail(invariant: string, detail: string): void {
+    const history = this.#history.length > 0 ? `; last commits: ${this.#history.join(', ')}` : '';
+    const lacksData = invariant === 'durable.error' && this.#workflow.workload === undefined;
+    this.sim.violate(invariant, detail + (lacksData ? DEFAULT_WORKLOAD_HINT : '') + history);
+  }
+
+  /** Subscribes to some instances, so that the run also covers notices. */
+  created(process: SimProcess, key: string): void {
+    if (process.host.isClosed || process.host.freeCapacity === 0 || this.random.chance(1, 2))
+      return;
+    const forget = (): void => void this.#seen.delete(key);
+    const snapshot = (it: AnyMachineSnapshot): void => void this.#seen.set(key, it);
+    process.host.subscribe(key, { snapshot, emitted: () => {}, failed: forget });
+    process.deathListeners.add(forget);
+  }
+
+  heal(): void {
+    this.#healed = { atMicros: this.sim.now, commits: this.#commits };
+  }
+
+  isDone(): boolean {
+    if (this.#healed === undefined || this.#isSettled) return this.#isSettled;
+    const isEndless =
+      this.sim.now - this.#healed.atMicros > RECOVERY_MICROS ||
+      this.#commits - this.#healed.commits > RECOVERY_COMMITS;
+    return isEndless && !this.#workflow.finalCheck && this.#clients.every(({ isDone }) => isDone);
+  }
+
+  describe(): string {
+    const waiting = this.#clients.filter(({ isDone }) => !isDone).length;
+    if (waiting > 0) return `${waiting} clients have not finished their calls`;
+    return `finalCheck cannot run, because the instances stay busy: ${this.#history.join(', ')}`;
+  }
+
+  check(): string | undefined {
+    if (!this.#isSettled) return undefined;
+    for (const [key, tree] of this.#instances) {
+      const lost = tree.jobs.find((job) => job.isPromise || !this.isRunning(job.idempotencyKey));
+      if (lost !== undefined) return `no process has taken over the job '${lost.src}' of ${key}`;
+      const seen = this.#seen.get(key);
+      if (seen !== undefined && digestOf(seen, tree) !== digestOf(tree.snapshot, tree)) {
+        return `a subscriber has missed the last state of ${key}`;
+      }
+    }
+    return this.clock.enter(() => this.#problemOf('finalCheck', this.#workflow.finalCheck));
+  }
+
+  counters(): Readonly<Record<string, number>> {
+    const skipped = Math.floor(this.clock.skippedMicros / SECOND);
+    return { 'durable.commits': this.#commits, 'durable.skippedSeconds': skipped };
+  }
+
+  #committed({ key, record, state }: RequestOf<typeof COMMIT>): void {
+    const text = `${key} → ${state.replaceAll('\n', '+') || '(root)'}`;
+    this.#commits++;
+    this.#changedMicros = this.sim.now;
+    this.sim.mark(text);
+    this.sim.kernel.hash.foldString(text);
+    if (this.#history.push(text) > HISTORY_LENGTH) this.#history.shift();
+    const definition = this.settings.definitions.get(machineOf(key)) as Definition;
+    this.#instances.set(key, loadTree({ key, definition, post: () => {} }, record, 0));
+    const problem = this.#problemOf('invariant', this.#workflow.invariant);
+    if (problem !== undefined) this.fail('durable.invariant', problem);
+  }
+
+  #problemOf(name: string, check: Check | undefined): string | undefined {
+    if (check === undefined) return undefined;
+    const instances = [...this.#instances].map(([key, { snapshot }]) => {
+      return { machine: machineOf(key), id: idOf(key), snapshot };
+    });
+    try {
+      const result = check(instances);
+      if (result instanceof Promise) return `${name} returned a promise; remove its 'async'`;
+      if (result === false) return `${name} returned false for ${summaryOf(instances)}`;
+      return typeof result === 'string' && result !== '' ? result : undefined;
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  #scheduleFault(): void {
+    this.clock.after(Math.ceil(this.random.exponential(FAULT_MICROS)), () => {
+      if (this.#healed !== undefined) return;
+      this.#scheduleFault();
+      const kind = this.random.pick(['crash', 'shutdown', 'partition', 'failover'] as const);
+      const end = kind === 'failover' ? this.#failOver() : this.#disturbProcess(kind);
+      if (end === undefined) return;
+      this.sim.sometimes(`durable.faults.${kind}`);
+      this.sim.mark(kind);
+      this.#activeFaults++;
+      // One fault in three lasts longer than a lease.
+      const leases = this.random.chance(1, 3) ? 2 : 0.3;
+      const longestMicros = Math.ceil(1000 * this.settings.leaseMs * leases);
+      this.clock.after(this.random.uniform(Math.floor(longestMicros / 2), longestMicros), () => {
+        this.#activeFaults--;
+        this.#changedMicros = this.sim.now;
+        end();
+      });
+    });
+  }
+
+  /** Stops the store and moves a shard. Returns the function that ends the fault. */
+  #failOver(): () => void {
+    this.#outages++;
+    this.store.move(this.random.below(SHARDS));
+    return () => {
+      this.#outages--;
+      for (const process of this.#processes) process.retry();
+    };
+  }
+
+  /** Returns the function that ends the fault, or undefined if the process already has a fault. */
+  #disturbProcess(kind: 'crash' | 'shutdown' | 'partition'): (() => void) | undefined {
+    const at = this.random.below(this.#processes.length);
+    const process = this.#processes[at] as SimProcess;
+    if (!process.isAlive || process.isCutOff) return undefined;
+    if (kind === 'partition') {
+      process.isCutOff = true;
+      return () => {
+        process.isCutOff = false;
+        process.retry();
+      };
+    }
+    if (kind === 'shutdown') process.host.close(() => {});
+    process.kill();
+    return () => {
+      this.#processes[at] = new SimProcess(this, `p${at}`);
+    };
+  }
+
+  #watchIdleness(): void {
+    this.clock.after(IDLE_CHECK_MICROS, () => {
+      this.#watchIdleness();
+      const isBusy = this.#processes.some(({ requestsInFlight }) => requestsInFlight > 0);
+      if (!isBusy && this.#activeFaults === 0) this.#skipIdleTime();
+    });
+  }
+
+  /** Skips to just before the next deadline. Only the last heartbeat until then runs. */
+  #skipIdleTime(): void {
+    const leaseMicros = 1000 * this.settings.leaseMs;
+    const heartbeatMicros = leaseMicros / HEARTBEATS_PER_LEASE;
+    // `POLL` also reports the end of each lease. Only the leases of dead processes should count.
+    this.#renewLeases(Infinity);
+    const request = { host: '', machines: [...this.settings.definitions.keys()] };
+    const dueIn = Array.from({ length: SHARDS }, (_, at) => this.store.ask(at, POLL, request));
+    const idleMicros = Math.min(this.clock.idleMicros, ...dueIn);
+    const skipMicros = Math.floor(idleMicros - 1.5 * heartbeatMicros);
+    const isEnd = this.clock.skippedMicros + skipMicros > SKIPPED_MICROS_MAX;
+    if (!isEnd && skipMicros > 0) this.clock.skip(skipMicros);
+    this.#renewLeases(leaseMicros);
+    const isQuiet = this.sim.now - this.#changedMicros > 3 * heartbeatMicros;
+    this.#isSettled = isEnd && isQuiet && this.#healed !== undefined;
+    if (this.settings.expireAfterMs.size > 0) this.#forgetExpired();
+  }
+
+  #renewLeases(leaseMicros: number): void {
+    for (const { host } of this.#processes) {
+      const request = { host: host.name, leaseMicros, key: '', isOn: false };
+      for (let shard = 0; shard < SHARDS; shard++) this.store.ask(shard, WATCH, request);
+    }
+  }
+
+  #forgetExpired(): void {
+    for (const key of this.#instances.keys()) {
+      const { record } = this.store.ask(shardOf(key, SHARDS), READ, { host: '', key });
+      if (record === '') this.#instances.delete(key);
+    }
+  }
+}
+
+function summaryOf(instances: readonly SimulatedInstance[]): string {
+  const shown = instances.slice(0, INSTANCES_SHOWN_MAX).map(({ machine, id, snapshot }) => {
+    const state = leavesOf(snapshot.value).join('+') || '(root)';
+    return `${machine}/${id} (${snapshot.status} in ${state})`;
+  });
+  const more = instances.length - shown.length;
+  return (shown.join(', ') || 'no instances') + (more > 0 ? ` and ${more} more` : '');
+}
+
+function digestOf(state: AnyMachineSnapshot, { constants }: ActorTree): string {
+  const dataOf = ({ value, context }: AnyMachineSnapshot): unknown => [value, context];
+  return encode(flattener({ constants, dataOf }, (it) => it)(state));
+}

@@ -1,0 +1,101 @@
+/** A simulated caller, which follows a script and changes to another process after a crash. */
+import { ConclaveError, usage } from '../../../runtime/support/errors.js';
+import type { Request } from '../../../services/durable/batch.js';
+import { checkEvent, checkedKey } from '../../../services/durable/options.js';
+import { copyOf } from '../../../services/durable/values.js';
+import type { ProcessWorld, SimProcess } from './sim-process.js';
+import type { Script } from './workflow.js';
+
+/** How long a client waits before it tries another process. */
+const RETRY_MS = 200;
+
+type Call = { readonly key: string; readonly request: Request };
+type Step = Call | { readonly key: undefined; readonly delayMs: number };
+
+export interface ClientWorld extends ProcessWorld {
+  /** A random process, which may be dead. */
+  pickProcess(): SimProcess;
+  created(process: SimProcess, key: string): void;
+}
+
+export class SimClient implements Script {
+  readonly #world: ClientWorld;
+  readonly #name: string;
+  readonly #steps: Step[] = [];
+
+  constructor(world: ClientWorld, name: string) {
+    this.#world = world;
+    this.#name = name;
+    this.sleep(0);
+    world.clock.after(0, () => this.#next());
+  }
+
+  get isDone(): boolean {
+    return this.#steps.length === 0;
+  }
+
+  create(machine: string, id: string, options?: { readonly input?: unknown }): this {
+    return this.#add(machine, id, { type: 'create', input: options?.input });
+  }
+
+  send(machine: string, id: string, event: unknown): this {
+    checkEvent(event);
+    const idempotencyKey = `${this.#name}.${this.#steps.length}`;
+    return this.#add(machine, id, { type: 'send', event, idempotencyKey });
+  }
+
+  sleep(delayMs: number): this {
+    if (!(Number.isFinite(delayMs) && delayMs >= 0)) {
+      throw usage(`sleep needs a number of milliseconds, not ${delayMs}`);
+    }
+    this.#steps.push({ key: undefined, delayMs });
+    return this;
+  }
+
+  #add(machine: string, id: string, request: Request): this {
+    if (!this.#world.settings.definitions.has(machine)) {
+      throw usage(`the workload uses the machine '${machine}', which is not in 'machines'`);
+    }
+    this.#steps.push({ key: checkedKey(machine, id), request: copyOf(request) });
+    return this;
+  }
+
+  #next(): void {
+    const [step] = this.#steps;
+    if (step === undefined) return;
+    if (step.key !== undefined) this.#call(step.key);
+    else this.#world.clock.alarm(step.delayMs, () => this.#finish(1));
+  }
+
+  #finish(count: number): void {
+    this.#steps.splice(0, count);
+    this.#next();
+  }
+
+  /** Makes consecutive calls to one instance at once, because a process keeps their order. */
+  #call(key: string): void {
+    const world = this.#world;
+    const process = world.pickProcess();
+    const retry = (): void => void world.clock.alarm(RETRY_MS, () => this.#next());
+    if (!process.isAlive || process.host.isClosed) {
+      retry();
+      return;
+    }
+    const end = this.#steps.findIndex((step) => step.key !== key);
+    const calls = this.#steps.slice(0, end < 0 ? undefined : end) as Call[];
+    let left = calls.length;
+    process.deathListeners.add(retry);
+    for (const { request } of calls) {
+      process.host.call(key, copyOf(request), (result) => {
+        const error = result instanceof ConclaveError ? result : undefined;
+        if (error?.code === 'CLOSED') return;
+        if (error?.code === 'NOT_FOUND') world.sim.sometimes('durable.notFound');
+        else if (error !== undefined) world.fail('durable.error', error.message);
+        else if (request.type === 'create') world.created(process, key);
+        if (--left > 0) return;
+        process.deathListeners.delete(retry);
+        this.#finish(calls.length);
+      });
+    }
+  }
+}

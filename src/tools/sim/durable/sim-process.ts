@@ -1,0 +1,185 @@
+/** One incarnation of a simulated process: the real host, with simulated ports and stubbed jobs. */
+import { CLUSTER_VERSION } from '../../../../actors/cluster-version.js';
+import type { Prng } from '../../../runtime/random/prng.js';
+import type { EventLoop } from '../../../runtime/support/event-loop.js';
+import type { Job, RunningJob } from '../../../services/durable/definition.js';
+import { Host } from '../../../services/durable/host.js';
+import type { HostPorts, HostSettings } from '../../../services/durable/ports.js';
+import type { Simulation } from '../simulation.js';
+import type { SimStore } from './sim-store.js';
+import type { VirtualClock } from './virtual-clock.js';
+import type { Stub } from './workflow.js';
+
+const LATENCY_MICROS = 2_000;
+/** One message in `SLOW_ONE_IN` has a longer mean latency, so messages overtake each other. */
+const SLOW_ONE_IN = 20;
+const SLOW_MICROS = 100_000;
+/** The mean time that the stub of a promise takes. */
+const PROMISE_MS = 500;
+
+export interface ProcessWorld {
+  readonly sim: Simulation;
+  readonly random: Prng;
+  readonly clock: VirtualClock;
+  readonly store: SimStore;
+  readonly settings: HostSettings;
+  readonly stubs: Readonly<Record<string, Stub>>;
+  /** Whether the store is between two leaders. */
+  readonly isStoreDown: boolean;
+  /** Lets a test inject a bug. */
+  wrapPorts(ports: HostPorts): HostPorts;
+  /** Whether another process is running the job. */
+  isRunning(idempotencyKey: string): boolean;
+  fail(invariant: string, detail: string): void;
+}
+
+export class SimProcess {
+  readonly host: Host;
+  /** The idempotency keys of the jobs that the host has started and not stopped. */
+  readonly jobs = new Set<string>();
+  /** Called when the process dies. */
+  readonly deathListeners = new Set<() => void>();
+  isAlive = true;
+  isCutOff = false;
+  requestsInFlight = 0;
+  readonly #world: ProcessWorld;
+  /** The messages that wait for a partition or a failover to end. The real client retries them. */
+  readonly #held: (() => void)[] = [];
+
+  constructor(world: ProcessWorld, address: string) {
+    this.#world = world;
+    const ports: HostPorts = {
+      loop: this.#loop(),
+      address,
+      shards: world.store.shards,
+      request: (shard, kind, bytes, done) => {
+        this.requestsInFlight++;
+        this.#transmit(() => {
+          const result = world.store.execute(shard, kind, bytes);
+          this.#transmit(() => {
+            this.requestsInFlight--;
+            if (this.isAlive) done({ ok: true, result, isRepeated: false });
+          });
+        });
+      },
+      clusterVersion: () => CLUSTER_VERSION,
+      startJob: (job) => this.#startJob(job),
+      onError: ({ code, message }) => {
+        // A message may be addressed to an instance that has expired.
+        if (code === 'NOT_FOUND') world.sim.sometimes('durable.droppedMessages');
+        else world.fail('durable.error', message);
+      },
+    };
+    this.host = new Host(world.wrapPorts(ports), world.settings);
+  }
+
+  /** The requests that the process has sent may still execute. */
+  kill(): void {
+    this.isAlive = false;
+    this.jobs.clear();
+    for (const listener of this.deathListeners) listener();
+  }
+
+  /** Resends the held messages, after a partition or a failover. */
+  retry(): void {
+    for (const deliver of this.#held.splice(0)) this.#transmit(deliver);
+  }
+
+  /** Delivers a leader's hint, unless the network loses it. */
+  notify(shard: number): void {
+    if (this.isCutOff || this.#world.random.chance(1, 10)) return;
+    this.#after(LATENCY_MICROS, () => this.host.notified(shard));
+  }
+
+  #transmit(deliver: () => void): void {
+    const { clock, random } = this.#world;
+    const meanMicros = random.chance(1, SLOW_ONE_IN) ? SLOW_MICROS : LATENCY_MICROS;
+    clock.after(Math.ceil(random.exponential(meanMicros)), () => {
+      if (this.isCutOff || this.#world.isStoreDown) this.#held.push(deliver);
+      else deliver();
+    });
+  }
+
+  #after(delayMicros: number, run: () => void): void {
+    this.#world.clock.after(Math.ceil(delayMicros), () => this.isAlive && run());
+  }
+
+  #loop(): EventLoop {
+    const { sim, clock, random } = this.#world;
+    const cancelled = new WeakSet<object>();
+    const start = (delayMs: number, run: () => void, repeats: boolean, timer = {}): object => {
+      this.#after(1000 * delayMs, () => {
+        if (cancelled.has(timer)) return;
+        if (repeats) start(delayMs, run, true, timer);
+        run();
+      });
+      return timer;
+    };
+    return {
+      unixMs: () => clock.nowMicros / 1000,
+      // This clock leaves out the skipped time, during which the host's heartbeats kept its leases.
+      elapsedMs: () => sim.now / 1000,
+      random: () => random.uint32(),
+      after: (delayMs, run) => start(delayMs, run, false),
+      every: (periodMs, run) => start(periodMs, run, true),
+      cancel: (timer) => void cancelled.add(timer ?? {}),
+      soon: (run) => this.#after(0, run),
+      gather: (run) => this.#after(0, run),
+    };
+  }
+
+  #startJob(job: Job): RunningJob {
+    const world = this.#world;
+    const { idempotencyKey, isPromise } = job;
+    if (!isPromise && world.isRunning(idempotencyKey)) {
+      world.fail('durable.oneCallback', `two processes run the callback ${idempotencyKey}`);
+    }
+    world.sim.sometimes('durable.jobsStarted');
+    this.jobs.add(idempotencyKey);
+    const cancels: (() => void)[] = [];
+    const stop = (): void => {
+      this.jobs.delete(idempotencyKey);
+      this.deathListeners.delete(stop);
+      for (const cancel of cancels) cancel();
+    };
+    this.deathListeners.add(stop);
+    this.#runStub(job, (delayMs, run) => cancels.push(world.clock.alarm(delayMs, run)));
+    return { send: () => {}, stop };
+  }
+
+  #runStub(job: Job, later: (delayMs: number, run: () => void) => void): void {
+    const world = this.#world;
+    const { idempotencyKey, input, isPromise, src, id } = job;
+    const [key, stub] = Object.entries(world.stubs).find(([it]) => it === src || it === id) ?? [];
+    if (stub === undefined) {
+      const name = /^xstate\.|#\d+$/.test(src) && !/^x:\d+$/.test(id) ? id : src;
+      if (isPromise) world.fail('durable.stub', missingStub(name, Object.keys(world.stubs)));
+      return;
+    }
+    const delayMs = world.random.exponential(PROMISE_MS);
+    try {
+      const output = stub({
+        input,
+        idempotencyKey,
+        random: world.clock.random,
+        sendBack: (event, afterMs = 0) => later(afterMs, () => job.sendBack(event)),
+      });
+      if (output instanceof Promise) {
+        output.catch(() => {});
+        const problem = `the stub '${key}' returned a promise, which cannot run in virtual time`;
+        world.fail(
+          'durable.stub',
+          `${problem}; remove its 'async', and return the result or throw`,
+        );
+      } else if (isPromise) later(delayMs, () => job.resolve(output));
+    } catch (error) {
+      later(delayMs, () => job.reject(error));
+    }
+  }
+}
+
+function missingStub(name: string, stubs: readonly string[]): string {
+  const given = stubs.length === 0 ? '' : ` ('stubs' has only '${stubs.join("', '")}')`;
+  const problem = `the promise '${name}' has no stub${given}, and real promises are not simulated`;
+  return `${problem}; add one, such as stubs = { '${name}': () => 'result' }`;
+}

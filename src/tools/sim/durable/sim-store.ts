@@ -1,0 +1,70 @@
+/**
+ * The real state machines of the shards, without Raft. Like the replicated store, this store
+ * executes each command exactly once. The other scenarios check that the replicated store does.
+ */
+import { ByteReader, concatenate } from '../../../../actors/codec/bytes.js';
+import { DurableMachine } from '../../../../actors/durable/durable-machine.js';
+import {
+  COMMIT,
+  COMMIT_BEFORE,
+  decodeReply,
+  encodeRequest,
+  type Operation,
+  type RequestOf,
+} from '../../../../actors/durable/protocol.js';
+
+export interface SimStoreOptions {
+  readonly shards: number;
+  nowMicros(): number;
+  notify(host: string, shard: number): void;
+  committed(commit: RequestOf<typeof COMMIT>): void;
+}
+
+export class SimStore {
+  readonly #options: SimStoreOptions;
+  readonly #shards: DurableMachine[];
+
+  constructor(options: SimStoreOptions) {
+    this.#options = options;
+    this.#shards = Array.from({ length: options.shards }, (_, shard) => this.#emptyShard(shard));
+  }
+
+  get shards(): number {
+    return this.#shards.length;
+  }
+
+  execute(shard: number, kind: 'once' | 'read', bytes: Uint8Array): Uint8Array {
+    const machine = this.#shards[shard] as DurableMachine;
+    const timeMicros = this.#options.nowMicros();
+    const context = { index: 0, timeMicros, nowMicros: timeMicros };
+    if (kind === 'read') return machine.read(bytes, context);
+    const result = machine.apply(bytes, context);
+    const isCommit = bytes[0] === COMMIT.code || bytes[0] === COMMIT_BEFORE.code;
+    if (isCommit && decodeReply(COMMIT, result).status === 'done') {
+      this.#options.committed(COMMIT.request.read(new ByteReader(bytes.subarray(1))));
+    }
+    return result;
+  }
+
+  /** Executes a request at once, for the simulator's own use. */
+  ask<Request, Reply>(
+    shard: number,
+    operation: Operation<Request, Reply>,
+    request: Request,
+  ): Reply {
+    const kind = operation.isQuery ? 'read' : 'once';
+    return decodeReply(operation, this.execute(shard, kind, encodeRequest(operation, request)));
+  }
+
+  /** Replaces a shard with a copy that is restored from its snapshot, as a shard move does. */
+  move(shard: number): void {
+    const chunks = [...(this.#shards[shard] as DurableMachine).snapshot()];
+    const copy = this.#emptyShard(shard);
+    copy.restore(concatenate(chunks));
+    this.#shards[shard] = copy;
+  }
+
+  #emptyShard(shard: number): DurableMachine {
+    return new DurableMachine(shard, (host) => this.#options.notify(host, shard));
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * The time that simulated machines and shards see. It follows the simulator's time, and also skips
+ * the periods in which only heartbeats would happen.
+ */
+import type { Prng } from '../../../runtime/random/prng.js';
+import type { Simulation } from '../simulation.js';
+
+/** Every run starts on 1 January 2030. */
+const START_MICROS = 1_893_456_000_000_000;
+
+interface Alarm {
+  readonly atMicros: number;
+  readonly run: () => void;
+}
+
+export class VirtualClock {
+  skippedMicros = 0;
+  readonly #sim: Simulation;
+  readonly #alarms = new Set<Alarm>();
+  readonly #globals: { readonly Date: DateConstructor; readonly random: () => number };
+
+  constructor(sim: Simulation, random: Prng) {
+    this.#sim = sim;
+    const now = (): number => Math.floor(this.nowMicros / 1000);
+    this.#globals = {
+      random: () => random.uint32() / 2 ** 32,
+      Date: new Proxy(Date, {
+        get: (real, name) => (name === 'now' ? now : Reflect.get(real, name)),
+        construct: (real, given, target) => {
+          return Reflect.construct(real, given.length === 0 ? [now()] : given, target);
+        },
+      }),
+    };
+  }
+
+  get nowMicros(): number {
+    return START_MICROS + this.#sim.now + this.skippedMicros;
+  }
+
+  /** The time until the next alarm, or Infinity. */
+  get idleMicros(): number {
+    let earliest = Infinity;
+    for (const { atMicros } of this.#alarms) earliest = Math.min(earliest, atMicros);
+    return earliest - this.nowMicros;
+  }
+
+  /** A number from 0 up to 1. */
+  get random(): () => number {
+    return this.#globals.random;
+  }
+
+  /** Runs user code with the virtual `Date` and a seeded `Math.random`. */
+  enter<T>(run: () => T): T {
+    const real = { Date, random: Math.random };
+    globalThis.Date = this.#globals.Date;
+    Math.random = this.#globals.random;
+    try {
+      return run();
+    } finally {
+      globalThis.Date = real.Date;
+      Math.random = real.random;
+    }
+  }
+
+  /** Schedules an event after a delay that a skip does not shorten. */
+  after(delayMicros: number, run: () => void): void {
+    this.#sim.after(delayMicros, () => this.enter(run));
+  }
+
+  /** Schedules an event that no skip passes over. Returns a function that cancels the event. */
+  alarm(delayMs: number, run: () => void): () => void {
+    const alarm = { atMicros: this.nowMicros + Math.ceil(1000 * delayMs), run };
+    this.#alarms.add(alarm);
+    this.#schedule(alarm);
+    return () => this.#alarms.delete(alarm);
+  }
+
+  /** `micros` must not exceed `idleMicros`. */
+  skip(micros: number): void {
+    this.skippedMicros += micros;
+    for (const alarm of this.#alarms) this.#schedule(alarm);
+  }
+
+  #schedule(alarm: Alarm): void {
+    this.after(alarm.atMicros - this.nowMicros, () => {
+      if (this.#alarms.delete(alarm)) alarm.run();
+    });
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Redelivers earlier messages, choosing each message kind equally often. A uniform sample would be
+ * almost all heartbeats, so rare messages would never meet rare states.
+ */
+import type { Prng } from '../../../runtime/random/prng.js';
+import type { Simulation } from '../simulation.js';
+import type { Flight } from '../wire.js';
+
+/** So many of each kind are kept for each receiver. */
+const KEPT_MAX = 4;
+const DELAY_MICROS_MAX = 2000;
+
+export class Echoes {
+  readonly #sim: Simulation;
+  readonly #random: Prng;
+  /** By receiver and kind. */
+  readonly #kept = new Map<string, Map<string, Flight[]>>();
+  #isOver = false;
+
+  /** Keeps what those send each other. */
+  constructor(sim: Simulation, names: readonly string[]) {
+    this.#sim = sim;
+    this.#random = sim.stream('echoes');
+    for (const name of names) this.#kept.set(name, new Map());
+    sim.watchFlights((flight) => this.#keep(flight));
+  }
+
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  /** It gets one message each of about half of the kinds that it has been sent. */
+  sound(to: string): void {
+    if (this.#isOver) return;
+    const random = this.#random;
+    for (const flights of [...(this.#kept.get(to)?.values() ?? [])]) {
+      if (random.chance(1, 2)) continue;
+      this.#sim.repeat(random.pick(flights), random.below(DELAY_MICROS_MAX));
+    }
+  }
+
+  /** The same for any of them, again and again, with that mean time between. */
+  soundEvery(meanMicros: number): void {
+    if (this.#isOver) return;
+    this.sound(this.#random.pick([...this.#kept.keys()]));
+    this.#sim.after(1 + this.#random.exponential(meanMicros), () => this.soundEvery(meanMicros));
+  }
+
+  #keep(flight: Flight): void {
+    const { from, to, kind } = flight.envelope;
+    const kinds = this.#kept.get(to);
+    if (this.#isOver || kinds === undefined || !this.#kept.has(from)) return;
+    const kept = kinds.get(kind) ?? [];
+    kinds.set(kind, kept);
+    // Each place is renewed more seldom than the one before, so that there are some of all ages.
+    let at = 0;
+    while (at < Math.min(kept.length, KEPT_MAX - 1) && this.#random.chance(1, 4)) at++;
+    kept[at] = flight;
+  }
+}

@@ -1,0 +1,68 @@
+/** The scenario registry. `swarm` picks from `SCENARIOS` by seed, so only append to that list. */
+import { ConclaveError } from '../../../runtime/support/errors.js';
+import type { Scenario } from '../scenario.js';
+import { exactlyOnce } from './exactly-once.js';
+import { fuzzersScenario, SINGLE_FUZZERS } from './fuzzers/fuzzers.js';
+import { identityScenario } from './identity.js';
+import { kvScenario } from './kv/kv.js';
+import { kvLab } from './kv/lab.js';
+import { mapReduceLab, mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
+import { pipelineScenario } from './pipeline.js';
+import { raftFailover } from './raft/failover.js';
+import { raftLab } from './raft/lab.js';
+import { raftWithOldDisk } from './raft/old-disk.js';
+import { raftScenario } from './raft/raft.js';
+import { redisScenario } from './redis/redis.js';
+import { serversScenario } from './servers.js';
+import { shardsLab } from './shards/lab.js';
+import { shardsScenario } from './shards/shards.js';
+import { kvOnSlowDisks, raftOnSlowDisks } from './slow-disks.js';
+
+export const SCENARIOS: readonly Scenario[] = [
+  exactlyOnce,
+  mapReduceScenario,
+  pipelineScenario,
+  raftScenario,
+  kvScenario,
+  redisScenario,
+  shardsScenario,
+  serversScenario,
+  fuzzersScenario,
+];
+
+/** Scenarios that `swarm` never picks: the interactive ones, and variants of those above. */
+export const LABS: readonly Scenario[] = [
+  raftLab,
+  kvLab,
+  shardsLab,
+  mapReduceLab,
+  replicatedMapReduceScenario,
+  raftOnSlowDisks,
+  kvOnSlowDisks,
+  raftWithOldDisk,
+  raftFailover,
+  identityScenario,
+];
+
+/** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ['kv-chaos', 'kv'],
+  ['fuzzers', 'drills'],
+]);
+
+/**
+ * Returns the scenario with this name or alias. Throws a `USAGE` error that lists the valid names.
+ *
+ * @example
+ * const { description, bugs } = findScenario('raft');
+ * console.log(description, Object.keys(bugs));
+ */
+export function findScenario(name: string): Scenario {
+  const meant = name.replace(/^[^/]+/, (head) => ALIASES.get(head) ?? head);
+  const scenario = [...SCENARIOS, ...LABS, ...SINGLE_FUZZERS].find((it) => it.name === meant);
+  if (scenario === undefined) {
+    const known = ['swarm', ...[...SCENARIOS, ...LABS].map(({ name }) => name)].join(', ');
+    throw new ConclaveError('USAGE', `there is no scenario '${name}'; there are ${known}`);
+  }
+  return scenario;
+}

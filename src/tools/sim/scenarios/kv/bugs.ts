@@ -1,0 +1,431 @@
+/** Injected bugs for the key/value scenario. Each replaces a component to test the checkers. */
+
+import { Client } from '../../../../../actors/client/client.js';
+import { stringOf } from '../../../../../actors/codec/byte-strings.js';
+import { ByteReader } from '../../../../../actors/codec/bytes.js';
+import { encodePutIf, PUT_IF, WRONG_VERSION } from '../../../../../actors/kv/commands.js';
+import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
+import type { Outgoing } from '../../../../../actors/ports.js';
+import { FrozenTable } from '../../../../../actors/rsm/frozen-table.js';
+import { defineRsmActor, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
+import { type Session, Sessions } from '../../../../../actors/rsm/sessions.js';
+import { type ClockReading, TimeKeeper } from '../../../../../actors/rsm/time-keeper.js';
+import { Waiters } from '../../../../../actors/rsm/waiters.js';
+import {
+  answerIn,
+  encodeCommands,
+  encodeRefused,
+  readEntry,
+} from '../../../../../actors/rsm/wire.js';
+import { createRaftMachine } from '../../../../../machines/raft/machine.js';
+import { RAFT_REDUCERS, type RaftReducers } from '../../../../../machines/raft/reducers.js';
+import { RAFT_BUGS } from '../raft/bugs/index.js';
+import { interceptCalls, type MakeClient, makeClient } from '../sim-client.js';
+import { type ReplicaParts, RIGHT_PARTS, WatchedRsm } from './replica.js';
+
+/** How the answer begins that tells of a lost office. */
+const LOST = 3;
+
+interface Mutant {
+  readonly what: string;
+  /** The invariants of which one must see it, within 200 seeds. */
+  readonly caughtBy: readonly string[];
+  /** What the scenario needs on so that the bug can show. */
+  readonly needs?:
+    | 'snapshots'
+    | 'expiry'
+    | 'deposedLeaders'
+    | 'lateAnswers'
+    | 'clocks'
+    | 'transfers';
+  readonly parts?: Partial<ReplicaParts>;
+  readonly client?: MakeClient;
+  readonly reducers?: Partial<RaftReducers>;
+}
+
+/** A session's table that was never in a snapshot. */
+class UnsavedSessions extends Sessions {
+  override write(...[writer]: Parameters<Sessions['write']>): void {
+    new Sessions(1).write(writer);
+  }
+}
+
+class BlindSessions extends Sessions {
+  override find(): undefined {
+    return undefined;
+  }
+}
+
+class ConfusedSessions extends Sessions {
+  readonly #latest = new Map<Session, Uint8Array>();
+
+  override keep(...[session, sequence, reply]: Parameters<Sessions['keep']>): void {
+    this.#latest.set(session, reply);
+    super.keep(session, sequence, reply);
+  }
+
+  override find(...[session, sequence]: Parameters<Sessions['find']>): Uint8Array | undefined {
+    const known = super.find(session, sequence);
+    return known === undefined ? undefined : this.#latest.get(session);
+  }
+}
+
+class ForgetfulSessions extends Sessions {
+  override use(...args: Parameters<Sessions['use']>): ReturnType<Sessions['use']> {
+    const session = super.use(...args);
+    if (session !== undefined) session.first = 1;
+    return session;
+  }
+}
+
+class SharedSessions extends Sessions {
+  #shared: number | undefined;
+
+  override open(timeMicros: number): number {
+    const id = super.open(timeMicros);
+    this.#shared ??= id;
+    return this.#shared;
+  }
+}
+
+class IndexWaiters extends Waiters {
+  override take(...[index, term]: Parameters<Waiters['take']>): ReturnType<Waiters['take']> {
+    const taken = super.take(index, term);
+    return taken === null ? null : { ...taken, isOwn: true };
+  }
+
+  override takeAll(): ReturnType<Waiters['takeAll']> {
+    return [];
+  }
+
+  /** Nobody but the clients is to notice. */
+  override get size(): number {
+    return 0;
+  }
+}
+
+class KeptWaiters extends Waiters {
+  override takeAll(): ReturnType<Waiters['takeAll']> {
+    return [];
+  }
+}
+
+/** Takes a state that is behind what is committed for the present one. */
+class HastyRsm extends WatchedRsm {
+  override get isCurrent(): boolean {
+    return true;
+  }
+}
+
+/** Uses its machine's wall clock as the time, unless the log is ahead of that. */
+const wallClockKeeper: NonNullable<ReplicaParts['time']> = (replicated, options, life) => {
+  const keeper = new TimeKeeper(replicated, options);
+  keeper.now = () => Math.max(life.wallClocks?.unixMicrosOf(life.name) ?? 0, replicated.timeMicros);
+  return keeper;
+};
+
+/** Leads with the lag of its last apply, unless it has just restarted: then it skips any lag. */
+class LagSkippingKeeper extends TimeKeeper {
+  readonly #clock: { startedAt?: number; ageMicros: number };
+
+  constructor(...[replicated, options]: ConstructorParameters<typeof TimeKeeper>) {
+    const clock = { ageMicros: 0 };
+    const lagMicros = (): number => (clock.ageMicros < 10_000_000 ? 0 : Number.MAX_SAFE_INTEGER);
+    const get = (state: object, key: PropertyKey): unknown =>
+      key === 'lagMicros' ? lagMicros() : Reflect.get(state, key);
+    super(new Proxy<typeof replicated>(replicated, { get }), options);
+    this.#clock = clock;
+  }
+
+  override beginTurn(now: number, reading?: ClockReading): void {
+    this.#clock.startedAt ??= now;
+    this.#clock.ageMicros = now - this.#clock.startedAt;
+    super.beginTurn(now, reading);
+  }
+}
+
+/** Trusts its own wall clock when no majority agrees. */
+class LoneClockKeeper extends TimeKeeper {
+  override beginTurn(now: number, reading?: ClockReading): void {
+    const isDisputed = reading?.errorMicros === Number.POSITIVE_INFINITY;
+    super.beginTurn(now, isDisputed ? { ...reading, errorMicros: 0 } : reading);
+  }
+}
+
+/** Says of what stands in its log that it has never been there. */
+class DenyingRsm extends WatchedRsm {
+  protected override says(message: Outgoing): Outgoing {
+    const { kind, payload } = message;
+    const isLost = kind === 'rsmResult' && payload instanceof Uint8Array && payload[0] === LOST;
+    return isLost ? { ...message, payload: encodeRefused('notLeader', null) } : message;
+  }
+}
+
+/** Refuses a read once more. */
+class RepeatingRsm extends WatchedRsm {
+  override refused(effect: Parameters<WatchedRsm['refused']>[0]): void {
+    super.refused(effect);
+    if (effect.request === 'read') super.refused({ ...effect, request: 'propose' });
+  }
+}
+
+class MergingMachine extends KvMachine {
+  override beginRestore(): ReturnType<KvMachine['beginRestore']> {
+    const { clear } = FrozenTable.prototype;
+    FrozenTable.prototype.clear = () => {};
+    try {
+      return super.beginRestore();
+    } finally {
+      FrozenTable.prototype.clear = clear;
+    }
+  }
+}
+
+/** Its snapshot is of the state as it is when the snapshot is written. */
+class MovingMachine extends KvMachine {
+  override *snapshot(): Generator<Uint8Array> {
+    yield new Uint8Array();
+    yield new Uint8Array();
+    const state = super.snapshot();
+    if (state instanceof Uint8Array) yield state;
+    else yield* state;
+  }
+}
+
+class CarelessMachine extends KvMachine {
+  /** Repeats a refused conditional put with the key's current version. */
+  override apply(...[command, context]: Parameters<KvMachine['apply']>): Uint8Array {
+    const result = super.apply(command, context);
+    if (command[0] !== PUT_IF || result[0] !== WRONG_VERSION) return result;
+    const reader = new ByteReader(command.subarray(1));
+    const key = stringOf(reader.bytes());
+    reader.count();
+    const version = new ByteReader(result.subarray(1)).count();
+    return super.apply(encodePutIf(key, reader.rest(), version), context);
+  }
+}
+
+/** Gives each command a new sequence number whenever it is sent. */
+const renumberingClient: MakeClient = (settings, host) => {
+  let sent = 0;
+  const renumber = (entry: Uint8Array): Uint8Array => {
+    let session = 0;
+    const commands: [number, Uint8Array][] = [];
+    readEntry(entry, {
+      begin: () => {},
+      open: () => {},
+      batch: (id) => {
+        session = id;
+        return id !== 0;
+      },
+      command: (_, bytes) => commands.push([++sent, bytes.slice()]),
+    });
+    return session === 0 ? entry : encodeCommands({ session, first: 1, commands });
+  };
+  return new Client(
+    settings,
+    interceptCalls(host, ({ kind, encode }) =>
+      kind === 'rsmRead' ? {} : { encode: () => renumber(encode()) },
+    ),
+  );
+};
+
+/** Assumes that a request without a reply was not executed. */
+class SureClient extends Client {
+  override giveUp(...[request]: Parameters<Client['giveUp']>): void {
+    request.sendCount = 0;
+    super.giveUp(request);
+  }
+}
+
+/** Does not receive the leader hints in replies. */
+const hintlessClient: MakeClient = (settings, host) => {
+  const strip = (payload: Uint8Array): Uint8Array =>
+    answerIn(payload)?.status === 'notLeader' ? encodeRefused('notLeader', null) : payload;
+  return new Client(
+    settings,
+    interceptCalls(host, ({ answered }) => ({
+      answered: (from, payload) => answered(from, strip(payload)),
+    })),
+  );
+};
+
+function ofRaft(name: string): Partial<RaftReducers> {
+  return RAFT_BUGS[name]?.reducers ?? {};
+}
+
+export const KV_BUGS: Readonly<Record<string, Mutant>> = {
+  'F5-state-off-by-one': {
+    what: 'a snapshot is saved with an index that is one too low',
+    caughtBy: ['S18'],
+    needs: 'snapshots',
+    reducers: ofRaft('F5-snapshot-off-by-one'),
+  },
+  'F6-restore-merges': {
+    what: 'restoring a snapshot does not clear the previous state',
+    caughtBy: ['S18', 'S15'],
+    needs: 'snapshots',
+    parts: { machine: () => new MergingMachine() },
+  },
+  'F7-sessions-not-saved': {
+    what: 'snapshots omit the sessions',
+    caughtBy: ['S15', 'S18', 'S19'],
+    needs: 'snapshots',
+    parts: { sessions: (ttl) => new UnsavedSessions(ttl) },
+  },
+  'F16-snapshot-of-moving-state': {
+    what: 'a snapshot includes changes made after its index',
+    caughtBy: ['S18'],
+    needs: 'snapshots',
+    parts: { machine: () => new MovingMachine() },
+  },
+  'H1-reads-unconfirmed': {
+    what: 'a leader serves reads without confirming its leadership',
+    caughtBy: ['S16', 'S35'],
+    needs: 'deposedLeaders',
+    reducers: ofRaft('H1-read-without-round'),
+  },
+  'H2-reads-too-early': {
+    what: 'a new leader serves reads before it commits an entry of its term',
+    caughtBy: ['S16', 'S35'],
+    reducers: ofRaft('H2-read-before-first-commit'),
+  },
+  'H3-old-answers-confirm': {
+    what: 'a reply to an earlier heartbeat round confirms a read',
+    caughtBy: ['S16', 'S34', 'S35'],
+    needs: 'lateAnswers',
+    reducers: ofRaft('H3-any-answer-confirms'),
+  },
+  'H6-reads-a-state-behind': {
+    what: 'a replica serves reads while it is restoring or lagging',
+    caughtBy: ['S16', 'S18'],
+    parts: { service: HastyRsm },
+  },
+  'I1-waiter-by-index': {
+    what: 'a client gets the result of a different command applied at its index',
+    caughtBy: ['S13', 'S14', 'S15', 'S16', 'L12'],
+    needs: 'deposedLeaders',
+    parts: { waiters: () => new IndexWaiters() },
+  },
+  'I2-waiters-kept': {
+    what: 'a leader that steps down does not notify its waiting clients',
+    caughtBy: ['L12'],
+    needs: 'deposedLeaders',
+    parts: { waiters: () => new KeptWaiters() },
+  },
+  'I2-refused-twice': {
+    what: 'a replica sends the rejection of a read twice',
+    caughtBy: ['S28'],
+    parts: { service: RepeatingRsm },
+  },
+  'I3-new-number-each-time': {
+    what: 'a client retries a command with a new sequence number',
+    caughtBy: ['S15'],
+    client: renumberingClient,
+  },
+  'I4-copies-executed': {
+    what: 'replicas do not deduplicate commands',
+    caughtBy: ['S15'],
+    parts: { sessions: (ttl) => new BlindSessions(ttl) },
+  },
+  'I6-wrong-reply': {
+    what: "a duplicate gets its session's latest reply instead of its own",
+    caughtBy: ['S15'],
+    parts: { sessions: (ttl) => new ConfusedSessions(ttl) },
+  },
+  'I6-stale-executed': {
+    what: 'a duplicate is executed again if its saved reply was discarded',
+    caughtBy: ['S15'],
+    parts: { sessions: (ttl) => new ForgetfulSessions(ttl) },
+  },
+  'I7-expiry-by-own-clock': {
+    what: 'each replica expires sessions by its own clock',
+    caughtBy: ['S19', 'S15'],
+    needs: 'expiry',
+    parts: {
+      sessions: (ttl, { clock }) => {
+        return new (class extends Sessions {
+          override expire(): void {
+            super.expire(clock());
+          }
+        })(ttl);
+      },
+    },
+  },
+  'I7-time-stands-still': {
+    what: 'after a leader with a fast clock, nothing expires until other clocks catch up',
+    caughtBy: ['S46', 'S95', 'L12'],
+    needs: 'clocks',
+    parts: { time: wallClockKeeper },
+  },
+  'I7-wrong-clock-counts': {
+    what: 'a leader stamps entries with its system clock, even if that clock is wrong',
+    caughtBy: ['S95', 'S46'],
+    needs: 'clocks',
+    parts: { time: wallClockKeeper },
+  },
+  'lock-ends-early': {
+    what: "a restarted leader jumps to the wall clock, although the log's time was behind it",
+    caughtBy: ['S95'],
+    needs: 'transfers',
+    parts: { time: (state, options) => new LagSkippingKeeper(state, options) },
+  },
+  'clock-without-majority': {
+    what: 'a leader counts downtime by its own clock when no majority of the clocks agree',
+    caughtBy: ['S95'],
+    needs: 'clocks',
+    parts: { time: (state, options) => new LoneClockKeeper(state, options) },
+  },
+  'I9-own-clock-decides': {
+    what: 'each replica expires locks by its own clock',
+    caughtBy: ['S15', 'S18'],
+    parts: {
+      machine: ({ clock }) => {
+        return new (class extends KvMachine {
+          override apply(...[command, context]: Parameters<KvMachine['apply']>): Uint8Array {
+            return super.apply(command, { ...context, timeMicros: clock() });
+          }
+        })();
+      },
+    },
+  },
+  'I11-shared-session': {
+    what: 'all clients get the same session',
+    caughtBy: ['S15'],
+    parts: { sessions: (ttl) => new SharedSessions(ttl) },
+  },
+  'I14-taken-as-refused': {
+    what: 'a leader that steps down reports its pending commands as not executed',
+    caughtBy: ['S14'],
+    parts: { service: DenyingRsm },
+  },
+  'I14-unknown-as-failed': {
+    what: 'a client reports a command that timed out as not executed',
+    caughtBy: ['S14'],
+    client: (settings, host) => new SureClient(settings, host),
+  },
+  'leader-hint-ignored': {
+    what: 'a client ignores leader hints and tries the nodes in order',
+    caughtBy: ['S51'],
+    client: hintlessClient,
+  },
+  'I15-version-not-judged': {
+    what: 'replicas do not check the version of a put',
+    caughtBy: ['S15'],
+    parts: { machine: () => new CarelessMachine() },
+  },
+};
+
+/** The parts of a run with that bug; the right ones without. */
+export function partsOf(bug: string | undefined) {
+  const mutant = bug === undefined ? undefined : KV_BUGS[bug];
+  const reducers = mutant?.reducers;
+  return {
+    parts: { ...RIGHT_PARTS, ...mutant?.parts },
+    definition:
+      reducers === undefined
+        ? rsmActor
+        : defineRsmActor(createRaftMachine({ ...RAFT_REDUCERS, ...reducers })),
+    makeClient: mutant?.client ?? makeClient,
+  };
+}

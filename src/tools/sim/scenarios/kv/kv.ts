@@ -1,0 +1,284 @@
+/**
+ * Scenario `kv`: the replicated key/value store under all faults. Clients put, append, get, lock
+ * and do versioned puts while replicas crash, take snapshots and change leaders. A reference model
+ * executes the committed log too. After the faults stop, every client must get its reply.
+ */
+import type { RsmSpawnInput } from '../../../../../actors/rsm/rsm-actor.js';
+import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
+import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
+import { type Model, models, verify } from '../../../checker/index.js';
+import type { HistoryOperation } from '../../history.js';
+import type { Scenario, ScenarioRun, World } from '../../scenario.js';
+import { injectedBugs } from '../injected-bugs.js';
+import { RaftChecker } from '../raft/checker.js';
+import { RaftOperator } from '../raft/clients.js';
+import { HintSource } from '../raft/hints.js';
+import { stateIn } from '../raft/service.js';
+import { TargetedFaults } from '../raft/targeted-faults.js';
+import { KV_BUGS, partsOf } from './bugs.js';
+import { KvChecker } from './checker.js';
+import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from './clients.js';
+import { beginsTogether, drawPlan, type KvPlan } from './plan.js';
+import { replicaPorts, type WatchedRsm } from './replica.js';
+import { KvVisitor } from './visitor.js';
+import { hasWrongClocks, WallClocks } from './wall-clocks.js';
+
+const SECOND = 1_000_000;
+/** Faults stop; within this many election time-outs every client is answered (L1, L3, L8). */
+const RECOVERY_TIMEOUTS = 60;
+
+/** `needs`: what the bug that is on needs to show itself. */
+type PlanOf = (world: World, needs: string | undefined) => KvPlan;
+
+export const kvScenario = kvScenarioWith(drawPlan);
+
+export function kvScenarioWith(planOf: PlanOf): Scenario {
+  return {
+    name: 'kv',
+    description: 'The replicated key/value store under all faults, checked for linearizability.',
+    defaultNodes: 5,
+    ...injectedBugs(KV_BUGS),
+    rareStates: [
+      'kv: a clock was set by hours',
+      'kv: a third of the batches has several commands',
+      'store: a batch answered in part',
+      'store: a batch executed in part, the rest was known',
+      'store: numbers of a session out of order',
+    ],
+    start: (world) => new KvRun(world, planOf).run(),
+  };
+}
+
+class KvRun {
+  readonly #world: World;
+  readonly #names: readonly string[];
+  readonly #raft: RaftChecker;
+  readonly #kv: KvChecker;
+  readonly #plan: KvPlan;
+  readonly #services = new Map<string, WatchedRsm>();
+  readonly #clients: KvSimClient[] = [];
+  readonly #ambushes: TargetedFaults | undefined;
+  readonly #hints: HintSource;
+  readonly #beginTogether: boolean;
+  readonly #wallClocks: WallClocks;
+  readonly #visitor: KvVisitor;
+  #operator: RaftOperator | undefined;
+  #lost: ReadonlySet<string> = new Set();
+
+  constructor(world: World, planOf: PlanOf) {
+    this.#world = world;
+    this.#names = Array.from({ length: world.nodes }, (_, i) => `n${i + 1}`);
+    const bug = Object.keys(KV_BUGS).find((name) => world.hasBug(name));
+    const needs = bug === undefined ? undefined : KV_BUGS[bug]?.needs;
+    this.#plan = planOf(world, needs);
+    const areWrong = needs === 'clocks' || hasWrongClocks(world.sim, bug);
+    this.#wallClocks = new WallClocks(world.sim, this.#names, areWrong);
+    const { options, rsm, load } = this.#plan;
+    const initial = simpleConfiguration({ voters: this.#names, learners: [] });
+    this.#beginTogether = beginsTogether(world.sim, bug);
+    this.#raft = new RaftChecker(world.sim, {
+      names: this.#names,
+      initial,
+      stateIn,
+      beginTogether: this.#beginTogether,
+    });
+    this.#kv = new KvChecker(world.sim, rsm);
+    world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
+    if (needs === 'lateAnswers') this.#ambushes = this.#layAmbushes();
+    this.#hints = new HintSource(world.sim);
+    const hasHints = world.sim.stream('plan.failover').chance(1, 2);
+    const isLab = this.#plan.clients !== undefined;
+    if (hasHints && !isLab && world.isCalm !== true) this.#hints.sendDuringFaults(world, options);
+    this.#spawn(bug);
+    const quiet = { ...load, slots: 0 };
+    this.#visitor = new KvVisitor({
+      sim: world.sim,
+      raft: this.#raft,
+      makeClient: (name) => this.#addClient(name, this.#names, bug, quiet),
+    });
+  }
+
+  run(): ScenarioRun {
+    const { sim, random } = this.#world;
+    if (this.#plan.hasTransfers) {
+      const parts = { sim, oracle: this.#raft, nodes: this.#names, random };
+      const load = { transfers: true, membership: false, readsPercent: 0, commandBytes: 0 };
+      this.#operator = new RaftOperator(parts, { ...load, paceMicros: SECOND });
+    }
+    const minority = Math.floor((this.#names.length - 1) / 2);
+    return {
+      faults: {
+        actors: this.#names,
+        network: [...this.#names, ...this.#clients.map(({ name }) => name)],
+        expendable: this.#plan.options.preVote ? this.#names.slice(0, minority) : [],
+      },
+      heal: (lost) => this.#heal(lost),
+      livenessMicros: RECOVERY_TIMEOUTS * this.#plan.options.electionMaxMicros + 65 * SECOND,
+      isDone: () => this.#isDone(),
+      describe: () => this.#describe(),
+      check: () => this.#finalCheck(),
+      counters: () => this.#counters(),
+      histories: () => this.#histories(),
+      ask: (request) => this.#visitor.ask(request),
+    };
+  }
+
+  #layAmbushes(): TargetedFaults {
+    return new TargetedFaults(this.#world.sim, {
+      names: ['answers hang'],
+      nodes: this.#names,
+      timeoutMicros: this.#plan.options.electionMaxMicros,
+      lossMax: 0,
+      peerOf: (name) => this.#raft.snapshotOf(name),
+    });
+  }
+
+  #spawn(bug: string | undefined): void {
+    const { sim, random } = this.#world;
+    const { options, rsm } = this.#plan;
+    const { parts, definition } = partsOf(bug);
+    const sometimes = (what: string): void => sim.sometimes(what);
+    const oracles = { raft: this.#raft, kv: this.#kv, sometimes };
+    const clockOf = (name: string): number => sim.actor(name).clock.now();
+    const beginTogether = this.#beginTogether;
+    const given = { ...parts, yieldsAtStartup: beginTogether };
+    const ports = replicaPorts(oracles, rsm, given, clockOf, this.#wallClocks);
+    const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
+    const input: RsmSpawnInput = { options, configuration, rsm, beginTogether };
+    for (const name of this.#names) {
+      const watched: typeof ports = (context) => {
+        const made = ports(context);
+        this.#services.set(name, made['service'] as WatchedRsm);
+        return made;
+      };
+      const observe = this.#raft.observerOf(name, (step) => {
+        this.#ambushes?.look(step);
+        this.#hints.observe(name, step.after);
+      });
+      sim.spawn(name, { definition }, { input, ports: this.#hints.connect(watched), observe });
+      this.#raft.watchDisk(name);
+    }
+    const count = this.#plan.clients ?? random.uniform(2, 5);
+    for (let at = 1; at <= count; at++) {
+      this.#addClient(`c${at}`, random.shuffle(this.#names), bug, this.#plan.load);
+    }
+    if (this.#plan.clients === undefined && bug === undefined) this.#clients[1]?.closeSometime();
+  }
+
+  #addClient(
+    name: string,
+    nodes: readonly string[],
+    bug: string | undefined,
+    load: ClientPlan,
+  ): KvSimClient {
+    const { makeClient } = partsOf(bug);
+    const { sessionTtlMicros } = this.#plan.rsm;
+    const settings = { nodes, ...CLIENT_PAUSES, sessionTtlMicros };
+    const world = { sim: this.#world.sim, oracle: this.#kv, settings, makeClient };
+    const client = new KvSimClient(name, world, load);
+    this.#clients.push(client);
+    return client;
+  }
+
+  #heal(lost: readonly string[]): void {
+    this.#lost = new Set(lost);
+    this.#operator?.stop();
+    this.#ambushes?.stop();
+    this.#wallClocks.stop();
+    for (const client of this.#clients) {
+      client.stop();
+      client.demand();
+    }
+  }
+
+  #live(): readonly string[] {
+    return this.#names.filter((name) => !this.#lost.has(name));
+  }
+
+  /**
+   * Everybody is answered, all replicas have applied the same, and nothing is left over: nobody
+   * waits, what ends by itself has ended, logs are short (L4, L12).
+   */
+  #isDone(): boolean {
+    if (this.#clients.some(({ openCount }) => openCount > 0)) return false;
+    const live = this.#live();
+    const contexts = live.map((name) => this.#world.sim.state<RaftSnapshot>(name)?.context);
+    const leader = contexts.find((it) => it?.leader != null);
+    if (leader === undefined || leader.commitIndex < leader.log.lastIndex) return false;
+    return live.every((name) => {
+      const service = this.#services.get(name);
+      const lastApplied = service?.replicated.lastApplied;
+      return lastApplied === leader.commitIndex && service?.leftover === undefined;
+    });
+  }
+
+  #describe(): string {
+    const nodes = this.#live().map((name) => {
+      const context = this.#world.sim.state<RaftSnapshot>(name)?.context;
+      const service = this.#services.get(name);
+      const at = `${context?.commitIndex}/${context?.log.lastIndex}`;
+      return `${name} ${at} of ${context?.leaderId}, ${service?.leftover ?? 'nothing left over'}`;
+    });
+    const clients = this.#clients.map(({ name, openCount }) => `${name} ${openCount} open`);
+    const isUnanswered = this.#clients.some(({ openCount }) => openCount > 0);
+    const isLeft = this.#live().some((name) => this.#services.get(name)?.leftover !== undefined);
+    const id = isUnanswered ? 'L8' : isLeft ? 'L12' : 'L4';
+    return `${id}: ${[...nodes, ...clients].join(', ')}`;
+  }
+
+  /** Equal logs are equal states (S19); nothing took effect twice (S15). */
+  #finalCheck(): string | undefined {
+    for (const name of this.#live()) this.#services.get(name)?.judge();
+    const wrong = this.#kv.checkRefused() ?? this.#kv.checkTimes();
+    if (wrong !== undefined) return wrong;
+    const twice = this.#kv.reference.repeatedEffects();
+    if (twice.length > 0) return `S15: [${twice}] took effect more than once`;
+    return checkHistories(this.#histories());
+  }
+
+  #histories(): Readonly<Record<'kv' | 'versioned-kv', readonly HistoryOperation[]>> {
+    const of = (model: 'kv' | 'versioned-kv') => {
+      return this.#clients.flatMap(({ histories }) => histories[model]);
+    };
+    return { kv: of('kv'), 'versioned-kv': of('versioned-kv') };
+  }
+
+  #counters(): Readonly<Record<string, number>> {
+    const { reference, length } = this.#kv;
+    const { sim } = this.#world;
+    if (reference.expiredCount > 0) sim.sometimes('kv: session expired');
+    if (3 * reference.manyCount > reference.batchCount) {
+      sim.sometimes('kv: a third of the batches has several commands');
+    }
+    return {
+      'kv.entries': length,
+      'kv.batches': reference.batchCount,
+      'kv.batchesOfMany': reference.manyCount,
+      'kv.done': this.#clients.reduce((sum, { done }) => sum + done, 0),
+      'kv.unknown': this.#clients.reduce((sum, { unknown }) => sum + unknown, 0),
+      'kv.copies': reference.repeatedCount,
+      'kv.locksEnded': reference.endedCount,
+      'kv.timeSaidInVain': reference.idleCount,
+    };
+  }
+}
+
+/** Steps of the checker; a history that needs more is a failure too. */
+const CHECK_STEPS = 20_000_000;
+
+/**
+ * S14, by the checker: a witness that knows nothing of logs and replicas. Undefined: both histories
+ * are linearizable.
+ */
+export function checkHistories(
+  histories: Readonly<Record<'kv' | 'versioned-kv', readonly HistoryOperation[]>>,
+): string | undefined {
+  for (const [name, history] of Object.entries(histories)) {
+    const model = models[name as keyof typeof histories];
+    const result = verify<unknown>(history, model as Model<unknown>, { steps: CHECK_STEPS });
+    if (result.verdict === 'linearizable') continue;
+    const keys = result.verdict === 'unknown' ? result.undecidedKeys : result.failingKeys;
+    return `S14: the ${name} history is ${result.verdict} on [${keys}]`;
+  }
+  return undefined;
+}

@@ -1,0 +1,296 @@
+/**
+ * The operations of simulated clients and the check of each reply: put, append, get, versioned put,
+ * delete and locks.
+ */
+import {
+  decodeAcquired,
+  decodeFetched,
+  decodeGot,
+  decodeHolder,
+  decodeWaited,
+  decodeWrite,
+  encodeAcquire,
+  encodeAppend,
+  encodeDelete,
+  encodeGet,
+  encodeHolder,
+  encodeLeave,
+  encodePut,
+  encodePutIf,
+  encodeRelease,
+  encodeRenew,
+  encodeWait,
+} from '../../../../../actors/kv/commands.js';
+import type { RequestKind } from '../../../../../actors/rsm/requests.js';
+import type { Prng } from '../../../../runtime/random/prng.js';
+import type { HistoryOperation } from '../../history.js';
+import type { Simulation } from '../../simulation.js';
+import type { KvChecker } from './checker.js';
+
+/** Who judges what a client is told. */
+export type ClientChecker = Pick<
+  KvChecker,
+  'length' | 'acknowledged' | 'refused' | 'read' | 'fetched' | 'holds'
+>;
+
+export type Result = HistoryOperation['result'];
+
+/** What came of an operation that was executed. */
+export interface Told {
+  readonly result: Uint8Array;
+  /** An earlier copy of it may have been executed before. */
+  readonly isRepeated: boolean;
+  /** How long the ledger was when it was asked for. */
+  readonly calledAt: number;
+}
+
+/** An operation, and what it does with its outcome. */
+export interface Call {
+  readonly kind: RequestKind;
+  readonly bytes: Uint8Array;
+  readonly history?: Pick<HistoryOperation, 'op' | 'key' | 'value' | 'version'>;
+  readonly model?: 'kv' | 'versioned-kv';
+  /** The value that it writes, if it does. */
+  readonly value?: string;
+  /** Judges the result, and says what the history tells of it. */
+  readonly judge: (told: Told) => Result;
+  /** Asked once more, that long after the answer. */
+  readonly next?: { readonly afterMicros: number; readonly call: Call };
+}
+
+export interface OperationsPlan {
+  readonly keys: number;
+  readonly readsPercent: number;
+  readonly lockTtlMicros: number;
+}
+
+export interface OperationsWorld {
+  readonly sim: Simulation;
+  readonly oracle: ClientChecker;
+}
+
+/** An answer takes about half of that, and so does the entry that says that a lock has ended. */
+const END_MICROS = 8000;
+
+const text = (value: string): Uint8Array => new TextEncoder().encode(value);
+const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+
+export class Operations {
+  readonly #name: string;
+  readonly #world: OperationsWorld;
+  readonly #plan: OperationsPlan;
+  readonly #random: Prng;
+  #values = 0;
+  /** The versions that it saw last. */
+  readonly #versions = new Map<string, number>();
+  readonly #tokens = new Map<string, number>();
+
+  /** For the client of that name. */
+  constructor(name: string, world: OperationsWorld, plan: OperationsPlan, random: Prng) {
+    this.#name = name;
+    this.#world = world;
+    this.#plan = plan;
+    this.#random = random;
+  }
+
+  draw(): Call {
+    return this.#random.below(100) < this.#plan.readsPercent ? this.get() : this.drawWrite();
+  }
+
+  /** Anything but a plain read. */
+  drawWrite(): Call {
+    const random = this.#random;
+    const die = random.below(100);
+    if (die < 25) return this.put();
+    if (die < 55) return this.append();
+    if (die < 61) return this.#fetchAppend();
+    if (die < 70) return this.#delete();
+    if (die < 88) return random.chance(1, 3) ? this.#getVersion() : this.#putIf();
+    return this.#lock();
+  }
+
+  #value(): string {
+    return `${this.#name}.${++this.#values};`;
+  }
+
+  #key(prefix: string): string {
+    return `${prefix}${this.#random.below(this.#plan.keys)}`;
+  }
+
+  get(key = this.#key('k')): Call {
+    return {
+      kind: 'read',
+      bytes: encodeGet(key),
+      history: { op: 'get', key },
+      judge: ({ result, calledAt }) => {
+        const got = decodeGot(result);
+        const value = got === null ? null : textOf(got.value);
+        const version = got?.version ?? 0;
+        this.#world.oracle.read(this.#name, key, { value, version }, calledAt);
+        return { ok: true, value };
+      },
+    };
+  }
+
+  #write(op: string, key: string, value: string, bytes: Uint8Array): Call {
+    return {
+      kind: 'once',
+      bytes,
+      value,
+      history: { op, key, value },
+      judge: ({ result }) => {
+        if (op !== 'append' || result.byteLength === 9) decodeWrite(result);
+        this.#world.oracle.acknowledged(this.#name, value);
+        return { ok: true };
+      },
+    };
+  }
+
+  put(key = this.#key('k')): Call {
+    const value = this.#value();
+    return this.#write('put', key, value, encodePut(key, text(value)));
+  }
+
+  append(key = this.#key('k')): Call {
+    const value = this.#value();
+    return this.#write('append', key, value, encodeAppend(key, text(value), false));
+  }
+
+  #fetchAppend(): Call {
+    const [key, value] = [this.#key('k'), this.#value()];
+    const call = this.#write('append', key, value, encodeAppend(key, text(value), true));
+    return {
+      ...call,
+      judge: (told) => {
+        const { result, calledAt } = told;
+        const before = textOf(decodeFetched(result));
+        this.#world.oracle.fetched(this.#name, key, before, calledAt);
+        return call.judge(told);
+      },
+    };
+  }
+
+  #delete(): Call {
+    const key = this.#key('k');
+    const history = { op: 'delete', key };
+    return { kind: 'once', bytes: encodeDelete(key), history, judge: () => ({ ok: true }) };
+  }
+
+  #getVersion(): Call {
+    const key = this.#key('v');
+    return {
+      kind: 'read',
+      bytes: encodeGet(key),
+      model: 'versioned-kv',
+      history: { op: 'get', key },
+      judge: ({ result, calledAt }) => {
+        const got = decodeGot(result);
+        const value = got === null ? null : textOf(got.value);
+        const version = got?.version ?? 0;
+        this.#world.oracle.read(this.#name, key, { value, version }, calledAt);
+        this.#versions.set(key, version);
+        return got === null ? { ok: true, value } : { ok: true, value, version };
+      },
+    };
+  }
+
+  /** With a session in half of the cases; without one the version alone makes it harmless. */
+  #putIf(): Call {
+    const [key, value] = [this.#key('v'), this.#value()];
+    const isPlain = this.#random.chance(1, 2);
+    const known = this.#versions.get(key) ?? 0;
+    const version = this.#random.chance(1, 10) ? this.#random.below(known + 2) : known;
+    return {
+      kind: isPlain ? 'plain' : 'once',
+      bytes: encodePutIf(key, text(value), version),
+      value,
+      model: 'versioned-kv',
+      history: { op: 'put-if', key, value, version },
+      judge: ({ result, isRepeated }) => {
+        const written = decodeWrite(result);
+        if (written.ok) {
+          this.#versions.set(key, written.version);
+          this.#world.oracle.acknowledged(this.#name, value);
+          return { ok: true, version: written.version };
+        }
+        this.#versions.delete(key);
+        if (isPlain) {
+          // Even of one message that was sent once the network may have delivered two.
+          this.#world.sim.sometimes(isRepeated ? 'kv: maybe' : 'kv: maybe, though sent once');
+          return null;
+        }
+        this.#world.oracle.refused(this.#name, value);
+        return { ok: false, error: written.error };
+      },
+    };
+  }
+
+  /** That nobody else holds it is the model's to judge. */
+  #lock(): Call {
+    const name = this.#key('l');
+    const held = this.#tokens.get(name);
+    const die = this.#random.below(4);
+    if (die === 0) return this.#holder(name);
+    if (held !== undefined && die < 3) {
+      const isRelease = this.#random.chance(1, 2);
+      if (isRelease) this.#tokens.delete(name);
+      const bytes = isRelease
+        ? encodeRelease(name, held)
+        : encodeRenew(name, held, this.#plan.lockTtlMicros);
+      return { kind: 'once', bytes, judge: () => ({ ok: true }) };
+    }
+    return die === 3 ? this.#wait(name) : this.acquire(this.#plan.lockTtlMicros, name);
+  }
+
+  /**
+   * Joins the lock's queue or renews the place, and later asks once more or leaves. A client that
+   * does not come back stands for a waiter that died. The reference model checks the order.
+   */
+  #wait(name: string): Call {
+    const { lockTtlMicros: ttlMicros } = this.#plan;
+    const [ticket, address, owner] = [this.#name, this.#name, this.#name];
+    const wait: Call = {
+      kind: 'once',
+      bytes: encodeWait(name, { ticket, address, placeMicros: ttlMicros, owner, ttlMicros }),
+      judge: ({ result }) => {
+        const outcome = decodeWaited(result);
+        if (outcome.isHeld) this.#tokens.set(name, outcome.holder.token);
+        return { ok: outcome.isHeld };
+      },
+    };
+    const leave: Call = { ...wait, bytes: encodeLeave(name, ticket), judge: () => ({ ok: true }) };
+    const call = this.#random.chance(1, 4) ? leave : wait;
+    return { ...wait, next: { afterMicros: 1 + this.#random.below(ttlMicros), call } };
+  }
+
+  /** It ends by itself. */
+  acquire(ttl = this.#plan.lockTtlMicros, name = this.#key('l')): Call {
+    return {
+      kind: 'once',
+      bytes: encodeAcquire(name, this.#name, ttl),
+      // When it has ended, and the log does not say so yet.
+      next: {
+        afterMicros: ttl - END_MICROS / 2 + this.#random.below(END_MICROS),
+        call: this.#holder(name),
+      },
+      judge: ({ result }) => {
+        const { isHeld, holder } = decodeAcquired(result);
+        this.#world.sim.sometimes(`kv: lock ${isHeld ? 'acquired' : 'held by another'}`);
+        if (isHeld) this.#tokens.set(name, holder.token);
+        return { ok: isHeld };
+      },
+    };
+  }
+
+  #holder(name: string): Call {
+    return {
+      kind: 'read',
+      bytes: encodeHolder(name),
+      judge: ({ result, calledAt }) => {
+        const token = decodeHolder(result)?.token ?? 0;
+        this.#world.oracle.holds(this.#name, name, token, calledAt);
+        return { ok: true };
+      },
+    };
+  }
+}

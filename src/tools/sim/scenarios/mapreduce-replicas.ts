@@ -1,0 +1,114 @@
+/**
+ * The simulated coordinator as three replicas behind a proxy. The replicas run the production
+ * `ReplicatedJob`, and crash, pause and get partitioned like any other actor.
+ */
+
+import type { Client } from '../../../../actors/client/client.js';
+import { LogCache } from '../../../../actors/log-cache.js';
+import {
+  decodeJobReplies,
+  encodeJobCall,
+  encodeJobSweep,
+  type ObserveJob,
+  ReplicatedJob,
+  type ReplicatedJobInput,
+} from '../../../../actors/mapreduce/replicated-job.js';
+import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
+import { Replicated } from '../../../../actors/rsm/replicated.js';
+import { Rsm, type RsmOptions } from '../../../../actors/rsm/rsm.js';
+import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
+import { Sessions } from '../../../../actors/rsm/sessions.js';
+import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
+import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
+import type { World } from '../scenario.js';
+import type { Endpoint, Simulation } from '../simulation.js';
+import { CLIENT_PAUSES } from './kv/clients.js';
+import { drawRaftOptions, EPOCH_MICROS } from './kv/options.js';
+import { inMemorySnapshots } from './memory-snapshots.js';
+import { connectClient } from './sim-client.js';
+
+const SECOND = 1_000_000;
+const SWEEP_MICROS = SECOND / 10;
+const REQUEST_MICROS = SECOND / 2;
+/** Whoever called has given up by then, and calls again. */
+const PATIENCE_MICROS = 5 * SECOND;
+
+export const REPLICAS: readonly string[] = ['replica-1', 'replica-2', 'replica-3'];
+
+/** Spawns the replicas, and the proxy under the coordinator's name. */
+export function spawnReplicas(
+  { sim, random }: World,
+  coordinator: string,
+  job: Omit<ReplicatedJobInput, 'startedMicros'>,
+  observe: ObserveJob,
+): void {
+  const rsm: RsmOptions = {
+    epochMicros: EPOCH_MICROS,
+    maxRaftState: random.pick([-1, 2000, 50_000] as const),
+    sessionTtlMicros: 3600 * SECOND,
+  };
+  const options = { ...drawRaftOptions(random, false), uncommittedBytesMax: 64 << 20 };
+  const configuration = simpleConfiguration({ voters: REPLICAS, learners: [] });
+  const input: RsmSpawnInput = { options, configuration, rsm };
+  const of = { ...job, startedMicros: EPOCH_MICROS };
+  for (const name of REPLICAS) {
+    sim.spawn(
+      name,
+      { definition: rsmActor },
+      {
+        input,
+        ports: (context) => {
+          const machine = new ReplicatedJob(of, observe);
+          const replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
+          const complete = (port: string, event: unknown) => context.complete(port, event);
+          const host = { log: new LogCache(), complete, snapshot: inMemorySnapshots(complete) };
+          const service = new Rsm(replicated, rsm, host);
+          context.onStop(() => service.shutDown());
+          return { log: host.log, snapshots: new SnapshotStore(), service };
+        },
+        observe: ({ before, after }) => {
+          const leads = (state: unknown) => (state as RaftSnapshot).context.leader !== null;
+          if (before !== undefined && !leads(before) && leads(after)) {
+            sim.sometimes('mapreduce: a replica took the coordinator over');
+          }
+        },
+      },
+    );
+  }
+  new CoordinatorProxy(sim, coordinator, rsm.sessionTtlMicros);
+}
+
+/** What `src/services/mapreduce/job/replicated-coordinator.ts` is on threads. */
+class CoordinatorProxy {
+  readonly #sim: Simulation;
+  readonly #endpoint: Endpoint;
+  readonly #client: Client;
+
+  constructor(sim: Simulation, name: string, sessionTtlMicros: number) {
+    this.#sim = sim;
+    const settings = { nodes: REPLICAS, ...CLIENT_PAUSES, sessionTtlMicros };
+    const { client, endpoint } = connectClient(sim, name, {
+      settings,
+      requestMicros: REQUEST_MICROS,
+      onMessage: (envelope) => this.#submit(encodeJobCall(envelope)),
+    });
+    this.#client = client;
+    this.#endpoint = endpoint;
+    this.#sweep();
+  }
+
+  #sweep(): void {
+    this.#submit(encodeJobSweep());
+    this.#sim.after(SWEEP_MICROS, () => this.#sweep());
+  }
+
+  #submit(command: Uint8Array): void {
+    const request = this.#client.ask('once', command, (outcome) => {
+      if (!outcome.ok) return;
+      for (const { to, correlation, kind, payload } of decodeJobReplies(outcome.result)) {
+        this.#endpoint.send({ to, correlation, kind, payload: payload.slice(), rpc: 'reply' });
+      }
+    });
+    this.#sim.after(PATIENCE_MICROS, () => this.#client.giveUp(request));
+  }
+}

@@ -1,0 +1,61 @@
+/** The final check of the `mapreduce` scenario: did the job end with the right result? */
+import type { ClientNews, JobStatusResult } from '../../../../machines/mapreduce/messages.js';
+import { badRecords, type SimJob, sequentialRun } from './mapreduce-app.js';
+
+export interface Ending {
+  readonly job: SimJob;
+  /** The last that the client told the coordinator. */
+  readonly news: ClientNews;
+  /** What stands under the final names. */
+  readonly committed: readonly string[];
+  readonly sometimes: (what: string) => void;
+}
+
+/** What is wrong, or undefined. */
+export function checkJob(status: JobStatusResult, ending: Ending): string | undefined {
+  const { job, news, sometimes } = ending;
+  const isPoisoned = job.twist === 'poison';
+  const message = status.failure?.message ?? '';
+  if (status.phase === 'cancelled') {
+    sometimes('mapreduce: job cancelled');
+    return news.type === 'cancel' ? undefined : 'nobody cancelled the job';
+  }
+  if (status.phase === 'failed') {
+    sometimes('mapreduce: job failed for good');
+    if (news.type === 'commitFailed' && message === news.message) return undefined;
+    if (!isPoisoned) return `the job failed: ${message}`;
+    return /^(map|reduce) task \d+/.test(message) ? undefined : 'the failure names no task';
+  }
+  if (isPoisoned) return `the job ended as ${status.phase} in spite of a poisoned record`;
+  if (news.type !== 'committed') return `the job ended as ${status.phase} without its output`;
+  return checkSkipped(status, ending) ?? checkOutput(ending);
+}
+
+function checkSkipped({ report }: JobStatusResult, { job, sometimes }: Ending): string | undefined {
+  const told = report?.skipped.map((it) => `${it.input}:${it.offset}`).sort();
+  const expected = badRecords(job).map((it) => `${it.input}:${it.offset}`);
+  if (expected.length > 0) sometimes('mapreduce: bad record skipped');
+  return told?.join() === expected.sort().join() ? undefined : `skipped ${told}, not ${expected}`;
+}
+
+/** S24: byte for byte; with a map that is not deterministic, all of one generation. */
+function checkOutput({ job, committed }: Ending): string | undefined {
+  const tags = new Map<string, string>();
+  const plain = committed.map((text) =>
+    text.replaceAll(/ (\d+)=(\S+)/g, (_, map: string, tag: string) => {
+      tags.set(`${map}=${tag}`, map);
+      return '';
+    }),
+  );
+  const maps = [...tags.values()];
+  if (new Set(maps).size < maps.length) {
+    const mixed = [...tags.keys()].sort().join();
+    return `S24: the output is made of two generations of a map: ${mixed}`;
+  }
+  const expected = sequentialRun(job);
+  const words = (texts: readonly string[]) =>
+    texts.map((text) => text.replaceAll(/^\S+ 0\n/gm, ''));
+  const wrong = expected.findIndex((text, i) => text !== words(plain)[i]);
+  if (wrong < 0 && committed.length === expected.length) return undefined;
+  return `S24: mr-out-${wrong} is not what a sequential run makes: ${plain[wrong]}`;
+}

@@ -1,0 +1,419 @@
+/**
+ * Scenario `mapreduce`: one coordinator, several workers and a client that commits the output.
+ * Workers crash, stall and get partitioned. Attempts throw, hang and leave torn files, and map
+ * output gets lost. The output must equal that of a sequential run byte for byte, and partial
+ * output must never be visible.
+ */
+
+import type { Observation } from '../../../../actors/actor.js';
+import {
+  decodeJobStatusResult,
+  encodeClientNews,
+  encodeWorkerLost,
+} from '../../../../actors/mapreduce/wire.js';
+import type { Input } from '../../../../actors/ports.js';
+import {
+  checkDelta,
+  checkState,
+  type JobSnapshot,
+} from '../../../../machines/mapreduce/invariants.js';
+import type { JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
+import type {
+  ClientNews,
+  JobStatusResult,
+  Tally,
+} from '../../../../machines/mapreduce/messages.js';
+import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
+import type { Prng } from '../../../runtime/random/prng.js';
+import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
+import type { Endpoint } from '../simulation.js';
+import { injectedBugs } from './injected-bugs.js';
+import { drawJob, plainJob, type SimJob } from './mapreduce-app.js';
+import { coordinatorIn, MAPREDUCE_BUGS, workerIn } from './mapreduce-bugs.js';
+import { SimFiles } from './mapreduce-files.js';
+import { startOutages } from './mapreduce-outages.js';
+import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
+import { checkCoordinatorStep, workerObserver } from './mapreduce-steps/observers.js';
+import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
+import { checkJob } from './mapreduce-verdict.js';
+import { WATCHABLE } from './watchable.js';
+
+const COORDINATOR = 'coordinator';
+const CLIENT = 'client';
+const SECOND = 1_000_000;
+const POLL_MICROS = 200_000;
+/** Chance alone must not make the job fail; a seed with a poisoned record reaches it anyway. */
+const MAX_ATTEMPTS = 30;
+
+export const mapReduceScenario: Scenario = {
+  name: 'mapreduce',
+  description: 'A MapReduce job with failing workers, network, attempts and map output.',
+  defaultNodes: 5,
+  ...injectedBugs(MAPREDUCE_BUGS),
+  start: (world) => new MapReduceRun(world, 'single').run(),
+};
+
+export const replicatedMapReduceScenario: Scenario = {
+  ...mapReduceScenario,
+  name: 'mapreduce-replicated',
+  description: 'The MapReduce job with a coordinator of three replicas that also fail.',
+  start: (world) => new MapReduceRun(world, 'replicated').run(),
+};
+
+/** The job of `mapreduce-lab`. Its tasks last seconds, so that a user can interrupt one. */
+const LAB = { maps: 8, reduces: 2, meanMicros: 3 * SECOND, timeoutMicros: 4 * SECOND } as const;
+
+export const mapReduceLab: Scenario = {
+  ...mapReduceScenario,
+  name: 'mapreduce-lab',
+  description: 'A MapReduce job without faults, slow enough to kill or stall a worker by hand.',
+  defaultNodes: 4,
+  network: WATCHABLE,
+  start: (world) => new MapReduceRun(world, 'lab').run(),
+};
+
+/** What a tally entry shows when it is above zero. */
+const SOMETIMES: Readonly<Partial<Record<keyof Tally, string>>> = {
+  reissues: 'task given again after the time-out',
+  backups: 'backup task given',
+  backupsWon: 'second attempt won',
+  backupsLost: 'second attempt lost',
+  timeouts: 'attempt hung for twice the time-out',
+  lostWorkers: 'death of a worker told',
+  silences: 'worker silent for the time-out',
+  revocations: 'attempt taken back',
+  rejectedReports: 'late or duplicate completion',
+  repeatedCalls: 'repeated call',
+  staleCalls: 'overtaken call',
+  mapsLost: 'map output lost',
+  reducesReset: 'reduce restarted for a new generation of a map',
+};
+
+class MapReduceRun {
+  readonly #world: World;
+  readonly #random: Prng;
+  readonly #job: SimJob;
+  readonly #spec: JobSpec;
+  readonly #files = new SimFiles();
+  readonly #tasks: SimTaskWorld;
+  readonly #workers: string[] = [];
+  readonly #client: Endpoint;
+  /** The lives of workers whose end the coordinator was told. */
+  readonly #told = new Map<string, number>();
+  #correlation = 0;
+  #news: ClientNews = { type: 'none' };
+  /** What its user does or meets: few seeds want it. */
+  #whim: 'none' | 'cancel' | 'commitFailed' = 'none';
+  #status: JobStatusResult | undefined;
+  /** What stands under the final names. */
+  #committed: readonly string[] | undefined;
+  #last: JobSnapshot | undefined;
+  #isHealed = false;
+  /** Workers that are frozen, deaf or mute for ever: nobody can dismiss them. */
+  #lost: ReadonlySet<string> = new Set();
+  /** Names of the coordinator's replicas; none when it is alone. */
+  readonly #replicas: readonly string[];
+  /** In the lab, the scenario itself causes no failures and adds no workers. */
+  readonly #isLab: boolean;
+
+  constructor(world: World, variant: 'single' | 'replicated' | 'lab') {
+    this.#world = world;
+    this.#replicas = variant === 'replicated' ? REPLICAS : [];
+    this.#isLab = variant === 'lab';
+    this.#random = world.random;
+    const { random } = world;
+    this.#job = this.#isLab ? plainJob(random, LAB.maps, LAB.reduces) : drawJob(random);
+    this.#spec = this.#drawSpec();
+    this.#tasks = {
+      job: this.#job,
+      files: this.#files,
+      troubles: {
+        failPpm: random.chance(1, 2) ? 0 : random.uniform(0, 500_000),
+        hangPpm: random.chance(1, 2) ? 0 : random.uniform(0, 100_000),
+        slowPpm: random.chance(1, 2) ? 0 : random.uniform(0, 200_000),
+      },
+      meanMicros: random.uniform(SECOND / 10, 3 * SECOND),
+      badRecordHangs: random.chance(1, 3),
+      readsUnchecked: world.hasBug('reads-unchecked'),
+      reportsEarly: world.hasBug('reports-before-rename'),
+      unreported: new Map(),
+      sometimes: (what) => world.sim.sometimes(what),
+      ...(this.#isLab && {
+        troubles: { failPpm: 0, hangPpm: 0, slowPpm: 0 },
+        meanMicros: LAB.meanMicros,
+      }),
+    };
+    this.#client = world.sim.endpoint(CLIENT, (input) => this.#hear(input));
+  }
+
+  run(): ScenarioRun {
+    const { sim, nodes } = this.#world;
+    const input = { spec: this.#spec, plan: this.#job.plan };
+    if (this.#replicas.length > 0) {
+      spawnReplicas(this.#world, COORDINATOR, input, (before, after) => {
+        this.#checkStep(before, after);
+      });
+    } else {
+      const observe = (observation: Observation): void => {
+        this.#checkStep(observation.before, observation.after);
+        checkCoordinatorStep(sim, observation);
+      };
+      sim.spawn(COORDINATOR, { definition: coordinatorIn(this.#world) }, { input, observe });
+    }
+    const workers = Array.from({ length: Math.max(2, nodes - 1) }, (_, i) => `mr-worker-${i + 1}`);
+    const endOutages = this.#isLab ? undefined : startOutages(this.#world, COORDINATOR, workers);
+    for (const name of workers) this.#spawnWorker(name);
+    sim.invariant('mapreduce.early-exit', () => this.#checkExits());
+    if (this.#isLab) {
+      this.#poll();
+      this.#watchWorkers(POLL_MICROS);
+    } else this.#startWithRandomEvents();
+    return {
+      faults: {
+        actors: [...workers, ...this.#replicas],
+        network: [COORDINATOR, CLIENT, ...workers, ...this.#replicas],
+        expendable: workers.slice(1),
+        // One clock that leaps an hour ahead takes the log's time along: until the others are there
+        // too, no time-out passes. The replicas of a job share their process's clock.
+        ...(this.#replicas.length > 0 && {
+          classes: FAULT_CLASSES.filter((it) => it !== 'clock'),
+        }),
+      },
+      heal: (lost) => {
+        endOutages?.();
+        this.#heal(lost);
+      },
+      livenessMicros: 900 * SECOND,
+      isDone: () => this.#isDone(),
+      describe: () => this.#describe(),
+      check: () => this.#check(),
+      counters: () => ({ 'mapreduce.attempts': this.#last?.context.tally.attempts ?? 0 }),
+    };
+  }
+
+  /** Starts the client, and schedules cancellation, lost output and a late worker at random. */
+  #startWithRandomEvents(): void {
+    const { sim } = this.#world;
+    this.#drawWhim();
+    this.#poll();
+    this.#loseOutput();
+    // A stream of its own: whether deaths are told changes nothing else that the seed decides.
+    const deaths = sim.stream('mapreduce.deaths');
+    if (deaths.chance(2, 3)) this.#watchWorkers(deaths.uniform(1, SECOND));
+    sim.after(this.#random.uniform(SECOND, 20 * SECOND), () => {
+      this.#spawnWorker('mr-worker-late');
+      sim.sometimes('mapreduce: worker joined late');
+    });
+  }
+
+  #drawWhim(): void {
+    const random = this.#world.sim.stream('mapreduce.user');
+    this.#whim = random.chance(1, 6) ? random.pick(['cancel', 'commitFailed']) : 'none';
+    if (this.#whim !== 'cancel') return;
+    this.#world.sim.after(random.uniform(1, 20 * SECOND), () => {
+      if (this.#news.type === 'none') this.#news = { type: 'cancel' };
+    });
+  }
+
+  #drawSpec(): JobSpec {
+    const { twist, reduces } = this.#job;
+    return {
+      jobId: 'sim',
+      app: { type: 'builtin', name: 'wc' },
+      options: {},
+      reduces,
+      partitioning: { type: 'hash' },
+      format: 'text',
+      combine: false,
+      splittable: true,
+      skipBadRecords: twist === 'badRecords',
+      maxAttempts: twist === 'poison' ? this.#random.uniform(1, 10) : MAX_ATTEMPTS,
+      taskTimeoutMicros: this.#isLab
+        ? LAB.timeoutMicros
+        : this.#random.uniform(SECOND, 10 * SECOND),
+      memoryBytes: 1 << 20,
+      directory: 'job',
+    };
+  }
+
+  #spawnWorker(name: string): void {
+    this.#workers.push(name);
+    this.#world.sim.spawn(
+      name,
+      { definition: workerIn(this.#world) },
+      {
+        input: { coordinator: COORDINATOR },
+        ports: (context) => ({ tasks: simTasks(context, this.#tasks) }),
+        observe: workerObserver(this.#world.sim, name),
+      },
+    );
+  }
+
+  /** Tells the coordinator of deaths, over the same network; a fast restart goes unnoticed. */
+  #watchWorkers(periodMicros: number): void {
+    const { sim } = this.#world;
+    for (const worker of this.#workers) {
+      const { isAlive, incarnation } = sim.actor(worker);
+      if (isAlive || this.#told.get(worker) === incarnation) continue;
+      this.#told.set(worker, incarnation);
+      const payload = encodeWorkerLost({ worker, incarnation });
+      this.#client.send({ to: COORDINATOR, kind: 'workerLost', payload });
+    }
+    sim.after(periodMicros, () => this.#watchWorkers(periodMicros));
+  }
+
+  /** The client asks how it stands, for ever: answers get lost. */
+  #poll(): void {
+    this.#client.send({
+      to: COORDINATOR,
+      kind: 'jobStatus',
+      rpc: 'request',
+      correlation: ++this.#correlation,
+      timeoutMicros: SECOND,
+      payload: encodeClientNews(this.#news),
+    });
+    this.#world.sim.after(POLL_MICROS, () => {
+      if (this.#status?.report === null || this.#status === undefined) this.#poll();
+    });
+  }
+
+  #hear(input: Input): void {
+    if (input.type !== 'message') return;
+    const status = decodeJobStatusResult(input.envelope.payload);
+    const wasEnded = (this.#status?.report ?? null) !== null;
+    if (wasEnded) return;
+    this.#status = status;
+    const isEarly = this.#world.hasBug('commits-early') && status.phase === 'reduce';
+    if ((status.phase === 'commit' || isEarly) && this.#news.type === 'none') {
+      this.#commit(isEarly ? this.#resultsSoFar() : status.results);
+    }
+  }
+
+  #resultsSoFar(): readonly ResultFile[] {
+    const reduces = this.#last?.context.reduces ?? [];
+    return reduces.flatMap((task) => task.context.winner?.files ?? []);
+  }
+
+  /** Gives the results their final names. What is not whole must not be seen (S25). */
+  #commit(results: readonly ResultFile[]): void {
+    if (this.#whim === 'commitFailed') {
+      this.#news = { type: 'commitFailed', message: 'the output directory is full' };
+      return;
+    }
+    const { sim } = this.#world;
+    const contents = results.map((file) => this.#files.read(file));
+    const missing = contents.indexOf(undefined);
+    if (missing >= 0) sim.violate('mapreduce.S25', `${results[missing]?.path}`);
+    this.#committed = contents.map((text) => text ?? '');
+    this.#news = { type: 'committed' };
+  }
+
+  /** Map output that a reduce may still want disappears, or loses its end. */
+  #loseOutput(): void {
+    const { sim } = this.#world;
+    if (this.#random.chance(1, 2)) return;
+    const mean = this.#random.uniform(SECOND, 10 * SECOND);
+    const strike = () => {
+      if (this.#isHealed) return;
+      const maps = this.#last?.context.maps ?? [];
+      const files = maps.flatMap((task) => task.context.winner?.files ?? []);
+      if (files.length > 0) {
+        const { path } = this.#random.pick(files);
+        if (this.#random.chance(1, 2)) this.#files.remove(path);
+        else this.#files.damage(path);
+        sim.mark(`lost: ${path}`);
+      }
+      sim.after(1 + this.#random.exponential(mean), strike);
+    };
+    sim.after(1 + this.#random.exponential(mean), strike);
+  }
+
+  #heal(lost: readonly string[]): void {
+    this.#isHealed = true;
+    this.#lost = new Set(lost);
+    Object.assign(this.#tasks.troubles, { failPpm: 0, hangPpm: 0, slowPpm: 0 });
+    this.#restartOrphans();
+  }
+
+  /** A call that was lost under faults may be a worker's last one, and fail after them. */
+  #restartOrphans(): void {
+    const { sim } = this.#world;
+    for (const name of this.#workers) {
+      if (this.#lost.has(name) || !this.#hasGivenUp(name)) continue;
+      sim.sometimes('mapreduce: worker gave the coordinator up');
+      sim.restart(name);
+    }
+    sim.after(SECOND, () => this.#restartOrphans());
+  }
+
+  #worker(name: string): { value: unknown } | undefined {
+    return this.#world.sim.state(name);
+  }
+
+  #hasGivenUp(name: string): boolean {
+    return this.#worker(name)?.value === 'orphaned';
+  }
+
+  /** After every step, not after every turn: what one step gave out, the next may have lost. */
+  #checkStep(before: unknown, after: unknown): void {
+    if (before === after && after === this.#last) return;
+    const state = after as JobSnapshot;
+    // A replica may be behind the others: what counts is the one that knows most.
+    if (knowledgeOf(state) >= knowledgeOf(this.#last)) this.#last = state;
+    const delta = before === undefined ? undefined : checkDelta(before as JobSnapshot, state);
+    const wrong = checkState(state) ?? delta;
+    if (wrong !== undefined) this.#world.sim.violate('mapreduce.coordinator', wrong);
+  }
+
+  /** Nobody is sent home before the output stands under its final names, or the job has failed. */
+  #checkExits(): string | undefined {
+    const ended = this.#last?.context.ended;
+    if (this.#committed !== undefined || ended === 'failed' || ended === 'cancelled') return;
+    const gone = this.#workers.find((name) => this.#worker(name)?.value === 'dismissed');
+    return gone === undefined ? undefined : `${gone} has gone home`;
+  }
+
+  #isDone(): boolean {
+    if ((this.#status?.report ?? null) === null) return false;
+    const stateOf = (name: string) => this.#worker(name)?.value ?? 'dismissed';
+    return this.#workers.every((name) => this.#lost.has(name) || stateOf(name) === 'dismissed');
+  }
+
+  #describe(): string {
+    const workers = this.#workers.map((it) => `${it} ${JSON.stringify(this.#worker(it)?.value)}`);
+    const { maps, reduces, phase } = this.#status ?? {};
+    const tasks = `maps ${maps?.done}/${maps?.total}, reduces ${reduces?.done}/${reduces?.total}`;
+    const replicas = this.#replicas.map((it) => {
+      const raft = this.#world.sim.state<RaftSnapshot>(it)?.context;
+      const at = `${raft?.log.lastIndex}/${raft?.commitIndex}`;
+      return `${it} ${at} of term ${raft?.currentTerm}, leader ${raft?.leaderId}`;
+    });
+    return [`the client knows of phase ${phase}`, tasks, ...replicas, ...workers].join(', ');
+  }
+
+  #check(): string | undefined {
+    const status = this.#status as JobStatusResult;
+    this.#countRareStates(status);
+    const committed = this.#committed ?? [];
+    const sometimes = (what: string) => this.#world.sim.sometimes(what);
+    return checkJob(status, { job: this.#job, news: this.#news, committed, sometimes });
+  }
+
+  #countRareStates({ tally }: JobStatusResult): void {
+    const { sim } = this.#world;
+    const now = this.#last?.context.tally ?? tally;
+    for (const [name, what] of Object.entries(SOMETIMES)) {
+      if (now[name as keyof Tally] > 0) sim.sometimes(`mapreduce: ${what}`);
+    }
+    const lives = this.#workers.filter((name) => this.#worker(name) !== undefined).length;
+    if (now.terminations > lives) sim.sometimes('mapreduce: terminate repeated');
+  }
+}
+
+/** The tally only grows, and the end comes last. */
+function knowledgeOf(state: JobSnapshot | undefined): number {
+  if (state === undefined) return -1;
+  const { tally, ended } = state.context;
+  const events = Object.values(tally).reduce((sum, count) => sum + count, 0);
+  return ended === null ? events : Number.MAX_SAFE_INTEGER;
+}

@@ -1,0 +1,38 @@
+/**
+ * All injected Raft bugs. Each replaces a reducer, an effect handler or a disk with a faulty one,
+ * to test that the invariants catch it.
+ */
+import { defineRaftActor } from '../../../../../../actors/raft/raft-actor.js';
+import { createRaftMachine } from '../../../../../../machines/raft/machine.js';
+import { RAFT_REDUCERS } from '../../../../../../machines/raft/reducers.js';
+import type { LogFiles } from '../../../../../runtime/storage/log-files.js';
+import { CONDUCT_BUGS } from './conduct.js';
+import { DECISION_BUGS } from './decisions.js';
+import { ELECTION_BUGS } from './elections.js';
+import { MEMBERSHIP_BUGS, READ_BUGS, SNAPSHOT_BUGS } from './members-and-reads.js';
+import type { Definition, Zoo } from './mutant.js';
+import { REPLICATION_BUGS } from './replication.js';
+import { STORAGE_BUGS } from './storage.js';
+import { WORLD_BUGS } from './worlds.js';
+
+export const RAFT_BUGS: Zoo = {
+  ...ELECTION_BUGS,
+  ...REPLICATION_BUGS,
+  ...MEMBERSHIP_BUGS,
+  ...SNAPSHOT_BUGS,
+  ...STORAGE_BUGS,
+  ...READ_BUGS,
+  ...CONDUCT_BUGS,
+  ...DECISION_BUGS,
+  ...WORLD_BUGS,
+};
+
+/** The node with that bug; the right one without. */
+export function raftDefinition(bug: string | undefined): {
+  readonly definition: Definition;
+  readonly files: ((right: LogFiles) => LogFiles) | undefined;
+} {
+  const mutant = bug === undefined ? undefined : RAFT_BUGS[bug];
+  const right = defineRaftActor(createRaftMachine({ ...RAFT_REDUCERS, ...mutant?.reducers }));
+  return { definition: mutant?.definition?.(right) ?? right, files: mutant?.files };
+}

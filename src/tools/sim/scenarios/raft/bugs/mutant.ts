@@ -1,0 +1,59 @@
+/** The type of an injected Raft bug, and helpers that several bugs share. */
+import type { defineRaftActor } from '../../../../../../actors/raft/raft-actor.js';
+import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
+import type { RaftEvent } from '../../../../../../machines/raft/messages.js';
+import { RAFT_REDUCERS, type RaftReducers } from '../../../../../../machines/raft/reducers.js';
+import type {
+  LeaderState,
+  RaftContext,
+  RaftOptions,
+  Result,
+} from '../../../../../../machines/raft/state.js';
+import type { LogFiles } from '../../../../../runtime/storage/log-files.js';
+import type { SyncMeter } from '../../../../../runtime/storage/sync-meter.js';
+
+export type Definition = ReturnType<typeof defineRaftActor>;
+
+export interface Mutant {
+  readonly what: string;
+  /** The invariants of which one must see it, within 200 seeds. */
+  readonly caughtBy: readonly string[];
+  /** Settings without which it cannot show; the rest is as the seed draws it. */
+  readonly under?: Partial<RaftOptions>;
+  readonly reducers?: Partial<RaftReducers>;
+  readonly definition?: (right: Definition) => Definition;
+  readonly meter?: () => SyncMeter;
+  readonly files?: (right: LogFiles) => LogFiles;
+}
+
+export type Zoo = Readonly<Record<string, Mutant>>;
+
+export const right = RAFT_REDUCERS;
+
+type AnyReducer = (context: RaftContext, event: RaftEvent) => Result;
+
+/** All reducers with the same thing around them. */
+export function everywhere(around: (reduce: AnyReducer) => AnyReducer): RaftReducers {
+  const all = Object.entries(RAFT_REDUCERS).map(([name, reduce]) => {
+    return [name, around(reduce as AnyReducer)];
+  });
+  return Object.fromEntries(all) as RaftReducers;
+}
+
+/** Everything that a step sends leaves at once. */
+export function hasty([context, effects]: Result): Result {
+  return [context, effects.map((it) => (it.type === 'send' ? { ...it, after: 'now' } : it))];
+}
+
+export function without(type: RaftEffect['type'], [context, effects]: Result): Result {
+  return [context, effects.filter((it) => it.type !== type)];
+}
+
+/** The office with some of it changed; nothing where there is none. */
+export function inOffice(
+  context: RaftContext,
+  change: (leader: LeaderState) => Partial<LeaderState>,
+): RaftContext {
+  const { leader } = context;
+  return leader === null ? context : { ...context, leader: { ...leader, ...change(leader) } };
+}

@@ -1,0 +1,156 @@
+/**
+ * Tracks a node's disk contents as each record becomes durable. This is the checker's ground truth,
+ * independent of the node's own state and of its recovery code.
+ */
+
+import { concatenate } from '../../../../../actors/codec/bytes.js';
+import { array } from '../../../../../actors/codec/fields.js';
+import { forEachPacked } from '../../../../../actors/log-cache.js';
+import { splitHeader } from '../../../../../actors/raft/framing.js';
+import { hashBytes } from './state-hash.js';
+
+export interface DurableEntry {
+  readonly term: number;
+  readonly hash: number;
+}
+
+/** Told of every entry that reaches a disk, and of every one that is there no more. */
+export interface DurableWatcher {
+  stored(node: string, index: number, entry: DurableEntry, prevTerm: number | undefined): void;
+  /** The log does not have it any more, and no snapshot covers it, as far as is known yet. */
+  dropped(node: string, index: number, entry: DurableEntry): void;
+  /** The disk's term and vote change. */
+  hardState(node: string, term: number, votedFor: string | null, before: DurableView): void;
+  /** A snapshot's last record is there; `bytes` are all of its pieces. */
+  snapshot(node: string, snapshot: StoredSnapshot): void;
+}
+
+export interface StoredSnapshot {
+  readonly index: number;
+  readonly term: number;
+  /** The members, as JSON of the configuration's four lists. */
+  readonly members: string;
+  /** Undefined when they are in a file. */
+  readonly bytes: Uint8Array | undefined;
+}
+
+const HARD_STATE = 0;
+const ENTRIES = 1;
+const PIECE = 2;
+const MARKER = 3;
+/** Marks a snapshot that leaves the entries behind it where they are. */
+const LATE_MARKER = 4;
+
+/** What a marker has behind its index and term. */
+type Marker = [
+  members: unknown,
+  sizeBytes: number,
+  isReset: boolean,
+  currentTerm: number,
+  votedFor: string | null,
+  file?: string,
+];
+
+type Runs = readonly (readonly [term: number, count: number])[];
+
+export class DurableView {
+  readonly node: string;
+  currentTerm = 0;
+  votedFor: string | null = null;
+  snapshotIndex = 0;
+  snapshotTerm = 0;
+  /** The entries behind the snapshot, by index; without holes up to `lastIndex`. */
+  readonly #entries: (DurableEntry | undefined)[] = [];
+  #lastIndex = 0;
+  #pieces: Uint8Array[] = [];
+
+  constructor(node: string) {
+    this.node = node;
+  }
+
+  get lastIndex(): number {
+    return Math.max(this.#lastIndex, this.snapshotIndex);
+  }
+
+  get lastTerm(): number {
+    return this.termAt(this.lastIndex) ?? 0;
+  }
+
+  /** Undefined when the disk does not have it; the snapshot's own index it has. */
+  termAt(index: number): number | undefined {
+    if (index === this.snapshotIndex) return this.snapshotTerm;
+    return this.#entries[index]?.term;
+  }
+
+  /** Whether the disk has this very entry, or a snapshot that covers it. */
+  holds(index: number, term: number): boolean {
+    return index <= this.snapshotIndex || this.#entries[index]?.term === term;
+  }
+
+  /** A record has become durable. */
+  take(record: Uint8Array, watcher: DurableWatcher): void {
+    const { fields, rest } = splitHeader(record);
+    const list = array(fields, 3) as [number, number, unknown, ...unknown[]];
+    const { 0: kind, 1: a, 2: b } = list;
+    if (kind === HARD_STATE) this.#hardState(a, b as string | null, watcher);
+    if (kind === ENTRIES) this.#append(a, b as Runs, rest, watcher);
+    if (kind === PIECE) this.#addPiece(b as number, rest);
+    if (kind !== MARKER && kind !== LATE_MARKER) return;
+    const [members, , isReset, term, vote, file] = list.slice(3) as Marker;
+    const bytes = file === undefined ? concatenate(this.#pieces) : undefined;
+    this.#pieces = [];
+    this.#install(a, b as number, isReset, watcher);
+    const stored = { index: a, term: b as number, members: JSON.stringify(members), bytes };
+    watcher.snapshot(this.node, stored);
+    this.#hardState(term, vote, watcher);
+  }
+
+  #addPiece(offset: number, bytes: Uint8Array): void {
+    if (offset === 0) this.#pieces = [];
+    this.#pieces.push(bytes);
+  }
+
+  #hardState(term: number, votedFor: string | null, watcher: DurableWatcher): void {
+    watcher.hardState(this.node, term, votedFor, this);
+    this.currentTerm = term;
+    this.votedFor = votedFor;
+  }
+
+  #append(first: number, runs: Runs, packed: Uint8Array, watcher: DurableWatcher): void {
+    const end = first + runs.reduce((sum, it) => sum + it[1], 0);
+    let run = 0;
+    let { 0: term, 1: left } = runs[0] ?? [0, 0];
+    forEachPacked(packed, (bytes, offset) => {
+      if (left === 0) [term, left] = runs[++run] as Runs[number];
+      left--;
+      this.#store(first + offset, { term, hash: hashBytes(bytes) }, watcher);
+    });
+    this.#dropFrom(end, watcher);
+    this.#lastIndex = end - 1;
+  }
+
+  #store(index: number, entry: DurableEntry, watcher: DurableWatcher): void {
+    const old = this.#entries[index];
+    this.#entries[index] = entry;
+    if (old !== undefined && (old.term !== entry.term || old.hash !== entry.hash)) {
+      watcher.dropped(this.node, index, old);
+    }
+    watcher.stored(this.node, index, entry, this.termAt(index - 1));
+  }
+
+  #dropFrom(first: number, watcher: DurableWatcher): void {
+    for (let index = first; index <= this.#lastIndex; index++) {
+      const entry = this.#entries[index];
+      this.#entries[index] = undefined;
+      if (entry !== undefined) watcher.dropped(this.node, index, entry);
+    }
+  }
+
+  #install(index: number, term: number, isReset: boolean, watcher: DurableWatcher): void {
+    this.#entries.fill(undefined, this.snapshotIndex + 1, index + 1);
+    this.snapshotIndex = index;
+    this.snapshotTerm = term;
+    if (isReset) this.#dropFrom(index + 1, watcher);
+    if (isReset || this.#lastIndex < index) this.#lastIndex = index;
+  }
+}

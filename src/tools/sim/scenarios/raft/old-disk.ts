@@ -1,0 +1,256 @@
+/**
+ * Scenario `raft-old-disk`: again and again, a follower of a group of three is restored from an old
+ * copy of its disk, on a network that drops, duplicates and reorders messages. The follower must
+ * catch up without a new election, and once the leader has notified it, it must not help to elect a
+ * node that lacks committed entries.
+ *
+ * Before that notice nothing can protect the entries, so the follower is cut off from the third
+ * node until then. The checker of the scenario `raft` is not used: it assumes that disks never lose
+ * synced writes.
+ *
+ * In half of the seeds the copy runs at a new address instead, which is safe (`moved-copies.ts`).
+ */
+import type { Observation } from '../../../../../actors/actor.js';
+import { decode, encode } from '../../../../../actors/codec/positional.js';
+import {
+  defineRaftActor,
+  type RaftService,
+  raftPorts,
+} from '../../../../../actors/raft/raft-actor.js';
+import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
+import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
+import { createRaftMachine } from '../../../../../machines/raft/machine.js';
+import type { RaftEvent } from '../../../../../machines/raft/messages.js';
+import { DEFAULT_OPTIONS, type RaftContext } from '../../../../../machines/raft/state.js';
+import { PLAIN_LINK } from '../../../../runtime/router/link-settings.js';
+import type { DiskCopy } from '../../disk.js';
+import type { Scenario, ScenarioRun, World } from '../../scenario.js';
+import type { SimPortContext } from '../../sim-ports.js';
+import { injectedBugs } from '../injected-bugs.js';
+import { inOffice, right, type Zoo } from './bugs/mutant.js';
+import { MOVE_BUGS, MovedCopies } from './moved-copies.js';
+import { foldEntry } from './state-hash.js';
+
+const MILLI = 1000;
+const NODES = ['n1', 'n2', 'n3'] as const;
+const POLL_MICROS = 20 * MILLI;
+const CATCH_UP_MICROS = 10_000 * MILLI;
+
+const MOVE_FAULTS = ['timers', 'crash', 'pause', 'partition'] as const;
+
+const BUGS: Zoo = {
+  'lost-entries-ignored': {
+    what: 'the leader treats every rejection of an acknowledged entry as a delayed one',
+    caughtBy: ['L4', 'S5'],
+    reducers: {
+      countAppendResult: (context, event) => {
+        const unaware = inOffice(context, ({ progress }) => ({
+          progress: progress.map(([id, it]) => [id, { ...it, matchRound: event.round }] as const),
+        }));
+        return right.countAppendResult(event.isSuccess ? context : unaware, event);
+      },
+    },
+  },
+  'votes-without-lost-entries': {
+    what: 'a follower that has lost entries votes based on its shortened log',
+    caughtBy: ['S5'],
+    reducers: {
+      acceptAppend: (context, { lostIndex: _, ...event }) => right.acceptAppend(context, event),
+    },
+  },
+};
+
+export const raftWithOldDisk: Scenario = {
+  name: 'raft-old-disk',
+  description: 'Raft with a follower that is restored from an old copy of its disk.',
+  defaultNodes: NODES.length,
+  ...injectedBugs({ ...BUGS, ...MOVE_BUGS }),
+  network: {
+    hopMicros: MILLI,
+    link: {
+      ...PLAIN_LINK,
+      dropPpm: 10_000,
+      duplicatePpm: 50_000,
+      duplicateSpreadMicros: 500 * MILLI,
+      delay: { kind: 'uniform', minMicros: 0, maxMicros: 5 * MILLI },
+      reorder: true,
+    },
+  },
+  start: (world) => new OldDiskRun(world).run(),
+};
+
+/** One restore of one follower. */
+interface Episode {
+  readonly leader: string;
+  readonly term: number;
+  readonly victim: string;
+  readonly third: string;
+  readonly copy: DiskCopy;
+  /** The third node misses the latest entries, and the leader dies right after its notice. */
+  readonly killsLeader: boolean;
+}
+
+class OldDiskRun {
+  readonly #world: World;
+  /** The state after each index, as the first node to apply it has computed it. */
+  readonly #states: number[] = [0];
+  readonly #moves: MovedCopies | undefined;
+  #awaitsNotice: Episode | undefined;
+  #isOver = false;
+
+  constructor(world: World) {
+    this.#world = world;
+    const { sim, random } = world;
+    const bug = Object.entries(BUGS).find(([name]) => world.hasBug(name))?.[1];
+    const definition = defineRaftActor(createRaftMachine({ ...right, ...bug?.reducers }));
+    const input = {
+      // Small messages, so that the follower needs many of them to catch up.
+      options: { ...DEFAULT_OPTIONS, appendBytesMax: 64 },
+      configuration: simpleConfiguration({ voters: NODES, learners: [] }),
+    };
+    const snapshotEvery = random.pick([20, 200, Number.POSITIVE_INFINITY] as const);
+    const hasMoves =
+      Object.keys(MOVE_BUGS).some((name) => world.hasBug(name)) ||
+      (bug === undefined && sim.stream('moves').chance(1, 2));
+    this.#moves = hasMoves ? new MovedCopies(world, NODES) : undefined;
+    const contexts = new Map<string, SimPortContext>();
+    for (const name of NODES) {
+      const ports = (context: SimPortContext) => {
+        contexts.set(name, context);
+        return raftPorts(this.#service(context, snapshotEvery));
+      };
+      const own = { ...input, mayBeOutdated: this.#moves?.flags.get(name) };
+      const observe = (it: Observation): void => this.#observe(name, it);
+      sim.spawn(name, { definition }, { input: own, ports, observe });
+    }
+    this.#moves?.start((node, event) => contexts.get(node)?.complete('survey', event));
+    if (world.isCalm !== true && !hasMoves) this.#backUp();
+    this.#propose();
+  }
+
+  run(): ScenarioRun {
+    return {
+      faults: { actors: NODES, network: NODES, classes: this.#moves ? MOVE_FAULTS : ['timers'] },
+      heal: () => {
+        this.#moves?.heal();
+        this.#isOver = true;
+      },
+      livenessMicros: CATCH_UP_MICROS,
+      isDone: () => NODES.every((it) => this.#contextOf(it)?.commitIndex === this.#committed),
+      describe: () => `L4: not every node has applied ${this.#committed} entries`,
+    };
+  }
+
+  get #committed(): number {
+    return this.#states.length - 1;
+  }
+
+  #contextOf(name: string): RaftContext | undefined {
+    return this.#world.sim.state<RaftSnapshot>(name)?.context;
+  }
+
+  /** A state machine that hashes its entries, and checks that all nodes compute the same hashes. */
+  #service({ name, complete }: SimPortContext, snapshotEvery: number): RaftService {
+    let state = 0;
+    return {
+      apply: (index, term, command) => {
+        state = foldEntry(state ^ term, index, command);
+        this.#states[index] ??= state;
+        if (this.#states[index] !== state) {
+          this.#world.sim.violate('raft.S5', `${name} replaced the committed entry ${index}`);
+        }
+        if (index % snapshotEvery !== 0) return;
+        complete('service', { type: 'snapshotTaken', index, bytes: encode(state) });
+      },
+      restore: (_index, _term, bytes) => {
+        state = decode(bytes) as number;
+      },
+    };
+  }
+
+  #propose(): void {
+    const { sim } = this.#world;
+    const client = sim.endpoint('client', () => {});
+    let correlation = 0;
+    const next = (): void => {
+      if (this.#isOver) return;
+      for (const to of NODES.filter((it) => this.#contextOf(it)?.leader != null)) {
+        const payload = encode(`command number ${++correlation}`);
+        client.send({ to, kind: 'raftPropose', rpc: 'request', correlation, payload });
+      }
+      sim.after(POLL_MICROS, next);
+    };
+    next();
+  }
+
+  #later(micros: number, step: () => void): void {
+    this.#world.sim.after(micros, () => {
+      if (!this.#isOver) step();
+    });
+  }
+
+  /** Starts an episode as soon as all nodes follow one leader. */
+  #backUp(): void {
+    const { sim, random } = this.#world;
+    const leader = this.#contextOf(NODES[0])?.leaderId;
+    if (leader == null || NODES.some((it) => this.#contextOf(it)?.leaderId !== leader)) {
+      this.#later(POLL_MICROS, () => this.#backUp());
+      return;
+    }
+    const [victim = '', third = ''] = random.shuffle(NODES.filter((it) => it !== leader));
+    const term = this.#contextOf(leader)?.currentTerm ?? 0;
+    const killsLeader = random.chance(1, 2);
+    const episode = { leader, term, victim, third, killsLeader, copy: sim.disk(victim).backUp() };
+    if (killsLeader) this.#cut(third, [leader, victim]);
+    this.#later(random.uniform(100, 1000) * MILLI, () => this.#restore(episode));
+  }
+
+  #restore(episode: Episode): void {
+    const { sim, random } = this.#world;
+    const { term, victim, third, copy, killsLeader } = episode;
+    if (NODES.every((it) => this.#contextOf(it)?.currentTerm === term)) {
+      sim.sometimes('raft: old disk restored');
+      this.#cut(victim, [third]);
+      sim.kill(victim);
+      sim.disk(victim).putBack(copy);
+      this.#later(random.uniform(0, 80) * MILLI, () => sim.restart(victim));
+      if (killsLeader) this.#awaitsNotice = episode;
+    }
+    this.#awaitCatchUp(episode, this.#committed, sim.now + CATCH_UP_MICROS);
+  }
+
+  #observe(name: string, { event }: Observation): void {
+    const episode = this.#awaitsNotice;
+    const received = event as RaftEvent;
+    if (episode?.victim !== name || received.type !== 'appendEntries') return;
+    if (received.lostIndex === undefined) return;
+    this.#awaitsNotice = undefined;
+    const { sim } = this.#world;
+    this.#later(0, () => {
+      sim.sometimes('raft: leader killed while an old disk catches up');
+      sim.kill(episode.leader);
+      sim.network.heal();
+      this.#later(1000 * MILLI, () => sim.restart(episode.leader));
+    });
+  }
+
+  #awaitCatchUp(episode: Episode, index: number, deadline: number): void {
+    const { sim } = this.#world;
+    const reached = this.#contextOf(episode.victim)?.commitIndex ?? 0;
+    if (reached > index && NODES.every((it) => sim.actor(it).isAlive)) {
+      this.#awaitsNotice = undefined;
+      sim.network.heal();
+      this.#later(500 * MILLI, () => this.#backUp());
+    } else if (sim.now > deadline) {
+      sim.violate('raft.L4', `${episode.victim} stays at commit ${reached}, behind ${index}`);
+    } else this.#later(POLL_MICROS, () => this.#awaitCatchUp(episode, index, deadline));
+  }
+
+  #cut(name: string, others: readonly string[]): void {
+    const { network } = this.#world.sim;
+    for (const other of others) {
+      network.cut(name, other);
+      network.cut(other, name);
+    }
+  }
+}

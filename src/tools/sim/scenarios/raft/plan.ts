@@ -1,0 +1,141 @@
+/**
+ * Picks a run's cluster size, settings, workload and targeted faults from its seed. Each feature is
+ * off in many seeds, because runs with everything enabled find fewer bugs.
+ */
+import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../../machines/raft/state.js';
+import type { Prng } from '../../../../runtime/random/prng.js';
+import type { FaultClass } from '../../scenario.js';
+import type { FaultScriptName } from './fault-scripts.js';
+import type { ServicePlan } from './service.js';
+import {
+  RAREST_TARGETED_FAULT,
+  TARGETED_FAULTS,
+  type TargetedFaultName,
+} from './targeted-faults.js';
+
+const MILLI = 1000;
+
+/** The size that a seed draws when nobody asks for one. */
+export const NODES_MAX = 7;
+
+export interface RaftPlan {
+  readonly options: RaftOptions;
+  readonly service: ServicePlan;
+  readonly load: LoadPlan;
+  /** How many of the nodes are members at the start; the others wait to be added. */
+  readonly members: number;
+  readonly ambushes: readonly TargetedFaultName[];
+  readonly plot?: FaultScriptName;
+  /** The faults that chaos may choose from; by default all. */
+  readonly classes?: readonly FaultClass[];
+  /** Nodes may be lost for good also where the members change. */
+  readonly losesMembers?: boolean;
+  /** Old messages come again when much has happened since. */
+  readonly repeatsOld?: boolean;
+  /** The nodes receive failure hints; see `hints.ts`. */
+  readonly hasHints?: boolean;
+  /** See `noise.ts`. */
+  readonly isNoisy?: boolean;
+  /** One direction of a link is cut for good, if the members can do without it. */
+  readonly isSevered?: boolean;
+}
+
+export function drawPlan(random: Prng, nodes: number): RaftPlan {
+  const options = drawOptions(random);
+  const service = drawService(random);
+  const load = drawLoad(random);
+  const some = random.chance(1, 2) ? nodes : random.uniform(1, nodes);
+  // The rarest moment of all gets the most seeds.
+  const isOn = TARGETED_FAULTS.map((name) =>
+    random.chance(name === RAREST_TARGETED_FAULT ? 3 : 1, 6),
+  );
+  const ambushes = random.chance(1, 4) ? [] : TARGETED_FAULTS.filter((_, at) => isOn[at]);
+  const rewrittenBytesMax = random.pick([0, 300, DEFAULT_OPTIONS.rewrittenBytesMax] as const);
+  const catchUpMicros = random.pick([300, 10_000] as const) * MILLI;
+  return {
+    options: { ...options, rewrittenBytesMax, catchUpMicros },
+    service,
+    load,
+    members: load.membership ? some : nodes,
+    ambushes,
+  };
+}
+
+/**
+ * The plan of `bench sim`: no faults, the usual settings, and so many proposals a second; snapshots
+ * as a service takes them.
+ */
+export function steadyPlan(nodes: number, proposalsPerSecond: number): RaftPlan {
+  const clients = 2;
+  return {
+    options: DEFAULT_OPTIONS,
+    service: { snapshotEvery: 1000, snapshotBytes: 1000 },
+    load: {
+      paceMicros: Math.round((clients * 1_000_000) / proposalsPerSecond),
+      readsPercent: 0,
+      transfers: false,
+      membership: false,
+      commandBytes: 100,
+    },
+    members: nodes,
+    ambushes: [],
+  };
+}
+
+function drawOptions(random: Prng): RaftOptions {
+  const electionMinMicros = random.pick([100, 150, 300, 1000] as const) * MILLI;
+  const checkQuorum = random.chance(9, 10);
+  const windowEntries = random.pick([1, 3, 16, 65_536] as const);
+  // A message for each entry of a wide window is a storm that shows nothing more.
+  const appendBytesMin = windowEntries > 16 ? 200 : 1;
+  return {
+    ...DEFAULT_OPTIONS,
+    electionMinMicros,
+    electionMaxMicros: electionMinMicros * 2,
+    heartbeatMicros: Math.floor(electionMinMicros / random.uniform(3, 8)),
+    preVote: checkQuorum && random.chance(9, 10),
+    checkQuorum,
+    leaseReads: checkQuorum && random.chance(1, 3),
+    clockDriftPpm: 50_000,
+    windowEntries,
+    windowBytes: random.pick([100, 4096, 8 << 20] as const),
+    appendBytesMax: random.pick([appendBytesMin, 200, 1 << 20] as const),
+    keepEntries: random.pick([0, 0, 3, 20] as const),
+    catchUpEntries: random.pick([0, 8, 64] as const),
+  };
+}
+
+function drawService(random: Prng): ServicePlan {
+  const isOn = random.chance(7, 10);
+  const snapshotEvery = random.uniform(1, 50);
+  const snapshotBytes = random.pick([0, 100, 30_000] as const);
+  return { snapshotEvery: isOn ? snapshotEvery : 0, snapshotBytes };
+}
+
+function drawLoad(random: Prng): LoadPlan {
+  return {
+    paceMicros: random.pick([20, 50, 200] as const) * MILLI,
+    readsPercent: random.pick([0, 20, 50] as const),
+    transfers: random.chance(1, 2),
+    membership: random.chance(1, 2),
+    commandBytes: random.pick([0, 50, 2000] as const),
+  };
+}
+
+export interface LoadPlan {
+  /** Mean time between two operations of a client; 0: there are no clients. */
+  readonly paceMicros: number;
+  readonly readsPercent: number;
+  readonly transfers: boolean;
+  readonly membership: boolean;
+  /** Commands have up to this many bytes. */
+  readonly commandBytes: number;
+  /** Now and then up to so many proposals come at once; by default none do. */
+  readonly burstMax?: number;
+  /** Each client proposes many large commands, then a few huge ones at once, and no more. */
+  readonly hasBulk?: boolean;
+  /** Mean time between two requests of the operator. */
+  readonly adminMicros?: number;
+  /** The operator also requests impossible changes, and changes that have no effect. */
+  readonly asksNonsense?: boolean;
+}

@@ -1,0 +1,65 @@
+/**
+ * Checks a node's snapshot files. None is read after it is closed or removed (S53), and no unneeded
+ * file remains, whether complete or partial (L12).
+ */
+import type {
+  SnapshotFiles,
+  SnapshotWriter,
+} from '../../../../../../actors/raft/snapshot-store.js';
+
+export class CheckedFiles implements SnapshotFiles {
+  readonly #files: SnapshotFiles;
+  readonly #report: (detail: string) => void;
+  readonly #begun = new Set<SnapshotWriter>();
+  readonly #whole = new Set<string>();
+
+  constructor(files: SnapshotFiles, report: (detail: string) => void) {
+    this.#files = files;
+    this.#report = report;
+  }
+
+  /** There is more than the latest snapshot. */
+  get hasLeftovers(): boolean {
+    return this.#begun.size > 0 || this.#whole.size > 1;
+  }
+
+  create(isPatient?: boolean): SnapshotWriter {
+    const writer = this.#files.create(isPatient);
+    const [finish, discard] = [writer.finish.bind(writer), writer.discard.bind(writer)];
+    if (this.#begun.add(writer).size > 2) this.#report('more files are begun than its own and one');
+    writer.finish = () => {
+      const finished = finish();
+      this.#begun.delete(writer);
+      this.#whole.add(finished.file);
+      return finished;
+    };
+    writer.discard = () => {
+      this.#begun.delete(writer);
+      discard();
+    };
+    return writer;
+  }
+
+  readonly open: SnapshotFiles['open'] = (named) => {
+    const source = this.#files.open(named);
+    const { file } = named;
+    let isOpen = true;
+    this.#whole.add(file);
+    return {
+      sizeBytes: source.sizeBytes,
+      read: (offset, length) => {
+        if (!isOpen || !this.#whole.has(file)) this.#report(`${file} is read after it was let go`);
+        return source.read(offset, length);
+      },
+      close: () => {
+        isOpen = false;
+        source.close();
+      },
+    };
+  };
+
+  keepOnly(names: readonly string[]): void {
+    for (const file of this.#whole) if (!names.includes(file)) this.#whole.delete(file);
+    this.#files.keepOnly(names);
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Redelivers stale messages. Network duplicates arrive soon after the original; these arrive after
+ * the receiver has compacted, installed a snapshot, changed term, become leader or crashed. A
+ * leader's first appends are always among the saved messages.
+ */
+import type { Prng } from '../../../../runtime/random/prng.js';
+import type { Simulation } from '../../simulation.js';
+import type { Flight } from '../../wire.js';
+import { isElected, type Step } from './targeted-faults.js';
+
+/** For each receiver. */
+const KEPT_MAX = 24;
+/** After some have come again there is peace for so long, on average. */
+const REST_MICROS = 500_000;
+
+export class OldMail {
+  readonly #sim: Simulation;
+  readonly #random: Prng;
+  readonly #nodes: readonly string[];
+  readonly #kept = new Map<string, Flight[]>();
+  /** The next messages of these, so many, are the first of their terms. */
+  readonly #fresh = new Map<string, number>();
+  /** The first message that each node got from its latest leader. */
+  readonly #first = new Map<string, Flight>();
+  #restsUntil = 0;
+  #isOver = false;
+
+  constructor(sim: Simulation, nodes: readonly string[]) {
+    this.#sim = sim;
+    this.#random = sim.stream('old mail');
+    this.#nodes = nodes;
+    for (const name of nodes) this.#kept.set(name, []);
+    sim.watchFlights((flight) => this.#keep(flight));
+  }
+
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  #keep(flight: Flight): void {
+    const { from, to } = flight.envelope;
+    const kept = this.#kept.get(to);
+    if (this.#isOver || kept === undefined || !this.#kept.has(from)) return;
+    const fresh = this.#fresh.get(from) ?? 0;
+    if (fresh > 0) {
+      this.#fresh.set(from, fresh - 1);
+      this.#first.set(to, flight);
+    }
+    if (kept.length < KEPT_MAX) kept.push(flight);
+    else if (this.#random.chance(1, 8)) kept[this.#random.below(KEPT_MAX)] = flight;
+  }
+
+  /** Called after every step of a node. */
+  look(step: Step): void {
+    if (this.#isOver) return;
+    const { name } = step;
+    if (isElected(step)) this.#fresh.set(name, this.#nodes.length - 1);
+    if (!hasGoneOn(step) || this.#sim.now < this.#restsUntil) return;
+    const random = this.#random;
+    this.#restsUntil = this.#sim.now + random.exponential(REST_MICROS);
+    const old = random.shuffle(this.#kept.get(name) ?? []).slice(0, random.uniform(1, 3));
+    const first = this.#first.get(name);
+    if (first !== undefined && random.chance(1, 2)) old.push(first);
+    for (const flight of old) this.#sim.repeat(flight, random.below(20_000));
+  }
+}
+
+/** What was right for the node before may be wrong from now on. */
+function hasGoneOn({ before, after: { context } }: Step): boolean {
+  if (before === undefined) return true;
+  const was = before.context;
+  return (
+    was.currentTerm !== context.currentTerm ||
+    was.log.firstIndex !== context.log.firstIndex ||
+    (was.leader === null) !== (context.leader === null)
+  );
+}

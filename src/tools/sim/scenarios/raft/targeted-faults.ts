@@ -1,0 +1,371 @@
+/**
+ * Targeted faults, which trigger on a protocol state instead of at a random time. Random timing
+ * needs a million runs to crash a leader in the single step between two entries; a targeted fault
+ * needs a few. Each seed enables some of them. Each fires occasionally and is repaired after a
+ * delay.
+ */
+import type { Micros } from '../../../../../actors/ports.js';
+import { type RaftSnapshot, roleOf } from '../../../../../machines/raft/invariants.js';
+import { firstConflict, isUpToDate, lastTerm } from '../../../../../machines/raft/log-metadata.js';
+import type { RaftEvent } from '../../../../../machines/raft/messages.js';
+import { configurationOf } from '../../../../../machines/raft/state.js';
+import type { Prng } from '../../../../runtime/random/prng.js';
+import type { Simulation } from '../../simulation.js';
+
+/** One step of a node's machine. */
+export interface Step {
+  readonly name: string;
+  /** Undefined when a life begins. */
+  readonly before: RaftSnapshot | undefined;
+  readonly event: RaftEvent;
+  readonly after: RaftSnapshot;
+}
+
+/** What an ambush has at hand. */
+export interface Tools {
+  readonly sim: Simulation;
+  readonly random: Prng;
+  readonly nodes: readonly string[];
+  /** The longest election time-out. */
+  readonly timeoutMicros: Micros;
+  peerOf(name: string): RaftSnapshot | undefined;
+  /** Runs later, unless the faults have stopped. */
+  later(delayMicros: Micros, run: () => void): void;
+  /** Whether the system can do without it for ever. */
+  mayDoom(name: string): boolean;
+  /** From now on it is dead, and stays so for ever. False: no more may be lost. */
+  doom(name: string): boolean;
+  /** Begins a new life, unless it has one, or is to have none. */
+  revive(name: string): void;
+}
+
+type TargetedFault = {
+  /** Whether this is the moment. */
+  readonly waits: (step: Step, tools: Tools) => boolean;
+  readonly strike: (step: Step, tools: Tools) => void;
+  /** It is only laid, and the next may strike at once. */
+  readonly goesOn?: (step: Step) => boolean;
+};
+
+export const role = (snapshot: RaftSnapshot | undefined) => {
+  return snapshot === undefined ? undefined : roleOf(snapshot);
+};
+
+export const isElected = ({ before, after }: Step) => {
+  return role(before) !== 'leader' && role(after) === 'leader';
+};
+
+const stands = ({ before, after }: Step) => {
+  return role(before) !== 'candidate' && role(after) === 'candidate';
+};
+
+/** Dies in this turn or one of the next, between two of its effects. */
+function crashSoon({ name }: Step, { sim, random }: Tools, effectsMax: number): void {
+  const crash = random.chance(2, 3) ? 'power' : 'process';
+  sim.actor(name).killAfterEffects(random.below(effectsMax + 1), crash);
+}
+
+/** Cuts one way or both ways, and mends it after some election time-outs. */
+function cutOff({ name }: Step, { sim, random, nodes, timeoutMicros, later }: Tools): void {
+  const isMute = random.chance(2, 3);
+  const isDeaf = !isMute || random.chance(1, 2);
+  for (const other of nodes) {
+    if (isMute) sim.network.cut(name, other);
+    if (isDeaf) sim.network.cut(other, name);
+  }
+  later(random.uniform(timeoutMicros, 6 * timeoutMicros), () => {
+    for (const other of nodes) {
+      sim.network.mend(name, other);
+      sim.network.mend(other, name);
+    }
+  });
+}
+
+/** A leader has an entry on some other disk that is not committed. */
+function isHalfway({ after: { context }, event }: Step): boolean {
+  const { leader, commitIndex } = context;
+  if (leader === null || event.type !== 'appendResult' || !event.isSuccess) return false;
+  return leader.progress.some(([, { matchIndex }]) => matchIndex > commitIndex);
+}
+
+/** The power fails at the leader and at some of those that have just acknowledged to it. */
+function failPower({ name, after }: Step, { sim, random }: Tools): void {
+  const { leader, commitIndex } = after.context;
+  const holders = (leader?.progress ?? []).filter(([, it]) => it.matchIndex >= commitIndex);
+  const others = random.shuffle(holders.map(([id]) => id));
+  const victims = [name, ...others.slice(0, random.below(others.length + 1))];
+  sim.after(random.below(2000), () => {
+    for (const victim of victims) sim.kill(victim, 'power');
+  });
+}
+
+/**
+ * Answers to the leader hang, each follower's for its own while, as the leader loses its followers
+ * to another one: what it hears then was said before, when it still led.
+ */
+function delayAnswers({ name }: Step, { sim, random, nodes, timeoutMicros, later }: Tools): void {
+  for (const other of nodes) {
+    const delay = random.uniform(timeoutMicros >> 2, (5 * timeoutMicros) >> 2);
+    if (other !== name) sim.clog(other, name, sim.now + delay);
+  }
+  later(random.below(timeoutMicros >> 3), () => {
+    for (const other of nodes) sim.network.cut(name, other);
+    later(random.uniform(2 * timeoutMicros, 4 * timeoutMicros), () => {
+      for (const other of nodes) sim.network.mend(name, other);
+    });
+  });
+}
+
+/** The other voter with the best log; undefined if nobody's is better than this node's. */
+function bestOther({ name, after }: Step, { nodes, peerOf }: Tools): string | undefined {
+  const { voters } = configurationOf(after.context);
+  let [best, log] = [undefined as string | undefined, after.context.log];
+  for (const id of nodes) {
+    const other = id === name || !voters.includes(id) ? undefined : peerOf(id)?.context.log;
+    if (other === undefined || isUpToDate(other, lastTerm(log), log.lastIndex)) continue;
+    [best, log] = [id, other];
+  }
+  return best;
+}
+
+/**
+ * Without this node nobody could be elected who does not learn of a later term first: whoever is in
+ * it has too short a log for the others, and the others ask in a term that is over (C2, C5).
+ */
+function leavesGap({ name, after }: Step, { nodes, peerOf }: Tools): boolean {
+  const { voters } = configurationOf(after.context);
+  const others = nodes.filter((id) => id !== name && voters.includes(id)).map(peerOf);
+  const needed = Math.floor(voters.length / 2) + 1;
+  return others.every((candidate) => {
+    if (candidate === undefined) return false;
+    const { log, currentTerm } = candidate.context;
+    const votes = others.filter((it) => {
+      if (it === undefined) return false;
+      if (it === candidate) return true;
+      const isAsked = it.context.currentTerm <= currentTerm;
+      return isAsked && isUpToDate(it.context.log, lastTerm(log), log.lastIndex);
+    });
+    return votes.length < needed;
+  });
+}
+
+const ALL = {
+  'new leader crashes': { waits: isElected, strike: (step, tools) => crashSoon(step, tools, 8) },
+  'new leader is cut off': { waits: isElected, strike: cutOff },
+  'leader crashes halfway': {
+    waits: isHalfway,
+    strike: (step, tools) => crashSoon(step, tools, 3),
+  },
+  'leader is cut off halfway': { waits: isHalfway, strike: cutOff },
+  'leader sleeps beyond its lease': {
+    waits: ({ event, after: { context } }) => {
+      return event.type === 'readsRequested' && context.leader !== null;
+    },
+    strike: ({ name }, { sim, random, timeoutMicros, later }) => {
+      sim.pause(name);
+      later(random.uniform(timeoutMicros >> 1, 4 * timeoutMicros), () => sim.resume(name));
+    },
+  },
+  'answers hang': {
+    waits: ({ event, after: { context } }) => {
+      return event.type === 'readsRequested' && context.leader !== null;
+    },
+    strike: delayAnswers,
+  },
+  'power fails after a commit': {
+    waits: ({ before, after: { context } }) => {
+      if (context.leader === null || before === undefined) return false;
+      return context.commitIndex > before.context.commitIndex;
+    },
+    strike: failPower,
+  },
+  'crash after a vote': {
+    waits: ({ event, before, after }) => {
+      if (event.type !== 'requestVote') return false;
+      return before?.context.votedFor !== after.context.votedFor;
+    },
+    strike: (step, tools) => crashSoon(step, tools, 2),
+  },
+  'candidate is not heard': {
+    waits: (step) => stands(step),
+    strike: ({ name }, { sim, random, nodes, timeoutMicros, later }) => {
+      const deaf = random.shuffle(nodes).slice(0, random.uniform(1, nodes.length));
+      for (const other of deaf) sim.network.cut(name, other);
+      later(random.uniform(timeoutMicros >> 1, 3 * timeoutMicros), () => {
+        for (const other of deaf) sim.network.mend(name, other);
+      });
+    },
+  },
+  'leader crashes in a joint configuration': {
+    waits: ({ before, after: { context } }) => {
+      if (context.leader === null || before === undefined) return false;
+      const { configurations } = context.log;
+      return configurations !== before.context.log.configurations;
+    },
+    strike: (step, tools) => crashSoon(step, tools, 6),
+  },
+  'crash in a snapshot': {
+    waits: ({ event }) => event.type === 'installSnapshot' || event.type === 'snapshotTaken',
+    strike: (step, tools) => crashSoon(step, tools, 3),
+  },
+  'crash in a truncation': {
+    waits: ({ before, event }) => {
+      if (event.type !== 'appendEntries' || before === undefined) return false;
+      const { log, currentTerm } = before.context;
+      if (event.term < currentTerm) return false;
+      return firstConflict(log, event.prevIndex + 1, event.runs) !== undefined;
+    },
+    strike: (step, tools) => crashSoon(step, tools, 2),
+  },
+  'transfer target fails': {
+    waits: ({ before, after: { context } }) => {
+      return context.leader?.transfer != null && before?.context.leader?.transfer == null;
+    },
+    strike: ({ after }, { sim, random, timeoutMicros, later }) => {
+      const target = after.context.leader?.transfer?.target ?? '';
+      if (random.chance(1, 2)) sim.after(random.below(3000), () => sim.kill(target));
+      else {
+        sim.pause(target);
+        later(2 * timeoutMicros, () => sim.resume(target));
+      }
+    },
+  },
+  'leader dies for ever, and leaves a gap': {
+    waits: (step, tools) => {
+      if (!tools.mayDoom(step.name)) return false;
+      if (isElected(step)) return leavesGap(step, tools);
+      return stands(step) && bestOther(step, tools) !== undefined;
+    },
+    strike: (step, tools) => {
+      const { name } = step;
+      const { sim, timeoutMicros, later } = tools;
+      if (isElected(step)) {
+        if (tools.doom(name)) sim.actor(name).killAfterEffects(0, 'power');
+        return;
+      }
+      // Who could refuse the candidate does not hear of its term.
+      const best = bestOther(step, tools) ?? name;
+      sim.network.cut(name, best);
+      later(4 * timeoutMicros, () => sim.network.mend(name, best));
+    },
+    goesOn: (step) => !isElected(step),
+  },
+} as const satisfies Readonly<Record<string, TargetedFault>>;
+
+export type TargetedFaultName = keyof typeof ALL;
+
+/** In the order in which a seed draws them: append, so that seeds stay. */
+export const TARGETED_FAULTS = Object.keys(ALL) as readonly TargetedFaultName[];
+
+/** The one that loses a node for ever. */
+export const RAREST_TARGETED_FAULT =
+  'leader dies for ever, and leaves a gap' satisfies TargetedFaultName;
+
+/** After one has struck, the system gets so many election time-outs to get up again, on average. */
+const REST_TIMEOUTS = 8;
+
+export interface TargetedFaultOptions {
+  readonly names: readonly TargetedFaultName[];
+  readonly nodes: readonly string[];
+  readonly timeoutMicros: Micros;
+  /** The nodes that may be lost for ever, at most `lossMax` of them. */
+  readonly expendable?: readonly string[];
+  readonly lossMax: number;
+  readonly peerOf: (name: string) => RaftSnapshot | undefined;
+}
+
+export class TargetedFaults {
+  readonly #sim: Simulation;
+  readonly #names: readonly TargetedFaultName[];
+  readonly #lossMax: number;
+  readonly #expendable: readonly string[];
+  readonly tools: Tools;
+  readonly #doomed: string[] = [];
+  #restsUntil = 0;
+  #isOver = false;
+
+  constructor(sim: Simulation, { names, lossMax, expendable = [], ...rest }: TargetedFaultOptions) {
+    this.#sim = sim;
+    this.#names = names;
+    this.#lossMax = lossMax;
+    this.#expendable = expendable;
+    this.tools = {
+      sim,
+      random: sim.stream('ambush'),
+      ...rest,
+      later: (delayMicros, run) => {
+        sim.after(delayMicros, () => {
+          if (!this.#isOver) run();
+        });
+      },
+      mayDoom: (name) => this.#mayDoom(name),
+      doom: (name) => this.#doom(name),
+      revive: (name) => this.revive(name),
+    };
+  }
+
+  /** The nodes that are dead for ever. */
+  get doomed(): readonly string[] {
+    return this.#doomed;
+  }
+
+  /** No more of them. */
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  /** Called after every step, before its effects are performed. */
+  look(step: Step): void {
+    if (this.#isOver || this.#names.length === 0 || step.before === undefined) return;
+    // Its moment is so rare that it takes every one.
+    if (
+      this.#names.includes(RAREST_TARGETED_FAULT) &&
+      ALL[RAREST_TARGETED_FAULT].waits(step, this.tools)
+    ) {
+      this.#strike(RAREST_TARGETED_FAULT, step);
+      return;
+    }
+    if (this.#sim.now < this.#restsUntil) return;
+    for (const name of this.#names) {
+      if (!ALL[name].waits(step, this.tools)) continue;
+      // Not always: what comes after must be reached too.
+      if (this.tools.random.chance(1, 2)) this.#strike(name, step);
+      return;
+    }
+  }
+
+  #strike(name: TargetedFaultName, step: Step): void {
+    const { random, timeoutMicros } = this.tools;
+    this.#sim.sometimes(`ambush: ${name}`);
+    this.#sim.kernel.record(step.name, { type: 'fault', fault: `ambush: ${name}` });
+    const ambush: TargetedFault = ALL[name];
+    ambush.strike(step, this.tools);
+    if (ambush.goesOn?.(step) === true) return;
+    this.#restsUntil = this.#sim.now + random.exponential(REST_TIMEOUTS * timeoutMicros);
+    this.tools.later(random.uniform(timeoutMicros >> 3, 6 * timeoutMicros), () => this.#revive());
+    // A fuse may burn down later.
+    this.tools.later(10 * timeoutMicros, () => this.#revive());
+  }
+
+  #revive(): void {
+    for (const name of this.tools.nodes) this.revive(name);
+  }
+
+  /** Begins a new life, unless this one is to have none. */
+  revive(name: string): void {
+    const actor = this.#sim.actor(name);
+    if (actor.isAlive || actor.isRefused || this.#doomed.includes(name)) return;
+    actor.start();
+  }
+
+  #mayDoom(name: string): boolean {
+    const isOne = this.#expendable.includes(name) && !this.#doomed.includes(name);
+    return isOne && this.#doomed.length < this.#lossMax;
+  }
+
+  #doom(name: string): boolean {
+    if (!this.#mayDoom(name)) return false;
+    this.#doomed.push(name);
+    return true;
+  }
+}

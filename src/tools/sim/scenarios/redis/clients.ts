@@ -1,0 +1,342 @@
+/**
+ * The workload of the `redis` scenario. Clients read and write strings, do versioned puts, transfer
+ * amounts in transactions, increment a counter with numbered and retried commands, set expiring
+ * keys, and send miscellaneous commands.
+ */
+import type { Client } from '../../../../../actors/client/client.js';
+import type { ClientSettings } from '../../../../../actors/client/host.js';
+import type { Outcome, RequestKind } from '../../../../../actors/rsm/requests.js';
+import type { Prng } from '../../../../runtime/random/prng.js';
+import type { Watched } from '../../../../services/redis/store/request.js';
+import type { HistoryOperation } from '../../history.js';
+import type { Simulation } from '../../simulation.js';
+import { connectClient } from '../sim-client.js';
+import { ANYTHING, fill } from './anything.js';
+import { ACCOUNTS, type ClientCheckers, COUNTER } from './client-checkers.js';
+import { largeValue, type Sequence, watchDeleted } from './sequences.js';
+import {
+  command,
+  evaluate,
+  type PlainReply,
+  replyOf,
+  transaction,
+  versionsOf,
+  watched,
+} from './words.js';
+
+const NANOS = 1000;
+
+/** Runs the command in its arguments. */
+const CALL_SCRIPT = 'return redis.call(unpack(ARGV))';
+/** Moves a random amount between two accounts in separate steps, and returns both balances. */
+const TRANSFER_SCRIPT = `
+  local amount = math.random(9)
+  for at, sign in ipairs({ -1, 1 }) do
+    local balance = tonumber(redis.call('GET', KEYS[at]) or 0)
+    redis.call('SET', KEYS[at], balance + sign * amount)
+  end
+  return redis.call('MGET', KEYS[1], KEYS[2])`;
+
+export interface RedisPlan {
+  /** Operations under way at a time. */
+  readonly slots: number;
+  readonly thinkMicros: number;
+  readonly keys: number;
+  readonly requestMicros: number;
+  /** A request is given up after that; 0: never. */
+  readonly patienceMicros: number;
+  readonly briefMillis: number;
+  /** Whether the replicas have a Lua interpreter. */
+  readonly hasScripts: boolean;
+}
+
+export interface RedisWorld {
+  readonly sim: Simulation;
+  readonly witnesses: ClientCheckers;
+  readonly settings: ClientSettings;
+}
+
+/** Undefined: it is not known, or was never executed. */
+type Told = (reply: PlainReply | undefined, outcome: Outcome) => void;
+
+type Model = 'kv' | 'versioned-kv';
+type Operation = Pick<HistoryOperation, 'op' | 'key' | 'value' | 'version'>;
+type Result = HistoryOperation['result'];
+
+export class RedisSimClient {
+  readonly name: string;
+  readonly histories: Record<Model, HistoryOperation[]> = { kv: [], 'versioned-kv': [] };
+  done = 0;
+  readonly #world: RedisWorld;
+  readonly #plan: RedisPlan;
+  readonly #random: Prng;
+  readonly #client: Client;
+  #isOver = false;
+  #open = 0;
+  #values = 0;
+  readonly #versions = new Map<string, number>();
+  readonly #sequences = new Map<string, number>();
+
+  constructor(name: string, world: RedisWorld, plan: RedisPlan) {
+    this.name = name;
+    this.#world = world;
+    this.#plan = plan;
+    const { sim, settings } = world;
+    this.#random = sim.stream(`client.${name}`);
+    const flushMicros = () => this.#random.below(3);
+    const { requestMicros } = plan;
+    this.#client = connectClient(sim, name, { settings, requestMicros, flushMicros }).client;
+    for (let slot = 1; slot <= plan.slots; slot++) this.#think(`${name}.${slot}`);
+  }
+
+  get openCount(): number {
+    return this.#open;
+  }
+
+  /** Ends the load; what is out still ends. */
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  /** Operations that must be answered. */
+  demand(): void {
+    this.#raise(`${this.name}.last`, () => {});
+    this.#readBalances(() => {});
+  }
+
+  #think(slot: string): void {
+    this.#world.sim.after(1 + this.#random.exponential(this.#plan.thinkMicros), () => {
+      if (!this.#isOver) this.#act(slot, () => this.#think(slot));
+    });
+  }
+
+  #act(slot: string, then: () => void): void {
+    const die = this.#random.below(100);
+    if (die < 1) this.#runSequence(largeValue, then);
+    else if (die < 4) this.#runSequence(watchDeleted, then);
+    else if (die < 10 && this.#plan.hasScripts) this.#transferByScript(then);
+    else if (die < 35) this.#string(slot, then);
+    else if (die < 50) this.#versioned(slot, then);
+    else if (die < 62) this.#raise(slot, then);
+    else if (die < 70) this.#transfer(then);
+    else if (die < 76) this.#transferWatching(then);
+    else if (die < 80) this.#readBalances(then);
+    else if (die < 90) this.#brief(then);
+    else this.#anything(then);
+  }
+
+  #ask(kind: RequestKind, bytes: Uint8Array, told: Told): void {
+    const { sim } = this.#world;
+    this.#open++;
+    const request = this.#client.ask(kind, bytes, (outcome) => {
+      this.#open--;
+      if (outcome.ok) this.done++;
+      else sim.sometimes(`redis: outcome ${outcome.error}`);
+      told(outcome.ok ? replyOf(outcome.result) : undefined, outcome);
+    });
+    // In the end all must be answered, and a client that gives up soon asks the same node again.
+    const patienceMicros = this.#isOver ? 0 : this.#plan.patienceMicros;
+    if (patienceMicros > 0) sim.after(patienceMicros, () => this.#client.giveUp(request));
+  }
+
+  /** An operation for a history. */
+  #tell(
+    { client, model, operation }: { client: string; model: Model; operation: Operation },
+    { kind, bytes }: { kind: RequestKind; bytes: Uint8Array },
+    resultOf: (reply: PlainReply) => Result,
+    then: () => void,
+  ): void {
+    const { sim } = this.#world;
+    const call = sim.now * NANOS;
+    this.#ask(kind, bytes, (reply, outcome) => {
+      const failed = outcome.ok || outcome.isUnknown ? null : { ok: false, error: outcome.error };
+      const result = reply === undefined ? failed : resultOf(reply);
+      const end = result === null ? null : sim.now * NANOS;
+      this.histories[model].push({ client, ...operation, result, call, return: end });
+      then();
+    });
+  }
+
+  #key(prefix: string): string {
+    return `${prefix}${this.#random.below(this.#plan.keys)}`;
+  }
+
+  #value(): string {
+    return `${this.name}.${++this.#values};`;
+  }
+
+  #string(client: string, then: () => void): void {
+    const key = this.#key('k');
+    const [op, line] = this.#random.pick([
+      ['get', `GET ${key}`],
+      ['get', `GETRANGE ${key} 0 -1`],
+      ['put', `SET ${key}`],
+      // Later than any clock is put forward.
+      ['put', `SET ${key} VALUE EX 1000000000`],
+      ['append', `APPEND ${key}`],
+      ['delete', `DEL ${key}`],
+    ] as const);
+    const value = op === 'put' || op === 'append' ? this.#value() : undefined;
+    const text = line.includes('VALUE')
+      ? line.replace('VALUE', value ?? '')
+      : `${line}${value === undefined ? '' : ` ${value}`}`;
+    const operation: Operation = { op, key, ...(value !== undefined && { value }) };
+    const isScripted = this.#plan.hasScripts && this.#random.chance(1, 2);
+    const request = isScripted
+      ? ({ kind: 'once', bytes: evaluate(CALL_SCRIPT, `0 ${text}`) } as const)
+      : ({ kind: op === 'get' ? 'read' : 'once', bytes: command(text) } as const);
+    this.#tell(
+      { client, model: 'kv', operation },
+      request,
+      (reply) => {
+        // GETRANGE says nothing of whether there is such a key.
+        return op === 'get' ? { ok: true, value: (reply as string) || null } : { ok: true };
+      },
+      then,
+    );
+  }
+
+  #versioned(client: string, then: () => void): void {
+    const key = this.#key('v');
+    if (this.#random.chance(1, 2)) {
+      const told = { client, model: 'versioned-kv', operation: { op: 'get', key } } as const;
+      const request = { kind: 'read', bytes: command(`CONCLAVE.GET ${key}`) } as const;
+      this.#tell(
+        told,
+        request,
+        (reply) => {
+          const [value, version] = (reply ?? [null, 0]) as readonly [string | null, number];
+          this.#versions.set(key, version);
+          return value === null ? { ok: true, value } : { ok: true, value, version };
+        },
+        then,
+      );
+      return;
+    }
+    const [value, version] = [this.#value(), this.#versions.get(key) ?? 0];
+    const operation = { op: 'put-if', key, value, version };
+    const bytes = command(`CONCLAVE.PUT ${key} ${value} ${version}`);
+    this.#tell(
+      { client, model: 'versioned-kv', operation },
+      { kind: 'once', bytes },
+      (reply) => {
+        if (typeof reply === 'number') {
+          this.#versions.set(key, reply);
+          return { ok: true, version: reply };
+        }
+        this.#versions.delete(key);
+        if (reply === '-NOKEY') return { ok: false, error: 'nokey' };
+        return { ok: false, error: 'version', version: Number(String(reply).split(' ')[1]) };
+      },
+      then,
+    );
+  }
+
+  /** Sent again, as a new request without a session of the store, until it is answered. */
+  #raise(slot: string, then: () => void): void {
+    const sequence = (this.#sequences.get(slot) ?? 0) + 1;
+    this.#sequences.set(slot, sequence);
+    const { sim, witnesses } = this.#world;
+    witnesses.raising();
+    const bytes = command(`CONCLAVE.SESSION ${slot} ${sequence} INCR ${COUNTER}`);
+    const send = (): void => {
+      this.#ask('plain', bytes, (reply) => {
+        if (reply === undefined) {
+          sim.sometimes('redis: numbered command sent again');
+          send();
+          return;
+        }
+        witnesses.raised(slot, reply);
+        then();
+      });
+    };
+    send();
+  }
+
+  #transfer(then: () => void): void {
+    const amount = 1 + this.#random.below(9);
+    const [a, b] = this.#random.shuffle(ACCOUNTS);
+    this.#ask('once', transaction([`DECRBY ${a} ${amount}`, `INCRBY ${b} ${amount}`]), then);
+  }
+
+  #transferByScript(then: () => void): void {
+    const keys = `2 ${this.#random.shuffle(ACCOUNTS).join(' ')}`;
+    this.#ask('once', evaluate(TRANSFER_SCRIPT, keys, this.#random.uint32()), (reply) => {
+      const { sim, witnesses } = this.#world;
+      if (Array.isArray(reply)) {
+        sim.sometimes('redis: transfer by a script');
+        witnesses.balances(this.name, reply);
+      } else if (reply !== undefined) witnesses.wrongReply(this.name, `EVAL returned ${reply}`);
+      then();
+    });
+  }
+
+  /** Runs a sequence on a new key, and then deletes the key to keep the state small. */
+  #runSequence(create: typeof largeValue, then: () => void): void {
+    const { sim, witnesses } = this.#world;
+    const key = `own:${this.#value()}`;
+    const sequence = create(key, this.#random, (what) => sim.sometimes(`redis: ${what}`));
+    const finish = (): void => this.#ask('once', command(`DEL ${key}`), then);
+    const proceed = (next: ReturnType<Sequence['next']>): void => {
+      if (next.done === true) {
+        if (next.value !== undefined) witnesses.wrongReply(this.name, next.value);
+        finish();
+        return;
+      }
+      this.#ask(...next.value, (reply) => {
+        if (reply === undefined) finish();
+        else proceed(sequence.next(reply));
+      });
+    };
+    proceed(sequence.next());
+  }
+
+  /** Reads, thinks, and writes if nobody has written meanwhile. */
+  #transferWatching(then: () => void): void {
+    this.#ask('read', versionsOf(ACCOUNTS), (versions) => {
+      if (versions === undefined) then();
+      else this.#readBalances(then, watched(ACCOUNTS, versions));
+    });
+  }
+
+  #readBalances(then: () => void, watch?: readonly Watched[]): void {
+    this.#ask('read', transaction(ACCOUNTS.map((key) => `GET ${key}`)), (reply) => {
+      if (reply === undefined) return then();
+      const { sim, witnesses } = this.#world;
+      witnesses.balances(this.name, reply);
+      if (watch === undefined) return then();
+      // An update that is lost is missing in one of them.
+      const a = Number((reply as readonly (string | null)[])[0]);
+      const lines = [`SET ${ACCOUNTS[0]} ${a + 1}`, `DECR ${ACCOUNTS[1]}`];
+      this.#ask('once', transaction(lines, watch), (done) => {
+        if (done === null) sim.sometimes('redis: transaction refused, a watched key had changed');
+        if (Array.isArray(done)) sim.sometimes('redis: transaction of watched keys');
+        then();
+      });
+    });
+  }
+
+  #brief(then: () => void): void {
+    const { sim, witnesses } = this.#world;
+    const known = witnesses.pickBrief((count) => this.#random.below(count));
+    if (known === undefined || this.#random.chance(1, 4)) {
+      const key = `e${this.#value()}`;
+      const brief = witnesses.newBrief(key);
+      this.#ask('once', command(`SET ${key} v PX ${this.#plan.briefMillis}`), (reply) => {
+        brief.isAcknowledged = reply === 'OK';
+        then();
+      });
+      return;
+    }
+    const at = { calledMicros: sim.now, wasWritten: known.isAcknowledged };
+    this.#ask('read', command(`GET ${known.key}`), (reply) => {
+      if (reply !== undefined) witnesses.saw(known, reply, at);
+      then();
+    });
+  }
+
+  #anything(then: () => void): void {
+    const [kind, line] = this.#random.pick(ANYTHING);
+    this.#ask(kind, command(fill(line, this.#random), this.#random.uint32()), then);
+  }
+}

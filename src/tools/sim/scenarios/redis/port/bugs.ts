@@ -1,0 +1,341 @@
+/** Injected bugs for the Redis front end. Each wraps or replaces a component. */
+
+import type { Request } from '../../../../../../actors/client/request.js';
+import { ByteWriter } from '../../../../../../actors/codec/bytes.js';
+import type { Done, Outcome, RequestKind } from '../../../../../../actors/rsm/requests.js';
+import type { Whole } from '../../../../../../actors/rsm/state-machine.js';
+import type { ClientSocket } from '../../../../../services/redis/clients/client-socket.js';
+import { Execution } from '../../../../../services/redis/dispatch/execution.js';
+import type { ClientServices } from '../../../../../services/redis/port/port-services.js';
+import type { Store, StoreClient } from '../../../../../services/redis/requests/store.js';
+import {
+  IN_PORTIONS,
+  pipelinedBytes,
+  repliesIn,
+} from '../../../../../services/redis/store/pipeline.js';
+import type { CallingEndpoint } from '../../../../../store/clients/rsm-endpoint.js';
+import { WatchedGroup } from '../../shards/replica.js';
+import type { PortParts } from './port-process.js';
+import type { SimThread } from './thread.js';
+
+interface Mutant {
+  readonly what: string;
+  /** The invariants of which one must see it, within 200 seeds. */
+  readonly caughtBy: readonly string[];
+  readonly parts: Partial<PortParts>;
+}
+
+/** Asks within the time that the port has given. */
+type Ask = (shard: number, kind: RequestKind, bytes: Uint8Array, done: Done) => Request;
+
+/** The shards, with other ways to ask them. */
+function asking(
+  right: StoreClient,
+  wrong: (ask: Ask, ...asked: Parameters<Ask>) => Request,
+): StoreClient {
+  return {
+    ask: (kind, bytes, done, shard = 0, limit) => {
+      const ask: Ask = (to, ...asked) => right.ask(...asked, to, limit);
+      return wrong(ask, shard, kind, bytes, done);
+    },
+    giveUp: (given) => right.giveUp(given),
+    pending: right.pending,
+  };
+}
+
+function askAgainAnew(right: StoreClient): StoreClient {
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    return ask(shard, kind, bytes, (outcome) => {
+      if (outcome.ok || !outcome.isUnknown || outcome.error !== 'timeout') done(outcome);
+      else ask(shard, kind, bytes, done);
+    });
+  });
+}
+
+/** Answers of two shards that come at about the same time are taken for each other's. */
+function mixParts(right: StoreClient, thread: SimThread): StoreClient {
+  let first: { readonly shard: number; readonly outcome: Outcome; readonly done: Done } | undefined;
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    return ask(shard, kind, bytes, (outcome) => {
+      if (first === undefined || first.shard === shard) {
+        const own = { shard, outcome, done };
+        if (first !== undefined) {
+          done(outcome);
+          return;
+        }
+        first = own;
+        thread.after(1, () => {
+          if (first !== own) return;
+          first = undefined;
+          done(outcome);
+        });
+        return;
+      }
+      const other = first;
+      first = undefined;
+      other.done(outcome);
+      done(other.outcome);
+    });
+  });
+}
+
+/** Whoever asks at the same time as one who is given up hears nothing any more. */
+function giveUpAll(right: StoreClient): StoreClient {
+  const open = new Set<object>();
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    const own = {};
+    open.add(own);
+    return ask(shard, kind, bytes, (outcome) => {
+      if (!open.delete(own)) return;
+      if (!outcome.ok && outcome.error === 'timeout') open.clear();
+      done(outcome);
+    });
+  });
+}
+
+/** What a query was answered a moment ago is the answer to the same one now. */
+function answerFromMemory(right: StoreClient, thread: SimThread): StoreClient {
+  const known = new Map<string, { readonly atMs: number; readonly outcome: Outcome }>();
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    const query = `${shard} ${bytes.join()}`;
+    const before = known.get(query);
+    const isFresh = before !== undefined && thread.elapsedMs() - before.atMs < 300;
+    return ask(shard, kind, bytes, (outcome) => {
+      if (kind === 'read' && outcome.ok) known.set(query, { atMs: thread.elapsedMs(), outcome });
+      done(kind === 'read' && isFresh ? before.outcome : outcome);
+    });
+  });
+}
+
+const MARK_BYTES = pipelinedBytes(IN_PORTIONS);
+
+/** A command of which a part was answered is executed from its beginning for the rest. */
+function beginPortionsAnew(right: StoreClient): StoreClient {
+  const answered = new Map<string, { readonly whole: Uint8Array; readonly count: number }>();
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    const before = kind === 'read' ? undefined : answered.get(bytes.join());
+    const whole = before?.whole ?? bytes;
+    // Without the mark all of it is executed.
+    const asked = before === undefined ? bytes : whole.subarray(MARK_BYTES);
+    return ask(shard, kind, asked, (outcome) => {
+      if (!outcome.ok || kind === 'read') {
+        done(outcome);
+        return;
+      }
+      const all = repliesIn(outcome.result);
+      const replies = all.slice(before?.count ?? 0);
+      const requests = repliesIn(bytes);
+      if (replies.length === 0) done(outcome);
+      else {
+        // After the mark.
+        const rest = packed([IN_PORTIONS, ...requests.slice(1 + replies.length)]);
+        answered.set(rest.join(), { whole, count: all.length });
+        done({ ...outcome, result: packed(replies) });
+      }
+    });
+  });
+}
+
+function packed(parts: readonly Uint8Array[]): Uint8Array {
+  const writer = new ByteWriter();
+  for (const part of parts) writer.bytes(part);
+  return writer.finish();
+}
+
+/** A reply from a node is taken for that to the oldest question that it has. */
+function matchByOrder(right: CallingEndpoint): CallingEndpoint {
+  type Waiter = Parameters<CallingEndpoint['call']>[1];
+  const open = new Map<string, Waiter[]>();
+  return {
+    call: (request, waiter) => {
+      const key = `${request.to} ${request.kind}`;
+      const waiters = open.get(key) ?? [];
+      open.set(key, waiters);
+      waiters.push(waiter);
+      right.call(request, {
+        resolve: (reply) => waiters.shift()?.resolve(reply),
+        reject: (error) => waiters.shift()?.reject(error),
+      });
+    },
+    close: () => right.close(),
+    nodeDied: (node) => right.nodeDied(node),
+    get openCount() {
+      return right.openCount;
+    },
+  };
+}
+
+function denyUnknown(right: StoreClient): StoreClient {
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    return ask(shard, kind, bytes, (it) => done(it.ok ? it : { ...it, isUnknown: false }));
+  });
+}
+
+/** One shard's answer counts for two. */
+function answerTwice(right: StoreClient): StoreClient {
+  return asking(right, (ask, shard, kind, bytes, done) => {
+    return ask(shard, kind, bytes, (outcome) => {
+      done(outcome);
+      if (shard === 1) done(outcome);
+    });
+  });
+}
+
+/** Remembers only the last of the connections that wait for capacity. */
+function forgetWaiters(store: Store): Store {
+  const { backpressure } = store;
+  const whenFree = backpressure.whenFree.bind(backpressure);
+  let last: (() => void) | undefined;
+  backpressure.whenFree = (resume) => {
+    const isWaiting = last !== undefined;
+    last = resume;
+    if (isWaiting) return;
+    whenFree(() => {
+      const only = last;
+      last = undefined;
+      only?.();
+    });
+  };
+  return store;
+}
+
+class WatchfulExecution extends Execution<ClientServices> {
+  override execute(
+    ...[client, spec, argv]: Parameters<Execution<ClientServices>['execute']>
+  ): ReturnType<Execution<ClientServices>['execute']> {
+    const { watched } = client;
+    const step = super.execute(client, spec, argv);
+    if (spec?.name === 'exec') client.watched = watched;
+    return step;
+  }
+}
+
+/** Also shards that are being copied to another group. */
+class WidestGroup extends WatchedGroup {
+  constructor(...args: ConstructorParameters<typeof WatchedGroup>) {
+    super(...args);
+    this.times.wholeAt = (): Whole | undefined => {
+      const machines = this.slots.flatMap(({ serving }) => serving ?? []);
+      return machines.length === this.slots.length ? machines : undefined;
+    };
+  }
+}
+
+type On = (event: string, listener: (chunk: Uint8Array) => void) => unknown;
+
+/** A socket that tells other events. */
+function hearing(right: ClientSocket, on: (right: On) => On): ClientSocket {
+  const own = on((event, listener) => right.on(event as 'data', listener));
+  return new Proxy(right, {
+    get: (_, name) => {
+      if (name === 'on') return own;
+      const value = Reflect.get(right, name, right) as unknown;
+      return typeof value === 'function' ? value.bind(right) : value;
+    },
+  });
+}
+
+export const PORT_BUGS: Readonly<Record<string, Mutant>> = {
+  'J16-changed-while-copied': {
+    what: 'a multi-shard command executes while one of its shards is being moved',
+    caughtBy: ['S22', 'S13', 'S14', 'S15'],
+    parts: { group: WidestGroup },
+  },
+  'P1-asked-anew': {
+    what: 'a request that timed out is retried with a new sequence number',
+    caughtBy: ['S14', 'S15'],
+    parts: { shards: askAgainAnew },
+  },
+  'P2-matched-by-order': {
+    what: "a node's replies are matched to requests by order instead of by id",
+    caughtBy: ['S13', 'S14', 'S15', 'L8', 'S28'],
+    parts: { endpoint: matchByOrder },
+  },
+  'P3-parts-mixed': {
+    what: 'the replies of two shards are swapped',
+    caughtBy: ['S13', 'S14', 'S15', 'S28'],
+    parts: { shards: mixParts },
+  },
+  'P4-all-given-up': {
+    what: 'abandoning one request leaves other requests without a reply',
+    caughtBy: ['L8'],
+    parts: { shards: giveUpAll },
+  },
+  'P5-unknown-is-definite': {
+    what: 'a command with an unknown outcome is reported as not executed',
+    caughtBy: ['S14', 'S15'],
+    parts: { shards: denyUnknown },
+  },
+  'P6-over-too-early': {
+    what: 'a batch of commands completes before all of its shards have replied',
+    caughtBy: ['S13', 'S14', 'S15', 'S28', 'L8'],
+    parts: { shards: answerTwice },
+  },
+  'P7-watched-for-ever': {
+    what: "a client's keys stay watched after EXEC",
+    caughtBy: ['S14'],
+    parts: { execution: WatchfulExecution },
+  },
+  'P8-not-numbered': {
+    what: 'writes have no sequence numbers, so the store cannot deduplicate them',
+    caughtBy: ['S15'],
+    parts: {
+      shards: (right) => {
+        return asking(right, (ask, shard, kind, bytes, done) => {
+          return ask(shard, kind === 'once' ? 'plain' : kind, bytes, done);
+        });
+      },
+    },
+  },
+  'P9-from-memory': {
+    what: 'a read is answered from a cache of recent replies',
+    caughtBy: ['S13', 'S14'],
+    parts: { shards: answerFromMemory },
+  },
+  'P10-portions-anew': {
+    what: 'a partly answered command is executed again from the start',
+    caughtBy: ['S13', 'S14', 'S15'],
+    parts: { shards: beginPortionsAnew },
+  },
+  'P11-one-has-room': {
+    what: 'only one of the connections blocked by store backpressure resumes',
+    caughtBy: ['L8'],
+    parts: { store: forgetWaiters },
+  },
+  'P12-deaf-to-drain': {
+    what: 'a connection blocked by a full socket does not resume when it drains',
+    caughtBy: ['L8'],
+    parts: {
+      socket: (right) => {
+        return hearing(
+          right,
+          (on) => (event, listener) => event !== 'drain' && on(event, listener),
+        );
+      },
+    },
+  },
+  'P13-end-is-close': {
+    what: 'a client that half-closes its connection gets no more replies',
+    caughtBy: ['L8'],
+    parts: {
+      socket: (right) => {
+        return hearing(right, (on) => (event, listener) => {
+          return on(event, event === 'end' ? () => void right.destroy() : listener);
+        });
+      },
+    },
+  },
+  'P14-lone-line-feed': {
+    what: 'a line feed that arrives in its own chunk is lost',
+    caughtBy: ['S14', 'L8'],
+    parts: {
+      socket: (right) => {
+        return hearing(right, (on) => (event, listener) => {
+          return on(event, (chunk) => {
+            if (event !== 'data' || chunk.byteLength > 1 || chunk[0] !== 0x0a) listener(chunk);
+          });
+        });
+      },
+    },
+  },
+};

@@ -1,0 +1,206 @@
+/**
+ * Runs the Redis front end in the simulator, between client sockets and replicas. Only this file
+ * knows the front end's internals; the other files check bytes.
+ */
+import { CLUSTER_VERSION } from '../../../../../../actors/cluster-version.js';
+import type { Micros } from '../../../../../../actors/ports.js';
+import type { ClientSocket } from '../../../../../services/redis/clients/client-socket.js';
+import { ClientState } from '../../../../../services/redis/clients/client-state.js';
+import { Settings } from '../../../../../services/redis/clients/settings.js';
+import { CONNECTION_COMMANDS } from '../../../../../services/redis/commands/connection-commands.js';
+import { Connection } from '../../../../../services/redis/dispatch/connection.js';
+import { Execution } from '../../../../../services/redis/dispatch/execution.js';
+import type { ClientServices } from '../../../../../services/redis/port/port-services.js';
+import { ErrorCounts } from '../../../../../services/redis/protocol/error-counts.js';
+import { Monitors } from '../../../../../services/redis/pubsub/monitors.js';
+import { Subscriptions } from '../../../../../services/redis/pubsub/subscriptions.js';
+import { Tracking } from '../../../../../services/redis/pubsub/tracking.js';
+import { HiddenGrowth } from '../../../../../services/redis/requests/hidden-growth.js';
+import { ScriptTexts } from '../../../../../services/redis/requests/script-texts.js';
+import {
+  createStore,
+  type Store,
+  type StoreClient,
+} from '../../../../../services/redis/requests/store.js';
+import { type CallingEndpoint, RsmEndpoint } from '../../../../../store/clients/rsm-endpoint.js';
+import { WatchedGroup } from '../../shards/replica.js';
+import type { SimThread } from './thread.js';
+
+export interface PortOptions {
+  readonly controllers: readonly string[];
+  readonly sessionTtlMicros: Micros;
+  readonly shards: number;
+  /** Without an answer of the store for so long, a client is told so. */
+  readonly requestMs: number;
+  /** A request on the network is made again after that. */
+  readonly requestTimeoutMs: number;
+  /** What requests under way may take; beyond that connections wait. */
+  readonly storeBytesMax: number;
+  /** Half a request must be whole, and replies must be taken, within these times. */
+  readonly partialMs: number;
+  readonly stalledMs: number;
+}
+
+/** The components that an injected bug can replace. */
+export interface PortParts {
+  readonly store: (right: Store) => Store;
+  readonly execution: typeof Execution<ClientServices>;
+  readonly endpoint: (right: CallingEndpoint, thread: SimThread) => CallingEndpoint;
+  readonly shards: (right: StoreClient, thread: SimThread) => StoreClient;
+  readonly socket: (right: ClientSocket, thread: SimThread) => ClientSocket;
+  /** What has the shards. */
+  readonly group: typeof WatchedGroup;
+}
+
+export const RIGHT_PORT: PortParts = {
+  store: (right) => right,
+  execution: Execution<ClientServices>,
+  endpoint: (right) => right,
+  shards: (right) => right,
+  socket: (right) => right,
+  group: WatchedGroup,
+};
+
+export class PortProcess {
+  readonly #thread: SimThread;
+  readonly #endpoint: CallingEndpoint;
+  readonly #shards: RsmEndpoint;
+  readonly #services: ClientServices & { space: ClientServices['space'] };
+  readonly #execution: Execution<ClientServices>;
+  readonly #parts: PortParts;
+  readonly #clients = new Map<number, Connection>();
+  readonly #dead = new Set<string>();
+  #clientCount = 0;
+
+  constructor(
+    thread: SimThread,
+    endpoint: CallingEndpoint,
+    now: () => Micros,
+    options: PortOptions,
+    parts: PortParts,
+  ) {
+    const { controllers, sessionTtlMicros, requestMs, requestTimeoutMs, shards } = options;
+    this.#thread = thread;
+    this.#parts = parts;
+    this.#endpoint = parts.endpoint(endpoint, thread);
+    this.#shards = new RsmEndpoint(this.#endpoint, now, {
+      nodes: controllers,
+      sessionTtlMicros,
+      requestTimeoutMs,
+      isDead: (node) => this.#dead.has(node),
+      isMoreNear: () => this.#clients.size > 1,
+      loop: thread,
+    });
+    const client = parts.shards(this.#shards.client, thread);
+    const bytesMax = options.storeBytesMax;
+    const store = parts.store(createStore(client, { requestMs, bytesMax, loop: thread }));
+    this.#services = servicesOf(store, this.#clients, options);
+    this.#execution = new parts.execution(
+      this.#services,
+      new Map(Object.entries(CONNECTION_COMMANDS)),
+      thread,
+    );
+    thread.every(SWEEP_MS, () => {
+      for (const client of this.#clients.values()) client.check(thread.unixMs());
+    });
+    void shards;
+  }
+
+  /** A client has connected. */
+  accept(given: ClientSocket): void {
+    const socket = this.#parts.socket(given, this.#thread);
+    const id = ++this.#clientCount;
+    const address = `127.0.0.1:${id}`;
+    const connectedMs = this.#thread.unixMs();
+    const options = { id, address, localAddress: address, connectedMs, isAuthenticated: true };
+    const connection = new Connection({
+      socket,
+      state: new ClientState(options),
+      services: this.#services,
+      execution: this.#execution,
+      onClose: () => this.#clients.delete(id),
+      loop: this.#thread,
+    });
+    this.#clients.set(id, connection);
+  }
+
+  /** It has been told so, which comes late, or never. */
+  nodeDied(node: string): void {
+    this.#dead.add(node);
+    this.#shards.nodeDied(node);
+  }
+
+  nodeLives(node: string): void {
+    this.#dead.delete(node);
+  }
+
+  /** What the disk of the data says: while it is short, what adds data is refused. */
+  diskIsShort(isShort: boolean): void {
+    this.#services.space = { freeBytes: isShort ? 0 : 2, reserveBytes: 1 };
+  }
+
+  /** Takes no more requests, and answers those that it has taken. */
+  drain(): void {
+    for (const client of this.#clients.values()) client.end();
+  }
+
+  /** Nothing of its clients is under way. */
+  get isQuiet(): boolean {
+    return [...this.#clients.values()].every(({ isQuiet }) => isQuiet);
+  }
+
+  /** What it still keeps of requests, by what that is; all of it comes to 0. */
+  get accounts(): Readonly<Record<string, number>> {
+    const { store } = this.#services;
+    const clients = [...this.#clients.values()];
+    return {
+      'requests to shards': store.client.pending.requests,
+      'bytes of requests': store.client.pending.bytes,
+      'requests on the network': this.#endpoint.openCount,
+      'bytes that nobody looked at': clients.reduce((sum, { inputBytes }) => sum + inputBytes, 0),
+    };
+  }
+}
+
+const SWEEP_MS = 1_000;
+
+function servicesOf(
+  store: Store,
+  clients: ReadonlyMap<number, Connection>,
+  { shards, requestMs, partialMs, stalledMs }: PortOptions,
+): ClientServices {
+  const subscriptions = new Subscriptions();
+  return {
+    input: {
+      times: { requestMs, partialMs, stalledMs, authMs: stalledMs, idleMs: 0 },
+      passwordDigest: undefined,
+      about: { version: 'simulated' },
+    },
+    counters: {
+      connections: 0,
+      refusedConnections: 0,
+      commands: 0,
+      inputBytes: 0,
+      outputBytes: 0,
+      cutConnections: 0,
+    },
+    clients,
+    store,
+    space: undefined,
+    memory: undefined,
+    growth: new HiddenGrowth(),
+    errors: new ErrorCounts(),
+    scripts: new ScriptTexts(),
+    shards,
+    cluster: undefined,
+    clusterVersion: () => CLUSTER_VERSION,
+    announced: { host: undefined, port: 0 },
+    port: 6380,
+    isPassword: () => false,
+    subscriptions,
+    settings: new Settings(),
+    monitors: new Monitors(),
+    tracking: new Tracking((id) => clients.get(id)),
+    publish: (publication) => subscriptions.publish(publication),
+  };
+}

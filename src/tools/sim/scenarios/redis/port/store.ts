@@ -1,0 +1,119 @@
+/**
+ * The sharded store behind the simulated Redis front end: a controller and a few groups. The shards
+ * hold the production keyspace and move while clients write.
+ */
+
+import { DEFAULT_MOVER } from '../../../../../../actors/mover/mover.js';
+import type { Micros } from '../../../../../../actors/ports.js';
+import type { RsmOptions } from '../../../../../../actors/rsm/rsm.js';
+import { type RsmSpawnInput, rsmActor } from '../../../../../../actors/rsm/rsm-actor.js';
+import { simpleConfiguration } from '../../../../../../machines/raft/configuration.js';
+import type { RaftOptions } from '../../../../../../machines/raft/state.js';
+import type { GroupId, GroupSpec } from '../../../../../../machines/shards/configuration.js';
+import { RedisMachine } from '../../../../../services/redis/store/redis-machine.js';
+import type { World } from '../../../scenario.js';
+import type { Simulation } from '../../../simulation.js';
+import { drawRaftOptions, EPOCH_MICROS } from '../../kv/options.js';
+import { WallClocks } from '../../kv/wall-clocks.js';
+import { partsOf } from '../../shards/bugs.js';
+import { ShardsChecker } from '../../shards/checker.js';
+import { ShardOperator } from '../../shards/operator.js';
+import { type Cluster, replicaPorts, type WatchedGroup } from '../../shards/replica.js';
+import { SMALL } from '../bugs.js';
+
+const MILLI = 1000;
+const SECOND = 1_000_000;
+
+export interface StorePlan {
+  readonly shards: number;
+  readonly groups: number;
+  readonly replicas: number;
+  readonly options: RaftOptions;
+  readonly rsm: RsmOptions;
+  /** Mean time between changes of where shards are; 0: they stay. */
+  readonly paceMicros: Micros;
+  /** Replies beyond that are given in portions. */
+  readonly replyBytesMax: number;
+}
+
+export function drawStore({ random, nodes }: World): StorePlan {
+  const replicas = Math.min(nodes, random.pick([1, 1, 3] as const));
+  return {
+    shards: random.pick([1, 3, 8] as const),
+    groups: random.uniform(1, 2),
+    replicas,
+    options: drawRaftOptions(random, false),
+    rsm: {
+      epochMicros: EPOCH_MICROS,
+      maxRaftState: random.pick([-1, 5000, 50_000] as const),
+      sessionTtlMicros: random.pick([5, 7200, 7200] as const) * SECOND,
+    },
+    paceMicros: random.pick([0, 500, 3000] as const) * MILLI,
+    replyBytesMax: random.pick([60, 300, 1 << 20] as const),
+  };
+}
+
+/** Clients judge what shards answer; the oracle of the store only judges how they move. */
+class MovesChecker extends ShardsChecker {
+  override operated(): void {}
+  override advanced(): void {}
+}
+
+export class PortStore {
+  readonly controllers: readonly string[];
+  readonly names: readonly string[];
+  readonly operator: ShardOperator | undefined;
+  readonly #oracle: MovesChecker;
+  readonly #groups: readonly GroupId[];
+
+  constructor(sim: Simulation, plan: StorePlan, group: typeof WatchedGroup) {
+    const { shards, rsm } = plan;
+    const { sessionTtlMicros } = rsm;
+    const groups = Array.from({ length: plan.groups + 1 }, (_, gid): GroupSpec => {
+      return { gid, servers: namesOf(gid, plan.replicas), weight: 1 };
+    });
+    this.#groups = groups.slice(1).map(({ gid }) => gid);
+    this.controllers = groups[0]?.servers ?? [];
+    this.names = groups.flatMap(({ servers }) => servers);
+    this.#oracle = new MovesChecker(sim, sessionTtlMicros, () => 0);
+    const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
+    const create = () => new RedisMachine({ ...SMALL, replyBytesMax: plan.replyBytesMax });
+    const parts = { ...partsOf(undefined), group };
+    const clocks = new WallClocks(sim, this.names, false);
+    const shared = { oracle: this.#oracle, rsm, shards, mover, parts, create, clocks };
+    for (const { gid, servers } of groups) this.#spawn(sim, servers, { gid, ...shared }, plan);
+    this.operator = new ShardOperator('op1', sim, {
+      groups: groups.slice(1),
+      shards,
+      paceMicros: plan.paceMicros,
+      controllers: this.controllers,
+      sessionTtlMicros,
+      backlog: () => this.#oracle.controller.backlog,
+    });
+    if (plan.paceMicros === 0) this.operator.joinSome();
+    else this.operator.begin();
+  }
+
+  get moves(): number {
+    return this.#oracle.moves;
+  }
+
+  /** What each group has of the shards. */
+  describe(): string {
+    const states = (gid: GroupId) => this.#oracle.statesOf(gid).map(({ value }) => value);
+    return this.#groups.map((gid) => `group ${gid}: ${states(gid)}`).join('; ');
+  }
+
+  #spawn(sim: Simulation, servers: readonly string[], cluster: Cluster, plan: StorePlan): void {
+    const { options, rsm } = plan;
+    const configuration = simpleConfiguration({ voters: servers, learners: [] });
+    const input: RsmSpawnInput = { options, configuration, rsm };
+    const ports = replicaPorts(cluster);
+    for (const name of servers) sim.spawn(name, { definition: rsmActor }, { input, ports });
+  }
+}
+
+function namesOf(gid: GroupId, replicas: number): readonly string[] {
+  const prefix = gid === 0 ? 'c' : `g${gid}n`;
+  return Array.from({ length: replicas }, (_, at) => `${prefix}${at + 1}`);
+}

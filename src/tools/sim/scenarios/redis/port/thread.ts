@@ -1,0 +1,180 @@
+/**
+ * The simulated thread of a Redis front end: its event loop, clocks, randomness and network
+ * endpoint. When it crashes, none of its pending callbacks run.
+ */
+import type { Envelope, Input, Micros } from '../../../../../../actors/ports.js';
+import type { Prng } from '../../../../../runtime/random/prng.js';
+import type { RequestNumbers } from '../../../../../runtime/router/request-numbers.js';
+import { ConclaveError, messageOf } from '../../../../../runtime/support/errors.js';
+import type { EventLoop, Timer } from '../../../../../runtime/support/event-loop.js';
+import type { CallingEndpoint } from '../../../../../store/clients/rsm-endpoint.js';
+import type { ScheduledEvent } from '../../../kernel.js';
+import type { Endpoint, Simulation } from '../../../simulation.js';
+import { EPOCH_MICROS } from '../../kv/options.js';
+
+const MILLI = 1000;
+
+class SimTimer {
+  event: ScheduledEvent | undefined;
+}
+
+export interface ThreadOptions {
+  readonly random: Prng;
+  /** How long it may take to read what has come, before what is to happen `soon`. */
+  readonly roundMicros: Micros;
+}
+
+export class SimThread implements EventLoop {
+  readonly #sim: Simulation;
+  readonly #options: ThreadOptions;
+  #isOver = false;
+  #gathered: (() => void)[] = [];
+  #soon: (() => void)[] = [];
+
+  constructor(sim: Simulation, options: ThreadOptions) {
+    this.#sim = sim;
+    this.#options = options;
+  }
+
+  /** Runs a piece of its work, and then what that has left to be done at once. */
+  turn(work: () => void): void {
+    if (this.#isOver) return;
+    try {
+      work();
+      while (this.#gathered.length > 0) {
+        const runs = this.#gathered;
+        this.#gathered = [];
+        for (const run of runs) run();
+      }
+    } catch (error) {
+      // On a thread of Node it would be its end.
+      this.#isOver = true;
+      this.#sim.violate('port.S28', `the port threw '${messageOf(error)}'`);
+    }
+  }
+
+  die(): void {
+    this.#isOver = true;
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  // ---- as an event loop
+
+  unixMs(): number {
+    return Math.floor((EPOCH_MICROS + this.#sim.now) / MILLI);
+  }
+
+  elapsedMs(): number {
+    return this.#sim.now / MILLI;
+  }
+
+  random(): number {
+    return this.#options.random.uint32();
+  }
+
+  after(delayMs: number, run: () => void): Timer {
+    const timer = new SimTimer();
+    this.#set(timer, delayMs, run);
+    return timer;
+  }
+
+  every(periodMs: number, run: () => void): Timer {
+    const timer = new SimTimer();
+    const again = (): void => {
+      this.#set(timer, periodMs, again);
+      run();
+    };
+    this.#set(timer, periodMs, again);
+    return timer;
+  }
+
+  cancel(timer: Timer | undefined): void {
+    const { event } = (timer ?? {}) as Partial<SimTimer>;
+    if (event !== undefined) event.run = undefined;
+  }
+
+  /** In their order; what they ask for comes in the next round. */
+  soon(run: () => void): void {
+    this.#soon.push(run);
+    if (this.#soon.length > 1) return;
+    this.#sim.after(this.#options.random.below(this.#options.roundMicros), () => {
+      const runs = this.#soon;
+      this.#soon = [];
+      for (const it of runs) this.turn(it);
+    });
+  }
+
+  gather(run: () => void): void {
+    this.#gathered.push(run);
+  }
+
+  #set(timer: SimTimer, delayMs: number, run: () => void): void {
+    const delayMicros = Math.max(1, Math.ceil(delayMs * MILLI));
+    timer.event = this.#sim.kernel.after(delayMicros, () => this.turn(run));
+  }
+}
+
+type Waiter = Parameters<CallingEndpoint['call']>[1];
+
+const TIMEOUT_MS = 5_000;
+
+/** What `src/runtime/host/endpoint.ts` is on threads. */
+export class SimEndpoint implements CallingEndpoint {
+  readonly #endpoint: Endpoint;
+  readonly #waiters = new Map<number, { readonly to: string; readonly waiter: Waiter }>();
+  readonly #numbers: RequestNumbers;
+  #callCount = 0;
+
+  constructor(sim: Simulation, thread: SimThread, name: string, numbers: RequestNumbers) {
+    this.#numbers = numbers;
+    this.#endpoint = sim.endpoint(name, (input) => thread.turn(() => this.#hear(input)));
+  }
+
+  call(...[request, waiter]: Parameters<CallingEndpoint['call']>): void {
+    const { to, kind, payload, timeoutMs = TIMEOUT_MS } = request;
+    const correlation = this.#numbers.toWire(++this.#callCount);
+    this.#waiters.set(correlation, { to, waiter });
+    const timeoutMicros = Math.round(timeoutMs * MILLI);
+    this.#endpoint.send({ to, kind, payload, rpc: 'request', correlation, timeoutMicros });
+  }
+
+  get openCount(): number {
+    return this.#waiters.size;
+  }
+
+  nodeDied(node: string): void {
+    for (const [correlation, { to, waiter }] of [...this.#waiters]) {
+      if (to !== node) continue;
+      this.#waiters.delete(correlation);
+      waiter.reject(new ConclaveError('TIMEOUT', `'${node}' has died`));
+    }
+  }
+
+  /** Its thread has died: nothing arrives any more, and nobody is told. */
+  abandon(): void {
+    this.#endpoint.close();
+  }
+
+  close(): void {
+    this.#endpoint.close();
+    const waiting = [...this.#waiters.values()];
+    this.#waiters.clear();
+    for (const { waiter } of waiting) waiter.reject(new ConclaveError('CLOSED', 'it is closed'));
+  }
+
+  #hear(input: Input): void {
+    if (input.type === 'message') this.#take(input.envelope)?.resolve(input.envelope);
+    else if (input.type === 'noReply') {
+      this.#take(input)?.reject(new ConclaveError('TIMEOUT', `no reply from '${input.to}'`));
+    }
+  }
+
+  #take({ correlation }: Pick<Envelope, 'correlation'>): Waiter | undefined {
+    const waiting = this.#waiters.get(correlation);
+    this.#waiters.delete(correlation);
+    return waiting?.waiter;
+  }
+}

@@ -1,0 +1,185 @@
+/** The operator of the simulated store: groups join and leave, shards are moved by hand. */
+import type { Client } from '../../../../../actors/client/client.js';
+import {
+  decodeChanged,
+  decodeFound,
+  decodePlacement,
+  decodeProgress,
+  encodeChange,
+  encodePlace,
+  encodePlacementQuery,
+  encodeProgressQuery,
+  encodeQuery,
+  encodeServersQuery,
+  NEWEST,
+} from '../../../../../actors/shards/controller-commands.js';
+import type { Change } from '../../../../../machines/shards/changes.js';
+import type { GroupSpec } from '../../../../../machines/shards/configuration.js';
+import type { Prng } from '../../../../runtime/random/prng.js';
+import type { Simulation } from '../../simulation.js';
+import { CLIENT_PAUSES } from '../kv/clients.js';
+import { connectClient } from '../sim-client.js';
+import { isMeant } from './controller-answers.js';
+import { oddChanges } from './odd-changes.js';
+
+const MILLI = 1000;
+const REQUEST_MICROS = 500 * MILLI;
+/** What waits behind so many others only makes the run longer: each is followed, one by one. */
+const BACKLOG_MAX = 4;
+/** Between two looks at the controller, on average; and the mistakes that come with each. */
+const LOOK_MICROS = 1500 * MILLI;
+const MISTAKES = 6;
+
+export interface OperatorPlan {
+  readonly groups: readonly GroupSpec[];
+  readonly shards: number;
+  readonly paceMicros: number;
+  readonly controllers: readonly string[];
+  readonly sessionTtlMicros: number;
+  /** How many configurations are not true yet. */
+  readonly backlog: () => number;
+}
+
+/** A client of the controller, behind an endpoint of that name. */
+export function controllerClient(
+  name: string,
+  sim: Simulation,
+  { controllers: nodes, sessionTtlMicros }: Pick<OperatorPlan, 'controllers' | 'sessionTtlMicros'>,
+): Client {
+  const settings = { nodes, ...CLIENT_PAUSES, sessionTtlMicros };
+  return connectClient(sim, name, { settings, requestMicros: REQUEST_MICROS }).client;
+}
+
+export class ShardOperator {
+  readonly #sim: Simulation;
+  readonly #plan: OperatorPlan;
+  readonly #random: Prng;
+  readonly #whims: Prng;
+  readonly #client: Client;
+  #open = 0;
+  #isOver = false;
+
+  constructor(name: string, sim: Simulation, plan: OperatorPlan) {
+    this.#sim = sim;
+    this.#plan = plan;
+    this.#random = sim.stream(`operator.${name}`);
+    this.#whims = sim.stream(`operator.${name}.whims`);
+    this.#client = controllerClient(name, sim, plan);
+  }
+
+  /** Changes that were not answered. */
+  get openCount(): number {
+    return this.#open;
+  }
+
+  begin(): void {
+    this.joinSome();
+    this.#think();
+    this.#lookLater();
+  }
+
+  joinSome(): void {
+    const some = this.#random.shuffle(this.#plan.groups).slice(0, this.#random.uniform(1, 2));
+    this.#change({ type: 'join', groups: some });
+  }
+
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  #think(): void {
+    this.#sim.after(1 + this.#random.exponential(this.#plan.paceMicros), () => {
+      if (this.#isOver) return;
+      if (this.#plan.backlog() < BACKLOG_MAX) this.#act();
+      this.#think();
+    });
+  }
+
+  /** Often several changes in quick succession. */
+  #act(): void {
+    if (this.#random.chance(1, 4)) this.#swap();
+    else this.#change(this.#draw());
+    if (this.#random.chance(1, 3)) this.#change(this.#draw());
+  }
+
+  #draw(): Change {
+    const random = this.#random;
+    const { groups, shards } = this.#plan;
+    const some = random.shuffle(groups).slice(0, random.chance(1, 4) ? 2 : 1);
+    const die = random.below(10);
+    if (die < 3) return { type: 'join', groups: some };
+    if (die < 5) return { type: 'leave', gids: some.map(({ gid }) => gid), isEmptyAllowed: false };
+    const count = random.uniform(1, 3);
+    const moved = random.shuffle(Array.from({ length: shards }, (_, shard) => shard));
+    return { type: 'move', shards: moved.slice(0, count), gid: random.pick(groups).gid };
+  }
+
+  /** Groups exchange shards: a change that rebalancing never makes (J12). */
+  #swap(): void {
+    this.#ask('read', encodeQuery(NEWEST), (result) => {
+      const found = decodeFound(result);
+      if (!found.ok || found.configuration.groups.length === 0) return;
+      const { number, owners, groups } = found.configuration;
+      const shuffled = this.#random.shuffle(owners);
+      this.#change({
+        type: 'set',
+        configuration: { number: number + 1, owners: shuffled, groups },
+      });
+    });
+  }
+
+  #lookLater(): void {
+    this.#sim.after(1 + this.#whims.exponential(LOOK_MICROS), () => {
+      if (this.#isOver) return;
+      this.#look();
+      this.#lookLater();
+    });
+  }
+
+  /** Asks all that can be asked, also what makes no sense; the controller's judge has the truth. */
+  #look(): void {
+    const random = this.#whims;
+    const find = (result: Uint8Array) => this.#means('found', result, decodeFound(result));
+    this.#ask('read', encodeQuery(random.below(8)), find);
+    this.#ask('read', encodeQuery(NEWEST), (result) => {
+      const found = find(result);
+      const odd = found.ok ? random.shuffle(oddChanges(found.configuration)) : [];
+      for (const change of odd.slice(0, MISTAKES)) this.#change(change);
+    });
+    for (const { gid } of this.#plan.groups) this.#ask('read', encodeServersQuery(gid));
+    this.#ask('read', encodeProgressQuery(), (it) =>
+      this.#means('progress', it, decodeProgress(it)),
+    );
+    this.#ask('read', encodePlacementQuery(random.below(3)), (result) => {
+      const known = this.#means('placement', result, decodePlacement(result));
+      const number = known.number + random.pick([0, 1, 1, 2] as const);
+      this.#ask('once', encodePlace({ number, text: `made at ${this.#sim.now}` }));
+    });
+  }
+
+  #change(change: Change): void {
+    const bytes = encodeChange(change);
+    this.#means('command', bytes, { type: 'change', change });
+    this.#ask('once', bytes, (answer) => {
+      const result = this.#means('changed', answer, decodeChanged(answer));
+      this.#sim.sometimes(`shards: change ${result.ok ? change.type : result.error}`);
+    });
+  }
+
+  #ask(kind: 'read' | 'once', bytes: Uint8Array, then?: (result: Uint8Array) => void): void {
+    this.#open++;
+    this.#client.ask(kind, bytes, (outcome) => {
+      this.#open--;
+      if (outcome.ok) then?.(outcome.result);
+      // Its session has ended. That may have been the join for which all clients wait.
+      else if (this.#isOver) this.#ask(kind, bytes, then);
+    });
+  }
+
+  #means<T>(kind: Parameters<typeof isMeant>[0], bytes: Uint8Array, meant: T): T {
+    if (!isMeant(kind, bytes, meant)) {
+      this.#sim.violate('shards.S50', `the bytes of ${JSON.stringify(meant)} say something else`);
+    }
+    return meant;
+  }
+}

@@ -1,0 +1,321 @@
+/**
+ * Instrumented group and controller replicas. They report everything that they execute, restore or
+ * write to the checkers.
+ */
+
+import type { ClientHost } from '../../../../../actors/client/host.js';
+import { concatenate } from '../../../../../actors/codec/bytes.js';
+import type { Mover, MoverOptions } from '../../../../../actors/mover/mover.js';
+import { SnapshotStore } from '../../../../../actors/raft/snapshot-store.js';
+import type { Replicated } from '../../../../../actors/rsm/replicated.js';
+import type { Pace, RsmHost, RsmOptions } from '../../../../../actors/rsm/rsm.js';
+import { Sessions } from '../../../../../actors/rsm/sessions.js';
+import type {
+  ApplyContext,
+  ReadContext,
+  StateMachine,
+} from '../../../../../actors/rsm/state-machine.js';
+import {
+  ControllerMachine,
+  type ControllerOptions,
+} from '../../../../../actors/shards/controller-machine.js';
+import type { GroupCommand, StepContext } from '../../../../../actors/shards/group-commands.js';
+import { GroupMachine, type GroupOptions } from '../../../../../actors/shards/group-machine.js';
+import { ShardSlot } from '../../../../../actors/shards/shard-slot.js';
+import { timeIn } from '../../../../../actors/shards/shard-time.js';
+import type {
+  GroupId,
+  Shard,
+  ShardConfiguration,
+} from '../../../../../machines/shards/configuration.js';
+import {
+  isSettled as isShardSettled,
+  type ShardEffect,
+  type ShardEvent,
+  serves,
+} from '../../../../../machines/shards/shard.js';
+import type { SimPortContext, SimPorts } from '../../sim-ports.js';
+import { CheckedRsm, completionsOf, HeardReplicated, snapshotsOf } from '../kv/checked-rsm.js';
+import { foldResult, NO_EFFECTS } from '../kv/effects.js';
+import type { WallClocks } from '../kv/wall-clocks.js';
+import type { RaftChecker } from '../raft/checker.js';
+import { smallLog } from '../small-log.js';
+import type { At, ShardsChecker } from './checker.js';
+import type { ControllerChecker } from './controller-checker.js';
+
+/** How many chunks of a snapshot are written before the state goes on. */
+const CHUNKS_AT_ONCE = 8;
+
+/** How commands, queries and answers begin (`actors/shards/group-commands.ts`). */
+const CHUNK = 3;
+const SEPARATE_CLOCKS = 8;
+const ASK = 16;
+const DONE = 0;
+
+/** Component factories. Injected bugs replace them with faulty variants. */
+export interface ShardParts {
+  readonly group: typeof WatchedGroup;
+  readonly mover: typeof Mover;
+  readonly controller: typeof WatchedController;
+  readonly clientHost: (host: ClientHost) => ClientHost;
+}
+
+export interface Cluster {
+  /** 0: the controller. */
+  readonly gid: GroupId;
+  /** Undefined: nobody judges the logs. */
+  readonly raft?: RaftChecker;
+  readonly oracle: ShardsChecker;
+  readonly rsm: RsmOptions;
+  readonly shards: number;
+  readonly mover: MoverOptions;
+  /** The controller's options; the product's own by default. */
+  readonly history?: Omit<ControllerOptions, 'shards'> | undefined;
+  /** How much a turn restores or executes; the product's own by default. */
+  readonly pace?: Pace | undefined;
+  /** What the shards of a group hold. */
+  readonly create: () => StateMachine;
+  readonly parts: ShardParts;
+  /** See `CheckedParts.clocks`. */
+  readonly clocks?: WallClocks;
+}
+
+function wholeOf(state: Uint8Array | Iterable<Uint8Array>): Uint8Array {
+  return state instanceof Uint8Array ? state : concatenate([...state]);
+}
+
+/** Tells the oracle what the replica that is ahead of its group does. */
+export class WatchedGroup extends GroupMachine {
+  readonly #oracle: ShardsChecker;
+  readonly #name: string;
+  #at: At | undefined;
+  #effects = NO_EFFECTS;
+
+  constructor(options: GroupOptions, oracle: ShardsChecker, name: string) {
+    super(options);
+    this.#oracle = oracle;
+    this.#name = name;
+    for (const [shard, slot] of this.slots.entries()) slot.step = (it) => this.step(shard, it);
+  }
+
+  /** The next entry: the first replica of a group that executes it says what is true. */
+  begin(index: number): void {
+    const at = { gid: this.gid, name: this.#name, index };
+    this.#at = this.#oracle.isAhead(at) ? at : undefined;
+    this.#effects = NO_EFFECTS;
+    // Before it is executed: a crash may come while it is answered.
+    this.#oracle.executed(at);
+  }
+
+  /** It has been executed: all replicas make the same of it. */
+  end(index: number): void {
+    this.#oracle.ended({ gid: this.gid, name: this.#name, index }, this.#effects);
+    if (this.#at !== undefined) this.#judgeDue();
+  }
+
+  /** Takes the total pause of each served shard. Only a shard's own move may add to it (S46). */
+  checkPauses(before: readonly (number | undefined)[], after: typeof before): void {
+    const shard = after.findIndex((it = -Infinity, at) => it > (before[at] ?? Infinity));
+    if (shard >= 0) this.#oracle.fail('S46', `${this.#name} pauses shard ${shard}, which stayed`);
+  }
+
+  /** The group is to wake for the first thing that ends in any shard, in Unix time (S46). */
+  #judgeDue(): void {
+    let first = Number.POSITIVE_INFINITY;
+    for (const { serving } of this.slots) {
+      const due = serving?.machine.dueMicros?.(serving.offsetMicros);
+      if (due !== undefined) first = Math.min(first, due + (serving?.offsetMicros ?? 0));
+    }
+    const due = this.dueMicros(0) ?? Number.POSITIVE_INFINITY;
+    if (due !== first) this.#oracle.fail('S46', `${this.#name} wakes at ${due}, not at ${first}`);
+  }
+
+  override apply(bytes: Uint8Array, context: ApplyContext): Uint8Array {
+    if (this.#at !== undefined && (bytes[0] ?? 0) >= CHUNK && bytes[0] !== SEPARATE_CLOCKS) {
+      this.#oracle.executedStep(this.gid, bytes);
+    }
+    return super.apply(bytes, context);
+  }
+
+  protected override execute(command: GroupCommand, context: ApplyContext): Uint8Array {
+    const isSettled = this.slots.every(({ state }) => isShardSettled(state));
+    const before = this.configuration;
+    const content = command.type === 'operate' ? this.slots[command.shard]?.serving : undefined;
+    const result = super.execute(command, context);
+    const at = this.#at;
+    if (at !== undefined && command.type === 'configure' && this.configuration !== before) {
+      this.#oracle.configured(at, this.configuration.number, isSettled);
+    }
+    if (at !== undefined && command.type === 'operate' && content !== undefined) {
+      const { timeMicros } = content;
+      this.#oracle.operated(at, command.shard, command.entry, { timeMicros, answer: result });
+    }
+    // The rest of a copy is only where the copy was made.
+    const common = command.type === 'freeze' ? result.subarray(0, 1) : result;
+    this.#effects = foldResult(this.#effects, common);
+    return result;
+  }
+
+  override read(bytes: Uint8Array, context: ReadContext): Uint8Array | undefined {
+    const result = super.read(bytes, context);
+    // What the queries of clients begin with, and their answers when they have one.
+    if (bytes[0] !== ASK || result?.[0] !== DONE) return result;
+    const shard = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1, true);
+    const state = this.slots[shard]?.state;
+    if (state === undefined || !serves(state)) {
+      this.#oracle.fail('S20', `${this.#name} reads shard ${shard}, which is ${state?.value}`);
+    }
+    return result;
+  }
+
+  /** Every step of a shard's statechart passes through here. */
+  protected step(shard: Shard, event: ShardEvent): readonly ShardEffect[] {
+    const effects = ShardSlot.prototype.step.call(this.slots[shard], event);
+    const state = this.slots[shard]?.state;
+    if (this.#at !== undefined && state !== undefined) {
+      this.#oracle.stepped(this.#at, { shard, state, event });
+    }
+    return effects;
+  }
+
+  protected override perform(shard: Shard, effect: ShardEffect, context: StepContext): void {
+    const at = this.#at;
+    const slot = this.slots[shard];
+    const number = slot?.state.context.number ?? 0;
+    super.perform(shard, effect, context);
+    if (at === undefined || slot === undefined) return;
+    if (effect.type === 'drop') this.#oracle.dropped(at, { shard, number });
+    if (slot.content === undefined) return;
+    const { content } = slot;
+    if (effect.type === 'freeze') {
+      this.#oracle.advanced(shard, content.timeMicros);
+      this.#oracle.frozen(at, { shard, number }, wholeOf(content.snapshot()));
+    }
+    if (effect.type === 'replay' && slot.state.value === 'claiming') {
+      this.#oracle.installed(at, { shard, number }, wholeOf(content.snapshot()));
+    }
+  }
+
+  override advance(context: ApplyContext): void {
+    super.advance(context);
+    if (this.#at === undefined) return;
+    for (const [shard, { serving }] of this.slots.entries()) {
+      if (serving !== undefined) this.#oracle.advanced(shard, serving.timeMicros);
+    }
+  }
+}
+
+export class WatchedController extends ControllerMachine {
+  readonly #oracle: ControllerChecker;
+  readonly #options: ControllerOptions;
+  readonly #name: string;
+
+  constructor(options: ControllerOptions, { controller }: ShardsChecker, name: string) {
+    super(options);
+    this.#oracle = controller;
+    this.#options = options;
+    this.#name = name;
+  }
+
+  override apply(bytes: Uint8Array, context?: ApplyContext): Uint8Array {
+    const before = { newest: this.newest, complete: this.complete, oldest: this.oldest };
+    const result = super.apply(bytes);
+    if (this.newest !== before.newest) this.changed(before.newest);
+    const step = { bytes, result, before, after: this, limits: this.#options };
+    this.#oracle.executed(this.#name, context?.index ?? 0, step);
+    return result;
+  }
+
+  /** Called when `newest` has replaced `_before`. An injected bug can alter `newest` here. */
+  protected changed(_before: ShardConfiguration): void {}
+
+  override read(bytes: Uint8Array, context?: ReadContext): Uint8Array {
+    const result = super.read(bytes);
+    this.#oracle.answered(context?.index ?? 0, bytes, result, this);
+    return result;
+  }
+}
+
+/** Says which entry a group is about to execute. */
+class GroupReplicated extends HeardReplicated {
+  override apply(...args: Parameters<Replicated['apply']>): Uint8Array | undefined {
+    const { machine } = this;
+    if (!(machine instanceof WatchedGroup)) return super.apply(...args);
+    const [index] = args;
+    machine.begin(index);
+    const pausesOf = () => {
+      return machine.slots.map(
+        ({ serving }) => serving && serving.offsetMicros - this.offsetMicros,
+      );
+    };
+    const before = pausesOf();
+    const answer = super.apply(...args);
+    machine.checkPauses(before, pausesOf());
+    machine.end(index);
+    return answer;
+  }
+}
+
+export class ShardsRsm extends CheckedRsm {
+  readonly #cluster: Cluster;
+
+  constructor(machine: StateMachine, cluster: Cluster, host: RsmHost, context: SimPortContext) {
+    const { rsm: options, raft, pace, clocks, gid } = cluster;
+    const replicated = new GroupReplicated(machine, new Sessions(options.sessionTtlMicros));
+    super({ replicated, options, raft, pace, clocks, logName: `group ${gid}` }, host, context);
+    this.#cluster = cluster;
+  }
+
+  get machine(): StateMachine {
+    return this.replicated.machine;
+  }
+
+  /** A shard's time is the one that an operation would see, whether or not one has come. */
+  protected override times(): ReturnType<CheckedRsm['times']> {
+    const { machine, lastApplied: index, timeMicros, offsetMicros } = this.replicated;
+    const slots = machine instanceof GroupMachine ? machine.slots : [];
+    const shards = slots.flatMap(({ serving }, shard) => {
+      if (serving === undefined || serving.timeMicros === 0) return [];
+      const seen = timeIn(serving, { index, timeMicros, offsetMicros }).timeMicros;
+      return [[`shard ${shard}`, Math.max(seen, serving.timeMicros)] as const];
+    });
+    return [...super.times(), ...shards];
+  }
+
+  protected override restored(index: number): void {
+    super.restored(index);
+    this.judge();
+  }
+
+  /** The state is that of the other replicas. */
+  judge(bytes = wholeOf(this.replicated.snapshot()), index = this.replicated.lastApplied): void {
+    const { gid, oracle } = this.#cluster;
+    oracle.snapshot({ gid, name: this.context.name, index }, bytes);
+  }
+}
+
+export function replicaPorts(cluster: Cluster): SimPorts {
+  return (context) => {
+    const log = smallLog(context.archive);
+    const machine = machineOf(cluster, context.name);
+    const judge = (index: number, whole: Uint8Array) => service.judge(whole, index);
+    const host: RsmHost = {
+      log,
+      complete: completionsOf(context),
+      snapshot: snapshotsOf(context, CHUNKS_AT_ONCE, () => service, judge),
+      ...(machine instanceof GroupMachine && {
+        work: new cluster.parts.mover(machine, cluster.mover),
+      }),
+    };
+    const service: ShardsRsm = new ShardsRsm(machine, cluster, host, context);
+    context.onStop(() => service.shutDown());
+    return { log, snapshots: new SnapshotStore(), service };
+  };
+}
+
+function machineOf(cluster: Cluster, name: string): StateMachine {
+  const { gid, oracle, shards, rsm, parts, create, history } = cluster;
+  if (gid === 0) return new parts.controller({ shards, ...history }, oracle, name);
+  const { sessionTtlMicros } = rsm;
+  return new parts.group({ gid, shards, sessionTtlMicros, create }, oracle, name);
+}

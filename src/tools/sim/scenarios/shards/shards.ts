@@ -1,0 +1,397 @@
+/**
+ * The scenario `shards`: a controller and three or four groups, of three replicas or of one, under
+ * all faults, while groups join, leave and change their members, shards are moved by hand and by
+ * load, and clients use the store. A model executes each shard's operations in the order in which
+ * its owners did; after the faults every shard must be where the newest configuration says, and
+ * nowhere else.
+ */
+import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
+import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
+import type { ControllerMachine } from '../../../../../actors/shards/controller-machine.js';
+import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
+import { NO_MEMBERS, simpleConfiguration } from '../../../../../machines/raft/configuration.js';
+import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
+import {
+  emptyConfiguration,
+  type GroupId,
+  type GroupSpec,
+  NO_GROUP,
+  type Shard,
+} from '../../../../../machines/shards/configuration.js';
+import type { HistoryOperation } from '../../history.js';
+import type { Scenario, ScenarioRun, World } from '../../scenario.js';
+import type { SimActor } from '../../sim-actor.js';
+import { injectedBugs } from '../injected-bugs.js';
+import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from '../kv/clients.js';
+import { checkHistories } from '../kv/kv.js';
+import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
+import { RaftChecker } from '../raft/checker.js';
+import { stateIn } from '../raft/service.js';
+import type { MakeClient } from '../sim-client.js';
+import { partsOf, SHARDS_BUGS } from './bugs.js';
+import { ShardsChecker } from './checker.js';
+import { SimShardedClient, shardOf } from './client.js';
+import { MembersOperator, type Replicas, replicasOf, votersOf } from './members.js';
+import { OldSteps } from './old-steps.js';
+import { controllerClient, ShardOperator } from './operator.js';
+import { Overview } from './overview.js';
+import { drawPlan, type ShardsPlan } from './plan.js';
+import { type Cluster, replicaPorts, type ShardParts, type ShardsRsm } from './replica.js';
+import { OPERATOR, ShardVisitor, VISITOR } from './visitor.js';
+
+const MILLI = 1000;
+const SECOND = 1_000_000;
+/** Faults stop; within this many election time-outs all is where it belongs (L8, L9). */
+const RECOVERY_TIMEOUTS = 60;
+
+export const shardsScenario: Scenario = shardsScenarioWith(drawPlan);
+
+/** The scenario with another plan than the seed's own. */
+export function shardsScenarioWith(plan: (world: World) => ShardsPlan): Scenario {
+  return {
+    name: 'shards',
+    description: 'The sharded store under all faults: shards move between groups while they serve.',
+    defaultNodes: 3,
+    drawNodes: (random) => random.uniform(3, 4),
+    ...injectedBugs(SHARDS_BUGS),
+    rareStates: [
+      ...['pulling', 'installing', 'claiming'].flatMap((value) => [
+        `shards: destination crashed, ${value}`,
+        `shards: driver crashed, ${value}`,
+      ]),
+      ...['offered', 'frozen', 'deleting'].map((value) => `shards: source crashed, ${value}`),
+    ],
+    start: (world) => new ShardsRun(world, plan(world)).run(),
+  };
+}
+
+/** Chunks of an item or two, so that a move takes several steps. */
+function smallContent(): KvMachine {
+  return new KvMachine({ wholeBytesMax: 20, chunkBytes: 20 });
+}
+
+/** As it begins: the first replicas are the members. */
+function specOf({ gid, names, voters }: Replicas): GroupSpec {
+  return { gid, servers: names.slice(0, voters), weight: 1 };
+}
+
+/** One that is watched for crashes. */
+interface Replica {
+  readonly gid: GroupId;
+  readonly actor: SimActor;
+  wasAlive: boolean;
+}
+
+class ShardsRun {
+  readonly #world: World;
+  /** The controller's (0) and the groups'. */
+  readonly #members: readonly Replicas[];
+  readonly #plan: ShardsPlan;
+  readonly #parts: ShardParts;
+  readonly #overview: Overview;
+  readonly #oracle: ShardsChecker;
+  readonly #wallClocks: WallClocks;
+  readonly #services = new Map<string, ShardsRsm>();
+  readonly #clients: KvSimClient[] = [];
+  readonly #operators: readonly ShardOperator[];
+  readonly #replicas: Replica[] = [];
+  readonly #visitor: ShardVisitor | undefined;
+  readonly #changer: MembersOperator | undefined;
+  #lost: ReadonlySet<string> = new Set();
+
+  constructor(world: World, plan: ShardsPlan) {
+    const { sim } = world;
+    const { shards, options, rsm, load } = plan;
+    this.#world = world;
+    this.#plan = plan;
+    this.#members = Array.from({ length: world.nodes + 1 }, (_, gid) => replicasOf(gid, plan));
+    this.#overview = new Overview(this.#members.slice(1).map(specOf), emptyConfiguration(shards));
+    this.#oracle = new ShardsChecker(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
+    const bug = Object.keys(SHARDS_BUGS).find((name) => world.hasBug(name));
+    this.#parts = partsOf(bug);
+    const areWrong = plan.joined === undefined && hasWrongClocks(sim, bug);
+    this.#wallClocks = new WallClocks(sim, this.#names, areWrong);
+    sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
+    this.#spawn();
+    this.#spawnClients();
+    this.#operators = plan.joined === undefined ? this.#makeOperators() : [];
+    for (const operator of this.#operators) operator.begin();
+    if (plan.joined !== undefined) this.#visitor = this.#makeVisitor(plan.joined);
+    if (plan.joined === undefined) this.#repeatOld();
+    if (plan.joined === undefined) this.#clients[1]?.closeSometime();
+    if (plan.spares > 0 && plan.replicated !== 0) this.#changer = this.#makeChanger();
+    sim.invariant('shards.crashes', () => this.#noteCrashes());
+  }
+
+  get #controllers(): readonly string[] {
+    return this.#members[0]?.names ?? [];
+  }
+
+  readonly #shardOf = (key: string): Shard => shardOf(key, this.#plan.shards);
+
+  get #names(): readonly string[] {
+    return this.#members.flatMap(({ names }) => names);
+  }
+
+  run(): ScenarioRun {
+    const visitor = this.#visitor;
+    return {
+      faults: {
+        actors: this.#names,
+        network: [...this.#names, ...this.#clients.map(({ name }) => name), 'op1', 'op2'],
+        expendable: this.#plan.options.preVote
+          ? this.#members.flatMap(({ names }) => names.slice(2, 3))
+          : [],
+      },
+      heal: (lost) => this.#heal(lost),
+      livenessMicros: RECOVERY_TIMEOUTS * this.#plan.options.electionMaxMicros + 90 * SECOND,
+      isDone: () => this.#missing() === undefined,
+      describe: () => this.#unanswered() ?? `L9: ${this.#missing()}`,
+      check: () => this.#finalCheck(),
+      counters: () => this.#counters(),
+      histories: () => this.#histories(),
+      shards: () => this.#overview.view,
+      ...(visitor !== undefined && { ask: (request) => visitor.ask(request) }),
+    };
+  }
+
+  #spawn(): void {
+    const mover = { controllers: this.#controllers, ...this.#plan.mover };
+    const parts = this.#parts;
+    for (const members of this.#members) {
+      const { gid, names } = members;
+      const initial = simpleConfiguration({ voters: specOf(members).servers, learners: [] });
+      const raft = new RaftChecker(this.#world.sim, { names, initial, stateIn });
+      const { rsm, shards, history, pace } = this.#plan;
+      const oracle = this.#oracle;
+      const sizes = { shards, history, pace };
+      const shared = { oracle, rsm, ...sizes, mover, parts, create: smallContent };
+      this.#spawnMembers(members, { gid, raft, clocks: this.#wallClocks, ...shared });
+    }
+  }
+
+  #spawnMembers(members: Replicas, cluster: Cluster & { readonly raft: RaftChecker }): void {
+    const { sim } = this.#world;
+    const { names } = members;
+    const founders = specOf(members).servers;
+    const configuration = simpleConfiguration({ voters: founders, learners: [] });
+    const { options, rsm } = this.#plan;
+    const ports = replicaPorts(cluster);
+    for (const name of names) {
+      const watched: typeof ports = (context) => {
+        const made = ports(context);
+        this.#services.set(name, made['service'] as ShardsRsm);
+        return made;
+      };
+      const observe = cluster.raft.observerOf(name);
+      const isFounder = founders.includes(name);
+      const input: RsmSpawnInput = {
+        options,
+        configuration: isFounder ? configuration : NO_MEMBERS,
+        rsm,
+      };
+      const actor = sim.spawn(name, { definition: rsmActor }, { input, ports: watched, observe });
+      this.#replicas.push({ gid: cluster.gid, actor, wasAlive: true });
+      cluster.raft.watchDisk(name);
+    }
+  }
+
+  #spawnClients(): void {
+    for (let at = this.#plan.clients; at > 0; at--) this.#addClient(`client${at}`, this.#plan.load);
+  }
+
+  #addClient(name: string, load: ClientPlan): KvSimClient {
+    const { sim, random } = this.#world;
+    const { sessionTtlMicros } = this.#plan.rsm;
+    const pauses = { pauseMicrosMin: 5 * MILLI, pauseMicrosMax: CLIENT_PAUSES.pauseMicrosMax };
+    const settings = { nodes: random.shuffle(this.#controllers), ...pauses, sessionTtlMicros };
+    const makeClient: MakeClient = (given, host) =>
+      new SimShardedClient(given, this.#parts.clientHost(host), this.#shardOf);
+    const client = new KvSimClient(name, { sim, oracle: this.#oracle, settings, makeClient }, load);
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Two at once, in half of the seeds. */
+  #makeOperators(): readonly ShardOperator[] {
+    const { sim, random } = this.#world;
+    const groups = this.#members.slice(1).map((members): GroupSpec => {
+      return { ...specOf(members), weight: random.chance(1, 4) ? 2 : 1 };
+    });
+    const paceMicros = random.pick([100, 500, 2000] as const) * MILLI;
+    const count = random.uniform(1, 2);
+    return ['op1', 'op2'].slice(0, count).map((name) => {
+      return new ShardOperator(name, sim, {
+        groups,
+        shards: this.#plan.shards,
+        paceMicros,
+        controllers: this.#controllers,
+        sessionTtlMicros: this.#plan.rsm.sessionTtlMicros,
+        backlog: () => this.#oracle.controller.backlog,
+      });
+    });
+  }
+
+  #makeChanger(): MembersOperator {
+    const { sim } = this.#world;
+    const { sessionTtlMicros } = this.#plan.rsm;
+    const settings = { controllers: this.#controllers, sessionTtlMicros };
+    const client = controllerClient('addresses', sim, settings);
+    const groups = this.#members.filter(({ names, voters }) => names.length > voters);
+    return new MembersOperator(sim, client, groups);
+  }
+
+  #makeVisitor(joined: number): ShardVisitor {
+    const { sim } = this.#world;
+    const { rsm, shards, load } = this.#plan;
+    const { sessionTtlMicros } = rsm;
+    const controllers = this.#controllers;
+    const visitor = new ShardVisitor({
+      sim,
+      groups: this.#members.slice(1).map(specOf),
+      shards,
+      shardOf: this.#shardOf,
+      operator: controllerClient(OPERATOR, sim, { controllers, sessionTtlMicros }),
+      makeClient: () => this.#addClient(VISITOR, { ...load, slots: 0 }),
+    });
+    visitor.ask({ type: 'join', gids: Array.from({ length: joined }, (_, at) => at + 1) });
+    return visitor;
+  }
+
+  /** Steps of a move that come again when much has happened since (J5). */
+  #repeatOld(): void {
+    if (this.#world.sim.stream('old').chance(1, 2)) return;
+    const groups = this.#members.map(({ names }) => names);
+    new OldSteps(this.#world.sim, this.#oracle, groups);
+  }
+
+  /** Which phases of a move a crash has hit. */
+  #noteCrashes(): undefined {
+    for (const it of this.#replicas) {
+      const { isAlive, name } = it.actor;
+      if (it.wasAlive === isAlive) continue;
+      it.wasAlive = isAlive;
+      if (!isAlive && it.gid !== 0) this.#noteCrash(it.gid, name);
+    }
+    return undefined;
+  }
+
+  #noteCrash(gid: GroupId, name: string): void {
+    const { sim } = this.#world;
+    const isDriver = this.#services.get(name)?.isInOffice === true;
+    for (const value of new Set(this.#oracle.statesOf(gid).map((state) => state.value))) {
+      if (value === 'offered' || value === 'frozen' || value === 'deleting') {
+        sim.sometimes(`shards: source crashed, ${value}`);
+      } else if (value === 'pulling' || value === 'installing' || value === 'claiming') {
+        sim.sometimes(`shards: destination crashed, ${value}`);
+        if (isDriver) sim.sometimes(`shards: driver crashed, ${value}`);
+      }
+    }
+  }
+
+  #heal(lost: readonly string[]): void {
+    this.#lost = new Set(lost);
+    this.#wallClocks.stop();
+    for (const operator of this.#operators) operator.stop();
+    // The faults may have outlasted every change: somebody must have the shards that clients want.
+    if (this.#overview.view.shards.every(({ owner }) => owner === NO_GROUP)) {
+      this.#operators[0]?.joinSome();
+    }
+    this.#changer?.stop();
+    for (const client of this.#clients) {
+      client.stop();
+      client.demand();
+    }
+  }
+
+  /** Members of whom something can be expected. */
+  #liveOf({ names }: Replicas): readonly string[] {
+    const voters = votersOf(this.#world.sim, names) ?? names;
+    return voters.filter((name) => !this.#lost.has(name));
+  }
+
+  #unanswered(): string | undefined {
+    if (this.#operators.some(({ openCount }) => openCount > 0)) return 'L8: an operator waits';
+    const waiting = this.#clients.find(({ openCount }) => openCount > 0);
+    return waiting && `L8: ${waiting.name} waits for ${waiting.openCount}`;
+  }
+
+  /** What is not as it should be in the end (L4, L8, L9, L12). */
+  #missing(): string | undefined {
+    const unanswered = this.#unanswered();
+    if (unanswered !== undefined) return unanswered;
+    const [controller] = this.#members as [Replicas];
+    const [first = ''] = this.#liveOf(controller);
+    const machine = this.#services.get(first)?.machine as ControllerMachine | undefined;
+    if (machine === undefined) return 'no controller';
+    const { newest, complete } = machine;
+    if (newest.number === 0) return 'no configuration';
+    if (complete !== newest.number) return `configuration ${complete} of ${newest.number}`;
+    for (const members of this.#members) {
+      const behind = this.#behind(members) ?? this.#misnamed(members, newest.groups);
+      if (behind !== undefined) return behind;
+    }
+    return this.#misplaced(newest.owners);
+  }
+
+  #behind(members: Replicas): string | undefined {
+    const live = this.#liveOf(members);
+    const contexts = live.map((name) => this.#world.sim.state<RaftSnapshot>(name)?.context);
+    const leader = contexts.find((it) => it?.leader != null);
+    if (leader === undefined) return `group ${members.gid} has no leader`;
+    if (leader.commitIndex < leader.log.lastIndex) return `${leader.id} has not committed all`;
+    for (const name of live) {
+      const service = this.#services.get(name);
+      if (service?.replicated.lastApplied !== leader.commitIndex) return `${name} is behind`;
+      if (service.leftover !== undefined) return service.leftover;
+    }
+    return undefined;
+  }
+
+  /** The controller knows the members of a group. */
+  #misnamed({ gid, names }: Replicas, groups: readonly GroupSpec[]): string | undefined {
+    const servers = groups.find((group) => group.gid === gid)?.servers;
+    const voters = votersOf(this.#world.sim, names);
+    const isKnown = servers === undefined || `${[...servers].sort()}` === `${voters}`;
+    return isKnown ? undefined : `group ${gid} is ${voters}, not ${servers}`;
+  }
+
+  /** Every shard is served by its owner, and nobody else has anything of it. */
+  #misplaced(owners: readonly GroupId[]): string | undefined {
+    for (const members of this.#members.slice(1)) {
+      for (const name of this.#liveOf(members)) {
+        const machine = this.#services.get(name)?.machine;
+        if (!(machine instanceof GroupMachine)) return `${name} is no group`;
+        for (const [shard, { state, content }] of machine.slots.entries()) {
+          const isOwner = owners[shard] === members.gid;
+          const isRight = isOwner ? state.value === 'serving' : content === undefined;
+          if (!isRight) return `${name} has shard ${shard} ${state.value}`;
+        }
+      }
+    }
+    return undefined;
+  }
+
+  #finalCheck(): string | undefined {
+    for (const members of this.#members) {
+      for (const name of this.#liveOf(members)) this.#services.get(name)?.judge();
+    }
+    return this.#oracle.checkEffects() ?? checkHistories(this.#histories());
+  }
+
+  #histories(): Readonly<Record<'kv' | 'versioned-kv', readonly HistoryOperation[]>> {
+    const of = (model: 'kv' | 'versioned-kv') => {
+      return this.#clients.flatMap(({ histories }) => histories[model]);
+    };
+    return { kv: of('kv'), 'versioned-kv': of('versioned-kv') };
+  }
+
+  #counters(): Readonly<Record<string, number>> {
+    return {
+      'shards.operations': this.#oracle.length,
+      'shards.moves': this.#oracle.moves,
+      'shards.done': this.#clients.reduce((sum, { done }) => sum + done, 0),
+      'shards.unknown': this.#clients.reduce((sum, { unknown }) => sum + unknown, 0),
+    };
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Variants of other scenarios in which every sync takes 300 ms to 2 s, like a busy hard disk or a
+ * throttled volume. The disks stay slow after the other faults stop, and the scenario must still
+ * reach its liveness goal.
+ */
+import { DEFAULT_OPTIONS } from '../../../../machines/raft/state.js';
+import { FAULT_CLASSES, type Scenario, type World } from '../scenario.js';
+import { kvScenarioWith } from './kv/kv.js';
+import { drawPlan as drawKvPlan } from './kv/plan.js';
+import { drawPlan } from './raft/plan.js';
+import { raftScenarioWith } from './raft/raft.js';
+import { withReserve } from './raft/reserve.js';
+
+const MILLI = 1000;
+const SYNC_MICROS = [300 * MILLI, 2000 * MILLI] as const;
+/** What a sync takes more now and then. */
+const SPREAD_MICROS = 50 * MILLI;
+/** A client that asks again before disks can have answered only gives them more to write. */
+const PATIENCE_MICROS = 10_000 * MILLI;
+/** The scenario's own time is for quick disks. */
+const LONGER = 10;
+
+function onSlowDisks(scenario: Scenario): Scenario {
+  return {
+    ...scenario,
+    name: `${scenario.name}-slow-disks`,
+    description: `The scenario '${scenario.name}' on disks that take 300 ms to 2 s for a sync.`,
+    start: (world) => {
+      const run = scenario.start(world);
+      const { actors, classes = FAULT_CLASSES } = run.faults;
+      const slowDown = slowDisks(world, actors);
+      slowDown();
+      return {
+        ...run,
+        faults: { ...run.faults, classes: classes.filter((it) => it !== 'disk') },
+        heal: (lost) => {
+          slowDown();
+          run.heal?.(lost);
+        },
+        livenessMicros: LONGER * run.livenessMicros,
+      };
+    },
+  };
+}
+
+/** All alike in half of the seeds; else each disk has a speed of its own. */
+function slowDisks({ sim }: World, actors: readonly string[]): () => void {
+  const random = sim.stream('slow-disks');
+  const common = random.uniform(...SYNC_MICROS);
+  const areAlike = random.chance(1, 2);
+  const speeds = actors.map((name) => {
+    return [name, areAlike ? common : random.uniform(...SYNC_MICROS)] as const;
+  });
+  return () => {
+    for (const [name, syncMicrosMin] of speeds) {
+      sim.disk(name).setFaults({ syncMicrosMin, syncMicrosMean: SPREAD_MICROS });
+    }
+  };
+}
+
+/** A window of one entry is one entry a sync: what came under faults would take hours. */
+const WIDE = {
+  windowEntries: DEFAULT_OPTIONS.windowEntries,
+  windowBytes: DEFAULT_OPTIONS.windowBytes,
+  appendBytesMax: DEFAULT_OPTIONS.appendBytesMax,
+};
+
+export const raftOnSlowDisks = onSlowDisks(
+  raftScenarioWith(({ random, nodes, sim }) => {
+    const plan = withReserve(drawPlan(random, nodes), sim);
+    return { ...plan, options: { ...plan.options, ...WIDE } };
+  }),
+);
+
+export const kvOnSlowDisks = onSlowDisks(
+  kvScenarioWith((world, needs) => {
+    const plan = drawKvPlan(world, needs);
+    // A lock must outlive the command that takes it, and a session the one that opens it.
+    const load = {
+      ...plan.load,
+      requestMicros: PATIENCE_MICROS,
+      lockTtlMicros: 2 * PATIENCE_MICROS,
+    };
+    const rsm = { ...plan.rsm, sessionTtlMicros: 60 * PATIENCE_MICROS };
+    return { ...plan, load, rsm, options: { ...plan.options, ...WIDE } };
+  }),
+);

@@ -1,0 +1,63 @@
+/** What the parts of the topology simulation share: its settings, servers and replicas. */
+
+import type { Mover, MoverOptions } from '../../../../../actors/mover/mover.js';
+import type { Address } from '../../../../../actors/ports.js';
+import type { Replicated } from '../../../../../actors/rsm/replicated.js';
+import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
+import { ControllerMachine } from '../../../../../actors/shards/controller-machine.js';
+import type { RaftOptions } from '../../../../../machines/raft/state.js';
+import type { GroupId } from '../../../../../machines/shards/configuration.js';
+import type { StoreLayout } from '../../../../../machines/topology/layout.js';
+import type { Prng } from '../../../../runtime/random/prng.js';
+import type { Simulation } from '../../simulation.js';
+import type { TopologyBug } from './bugs.js';
+
+/** A replica, as the checkers know it. The record outlives the replica's files. */
+export interface ReplicaRecord {
+  readonly name: Address;
+  readonly gid: GroupId;
+  /** The name of the first replica of its group's generation. */
+  readonly generation: string;
+  /** Its server has retired it, or it was on a disk that failed. */
+  files: 'present' | 'deleted' | 'destroyed';
+  /** Its server wants it to run, so it is restarted after a crash. */
+  isWanted: boolean;
+  /** The end of its log when it last ran. */
+  lastIndex: number;
+  /** The most advanced state of any of its incarnations. */
+  readonly states: Replicated[];
+  mover: Mover | undefined;
+}
+
+/** A server, as the checkers know it. */
+interface ServerRecord {
+  readonly name: string;
+  readonly layout: StoreLayout | undefined;
+}
+
+export interface Cluster<Server = ServerRecord> {
+  readonly sim: Simulation;
+  readonly random: Prng;
+  readonly shards: number;
+  readonly options: RaftOptions;
+  readonly rsm: RsmOptions;
+  readonly mover: Omit<MoverOptions, 'controllers'>;
+  readonly bug: TopologyBug | undefined;
+  readonly servers: Map<string, Server>;
+  readonly replicas: Map<Address, ReplicaRecord>;
+  /** The actors and the network names that faults may hit. They change as replicas come and go. */
+  readonly actors: Address[];
+  readonly network: Address[];
+}
+
+/** The state that has applied the most entries among these replicas. */
+export function newestState(replicas: readonly ReplicaRecord[]): Replicated | undefined {
+  const states = replicas.flatMap((it) => it.states);
+  return states.sort((a, b) => b.lastApplied - a.lastApplied)[0];
+}
+
+/** The controller's newest committed state. */
+export function controllerOf({ replicas }: Cluster): ControllerMachine | undefined {
+  const machine = newestState([...replicas.values()].filter(({ gid }) => gid === 0))?.machine;
+  return machine instanceof ControllerMachine ? machine : undefined;
+}

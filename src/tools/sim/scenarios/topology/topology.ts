@@ -1,0 +1,303 @@
+/**
+ * A sharded store on four servers, with the real controller, reconcilers and admin requests. Two
+ * operators change its topology during the faults. Servers are cut off and stall, one may lose its
+ * disk, and removed servers come back empty.
+ */
+
+import { DEFAULT_MOVER } from '../../../../../actors/mover/mover.js';
+import type { Address, Envelope } from '../../../../../actors/ports.js';
+import { DEFAULT_OPTIONS } from '../../../../../machines/raft/state.js';
+import {
+  allGroups,
+  isChanging,
+  isNeeded,
+  newGroup,
+  type StoreLayout,
+  serverIn,
+} from '../../../../../machines/topology/layout.js';
+import { serversForGroup } from '../../../../../machines/topology/placement.js';
+import type { TopologyRequest } from '../../../../../machines/topology/requests.js';
+import { PendingRequest } from '../../../../store/topology/pending-request.js';
+import type { ScenarioRun, World } from '../../scenario.js';
+import type { Flight } from '../../wire.js';
+import { EPOCH_MICROS } from '../kv/options.js';
+import type { TopologyBug } from './bugs.js';
+import { hasLostMajority, unfinished } from './checks.js';
+import { type Cluster, controllerOf } from './cluster.js';
+import { Operator } from './operator.js';
+import { SimServer } from './server.js';
+import { Workload } from './workload.js';
+
+const MILLI = 1000;
+const SECOND = 1_000_000;
+const SERVERS = ['a', 'b', 'c', 'd'];
+/** The time for all pending changes to finish once the faults have stopped. */
+const LIVENESS_MICROS = 180 * SECOND;
+const CHECK_MICROS = 250 * MILLI;
+
+/** How many of a process's first requests get a late reply in the next process. */
+const LOGGED_MAX = 100;
+
+interface LoggedRequest extends Pick<Envelope, 'to' | 'kind' | 'correlation'> {
+  reply?: Flight;
+}
+
+/** The requests of one name in its current process, and in the process before. */
+interface RequestLog {
+  readonly requests: LoggedRequest[];
+  readonly earlier: readonly LoggedRequest[];
+}
+
+export const TOPOLOGY_RARE_STATES: readonly string[] = [
+  ...['join', 'leave', 'addReplica', 'removeReplica', 'drain', 'undrain', 'remove', 'replace'].map(
+    (type) => `topology: ${type} finished`,
+  ),
+  ...['join', 'leave', 'drain'].map((type) => `topology: ${type} cancelled`),
+  'topology: a group was retired',
+  'topology: a removed server exited',
+  'topology: a disk failed',
+  'topology: a process restarted',
+];
+
+export class TopologyRun {
+  readonly #cluster: Cluster<SimServer>;
+  readonly #workload: Workload;
+  readonly #operators: readonly Operator[];
+  #isHealed = false;
+  /** What has not finished yet. Updated periodically once the faults have stopped. */
+  #problem: string | undefined = 'the faults have not stopped';
+
+  constructor(world: World, bug: TopologyBug | undefined) {
+    const cluster = clusterOf(world, bug);
+    this.#cluster = cluster;
+    for (const name of SERVERS) cluster.servers.set(name, new SimServer(name, cluster));
+    const founders = this.#servers.slice(0, cluster.random.uniform(3, 4));
+    const layout = firstLayout(cluster, founders);
+    for (const server of founders) server.layout = layout;
+    for (const server of founders) server.boot();
+    this.#workload = new Workload(cluster);
+    const history: TopologyRequest[] = [];
+    this.#operators = ['one', 'two'].map((name) => new Operator(name, cluster, history));
+    for (const server of this.#servers) this.#every(2 * SECOND, () => this.#rejoin(server));
+    this.#planFaults(world);
+  }
+
+  run(): ScenarioRun {
+    const { actors, network } = this.#cluster;
+    return {
+      faults: {
+        actors,
+        network,
+        servers: this.#servers.map((server) => server.actors),
+        restart: (name) => {
+          const server = this.#cluster.servers.get(name.slice(name.indexOf('@') + 1));
+          if (name === server?.main.name) server.boot();
+          else server?.restartReplica(name);
+        },
+      },
+      heal: () => {
+        this.#isHealed = true;
+        for (const operator of this.#operators) operator.stop();
+        this.#check();
+      },
+      livenessMicros: LIVENESS_MICROS,
+      isDone: () => this.#problem === undefined,
+      describe: () => `L13: ${this.#problem}`,
+      counters: () => ({
+        'topology.appends': this.#workload.acknowledgedCount,
+        'topology.replicas': this.#cluster.replicas.size,
+        'topology.layouts': controllerOf(this.#cluster)?.layout?.number ?? 0,
+      }),
+    };
+  }
+
+  get #servers(): readonly SimServer[] {
+    return [...this.#cluster.servers.values()];
+  }
+
+  #every(meanMicros: number, run: () => void): void {
+    const { sim, random } = this.#cluster;
+    sim.after(1 + random.exponential(meanMicros), () => {
+      run();
+      this.#every(meanMicros, run);
+    });
+  }
+
+  #check(): void {
+    const { sim } = this.#cluster;
+    const request = this.#operators.find((it) => it.unanswered)?.unanswered;
+    const pending = unfinished(this.#cluster) ?? (request && `${request.type} has had no answer`);
+    if (pending === undefined) this.#workload.verify();
+    const { unverified } = this.#workload;
+    this.#problem =
+      pending ?? (unverified === undefined ? undefined : `shard ${unverified} is not served`);
+    if (this.#problem !== undefined && hasLostMajority(this.#cluster)) {
+      sim.sometimes('topology: a lost disk left a group without a majority');
+      this.#problem = undefined;
+    }
+    sim.after(CHECK_MICROS, () => this.#check());
+  }
+
+  /** A server with an empty directory asks a member to admit it, as `serve --join` does. */
+  #rejoin(server: SimServer): void {
+    const member = this.#cluster.random.pick(this.#servers);
+    const { process } = member;
+    if (server.layout !== undefined || process === undefined || !server.canReach(member)) return;
+    const { identity, name } = server;
+    const { reconciler, loop } = process;
+    loop.turn(() => {
+      const disk = serverIn(reconciler.current, name)?.disk;
+      if (disk != null && disk !== identity.disk) {
+        // The operator follows the advice in the refusal.
+        const listener = { finished: () => {}, failed: () => {} };
+        new PendingRequest(reconciler, { type: 'replace', server: name, by: name }, listener);
+        return;
+      }
+      reconciler.submit({ type: 'admitServer', server: identity }, (result) => {
+        if (result?.ok !== true || server.layout !== undefined) return;
+        if (server.identity.disk !== identity.disk) return;
+        server.layout = result.layout;
+        server.boot();
+      });
+    });
+  }
+
+  #planFaults({ isCalm = false, durationMicros }: World): void {
+    const { sim, random, bug } = this.#cluster;
+    if (isCalm) return;
+    const during = (meanMicros: number, fault: (server: SimServer) => () => void): void => {
+      if (random.chance(1, 2)) return;
+      this.#every(meanMicros, () => {
+        if (this.#isHealed) return;
+        sim.after(random.uniform(100 * MILLI, 15 * SECOND), fault(random.pick(this.#servers)));
+      });
+    };
+    during(8 * SECOND, ({ names }) => {
+      const others = this.#cluster.network.filter((name) => !names.includes(name));
+      for (const own of names) for (const other of others) sim.network.cut(own, other);
+      for (const own of names) for (const other of others) sim.network.cut(other, own);
+      return () => sim.network.heal();
+    });
+    during(4 * SECOND, ({ main }) => {
+      main.pause();
+      return () => main.resume();
+    });
+    if (random.chance(1, 3)) sim.after(random.uniform(0, durationMicros), () => this.#failDisk());
+    if (random.chance(1, 2)) this.#every(100 * MILLI, () => this.#stallLeavingGroup());
+    if (random.chance(1, 2) || bug === 'requests-numbered-from-1') this.#planRestarts();
+    if (random.chance(1, 2)) return;
+    // Requests to change a group's members arrive once more, much later.
+    const repeated = new WeakSet<object>();
+    sim.watchFlights((flight) => {
+      const { kind, payload } = flight.envelope;
+      if (kind !== 'raftAdmin' || repeated.has(payload) || !random.chance(1, 8)) return;
+      repeated.add(payload);
+      if (!this.#isHealed) sim.repeat(flight, random.uniform(0, 8 * SECOND));
+    });
+  }
+
+  /**
+   * Restarts whole processes. The replies to a dead process arrive again at the worst time: just
+   * after the new process has sent as many requests as the old one had.
+   */
+  #planRestarts(): void {
+    const { sim, random } = this.#cluster;
+    const logs = new Map<Address, RequestLog>();
+    this.#every(2 * SECOND, () => {
+      const server = random.pick(this.#servers);
+      if (this.#isHealed || server.process === undefined) return;
+      sim.sometimes('topology: a process restarted');
+      for (const name of server.names) {
+        logs.set(name, { requests: [], earlier: logs.get(name)?.requests ?? [] });
+      }
+      server.restartProcess();
+    });
+    sim.watchSends(({ from, to, rpc, kind, correlation }) => {
+      const log = logs.get(from);
+      if (rpc !== 'request' || log === undefined || log.requests.length >= LOGGED_MAX) return;
+      const old = log.earlier[log.requests.length];
+      log.requests.push({ to, kind, correlation });
+      if (old?.reply !== undefined && old.to === to && old.kind === kind) sim.repeat(old.reply, 0);
+    });
+    sim.watchFlights((flight) => {
+      const { to, rpc, correlation } = flight.envelope;
+      if (rpc !== 'reply') return;
+      const request = logs.get(to)?.requests.findLast((it) => it.correlation === correlation);
+      if (request !== undefined) request.reply ??= flight;
+    });
+  }
+
+  /** Stalls the servers of a leaving group, so that its replicas run on after it is retired. */
+  #stallLeavingGroup(): void {
+    const { sim, random } = this.#cluster;
+    const layout = controllerOf(this.#cluster)?.layout;
+    const group = layout?.groups.find(({ state }) => state === 'leaving');
+    if (this.#isHealed || group === undefined || this.#servers.some((it) => it.main.isPaused))
+      return;
+    const hosts = this.#servers.filter(({ names }) => names.some((it) => group.nodes.includes(it)));
+    for (const { main } of random.shuffle(hosts).slice(0, 2)) {
+      main.pause();
+      sim.after(random.uniform(SECOND, 6 * SECOND), () => main.resume());
+    }
+  }
+
+  /** Destroys the data of a server that every group can currently do without. */
+  #failDisk(): void {
+    const { sim, random } = this.#cluster;
+    const layout = controllerOf(this.#cluster)?.layout;
+    const server = random.pick(this.#servers);
+    if (this.#isHealed || layout === undefined || server.layout === undefined) return;
+    if (allGroups(layout).some(isChanging) || isNeeded(layout, server.name)) {
+      sim.after(CHECK_MICROS, () => this.#failDisk());
+      return;
+    }
+    sim.sometimes('topology: a disk failed');
+    server.replaceDisk();
+  }
+}
+
+function clusterOf({ sim }: World, bug: TopologyBug | undefined): Cluster<SimServer> {
+  const random = sim.stream('topology');
+  const electionMinMicros = random.pick([300, 600] as const) * MILLI;
+  return {
+    sim,
+    random,
+    bug,
+    shards: random.pick([3, 6] as const),
+    options: {
+      ...DEFAULT_OPTIONS,
+      electionMinMicros,
+      electionMaxMicros: 2 * electionMinMicros,
+      heartbeatMicros: electionMinMicros / 3,
+    },
+    rsm: {
+      epochMicros: EPOCH_MICROS,
+      maxRaftState: random.pick([-1, 5000, 50_000] as const),
+      sessionTtlMicros: random.pick([5, 3600] as const) * SECOND,
+    },
+    mover: { ...DEFAULT_MOVER, pollMicros: random.pick([100, 300] as const) * MILLI },
+    servers: new Map(),
+    replicas: new Map(),
+    actors: [],
+    network: [],
+  };
+}
+
+/** The layout that the first servers agree on when they bootstrap a cluster. */
+function firstLayout(
+  { shards, random }: Cluster<SimServer>,
+  founders: readonly SimServer[],
+): StoreLayout {
+  const names = founders.map(({ name }) => name);
+  const groupOf = (gid: number) => newGroup(gid, serversForGroup(names, { gid, replicas: 3 }));
+  const groups = random.chance(1, 2) ? [groupOf(1)] : [groupOf(1), groupOf(2)];
+  return {
+    version: 1,
+    content: 'kv',
+    shards,
+    controllers: groupOf(0).nodes,
+    first: { groups: groups.length, replicas: 3 },
+    groups,
+    servers: founders.map(({ identity }) => identity),
+  };
+}

@@ -1,0 +1,115 @@
+/**
+ * Clients that append unique values and read them back, through any server. Every read must contain
+ * all appends that were acknowledged before it began, in the same order as every other read (S81).
+ */
+import { decodeGot, encodeAppend, encodeGet } from '../../../../../actors/kv/commands.js';
+import type { Asker } from '../../../../store/clients/asker.js';
+import type { Cluster } from './cluster.js';
+import type { SimServer } from './server.js';
+
+const MILLI = 1000;
+const THINK_MICROS = 100 * MILLI;
+const TIMEOUT_MS = 3_000;
+
+/** Each append adds one byte pair that no other append to that key uses. */
+const VALUE_BYTES = 2;
+
+/** The only key of one shard. */
+interface Key {
+  appends: number;
+  readonly acknowledged: number[];
+  /** The longest value that has been read. */
+  longest: readonly number[];
+  /** A read that began after the faults has been checked. */
+  isVerified: boolean;
+}
+
+export class Workload {
+  readonly #cluster: Cluster<SimServer>;
+  readonly #keys: readonly Key[];
+  #isHealed = false;
+
+  constructor(cluster: Cluster<SimServer>) {
+    this.#cluster = cluster;
+    this.#keys = Array.from({ length: cluster.shards }, () => {
+      return { appends: 0, acknowledged: [], longest: [], isVerified: false };
+    });
+    this.#think();
+  }
+
+  get acknowledgedCount(): number {
+    return this.#keys.reduce((sum, { acknowledged }) => sum + acknowledged.length, 0);
+  }
+
+  /** The first shard that has not been read since `verify`, if there is one. */
+  get unverified(): number | undefined {
+    const shard = this.#keys.findIndex(({ isVerified }) => !isVerified);
+    return shard < 0 ? undefined : shard;
+  }
+
+  /** Stops the writes, and reads every shard once more. */
+  verify(): void {
+    this.#isHealed = true;
+  }
+
+  #think(): void {
+    const { sim, random, servers, shards } = this.#cluster;
+    sim.after(1 + random.exponential(THINK_MICROS), () => {
+      const process = random.pick([...servers.values()]).process;
+      const shard = this.#isHealed ? this.unverified : random.below(shards);
+      const isRead = this.#isHealed || random.chance(1, 3);
+      if (shard !== undefined) {
+        process?.loop.turn(() => {
+          const asker = process.client.shard(shard);
+          if (isRead) this.#read(asker, shard);
+          else this.#append(asker, shard);
+        });
+      }
+      this.#think();
+    });
+  }
+
+  #append(asker: Asker, shard: number): void {
+    const key = this.#keys[shard] as Key;
+    const value = ++key.appends;
+    const command = encodeAppend('key', Uint8Array.of(value >> 8, value & 0xff), false);
+    asker.requestWithin('once', command, TIMEOUT_MS, ({ ok }) => {
+      if (ok) key.acknowledged.push(value);
+    });
+  }
+
+  #read(asker: Asker, shard: number): void {
+    const key = this.#keys[shard] as Key;
+    const required = [...key.acknowledged, ...key.longest];
+    const isFinal = this.#isHealed;
+    asker.requestWithin('read', encodeGet('key'), TIMEOUT_MS, (outcome) => {
+      if (!outcome.ok) return;
+      const values = valuesIn(decodeGot(outcome.result)?.value ?? new Uint8Array());
+      const problem = problemWith(values, required, key.longest);
+      if (problem !== undefined)
+        this.#cluster.sim.violate('topology.S81', `shard ${shard} ${problem}`);
+      if (values.length > key.longest.length) key.longest = values;
+      key.isVerified ||= isFinal;
+    });
+  }
+}
+
+function valuesIn(bytes: Uint8Array): readonly number[] {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return Array.from({ length: bytes.length / VALUE_BYTES }, (_, at) =>
+    view.getUint16(VALUE_BYTES * at),
+  );
+}
+
+function problemWith(
+  values: readonly number[],
+  required: readonly number[],
+  longest: readonly number[],
+): string | undefined {
+  const found = new Set(values);
+  const missing = required.find((value) => !found.has(value));
+  if (missing !== undefined) return `has lost append ${missing}`;
+  if (found.size < values.length) return 'has applied an append twice';
+  const isSameOrder = values.every((value, at) => value === (longest[at] ?? value));
+  return isSameOrder ? undefined : 'has its appends in another order than before';
+}

@@ -1,0 +1,450 @@
+/**
+ * One actor's disk in the simulator. It survives the actor's restarts and fails as `DiskFaults`
+ * describes. It runs the real log, so the simulator tests the real recovery code.
+ *
+ * The model has two layers. A write changes the cache, and a sync copies it to the platter. A
+ * process crash loses neither layer. A power failure keeps the synced data and a random part of the
+ * rest: nothing, a prefix, or any subset of the 512-byte sectors.
+ *
+ * A failed sync persists such a random part and drops the rest, but the cache still shows all the
+ * data and the next sync succeeds (fsyncgate). All randomness comes from the stream passed to the
+ * constructor.
+ */
+import type { Micros } from '../../../actors/ports.js';
+import type { Prng } from '../../runtime/random/prng.js';
+import type { FsyncPolicy } from '../../runtime/storage/actor-log.js';
+import { type Crc32, crc32 } from '../../runtime/storage/crc32.js';
+import type { LogFiles, SegmentFile } from '../../runtime/storage/log-files.js';
+import { LOG_ID_BYTES } from '../../runtime/storage/log-format.js';
+import { repairLog } from '../../runtime/storage/log-repair.js';
+import { SegmentedLog, type SegmentSizes } from '../../runtime/storage/segmented-log.js';
+import { StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
+import { type SyncMark, UnsyncedFiles } from '../../runtime/storage/unsynced-files.js';
+import { Directory, Image } from './simulated-files.js';
+
+/**
+ * The disk's latency and random faults. Probabilities are in millionths. May change at any time.
+ */
+export interface DiskFaults {
+  /** The minimum duration of a sync. */
+  syncMicrosMin: Micros;
+  /** The mean of an exponentially distributed extra duration. */
+  syncMicrosMean: Micros;
+  /** The probability that a sync takes `stallMicros` longer. */
+  stallChance: number;
+  stallMicros: Micros;
+  /** The probability that a sync fails. */
+  syncFailureChance: number;
+  /** The probability that a write fails after writing only a prefix. */
+  writeFailureChance: number;
+  /** Creating a file fails. Existing segments stay writable, because they are preallocated. */
+  isFull: boolean;
+}
+
+export const HEALTHY_DISK: Readonly<DiskFaults> = {
+  syncMicrosMin: 100,
+  syncMicrosMean: 0,
+  stallChance: 0,
+  stallMicros: 0,
+  syncFailureChance: 0,
+  writeFailureChance: 0,
+  isFull: false,
+};
+
+/** What ends an incarnation: a crash of the process, or a power failure. */
+export type Crash = 'process' | 'power';
+
+/** The operations that can fail: a write, the sync of a file, or the sync of the directory. */
+export type Failure = 'write' | 'sync' | 'directory';
+
+export interface SimulatedDiskOptions {
+  /** The disk's name in messages. */
+  readonly name: string;
+  readonly random: Prng;
+  readonly faults?: Partial<DiskFaults>;
+  readonly fsync?: FsyncPolicy;
+  /** Small by default, so that a simulated log spans several segments. */
+  readonly segmentSizes?: SegmentSizes;
+  /** On Node, pass `zlib.crc32`, which gives the same values faster. */
+  readonly crc?: Crc32;
+  /** Wraps the files between the log and the disk, in every incarnation. */
+  readonly files?: (inner: LogFiles) => LogFiles;
+  /** Called on a programming error that the log would otherwise report as a disk failure. */
+  readonly misused?: (what: string) => void;
+}
+
+/** A simulated I/O error. The log converts it to a `ConclaveError`. */
+class DiskError extends Error {
+  readonly code: 'EIO' | 'ENOSPC';
+
+  constructor(code: 'EIO' | 'ENOSPC', message: string) {
+    super(`${code}: ${message}`);
+    this.code = code;
+  }
+}
+
+export class SimulatedDisk {
+  readonly name: string;
+  readonly faults: DiskFaults;
+  readonly #options: SimulatedDiskOptions;
+  readonly #random: Prng;
+  #directory = new Directory();
+  /** The directory of snapshot files. */
+  #snapshots = new Directory();
+  #logFiles: IncarnationFiles | undefined;
+  #snapshotFiles: IncarnationFiles | undefined;
+  #willFail: Failure | undefined;
+  /** The sync mark of a log with the policy `never`. */
+  #isSynced: boolean | undefined;
+
+  constructor(options: SimulatedDiskOptions) {
+    this.#options = options;
+    this.#random = options.random;
+    this.name = options.name;
+    this.faults = { ...HEALTHY_DISK, ...options.faults };
+  }
+
+  /** Opens the log for a new incarnation. The previous one must have crashed or been closed. */
+  open(): SimulatedLog {
+    if (this.#logFiles?.isOver === false) throw new Error(`disk ${this.name} has a writer already`);
+    const incarnation = new IncarnationFiles(this, this.#directory);
+    this.#logFiles = incarnation;
+    const { fsync = 'always', crc = crc32 } = this.#options;
+    const inner = this.#options.files?.(incarnation) ?? incarnation;
+    const files = fsync === 'always' ? inner : new UnsyncedFiles(inner, this.#mark());
+    const segmentSizes = this.#options.segmentSizes ?? { firstBytes: 16_384, maxBytes: 65_536 };
+    const logId = this.#randomBytes(LOG_ID_BYTES);
+    try {
+      const log = new SegmentedLog({ files, crc, logId, fsync, segmentSizes });
+      return new SimulatedLog(log, () => this.#sampleSyncMicros());
+    } catch (error) {
+      incarnation.isOver = true;
+      throw error;
+    }
+  }
+
+  /**
+   * Repairs a log without fsync, as a system does when it starts. Returns the position at which the
+   * log was truncated, if any.
+   */
+  mend(): string | undefined {
+    if (this.#isSynced !== false) return undefined;
+    const { log, cutAt } = repairLog({
+      files: () => new IncarnationFiles(this, this.#directory),
+      crc: this.#options.crc ?? crc32,
+      logId: this.#randomBytes(LOG_ID_BYTES),
+    });
+    log.close();
+    this.#isSynced = true;
+    return cutAt;
+  }
+
+  /** Opens the current incarnation's snapshot files, which get the same faults as the log. */
+  openSnapshots(blockBytes: number): StoredSnapshots {
+    const incarnation = new IncarnationFiles(this, this.#snapshots);
+    this.#snapshotFiles = incarnation;
+    const randomId = () => this.#randomBytes(8);
+    return new StoredSnapshots({
+      files: incarnation,
+      crc: this.#options.crc ?? crc32,
+      randomId,
+      blockBytes,
+    });
+  }
+
+  misused(what: string): void {
+    this.#options.misused?.(what);
+    throw new Error(what);
+  }
+
+  /** The number of snapshot files that the current incarnation has open. */
+  get openSnapshotFiles(): number {
+    return this.#snapshotFiles?.openFiles ?? 0;
+  }
+
+  /**
+   * Ends the current incarnation immediately. If its log has thrown, the caller must also end it
+   * this way, with `process`, before opening the disk again.
+   */
+  crash(kind: Crash): void {
+    this.#willFail = undefined;
+    if (this.#logFiles !== undefined) this.#logFiles.isOver = true;
+    if (this.#snapshotFiles !== undefined) this.#snapshotFiles.isOver = true;
+    if (kind !== 'power') return;
+    this.#directory.losePower(this.#random);
+    this.#snapshots.losePower(this.#random);
+  }
+
+  /** Returns a new disk with the synced contents of this one, like a backup. */
+  copy(): SimulatedDisk {
+    const copy = new SimulatedDisk(this.#options);
+    copy.#directory = this.#directory.copy();
+    copy.#snapshots = this.#snapshots.copy();
+    copy.#isSynced = this.#isSynced;
+    return copy;
+  }
+
+  /** Makes this incarnation's next such operation fail, regardless of the probabilities. */
+  failNext(what: Failure): void {
+    this.#willFail = what;
+  }
+
+  /**
+   * Flips a random bit on the disk and returns its position, or undefined if there is no data. In
+   * the last segment, only bytes before the offset `before` are candidates.
+   */
+  rot(before = Number.POSITIVE_INFINITY): { path: string; offset: number } | undefined {
+    const names = this.#directory.names();
+    if (names.length === 0) return undefined;
+    const name = this.#random.pick(names);
+    const image = this.#directory.find(name);
+    const isLast = name === names.at(-1);
+    const length = isLast ? Math.min(before, image.sizeBytes) : image.sizeBytes;
+    if (length === 0) return undefined;
+    const offset = this.#random.below(length);
+    image.flip(offset, this.#random.below(8));
+    return { path: `${this.name}/${name}`, offset };
+  }
+
+  /** Decides whether an operation on this disk's files fails. */
+  drawFailure(what: Failure): boolean {
+    if (this.#willFail === what) {
+      this.#willFail = undefined;
+      return true;
+    }
+    const { writeFailureChance, syncFailureChance } = this.faults;
+    return this.#happens(what === 'write' ? writeFailureChance : syncFailureChance);
+  }
+
+  /** The random stream, for this disk's files. */
+  get random(): Prng {
+    return this.#random;
+  }
+
+  #randomBytes(length: number): Uint8Array {
+    return Uint8Array.from({ length }, () => this.#random.below(256));
+  }
+
+  #mark(): SyncMark {
+    return {
+      read: () => this.#isSynced,
+      write: (isSynced) => {
+        this.#isSynced = isSynced;
+      },
+    };
+  }
+
+  #sampleSyncMicros(): Micros {
+    const { syncMicrosMin, syncMicrosMean, stallChance, stallMicros } = this.faults;
+    const usual = syncMicrosMean > 0 ? this.#random.exponential(syncMicrosMean) : 0;
+    return syncMicrosMin + usual + (this.#happens(stallChance) ? stallMicros : 0);
+  }
+
+  /** Takes no sample for a probability of 0, so that a disabled fault does not shift the stream. */
+  #happens(millionths: number): boolean {
+    return millionths > 0 && this.#random.chance(millionths);
+  }
+}
+
+/**
+ * One incarnation's log, for a host in which syncs take virtual time. In each turn the host calls
+ * `append` for each record and then `begin()`. After the returned delay it calls `complete()`, and
+ * `begin()` again for the records appended in the meantime.
+ */
+export class SimulatedLog {
+  /** For reading, truncating and statistics. */
+  readonly log: SegmentedLog;
+  readonly #syncMicros: () => Micros;
+
+  constructor(log: SegmentedLog, syncMicros: () => Micros) {
+    this.log = log;
+    this.#syncMicros = syncMicros;
+  }
+
+  /** See `ActorLog.records`. */
+  records(): Iterable<Uint8Array> {
+    return this.log.records();
+  }
+
+  /** See `ActorLog.append`. */
+  append(record: Uint8Array | readonly Uint8Array[], token: number): number {
+    return this.log.append(record, token);
+  }
+
+  /**
+   * Writes the appended records and starts their sync. Returns the microseconds after which the
+   * host must call `complete()`, or undefined if there is nothing to write or a sync is in flight.
+   * Throws `STORAGE` if the write fails, which ends the incarnation.
+   */
+  begin(): Micros | undefined {
+    return this.log.flush() ? this.#syncMicros() : undefined;
+  }
+
+  /** Finishes the sync and returns the last durable token. Throws `STORAGE`, like `begin`. */
+  complete(): number {
+    return this.log.settle();
+  }
+}
+
+/** One incarnation's view of the files. Its handles stop working when the incarnation ends. */
+class IncarnationFiles implements LogFiles, HandleOwner {
+  readonly path: string;
+  readonly #disk: SimulatedDisk;
+  readonly #directory: Directory;
+  isOver = false;
+  openFiles = 0;
+
+  constructor(disk: SimulatedDisk, directory: Directory) {
+    this.#disk = disk;
+    this.#directory = directory;
+    this.path = disk.name;
+  }
+
+  list(): readonly string[] {
+    this.#assertAlive();
+    return this.#directory.names();
+  }
+
+  open(name: string): SegmentFile {
+    return this.#handle(`${this.path}/${name}`, this.#directory.find(name));
+  }
+
+  hasRoomFor(): boolean {
+    return !this.#disk.faults.isFull;
+  }
+
+  create(): SegmentFile {
+    this.#assertAlive();
+    if (this.#disk.faults.isFull) throw new DiskError('ENOSPC', 'no space left on device');
+    return this.#handle(`${this.path}/unnamed`, new Image());
+  }
+
+  discard(file: SegmentFile): void {
+    this.#assertAlive();
+    file.close();
+  }
+
+  publish(file: SegmentFile, name: string): void {
+    this.#assertAlive();
+    this.#directory.change({ name, image: (file as Handle).image });
+    this.syncDirectory();
+  }
+
+  removeSoon(name: string): void {
+    this.#assertAlive();
+    this.#directory.change({ name, image: undefined });
+  }
+
+  remove(name: string): void {
+    this.#assertAlive();
+    this.#directory.change({ name, image: undefined });
+    this.syncDirectory();
+  }
+
+  syncDirectory(): void {
+    this.#assertAlive();
+    if (!this.#disk.drawFailure('directory')) {
+      this.#directory.sync();
+      return;
+    }
+    this.#directory.loseChanges(this.#disk.random);
+    throw new DiskError('EIO', 'input/output error in a sync of the directory');
+  }
+
+  prepare(): void {}
+
+  close(): void {
+    this.isOver = true;
+  }
+
+  /** Syncs take virtual time, which the host tracks. */
+  nowMicros(): number {
+    return 0;
+  }
+
+  write(image: Image, offset: number, bytes: Uint8Array): void {
+    this.#assertAlive();
+    if (!this.#disk.drawFailure('write')) {
+      image.write(offset, bytes);
+      return;
+    }
+    image.write(offset, bytes.subarray(0, this.#disk.random.below(bytes.length)));
+    throw new DiskError('EIO', 'input/output error in a write');
+  }
+
+  sync(image: Image): void {
+    this.#assertAlive();
+    if (!this.#disk.drawFailure('sync')) {
+      image.sync();
+      return;
+    }
+    image.loseChanges(this.#disk.random);
+    throw new DiskError('EIO', 'input/output error in a sync');
+  }
+
+  misused(what: string): void {
+    this.#disk.misused(what);
+  }
+
+  #handle(path: string, image: Image): Handle {
+    this.#assertAlive();
+    return new Handle(this, path, image);
+  }
+
+  #assertAlive(): void {
+    if (this.isOver) throw new Error(`a stopped incarnation used the disk ${this.path}`);
+  }
+}
+
+// ---- An open file on a simulated disk. Valid until it is closed or its incarnation ends.
+
+/** The incarnation that opened the file. */
+interface HandleOwner {
+  openFiles: number;
+  write(image: Image, offset: number, bytes: Uint8Array): void;
+  sync(image: Image): void;
+  /** Reports a programming error and throws. */
+  misused(what: string): void;
+}
+
+class Handle implements SegmentFile {
+  readonly path: string;
+  readonly image: Image;
+  readonly #owner: HandleOwner;
+  #isOpen = true;
+
+  constructor(owner: HandleOwner, path: string, image: Image) {
+    owner.openFiles++;
+    this.#owner = owner;
+    this.path = path;
+    this.image = image;
+  }
+
+  sizeBytes(): number {
+    return this.image.sizeBytes;
+  }
+
+  read(offset: number, length: number): Uint8Array {
+    this.#assertOpen();
+    return this.image.read(offset, length);
+  }
+
+  write(offset: number, bytes: Uint8Array): void {
+    this.#assertOpen();
+    this.#owner.write(this.image, offset, bytes);
+  }
+
+  sync(): void {
+    this.#assertOpen();
+    this.#owner.sync(this.image);
+  }
+
+  close(): void {
+    if (this.#isOpen) this.#owner.openFiles--;
+    this.#isOpen = false;
+  }
+
+  #assertOpen(): void {
+    if (!this.#isOpen) this.#owner.misused(`${this.path} is used after it was closed`);
+  }
+}

@@ -1,0 +1,38 @@
+/** The state of an actor at one position in a recording. */
+import type { Micros } from '../../../../actors/ports.js';
+import type { StateValue } from '../../../runtime/trace/record.js';
+
+export interface ActorState {
+  readonly status: 'up' | 'paused' | 'down';
+  /** True if the actor is down because it finished its work, not because it crashed. */
+  readonly hasStopped: boolean;
+  /** Increases with each restart. 0 before the first start, or when it is unknown. */
+  readonly incarnation: number;
+  /** The active states of the statechart, or null while the actor is down. */
+  readonly value: StateValue | null;
+  /** The machine's snapshot (on threads, its latest sample). Undefined while the actor is down. */
+  readonly snapshot: unknown;
+  /** The last snapshot of the previous incarnation, used to show what is still on its disk. */
+  readonly remains: unknown;
+  /** The transition that produced this state. */
+  readonly last: LastStep | undefined;
+  /** How far the actor's clock is ahead of the system clock. */
+  readonly clockAheadMicros: Micros;
+}
+
+export interface LastStep {
+  readonly event: string;
+  readonly from: StateValue | null;
+  readonly at: Micros;
+}
+
+export const NOT_STARTED: ActorState = {
+  status: 'down',
+  hasStopped: false,
+  incarnation: 0,
+  value: null,
+  snapshot: undefined,
+  remains: undefined,
+  last: undefined,
+  clockAheadMicros: 0,
+};

@@ -1,0 +1,123 @@
+/** Collects everything that the chart pane shows at one moment, apart from the drawing itself. */
+import type { Address } from '../../../../actors/ports.js';
+import type { StateValue } from '../../../runtime/trace/record.js';
+import { builtInChart, chartOfActor } from './chart-source.js';
+import { stateText } from './describe.js';
+import { groupPrefix, groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
+import { copyName, type Move, type Moves } from './moves.js';
+import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
+import type { Moment } from './reach.js';
+import type { ChartSource } from './recording.js';
+import { isCoordinator, shortTaskName, tasksOf } from './tasks.js';
+
+/** The actor, task or shard whose chart is shown. */
+export type Subject =
+  | { readonly type: 'actor'; readonly actor: Address; readonly isSelected: boolean }
+  /** `actor` is the selected worker or coordinator. The tasks of a worker are highlighted. */
+  | { readonly type: 'task'; readonly task?: string; readonly actor?: Address }
+  | { readonly type: 'shard'; readonly shard: number };
+
+/** One running instance of the chart: an actor, a task, or a group's copy of a shard. */
+export interface Instance {
+  /** The name under which `Moves` has the instance's history. */
+  readonly name: string;
+  /** The text of the instance's badge. */
+  readonly label: string;
+  /** Null while the instance is down. */
+  readonly value: StateValue | null;
+  /** The index of the badge's colour: a term, a group id, or a kind of task. 0 is grey. */
+  readonly colour: number;
+  readonly isSelected: boolean;
+}
+
+export interface Scene {
+  readonly chart: ChartSource | undefined;
+  readonly title: string;
+  readonly instances: readonly Instance[];
+  /** The latest state changes of the selected instances, or of all of them. Newest first. */
+  readonly changes: readonly Change[];
+}
+
+export interface Change extends Move {
+  readonly label: string;
+  readonly position: number;
+}
+
+/** The number of changes per instance that are searched for one that the drawing shows. */
+const CHANGES_MAX = 24;
+/** Badge colours for map and reduce tasks, which match the Gantt chart. */
+const TASK_COLOURS = { map: 1, reduce: 3 } as const;
+
+export function sceneOf(moment: Moment, subject: Subject, workerTasks: readonly string[]): Scene {
+  if (subject.type === 'shard') return shardScene(moment, subject.shard);
+  if (subject.type === 'actor') return actorScene(moment, subject.actor, subject.isSelected);
+  return taskScene(moment, subject.task === undefined ? workerTasks : [subject.task]);
+}
+
+/** Shows all actors that run the same chart. In a sharded store, shows only the actor's group. */
+function actorScene(moment: Moment, actor: Address, isSelected: boolean): Scene {
+  const { recording, position } = moment;
+  const chart = chartOfActor(moment, actor);
+  const isGrouped = isReplicaOfStore(actor);
+  const prefix = groupPrefix(actor);
+  const names = isGrouped ? (groupsOf(recording.actors).get(prefix) ?? []) : recording.actors;
+  const peers = names.filter((name) => chartOfActor(moment, name) === chart);
+  const instances = peers.map((name): Instance => {
+    const { value, snapshot } = recording.stateOf(name, position);
+    const label = isGrouped ? shortName(name).replace(/^g\d+(?=n)/, '') : shortName(name);
+    const colour = raftNodeOf(snapshot)?.term ?? 0;
+    return { name, label, value, colour, isSelected: isSelected && name === actor };
+  });
+  const { value } = recording.stateOf(actor, position);
+  const state = value === null ? 'down' : isRaftValue(value) ? roleOf(value) : stateText(value);
+  const own = `${shortName(actor)}: ${state}`;
+  const all = isGrouped
+    ? `Raft in ${groupTitle(prefix)}`
+    : chart?.id === 'raft'
+      ? 'Raft roles'
+      : (chart?.id ?? actor);
+  const changes = changesOf(recording.moves, instances, position);
+  return { chart, title: isSelected ? own : all, instances, changes };
+}
+
+function taskScene({ recording, position }: Moment, selected: readonly string[]): Scene {
+  const { snapshot } = recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
+  const instances = tasksOf(snapshot).map(({ name, value }): Instance => {
+    const colour = name.startsWith('map') ? TASK_COLOURS.map : TASK_COLOURS.reduce;
+    return { name, label: shortTaskName(name), value, colour, isSelected: selected.includes(name) };
+  });
+  const own = instances.find(({ isSelected }) => isSelected);
+  const title = own === undefined ? 'Map and reduce tasks' : `${own.name}: ${own.value}`;
+  const changes = changesOf(recording.moves, instances, position);
+  return { chart: builtInChart('task'), title, instances, changes };
+}
+
+/** Each group has its own state for a shard. One chart shows all of them. */
+function shardScene({ recording, position }: Moment, shard: number): Scene {
+  const { groups = [], shards = [] } = recording.shardsAt(position) ?? {};
+  const holders = shards[shard]?.holders ?? [];
+  const instances = groups.map(({ gid }): Instance => {
+    const value = holders.find((it) => it.gid === gid)?.value ?? 'absent';
+    return { name: copyName(shard, gid), label: `g${gid}`, value, colour: gid, isSelected: false };
+  });
+  const changes = changesOf(recording.moves, instances, position);
+  return {
+    chart: builtInChart('shard'),
+    title: `Shard ${shard} in each group`,
+    instances,
+    changes,
+  };
+}
+
+function changesOf(moves: Moves, instances: readonly Instance[], position: number): Change[] {
+  const selected = instances.filter(({ isSelected }) => isSelected);
+  const changes: Change[] = [];
+  for (const { name, label } of selected.length > 0 ? selected : instances) {
+    let left = CHANGES_MAX;
+    for (const [at, move] of moves.before(name, position)) {
+      if (move.from === null || move.to === null || left-- === 0) break;
+      changes.push({ ...move, label, position: at });
+    }
+  }
+  return changes.sort((a, b) => b.position - a.position);
+}

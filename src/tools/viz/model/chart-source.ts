@@ -1,0 +1,44 @@
+/** Finds the statechart that an actor runs, in a simulation, a live system or a trace file. */
+import type { AnyStateMachine } from 'xstate';
+import type { Address } from '../../../../actors/ports.js';
+import { CHARTS } from '../../../../machines/charts.js';
+import { chartModel } from '../../../runtime/chart-model/extract.js';
+import { isRaftValue } from './raft-node.js';
+import type { Moment } from './reach.js';
+import type { ChartSource } from './recording.js';
+import { isCoordinator, isWorker } from './tasks.js';
+
+const BUILT_IN: ReadonlyMap<string, ChartSource> = new Map(
+  CHARTS.map(({ machine: { id } }) => [id, { id, text: undefined }]),
+);
+const simulated = new WeakMap<object, ChartSource>();
+
+export function builtInChart(id: string): ChartSource | undefined {
+  return BUILT_IN.get(id);
+}
+
+/** Returns undefined if the actor has not started, or if its trace has no chart for it. */
+export function chartOfActor(
+  { recording, position }: Moment,
+  actor: Address,
+): ChartSource | undefined {
+  const recorded = recording.chartOf(actor);
+  if (recorded !== undefined) return recorded;
+  const { snapshot, remains, value } = recording.stateOf(actor, position);
+  const { machine } = (snapshot ?? remains ?? {}) as { machine?: Partial<AnyStateMachine> };
+  if (machine !== undefined) return builtInChart(machine.id ?? '') ?? chartOfMachine(machine);
+  if (isRaftValue(value)) return builtInChart('raft');
+  if (isWorker(actor)) return builtInChart('mr-worker');
+  return isCoordinator(actor) ? builtInChart('job') : undefined;
+}
+
+/** Only a simulated actor's snapshot has the whole machine. A sample has just its id. */
+function chartOfMachine(machine: Partial<AnyStateMachine>): ChartSource | undefined {
+  const { id = '', config } = machine;
+  if (config === undefined) return undefined;
+  const known = simulated.get(config);
+  if (known !== undefined) return known;
+  const source = { id, text: JSON.stringify(chartModel(machine as AnyStateMachine)) };
+  simulated.set(config, source);
+  return source;
+}

@@ -1,0 +1,166 @@
+/** Short descriptions of the requests and log entries of replicated state machines. */
+
+import { ByteReader } from '../../../../actors/codec/bytes.js';
+import * as kv from '../../../../actors/kv/commands.js';
+import { decodeAnswer, decodeQueries, readEntry } from '../../../../actors/rsm/wire.js';
+import {
+  decodeControllerCommand,
+  decodeControllerQuery,
+} from '../../../../actors/shards/controller-commands.js';
+import { decodeGroupCommand, decodeGroupQuery } from '../../../../actors/shards/group-commands.js';
+import {
+  commandOf as redisCommandOf,
+  SESSION_WORDS,
+} from '../../../services/redis/store/commands.js';
+import { isMark } from '../../../services/redis/store/pipeline.js';
+import { type Argv, decodeRequest } from '../../../services/redis/store/request.js';
+
+/** The kind of state machine that executes a command. It determines how the bytes are decoded. */
+export type Executor = 'controller' | 'group' | 'store';
+
+export function executorOf(name: string): Executor {
+  if (/^c\d+(@|$)/.test(name)) return 'controller';
+  return /^g\d+n\d+(@|$)/.test(name) ? 'group' : 'store';
+}
+
+const OPERATIONS: ReadonlyMap<number, string> = new Map([
+  [kv.PUT, 'put'],
+  [kv.APPEND, 'append'],
+  [kv.FETCH_APPEND, 'append'],
+  [kv.PUT_IF, 'put-if'],
+  [kv.DELETE, 'delete'],
+  [kv.ACQUIRE, 'lock'],
+  [kv.RELEASE, 'unlock'],
+  [kv.RENEW, 'renew'],
+  [kv.WAIT, 'wait for'],
+  [kv.LEAVE, 'stop waiting for'],
+  [kv.GET, 'get'],
+  [kv.HOLDER, 'holder of'],
+]);
+
+/** Describes a log entry or a submitted batch. Throws if the bytes are neither. */
+export function batchText(entry: Uint8Array, executor: Executor): string {
+  const words: string[] = [];
+  readEntry(entry, {
+    begin: () => {},
+    clock: () => words.push('clock'),
+    open: () => words.push('new session'),
+    batch: () => true,
+    command: (_, command) => words.push(commandOf(command, executor)),
+  });
+  return words.length === 0 ? 'time' : words.join(', ');
+}
+
+export function queriesText(payload: Uint8Array, executor: Executor): string {
+  return decodeQueries(payload)
+    .map((query) => queryOf(query, executor))
+    .join(', ');
+}
+
+export function answerText(payload: Uint8Array): string {
+  const answer = decodeAnswer(payload);
+  return answer.status === 'done' ? 'done' : `refused: ${answer.status}`;
+}
+
+function commandOf(bytes: Uint8Array, executor: Executor): string {
+  if (executor === 'store') return operationOf(bytes);
+  if (executor === 'controller') {
+    const command = decodeControllerCommand(bytes);
+    if (command.type === 'settled') return `group ${command.gid} reached ${command.number}`;
+    if (command.type === 'topology') return command.command.type;
+    if (command.type === 'place') return `placement ${command.placement.number}`;
+    return command.type === 'load' ? `load of group ${command.gid}` : command.change.type;
+  }
+  const command = decodeGroupCommand(bytes);
+  switch (command.type) {
+    case 'operate':
+      return batchText(command.entry, 'store');
+    case 'configure':
+      return `configuration ${command.configuration.number}`;
+    case 'reset':
+      return `reset to configuration ${command.configuration.number}`;
+    case 'separateClocks':
+      return 'separate clocks';
+    case 'chunk':
+      return `shard ${command.shard}, chunk ${command.chunk.at + 1}`;
+    case 'sourceDeleted':
+      return `shard ${command.shard} move complete`;
+    default:
+      return `${command.type} shard ${command.shard}`;
+  }
+}
+
+function queryOf(bytes: Uint8Array, executor: Executor): string {
+  if (executor === 'store') return operationOf(bytes);
+  if (executor === 'controller') {
+    const query = decodeControllerQuery(bytes);
+    if (query.type === 'progress') return 'progress?';
+    if (query.type === 'servers') return `where is group ${query.gid}?`;
+    return query.number < 0 ? 'newest configuration?' : `configuration ${query.number}?`;
+  }
+  const query = decodeGroupQuery(bytes);
+  if (query.type === 'ask') return queriesText(query.queries, 'store');
+  if (query.type === 'status') return 'status?';
+  return `fetch shard ${query.shard}, chunk ${query.wanted.at + 1}`;
+}
+
+/** How much of a Redis command is shown: the number of words, and characters per word. */
+const SHOWN = { words: 3, chars: 24 } as const;
+
+/** Describes a pipeline of Redis requests. Returns undefined if the bytes are something else. */
+function redisText(bytes: Uint8Array): string | undefined {
+  try {
+    const all: Argv[] = [];
+    const reader = new ByteReader(bytes);
+    while (!reader.isAtEnd) {
+      const bytes = reader.bytes();
+      if (isMark(bytes)) continue;
+      const request = decodeRequest(bytes);
+      if ('argv' in request) all.push(request.argv);
+      if ('multi' in request) all.push(...request.multi);
+    }
+    const isKnown = all.length > 0 && all.every((argv) => redisCommandOf(argv) !== undefined);
+    return isKnown ? all.map(argvText).join(', ') : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function argvText(argv: Argv): string {
+  const all = argv.map((word) => {
+    const text = String.fromCharCode(...word.subarray(0, SHOWN.chars));
+    return word.length > SHOWN.chars ? `${text}…` : text;
+  });
+  const isNumbered = all[0]?.toUpperCase() === 'CONCLAVE.SESSION';
+  const words = isNumbered ? all.slice(SESSION_WORDS) : all;
+  return `${words.slice(0, SHOWN.words).join(' ')}${words.length > SHOWN.words ? ' …' : ''}`;
+}
+
+function operationOf(bytes: Uint8Array): string {
+  const redis = redisText(bytes);
+  if (redis !== undefined) return redis;
+  const reader = new ByteReader(bytes);
+  const operation = OPERATIONS.get(reader.u8());
+  if (operation === undefined) throw new RangeError('unknown store operation');
+  return `${operation} ${reader.text()}`;
+}
+
+/** A word cut to fewer letters than this is unrecognizable. */
+const FIRST_WORD_MIN = 4;
+
+/**
+ * Shortens a label to `letters` characters. The second word is kept if possible, because it
+ * distinguishes similar labels: `SET user:17 …` becomes the key or its end, `configuration 2`
+ * becomes `config… 2`, and `client-1 #2` becomes `…1 #2`.
+ */
+export function shortened(text: string, letters: number): string {
+  if (text.length <= letters) return text;
+  const [first = '', second = ''] = text.split(' ');
+  if (second === '') return `${text.slice(0, letters - 1)}…`;
+  const room = letters - second.length - 2;
+  if (first.length <= room + 1) return `${first} ${second}`;
+  const number = /\D(\d+)$/.exec(first)?.[1];
+  if (number !== undefined && number.length <= room) return `…${number} ${second}`;
+  if (room >= FIRST_WORD_MIN) return `${first.slice(0, room)}… ${second}`;
+  return second.length <= letters ? second : `…${second.slice(1 - letters)}`;
+}

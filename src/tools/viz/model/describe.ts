@@ -1,0 +1,158 @@
+/** One-line descriptions of trace events and states. */
+
+import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
+import { invariantName } from '../../sim/invariants.js';
+import { faultText } from './fault-text.js';
+import { answerText } from './words.js';
+
+/** The categories by which the user can filter events. */
+export type EventGroup =
+  | 'messages'
+  | 'steps'
+  | 'every step'
+  | 'timers'
+  | 'disk'
+  | 'faults'
+  | 'remarks';
+
+const GROUPS: Readonly<Record<TraceEvent['type'], EventGroup>> = {
+  send: 'messages',
+  deliver: 'messages',
+  drop: 'messages',
+  transition: 'steps',
+  state: 'steps',
+  timerSet: 'timers',
+  timerCancelled: 'timers',
+  timerFired: 'timers',
+  write: 'disk',
+  persisted: 'disk',
+  spawn: 'faults',
+  restart: 'faults',
+  exit: 'faults',
+  server: 'faults',
+  pause: 'faults',
+  resume: 'faults',
+  fault: 'faults',
+  violation: 'faults',
+  log: 'remarks',
+  gap: 'remarks',
+  mark: 'remarks',
+};
+
+export const EVENT_GROUPS: readonly EventGroup[] = [
+  'steps',
+  'messages',
+  'every step',
+  'timers',
+  'disk',
+  'faults',
+  'remarks',
+];
+
+export function groupOf(event: TraceEvent): EventGroup {
+  const isSmall =
+    event.type === 'transition' &&
+    event.from !== null &&
+    stateText(event.from) === stateText(event.to);
+  return isSmall ? 'every step' : GROUPS[event.type];
+}
+
+export function eventText(event: TraceEvent): string {
+  switch (event.type) {
+    case 'send':
+      return `sends ${event.kind} to ${event.to}`;
+    case 'deliver':
+      return `receives ${event.kind} from ${event.from}`;
+    case 'drop':
+      return `${event.kind} from ${event.from} to ${event.to} is dropped: ${event.reason}`;
+    case 'transition':
+      return stepText(event.event, event.from, event.to);
+    case 'state':
+      return `is ${stateText(event.value)}`;
+    case 'timerSet':
+      return `timer ${event.timer} is set`;
+    case 'timerCancelled':
+      return `timer ${event.timer} is cancelled`;
+    case 'timerFired':
+      return `timer ${event.timer} fires`;
+    case 'write':
+      return `writes ${event.sizeBytes} bytes`;
+    case 'persisted':
+      return `write ${event.upTo} is on disk`;
+    case 'spawn':
+      return 'starts';
+    case 'restart':
+      return 'restarts';
+    case 'exit':
+      return event.error === undefined ? `is ${event.reason}` : `${event.reason}: ${event.error}`;
+    case 'server':
+      return event.isReached ? `has ${event.actors.join(', ') || 'no replica'}` : 'is unreachable';
+    case 'pause':
+      return 'pauses';
+    case 'resume':
+      return 'resumes';
+    case 'fault':
+      return faultText(event.fault, event.detail);
+    case 'log':
+      return answerText(event.message);
+    case 'gap':
+      return `${event.events} events are missing here`;
+    case 'mark':
+      // The first mark of a run holds its plan as JSON.
+      return event.text.startsWith('{') ? 'the run begins' : event.text;
+    case 'violation':
+      return `violation: ${violationText(event)}`;
+  }
+}
+
+/** The invariant's name followed by the details: `prompt commits: it committed 2, …`. */
+export function violationText({
+  invariant,
+  detail,
+}: Extract<TraceEvent, { type: 'violation' }>): string {
+  return `${invariantName(invariant)}: ${detail}`;
+}
+
+function stepText(event: string, from: StateValue | null, to: StateValue): string {
+  const before = from === null ? '' : stateText(from);
+  const after = stateText(to);
+  return before === after ? event : `${event}: ${before === '' ? '' : `${before} → `}${after}`;
+}
+
+/** Idle states, which are omitted for every parallel region but the first. */
+const IDLE_STATES: ReadonlySet<string> = new Set(['settled', 'none']);
+
+/** Describes the active state of the first region, and of the other regions that are not idle. */
+export function stateText(value: StateValue): string {
+  if (typeof value === 'string') return value;
+  const [first, ...others] = Object.entries(value);
+  if (first === undefined) return '';
+  const main = leavesOf(first[1]).join(' · ');
+  const more = others.flatMap(([region, child]) => {
+    const leaves = leavesOf(child).filter((leaf) => !IDLE_STATES.has(leaf));
+    return leaves.length === 0 ? [] : [`${region}: ${leaves.join(' · ')}`];
+  });
+  return [main, ...more].join(' · ');
+}
+
+function leavesOf(value: StateValue): string[] {
+  if (typeof value === 'string') return [value];
+  return Object.values(value).flatMap(leavesOf);
+}
+
+/** Returns the path of every active state, parents before children. */
+export function statePaths(value: StateValue | null): string[] {
+  const paths: string[] = [];
+  const walk = (inner: StateValue, prefix: string): void => {
+    if (typeof inner === 'string') {
+      paths.push(prefix + inner);
+      return;
+    }
+    for (const [region, child] of Object.entries(inner)) {
+      paths.push(prefix + region);
+      walk(child, `${prefix}${region}.`);
+    }
+  };
+  if (value !== null) walk(value, '');
+  return paths;
+}

@@ -1,0 +1,68 @@
+/**
+ * Collects the text of Raft log entries from messages. The nodes' snapshots cannot supply it,
+ * because they hold only the terms of the entries.
+ */
+import { forEachPacked } from '../../../../actors/log-cache.js';
+import type { Address, Envelope } from '../../../../actors/ports.js';
+import { decodeMessage } from '../../../../actors/raft/wire.js';
+import { groupPrefix } from './groups.js';
+import { commandText, entryText } from './message-text.js';
+
+/** Bounds memory use in a long run. The oldest texts are dropped first. */
+const TEXTS_MAX = 100_000;
+
+export class Entries {
+  readonly #texts = new Map<string, string>();
+  /** For each node, the proposals that it has received but not yet handled. */
+  readonly #asked = new Map<Address, string[]>();
+
+  /** Records the entries in an AppendEntries message. */
+  learn({ kind, from, payload }: Pick<Envelope, 'kind' | 'from' | 'payload'>): void {
+    if (kind !== 'raftAppend') return;
+    const message = decodeMessage({ kind, from, payload }, 0);
+    if (message?.type !== 'appendEntries' || message.count === 0) return;
+    const { prevIndex, runs } = message;
+    const terms = runs.flatMap(([term, count]) => new Array<number>(count).fill(term));
+    forEachPacked(message.entries, (entry, offset) => {
+      const key = keyOf(from, prevIndex + 1 + offset, terms[offset] ?? 0);
+      this.#texts.set(key, entryText(entry, from));
+    });
+    for (const key of this.#texts.keys()) {
+      if (this.#texts.size <= TEXTS_MAX) break;
+      this.#texts.delete(key);
+    }
+  }
+
+  /**
+   * Records the text of a proposal. This is needed in addition to `learn`, because an isolated
+   * leader may never send the entry in an AppendEntries message.
+   */
+  arrived({ kind, to, payload }: Pick<Envelope, 'kind' | 'to' | 'payload'>): void {
+    if (kind !== 'raftPropose') return;
+    const asked = this.#asked.get(to) ?? [];
+    asked.push(commandText(payload, to));
+    this.#asked.set(to, asked);
+  }
+
+  /** Assigns the pending proposals to the entries `from + 1 … to`, which the node just appended. */
+  taken(node: Address, from: number, to: number, term: number): void {
+    const asked = this.#asked.get(node) ?? [];
+    this.#asked.delete(node);
+    if (asked.length !== to - from) return;
+    for (const [at, text] of asked.entries()) {
+      this.#texts.set(keyOf(node, from + 1 + at, term), text);
+    }
+  }
+
+  /**
+   * Returns the text of an entry, or '' if no recorded message contained it. Within a group, index
+   * and term identify an entry (Raft §5.3, Log Matching).
+   */
+  textOf(node: Address, index: number, term: number): string {
+    return this.#texts.get(keyOf(node, index, term)) ?? '';
+  }
+}
+
+function keyOf(node: Address, index: number, term: number): string {
+  return `${groupPrefix(node)}.${index}.${term}`;
+}

@@ -1,0 +1,150 @@
+/**
+ * Builds the rows of the event list around a moment. Each event becomes a sentence, and consecutive
+ * heartbeats and their replies collapse into one row.
+ */
+import type { TraceEvent } from '../../../runtime/trace/record.js';
+import { type EventGroup, eventText, groupOf } from './describe.js';
+import type { Flight } from './flights.js';
+import { shortName } from './groups.js';
+import { familyOf, textOf } from './message-text.js';
+import type { Moment } from './reach.js';
+import type { Recording } from './recording.js';
+import { listText } from './words.js';
+
+export interface EventRow {
+  /** The index of the row's last event. */
+  readonly at: number;
+  readonly group: EventGroup;
+  readonly actorName: string;
+  readonly text: string;
+  /** The number of events in the row. */
+  readonly count: number;
+}
+
+export interface RowFilter {
+  readonly groups: ReadonlySet<EventGroup>;
+  /** Show only this actor's events. Undefined shows all actors. */
+  readonly actor: string | undefined;
+  /** Lowercase search words. A row must contain all of them. */
+  readonly words: readonly string[];
+  readonly areHeartbeatsShown: boolean;
+}
+
+/** Maximum number of events examined in each direction. */
+const SEARCH_MAX = 60_000;
+const SENTENCES = new WeakMap<TraceEvent, string>();
+
+/** Returns up to `limits.before` rows before the moment and `limits.after` after it, in order. */
+export function rowsAround(
+  { recording, position }: Moment,
+  filter: RowFilter,
+  limits: { readonly before: number; readonly after: number },
+): readonly EventRow[] {
+  const before = gather(recording, position - 1, -1, limits.before, filter).reverse();
+  return [...before, ...gather(recording, position, 1, limits.after, filter)];
+}
+
+function gather(
+  recording: Recording,
+  from: number,
+  direction: 1 | -1,
+  limit: number,
+  filter: RowFilter,
+): EventRow[] {
+  const rows: EventRow[] = [];
+  let heartbeats: number[] = [];
+  const endFold = (): void => {
+    if (heartbeats.length > 0) rows.push(foldOf(recording, heartbeats));
+    heartbeats = [];
+  };
+  const isFolding = !filter.areHeartbeatsShown && filter.words.length === 0;
+  for (let looked = 0; looked < SEARCH_MAX && rows.length < limit; looked++) {
+    const at = from + looked * direction;
+    const event = recording.events[at];
+    if (event === undefined) break;
+    if (!isWanted(recording, event, at, filter)) continue;
+    if (isFolding && isHeartbeatTraffic(recording, event, at)) {
+      heartbeats.push(at);
+      continue;
+    }
+    endFold();
+    rows.push({
+      at,
+      group: groupOf(event),
+      actorName: shortName(event.actor),
+      text: sentenceOf(recording, event, at),
+      count: 1,
+    });
+  }
+  endFold();
+  return rows;
+}
+
+function foldOf({ events }: Recording, places: readonly number[]): EventRow {
+  const leaders = new Set<string>();
+  for (const at of places) {
+    const event = events[at];
+    if (event?.type === 'send' && event.kind === 'raftAppend') leaders.add(shortName(event.from));
+  }
+  const whose = leaders.size === 0 ? '' : ` from ${listText([...leaders])}`;
+  const text = `heartbeats${whose}, and replies`;
+  return { at: Math.max(...places), group: 'messages', actorName: '', text, count: places.length };
+}
+
+function isWanted(recording: Recording, event: TraceEvent, at: number, filter: RowFilter): boolean {
+  const { groups, actor, words } = filter;
+  if (!groups.has(groupOf(event)) || isLostAtOnce(recording, event, at)) return false;
+  if (actor !== undefined && event.actor !== actor) return false;
+  if (words.length === 0) return true;
+  const kind = 'kind' in event ? event.kind : '';
+  const actorName = `${event.actor} ${shortName(event.actor)}`;
+  const text = `${actorName} ${sentenceOf(recording, event, at)} ${kind}`.toLowerCase();
+  return words.every((word) => text.includes(word));
+}
+
+/** True for a send whose drop is the very next event. The drop's row covers both. */
+function isLostAtOnce({ events }: Recording, event: TraceEvent, at: number): boolean {
+  const next = events[at + 1];
+  return event.type === 'send' && next?.type === 'drop' && next.message === event.message;
+}
+
+/** Describes an event, including the content of its message if it has one. */
+export function sentenceOf(recording: Recording, event: TraceEvent, at: number): string {
+  const known = SENTENCES.get(event);
+  if (known !== undefined) return known;
+  const text = read(recording, event, at);
+  SENTENCES.set(event, text);
+  return text;
+}
+
+function read(recording: Recording, event: TraceEvent, at: number): string {
+  if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') {
+    return eventText(event);
+  }
+  const flight = recording.flights.find(event.message, at + 1);
+  const words = flight === undefined ? event.kind : textOf(flight).title;
+  const [from, to] = [shortName(event.from), shortName(event.to)];
+  if (event.type === 'send') return `sends to ${to}: “${words}”`;
+  if (event.type === 'deliver') return `receives from ${from}: “${words}”`;
+  return `“${words}” from ${from} to ${to} is lost${LOST[event.reason] ?? `: ${event.reason}`}`;
+}
+
+const LOST: Readonly<Record<string, string>> = {
+  cut: ': the link is cut',
+  loss: ' in transit',
+  gone: ': the receiver is down',
+};
+
+/** True if the event concerns a heartbeat or a reply to one. */
+function isHeartbeatTraffic(recording: Recording, event: TraceEvent, at: number): boolean {
+  if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') return false;
+  const flight = recording.flights.find(event.message, at + 1);
+  if (flight === undefined) return false;
+  const family = familyOf(flight);
+  return family === 'heartbeat' || (family === 'ack' && isHeartbeatReply(recording, flight));
+}
+
+function isHeartbeatReply({ flights }: Recording, answer: Flight): boolean {
+  const question = flights.lastBetween(answer.to, answer.from, answer.sentPosition);
+  return question !== undefined && familyOf(question) === 'heartbeat';
+}

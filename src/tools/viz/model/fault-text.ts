@@ -1,0 +1,63 @@
+/** Describes injected faults, for example `the link from n1 to n3 is cut`. */
+import type { Address, Micros } from '../../../../actors/ports.js';
+import { durationText, listText } from './words.js';
+
+interface Detail {
+  readonly from?: Address;
+  readonly to?: Address;
+  readonly micros?: Micros;
+  readonly ppm?: number;
+  readonly crash?: string;
+  readonly groups?: readonly (readonly Address[])[];
+}
+
+type Text = (detail: Detail) => string;
+
+const linkText = ({ from = '*', to = '*' }: Detail): string => {
+  if (from === '*' && to === '*') return 'all links';
+  if (to === '*') return `all links from ${from}`;
+  return from === '*' ? `all links to ${to}` : `the link from ${from} to ${to}`;
+};
+
+const be = ({ from, to }: Detail): string => (from === '*' || to === '*' ? 'are' : 'is');
+
+const apart: Text = ({ groups = [] }) =>
+  `network partition: ${groups.map((names) => listText(names)).join(' | ')}`;
+
+const TEXTS: Readonly<Record<string, Text>> = {
+  kill: ({ crash }) => (crash === 'process' ? 'has a process crash' : 'loses power'),
+  restart: () => 'is restarted',
+  pause: () => 'is paused',
+  resume: () => 'is resumed',
+  jump: ({ micros = 0 }) => `clock jumps ahead by ${durationText(micros)}`,
+  cut: (detail) => `${linkText(detail)} ${be(detail)} cut`,
+  mend: (detail) => `${linkText(detail)} ${be(detail)} up again`,
+  mended: (detail) => `${linkText(detail)} ${be(detail)} up again`,
+  partition: apart,
+  heal: () => 'all links are restored to their initial settings',
+  healed: () => 'all links are up again',
+  disconnected: () => 'is disconnected from the network',
+  connected: () => 'is reconnected',
+  slow: (detail) => {
+    const { micros = 0 } = detail;
+    const verb = be(detail) === 'is' ? 'takes' : 'take';
+    return `${linkText(detail)} ${verb} ${durationText(micros)}`;
+  },
+  lose: (detail) => {
+    const verb = be(detail) === 'is' ? 'loses' : 'lose';
+    return `${linkText(detail)} ${verb} ${(detail.ppm ?? 0) / 10_000}% of messages`;
+  },
+};
+
+/** Describes a fault. Faults specific to a scenario are shown as their name and raw details. */
+export function faultText(fault: string, detail: unknown): string {
+  const known = typeof detail === 'object' && detail !== null ? detail : {};
+  // On threads, the detail of a partition is the bare array of groups.
+  const asked = Array.isArray(detail) ? { groups: detail as Address[][] } : (known as Detail);
+  const text = Object.hasOwn(TEXTS, fault) ? TEXTS[fault]?.(asked) : undefined;
+  if (text !== undefined) return text;
+  const parts = Object.entries(known).map(([name, value]) => {
+    return `${name} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`;
+  });
+  return parts.length === 0 ? fault : `${fault}: ${parts.join(', ')}`;
+}

@@ -1,0 +1,255 @@
+/**
+ * Tracks each message of a run from its send to its delivery or loss. The simulator reports the
+ * arrival time at the send. In a trace, it is known only from the deliver or drop event.
+ */
+import type { MessageKind } from '../../../../actors/message-kinds.js';
+import type { Address, DropReason, Micros, Rpc } from '../../../../actors/ports.js';
+import type { TraceEvent } from '../../../runtime/trace/record.js';
+import { countWhile } from './search.js';
+
+export interface Flight {
+  /** The message's number in the trace. Duplicates of a message share it. */
+  readonly message: number;
+  readonly from: Address;
+  readonly to: Address;
+  readonly kind: MessageKind;
+  readonly rpc: Rpc;
+  readonly correlation: number;
+  readonly sizeBytes: number;
+  readonly sentAt: Micros;
+  /** The position just after the send event. */
+  sentPosition: number;
+  /** The arrival time, or undefined while it is unknown. */
+  arrivesAt: Micros | undefined;
+  /** The position just after the deliver or drop event. Infinity while the message is in flight. */
+  endPosition: number;
+  /** The outcome. Undefined while in flight; `not seen` if the trace has a gap there. */
+  end: 'delivered' | DropReason | 'not seen' | undefined;
+  /** The message's bytes, or undefined if they were not recorded. */
+  payload: Uint8Array | undefined;
+}
+
+type MessageEvent = Extract<TraceEvent, { type: 'send' | 'deliver' | 'drop' }>;
+
+/** How long a message that is dropped at its sender stays visible. */
+export const LOSS_SHOWN_MICROS = 15_000;
+
+/**
+ * On threads, a message's deliver or drop event follows its send within this time, unless that
+ * event is missing from the trace.
+ */
+const SEEN_WITHIN_MICROS = 200_000;
+
+/** Maximum number of messages that one search examines. */
+const SEARCH_MAX = 2000;
+
+export class Flights {
+  #all: Flight[] = [];
+  /** The messages in flight, by message number. */
+  readonly #open = new Map<number, Flight[]>();
+  /** Deliver and drop events that arrived before their send event, by message number. */
+  readonly #early = new Map<number, Exclude<MessageEvent, { type: 'send' }>>();
+  #longestMicros = LOSS_SHOWN_MICROS;
+
+  get all(): readonly Flight[] {
+    return this.#all;
+  }
+
+  /** Returns the number of messages sent up to the position. */
+  countSent(position: number): number {
+    return countWhile(this.#all.length, (at) => this.#flight(at).sentPosition <= position);
+  }
+
+  /** Finds a message by number among the most recent ones sent up to the position. */
+  find(message: number, position: number): Flight | undefined {
+    return this.#latest(position, (flight) => flight.message === message);
+  }
+
+  /** Finds the latest message from `from` to `to` that was delivered or dropped by the position. */
+  lastBetween(from: Address, to: Address, position: number): Flight | undefined {
+    return this.#latest(position, (flight) => {
+      return flight.from === from && flight.to === to && flight.endPosition <= position;
+    });
+  }
+
+  /** Records a send, deliver or drop event. Returns the new flight if it is a send. */
+  event(event: MessageEvent, position: number): Flight | undefined {
+    if (event.type === 'send') return this.#add(event, position);
+    this.#ended(event, position);
+    return undefined;
+  }
+
+  /** Marks all messages in flight to a dead receiver as lost. */
+  receiverDied(name: Address, at: Micros, position: number): void {
+    this.#close(({ to }) => to === name, 'gone', at, position);
+  }
+
+  /** Handles a gap in the trace: old messages still in flight get the outcome `not seen`. */
+  noteGap(at: Micros, position: number): void {
+    const isOld = ({ sentAt }: Flight) => sentAt < at - SEEN_WITHIN_MICROS;
+    this.#close(isOld, 'not seen', undefined, position);
+  }
+
+  /** Records the arrival time that the network scheduled. A second call records a duplicate. */
+  scheduled(message: number, payload: Uint8Array, arrivesAt: Micros): void {
+    const copies = this.#open.get(message);
+    const first = copies?.[0];
+    if (copies === undefined || first === undefined) return;
+    this.#longestMicros = Math.max(this.#longestMicros, arrivesAt - first.sentAt);
+    if (first.arrivesAt === undefined) {
+      first.arrivesAt = arrivesAt;
+      first.payload = payload;
+      return;
+    }
+    const copy = { ...first, arrivesAt };
+    this.#all.push(copy);
+    copies.push(copy);
+  }
+
+  /** Returns the messages in flight at the position and those just lost, newest first. */
+  inFlightAt(position: number, time: Micros, limit: number): Flight[] {
+    const found: Flight[] = [];
+    const last = this.countSent(position);
+    const oldest = time - this.#longestMicros;
+    for (let at = last - 1; at >= 0 && found.length < limit; at--) {
+      const flight = this.#flight(at);
+      if (flight.sentAt < oldest) break;
+      const isLost = flight.end === 'loss' || flight.end === 'cut';
+      const isShown = isLost && isLostAtOnce(flight) && time < flight.sentAt + LOSS_SHOWN_MICROS;
+      if (flight.endPosition > position || isShown) found.push(flight);
+    }
+    return found;
+  }
+
+  /** Returns the messages that were in flight at any time in `from … to`, oldest first. */
+  between(from: Micros, to: Micros, position: number): Flight[] {
+    const first = countWhile(
+      this.#all.length,
+      (at) => this.#flight(at).sentAt < from - this.#longestMicros,
+    );
+    const found: Flight[] = [];
+    for (let at = first; at < this.#all.length; at++) {
+      const flight = this.#flight(at);
+      if (flight.sentAt > to || flight.sentPosition > position) break;
+      if ((flight.arrivesAt ?? to) >= from) found.push(flight);
+    }
+    return found;
+  }
+
+  /** Discards the messages sent in the first `count` events and shifts the other positions. */
+  drop(count: number): void {
+    this.#all = this.#all.filter(({ sentPosition }) => sentPosition > count);
+    for (const flight of this.#all) {
+      flight.sentPosition -= count;
+      flight.endPosition -= count;
+    }
+    for (const [message, copies] of this.#open) {
+      if (copies.every(({ sentPosition }) => sentPosition <= count)) this.#open.delete(message);
+    }
+  }
+
+  truncate(length: number): void {
+    this.#all = this.#all.filter(({ sentPosition }) => sentPosition <= length);
+    this.#open.clear();
+    this.#early.clear();
+    for (const flight of this.#all) {
+      if (flight.endPosition <= length) continue;
+      flight.endPosition = Number.POSITIVE_INFINITY;
+      flight.end = undefined;
+      this.#openOf(flight.message).push(flight);
+    }
+  }
+
+  #latest(position: number, isMeant: (flight: Flight) => boolean): Flight | undefined {
+    const last = this.countSent(position) - 1;
+    for (let at = last; at >= Math.max(0, last - SEARCH_MAX); at--) {
+      if (isMeant(this.#flight(at))) return this.#flight(at);
+    }
+    return undefined;
+  }
+
+  #close(
+    isMeant: (flight: Flight) => boolean,
+    end: NonNullable<Flight['end']>,
+    at: Micros | undefined,
+    position: number,
+  ): void {
+    for (const [message, copies] of this.#open) {
+      const [first] = copies;
+      if (first === undefined || !isMeant(first)) continue;
+      for (const flight of copies) {
+        Object.assign(flight, { end, endPosition: position, arrivesAt: at ?? flight.sentAt });
+      }
+      this.#open.delete(message);
+    }
+  }
+
+  #add(event: Extract<TraceEvent, { type: 'send' }>, position: number): Flight {
+    const { at, type: _, seq: _seq, actor: _actor, payload, ...fields } = event;
+    const flight: Flight = {
+      ...fields,
+      sentAt: at,
+      sentPosition: position,
+      arrivesAt: undefined,
+      endPosition: Number.POSITIVE_INFINITY,
+      end: undefined,
+      payload: payload === undefined ? undefined : bytesOf(payload),
+    };
+    this.#all.push(flight);
+    this.#openOf(flight.message).push(flight);
+    const end = this.#early.get(flight.message);
+    if (end !== undefined) this.#ended({ ...end, at }, position);
+    return flight;
+  }
+
+  #ended(event: Exclude<MessageEvent, { type: 'send' }>, position: number): void {
+    const copies = this.#open.get(event.message) ?? [];
+    const arrived = copies.findIndex(({ arrivesAt }) => arrivesAt === event.at);
+    const [flight] = copies.splice(Math.max(0, arrived), 1);
+    if (copies.length === 0) this.#open.delete(event.message);
+    if (flight === undefined) {
+      if (this.#early.size >= SEARCH_MAX) this.#early.clear();
+      this.#early.set(event.message, event);
+      return;
+    }
+    flight.endPosition = position;
+    flight.end = event.type === 'drop' ? event.reason : 'delivered';
+    flight.arrivesAt ??= event.at;
+    this.#longestMicros = Math.max(this.#longestMicros, event.at - flight.sentAt);
+  }
+
+  #openOf(message: number): Flight[] {
+    let copies = this.#open.get(message);
+    if (copies === undefined) {
+      copies = [];
+      this.#open.set(message, copies);
+    }
+    return copies;
+  }
+
+  #flight(at: number): Flight {
+    return this.#all[at] as Flight;
+  }
+}
+
+/** Decodes base64. */
+function bytesOf(text: string): Uint8Array {
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+/** True if the message was dropped. */
+export function isLost({ end }: Flight): boolean {
+  return end !== undefined && end !== 'delivered' && end !== 'not seen';
+}
+
+/**
+ * On threads, the send and drop events read the clock separately, so their timestamps may differ by
+ * this much.
+ */
+const AT_ONCE_MICROS = 20;
+
+/** True if the message was dropped at the sender, by a cut link or by packet loss. */
+export function isLostAtOnce(flight: Flight): boolean {
+  const { arrivesAt = 0, sentAt } = flight;
+  return isLost(flight) && arrivesAt - sentAt < AT_ONCE_MICROS;
+}

@@ -1,0 +1,207 @@
+/**
+ * Plays back a system on worker threads, either live or from a trace file. For a live system it
+ * keeps the recent past, which the user can browse while new events keep arriving. The present is
+ * shown with a short delay, so that the events of all threads have arrived and are in order.
+ */
+import type { Address, Micros } from '../../../../actors/ports.js';
+import type { TraceEvent, TraceHeader } from '../../../runtime/trace/record.js';
+import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
+import { OperationLog } from '../live/operation-log.js';
+import { REAL_LINKS } from '../live/protocol.js';
+import { type Flight, isLostAtOnce } from './flights.js';
+import { type ActionType, Playback } from './playback.js';
+import { countText } from './words.js';
+
+/** Maximum number of events kept. Beyond it, the older half is dropped. */
+const EVENTS_MAX = 200_000;
+/** The delay with which the present is shown. */
+const LATE_MICROS = 450_000;
+/** How long a message is animated on screen, even if it took only microseconds. */
+const SHOWN_MS = 350;
+/** The checked clients count as stopped after this long without an operation. */
+const USED_MS = 1_500;
+/** These messages are rare and important, so sampling never hides them. */
+const ALWAYS_SHOWN = /Vote|TimeoutNow|Snapshot/;
+const LINK_ACTIONS: readonly ActionType[] = ['cut', 'mend', 'slow', 'lose', 'partition', 'heal'];
+
+/** The connection through which the visualizer acts on a running system. */
+export interface LiveConnection {
+  /** The reason why actions are disabled, or undefined if they are allowed. */
+  readonly refusal: string | undefined;
+  /** True if the user can start a demo MapReduce job. */
+  readonly hasJob: boolean;
+  readonly act: (action: SimAction) => void;
+  /** Sends a command line to the store as an ordinary client. Resolves with the reply. */
+  readonly command: (line: string) => Promise<CommandReply>;
+}
+
+export interface CommandReply {
+  readonly isError: boolean;
+  readonly text: string;
+}
+
+export interface LiveOptions {
+  readonly title: string;
+  readonly header: TraceHeader;
+  /** Undefined when playing a trace file. */
+  readonly line?: LiveConnection;
+  /** Returns the current time in milliseconds. The epoch does not matter. */
+  readonly now: () => number;
+  /** Disables message animation. Messages then appear only in the space–time diagram. */
+  readonly isMotionReduced?: boolean;
+}
+
+export class LivePlayer extends Playback {
+  readonly #options: LiveOptions;
+  /** The estimated offset of the system's clock from the browser's clock. */
+  #aheadMicros = 0;
+  #isFollowing: boolean;
+  readonly #operations = new OperationLog();
+  #histories: Histories | undefined;
+  /** When the last client operation was received, on the browser's clock. */
+  #usedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: LiveOptions) {
+    super();
+    this.#options = options;
+    this.#isFollowing = options.line !== undefined;
+  }
+
+  /** Adds new events. `now` is the system's current time. */
+  addEvents(events: readonly TraceEvent[], now: Micros): void {
+    const isFirst = this.recording.length === 0;
+    for (const event of events) this.recording.add(event);
+    const ahead = now - this.#options.now() * 1000;
+    // The fastest delivery gives the best estimate. A large jump (a clock change or a reconnect)
+    // resets the estimate.
+    const isFar = Math.abs(ahead - this.#aheadMicros) > LATE_MICROS;
+    this.#aheadMicros = isFirst || isFar ? ahead : Math.max(ahead, this.#aheadMicros);
+    if (this.recording.length > EVENTS_MAX) this.#forget(this.recording.length - EVENTS_MAX / 2);
+  }
+
+  /** Adds operations of the checked clients that the visualizer started. */
+  addOperations(operations: readonly HistoryOperation[]): void {
+    if (operations.length === 0) return;
+    for (const operation of operations) this.#operations.add(operation);
+    this.#histories = { kv: this.#operations.all };
+    this.#usedAtMs = this.#options.now();
+  }
+
+  /** True while the checked clients are running. */
+  get isUsed(): boolean {
+    return this.#options.now() - this.#usedAtMs < USED_MS;
+  }
+
+  override get clients(): readonly Address[] {
+    return [...super.clients, ...this.#operations.clients];
+  }
+
+  /** Undefined until the checked clients have started. */
+  override get histories(): Histories | undefined {
+    return this.#histories;
+  }
+
+  /** Undefined when playing a trace file. */
+  get line(): LiveConnection | undefined {
+    return this.#options.line;
+  }
+
+  /** For a sharded store, the title includes the number of groups at the moment shown. */
+  override get title(): string {
+    const { title } = this.#options;
+    const members = this.recording.shardsAt(this.position)?.groups.filter((it) => it.isMember);
+    return members === undefined ? title : `${title} · ${countText(members.length, 'group')}`;
+  }
+
+  override get header(): TraceHeader {
+    return this.#options.header;
+  }
+
+  override get isOver(): boolean {
+    return this.#options.line === undefined && this.isAtEnd;
+  }
+
+  override get startTime(): Micros {
+    return this.recording.timeOf(1);
+  }
+
+  override get endTime(): Micros {
+    const { endAt } = this.recording;
+    if (this.#options.line === undefined) return endAt;
+    const now = Math.round(this.#options.now() * 1000 + this.#aheadMicros);
+    return Math.max(this.startTime, now - LATE_MICROS);
+  }
+
+  /** For a live system, true while the view follows the present. */
+  override get isAtEnd(): boolean {
+    return this.#options.line === undefined ? super.isAtEnd : this.#isFollowing;
+  }
+
+  override refusalOf(action: ActionType): string | undefined {
+    const { line } = this.#options;
+    if (line === undefined) return 'This is a recorded trace, so it is read-only.';
+    if (action === 'jump') return 'The clock of a running system cannot be changed.';
+    const isReal = this.recording.servers.names.length > 0 && LINK_ACTIONS.includes(action);
+    return line.refusal ?? (isReal ? REAL_LINKS : undefined);
+  }
+
+  /** Applies the action to the live system now, even if an earlier moment is shown. */
+  override act(action: SimAction): void {
+    this.#options.line?.act(action);
+  }
+
+  override advance(micros: Micros): void {
+    const until = this.time + micros;
+    // Keep up with the present even if rendering is slow, unless the user chose slow motion.
+    if ((this.#isFollowing && this.speed >= 1) || until >= this.endTime) this.toEnd();
+    else this.seek(until);
+  }
+
+  override toEnd(): void {
+    this.#isFollowing = true;
+    const { endTime } = this;
+    super.show(this.recording.positionAt(endTime), endTime);
+  }
+
+  /** Real messages take microseconds, so each is drawn for `SHOWN_MS` at any playback speed. */
+  override flightsShown(limit: number): readonly Flight[] {
+    const { recording, time, position } = this;
+    if (this.#options.isMotionReduced === true) return [];
+    const since = time - this.#shownMicros;
+    const all = recording.flights.between(since, time, position).filter((flight) => {
+      const { sentAt, arrivesAt = sentAt } = flight;
+      return sentAt >= since || arrivesAt >= time;
+    });
+    // Sample by message number, so that the same messages stay visible from frame to frame.
+    let share = 1;
+    while (all.length / share > limit) share *= 2;
+    const isChosen = ({ message, kind }: Flight) => {
+      return message % share === 0 || ALWAYS_SHOWN.test(kind);
+    };
+    return all.filter(isChosen).slice(-limit).reverse();
+  }
+
+  override progressOf(flight: Flight): number {
+    const { sentAt, arrivesAt = sentAt } = flight;
+    const takes = isLostAtOnce(flight) ? 0 : arrivesAt - sentAt;
+    const way = (this.time - sentAt) / Math.max(this.#shownMicros, takes);
+    return Math.min(1, Math.max(0, way));
+  }
+
+  protected override show(position: number, time: Micros): void {
+    this.#isFollowing = false;
+    super.show(position, time);
+  }
+
+  get #shownMicros(): number {
+    return SHOWN_MS * 1000 * this.speed;
+  }
+
+  #forget(count: number): void {
+    const { position, time } = this;
+    const wasFollowing = this.#isFollowing;
+    this.recording.drop(count);
+    this.show(Math.max(0, position - count), Math.max(time, this.startTime));
+    this.#isFollowing = wasFollowing;
+  }
+}

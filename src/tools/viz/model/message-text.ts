@@ -1,0 +1,250 @@
+/** Decodes the bytes of a message into a title and fields for display. */
+import { forEachPacked } from '../../../../actors/log-cache.js';
+import {
+  decodeAdminResult,
+  decodeProposeResult,
+  decodeReadResult,
+} from '../../../../actors/raft/clients.js';
+import { decodeMessage } from '../../../../actors/raft/wire.js';
+import type { RaftMessage } from '../../../../machines/raft/messages.js';
+import { batchText, executorOf, queriesText, answerText as resultText } from './command-text.js';
+import type { Flight } from './flights.js';
+import { isReplicaOfStore } from './groups.js';
+
+/** The category of a message, which selects its shape and colour. */
+export type Family =
+  | 'vote'
+  | 'yes'
+  | 'no'
+  | 'append'
+  | 'heartbeat'
+  | 'ack'
+  | 'snapshot'
+  | 'client'
+  /** Shard migration traffic between the groups of a sharded store. */
+  | 'move'
+  | 'other';
+
+export interface MessageText {
+  readonly family: Family;
+  /** A short summary. */
+  readonly title: string;
+  /** The name and value of each field. */
+  readonly fields: readonly (readonly [string, string])[];
+}
+
+const CLIENT_KINDS =
+  /^(raft(Propose|Read|Admin)|rsm|propose|workerConfig|nextTask|job|task|worker)/;
+
+export function familyOf(flight: Flight): Family {
+  return textOf(flight).family;
+}
+
+/** A cache, because the views ask for the same messages in every frame. */
+const KNOWN = new WeakMap<Uint8Array, MessageText>();
+
+/** Describes a message. If its payload was not recorded, the title is the message kind. */
+export function textOf(flight: Flight): MessageText {
+  const { payload } = flight;
+  const known = payload && KNOWN.get(payload);
+  if (known !== undefined) return known;
+  const text = read(flight);
+  if (payload !== undefined) KNOWN.set(payload, text);
+  return text;
+}
+
+function read(flight: Flight): MessageText {
+  const { kind, from, payload } = flight;
+  const plain = { family: plainFamily(flight), title: kind, fields: [] };
+  if (payload === undefined) return plain;
+  try {
+    const message = decodeMessage({ kind, from, payload }, 0);
+    if (message !== undefined) return raftText(message);
+    return { ...plain, ...answerText(flight, payload) };
+  } catch {
+    return { ...plain, fields: [['bytes', `${payload.length}, not readable`]] };
+  }
+}
+
+function plainFamily({ kind, sizeBytes, from, to }: Flight): Family {
+  switch (kind) {
+    case 'raftVote':
+    case 'raftPreVote':
+    case 'raftTimeoutNow':
+      return 'vote';
+    case 'raftVoteResult':
+    case 'raftPreVoteResult':
+      return 'yes';
+    case 'raftAppend':
+      // Without the payload, guess from the size: the header alone is about 16 bytes.
+      return sizeBytes > 16 ? 'append' : 'heartbeat';
+    case 'raftAppendResult':
+    case 'raftSnapshotResult':
+      return 'ack';
+    case 'raftSnapshot':
+      return 'snapshot';
+    default:
+      if (isReplicaOfStore(from) && isReplicaOfStore(to)) return 'move';
+      return CLIENT_KINDS.test(kind) ? 'client' : 'other';
+  }
+}
+
+/** The field names in Figures 2 and 13 of the Raft paper, where they differ from ours. */
+const PAPER_NAMES: Readonly<Partial<Record<RaftMessage['type'], Record<string, string>>>> = {
+  preVote: { lastIndex: 'lastLogIndex', lastTerm: 'lastLogTerm' },
+  requestVote: { lastIndex: 'lastLogIndex', lastTerm: 'lastLogTerm' },
+  preVoteResult: { isGranted: 'voteGranted' },
+  voteResult: { isGranted: 'voteGranted' },
+  appendEntries: {
+    prevIndex: 'prevLogIndex',
+    prevTerm: 'prevLogTerm',
+    commitIndex: 'leaderCommit',
+  },
+  appendResult: { isSuccess: 'success' },
+  installSnapshot: { lastIndex: 'lastIncludedIndex', lastTerm: 'lastIncludedTerm' },
+};
+
+function raftText(message: RaftMessage): MessageText {
+  const { type, from: _, now: _now, ...fields } = message;
+  const names = PAPER_NAMES[type] ?? {};
+  const shown = Object.entries(fields)
+    .filter(([, value]) => !Array.isArray(value) || value.length > 0)
+    .map(([name, value]): [string, string] => [
+      names[name] ?? name,
+      show(name, value, message.from),
+    ]);
+  return { family: raftFamily(message), title: titleOf(message), fields: shown };
+}
+
+function raftFamily(message: RaftMessage): Family {
+  switch (message.type) {
+    case 'preVote':
+    case 'requestVote':
+    case 'timeoutNow':
+      return 'vote';
+    case 'preVoteResult':
+    case 'voteResult':
+      return message.isGranted ? 'yes' : 'no';
+    case 'appendEntries':
+      return message.count > 0 ? 'append' : 'heartbeat';
+    case 'appendResult':
+      return message.isSuccess ? 'ack' : 'no';
+    case 'installSnapshot':
+      return 'snapshot';
+    case 'snapshotResult':
+      return 'ack';
+  }
+}
+
+function titleOf(message: RaftMessage): string {
+  const { term } = message;
+  switch (message.type) {
+    case 'preVote':
+      return `pre-vote request, term ${term}`;
+    case 'preVoteResult':
+      return message.isGranted
+        ? `pre-vote granted, term ${term}`
+        : `pre-vote refused, term ${term}`;
+    case 'requestVote':
+      return `vote request, term ${term}`;
+    case 'voteResult':
+      return message.isGranted ? `vote granted, term ${term}` : `vote refused, term ${term}`;
+    case 'appendEntries': {
+      const { count, prevIndex } = message;
+      if (count === 0) return `heartbeat, term ${term}`;
+      const last = prevIndex + count;
+      return count === 1 ? `entry ${last}` : `entries ${prevIndex + 1} to ${last}`;
+    }
+    case 'appendResult':
+      return message.isSuccess ? `log matches up to ${message.matchIndex}` : 'log does not match';
+    case 'installSnapshot':
+      return `snapshot up to ${message.lastIndex}, from byte ${message.offset}`;
+    case 'snapshotResult':
+      return message.isDone
+        ? `snapshot up to ${message.lastIndex} installed`
+        : 'snapshot chunk received';
+    case 'timeoutNow':
+      return 'start an election now';
+  }
+}
+
+function show(name: string, value: unknown, leader: string): string {
+  if (value instanceof Uint8Array)
+    return name === 'entries' ? entriesText(value, leader) : `${value.length} bytes`;
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}
+
+function entriesText(packed: Uint8Array, leader: string): string {
+  const texts: string[] = [];
+  forEachPacked(packed, (entry) => texts.push(entryText(entry, leader)));
+  return texts.length === 0 ? 'none' : texts.join(', ');
+}
+
+/** Returns a short description of an entry in the node's log. */
+export function entryText(entry: Uint8Array, node = ''): string {
+  const [kind] = entry;
+  if (kind === 1) return 'no-op';
+  if (kind === 2) return 'config';
+  return commandText(entry.subarray(1), node);
+}
+
+const ID_BYTES = 8;
+
+/**
+ * Describes a command. Printable text is shown as it is. A batch for a replicated state machine is
+ * decoded. A command from a scenario's client starts with a number that encodes the client's id and
+ * a sequence number, and is shown as `client-1 #2`. Anything else is shown as its size.
+ */
+export function commandText(command: Uint8Array, node: string): string {
+  const isText = command.length > 0 && command.every((byte) => byte >= 0x20 && byte < 0x7f);
+  if (isText) return String.fromCharCode(...command.subarray(0, 40));
+  const words = batchWords(command, node);
+  if (words !== undefined) return words;
+  if (command.length < ID_BYTES) return `${command.length} B`;
+  const id = new DataView(command.buffer, command.byteOffset, ID_BYTES).getFloat64(0);
+  const isId = Number.isSafeInteger(id) && id >= 16;
+  return isId ? `client-${id % 16} #${Math.floor(id / 16) - 1}` : `${command.length} B`;
+}
+
+/** Returns undefined if the command is not a batch for one of our replicated state machines. */
+function batchWords(command: Uint8Array, node: string): string | undefined {
+  // Length and first byte rule out most other commands without the cost of an exception.
+  if (command.length <= ID_BYTES || (command[0] ?? 0) > 2) return undefined;
+  try {
+    return batchText(command, executorOf(node));
+  } catch {
+    return undefined;
+  }
+}
+
+function answerText({ kind, to }: Flight, payload: Uint8Array): Partial<MessageText> {
+  switch (kind) {
+    case 'rsmSubmit':
+      return { title: batchText(payload, executorOf(to)) };
+    case 'rsmRead':
+      return { title: queriesText(payload, executorOf(to)) };
+    case 'rsmResult':
+      return { title: resultText(payload) };
+    case 'raftPropose':
+      return { title: `propose ${commandText(payload, to)}` };
+    case 'raftRead':
+      return { title: 'read' };
+    case 'raftProposeResult':
+      return outcome({ ...decodeProposeResult(payload) });
+    case 'raftReadResult':
+      return outcome({ ...decodeReadResult(payload) });
+    case 'raftAdminResult':
+      return outcome({ ...decodeAdminResult(payload) });
+    default:
+      return { fields: [['bytes', String(payload.length)]] };
+  }
+}
+
+function outcome(result: Readonly<Record<string, unknown>>): Partial<MessageText> {
+  const isGood = result['ok'] === true || result['isLeader'] === true;
+  const fields = Object.entries(result).map(([name, value]): [string, string] => [
+    name,
+    String(value),
+  ]);
+  return { title: isGood ? 'done' : 'refused', fields };
+}

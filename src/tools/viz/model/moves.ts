@@ -1,0 +1,117 @@
+/**
+ * The history of state changes of everything that runs a statechart: actors, tasks, and each
+ * group's copy of a shard. The chart pane uses it to highlight the arrow that was taken last.
+ */
+import type { Address } from '../../../../actors/ports.js';
+import type { ShardsOverview } from '../../../../machines/shards/overview.js';
+import type { StateValue } from '../../../runtime/trace/record.js';
+import { isCoordinator, type Task, tasksOf } from './tasks.js';
+import { Track } from './track.js';
+
+/** A change of the active states. */
+export interface Move {
+  /** Null if the instance has just started. */
+  readonly from: StateValue | null;
+  /** Null if the instance has ended. */
+  readonly to: StateValue | null;
+  /** The event that caused the change, if it is known. */
+  readonly event: string | undefined;
+}
+
+export class Moves {
+  readonly #tracks = new Map<string, Track<Move>>();
+  /** The events that the coordinator has handled since its last snapshot. */
+  readonly #jobEvents = new Set<string>();
+  #tasks: readonly Task[] = [];
+
+  /** Records a transition of an actor's machine. */
+  noteStep(actor: Address, position: number, { from, to, event }: Move): void {
+    if (isCoordinator(actor) && event !== undefined) this.#jobEvents.add(event);
+    if (!isSameValue(from, to)) this.#trackOf(actor).set(position, { from, to, event });
+  }
+
+  /** Records an actor's snapshot. On threads, the steps that led to it may have been dropped. */
+  noteSnapshot(actor: Address, position: number, snapshot: { readonly value: StateValue }): void {
+    this.#note(actor, position, snapshot.value);
+    if (!isCoordinator(actor)) return;
+    this.#tasks = tasksOf(snapshot);
+    for (const task of this.#tasks) {
+      const from = this.#tracks.get(task.name)?.last?.to;
+      this.#note(task.name, position, task.value, taskEventOf(task, from, this.#jobEvents));
+    }
+    this.#jobEvents.clear();
+  }
+
+  /** Records that an actor has ended. A later coordinator has new tasks with the same names. */
+  noteExit(actor: Address, position: number): void {
+    this.#note(actor, position, null);
+    if (isCoordinator(actor)) for (const { name } of this.#tasks) this.#note(name, position, null);
+  }
+
+  noteShards(position: number, { shards, groups }: ShardsOverview): void {
+    for (const { shard, holders } of shards) {
+      for (const { gid } of groups) {
+        const { value = 'absent', context } = holders.find((it) => it.gid === gid) ?? {};
+        // A sample may skip states. A shard with a peer came from that group, so it is not new.
+        const arrival = context?.peer === 0 ? 'gained' : 'sourceDeleted';
+        const departure = value === 'absent' ? 'configurationEnded' : undefined;
+        this.#note(
+          copyName(shard, gid),
+          position,
+          value,
+          value === 'serving' ? arrival : departure,
+        );
+      }
+    }
+  }
+
+  /** Yields the instance's changes up to and including the position, newest first. */
+  before(name: string, position: number): Iterable<readonly [position: number, move: Move]> {
+    return this.#tracks.get(name)?.backFrom(position) ?? [];
+  }
+
+  drop(count: number): void {
+    for (const track of this.#tracks.values()) track.drop(count);
+  }
+
+  truncate(length: number): void {
+    for (const track of this.#tracks.values()) track.truncate(length);
+  }
+
+  #note(name: string, position: number, to: StateValue | null, event?: string): void {
+    const track = this.#trackOf(name);
+    const from = track.last?.to ?? null;
+    if (!isSameValue(from, to)) track.set(position, { from, to, event });
+  }
+
+  #trackOf(name: string): Track<Move> {
+    const track = this.#tracks.get(name) ?? new Track<Move>();
+    this.#tracks.set(name, track);
+    return track;
+  }
+}
+
+/** Returns the name under which a group's copy of a shard is recorded. */
+export function copyName(shard: number, gid: number): string {
+  return `shard ${shard} in group ${gid}`;
+}
+
+function isSameValue(a: StateValue | null, b: StateValue | null): boolean {
+  return a === b || JSON.stringify(a) === JSON.stringify(b);
+}
+
+/**
+ * The trace has the coordinator's events but not those of its tasks. Several events lead to `idle`,
+ * so this function derives the task's event from the coordinator's.
+ */
+function taskEventOf(
+  { name, value }: Task,
+  from: StateValue | null | undefined,
+  jobEvents: ReadonlySet<string>,
+): string | undefined {
+  if (value !== 'idle') return undefined;
+  if (from === 'done') return name.startsWith('map') ? 'outputLost' : 'inputChanged';
+  if (jobEvents.has('workerLost')) return 'attemptRevoked';
+  if (jobEvents.has('sweepDue') === jobEvents.has('taskAsked')) return undefined;
+  return jobEvents.has('sweepDue') ? 'deadlinePassed' : 'attemptFailed';
+}

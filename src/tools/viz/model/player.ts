@@ -1,0 +1,219 @@
+/**
+ * Plays back a simulated run. The simulation only moves forward, but the view can show any moment
+ * so far. An action in the past forks the run: the simulation is repeated up to that moment from
+ * its seed and earlier actions, and all later events are discarded.
+ */
+import type { Micros } from '../../../../actors/ports.js';
+import type { TraceHeader } from '../../../runtime/trace/record.js';
+import {
+  type DrivenRun,
+  type Histories,
+  type SessionOptions,
+  type SimAction,
+  SimulationSession,
+} from '../../sim/index.js';
+import type { Mark, MarkKind } from './marks.js';
+import { type ActionType, Playback } from './playback.js';
+
+/** The options that define a run, apart from the user's actions. */
+export type Setup = Pick<
+  SessionOptions,
+  'seed' | 'nodes' | 'bug' | 'settings' | 'isCalm' | 'durationMicros' | 'order'
+> & { readonly scenario: string };
+
+/** The run that the visualizer shows by default. */
+export const DEFAULT_SETUP: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
+
+/** A run stops at this many events, to bound the browser's memory use. */
+export const EVENTS_MAX = 600_000;
+/** The number of simulator steps between two calls of `isLate`. */
+const SLICE_EVENTS = 200;
+/** How much simulated time a jump may run in search of the next mark. */
+const JUMP_MICROS = 120_000_000;
+
+export class Player extends Playback {
+  readonly setup: Setup;
+  #session: SimulationSession;
+  /** The position at which each action was applied. */
+  #actionPositions: number[] = [];
+
+  /**
+   * If `driven` is given, replays its actions and seeks to its end. Throws the same errors as the
+   * `SimulationSession` constructor.
+   */
+  constructor(setup: Setup, driven?: DrivenRun) {
+    super();
+    this.setup = setup;
+    this.#session = this.#open();
+    if (driven !== undefined) this.#drive(driven);
+    this.toEnd();
+  }
+
+  get session(): SimulationSession {
+    return this.#session;
+  }
+
+  override get endTime(): Micros {
+    return this.#session.now;
+  }
+
+  override get isOver(): boolean {
+    return this.#session.phase === 'over' || this.recording.length >= EVENTS_MAX;
+  }
+
+  override get title(): string {
+    const { scenario, seed, isCalm, bug } = this.setup;
+    const faults = isCalm === true ? '' : ' · faults on';
+    const extra = bug === undefined ? '' : ` · bug ${bug}`;
+    return `${scenario} · seed ${seed} · ${this.#session.nodes} nodes${faults}${extra}`;
+  }
+
+  override get header(): TraceHeader {
+    return this.#session.header;
+  }
+
+  override get histories(): Histories | undefined {
+    return this.#session.run.histories?.();
+  }
+
+  override refusalOf(action: ActionType): string | undefined {
+    const isRefused = action === 'ask' && this.#session.run.ask === undefined;
+    return isRefused ? 'This scenario does not accept requests.' : undefined;
+  }
+
+  /**
+   * Advances playback by `micros`. Stops early, between two events, if `isLate` (called
+   * periodically) or `shouldStop` (called after each simulator step) returns true.
+   */
+  override advance(
+    micros: Micros,
+    isLate: () => boolean = never,
+    shouldStop: () => boolean = never,
+  ): void {
+    const until = Math.round(this.time + micros);
+    if (until <= this.#session.now) {
+      this.seek(until);
+      return;
+    }
+    this.toEnd();
+    this.#runUntil(until, isLate, shouldStop);
+    this.toEnd();
+  }
+
+  override stepForward(): boolean {
+    if (super.stepForward()) return true;
+    const before = this.recording.length;
+    while (this.recording.length === before) if (this.isOver || !this.#step()) break;
+    if (this.recording.length === before) return false;
+    this.seekPosition(before + 1);
+    return true;
+  }
+
+  /** Jumps to the next mark of this kind, running the simulation further if necessary. */
+  override jumpForward(kind: MarkKind): Mark | undefined {
+    const limit = this.#session.now + JUMP_MICROS;
+    const { marks } = this.recording;
+    let found = marks.after(this.position, kind);
+    while (found === undefined && this.#session.now < limit) {
+      if (this.isOver || !this.#step()) break;
+      found = marks.after(this.position, kind);
+    }
+    if (found !== undefined) this.seekPosition(found.position);
+    return found;
+  }
+
+  /** Applies an action at the moment shown, which becomes the end of the run. */
+  override act(action: SimAction): void {
+    if (!this.isAtEnd) this.fork();
+    this.#act(action);
+    this.toEnd();
+  }
+
+  /** Discards everything after the moment shown, by repeating the simulation up to it. */
+  fork(): void {
+    const { recording, time, position } = this;
+    const step = recording.stepOf(position);
+    const actions = this.#session.actions.filter((_, at) => {
+      return (this.#actionPositions[at] as number) < position;
+    });
+    const positions = this.#actionPositions.slice(0, actions.length);
+    recording.isMuted = true;
+    this.#session = this.#open();
+    for (const placed of actions) {
+      this.#session.goTo(placed.step, placed.at);
+      this.#session.act(placed.action);
+    }
+    this.#session.goTo(step, this.#session.now);
+    recording.truncate(recording.endOfStep(step));
+    this.#actionPositions = positions;
+    recording.isMuted = false;
+    // Run the simulator steps up to the time shown. They record no trace events.
+    if (time > this.#session.now) this.#session.runUntil(time - 1);
+    if (time > this.#session.now) this.#session.goTo(this.#session.steps, time);
+    this.#recordLinksAndShards();
+    this.toEnd();
+  }
+
+  #open(): SimulationSession {
+    const { recording } = this;
+    const watch: SessionOptions['watch'] = (sim) => recording.watch(sim);
+    const session = new SimulationSession({ ...this.setup, recorder: recording, watch });
+    this.#recordLinksAndShards(session);
+    return session;
+  }
+
+  #drive({ actions, end }: DrivenRun): void {
+    for (const placed of actions) {
+      this.#goTo(placed.step, placed.at);
+      this.#act(placed.action);
+    }
+    this.#goTo(end.step, end.at);
+  }
+
+  #goTo(step: number, at: Micros): void {
+    while (this.#session.steps < step && this.#step());
+    this.#session.goTo(step, at);
+  }
+
+  #act(action: SimAction): void {
+    const before = this.recording.length;
+    this.#session.act(action);
+    this.#actionPositions.push(before);
+    this.#recordLinksAndShards();
+  }
+
+  #step(): boolean {
+    const goesOn = this.#session.step();
+    this.#recordLinksAndShards();
+    return goesOn;
+  }
+
+  /** Records the state that changes without a trace event: link faults and shard placement. */
+  #recordLinksAndShards(session = this.#session): void {
+    this.recording.recordLinks();
+    const shards = session.run.shards?.();
+    if (shards !== undefined) this.recording.noteShards(shards);
+  }
+
+  #runUntil(until: Micros, isLate: () => boolean, shouldStop: () => boolean): void {
+    const session = this.#session;
+    if (shouldStop()) return;
+    for (let left = SLICE_EVENTS; !this.isOver; left--) {
+      const next = session.nextAt();
+      if (next === undefined || next > until) {
+        session.runUntil(until);
+        return;
+      }
+      this.#step();
+      this.show(this.recording.length, this.time);
+      if (shouldStop()) return;
+      if (left > 0) continue;
+      if (isLate()) return;
+      left = SLICE_EVENTS;
+    }
+  }
+}
+
+function never(): boolean {
+  return false;
+}

@@ -1,0 +1,107 @@
+/** Extracts the fields that the visualizer shows from a Raft machine's snapshot. */
+import type { Configuration } from '../../../../machines/raft/configuration.js';
+import {
+  effectiveConfiguration,
+  type TermRun,
+  termAt,
+} from '../../../../machines/raft/log-metadata.js';
+import type { Progress, RaftContext } from '../../../../machines/raft/state.js';
+import type { StateValue } from '../../../runtime/trace/record.js';
+
+export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
+
+export interface RaftNode {
+  readonly role: Role;
+  readonly term: number;
+  readonly votedFor: string | null;
+  readonly leaderId: string | null;
+  /** The nodes that granted their vote in the current election. */
+  readonly votes: readonly string[];
+  readonly commitIndex: number;
+  /** The highest log index that is on disk. */
+  readonly durableIndex: number;
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  readonly lastTerm: number;
+  readonly snapshotIndex: number;
+  readonly snapshotTerm: number;
+  /** The terms of the log entries, run-length encoded. */
+  readonly runs: readonly TermRun[];
+  readonly configuration: Configuration;
+  /** The leader's replication state for each follower. Empty on other nodes. */
+  readonly progress: readonly (readonly [string, Progress])[];
+  /** When the election timer expires, in microseconds on the node's own clock. */
+  readonly electionDeadline: number;
+  readonly electionMicros: number | null;
+  readonly context: RaftContext;
+}
+
+/** Returns undefined if the snapshot does not belong to a Raft node. */
+export function raftNodeOf(snapshot: unknown): RaftNode | undefined {
+  const { context, value } = (snapshot ?? {}) as { context?: unknown; value?: StateValue };
+  if (!isRaft(context)) return undefined;
+  const { log } = context;
+  return {
+    role: roleOf(value),
+    term: context.currentTerm,
+    votedFor: context.votedFor,
+    leaderId: context.leaderId,
+    votes: context.votes,
+    commitIndex: context.commitIndex,
+    durableIndex: context.durableIndex,
+    firstIndex: log.firstIndex,
+    lastIndex: log.lastIndex,
+    lastTerm: log.runs.at(-1)?.[0] ?? log.baseTerm,
+    snapshotIndex: log.snapshot.index,
+    snapshotTerm: log.snapshot.term,
+    runs: log.runs,
+    configuration: effectiveConfiguration(log),
+    progress: context.leader?.progress ?? [],
+    electionDeadline: context.electionDeadline,
+    electionMicros: context.electionMicros,
+    context,
+  };
+}
+
+/**
+ * Returns a node's state with the log that it currently has. For a node that is down, this is the
+ * part on disk (Raft Figure 2: the log is persistent, the commit index is not).
+ */
+export function keptLogOf(state: {
+  readonly snapshot: unknown;
+  readonly remains: unknown;
+}): RaftNode | undefined {
+  const live = raftNodeOf(state.snapshot);
+  if (live !== undefined) return live;
+  const dead = raftNodeOf(state.remains);
+  if (dead === undefined) return undefined;
+  const { snapshotIndex, durableIndex } = dead;
+  const lastIndex = Math.max(snapshotIndex, Math.min(dead.lastIndex, durableIndex));
+  return { ...dead, role: 'follower', lastIndex, commitIndex: snapshotIndex, progress: [] };
+}
+
+/** Extracts the role from a state value of the `raft` statechart. */
+export function roleOf(value: StateValue | null | undefined): Role {
+  const role = typeof value === 'object' && value !== null ? value['role'] : undefined;
+  const name = typeof role === 'object' ? Object.keys(role)[0] : role;
+  return name === 'leader' || name === 'candidate' || name === 'preCandidate' ? name : 'follower';
+}
+
+export function isRaftValue(value: StateValue | null | undefined): boolean {
+  return typeof value === 'object' && value !== null && 'role' in value && 'membership' in value;
+}
+
+/** Returns the terms of the entries `from … to`, with undefined for entries not in the log. */
+export function termsIn({ context }: RaftNode, from: number, to: number): (number | undefined)[] {
+  const terms: (number | undefined)[] = [];
+  for (let index = from; index <= to; index++) {
+    const isThere = index >= context.log.firstIndex;
+    terms.push(isThere ? termAt(context.log, index) : undefined);
+  }
+  return terms;
+}
+
+function isRaft(context: unknown): context is RaftContext {
+  if (typeof context !== 'object' || context === null) return false;
+  return 'currentTerm' in context && 'commitIndex' in context && 'log' in context;
+}

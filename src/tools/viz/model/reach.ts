@@ -1,0 +1,116 @@
+/**
+ * Queries that the explanations use: which nodes can reach each other at a moment, and which
+ * entries each node has on disk.
+ */
+import type { Address } from '../../../../actors/ports.js';
+import { type Configuration, isQuorum, votersOf } from '../../../../machines/raft/configuration.js';
+import { termAt } from '../../../../machines/raft/log-metadata.js';
+import { groupPrefix } from './groups.js';
+import { keptLogOf, type RaftNode, raftNodeOf } from './raft-node.js';
+import type { Recording } from './recording.js';
+import { listText, sentence } from './words.js';
+
+/** A position in a recording. */
+export interface Moment {
+  readonly recording: Recording;
+  readonly position: number;
+}
+
+export function nodeAt({ recording, position }: Moment, name: Address): RaftNode | undefined {
+  return raftNodeOf(recording.stateOf(name, position).snapshot);
+}
+
+/** Returns a node's log. If the node is down, returns the part that is on disk. */
+export function logAt({ recording, position }: Moment, name: Address): RaftNode | undefined {
+  return keptLogOf(recording.stateOf(name, position));
+}
+
+/** Returns the members of the node's group, including the node itself. */
+export function peersOf({ recording }: Moment, name: Address): readonly Address[] {
+  const prefix = groupPrefix(name);
+  return recording.actors.filter((other) => groupPrefix(other) === prefix);
+}
+
+/** Returns the live leader with the highest term in the node's group. */
+export function latestLeader(moment: Moment, name: Address): RaftNode | undefined {
+  const leaders = peersOf(moment, name).flatMap((peer) => {
+    const node = nodeAt(moment, peer);
+    return node?.role === 'leader' ? [node] : [];
+  });
+  return leaders.sort((a, b) => b.term - a.term)[0];
+}
+
+/** Checks whether the node's disk holds this exact entry, or a snapshot that covers it. */
+export function hasOnDisk(node: RaftNode | undefined, index: number, term: number): boolean {
+  if (node === undefined || node.durableIndex < index) return false;
+  return index <= node.snapshotIndex || termAt(node.context.log, index) === term;
+}
+
+/** Explains which of `others` the node cannot reach and why. Returns '' if it can reach all. */
+export function obstaclesText(moment: Moment, from: Address, others: readonly Address[]): string {
+  const { recording, position } = moment;
+  const cuts = new Set(
+    recording
+      .linksAt(position)
+      .filter(({ isCut }) => isCut)
+      .map((link) => `${link.from} ${link.to}`),
+  );
+  const inState = (status: string) =>
+    others.filter((name) => recording.stateOf(name, position).status === status);
+  const [down, frozen] = [inState('down'), inState('paused')];
+  const apart = others.filter((name) => {
+    const isCut = cuts.has(`${from} ${name}`) || cuts.has(`${name} ${from}`);
+    return isCut && !down.includes(name) && !frozen.includes(name);
+  });
+  const be = (names: readonly Address[]) => (names.length === 1 ? 'is' : 'are');
+  return [
+    apart.length > 0 && `${from} cannot reach ${listText(apart)}`,
+    down.length > 0 && `${listText(down)} ${be(down)} down`,
+    frozen.length > 0 && `${listText(frozen)} ${be(frozen)} paused`,
+  ]
+    .filter((text) => text !== false)
+    .join(', and ');
+}
+
+/** Describes both directions of the link between two nodes. */
+export function linkText({ recording, position }: Moment, a: Address, b: Address): string {
+  const wrong = recording.linksAt(position);
+  const says = (from: Address, to: Address): string | undefined => {
+    const link = wrong.find((it) => it.from === from && it.to === to);
+    if (link === undefined) return undefined;
+    if (link.isCut) return `${to} receives nothing from ${from}`;
+    const loss = link.dropPpm === 0 ? '' : ` loses ${link.dropPpm / 10_000}% of messages`;
+    const delay = link.delayMicros === 0 ? '' : ` takes ${link.delayMicros / 1000} ms longer`;
+    return `the link from ${from} to ${to}${[loss, delay].filter((it) => it !== '').join(' and')}`;
+  };
+  const words = [says(a, b), says(b, a)].filter((it) => it !== undefined);
+  return words.length === 0
+    ? `${a} and ${b} can reach each other.`
+    : sentence(words.join(', and '));
+}
+
+/** Describes the quorum, such as `3 of 5`. A joint configuration needs two majorities. */
+export function quorumText(configuration: Configuration): string {
+  const { voters, outgoing } = configuration;
+  const most = (names: readonly Address[]) => Math.floor(names.length / 2) + 1;
+  const text = `${most(voters)} of ${voters.length}`;
+  if (outgoing.length === 0) return text;
+  return `${text} new voters and ${most(outgoing)} of ${outgoing.length} old ones`;
+}
+
+/** Splits the voters by `agrees`, and reports whether those that agree form a quorum. */
+export function countVoters(
+  configuration: Configuration,
+  agrees: (name: Address) => boolean,
+): {
+  readonly yes: readonly Address[];
+  readonly no: readonly Address[];
+  readonly isEnough: boolean;
+} {
+  const voters = votersOf(configuration);
+  return {
+    yes: voters.filter(agrees),
+    no: voters.filter((name) => !agrees(name)),
+    isEnough: isQuorum(configuration, agrees),
+  };
+}

@@ -1,0 +1,424 @@
+/**
+ * Stores everything that happened in a run, so that any moment can be shown immediately: events,
+ * messages, and each actor's snapshot after each transition. Snapshots are immutable, so the
+ * recording keeps only references, and seeking backwards needs no replay.
+ *
+ * A position is a number of events: position N is the moment just after the Nth event.
+ */
+import type { MessageKind } from '../../../../actors/message-kinds.js';
+import type { Address, Micros } from '../../../../actors/ports.js';
+import type { ShardsOverview } from '../../../../machines/shards/overview.js';
+import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
+import type { Simulation } from '../../sim/index.js';
+import { type ActorState, NOT_STARTED } from './actor-state.js';
+import { violationText } from './describe.js';
+import { Entries } from './entries.js';
+import { FaultLinks } from './fault-links.js';
+import { Flights } from './flights.js';
+import { groupPrefix } from './groups.js';
+import { Links, type LinkView } from './links.js';
+import { Marks } from './marks.js';
+import { Moves } from './moves.js';
+import { raftNodeOf, roleOf } from './raft-node.js';
+import { SampleOrder } from './sample-order.js';
+import { countWhile } from './search.js';
+import { type ServerEvent, Servers } from './servers.js';
+import { ThreadShards } from './thread-shards.js';
+import { Track } from './track.js';
+
+export type { ActorState };
+
+const byName = new Intl.Collator('en', { numeric: true }).compare;
+
+export class Recording implements Recorder {
+  readonly flights = new Flights();
+  readonly marks = new Marks();
+  readonly entries = new Entries();
+  readonly servers = new Servers();
+  readonly moves = new Moves();
+  /** The charts that actors on threads have reported. */
+  readonly #charts = new Map<Address, ChartSource>();
+  readonly #links = new Links();
+  readonly #shards = new Track<ShardsOverview>();
+  readonly #tracks = new Map<Address, Track<ActorState>>();
+  /** The names of all actors and clients seen so far, sorted. */
+  #names: Address[] = [];
+  #events: TraceEvent[] = [];
+  /** For each event, the number of simulator steps that had run when it was recorded. */
+  #steps: number[] = [];
+  #sim: Simulation | undefined;
+  /** The payload of the message that the simulator is about to send. */
+  #leaving: Uint8Array | undefined;
+  readonly #faultLinks = new FaultLinks();
+  readonly #threadShards = new ThreadShards();
+  readonly #samples = new SampleOrder();
+  /** The highest commit index in each replica group, keyed by the group's name prefix. */
+  readonly #committed = new Map<string, number>();
+  /** Set while a fork repeats the simulation, so that events are not recorded twice. */
+  isMuted = false;
+
+  /** Attaches to a simulation, which also supplies payloads, arrival times and snapshots. */
+  watch(sim: Simulation): void {
+    this.#sim = sim;
+    // Capture the payload before the send event: a message dropped at once never becomes a flight.
+    sim.watchSends((envelope) => {
+      if (this.isMuted) return;
+      this.entries.learn(envelope);
+      this.#leaving = envelope.payload;
+    });
+    sim.watchArrivals((envelope) => {
+      if (!this.isMuted) this.entries.arrived(envelope);
+    });
+    sim.watchFlights(({ message, envelope, arrivesAt }) => {
+      if (!this.isMuted) this.flights.scheduled(message, envelope.payload, arrivesAt);
+    });
+  }
+
+  get events(): readonly TraceEvent[] {
+    return this.#events;
+  }
+
+  get length(): number {
+    return this.#events.length;
+  }
+
+  /** The time of the last event. */
+  get endAt(): Micros {
+    return this.#events.at(-1)?.at ?? 0;
+  }
+
+  /** The actors, in spawn order in a simulation and sorted by name otherwise. */
+  get actors(): readonly Address[] {
+    return [...this.#tracks.keys()];
+  }
+
+  /** The clients: names that send or receive messages but are not actors. */
+  get endpoints(): readonly Address[] {
+    return this.#names.filter((name) => !this.#tracks.has(name));
+  }
+
+  record(at: Micros, actor: Address, body: TraceBody): void {
+    if (this.isMuted) return;
+    this.add({ at, seq: this.#events.length, actor, ...body });
+  }
+
+  /** Appends an event from a trace or from the simulation. */
+  add(event: TraceEvent): void {
+    this.#events.push(event);
+    this.#steps.push(this.#sim?.kernel.steps ?? this.#events.length);
+    const position = this.#events.length;
+    if (event.type === 'send' || event.type === 'deliver' || event.type === 'drop') {
+      for (const name of [event.from, event.to]) this.#addName(name);
+      const flight = this.flights.event(event, position);
+      if (flight !== undefined && this.#sim !== undefined) flight.payload = this.#leaving;
+      else if (flight?.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
+    } else this.#happened(event, position);
+  }
+
+  /** Records the simulator's link faults if they have changed. */
+  recordLinks(): void {
+    const { network } = this.#sim ?? {};
+    if (network === undefined || this.isMuted) return;
+    const names = [...this.#tracks.keys(), ...this.endpoints];
+    this.#links.look(network, names, this.length);
+  }
+
+  /** Records the shard placement, effective from the current position. */
+  noteShards(shards: ShardsOverview): void {
+    if (!this.isMuted && this.#shards.last !== shards) this.#setShards(this.length, shards);
+  }
+
+  /** Returns the shard placement at the position, or undefined in a run without shards. */
+  shardsAt(position: number): ShardsOverview | undefined {
+    return this.#shards.at(position);
+  }
+
+  /** Returns the chart that the actor has reported. Actors with equal charts share the object. */
+  chartOf(actor: Address): ChartSource | undefined {
+    return this.#charts.get(actor);
+  }
+
+  stateOf(actor: Address, position: number): ActorState {
+    return this.#tracks.get(actor)?.at(position) ?? NOT_STARTED;
+  }
+
+  /** Yields an actor's state changes after `from`, up to and including `to`. */
+  changesOf(actor: Address, from: number, to: number) {
+    return this.#tracks.get(actor)?.between(from, to) ?? [].values();
+  }
+
+  /** Yields an actor's state changes up to and including the position, newest first. */
+  changesBefore(actor: Address, position: number) {
+    return this.#tracks.get(actor)?.backFrom(position) ?? [].values();
+  }
+
+  linksAt(position: number): readonly LinkView[] {
+    return this.#links.at(position);
+  }
+
+  /** Returns the position after all events at or before the given time. */
+  positionAt(time: Micros): number {
+    return countWhile(this.#events.length, (at) => (this.#events[at] as TraceEvent).at <= time);
+  }
+
+  /** Returns the time of the last event before the position. */
+  timeOf(position: number): Micros {
+    return this.#events[position - 1]?.at ?? 0;
+  }
+
+  /** Returns the number of simulator steps that had run at the position. */
+  stepOf(position: number): number {
+    return this.#steps[position - 1] ?? 0;
+  }
+
+  /** Returns the position after the last event of the given simulator step. */
+  endOfStep(step: number): number {
+    return countWhile(this.#steps.length, (at) => (this.#steps[at] as number) <= step);
+  }
+
+  /** Discards the first `count` events, to bound memory use in a live run. */
+  drop(count: number): void {
+    this.#events = this.#events.slice(count);
+    this.#steps = this.#events.map((_, at) => at + 1);
+    this.flights.drop(count);
+    this.marks.drop(count);
+    this.servers.drop(count);
+    this.#links.drop(count);
+    this.#shards.drop(count);
+    this.moves.drop(count);
+    for (const track of this.#tracks.values()) track.drop(count);
+  }
+
+  /** Discards everything after the first `length` events. */
+  truncate(length: number): void {
+    this.#events = this.#events.slice(0, length);
+    this.#steps = this.#steps.slice(0, length);
+    this.flights.truncate(length);
+    this.marks.truncate(length);
+    this.#links.truncate(length);
+    this.#shards.truncate(length);
+    this.moves.truncate(length);
+    for (const track of this.#tracks.values()) track.truncate(length);
+    this.#committed.clear();
+    for (const actor of this.actors) {
+      const node = raftNodeOf(this.stateOf(actor, length).snapshot);
+      this.#newlyCommitted(actor, node?.commitIndex ?? 0);
+    }
+  }
+
+  /** Extracts log entries from a payload that a live system recorded. */
+  #learn(kind: MessageKind, from: Address, payload: Uint8Array): void {
+    try {
+      this.entries.learn({ kind, from, payload });
+    } catch {
+      // The payload comes from outside and may be malformed. Ignore it.
+    }
+  }
+
+  #addName(name: Address): void {
+    if (!this.#names.includes(name)) this.#names = [...this.#names, name].sort(byName);
+  }
+
+  #happened(event: TraceEvent, position: number): void {
+    const { actor } = event;
+    switch (event.type) {
+      case 'spawn':
+      case 'restart':
+        this.#addName(actor);
+        this.#set(actor, position, {
+          ...NOT_STARTED,
+          status: 'up',
+          incarnation: event.incarnation,
+          remains: this.#tracks.get(actor)?.last?.remains,
+        });
+        break;
+      case 'exit':
+        this.#exited(actor, event.reason === 'stopped', position);
+        if (this.#sim === undefined) this.flights.receiverDied(actor, event.at, position);
+        break;
+      case 'server':
+        this.#serverChanged(event, position);
+        break;
+      case 'gap':
+        this.flights.noteGap(event.at, position);
+        break;
+      case 'pause':
+        this.#set(actor, position, { status: 'paused' });
+        break;
+      case 'resume':
+        this.#set(actor, position, { status: 'up' });
+        break;
+      case 'transition':
+        this.#stepped(event, position);
+        break;
+      case 'state':
+        if (event.chart !== undefined) this.#noteChart(actor, event.machine, event.chart);
+        for (const sample of this.#samples.take(event)) this.#sampled(sample, position);
+        break;
+      case 'violation':
+        this.#mark('violation', event, position, violationText(event));
+        break;
+      case 'fault':
+        this.#mark('fault', event, position, `${event.fault} ${actor}`.trim());
+        if (this.#sim === undefined && this.#faultLinks.note(event.fault, actor, event.detail)) {
+          this.#links.note(this.#faultLinks.views([...this.actors, ...this.endpoints]), position);
+        }
+        break;
+      case 'log':
+        if (event.fields?.['outcome'] !== undefined) {
+          this.#mark('answer', event, position, event.message);
+        }
+        break;
+      default:
+    }
+  }
+
+  #serverChanged(event: ServerEvent, position: number): void {
+    const news = this.servers.note(event, position);
+    if (news !== undefined) this.#mark('fault', event, position, news);
+    for (const actor of event.isReached ? [] : event.actors) {
+      this.#exited(actor, false, position);
+      // Accept any incarnation when the server is back, because a new process counts from 1 again.
+      this.#set(actor, position, { incarnation: 0 });
+      this.flights.receiverDied(actor, event.at, position);
+    }
+  }
+
+  #exited(actor: Address, hasStopped: boolean, position: number): void {
+    this.#samples.forget(actor);
+    this.moves.noteExit(actor, position);
+    const before = this.#tracks.get(actor)?.last;
+    const last = before?.snapshot as { shown?: { type: string } } | undefined;
+    // Keep a job's snapshot, so that its attempts stay visible after it has finished.
+    const snapshot = last?.shown?.type === 'job' ? last : undefined;
+    const remains = last ?? before?.remains;
+    this.#set(actor, position, { status: 'down', hasStopped, value: null, snapshot, remains });
+  }
+
+  #stepped(event: Extract<TraceEvent, { type: 'transition' }>, position: number): void {
+    const { actor, at, from, to } = event;
+    if (this.#sim === undefined) {
+      this.#steppedOnThread(event, position);
+      return;
+    }
+    const snapshot = this.#sim.state(actor) as { readonly value: StateValue };
+    const clock = this.#sim.actor(actor).clock.now();
+    this.moves.noteStep(actor, position, event);
+    this.moves.noteSnapshot(actor, position, snapshot);
+    if (event.event === 'propose') this.#proposed(actor, snapshot);
+    this.#set(actor, position, {
+      value: to,
+      snapshot,
+      last: { event: event.event, from, at },
+      clockAheadMicros: clock - at,
+    });
+    this.#markElectionOrCommit(event, position, from, snapshot);
+  }
+
+  #proposed(actor: Address, snapshot: unknown): void {
+    const [before, now] = [this.#tracks.get(actor)?.last?.snapshot, snapshot].map(raftNodeOf);
+    if (before === undefined || now === undefined) return;
+    this.entries.taken(actor, before.lastIndex, now.lastIndex, now.term);
+  }
+
+  /** Handles a transition on threads, where the snapshot arrives later in a `state` event. */
+  #steppedOnThread(event: Extract<TraceEvent, { type: 'transition' }>, position: number): void {
+    const { actor, at, from, to } = event;
+    const state = this.#tracks.get(actor)?.last;
+    // Ignore a late event from an incarnation that has already exited.
+    if (state !== undefined && state.status === 'down' && from !== null) return;
+    this.moves.noteStep(actor, position, event);
+    const last = { event: event.event, from, at };
+    this.#set(actor, position, from === null ? { value: to, last, status: 'up' } : { last });
+  }
+
+  #sampled(event: Extract<TraceEvent, { type: 'state' }>, position: number): void {
+    const { actor, incarnation, machine, value, context, shown, clockAheadMicros = 0 } = event;
+    const before = this.#tracks.get(actor)?.last ?? NOT_STARTED;
+    // Ignore stale samples, unless the actor stopped normally: a new actor may then reuse its name.
+    if (!before.hasStopped) {
+      if (incarnation < before.incarnation) return;
+      if (incarnation === before.incarnation && before.status === 'down') return;
+    }
+    this.#addName(actor);
+    const snapshot = { value, context, machine: { id: machine }, shown };
+    this.moves.noteSnapshot(actor, position, snapshot);
+    const status = before.status === 'down' ? 'up' : before.status;
+    const lifecycle = { status, hasStopped: false, incarnation };
+    this.#set(actor, position, { ...lifecycle, value, snapshot, clockAheadMicros });
+    this.#markElectionOrCommit(event, position, before.value, snapshot);
+    const shards = this.#threadShards.note(actor, shown, roleOf(value) === 'leader');
+    if (shards !== undefined) this.#setShards(position, shards);
+  }
+
+  /** Adds a mark if the transition elected a leader or committed entries. */
+  #markElectionOrCommit(
+    event: TraceEvent,
+    position: number,
+    before: StateValue | null,
+    snapshot: { readonly value: StateValue },
+  ): void {
+    const { actor } = event;
+    const isLeader = roleOf(snapshot.value) === 'leader';
+    const node = raftNodeOf(snapshot);
+    if (before !== null && isLeader && roleOf(before) !== 'leader') {
+      const term = node === undefined ? '' : ` of term ${node.term}`;
+      this.#mark('election', event, position, `${actor} becomes leader${term}`);
+    }
+    if (node === undefined) return;
+    const entries = this.#newlyCommitted(actor, node.commitIndex);
+    if (entries === 0) return;
+    const text = `${actor} commits up to ${node.commitIndex}`;
+    this.marks.add({ kind: 'commit', position, at: event.at, actor, text, entries });
+  }
+
+  /** Advances the group's commit index and returns the number of newly committed entries. */
+  #newlyCommitted(actor: Address, index: number): number {
+    const group = groupPrefix(actor);
+    // On threads, do not count the entries committed before the recording started.
+    const before = this.#committed.get(group) ?? (this.#sim === undefined ? index : 0);
+    this.#committed.set(group, Math.max(index, before));
+    return Math.max(0, index - before);
+  }
+
+  #mark(kind: MarkKindOf, event: TraceEvent, position: number, text: string): void {
+    this.marks.add({ kind, position, at: event.at, actor: event.actor, text });
+  }
+
+  /** On threads, actors appear in arbitrary order, so sort them by name. */
+  #sortTracks(): void {
+    const sorted = [...this.#tracks].sort(([a], [b]) => byName(a, b));
+    this.#tracks.clear();
+    for (const [name, track] of sorted) this.#tracks.set(name, track);
+  }
+
+  #set(actor: Address, position: number, change: Partial<ActorState>): void {
+    let track = this.#tracks.get(actor);
+    if (track === undefined) {
+      track = new Track();
+      this.#tracks.set(actor, track);
+      if (this.#sim === undefined) this.#sortTracks();
+    }
+    track.set(position, { ...(track.last ?? NOT_STARTED), ...change });
+  }
+
+  #noteChart(actor: Address, id: string, text: string): void {
+    const known = [...this.#charts.values()].find((it) => it.text === text);
+    this.#charts.set(actor, known ?? { id, text });
+  }
+
+  #setShards(position: number, overview: ShardsOverview): void {
+    this.#shards.set(position, overview);
+    this.moves.noteShards(position, overview);
+  }
+}
+
+type MarkKindOf = Parameters<Marks['add']>[0]['kind'];
+
+/** Identifies a chart. Two sources of the same chart are the same object. */
+export interface ChartSource {
+  /** The id of the machine. */
+  readonly id: string;
+  /** The `ChartModel` as JSON text. Undefined for the built-in chart with this id. */
+  readonly text: string | undefined;
+}

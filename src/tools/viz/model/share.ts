@@ -1,0 +1,71 @@
+/** Encodes a run in a URL fragment: scenario, seed, settings and the user's actions. */
+
+import { ConclaveError } from '../../../runtime/support/errors.js';
+import { type DrivenRun, findScenario, readDriven } from '../../sim/index.js';
+import type { Setup } from './player.js';
+
+export interface SharedRun {
+  readonly setup: Setup;
+  readonly driven: DrivenRun | undefined;
+}
+
+const SEED = /^\d{1,19}$/;
+const HASH_CHARS = 200_000;
+
+/** Returns the fragment without the leading `#`. */
+export function toHash({ setup, driven }: SharedRun): string {
+  const { scenario, seed, nodes, bug, settings, isCalm = false } = setup;
+  const parts = new URLSearchParams({ scenario, seed: String(seed) });
+  if (nodes !== undefined) parts.set('nodes', String(nodes));
+  if (!isCalm) parts.set('faults', 'on');
+  if (bug !== undefined) parts.set('bug', bug);
+  if (settings !== undefined && Object.keys(settings).length > 0) {
+    parts.set('settings', JSON.stringify(settings));
+  }
+  if (driven !== undefined) parts.set('run', JSON.stringify(driven));
+  return parts.toString();
+}
+
+/**
+ * Parses a fragment. Returns undefined if it names no scenario. Links are untrusted input, so
+ * anything malformed throws a `ConclaveError`.
+ */
+export function fromHash(text: string): SharedRun | undefined {
+  if (text.length > HASH_CHARS) throw new ConclaveError('INPUT', 'the link is too long');
+  const parts = new URLSearchParams(text);
+  const name = parts.get('scenario');
+  if (name === null) return undefined;
+  const { name: scenario } = findScenario(name);
+  const seed = parts.get('seed') ?? '1';
+  if (!SEED.test(seed))
+    throw new ConclaveError('INPUT', `the link's seed must be a whole number: ${seed}`);
+  const nodes = parts.get('nodes');
+  if (nodes !== null && !/^\d{1,2}$/.test(nodes)) {
+    throw new ConclaveError(
+      'INPUT',
+      `the link's node count must be a whole number below 100: ${nodes}`,
+    );
+  }
+  const bug = parts.get('bug');
+  const settings = parts.get('settings');
+  const run = parts.get('run');
+  return {
+    setup: {
+      scenario,
+      seed,
+      isCalm: parts.get('faults') !== 'on',
+      ...(nodes !== null && { nodes: Number(nodes) }),
+      ...(bug !== null && { bug }),
+      ...(settings !== null && { settings: parse(settings) as Record<string, number | boolean> }),
+    },
+    driven: run === null ? undefined : readDriven(parse(run)),
+  };
+}
+
+function parse(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new ConclaveError('INPUT', 'the link is incomplete or corrupt; copy it again', { cause });
+  }
+}

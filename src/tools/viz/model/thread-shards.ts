@@ -1,0 +1,68 @@
+/** Reconstructs the shard placement of a store on threads from its replicas' `state` events. */
+import type { Address } from '../../../../actors/ports.js';
+import type { ShownController } from '../../../../actors/shards/controller-machine.js';
+import type { ShownGroup } from '../../../../actors/shards/group-machine.js';
+import type { GroupId } from '../../../../machines/shards/configuration.js';
+import type { ShardsOverview } from '../../../../machines/shards/overview.js';
+
+type Shown = ShownController | ShownGroup;
+
+export class ThreadShards {
+  #controller: ShownController | undefined;
+  readonly #groups = new Map<GroupId, ShownGroup>();
+  readonly #servers = new Map<GroupId, readonly Address[]>();
+
+  /** Applies a sample and returns the new overview, if any. A leader's sample takes precedence. */
+  note(actor: Address, value: unknown, isLeader: boolean): ShardsOverview | undefined {
+    const shown = value as Shown | undefined;
+    if (shown?.type === 'controller') this.#updateController(shown);
+    else if (shown?.type !== 'group' || !this.#updateGroup(actor, shown, isLeader))
+      return undefined;
+    return this.#view();
+  }
+
+  #updateController(shown: ShownController): void {
+    const { newest, complete } = shown;
+    const known = this.#controller;
+    const isOld = known !== undefined && newest.number < known.newest.number;
+    if (isOld || complete < (known?.complete ?? 0)) return;
+    this.#controller = shown;
+    for (const { gid, servers } of newest.groups) this.#servers.set(gid, servers);
+  }
+
+  #updateGroup(actor: Address, shown: ShownGroup, isLeader: boolean): boolean {
+    const { gid, configuration } = shown;
+    const known = this.#groups.get(gid);
+    if (known !== undefined && !isLeader && known.configuration >= configuration) return false;
+    this.#groups.set(gid, shown);
+    if (!this.#servers.has(gid)) this.#servers.set(gid, [actor]);
+    return true;
+  }
+
+  #view(): ShardsOverview | undefined {
+    if (this.#controller === undefined) return undefined;
+    const { newest, complete } = this.#controller;
+    const groups = [...this.#groups.values()].sort((a, b) => a.gid - b.gid);
+    return {
+      newest: newest.number,
+      complete,
+      groups: groups.map(({ gid, configuration }) => ({
+        gid,
+        servers: this.#servers.get(gid) ?? [],
+        isMember: newest.groups.some((it) => it.gid === gid),
+        configuration,
+      })),
+      shards: newest.owners.map((owner, shard) => {
+        const found = groups.flatMap(({ gid, shards }) => {
+          return shards.filter((it) => it.shard === shard).map((it) => ({ ...it, gid }));
+        });
+        return {
+          shard,
+          owner,
+          holders: found.map(({ gid, value, context }) => ({ gid, value, context })),
+          writes: found.reduce((sum, it) => sum + it.operations, 0),
+        };
+      }),
+    };
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * Describes an invariant violation and finds the nodes and entries in conflict: for example two
+ * leaders in one term, or a committed entry that another node's entry could still overwrite.
+ */
+import type { Address } from '../../../../actors/ports.js';
+import { isUpToDate, termAt } from '../../../../machines/raft/log-metadata.js';
+import type { TraceEvent } from '../../../runtime/trace/record.js';
+import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
+import type { RaftNode } from './raft-node.js';
+import { logAt, type Moment, nodeAt, peersOf } from './reach.js';
+import { sentence } from './words.js';
+
+export interface PlacedEntry {
+  readonly actor: Address;
+  readonly index: number;
+}
+
+export interface Broken {
+  /** The position just after the violation event. */
+  readonly position: number;
+  /** The invariant's name, such as `prompt commits`. */
+  readonly name: string;
+  /** The rule that the invariant states. */
+  readonly rule: string;
+  /** A sentence that describes the violation. */
+  readonly happened: string;
+  /** The nodes to highlight. */
+  readonly nodes: readonly Address[];
+  /** The two conflicting log entries, if there are any. */
+  readonly entries: readonly PlacedEntry[];
+}
+
+/** A cache, because the views call `brokenAt` in every frame. */
+const KNOWN = new WeakMap<TraceEvent, Broken>();
+
+type Violation = Extract<TraceEvent, { type: 'violation' }>;
+
+/** How many entries below the commit index are compared with the other nodes' logs. */
+const ENTRIES_MAX = 500;
+
+/** Returns the latest violation up to this moment, or undefined if there is none. */
+export function brokenAt({ recording, position }: Moment): Broken | undefined {
+  const mark = recording.marks.before(position + 1, 'violation');
+  const event = mark && recording.events[mark.position - 1];
+  if (mark === undefined || event?.type !== 'violation') return undefined;
+  const known = KNOWN.get(event);
+  if (known !== undefined) return known;
+  const broken = read(event, { recording, position: mark.position });
+  KNOWN.set(event, broken);
+  return broken;
+}
+
+function read(event: Violation, moment: Moment): Broken {
+  const { recording, position } = moment;
+  const named = namesIn(event.detail, recording.actors);
+  const clash = named.map((name) => clashOf(moment, name)).find((it) => it !== undefined);
+  const { name, rule } = invariantText(event);
+  const entries = clash?.entries ?? [];
+  return {
+    position,
+    name,
+    rule,
+    happened: clash?.text ?? sentence(event.detail),
+    nodes: [...new Set([...entries.map(({ actor }) => actor), ...named])],
+    entries,
+  };
+}
+
+export function invariantText({ invariant }: Pick<Violation, 'invariant'>) {
+  const known = INVARIANTS.get(invariantIdOf(invariant) ?? '');
+  return { name: known?.name ?? invariant, rule: known?.says ?? '' };
+}
+
+function namesIn(detail: string, actors: readonly Address[]): readonly Address[] {
+  return [...new Set(detail.split(/[^\w-]+/))].filter((word) => actors.includes(word));
+}
+
+/** Finds an entry that the node has committed and that differs in a peer's log. */
+function clashOf(moment: Moment, name: Address) {
+  const node = nodeAt(moment, name);
+  if (node === undefined) return undefined;
+  const first = Math.max(node.firstIndex, node.commitIndex - ENTRIES_MAX);
+  for (let index = node.commitIndex; index >= first; index--) {
+    const term = termAt(node.context.log, index);
+    const rivals = peersOf(moment, name).flatMap((peer) => {
+      const log = logAt(moment, peer);
+      const theirs = log && index <= log.lastIndex ? termAt(log.context.log, index) : undefined;
+      return log === undefined || theirs === undefined || theirs === term
+        ? []
+        : [{ peer, theirs, canWin: isMoreComplete(log, node, index) }];
+    });
+    const rival = rivals.find(({ canWin }) => canWin) ?? rivals[0];
+    if (rival === undefined) continue;
+    const { peer, theirs, canWin } = rival;
+    const end = canWin ? ', and could still be elected and overwrite it' : '';
+    return {
+      text:
+        `${name} has committed entry ${index} of term ${term}; ${peer} has a different entry ` +
+        `${index}, of term ${theirs}${end}.`,
+      entries: [
+        { actor: name, index },
+        { actor: peer, index },
+      ],
+    };
+  }
+  return undefined;
+}
+
+/** Checks whether a node that has the committed entry and nothing newer would vote for `log`. */
+function isMoreComplete(log: RaftNode, { context }: RaftNode, index: number): boolean {
+  const { lastIndex, lastTerm } = log;
+  const term = termAt(context.log, index) ?? 0;
+  return lastTerm > term || isUpToDate(context.log, lastTerm, lastIndex);
+}

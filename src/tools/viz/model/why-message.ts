@@ -1,0 +1,85 @@
+/** Explains a message in one sentence, using the field names of the Raft paper's Figure 2. */
+import type { RaftMessage } from '../../../../machines/raft/messages.js';
+import { messageOf, refusalReason } from './ballots.js';
+import type { Flight } from './flights.js';
+import { textOf } from './message-text.js';
+import type { Moment } from './reach.js';
+import { countText, sentence } from './words.js';
+
+export function whyMessage(moment: Moment, flight: Flight): string {
+  const { from, to, end } = flight;
+  const message = messageOf(flight);
+  const lost = end === 'cut' || end === 'loss' || end === 'gone' ? ` ${LOST[end]}` : '';
+  if (message === undefined) return sentence(`${from} to ${to}: “${textOf(flight).title}”`) + lost;
+  return sentence(`${from} ${says(moment, flight, message)}`) + lost;
+}
+
+const LOST = {
+  cut: 'The message was lost: the link is cut.',
+  loss: 'The network dropped the message.',
+  gone: 'The message was lost: the receiver is down.',
+} as const;
+
+function says(moment: Moment, flight: Flight, message: RaftMessage): string {
+  const { to } = flight;
+  const { term } = message;
+  switch (message.type) {
+    case 'preVote':
+    case 'requestVote': {
+      const asks =
+        message.type === 'preVote'
+          ? `asks ${to} whether it would get its vote in term ${term} (pre-vote)`
+          : `asks ${to} for its vote in term ${term} (RequestVote)`;
+      const { lastIndex, lastTerm } = message;
+      return `${asks}: its log ends at lastLogIndex ${lastIndex}, lastLogTerm ${lastTerm}`;
+    }
+    case 'preVoteResult':
+    case 'voteResult': {
+      const would = message.type === 'preVoteResult' ? 'would give' : 'gives';
+      if (message.isGranted) return `${would} ${to} its vote in term ${term} (voteGranted)`;
+      const reason = refusalReason(moment, flight);
+      return `refuses to vote for ${to}${reason === undefined ? '' : `: ${reason}`}`;
+    }
+    case 'appendEntries':
+      return appendText(to, message);
+    case 'appendResult':
+      return message.isSuccess
+        ? `has all entries up to ${message.matchIndex} on disk (success, matchIndex)`
+        : `rejects the entries from ${to}: its log does not match at prevLogIndex ` +
+            `${message.rejectedIndex}, so ${to} retries from an earlier index (Raft §5.3)`;
+    case 'installSnapshot':
+      return (
+        `sends its snapshot because ${to} needs entries that were compacted ` +
+        `(InstallSnapshot): lastIncludedIndex ${message.lastIndex}, offset ${message.offset}`
+      );
+    case 'snapshotResult':
+      return message.isDone
+        ? `has the snapshot up to entry ${message.lastIndex}`
+        : `has ${countText(message.nextOffset, 'byte')} of the snapshot`;
+    case 'timeoutNow':
+      return (
+        `transfers leadership to ${to}, which starts an election immediately (TimeoutNow, ` +
+        'thesis §3.10)'
+      );
+  }
+}
+
+function appendText(
+  to: string,
+  {
+    count,
+    prevIndex,
+    prevTerm,
+    commitIndex,
+    term,
+  }: Extract<RaftMessage, { type: 'appendEntries' }>,
+): string {
+  const behind = `prevLogIndex ${prevIndex}, prevLogTerm ${prevTerm}`;
+  const committed = `leaderCommit ${commitIndex}`;
+  if (count === 0) {
+    return `tells ${to} that it leads term ${term} (heartbeat): ${behind}, ${committed}`;
+  }
+  const last = prevIndex + count;
+  const what = count === 1 ? `entry ${last}` : `entries ${prevIndex + 1} to ${last}`;
+  return `sends ${to} ${what} of its log (AppendEntries, term ${term}): ${behind}, ${committed}`;
+}

@@ -1,0 +1,298 @@
+/**
+ * The visualizer's state and its animation loop. Each frame advances the player and lets the views
+ * draw the current moment. The loop stops while nothing changes.
+ */
+
+import { messageOf } from '../../../runtime/support/errors.js';
+import type { DrivenRun, SimAction } from '../../sim/index.js';
+import type { Flight } from '../model/flights.js';
+import type { MarkKind } from '../model/marks.js';
+import type { Playback } from '../model/playback.js';
+import { Player, type Setup } from '../model/player.js';
+import { checkHistories, type Verdict } from '../model/verdict.js';
+import { type Broken, brokenAt } from '../model/violation.js';
+import type { Going, StoryRun } from '../stories/story-run.js';
+
+export type Selection =
+  | { readonly type: 'none' }
+  /** `index` also selects an entry in the actor's log. */
+  | { readonly type: 'actor'; readonly actor: string; readonly index?: number }
+  | { readonly type: 'link'; readonly from: string; readonly to: string }
+  | { readonly type: 'shard'; readonly shard: number }
+  /** `task` is a MapReduce task, such as `map 3`. */
+  | { readonly type: 'task'; readonly task: string }
+  | { readonly type: 'message'; readonly flight: Flight };
+
+export interface View {
+  /** Called in every frame in which something has changed. */
+  draw?(app: App): void;
+  /** Called at most every `THROTTLE_MS`, for expensive drawing that need not be smooth. */
+  drawThrottled?(app: App): void;
+  /** Called when a different run is opened. */
+  reset?(app: App): void;
+}
+
+const THROTTLE_MS = 90;
+/** The time budget per frame for `drawThrottled` calls. */
+const THROTTLED_BUDGET_MS = 4;
+/** If a frame has already taken this long, `drawThrottled` calls wait for the next frame. */
+const FULL_FRAME_MS = 9;
+/** The time budget per frame for the simulator. */
+const SIMULATE_MS = 11;
+const FRAME_MS_MAX = 100;
+/** A live system is drawn at about half the frame rate, to leave it more CPU time. */
+const LIVE_FRAME_MS = 30;
+
+export const SPEEDS = { min: 0.01, max: 100, usual: 0.1 };
+
+export class App {
+  /** The run being shown: simulated, live or loaded from a trace. */
+  player: Playback;
+  /** The open story, if any. Its player is `player`. */
+  story: StoryRun | undefined;
+  selection: Selection = { type: 'none' };
+  /** The result of the linearizability check, once the user has requested one. */
+  verdict: Verdict | undefined;
+  isPlaying = false;
+  speed = SPEEDS.usual;
+  readonly #views: View[] = [];
+  #isDirty = true;
+  #isThrottledDirty = true;
+  #lastFrameMs = 0;
+  #lastThrottledMs = 0;
+  #drawnMs = 0;
+  /** The views whose `drawThrottled` has not run since the last change. */
+  #waiting: View[] = [];
+  #hasDeferred = false;
+  #isLooping = false;
+  #statusTimer = 0;
+  #before:
+    | { readonly setup: Setup; readonly driven: DrivenRun; position: number; time: number }
+    | undefined;
+  readonly #status: HTMLElement;
+
+  constructor(player: Playback, status: HTMLElement) {
+    this.player = player;
+    this.#status = status;
+  }
+
+  /** The player, if the run is simulated. */
+  get simulated(): Player | undefined {
+    return this.player instanceof Player ? this.player : undefined;
+  }
+
+  /** The latest invariant violation up to the moment shown. */
+  get broken(): Broken | undefined {
+    return brokenAt(this.player);
+  }
+
+  add(...views: readonly View[]): void {
+    this.#views.push(...views);
+    for (const view of views) view.reset?.(this);
+  }
+
+  /** Opens a new simulated run. */
+  open(setup: Setup, driven?: DrivenRun): void {
+    this.attempt(() => this.show(new Player(setup, driven)));
+  }
+
+  /** Shows an existing playback, such as a live system or a trace. */
+  show(player: Playback): void {
+    this.#put(player, undefined);
+  }
+
+  openStory(story: StoryRun): void {
+    this.#put(story.player, story);
+    const { shard } = story.story;
+    if (shard !== undefined) this.select({ type: 'shard', shard });
+  }
+
+  /** Handles the outcome of advancing the story. */
+  onStoryProgress(how: Going | undefined): void {
+    if (how === 'there') this.isPlaying = false;
+    if (how === 'lost') {
+      this.isPlaying = false;
+      this.notify('The run no longer matches the story. Restart the story.');
+    }
+    this.changed();
+  }
+
+  #put(player: Playback, story: StoryRun | undefined): void {
+    this.player = player;
+    this.story = story;
+    this.#before = undefined;
+    this.selection = { type: 'none' };
+    this.verdict = undefined;
+    this.isPlaying = false;
+    for (const view of this.#views) view.reset?.(this);
+    this.changed();
+  }
+
+  /** Schedules a redraw. */
+  changed(): void {
+    this.#isDirty = true;
+    this.#isThrottledDirty = true;
+    if (this.#isLooping) return;
+    this.#isLooping = true;
+    requestAnimationFrame((now) => this.#frame(now));
+  }
+
+  select(selection: Selection): void {
+    this.selection = selection;
+    this.changed();
+  }
+
+  play(isPlaying: boolean): void {
+    this.isPlaying = isPlaying;
+    this.#lastFrameMs = 0;
+    this.changed();
+  }
+
+  /** Seeks to the end of the run. For a live system, resumes following the present. */
+  toEnd(): void {
+    this.player.toEnd();
+    this.play(this.simulated === undefined && !this.player.isOver);
+  }
+
+  setSpeed(speed: number): void {
+    this.speed = Math.min(SPEEDS.max, Math.max(SPEEDS.min, speed));
+    this.changed();
+  }
+
+  /** Applies an action at the moment shown, or tells the user why it is unavailable. */
+  act(action: SimAction): void {
+    const refusal = this.player.refusalOf(action.type);
+    if (refusal !== undefined) {
+      this.notify(refusal);
+      return;
+    }
+    this.attempt(() => {
+      const { simulated } = this;
+      if (simulated?.isAtEnd === false) {
+        const { setup, session, position, time } = simulated;
+        this.#before = { setup, driven: session.driven, position, time };
+        this.notify('The run branches from here. Press U to undo.');
+      }
+      this.player.act(action);
+      this.changed();
+    });
+  }
+
+  /** Restores the run as it was before the user's last action in the past. */
+  undo(): void {
+    const before = this.#before;
+    if (before === undefined) {
+      this.notify('There is nothing to undo.');
+      return;
+    }
+    this.open(before.setup, before.driven);
+    this.player.seekMoment(before.position, before.time);
+    this.notify('The previous run is restored.');
+  }
+
+  step(direction: 1 | -1): void {
+    this.isPlaying = false;
+    const hasMoved = direction > 0 ? this.player.stepForward() : this.player.stepBack();
+    if (!hasMoved)
+      this.notify(direction > 0 ? 'There are no more events.' : 'This is the start of the run.');
+    this.changed();
+  }
+
+  jump(kind: MarkKind, direction: 1 | -1): void {
+    this.isPlaying = false;
+    const { player } = this;
+    const mark = direction > 0 ? player.jumpForward(kind) : player.jumpBack(kind);
+    const isOpen = direction > 0 && this.simulated !== undefined && !player.isOver;
+    const where = direction < 0 ? 'before' : isOpen ? 'in the next two minutes' : 'ahead';
+    this.notify(mark?.text ?? `There is no ${kind} ${where}.`);
+    this.changed();
+  }
+
+  /** Checks the whole client history for linearizability, even if an earlier moment is shown. */
+  checkHistories(): void {
+    const { histories } = this.player;
+    if (histories === undefined) return;
+    this.verdict = checkHistories(histories);
+    const { text, first } = this.verdict;
+    this.notify(text);
+    if (first?.return != null) {
+      this.isPlaying = false;
+      this.player.seek(first.return / 1000);
+    }
+    this.changed();
+  }
+
+  /** Shows a message in the status line for a few seconds. Screen readers announce it. */
+  notify(text: string): void {
+    this.#status.textContent = text;
+    // The message goes above the playback controls, whose height depends on the window's width.
+    const top = document.getElementById('transport')?.getBoundingClientRect().top ?? innerHeight;
+    this.#status.style.marginBottom = `${Math.max(0, innerHeight - top)}px`;
+    this.#status.classList.add('shown');
+    window.clearTimeout(this.#statusTimer);
+    this.#statusTimer = window.setTimeout(() => this.#status.classList.remove('shown'), 4500);
+  }
+
+  attempt(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.notify(messageOf(error));
+    }
+  }
+
+  #frame(now: number): void {
+    if (this.simulated === undefined && now - this.#drawnMs < LIVE_FRAME_MS) {
+      requestAnimationFrame((next) => this.#frame(next));
+      return;
+    }
+    this.#drawnMs = now;
+    const startedMs = performance.now();
+    if (this.isPlaying) this.#advance(now);
+    if (this.#isDirty) {
+      this.#isDirty = false;
+      for (const view of this.#views) view.draw?.(this);
+    }
+    const isFull = performance.now() - startedMs > FULL_FRAME_MS;
+    this.#hasDeferred = isFull && !this.#hasDeferred;
+    if (!this.#hasDeferred) this.#drawThrottled(now);
+    const isWaiting = this.#isThrottledDirty || this.#waiting.length > 0;
+    this.#isLooping = this.isPlaying || this.#isDirty || isWaiting;
+    if (this.#isLooping) requestAnimationFrame((next) => this.#frame(next));
+  }
+
+  /** Spreads `drawThrottled` calls over frames: at least one per frame, and more if time allows. */
+  #drawThrottled(now: number): void {
+    const isDue = this.#waiting.length === 0 && now - this.#lastThrottledMs >= THROTTLE_MS;
+    if (this.#isThrottledDirty && isDue) {
+      this.#isThrottledDirty = false;
+      this.#lastThrottledMs = now;
+      this.#waiting = this.#views.filter((view) => view.drawThrottled !== undefined);
+    }
+    const startedMs = performance.now();
+    do this.#waiting.shift()?.drawThrottled?.(this);
+    while (this.#waiting.length > 0 && performance.now() - startedMs < THROTTLED_BUDGET_MS);
+  }
+
+  #advance(now: number): void {
+    const passedMs = this.#lastFrameMs === 0 ? 0 : Math.min(FRAME_MS_MAX, now - this.#lastFrameMs);
+    this.#lastFrameMs = now;
+    if (passedMs === 0) return;
+    const { player } = this;
+    const before = player.time;
+    const startedMs = performance.now();
+    const isLate = () => performance.now() - startedMs > SIMULATE_MS;
+    const micros = Math.max(1, passedMs * 1000 * this.speed);
+    player.speed = this.speed;
+    this.attempt(() => {
+      if (this.story?.isGoing === true) this.onStoryProgress(this.story.advance(micros, isLate));
+      else player.advance(micros, isLate);
+    });
+    this.#isDirty = true;
+    this.#isThrottledDirty = true;
+    if (!player.isOver || !player.isAtEnd || player.time > before) return;
+    this.isPlaying = false;
+    // A violation has its own banner.
+    if (this.broken === undefined) this.notify('The run is over.');
+  }
+}

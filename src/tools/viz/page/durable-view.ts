@@ -1,0 +1,267 @@
+/**
+ * The visualizer for durable statecharts: a machine's chart, a list of its instances, and one
+ * instance with its context and timers. It replaces the panes of a run.
+ */
+import { messageOf } from '../../../runtime/support/errors.js';
+import {
+  countOf,
+  FAILED_FILTER,
+  type ListedInstance,
+  type ShownInstance,
+  type StateCounts,
+} from '../live/durable-protocol.js';
+import { button, byId, h, set, setText } from './dom.js';
+import { DurableChart } from './durable-chart.js';
+import { DurableConnection } from './durable-connection.js';
+import { installTheme } from './theme.js';
+
+const POLL_MS = 500;
+const NO_COUNTS: StateCounts = { total: 0, failed: 0, states: {} };
+const UNITS = [
+  ['d', 86_400],
+  ['h', 3_600],
+  ['min', 60],
+  ['s', 1],
+] as const;
+
+/** Runs a task repeatedly, and never twice at the same time. */
+class Poller {
+  readonly #task: () => Promise<void>;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #isRunning = false;
+  #isWanted = false;
+
+  constructor(task: () => Promise<void>) {
+    this.#task = task;
+  }
+
+  /** Runs the task as soon as possible. */
+  refresh(): void {
+    clearTimeout(this.#timer);
+    this.#isWanted = this.#isRunning;
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    void (document.hidden ? Promise.resolve() : this.#task()).finally(() => {
+      this.#isRunning = false;
+      this.#timer = setTimeout(() => this.refresh(), this.#isWanted ? 0 : POLL_MS);
+    });
+  }
+}
+
+export class DurableView {
+  readonly #connection: DurableConnection;
+  readonly #narrow = matchMedia('(max-width: 760px)');
+  readonly #chart = new DurableChart((path) => this.#filter(path === this.#state ? '' : path));
+  readonly #alert = h('p', { class: 'durable-alert', role: 'alert' });
+  readonly #chartTitle = h('h2');
+  readonly #listTitle = h('h2');
+  readonly #showAll = button('All states', () => this.#filter(''), { hidden: true });
+  readonly #showFailed = button('', () => this.#filter(FAILED_FILTER), {
+    class: 'failed',
+    hidden: true,
+  });
+  readonly #list = h('div', { class: 'durable-list' });
+  readonly #listNote = h('p', { class: 'empty' });
+  readonly #search = h('input', { 'aria-label': 'Instance id', placeholder: 'Instance id' });
+  readonly #instanceNote = h('p', { class: 'empty' });
+  readonly #summary = h('p', { class: 'durable-summary' });
+  readonly #timers = h('div', { class: 'durable-timers' });
+  readonly #context = h('pre');
+  readonly #details = h('div', { class: 'durable-details', tabindex: 0, hidden: true });
+  readonly #pollers = [
+    new Poller(() => this.#pollChart()),
+    new Poller(() => this.#pollList()),
+    new Poller(() => this.#pollInstance()),
+  ];
+  #machine = '';
+  /** The state that filters the list, and the id of the open instance. Each may be empty. */
+  #state = '';
+  #id = '';
+  /** Increases with each selection, so that the replies about an earlier one are ignored. */
+  #selection = 0;
+  #drawn = '';
+  #listed = '';
+  #counts = NO_COUNTS;
+  #leaves: readonly string[] = [];
+
+  /** `token` is the part of the URL after `#durable=`. */
+  constructor(token: string) {
+    this.#connection = new DurableConnection(token);
+    document.title = 'Conclave: durable statecharts';
+    for (const id of ['stories', 'help', 'transport']) byId(id).remove();
+    installTheme(byId('theme'), () => {});
+    set(byId('topics'), 'aria-label', 'Machines');
+    const onsubmit = (event: Event): void => {
+      event.preventDefault();
+      this.#open(this.#search.value);
+    };
+    const form = h(
+      'form',
+      { class: 'pane-tools', onsubmit },
+      this.#search,
+      h('button', {}, 'Open'),
+    );
+    const tools = h('div', { class: 'pane-tools' }, this.#showFailed, this.#showAll);
+    const [timers, context] = [h('h3', {}, 'Pending timers'), h('h3', {}, 'Context')];
+    this.#details.append(this.#summary, timers, this.#timers, context, this.#context);
+    const main = h(
+      'main',
+      {},
+      pane('Statechart', [this.#chartTitle], this.#chart.element),
+      pane('Instances', [this.#listTitle, tools], this.#list, this.#listNote),
+      pane('Instance', [h('h2', {}, 'Instance'), form], this.#instanceNote, this.#details),
+    );
+    document.body.classList.add('durable');
+    document.querySelector('main')?.replaceWith(this.#alert, main);
+    this.#refresh();
+  }
+
+  #refresh(): void {
+    this.#selection++;
+    for (const poller of this.#pollers) poller.refresh();
+  }
+
+  #choose(machine: string): void {
+    this.#machine = machine;
+    this.#state = '';
+    this.#counts = NO_COUNTS;
+    this.#showList([]);
+    for (const it of byId('topics').children) {
+      set(it, 'aria-pressed', String(it.textContent === machine));
+    }
+    this.#open('');
+  }
+
+  #filter(state: string): void {
+    this.#state = state;
+    this.#refresh();
+  }
+
+  #open(id: string): void {
+    this.#id = id;
+    this.#search.value = id;
+    this.#showInstance(undefined, id === '' ? 'Select an instance, or enter its id.' : 'Loading…');
+    this.#refresh();
+  }
+
+  async #pollChart(): Promise<void> {
+    try {
+      if (this.#machine === '') {
+        const names = await this.#connection.ask('machines', {});
+        byId('topics').append(...names.map((name) => button(name, () => this.#choose(name))));
+        this.#choose(names[0] as string);
+      }
+      const [machine, isNarrow] = [this.#machine, this.#narrow.matches];
+      const counts = await this.#connection.ask('count', { machine });
+      if (this.#drawn !== `${machine}/${isNarrow}`) {
+        this.#chart.draw(await this.#connection.ask('chart', { machine, isNarrow }));
+        this.#drawn = `${machine}/${isNarrow}`;
+      }
+      setText(this.#alert, '');
+      if (machine !== this.#machine) return;
+      this.#counts = counts;
+      const total = counts.total.toLocaleString('en-US');
+      setText(this.#chartTitle, `${machine}: ${total} instance${counts.total === 1 ? '' : 's'}`);
+      setText(this.#showFailed, `${counts.failed.toLocaleString('en-US')} failed`);
+      this.#showFailed.hidden = counts.failed === 0;
+      this.#chart.show(counts, this.#state, this.#leaves);
+    } catch (error) {
+      setText(this.#alert, messageOf(error));
+    }
+  }
+
+  async #pollList(): Promise<void> {
+    const [machine, state, selection] = [this.#machine, this.#state, this.#selection];
+    if (machine === '') return;
+    const title = state === FAILED_FILTER ? 'Failed instances' : `Instances in ${state}`;
+    setText(this.#listTitle, state === '' ? 'Instances' : title);
+    this.#showAll.hidden = state === '';
+    try {
+      const instances = await this.#connection.ask('list', { machine, state });
+      if (selection !== this.#selection) return;
+      this.#showList(instances);
+      const more = countOf(this.#counts, state) - instances.length;
+      const note = more > 0 ? `${more.toLocaleString('en-US')} more are not listed.` : '';
+      setText(this.#listNote, instances.length === 0 ? 'No instances.' : note);
+    } catch (error) {
+      setText(this.#listNote, messageOf(error));
+    }
+  }
+
+  /** Rebuilds the rows only after a change, and keeps the keyboard focus on the same instance. */
+  #showList(instances: readonly ListedInstance[]): void {
+    const listed = JSON.stringify([instances, this.#id]);
+    if (listed === this.#listed) return;
+    this.#listed = listed;
+    const focused = document.activeElement?.getAttribute('data-id');
+    const rows = instances.map(({ id, leaves, status }) => {
+      const attributes = { 'data-id': id, 'aria-pressed': String(id === this.#id) };
+      const row = button('', () => this.#open(id), attributes);
+      const state =
+        status === 'error'
+          ? h('span', { class: 'failed' }, `failed${whereText(leaves)}`)
+          : h('span', {}, leaves.join(', '));
+      row.append(h('b', {}, id), state);
+      return row;
+    });
+    this.#list.replaceChildren(...rows);
+    rows.find((row) => row.dataset['id'] === focused)?.focus({ preventScroll: true });
+  }
+
+  async #pollInstance(): Promise<void> {
+    const [machine, id, selection] = [this.#machine, this.#id, this.#selection];
+    if (id === '') return;
+    try {
+      const instance = await this.#connection.ask('instance', { machine, id });
+      if (selection === this.#selection) this.#showInstance(instance, '');
+    } catch (error) {
+      if (selection === this.#selection) this.#showInstance(undefined, messageOf(error));
+    }
+  }
+
+  #showInstance(instance: ShownInstance | undefined, note: string): void {
+    setText(this.#instanceNote, note);
+    this.#details.hidden = instance === undefined;
+    this.#leaves = instance?.leaves ?? [];
+    this.#chart.show(this.#counts, this.#state, this.#leaves);
+    if (instance === undefined) return;
+    const { id, leaves, status, error, context, timers } = instance;
+    const where = whereText(leaves);
+    const summary = status === 'error' ? `has failed${where}: ${error}` : `is ${status}${where}`;
+    setText(this.#summary, `${id} ${summary}`);
+    setText(this.#context, context);
+    const rows = timers.map(({ event, remainingMs }) => {
+      const name = timerText(event);
+      return h('p', {}, h('code', {}, name), h('span', {}, remainingText(remainingMs)));
+    });
+    this.#timers.replaceChildren(...(rows.length > 0 ? rows : ['None.']));
+  }
+}
+
+/** Turns `xstate.after.500.(machine).paying` into `after 500 ms in paying`. */
+function timerText(event: string): string {
+  const [, delay, state] =
+    /^xstate\.after\.(\d+\.\d+|[^.]+)\.(?:\(machine\)\.)?(.+)$/.exec(event) ?? [];
+  if (delay === undefined) return event;
+  return `after ${delay}${Number.isNaN(Number(delay)) ? '' : ' ms'} in ${state}`;
+}
+
+function whereText(leaves: readonly string[]): string {
+  return leaves.length === 0 ? '' : ` in ${leaves.join(', ')}`;
+}
+
+function pane(label: string, head: readonly Node[], ...body: readonly Node[]): HTMLElement {
+  const top = h('div', { class: 'pane-head' }, ...head);
+  return h('section', { class: 'pane', 'aria-label': label }, top, ...body);
+}
+
+/** Formats a delay with its two largest units, such as `in 29 d 23 h`. */
+function remainingText(ms: number): string {
+  let seconds = Math.ceil(ms / 1000);
+  const parts: string[] = [];
+  for (const [unit, size] of UNITS) {
+    if (seconds >= size || parts.length > 0) parts.push(`${Math.floor(seconds / size)} ${unit}`);
+    seconds %= size;
+  }
+  return parts.length === 0 ? 'due now' : `in ${parts.slice(0, 2).join(' ')}`;
+}

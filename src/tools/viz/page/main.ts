@@ -1,0 +1,130 @@
+/** The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. */
+import { messageOf } from '../../../runtime/support/errors.js';
+import { DEFAULT_SETUP, Player } from '../model/player.js';
+import { fromHash } from '../model/share.js';
+import { ActionsBar } from './actions-bar.js';
+import { Answers } from './answers.js';
+import { App } from './app.js';
+import { ChartView } from './chart-view.js';
+import { ClusterView } from './cluster-view.js';
+import { CommandLine } from './command-line.js';
+import { button, byId, h } from './dom.js';
+import { DurableView } from './durable-view.js';
+import { EventsView } from './events-view.js';
+import { GanttView } from './gantt-view.js';
+import { Inspector } from './inspector.js';
+import { KEY_HELP, listen } from './keyboard.js';
+import { LiveSource } from './live-source.js';
+import { LogsView } from './logs-view.js';
+import { showMoment } from './moment.js';
+import { installEnlarging } from './panes.js';
+import { installPointerFocus } from './pointer-focus.js';
+import { loadServedTrace, SetupView } from './setup-view.js';
+import { ShardsView } from './shards-view.js';
+import { SpaceTimeView } from './space-time-view.js';
+import { StatsView } from './stats-view.js';
+import { StoryView } from './story-view.js';
+import { installTabs } from './tabs.js';
+import { installTheme } from './theme.js';
+import { TopicsView } from './topics-view.js';
+import { Transport } from './transport.js';
+import { BrokenView } from './violation-view.js';
+import { WhyView } from './why-view.js';
+
+function openRun(status: HTMLElement): Player {
+  try {
+    const shared = fromHash(location.hash.slice(1));
+    if (shared !== undefined) return new Player(shared.setup, shared.driven);
+  } catch (error) {
+    status.textContent = `The link cannot be opened: ${messageOf(error)}`;
+    status.classList.add('shown');
+  }
+  return new Player(DEFAULT_SETUP);
+}
+
+function installHelp(): () => void {
+  const rows = KEY_HELP.map(([key, what]) =>
+    h('tr', {}, h('th', {}, h('kbd', {}, key)), h('td', {}, what)),
+  );
+  const dialog: HTMLDialogElement = h(
+    'dialog',
+    { class: 'help', 'aria-label': 'Keyboard shortcuts' },
+    h('h2', {}, 'Keyboard shortcuts'),
+    h('table', {}, h('tbody', {}, ...rows)),
+    h(
+      'p',
+      { class: 'row end' },
+      button('Close', () => dialog.close(), { class: 'primary' }),
+    ),
+  );
+  document.body.append(dialog);
+  return () => {
+    dialog.showModal();
+    // The Close button at the bottom takes the focus, so scroll back to the top.
+    dialog.scrollTop = 0;
+  };
+}
+
+function start(): void {
+  const status = byId('status');
+  const app = new App(openRun(status), status);
+  const showHelp = installHelp();
+  byId('help').addEventListener('click', showHelp);
+  installTheme(byId('theme'), () => app.changed());
+  installTabs(byId('tabs'), () => app.changed());
+  const stories = new StoryView(app, byId('story'), byId('stories'));
+  app.add(
+    stories,
+    new TopicsView(app, byId('topics')),
+    new SetupView(app, byId('run')),
+    new BrokenView(byId('broken')),
+    new ClusterView(app, byId('cluster')),
+    new WhyView(byId('cluster'), byId('logs')),
+    new ActionsBar(byId('cluster')),
+    new CommandLine(app, byId('cluster')),
+    new LogsView(app, byId('logs')),
+    new GanttView(app, byId('logs')),
+    new ChartView(app, byId('panel-chart')),
+    new Inspector(byId('panel-state')),
+    new EventsView(app, byId('panel-events')),
+    new StatsView(app, byId('panel-figures')),
+    new ShardsView(byId('panel-shards'), byId('tab-shards')),
+    new SpaceTimeView(app, byId('space-time')),
+    new Transport(app, byId('transport')),
+    new Answers(),
+  );
+  const panes = document.querySelectorAll<HTMLElement>('main > .pane:not(.story)');
+  installEnlarging(panes, () => app.changed());
+  installPointerFocus();
+  listen(app, showHelp);
+  window.addEventListener('hashchange', () => {
+    app.attempt(() => {
+      if (stories.openNamed(app, location.hash)) return;
+      const shared = fromHash(location.hash.slice(1));
+      if (shared === undefined) return;
+      app.open(shared.setup, shared.driven);
+      showMoment(app, location.hash.slice(1));
+    });
+  });
+  const isMotionReduced = matchMedia('(prefers-reduced-motion: reduce)').matches;
+  // The fragment names a live system, a served trace, a story or a moment of a run.
+  const token = /^#trace=([0-9a-f]{32})$/.exec(location.hash)?.[1];
+  const liveToken = /^#t=([0-9a-f]{32})$/.exec(location.hash)?.[1];
+  if (liveToken !== undefined) new LiveSource(app, liveToken);
+  else if (token !== undefined) void loadServedTrace(app, token);
+  else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
+    app.play(!isMotionReduced && !location.hash.includes('run='));
+  }
+  // Expose the app for the browser console and for tests.
+  Object.assign(window, { conclave: app });
+}
+
+const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
+if (durableToken === undefined) start();
+else {
+  new DurableView(durableToken);
+  // A restarted application has a new token, which the user may paste into the same tab.
+  window.addEventListener('hashchange', () => location.reload());
+}
+document.documentElement.dataset['ready'] = 'true';
+performance.mark('ready');

@@ -1,0 +1,250 @@
+/**
+ * The header controls: the dialog for a new run, the share button, and saving and opening traces.
+ */
+
+import { isSameEvent } from '../../../runtime/trace/record.js';
+import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
+import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
+import { LivePlayer } from '../model/live-player.js';
+import { DEFAULT_SETUP, type Setup } from '../model/player.js';
+import type { App, View } from './app.js';
+import { button, h, setText } from './dom.js';
+import { share } from './moment.js';
+import { wordsOf } from './setting-labels.js';
+
+const MEGABYTE = 1024 * 1024;
+/** The largest trace file that the visualizer opens. */
+const FILE_BYTES_MAX = 64 * MEGABYTE;
+const NODES_MAX = 9;
+
+export class SetupView implements View {
+  readonly #dialog = h('dialog', { class: 'setup', 'aria-label': 'New run' });
+  readonly #title = h('button', { type: 'button', class: 'run-title', title: 'New run' });
+
+  readonly #share: HTMLElement;
+
+  constructor(app: App, parent: HTMLElement) {
+    const onshare = () => void share(app);
+    this.#share = button('Share', onshare, { title: 'Copy a link to this moment' });
+    const file = h('input', {
+      type: 'file',
+      accept: '.jsonl,.json,.txt',
+      hidden: true,
+      onchange: () => {
+        const [chosen] = file.files ?? [];
+        if (chosen !== undefined) void loadTrace(app, chosen);
+        file.value = '';
+      },
+    });
+    this.#title.addEventListener('click', () => this.#open(app));
+    parent.append(
+      this.#title,
+      this.#share,
+      button('Save trace', () => saveTrace(app), { title: 'Same format as conclave sim --trace' }),
+      button('Open trace', () => file.click()),
+      file,
+    );
+    document.body.append(this.#dialog);
+  }
+
+  reset(app: App): void {
+    setText(this.#title, app.player.title);
+    // Only simulated runs can be shared as links.
+    this.#share.hidden = app.simulated === undefined;
+  }
+
+  drawThrottled(app: App): void {
+    setText(this.#title, app.player.title);
+  }
+
+  #open(app: App): void {
+    this.#fill(app, app.simulated?.setup ?? DEFAULT_SETUP);
+    this.#dialog.showModal();
+  }
+
+  #fill(app: App, setup: Setup): void {
+    const { name, description, settings = {} } = findScenario(setup.scenario);
+    const named = (it: { readonly name: string }) => choice(it.name, it.name, it.name === name);
+    const scenario = h(
+      'select',
+      {
+        onchange: () => {
+          const isCalm = LABS.some((lab) => lab.name === scenario.value);
+          this.#fill(app, { scenario: scenario.value, seed: setup.seed, isCalm });
+        },
+      },
+      h('optgroup', { label: 'no faults, for exploring' }, ...LABS.map(named)),
+      h('optgroup', { label: 'with faults, for finding bugs' }, ...SCENARIOS.map(named)),
+    );
+    const fields = fieldsOf(setup);
+    const rows = [...fields].map(([key, { label, control }]) =>
+      row(label ?? wordsOf(key).label, control, wordsOf(key).help),
+    );
+    const onsubmit = () => {
+      app.open(setupFrom(scenario.value, fields, settings));
+      app.play(true);
+    };
+    this.#dialog.replaceChildren(
+      h(
+        'form',
+        { method: 'dialog', onsubmit },
+        h('h2', {}, 'New run'),
+        h('p', { class: 'about' }, description),
+        row('scenario', scenario),
+        ...rows,
+        h(
+          'p',
+          { class: 'row end' },
+          button('Cancel', () => this.#dialog.close()),
+          h('button', { type: 'submit', class: 'primary' }, 'Start'),
+        ),
+      ),
+    );
+  }
+}
+
+interface Field {
+  /** Defaults to the label that `wordsOf` gives for the key. */
+  readonly label?: string;
+  readonly control: HTMLInputElement | HTMLSelectElement;
+}
+
+type Fields = ReadonlyMap<string, Field>;
+
+function fieldsOf(setup: Setup): Fields {
+  const { bugs, settings = {}, defaultNodes } = findScenario(setup.scenario);
+  const { seed, nodes = defaultNodes, isCalm = false, bug } = setup;
+  const digits = { inputmode: 'numeric', pattern: '[0-9]{1,19}', required: true };
+  const whole = { type: 'number', min: 1, max: NODES_MAX, required: true };
+  const known = Object.entries(bugs).map(([key, what]) => {
+    return choice(key, `${key}: ${what}`, key === bug);
+  });
+  const own = Object.entries(settings).map(([key, usual]): [string, Field] => {
+    return [key, { control: settingInput(setup.settings?.[key] ?? usual) }];
+  });
+  return new Map<string, Field>([
+    ['#seed', { label: 'seed', control: h('input', { value: String(seed), ...digits }) }],
+    ['#nodes', { label: 'nodes', control: h('input', { value: nodes, ...whole }) }],
+    [
+      '#faults',
+      {
+        label: 'random faults',
+        control: h('input', { type: 'checkbox', checked: !isCalm }),
+      },
+    ],
+    [
+      '#bug',
+      { label: 'injected bug', control: h('select', {}, choice('', 'none', false), ...known) },
+    ],
+    ...own,
+  ]);
+}
+
+function choice(value: string, text: string, selected: boolean): HTMLOptionElement {
+  return h('option', { value, selected }, text);
+}
+
+function setupFrom(
+  scenario: string,
+  fields: Fields,
+  usual: Readonly<Record<string, Setting>>,
+): Setup {
+  const textOf = (key: string): string => fields.get(key)?.control.value ?? '';
+  const isOn = (key: string): boolean =>
+    (fields.get(key)?.control as HTMLInputElement | undefined)?.checked === true;
+  const changed = Object.entries(usual).flatMap(([key, value]): [string, Setting][] => {
+    const now = typeof value === 'boolean' ? isOn(key) : Number(textOf(key));
+    return now === value ? [] : [[key, now]];
+  });
+  const bug = textOf('#bug');
+  return {
+    scenario,
+    seed: textOf('#seed').trim(),
+    nodes: Number(textOf('#nodes')),
+    isCalm: !isOn('#faults'),
+    ...(bug !== '' && { bug }),
+    ...(changed.length > 0 && { settings: Object.fromEntries(changed) }),
+  };
+}
+
+function settingInput(value: Setting): HTMLInputElement {
+  if (typeof value === 'boolean') return h('input', { type: 'checkbox', checked: value });
+  return h('input', { type: 'number', min: 0, value, required: true });
+}
+
+function row(label: string, control: HTMLElement, help = ''): HTMLElement {
+  const more = help !== '' && h('small', {}, help);
+  return h('label', { class: 'field' }, h('span', {}, label), control, more);
+}
+
+function saveTrace(app: App): void {
+  const { header, recording } = app.player;
+  // Live events arrive in batches whose sequence numbers can skip or repeat, so renumber them.
+  const events = recording.events.map((event, seq) =>
+    event.seq === seq ? event : { ...event, seq },
+  );
+  const parts = [...formatTrace(header, events)];
+  const url = URL.createObjectURL(new Blob(parts, { type: 'application/jsonl' }));
+  const name = `${header.scenario ?? 'live'}-${header.seed ?? recording.length}.jsonl`;
+  h('a', { href: url, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 10_000);
+  const command = header.host === 'sim' ? 'replay runs it again' : 'viz --replay shows it';
+  app.notify(`Saved ${name}: conclave ${command}.`);
+}
+
+async function loadTrace(app: App, file: File): Promise<void> {
+  if (file.size > FILE_BYTES_MAX) {
+    app.notify(`The file is too large: the limit is ${FILE_BYTES_MAX / MEGABYTE} MiB.`);
+    return;
+  }
+  const text = await file.text();
+  app.attempt(() => openTrace(app, text));
+}
+
+/** Loads the trace that `conclave viz --replay` serves along with the visualizer. */
+export async function loadServedTrace(app: App, token: string): Promise<void> {
+  try {
+    const response = await fetch(`trace-${token}.jsonl`);
+    const text = await response.text();
+    app.attempt(() => openTrace(app, text));
+  } catch {
+    app.notify('Cannot load the trace. Check that conclave viz is still running.');
+  }
+}
+
+/**
+ * Opens a trace. A simulator trace is reproduced from its seed and actions. A trace from worker
+ * threads cannot be reproduced, so its recorded events are shown.
+ */
+export function openTrace(app: App, text: string): void {
+  const { header, events } = readTrace(text.split('\n'));
+  const { seed, scenario, host, options } = header;
+  if (host !== 'sim' || seed === null || scenario === null) {
+    const title = 'worker thread trace';
+    const player = new LivePlayer({ title, header, now: () => performance.now() });
+    player.addEvents(events, 0);
+    player.seek(player.startTime);
+    app.show(player);
+    app.setSpeed(1);
+    app.notify(
+      `Loaded ${events.length} events from worker threads. Press Play or seek to any moment.`,
+    );
+    return;
+  }
+  const { driven, ...rest } = options;
+  const setup = { isCalm: false, ...rest, seed, scenario } as Setup;
+  app.open(setup, driven === undefined ? undefined : readDriven(driven));
+  const { player } = app;
+  if (driven === undefined) player.advance((events.at(-1)?.at ?? 0) - player.time);
+  const differs = events.findIndex((event, at) => {
+    return !isSameEvent(event, player.recording.events[at]);
+  });
+  app.notify(
+    differs < 0
+      ? `Reproduced the trace: all ${events.length} events match.`
+      : `This version diverges from the trace at event ${differs}. ` +
+          'To see the recorded run, open the file with the release that wrote it.',
+  );
+  player.seek(0);
+  app.changed();
+}

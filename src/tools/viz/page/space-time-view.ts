@@ -1,0 +1,393 @@
+/**
+ * The space–time (Lamport) diagram. Actors are horizontal lines, messages are arrows, and time runs
+ * to the right. The wheel zooms around the pointer, dragging pans, and a click seeks.
+ */
+import type { Micros } from '../../../../actors/ports.js';
+import { type Flight, isLost } from '../model/flights.js';
+import { groupPrefix, groupsOf, groupTitle } from '../model/groups.js';
+import { familyOf } from '../model/message-text.js';
+import type { ActorState } from '../model/recording.js';
+import { rowLabels } from '../model/row-labels.js';
+import { whyMessage } from '../model/why-message.js';
+import { timeText } from '../model/words.js';
+import type { App, View } from './app.js';
+import {
+  areAlike,
+  band,
+  COLOURS,
+  cross,
+  distanceTo,
+  type Ends,
+  line,
+  niceStep,
+  type Pen,
+  tip,
+} from './canvas.js';
+import { resolved } from './colours.js';
+import { button, h } from './dom.js';
+import { OperationsLayer, operationText } from './operations-layer.js';
+import { GUTTER, lostAfter, TimeAxis } from './time-axis.js';
+
+const AXIS = 20;
+/** Maximum number of arrows drawn. Heartbeats and acknowledgements are omitted first. */
+const ARROWS_MAX = 2500;
+const NEAR = 7;
+const CLIENTS = 'clients';
+
+export class SpaceTimeView implements View {
+  readonly #canvas: HTMLCanvasElement;
+  readonly #tip = h('div', { class: 'tip', role: 'status' });
+  readonly #heartbeats: HTMLInputElement;
+  readonly #actorFilter = h('select', { 'aria-label': 'Actors to show' });
+  readonly #axis = new TimeAxis();
+  /** The cached size of the canvas. Reading it from the DOM would force a layout. */
+  #size = { width: 0, height: 0 };
+  readonly #operations = new OperationsLayer();
+  #rows: string[] = [];
+  #arrows: readonly Arrow[] = [];
+  #drag: { readonly x: number; readonly from: number; hasMoved: boolean } | undefined;
+
+  constructor(app: App, parent: HTMLElement) {
+    this.#canvas = h('canvas', {
+      class: 'space-time',
+      tabindex: 0,
+      role: 'img',
+      'aria-label':
+        'Space–time diagram. Arrow keys pan, plus and minus zoom. The Events tab has the same ' +
+        'information as text.',
+      onwheel: (event: WheelEvent) => this.#wheel(app, event),
+      onpointerdown: (event: PointerEvent) => this.#down(event),
+      onpointermove: (event: PointerEvent) => this.#move(app, event),
+      onpointerup: (event: PointerEvent) => this.#up(app, event),
+      onpointerleave: () => this.#tip.classList.remove('shown'),
+      onkeydown: (event: KeyboardEvent) => this.#key(app, event),
+    });
+    const redraw = () => app.changed();
+    this.#heartbeats = h('input', { type: 'checkbox', checked: true, onchange: redraw });
+    const bar = h(
+      'div',
+      { class: 'pane-tools' },
+      this.#actorFilter,
+      h('label', {}, this.#heartbeats, 'heartbeats'),
+      button('−', () => this.#zoom(app, 1.6), { 'aria-label': 'Zoom out' }),
+      button('+', () => this.#zoom(app, 1 / 1.6), { 'aria-label': 'Zoom in' }),
+      button('follow', () => {
+        this.#axis.follow();
+        app.changed();
+      }),
+    );
+    parent.querySelector('.pane-head')?.append(bar);
+    parent.append(h('div', { class: 'canvas-box' }, this.#canvas, this.#tip));
+    this.#actorFilter.addEventListener('change', redraw);
+    new ResizeObserver(() => {
+      this.#size = { width: this.#canvas.clientWidth, height: this.#canvas.clientHeight };
+      redraw();
+    }).observe(this.#canvas);
+  }
+
+  reset(app: App): void {
+    this.#axis.follow();
+    const groups = [...groupsOf(app.player.recording.actors).keys()];
+    this.#actorFilter.hidden = groups.length < 3 && app.player.histories === undefined;
+    this.#actorFilter.replaceChildren(
+      h('option', { value: '' }, 'all'),
+      h('option', { value: CLIENTS }, 'clients'),
+      ...groups.map((prefix) => h('option', { value: prefix }, groupTitle(prefix))),
+    );
+  }
+
+  /** Returns the names to show: one group, the clients, or everything. */
+  #rowsOf({ player }: App): string[] {
+    const { clients, recording } = player;
+    const prefix = this.#actorFilter.value;
+    if (prefix === CLIENTS) return [...clients];
+    if (prefix !== '') return recording.actors.filter((name) => groupPrefix(name) === prefix);
+    return [...recording.actors, ...clients];
+  }
+
+  draw(app: App): void {
+    const pen = this.#pen();
+    if (pen === undefined) return;
+    const { recording, position, time } = app.player;
+    this.#rows = this.#rowsOf(app);
+    this.#axis.set(time, pen.width);
+    this.#drawAxis(pen);
+    this.#drawLabels(pen, app);
+    for (const [at, name] of this.#rows.entries()) this.#drawRow(pen, app, name, at);
+    const flights = recording.flights.between(this.#axis.left, this.#axis.right, position);
+    this.#arrows = this.#choose(flights);
+    pen.context.save();
+    pen.context.beginPath();
+    pen.context.rect(GUTTER, 0, pen.width, pen.height);
+    pen.context.clip();
+    this.#drawOperations(pen, app);
+    for (const arrow of this.#arrows) this.#drawArrow(pen, app, arrow);
+    pen.context.restore();
+    this.#drawMarks(pen, app);
+    const x = this.#axis.x(time);
+    line(pen.context, pen.colours.get('--accent') ?? '', 1.5, x, 0, x, pen.height);
+  }
+
+  #pen(): Pen | undefined {
+    const { width, height } = this.#size;
+    const context = this.#canvas.getContext('2d');
+    if (context === null || width === 0) return undefined;
+    const scale = window.devicePixelRatio;
+    if (
+      this.#canvas.width !== Math.round(width * scale) ||
+      this.#canvas.height !== Math.round(height * scale)
+    ) {
+      this.#canvas.width = Math.round(width * scale);
+      this.#canvas.height = Math.round(height * scale);
+    }
+    context.setTransform(scale, 0, 0, scale, 0, 0);
+    context.clearRect(0, 0, width, height);
+    return { context, width, height, colours: resolved(this.#canvas, COLOURS) };
+  }
+
+  #y(row: number): number {
+    const height = this.#size.height - AXIS;
+    return (height * (row + 0.5)) / Math.max(1, this.#rows.length);
+  }
+
+  #drawAxis(pen: Pen): void {
+    const { context, width, height, colours } = pen;
+    const step = niceStep(this.#axis.windowMicros / Math.max(2, (width - GUTTER) / 110));
+    const digits = Math.max(0, Math.min(6, Math.ceil(-Math.log10(step / 1_000_000))));
+    context.font = '11px system-ui, sans-serif';
+    context.textAlign = 'center';
+    context.fillStyle = colours.get('--soft') ?? '';
+    const first = Math.ceil(this.#axis.left / step) * step;
+    for (let at = first; at <= this.#axis.right; at += step) {
+      const x = this.#axis.x(at);
+      line(context, colours.get('--line') ?? '', 1, x, 0, x, height - AXIS);
+      context.fillText(timeText(at, digits), x, height - 6);
+    }
+  }
+
+  #drawLabels({ context, colours }: Pen, { player, selection }: App): void {
+    const rowPixels = this.#y(1) - this.#y(0);
+    const selected = selection.type === 'actor' ? this.#rows.indexOf(selection.actor) : -1;
+    context.textAlign = 'right';
+    context.font = `600 ${rowPixels >= 11 ? 12 : 10.5}px system-ui, sans-serif`;
+    for (const { text, first, last } of rowLabels(this.#rows, new Set(player.clients), rowPixels)) {
+      const colour =
+        colours.get(selected >= first && selected <= last ? '--accent' : '--ink') ?? '';
+      context.fillStyle = colour;
+      context.fillText(text, GUTTER - 10, this.#y((first + last) / 2) + 4, GUTTER - 14);
+      // A vertical line shows the rows that share the label.
+      if (last > first)
+        line(context, colour, 1, GUTTER - 5, this.#y(first), GUTTER - 5, this.#y(last));
+    }
+  }
+
+  #drawRow(pen: Pen, app: App, name: string, at: number): void {
+    const { context, colours } = pen;
+    const { recording, position, time } = app.player;
+    const y = this.#y(at);
+    const size = Math.min(12, Math.floor(this.#y(1) - this.#y(0)) + 1);
+    const [left, right] = [this.#axis.left, Math.min(this.#axis.right, app.player.endTime)];
+    if (!recording.actors.includes(name)) {
+      line(
+        context,
+        colours.get('--line-strong') ?? '',
+        1,
+        this.#axis.x(left),
+        y,
+        this.#axis.x(right),
+        y,
+      );
+      return;
+    }
+    const from = recording.positionAt(left);
+    const draw = (state: ActorState, start: Micros, end: Micros): void =>
+      band(pen, state, this.#axis.x(start), this.#axis.x(end), y, size * 0.75);
+    let start = left;
+    let state = recording.stateOf(name, from);
+    for (const [place, next] of recording.changesOf(name, from, position)) {
+      const at = recording.timeOf(place);
+      if (at >= right) break;
+      // Most transitions do not change how the line looks, so merge their segments.
+      if (!areAlike(state, next)) {
+        draw(state, start, at);
+        start = at;
+      }
+      state = next;
+    }
+    draw(state, start, Math.min(time, right));
+  }
+
+  #drawOperations(pen: Pen, app: App): void {
+    const { histories = {}, time } = app.player;
+    const yOf = (endpoint: string) => {
+      const row = this.#rows.indexOf(endpoint);
+      return row < 0 ? undefined : this.#y(row);
+    };
+    const rows = { yOf, height: this.#y(1) - this.#y(0) };
+    this.#operations.draw(pen, this.#axis, time, { histories, verdict: app.verdict, rows });
+  }
+
+  #choose(flights: readonly Flight[]): readonly Arrow[] {
+    const rows = new Set(this.#rows);
+    const all = flights
+      .filter(({ from, to }) => rows.has(from) && rows.has(to))
+      .map((flight) => ({ flight, family: familyOf(flight) }));
+    const isCalm = !this.#heartbeats.checked || all.length > ARROWS_MAX;
+    const chosen = isCalm
+      ? all.filter(({ family }) => family !== 'heartbeat' && family !== 'ack')
+      : all;
+    return chosen.slice(-ARROWS_MAX);
+  }
+
+  #ends({ flight }: Arrow, time: number): Ends {
+    const end = Math.min(
+      flight.arrivesAt ?? time,
+      flight.end === undefined ? time : Number.POSITIVE_INFINITY,
+    );
+    const [from, to] = [this.#rows.indexOf(flight.from), this.#rows.indexOf(flight.to)];
+    const takes = (flight.arrivesAt ?? time) - flight.sentAt;
+    const share = Math.min(1, (end - flight.sentAt) / takes);
+    const rows = takes <= 0 ? lostAfter(to - from) : share * (to - from);
+    return {
+      x1: this.#axis.x(flight.sentAt),
+      y1: this.#y(from),
+      x2: takes <= 0 ? this.#axis.x(flight.sentAt) + 6 : this.#axis.x(end),
+      y2: this.#y(from + rows),
+      isLost: isLost(flight),
+    };
+  }
+
+  #drawArrow({ context, colours }: Pen, app: App, arrow: Arrow): void {
+    const ends = this.#ends(arrow, app.player.time);
+    const { selection } = app;
+    const isSelected = selection.type === 'message' && selection.flight === arrow.flight;
+    const isOther =
+      selection.type === 'actor' && ![arrow.flight.from, arrow.flight.to].includes(selection.actor);
+    const colour = colours.get(ends.isLost ? '--bad' : `--msg-${arrow.family}`) ?? '';
+    const isQuiet = arrow.family === 'heartbeat' || arrow.family === 'ack';
+    context.globalAlpha = isOther ? 0.18 : isQuiet && !isSelected ? 0.55 : 1;
+    line(context, colour, isSelected ? 2.5 : 1.2, ends.x1, ends.y1, ends.x2, ends.y2);
+    if (ends.isLost) cross(context, colour, ends.x2, ends.y2);
+    else tip(context, colour, ends);
+    context.globalAlpha = 1;
+  }
+
+  #drawMarks({ context, colours, height }: Pen, app: App): void {
+    const { recording, position } = app.player;
+    const [left, right] = [this.#axis.left, this.#axis.right];
+    for (const mark of recording.marks.all) {
+      if (mark.position > position || mark.at > right) break;
+      if (mark.at < left || mark.kind === 'commit' || mark.kind === 'answer') continue;
+      const x = this.#axis.x(mark.at);
+      const colour = colours.get(mark.kind === 'election' ? '--good' : '--bad') ?? '';
+      context.setLineDash([3, 3]);
+      line(context, colour, 1, x, 0, x, height - AXIS);
+      context.setLineDash([]);
+    }
+  }
+
+  #zoom(app: App, factor: number, x?: number): void {
+    this.#axis.zoom(factor, x);
+    app.changed();
+  }
+
+  #wheel(app: App, event: WheelEvent): void {
+    event.preventDefault();
+    if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) this.#pan(app, event.deltaX);
+    else {
+      // While paused, stop following the current time, so that the zoom centres on the pointer.
+      if (!app.isPlaying) this.#axis.hold();
+      this.#zoom(app, Math.exp(event.deltaY / 400), event.offsetX);
+    }
+  }
+
+  #pan(app: App, pixels: number): void {
+    this.#axis.pan(pixels);
+    app.changed();
+  }
+
+  #down(event: PointerEvent): void {
+    this.#canvas.setPointerCapture(event.pointerId);
+    this.#drag = { x: event.offsetX, from: this.#axis.left, hasMoved: false };
+  }
+
+  #move(app: App, event: PointerEvent): void {
+    const drag = this.#drag;
+    if (drag === undefined) {
+      this.#hover(app, event);
+      return;
+    }
+    const by = event.offsetX - drag.x;
+    if (!drag.hasMoved && Math.abs(by) < 4) return;
+    drag.hasMoved = true;
+    this.#axis.moveTo(drag.from - this.#axis.microsOf(by));
+    app.changed();
+  }
+
+  #up(app: App, event: PointerEvent): void {
+    const drag = this.#drag;
+    this.#drag = undefined;
+    if (drag === undefined || drag.hasMoved) return;
+    const arrow = this.#arrowAt(app, event.offsetX, event.offsetY);
+    if (arrow !== undefined) {
+      app.select({ type: 'message', flight: arrow.flight });
+      return;
+    }
+    if (event.offsetX < GUTTER) {
+      const row = Math.floor((event.offsetY / (this.#size.height - AXIS)) * this.#rows.length);
+      const actor = this.#rows[row];
+      if (actor !== undefined && app.player.recording.actors.includes(actor)) {
+        app.select({ type: 'actor', actor });
+      }
+      return;
+    }
+    app.isPlaying = false;
+    this.#axis.hold();
+    app.player.seek(this.#axis.timeAt(event.offsetX));
+    app.changed();
+  }
+
+  #hover(app: App, event: PointerEvent): void {
+    const words = this.#wordsAt(app, event.offsetX, event.offsetY);
+    this.#tip.classList.toggle('shown', words !== undefined);
+    if (words === undefined) return;
+    this.#tip.textContent = words;
+    this.#tip.style.left = `${Math.min(event.offsetX + 12, this.#size.width - 260)}px`;
+    this.#tip.style.top = `${Math.max(0, event.offsetY - 30)}px`;
+  }
+
+  #wordsAt(app: App, x: number, y: number): string | undefined {
+    const operation = this.#operations.at(x, y);
+    if (operation !== undefined) return operationText(operation);
+    const flight = this.#arrowAt(app, x, y)?.flight;
+    if (flight === undefined) return undefined;
+    return whyMessage(app.player, flight);
+  }
+
+  #arrowAt(app: App, x: number, y: number): Arrow | undefined {
+    let best: Arrow | undefined;
+    let nearest = NEAR;
+    for (const arrow of this.#arrows) {
+      const distance = distanceTo(this.#ends(arrow, app.player.time), x, y);
+      if (distance >= nearest) continue;
+      nearest = distance;
+      best = arrow;
+    }
+    return best;
+  }
+
+  #key(app: App, event: KeyboardEvent): void {
+    const pan = { ArrowLeft: -60, ArrowRight: 60 }[event.key];
+    const zoom = { '+': 1 / 1.6, '=': 1 / 1.6, '-': 1.6 }[event.key];
+    if (pan === undefined && zoom === undefined) return;
+    event.preventDefault();
+    event.stopPropagation();
+    if (pan !== undefined) this.#pan(app, pan);
+    if (zoom !== undefined) this.#zoom(app, zoom);
+  }
+}
+
+interface Arrow {
+  readonly flight: Flight;
+  readonly family: ReturnType<typeof familyOf>;
+}

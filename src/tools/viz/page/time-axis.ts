@@ -1,0 +1,89 @@
+/** Maps between time and x coordinates in the visible window of the space–time diagram. */
+import type { Micros } from '../../../../actors/ports.js';
+
+/** The width of the name column on the left. */
+export const GUTTER = 84;
+const MARGIN = 8;
+const WINDOW_MIN = 200;
+const WINDOW_MAX = 600_000_000;
+/** While following, the current time is drawn at this fraction of the width. */
+const NOW_AT = 0.82;
+
+export class TimeAxis {
+  #windowMicros = 900_000;
+  /** The time at the left edge, or undefined to follow the current time. */
+  #from: Micros | undefined;
+  #time: Micros = 0;
+  #width = 1;
+
+  /** Sets the current time and the canvas width. Call it before drawing. */
+  set(time: Micros, width: number): void {
+    this.#time = time;
+    this.#width = Math.max(1, width - GUTTER - MARGIN);
+  }
+
+  get windowMicros(): Micros {
+    return this.#windowMicros;
+  }
+
+  get left(): Micros {
+    return this.#from ?? Math.max(0, this.#time - this.#windowMicros * NOW_AT);
+  }
+
+  get right(): Micros {
+    return this.left + this.#windowMicros;
+  }
+
+  x(at: Micros): number {
+    return GUTTER + ((at - this.left) / this.#windowMicros) * this.#width;
+  }
+
+  timeAt(x: number): Micros {
+    return this.left + ((x - GUTTER) / this.#width) * this.#windowMicros;
+  }
+
+  follow(): void {
+    this.#from = undefined;
+  }
+
+  /** Fixes the window in place, so that it no longer follows the current time. */
+  hold(): void {
+    this.#from = this.left;
+  }
+
+  moveTo(left: Micros): void {
+    this.#from = Math.max(0, left);
+  }
+
+  pan(pixels: number): void {
+    this.moveTo(this.left + this.microsOf(pixels));
+  }
+
+  microsOf(pixels: number): Micros {
+    return (pixels / this.#width) * this.#windowMicros;
+  }
+
+  /** Scales the window. It zooms around `x` if `x` is given and the window is fixed. */
+  zoom(factor: number, x?: number): void {
+    const about = x === undefined ? undefined : this.timeAt(x);
+    const before = this.#windowMicros;
+    this.#windowMicros = Math.min(WINDOW_MAX, Math.max(WINDOW_MIN, before * factor));
+    if (this.#from === undefined || about === undefined) return;
+    this.moveTo(about - (about - this.#from) * (this.#windowMicros / before));
+  }
+}
+
+/**
+ * Returns the length, in rows, of the arrow for a message dropped at its sender. It is always less
+ * than one row, so that the message does not seem to be lost at another actor.
+ */
+export function lostAfter(rows: number): number {
+  return rows === 0 ? 0 : Math.sign(rows) * (0.75 - 0.5 / Math.abs(rows));
+}
+
+/** Returns at most `count + 1` evenly spaced times from 0, in steps of 1, 2 or 5 × 10ⁿ. */
+export function ticksUpTo(span: Micros, count: number): readonly Micros[] {
+  const power = 10 ** Math.floor(Math.log10(span / count));
+  const step = power * ([1, 2, 5].find((it) => it * power * count >= span) ?? 10);
+  return Array.from({ length: Math.floor(span / step) + 1 }, (_, at) => at * step);
+}

@@ -1,0 +1,81 @@
+/** A story about the sharded store: the receiving group's leader crashes while a shard moves. */
+import type { ShardValue } from '../../../../machines/shards/shard.js';
+import { kill } from './phrases.js';
+import type { Claim, Story } from './story.js';
+
+const SHARD = 2;
+
+function inGroup(gid: number, value: ShardValue): Claim {
+  return { type: 'shard', shard: SHARD, gid, value };
+}
+
+function asks(type: string, more: Readonly<Record<string, unknown>>) {
+  return { type: 'ask', request: { type, ...more } } as const;
+}
+
+export const movingShard: Story = {
+  id: 'moving-shard',
+  title: 'A crash during shard migration',
+  source: 'MIT 6.5840, lab 5; challenge 2',
+  about: 'A new group takes over shards. Its leader crashes midway, and no data is lost.',
+  setup: {
+    scenario: 'shards-lab',
+    seed: '7',
+    nodes: 3,
+    isCalm: true,
+    settings: { operationsPerMinute: 0 },
+  },
+  shard: SHARD,
+  parts: [
+    {
+      say:
+        'This store has six shards, and a controller assigns each to a replica group. Groups ' +
+        '1 and 2 have three shards each; group 3 has none yet. You write a value to shard 2, ' +
+        'which is in group 1.',
+      steps: [
+        { until: [inGroup(1, 'serving')] },
+        {
+          act: [asks('put', { shard: SHARD })],
+          until: [{ type: 'answered', text: 'in shard 2: done' }],
+        },
+      ],
+      speed: 0.25,
+      claims: [inGroup(1, 'serving'), { type: 'answered', text: 'in shard 2: done' }],
+    },
+    {
+      say:
+        'Group 3 joins. Configuration 2 gives it shards 2 and 5 and moves no others. The ' +
+        'receiving group drives the migration. It copies shard 2 while group 1 still serves ' +
+        'it. Group 1 freezes the shard only for the final changes, so that no write goes to ' +
+        'the old copy.',
+      steps: [{ act: [asks('join', { gids: [3] })], until: [inGroup(1, 'frozen')] }],
+      claims: [inGroup(1, 'frozen'), inGroup(3, 'installing')],
+    },
+    {
+      say:
+        'Now the leader of group 3 crashes, and shard 2 is unavailable for a while. The four ' +
+        'shards that are not moving are unaffected.',
+      steps: [{ act: [kill('g3n1')], forMicros: 150_000 }],
+      claims: [{ type: 'down', node: 'g3n1' }, inGroup(1, 'frozen'), inGroup(3, 'installing')],
+    },
+    {
+      say:
+        'Every step of a migration is a log entry. The next leader of group 3 reads the ' +
+        'progress from its log, fetches what is missing, and serves the shard once it is ' +
+        'complete. Only then does group 1 delete its copy.',
+      steps: [{ until: [inGroup(3, 'serving')] }],
+      speed: 0.25,
+      claims: [inGroup(3, 'serving'), inGroup(1, 'deleting')],
+    },
+    {
+      say: 'You read the key again. The value has moved with its shard.',
+      steps: [
+        {
+          act: [asks('get', { shard: SHARD })],
+          until: [{ type: 'answered', text: 'in shard 2: "you.1;"' }],
+        },
+      ],
+      claims: [{ type: 'answered', text: 'in shard 2: "you.1;"' }],
+    },
+  ],
+};

@@ -1,0 +1,183 @@
+/**
+ * Plays a story part by part. Going forward runs the simulation. Going back moves to an earlier
+ * position in the recording.
+ */
+import type { Micros } from '../../../../actors/ports.js';
+import type { SimAction } from '../../sim/index.js';
+import { Player } from '../model/player.js';
+import { claimText, holds } from './claims.js';
+import { type Claim, STEP_MICROS_MAX, type Step, type Story, type StoryPart } from './story.js';
+
+export type Going = 'going' | 'there' | 'lost';
+
+/** The positions at which a finished part began and ended, and its end time. */
+interface PlayedPart {
+  readonly since: number;
+  readonly end: number;
+  readonly time: Micros;
+}
+
+export class StoryRun {
+  readonly story: Story;
+  readonly player: Player;
+  readonly #played: PlayedPart[] = [];
+  /** The actions that the story itself has applied. */
+  readonly #acted: SimAction[] = [];
+  /** The index of the current part, or -1 before the first. */
+  #at = -1;
+  #since = 0;
+  /** The index of the running step, or undefined if no step is running. */
+  #step: number | undefined;
+  #startedAt: Micros = 0;
+  /** When the step ends. Undefined until its `until` claims hold. */
+  #endsAt: Micros | undefined;
+
+  constructor(story: Story) {
+    this.story = story;
+    this.player = new Player(story.setup);
+  }
+
+  /** The index of the current part, or -1 before the first. */
+  get at(): number {
+    return this.#at;
+  }
+
+  get part(): StoryPart | undefined {
+    return this.story.parts[this.#at];
+  }
+
+  get isGoing(): boolean {
+    return this.#step !== undefined;
+  }
+
+  get hasNext(): boolean {
+    return this.#at + 1 < this.story.parts.length;
+  }
+
+  /** True if the user has not applied any actions to the story's run. */
+  get isUnmodified(): boolean {
+    const { actions } = this.player.session;
+    if (actions.length !== this.#acted.length) return false;
+    return actions.every(({ action }, at) => action === this.#acted[at]);
+  }
+
+  /** Plays all parts up to the given one without animation. */
+  playTo(part: number): void {
+    while (this.hasNext && this.#at < part) {
+      this.next();
+      if (this.isGoing && this.skip() === 'lost') return;
+    }
+  }
+
+  /** Returns the claims of the current part, and whether each holds. */
+  claims(): readonly { readonly text: string; readonly isTrue: boolean }[] {
+    const told = this.#played[this.#at];
+    const { part } = this;
+    if (part === undefined) return [];
+    return part.claims.map((claim) => ({
+      text: claimText(claim),
+      // The claims of a finished part stay true while the user looks at an earlier moment.
+      isTrue: told !== undefined || this.#holds(claim),
+    }));
+  }
+
+  /** Starts the next part, or seeks to its end if it has already been played. */
+  next(): void {
+    if (this.isGoing || !this.hasNext) return;
+    this.#at++;
+    const told = this.#played[this.#at];
+    if (told !== undefined) {
+      this.#show(told);
+      return;
+    }
+    const { player } = this;
+    player.toEnd();
+    this.#since = player.recording.length;
+    this.#begin(0);
+  }
+
+  /** Seeks to the end of the previous part. The run itself is unchanged. */
+  back(): void {
+    if (this.isGoing) this.skip();
+    if (this.#at < 0) return;
+    this.#at--;
+    const told = this.#played[this.#at];
+    if (told === undefined) this.player.seekPosition(0);
+    else this.#show(told);
+  }
+
+  /** Advances by `micros` of simulated time, stopping at the end of the part. */
+  advance(micros: Micros, isLate?: () => boolean): Going {
+    const { player } = this;
+    const until = player.time + micros;
+    while (this.isGoing) {
+      if (this.#endsAt === undefined) {
+        player.advance(Math.max(0, until - player.time), isLate, () => this.#isStepConditionMet());
+        if (!this.#isStepConditionMet()) {
+          const isLost = player.isOver || player.time - this.#startedAt > STEP_MICROS_MAX;
+          return isLost ? this.#end() : 'going';
+        }
+        this.#endsAt = player.time + (this.#now?.forMicros ?? 0);
+      }
+      const left = this.#endsAt - player.time;
+      if (left > 0) player.advance(Math.min(left, Math.max(0, until - player.time)), isLate);
+      if (player.time < this.#endsAt) return player.isOver ? this.#end() : 'going';
+      if (this.#begin((this.#step ?? 0) + 1)) continue;
+      return this.#end();
+    }
+    return 'there';
+  }
+
+  /** Runs to the end of the part without animation. */
+  skip(): Going {
+    let going: Going = 'going';
+    while (going === 'going') going = this.advance(1_000_000);
+    return going;
+  }
+
+  get #steps(): readonly Step[] {
+    const { part } = this;
+    return part?.steps ?? [{ until: part?.claims ?? [] }];
+  }
+
+  get #now(): Step | undefined {
+    return this.#step === undefined ? undefined : this.#steps[this.#step];
+  }
+
+  /** Starts a step. Returns false if the part has no such step. */
+  #begin(step: number): boolean {
+    const begun = this.#steps[step];
+    if (begun === undefined) return false;
+    this.#step = step;
+    this.#startedAt = this.player.time;
+    this.#endsAt = undefined;
+    for (const action of begun.act ?? []) {
+      this.player.act(action);
+      this.#acted.push(action);
+    }
+    return true;
+  }
+
+  #end(): Going {
+    const { player } = this;
+    const isOver = this.#step === this.#steps.length - 1 && this.#endsAt !== undefined;
+    this.#step = undefined;
+    const isTrue = this.part?.claims.every((claim) => this.#holds(claim)) === true;
+    if (!isOver || !isTrue) return 'lost';
+    this.#played[this.#at] = { since: this.#since, end: player.position, time: player.time };
+    return 'there';
+  }
+
+  #isStepConditionMet(): boolean {
+    return (this.#now?.until ?? []).every((claim) => this.#holds(claim));
+  }
+
+  #holds(claim: Claim): boolean {
+    return holds(claim, this.player, this.#since);
+  }
+
+  #show({ since, end, time }: PlayedPart): void {
+    this.#since = since;
+    this.player.seekMoment(end, time);
+  }
+}
