@@ -6,17 +6,24 @@
  * const ref = await durable.create('order', '42', { input: { cents: 1999 } });
  * await ref.send({ type: 'pay' });
  */
+import type { Machines } from '../services/durable/options.js';
+import {
+  type Durable,
+  type DurableOptions,
+  openDurable,
+} from '../services/durable/start-durable.js';
+import { openVisualizer } from '../tools/live/durable-visualizer.js';
+
 export type { Migrate, StoredState } from '../services/durable/definition.js';
 export type { DurableRef, PendingTimer, SendOptions } from '../services/durable/durable-ref.js';
 export type { MachineOptions, Machines } from '../services/durable/options.js';
 export { idempotencyKeyOf, instanceRef } from '../services/durable/references.js';
-export {
-  type CreateOptions,
-  type Durable,
-  type DurableOptions,
-  type InstanceCounts,
-  type ListOptions,
-  startDurable,
+export type {
+  CreateOptions,
+  Durable,
+  DurableOptions,
+  InstanceCounts,
+  ListOptions,
 } from '../services/durable/start-durable.js';
 export { durableScenario } from '../tools/sim/durable/scenario.js';
 export type {
@@ -26,3 +33,18 @@ export type {
   Workflow,
   WorkloadTools,
 } from '../tools/sim/durable/workflow.js';
+
+/**
+ * Runs XState machines whose instances are replicated and survive crashes. Rejects with the errors
+ * of `startStore`.
+ *
+ * @example
+ * const durable = await startDurable({ machines: { order }, dataDir: './orders' });
+ * const ref = await durable.create('order', '42', { input: { cents: 1999 } });
+ * await ref.send({ type: 'pay' });
+ * await ref.waitFor((snapshot) => snapshot.matches('paid'));
+ * await durable.close();
+ */
+export function startDurable<M extends Machines>(options: DurableOptions<M>): Promise<Durable<M>> {
+  return openDurable(options, openVisualizer);
+}

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import type { AdminOutcome, Refusal } from '../../machines/raft/effects.js';
-import { Deadline } from '../../src/services/raft/leader-watch.js';
+import { Deadline } from '../../src/runtime/support/deadline.js';
 import { retryAdminRequest } from '../../src/store/replicas/admin-retry.js';
 
 const transfer = { type: 'transfer', target: 'b' } as const;

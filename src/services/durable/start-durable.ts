@@ -14,7 +14,6 @@ import type { RequestOptions } from '../../store/clients/asker.js';
 import type { Replicas } from '../../store/replicas/replicas.js';
 import { groupClient } from '../../store/topology/replica-group.js';
 import type { ShardedSystem } from '../../store/topology/sharded-system.js';
-import { type DurableVisualizer, openVisualizer } from '../../tools/live/durable-visualizer.js';
 import { KvStore, openStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import { FAILED, indexPathsOf } from './definition.js';
 import { durableMetrics } from './durable-metrics.js';
@@ -93,19 +92,18 @@ export interface InstanceCounts {
   readonly states: Readonly<Record<string, number>>;
 }
 
-/**
- * Runs XState machines whose instances are replicated and survive crashes. Rejects with the errors
- * of `startStore`.
- *
- * @example
- * const durable = await startDurable({ machines: { order }, dataDir: './orders' });
- * const ref = await durable.create('order', '42', { input: { cents: 1999 } });
- * await ref.send({ type: 'pay' });
- * await ref.waitFor((snapshot) => snapshot.matches('paid'));
- * await durable.close();
- */
-export async function startDurable<M extends Machines>(
+/** The web page of the option `visualize`. */
+export interface DurableVisualizer {
+  readonly address: string;
+  /** Sets the instances to show. Call it before anyone learns the address. */
+  show(durable: Durable): void;
+  close(): Promise<void>;
+}
+
+/** Implements `startDurable`. The entry point supplies the visualizer. */
+export async function openDurable<M extends Machines>(
   options: DurableOptions<M>,
+  openVisualizer?: (option: unknown) => Promise<DurableVisualizer | undefined>,
 ): Promise<Durable<M>> {
   const given = (options ?? {}) as DurableOptions;
   const names = { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
@@ -115,7 +113,7 @@ export async function startDurable<M extends Machines>(
   const forStore = Object.entries(given).filter(([name]) => Object.hasOwn(STORE_OPTIONS, name));
   return abortableStart('startDurable', signalOf(given), async () => {
     // Open the port first, so that a port in use fails the start before it creates any files.
-    const visualizer = await openVisualizer(given.visualize);
+    const visualizer = await openVisualizer?.(given.visualize);
     const opened = openStore(CONTENTS, Object.fromEntries(forStore));
     const { replicas, sharded } = await opened.catch(async (error) => {
       await visualizer?.close();

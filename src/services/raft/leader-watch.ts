@@ -1,25 +1,9 @@
 /** Tracks the leader from the state that the nodes report, and lets callers wait for changes. */
 
+import type { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import { clearTimeout, performance, setTimeout } from '../../runtime/support/timers.js';
+import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import type { NodeLink } from './node-link.js';
-
-/** How long a call may still wait. No time remains once its signal is aborted. */
-export class Deadline {
-  readonly #atMs: number;
-  readonly totalMs: number;
-  readonly signal: AbortSignal | undefined;
-
-  constructor(timeoutMs: number, signal?: AbortSignal) {
-    this.signal = signal;
-    this.totalMs = timeoutMs;
-    this.#atMs = performance.now() + timeoutMs;
-  }
-
-  get remainingMs(): number {
-    return this.signal?.aborted ? 0 : Math.max(0, this.#atMs - performance.now());
-  }
-}
 
 export class LeaderWatch {
   readonly #links: () => Iterable<NodeLink>;

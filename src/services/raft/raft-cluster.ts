@@ -28,6 +28,7 @@ import {
   onAbort,
   signalOf,
 } from '../../runtime/support/aborted.js';
+import { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { queueMicrotask } from '../../runtime/support/timers.js';
@@ -44,7 +45,7 @@ import {
   type RaftClusterOptions,
   serviceSeat,
 } from './cluster-options.js';
-import { Deadline, LeaderWatch } from './leader-watch.js';
+import { LeaderWatch } from './leader-watch.js';
 import { NodeLink } from './node-link.js';
 import { Settlements } from './settlements.js';
 

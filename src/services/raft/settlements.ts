@@ -4,9 +4,9 @@
  * different entry at the same index knows that the proposal is lost.
  */
 
+import type { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
-import type { Deadline } from './leader-watch.js';
 import type { NodeLink, Settled } from './node-link.js';
 
 interface Open {

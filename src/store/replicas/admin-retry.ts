@@ -5,8 +5,8 @@
 
 import type { AdminRequest } from '../../../actors/raft/clients.js';
 import type { AdminOutcome, Refusal } from '../../../machines/raft/effects.js';
+import type { Deadline } from '../../runtime/support/deadline.js';
 import { sleep } from '../../runtime/support/timers.js';
-import type { Deadline } from '../../services/raft/leader-watch.js';
 
 /**
  * The initial backoff. Each leadership transfer attempt blocks writes for up to an election

@@ -40,10 +40,10 @@ import {
   whyCutOff,
 } from '../../../machines/topology/requests.js';
 import { type Abortable, abortable, signalOf } from '../../runtime/support/aborted.js';
+import { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { clearTimeout, setTimeout, sleep } from '../../runtime/support/timers.js';
-import { Deadline } from '../../services/raft/leader-watch.js';
 import { type Asker, TIMEOUT_MS_MAX } from '../clients/asker.js';
 import { retryAdminRequest } from '../replicas/admin-retry.js';
 import type { Content } from '../replicas/options.js';

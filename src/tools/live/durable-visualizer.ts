@@ -1,16 +1,10 @@
 /** The option `visualize` of `startDurable`. */
 import { usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
-import type { Inspected, Inspector } from './durable-inspector.js';
+import type { DurableVisualizer } from '../../services/durable/start-durable.js';
+import type { Inspector } from './durable-inspector.js';
 
 const PORT_MAX = 65_535;
-
-export interface DurableVisualizer {
-  readonly address: string;
-  /** Sets the instances to show. Call it before anyone learns the address. */
-  show(durable: Inspected): void;
-  close(): Promise<void>;
-}
 
 /** Resolves with undefined if the option is off. Rejects with `USAGE` or `LISTEN`. */
 export async function openVisualizer(option: unknown): Promise<DurableVisualizer | undefined> {

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { assign, fromPromise, setup } from 'xstate';
-import { type Durable, startDurable } from '../../../entry/durable.js';
+import { type Durable, openDurable } from '../../../services/durable/start-durable.js';
 import { formatDuration } from '../quantities.js';
 import type { StageContext, StageReport } from './stage.js';
 
@@ -35,7 +35,7 @@ const order = setup({
 export async function workflowStage(context: StageContext): Promise<StageReport> {
   const { scratch, signal } = context;
   const dataDir = join(scratch, 'workflow');
-  const durable = await startDurable({ machines: { order }, dataDir, signal });
+  const durable = await openDurable({ machines: { order }, dataDir, signal });
   try {
     return await loseLeader(durable, context);
   } finally {
