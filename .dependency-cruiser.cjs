@@ -10,12 +10,12 @@ const LAYERS = ['runtime', 'store', 'services', 'tools'];
 const PURE = [
   '^(machines|actors)/',
   '^src/runtime/(random|router|storage|trace)/',
-  '^src/store/(bootstrap/introduction|identity/(rules|peer-watch))[.]',
+  '^src/store/(bootstrap/introduction|identity/(rules|peer-watch)|replicas/lifecycle)[.]',
   '^src/services/redis/(store|lua)/',
   '^src/tools/(sim|checker|viz)/',
 ].join('|');
 const NOT_PURE = [
-  '^src/tools/(checker/public[.]|sim/durable/)',
+  '^src/tools/checker/public[.]',
   '^src/runtime/router/thread-',
   '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|sync-thread|sync-worker|write-behind)[.]',
 ].join('|');

@@ -9,29 +9,29 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DEFAULT_MOVER } from '../actors/mover/mover.js';
 import { decodeChanged, encodeChange } from '../actors/shards/controller-commands.js';
-import { type ShardedOptions, ShardedSystem } from '../src/store/topology/sharded-system.js';
+import { openStore, type Store } from '../src/store/store.js';
+import type { ShardedOptions, ShardedTopology } from '../src/store/topology/sharded-topology.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { ShardLoad } from './peers/shard-load.js';
 
 const MB = 1024 * 1024;
 const SHARDS = 16;
 const GROUPS = [1, 2, 4] as const;
-const CONTENT = { name: 'kv', module: new URL('../src/services/kv/kv-group.js', import.meta.url) };
+const CONTENT = {
+  name: 'kv',
+  module: new URL('../src/services/kv/kv-replica.js', import.meta.url),
+};
 
 async function withStore<T>(
   options: Partial<ShardedOptions>,
-  work: (store: ShardedSystem) => Promise<T>,
+  work: (store: ShardedTopology) => Promise<T>,
 ): Promise<T> {
   const dataDir = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   try {
-    const store = await ShardedSystem.start({
-      content: CONTENT,
-      shards: SHARDS,
-      dataDir,
-      ...options,
-    });
+    const open = async (store: Store<ShardedTopology>) => store.started.then(() => store);
+    const store = await openStore(CONTENT, { shards: SHARDS, dataDir, ...options }, open);
     try {
-      return await work(store);
+      return await work(store.topology);
     } finally {
       await store.close();
     }
@@ -60,7 +60,7 @@ async function measure(context: RunContext): Promise<Row[]> {
 }
 
 /** Moves every second shard to the other group. */
-async function measureMoves(store: ShardedSystem, context: RunContext): Promise<Row[]> {
+async function measureMoves(store: ShardedTopology, context: RunContext): Promise<Row[]> {
   const all = Array.from({ length: SHARDS }, (_, shard) => shard);
   const moving = all.filter((shard) => shard % 2 === 0);
   const staying = all.filter((shard) => shard % 2 === 1);
@@ -104,7 +104,7 @@ const MEASURED_SHARE = 0.7;
 const GAP_MS = 100;
 const GAP_MS_PER_MB = 2;
 
-async function exchange(store: ShardedSystem, moving: readonly number[]): Promise<void> {
+async function exchange(store: ShardedTopology, moving: readonly number[]): Promise<void> {
   const { number, owners, groups } = await store.progress.configuration();
   const next = owners.map((owner, shard) => (moving.includes(shard) ? 3 - owner : owner));
   const configuration = { number: number + 1, owners: next, groups };
@@ -116,7 +116,7 @@ async function exchange(store: ShardedSystem, moving: readonly number[]): Promis
   await store.progress.complete(result.number);
 }
 
-async function measureWrites(store: ShardedSystem, context: RunContext): Promise<number> {
+async function measureWrites(store: ShardedTopology, context: RunContext): Promise<number> {
   const load = new ShardLoad(store.client(), context.signal);
   const all = Array.from({ length: SHARDS }, (_, shard) => shard);
   const writes = load.begin(all, context.option('clients'));

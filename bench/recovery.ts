@@ -11,9 +11,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeGet, encodePut } from '../actors/kv/commands.js';
-import type { RsmEndpoint } from '../src/store/clients/rsm-endpoint.js';
+import type { Asker } from '../src/store/clients/asker.js';
 import type { Replicas } from '../src/store/replicas/replicas.js';
-import { groupClient, startGroup } from '../src/store/topology/replica-group.js';
+import { openStore, type Store } from '../src/store/store.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { GARBAGE, SYNC, TIMES, type TimedInput, TURN } from './peers/timed-replica.js';
 
@@ -50,7 +50,9 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
   const extra: TimedInput = { timesMs: times.buffer };
   // Use one replica, because only its own disk work is measured.
   const options = { dataDir, replicas: 1, maxRaftState: -1 };
-  const group = await startGroup({ ...REPLICA, input: extra }, options);
+  const group = await openStore({ ...REPLICA, input: extra }, options, (store) => {
+    return store.started.then(() => store);
+  });
   const row = (name: string, unit: string, value: number, series?: string): Row => {
     const plot = series && { plot: { plot: 'recovery', series, x: megabytes } };
     const cell = { case: labelOf(name), column: `${megabytes} MB` };
@@ -89,15 +91,15 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
 class FilledStore {
   readonly #group: Replicas;
   readonly #node: string;
-  readonly #client: RsmEndpoint;
+  readonly #client: Asker;
   readonly #signal: AbortSignal;
   readonly #value: Uint8Array;
   #keys = 0;
 
-  constructor(group: Replicas, { signal, option }: RunContext) {
-    this.#group = group;
-    this.#node = group.layout.nodes[0] as string;
-    this.#client = groupClient(group);
+  constructor(store: Store, { signal, option }: RunContext) {
+    this.#group = store.replicas;
+    this.#node = store.replicas.layout.nodes[0] as string;
+    this.#client = store.client().shard(0);
     this.#signal = signal;
     this.#value = new Uint8Array(option('size'));
   }

@@ -15,13 +15,11 @@ const SHAPE = { platform: 'node', format: 'cjs', target: 'node20' };
 
 /** Modules that export an actor and never load user code. */
 const ACTORS = [
-  'services/durable/durable-group',
   'services/durable/durable-replica',
-  'services/kv/kv-group',
   'services/kv/kv-replica',
   'services/raft/plain-node',
   'services/redis/port-thread',
-  'services/redis/redis-group',
+  'services/redis/redis-replica',
   'store/replicas/thread/controller-replica',
 ];
 

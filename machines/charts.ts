@@ -15,6 +15,7 @@ import { ignoredByMove, ignoredByMover, ignoredByShard } from './shards/ignored.
 import { moveMachine } from './shards/move.js';
 import { moverMachine } from './shards/mover.js';
 import { shardMachine } from './shards/shard.js';
+import { ignoredByStore, storeMachine } from './store/lifecycle.js';
 import {
   groupMachine,
   ignoredByGroup,
@@ -41,5 +42,6 @@ export const CHARTS: readonly Chart[] = [
   { name: 'move', machine: moveMachine, ignored: ignoredByMove },
   { name: 'group', machine: groupMachine, ignored: ignoredByGroup },
   { name: 'replica', machine: replicaMachine, ignored: ignoredByReplica },
+  { name: 'store', machine: storeMachine, ignored: ignoredByStore },
   { name: 'pipeline', machine: pipelineMachine, ignored: ignoredByPipeline },
 ];

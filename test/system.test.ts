@@ -20,7 +20,11 @@ test('systems: one file knows them by their names', async (t) => {
 
 test('systems: what is renamed or removed may be held by a scanner', async (t) => {
   // The others remove a socket, and a lock for whose next holder nobody is to wait.
-  const known = ['live/page-server', 'storage/held-files', 'storage/lock-exclusive'];
+  const known = [
+    'runtime/storage/held-files',
+    'runtime/storage/lock-exclusive',
+    'tools/live/page-server',
+  ];
   t.same(
     sourcesWith(/\b(rename|rm|unlink)Sync\((?!.*maxRetries)/),
     known.map((name) => `src/${name}.ts`),

@@ -25,14 +25,14 @@ export type {
   InstanceCounts,
   ListOptions,
 } from '../services/durable/start-durable.js';
-export { durableScenario } from '../tools/sim/durable/scenario.js';
+export { durableScenario } from '../tools/durable-sim/scenario.js';
 export type {
   Script,
   SimulatedInstance,
   Stub,
   Workflow,
   WorkloadTools,
-} from '../tools/sim/durable/workflow.js';
+} from '../tools/durable-sim/workflow.js';
 
 /**
  * Runs XState machines whose instances are replicated and survive crashes. Rejects with the errors

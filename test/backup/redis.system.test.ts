@@ -9,15 +9,11 @@ import { t as file, type Test, test } from 'tap';
 import { decodeBackupQuery } from '../../actors/rsm/backup-protocol.js';
 import { Replicated } from '../../actors/rsm/replicated.js';
 import { Sessions } from '../../actors/rsm/sessions.js';
-import {
-  type RedisServer,
-  type RedisServerOptions,
-  restore,
-  startServer,
-} from '../../src/index.js';
+import { type RedisServerOptions, restore, startServer } from '../../src/index.js';
+import { RedisServer } from '../../src/services/redis/server/serve-redis.js';
 import { RedisMachine } from '../../src/services/redis/store/redis-machine.js';
 import { BackupReader, verifyFile } from '../../src/store/backup/backup-file.js';
-import { type BackupSubject, backUp, subjectOf } from '../../src/store/backup/take-backup.js';
+import { type BackupSubject, backUp } from '../../src/store/backup/take-backup.js';
 import { conclave } from '../cli/child.js';
 import { WireClient } from '../redis/wire-client.js';
 
@@ -55,8 +51,8 @@ async function keysIn(path: string): Promise<Map<string, string>> {
 }
 
 /** Delays the capture of group 2, as a slow link would. */
-function withSlowGroup({ store }: RedisServer): BackupSubject {
-  const subject = subjectOf(store.replicas, store);
+function withSlowGroup(server: RedisServer): BackupSubject {
+  const subject = RedisServer.storeOf(server).backupSubject;
   const groups: BackupSubject['groups'] = async () =>
     (await subject.groups())?.map((group) => ({
       ...group,

@@ -11,7 +11,7 @@ import {
   startServer,
   startStore,
 } from '../../src/index.js';
-import type { MeasuredServer } from '../../src/store/topology/peers.js';
+import type { MeasuredServer } from '../../src/store/topology/server-report.js';
 import { readStoreLayout } from '../../src/store/topology/sharded-layout.js';
 import { commandsUnder, runCommand } from '../docs/procedures.js';
 import { WireClient } from '../redis/wire-client.js';

@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { t as file, test } from 'tap';
 import { stream } from '../../src/runtime/random/prng.js';
-import type { ServerReport } from '../../src/store/topology/peers.js';
+import type { ServerReport } from '../../src/store/topology/server-report.js';
 import { WireClient } from '../redis/wire-client.js';
 import { ask, Fleet, until } from './fleet.js';
 import { Writers } from './writers.js';

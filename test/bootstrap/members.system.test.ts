@@ -1,7 +1,7 @@
 /** Adding and removing servers while the store serves requests. */
 import { rmSync } from 'node:fs';
 import { t as file, test } from 'tap';
-import type { ServerReport } from '../../src/store/topology/peers.js';
+import type { ServerReport } from '../../src/store/topology/server-report.js';
 import { conclave } from '../cli/child.js';
 import { ask, Fleet, until } from './fleet.js';
 

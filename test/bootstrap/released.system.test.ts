@@ -1,7 +1,7 @@
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import type { ServerReport } from '../../src/store/topology/peers.js';
+import type { ServerReport } from '../../src/store/topology/server-report.js';
 import { WireClient } from '../redis/wire-client.js';
 import { unpackReleased } from '../storage/released-data.js';
 import { ask, Fleet, until } from './fleet.js';

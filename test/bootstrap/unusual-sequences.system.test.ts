@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import type { ServerReport } from '../../src/store/topology/peers.js';
+import type { ServerReport } from '../../src/store/topology/server-report.js';
 import { WireClient } from '../redis/wire-client.js';
 import { ask, Fleet, freePorts, ServerProcess, until } from './fleet.js';
 

@@ -80,11 +80,12 @@ test('ARCHITECTURE: each page of docs/inside/ is in its tables', (t) => {
   t.end();
 });
 
-test('docs/inside/map.md: each folder of the code has its row', (t) => {
-  const map = read('docs/inside/map.md');
-  for (const room of ['machines', 'actors', 'src']) {
-    for (const entry of readdirSync(join(ROOT, room), { withFileTypes: true })) {
-      if (entry.isDirectory()) t.match(map, `| \`${entry.name}/\` `, `${room}/${entry.name}`);
+test('each folder of the code is described', (t) => {
+  const layers = ['runtime', 'store', 'services', 'tools'].map((it) => `src/${it}`);
+  for (const parent of ['machines', 'actors', ...layers]) {
+    const page = read(layers.includes(parent) ? 'ARCHITECTURE.md' : 'docs/inside/map.md');
+    for (const entry of readdirSync(join(ROOT, parent), { withFileTypes: true })) {
+      if (entry.isDirectory()) t.ok(page.includes(`${entry.name}/\``), `${parent}/${entry.name}`);
     }
   }
   t.end();

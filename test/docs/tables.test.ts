@@ -31,7 +31,7 @@ const DECLARATIONS = new Declarations(ROOT, [
   'src/services/redis/server/tls-option.ts',
   'src/store/replicas/options.ts',
   'src/services/replicated/start-replicated.ts',
-  'src/store/topology/sharded-system.ts',
+  'src/store/topology/sharded-topology.ts',
   'src/tools/sim/prepared-run.ts',
   'src/tools/sim/simulate.ts',
   'src/store/telemetry/telemetry.ts',

@@ -17,7 +17,7 @@ import {
 } from '../../actors/durable/protocol.js';
 import { durableScenario, instanceRef, type Workflow } from '../../src/entry/durable.js';
 import type { HostPorts } from '../../src/services/durable/ports.js';
-import { DurableRun } from '../../src/tools/sim/durable/scenario.js';
+import { DurableRun } from '../../src/tools/durable-sim/scenario.js';
 import { type Scenario, simulate } from '../../src/tools/sim/index.js';
 import { DAY_MS, order } from './machines.js';
 

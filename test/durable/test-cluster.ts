@@ -8,7 +8,7 @@ import type { EventLoop } from '../../src/runtime/support/event-loop.js';
 import { call, DurableRef } from '../../src/services/durable/durable-ref.js';
 import { Host } from '../../src/services/durable/host.js';
 import { type MachineOptions, settingsOf } from '../../src/services/durable/options.js';
-import { SimStore } from '../../src/tools/sim/durable/sim-store.js';
+import { SimStore } from '../../src/tools/durable-sim/sim-store.js';
 
 interface Timer {
   readonly owner: object;

@@ -31,7 +31,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^actors\/client\/|\/rsm\/client/, ['kv', ...SHARDS]],
   [/\/shards\/(shard-)?move\./, fuzzed(['move'], SHARDS)],
   [/\/shards\/load-meter/, fuzzed(['load'], SHARDS)],
-  [/\/shards\/(mover|peers|pace)|\/adaptive-timeout/, SHARDS],
+  [/\/mover\/|\/shards\/(mover|pace)|\/adaptive-timeout/, SHARDS],
   [/\/shards\/group-commands/, fuzzed(['group', 'move'], SHARDS)],
   [/\/shards\/(group|shard)/, fuzzed(['group', 'copy'], SHARDS)],
   [/\/shards\//, fuzzed(['controller'], SHARDS)],

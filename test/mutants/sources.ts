@@ -3,7 +3,7 @@ import { globSync } from 'tinyglobby';
 import ts from 'typescript';
 
 /** What decides what the system does. */
-const CHANGED = ['machines/**/*.ts', 'actors/{raft,rsm,shards}/**/*.ts'];
+const CHANGED = ['machines/**/*.ts', 'actors/{mover,raft,rsm,shards}/**/*.ts'];
 /**
  * Tables of names and reasons, what draws or tells a state, and the invariants themselves, which
  * judge and change nothing.

@@ -25,7 +25,7 @@ test('mutants: no judge builds the system, for it would build one without a muta
       IMPORTS,
     )) {
       const imported = `${posix.join(file, '..', from)}.ts`;
-      if (!/^actors\/(raft|rsm|shards)\//.test(imported)) continue;
+      if (!/^actors\/(mover|raft|rsm|shards)\//.test(imported)) continue;
       const parts = names.split(',').map((name) => name.trim());
       if (!parts.some((name) => IS_PART.test(name))) continue;
       count++;

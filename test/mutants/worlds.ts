@@ -14,7 +14,7 @@ const BUILDERS = [
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^raft\/failover\.ts$/,
   /^(kv|shards)\/(replica|checked-rsm|operations|old-steps|members|operator)\.ts$/,
-  /^(fuzzers|topology)\//,
+  /^(fuzzers|raft\/fuzzers|topology)\//,
   /^raft\/shell\/(checked-pace|replies)\.ts$/,
   /^redis\/(anything\.ts$|port\/)/,
 ];
@@ -23,7 +23,7 @@ const SCENARIOS = 'src/tools/sim/scenarios/';
 
 /** `importer` and `imported` are names from the root, of a module that is no copy for judges. */
 export function isForChecker(importer: string, imported: string): boolean {
-  const isProtocol = /^(machines|actors|src\/redis\/(store|lua))\//.test(imported);
+  const isProtocol = /^(machines|actors|src\/services\/redis\/(store|lua))\//.test(imported);
   if (!isProtocol || !importer.startsWith('src/tools/sim/')) return false;
   if (imported.endsWith('/invariants.ts')) return true;
   const name = importer.slice(SCENARIOS.length);

@@ -1,14 +1,14 @@
-import { join } from 'node:path';
 import { test } from 'tap';
-import { groupsOfNew } from '../../src/services/redis/server/server-layout.js';
-import { ShardedLayout } from '../../src/store/topology/sharded-layout.js';
+import { startServer } from '../../src/index.js';
 
-test('serve: a new store has one group, a cluster has several, and another keeps its own', (t) => {
-  t.equal(groupsOfNew(undefined, undefined), 1);
-  t.equal(groupsOfNew(undefined, true), undefined);
+test('serve: a new store has one group, or two in cluster mode, and keeps them', async (t) => {
+  const groupsOf = async (options: object): Promise<number> => {
+    const server = await startServer({ port: 0, replicas: 1, ...options });
+    await server.close();
+    return server.groups.length;
+  };
   const dataDir = t.testdir();
-  t.equal(groupsOfNew(join(dataDir, 'none'), false), 1);
-  new ShardedLayout(dataDir, { content: 'redis', groups: 3 });
-  t.equal(groupsOfNew(dataDir, false), undefined);
-  t.end();
+  t.equal(await groupsOf({}), 1);
+  t.equal(await groupsOf({ dataDir, cluster: true }), 2);
+  t.equal(await groupsOf({ dataDir }), 2);
 });

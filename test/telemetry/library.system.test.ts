@@ -18,6 +18,7 @@ import {
   makeAuthority,
   makeServerCertificate,
 } from '../../src/runtime/gateway/make-certificates.js';
+import { Lifecycle } from '../../src/store/replicas/lifecycle.js';
 import { type CheckedReplicas, ReplicaHealth } from '../../src/store/replicas/replica-health.js';
 import { ask, until } from '../bootstrap/fleet.js';
 import { WireClient } from '../redis/wire-client.js';
@@ -297,6 +298,7 @@ test('a dead replica makes its server unready, but its group still has a leader'
       isHere: (it) => it === 'here',
     },
     raft: { heartbeatMicros: 1_000 },
+    lifecycle: new Lifecycle(),
     capacity: undefined,
     isDead: (node) => dead.has(node),
     status: async () => leader,
@@ -304,7 +306,8 @@ test('a dead replica makes its server unready, but its group still has a leader'
   };
   const health = new ReplicaHealth(replicas, telemetry);
   health.add('here');
-  health.started();
+  for (const type of ['opened', 'replicasBooted', 'caughtUp'] as const)
+    replicas.lifecycle.send({ type });
   t.match(await telemetry.whyNotReady(), /^replica here of group 1 is down/);
   t.same(valuesIn(await telemetry.metrics(), 'has_leader'), [1]);
   dead.add('there');

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { packageVersion } from '../../src/runtime/platform/package-version.js';
-import type { MeasuredServer } from '../../src/store/topology/peers.js';
+import type { MeasuredServer } from '../../src/store/topology/server-report.js';
 import { checkLinearizable, models } from '../../src/tools/checker/public.js';
 import { ask, Fleet, freePorts, until } from '../bootstrap/fleet.js';
 import { conclave, MAIN } from '../cli/child.js';

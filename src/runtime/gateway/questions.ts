@@ -83,3 +83,8 @@ function parsed(body: Buffer): Readonly<Record<string, unknown>> {
   }
   throw new BadFrame('neither a question nor an answer');
 }
+
+/** The answer of a server that cannot answer yet. */
+export const STILL_STARTING: Answerer = () => {
+  return Promise.reject(new Error('this server is still starting'));
+};

@@ -52,6 +52,12 @@ export interface ActorSystemOptions {
   readonly settings?: string;
   /** Called when a peer connects or disconnects, and when the reason for a failure changes. */
   readonly onServer?: (event: ServerEvent) => void;
+  /**
+   * The initial value of `Servers.answerer`.
+   *
+   * @internal
+   */
+  readonly onQuestion?: (question: Readonly<Record<string, unknown>>) => Promise<object>;
   /** Called when an actor starts, exits or logs a line. */
   readonly onEvent?: (event: SystemEvent) => void;
   /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */

@@ -1,3 +1,4 @@
+/** The time limit of one call. */
 import { performance } from './timers.js';
 
 /** How long a call may still wait. No time remains once its signal is aborted. */

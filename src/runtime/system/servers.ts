@@ -11,7 +11,7 @@ import type { FromGateway, ToGateway } from '../gateway/gateway-protocol.js';
 import { IdentityFile } from '../gateway/identity-file.js';
 import type { ClockSample } from '../gateway/majority-clock.js';
 import { isLoopback, PEER_PORT, parsePlace } from '../gateway/place.js';
-import type { Answerer } from '../gateway/questions.js';
+import { type Answerer, STILL_STARTING } from '../gateway/questions.js';
 import type { Place } from '../gateway/transport.js';
 import type { ActorThread } from '../host/actor-thread.js';
 import type { Registrar } from '../host/registrar.js';
@@ -37,6 +37,7 @@ export type ServerOptions = Pick<
   | 'certs'
   | 'dataDir'
   | 'onServer'
+  | 'onQuestion'
   | 'onEvent'
 >;
 
@@ -106,6 +107,7 @@ export class Servers {
   private constructor(options: ServersOptions) {
     const { server, certs, listen } = options;
     this.#options = options;
+    this.answerer = options.onQuestion ?? STILL_STARTING;
     this.address = serverAddress(checkedName(server));
     const everywhere = { host: certs === undefined ? '127.0.0.1' : '', port: PEER_PORT };
     const [, port] = PORT_ONLY.exec(listen ?? '') ?? [];
@@ -118,7 +120,7 @@ export class Servers {
   }
 
   /** Answers questions from callers that need not be members; see `questions.ts`. */
-  answerer: Answerer = () => Promise.reject(new Error('this server is still starting'));
+  answerer: Answerer;
 
   /** The port on which this server listens for its peers. */
   get port(): number {

@@ -19,6 +19,7 @@ const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   cluster: 0,
   settings: 0,
   onServer: 0,
+  onQuestion: 0,
   onEvent: 0,
   signal: 0,
 };

@@ -1,14 +1,17 @@
-/** A replica of an unsharded store of durable statecharts. */
+/** A replica of a store of durable statecharts. This module loads no user code. */
+import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import { LockNotifier } from '../../../actors/kv/lock-notifier.js';
-import type { ActorBinding } from '../../runtime/host/binding.js';
-import { PublishingWork } from '../../store/replicas/thread/publishing-work.js';
-import { workingReplicaBinding } from '../../store/replicas/thread/replica-node.js';
-import { shardContent } from './shard-content.js';
+import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 
-/** The `BindingFactory` of such a replica. */
-export function actor(input: unknown): ActorBinding {
-  return workingReplicaBinding(input, () => {
-    const notifier = new LockNotifier();
-    return { machine: shardContent(0, notifier), work: new PublishingWork(undefined, notifier) };
-  });
-}
+/**
+ * The leader wakes a host in the same way as the waiter of a lock. The ticket starts with the
+ * number of the shard that has a notice for the host.
+ */
+export const actor = contentReplica(
+  (shard, _shards, notifier) =>
+    new DurableMachine(shard, (host) => {
+      const address = host.slice(0, host.lastIndexOf(' '));
+      notifier.notify({ ticket: `${shard} ${host}`, address, untilMicros: 0 });
+    }),
+  () => new LockNotifier(),
+);

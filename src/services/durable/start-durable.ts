@@ -11,10 +11,10 @@ import { sleep } from '../../runtime/support/timers.js';
 import type { BackupInfo } from '../../store/backup/backup-file.js';
 import type { BackupDestination } from '../../store/backup/save-backup.js';
 import type { RequestOptions } from '../../store/clients/asker.js';
+import type { CapacityMonitor } from '../../store/replicas/capacity.js';
 import type { Replicas } from '../../store/replicas/replicas.js';
-import { groupClient } from '../../store/topology/replica-group.js';
-import type { ShardedSystem } from '../../store/topology/sharded-system.js';
-import { KvStore, openStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
+import { openStore, type Store } from '../../store/store.js';
+import { KvStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import { FAILED, indexPathsOf } from './definition.js';
 import { durableMetrics } from './durable-metrics.js';
 import {
@@ -36,10 +36,7 @@ import {
 import type { HostPorts, HostSettings } from './ports.js';
 import { copyOf } from './values.js';
 
-const CONTENTS = {
-  unsharded: { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) },
-  sharded: { name: 'durable', module: new URL('./durable-group.js', import.meta.url) },
-};
+const CONTENT = { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) };
 const ENDPOINT = 'durable-host';
 /** `close()` waits this long for the store to end the leases. After that, they expire. */
 const LEAVE_MS_MAX = 2_000;
@@ -114,15 +111,13 @@ export async function openDurable<M extends Machines>(
   return abortableStart('startDurable', signalOf(given), async () => {
     // Open the port first, so that a port in use fails the start before it creates any files.
     const visualizer = await openVisualizer?.(given.visualize);
-    const opened = openStore(CONTENTS, Object.fromEntries(forStore));
-    const { replicas, sharded } = await opened.catch(async (error) => {
+    const create = async (store: Store) => {
+      return new Durable(store, await store.started, settings, options, visualizer);
+    };
+    return openStore(CONTENT, Object.fromEntries(forStore), create).catch(async (error) => {
       await visualizer?.close();
       throw error;
     });
-    const durable = new Durable(replicas, sharded, settings, options, visualizer);
-    replicas.onMissing = () => durable.close();
-    void sharded?.removed.then(() => durable.close()).catch(() => {});
-    return durable;
   });
 }
 
@@ -142,26 +137,25 @@ export class Durable<M extends Machines = Machines> {
   /** The URL of the visualizer, with the option `visualize`. It contains a secret token. */
   readonly visualizerAddress: string | undefined;
   readonly #backend: Backend;
-  readonly #backup: KvStore['backup'];
-  readonly #closeStore: () => Promise<void>;
-  #closing: Promise<void> | undefined;
+  readonly #store: KvStore;
 
+  /** @internal */
   constructor(
-    replicas: Replicas,
-    sharded: ShardedSystem | undefined,
+    store: Store,
+    capacity: CapacityMonitor,
     settings: HostSettings,
     { machines, timeoutMs, onError }: DurableOptions<M>,
     visualizer: DurableVisualizer | undefined,
   ) {
-    const store = new KvStore(replicas, sharded);
-    const client = sharded?.client() ?? groupClient(replicas);
+    const { replicas, shards } = store;
+    const client = store.client();
     const endpoint = replicas.system.endpoint(ENDPOINT);
     const ports: HostPorts = {
       loop: { ...THREAD_LOOP, elapsedMs },
       address: replicas.system.addressOf(ENDPOINT),
-      shards: sharded?.shards ?? 1,
+      shards,
       request: (shard, kind, bytes, done) => {
-        (sharded ? client.shard(shard) : client).requestWithin(kind, bytes, undefined, done);
+        client.shard(shard).requestWithin(kind, bytes, undefined, done);
       },
       clusterVersion: () => replicas.system.clusterVersion,
       startJob: (job, checkLease) => job.start(checkLease),
@@ -171,22 +165,24 @@ export class Durable<M extends Machines = Machines> {
     const forgetResume = processClock.onResume(() => host.heartbeat());
     endpoint.onMessage = ({ payload }) => host.notified(Number.parseInt(stringOf(payload), 10));
     this.machines = machines;
-    this.store = store;
-    this.#backup = (destination, options) => store.backup(destination, options);
+    this.#store = new KvStore(store, capacity);
+    this.store = this.#store;
     this.#backend = {
       host,
       timeoutMs,
-      assertCapacity: () => replicas.capacity?.assert(),
+      assertCapacity: capacity.assert,
       onTimeout: () => replicas.health.callFailed('TIMEOUT'),
     };
     replicas.health.collectors.push(durableMetrics(host, (...call) => this.count(...call)));
     this.visualizerAddress = visualizer?.address;
     visualizer?.show(this as Durable<Machines>);
-    this.#closeStore = async () => {
+    const endLeases = async (): Promise<void> => {
+      const ended = new AbortController();
+      host.close(() => ended.abort());
+      await sleep(LEAVE_MS_MAX, ended);
       forgetResume();
-      client.close();
-      await Promise.all([store.close(), visualizer?.close()]);
     };
+    store.onClose({ beforeHandOver: endLeases, afterHandOver: () => visualizer?.close() });
   }
 
   /** Creates an instance and resolves once it is stored. An existing instance stays as it is. */
@@ -272,7 +268,7 @@ export class Durable<M extends Machines = Machines> {
    * await durable.backup('durable.backup');
    */
   backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
-    return this.#backup(destination, options);
+    return this.#store.backup(destination, options);
   }
 
   /**
@@ -280,19 +276,11 @@ export class Durable<M extends Machines = Machines> {
    * the next start, runs the unfinished jobs again.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
+    return this.#store.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  async #close(): Promise<void> {
-    const left = new AbortController();
-    this.#backend.host.close(() => left.abort());
-    await sleep(LEAVE_MS_MAX, left);
-    await this.#closeStore();
   }
 
   #checkMachine(machine: string): void {

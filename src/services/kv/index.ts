@@ -13,7 +13,7 @@ export type { ShardConfiguration } from '../../../machines/shards/configuration.
 export type { Abortable } from '../../runtime/support/aborted.js';
 export type { RequestOptions } from '../../store/clients/asker.js';
 export type { ReplicaGroupOptions } from '../../store/replicas/options.js';
-export type { MeasuredServer } from '../../store/topology/peers.js';
+export type { MeasuredServer } from '../../store/topology/server-report.js';
 export type {
   AddReplicaOptions,
   AdminOptions,

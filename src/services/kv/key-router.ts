@@ -1,29 +1,29 @@
-/** Routes each key to the client of the group or shard that owns it. */
+/** Routes each key to the client of the shard that owns it. */
 
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
 import type { Asker } from '../../store/clients/asker.js';
 import type { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
-import type { ShardEndpoint } from '../../store/clients/shard-endpoint.js';
+import type { StoreClient } from '../../store/topology/topology.js';
 
 /** Selects the client that a clerk uses for each key. */
 export interface KeyRouter {
-  /** The client of the group or shard that owns this key or lock name. */
+  /** The client of the shard that owns this key or lock name. */
   of(key: string): Asker;
   close(): void;
 }
 
-/** The router of an unsharded store, where one group has all keys. */
+/** The router of a single group or server, which has all keys. */
 export function groupRouter(client: RsmEndpoint): KeyRouter {
   return { of: () => client, close: () => client.close() };
 }
 
 /**
- * The router of a sharded store. A key's shard follows from its Redis Cluster hash slot, so keys
- * with the same hash tag (`{tag}`) are in the same shard.
+ * The router of a store. A key's shard follows from its Redis Cluster hash slot, so keys with the
+ * same hash tag (`{tag}`) are in the same shard.
  */
-export function shardRouter(client: ShardEndpoint, shards: number): KeyRouter {
+export function shardRouter(client: StoreClient, shards: number): KeyRouter {
   return {
-    of: (key) => client.shard(shardOf(slotOf(encoder.encode(key)), shards)),
+    of: (key) => client.shard(shards === 1 ? 0 : shardOf(slotOf(encoder.encode(key)), shards)),
     close: () => client.close(),
   };
 }

@@ -1,44 +1,22 @@
 /** `startStore()`: the key/value store, replicated on worker threads, in one group or in shards. */
 
-import type { Network } from '../../runtime/router/network.js';
-import { hasLayout } from '../../runtime/storage/layout-file.js';
-import {
-  type Abortable,
-  abortableCall,
-  abortableStart,
-  signalOf,
-} from '../../runtime/support/aborted.js';
-import { ConclaveError, usage } from '../../runtime/support/errors.js';
-import {
-  type NamesOf,
-  refuseMisspelt,
-  warnOfUnknownOptions,
-} from '../../runtime/support/misspelt.js';
-import type { BackupInfo } from '../../store/backup/backup-file.js';
-import { readPendingRestore } from '../../store/backup/pending-restore.js';
-import type { BackupDestination } from '../../store/backup/save-backup.js';
-import { backUp, subjectOf } from '../../store/backup/take-backup.js';
+import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
+import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
-import { joinCluster } from '../../store/bootstrap/join-cluster.js';
 import type { CapacityMonitor } from '../../store/replicas/capacity.js';
 import {
   type CapacityOptions,
-  type Content,
   GROUP_OPTIONS,
   type ReplicaGroupOptions,
 } from '../../store/replicas/options.js';
-import type { Replicas } from '../../store/replicas/replicas.js';
-import { groupClient, startGroup } from '../../store/topology/replica-group.js';
+import { openStore, type Store } from '../../store/store.js';
+import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
-import { ShardedSystem } from '../../store/topology/sharded-system.js';
 import { Clerk, type ClerkOptions } from './clerk.js';
-import { groupRouter, type KeyRouter, shardRouter } from './key-router.js';
+import { type KeyRouter, shardRouter } from './key-router.js';
 import { LockHub } from './lock-session.js';
 
-const CONTENTS = {
-  unsharded: { name: 'kv', module: new URL('./kv-replica.js', import.meta.url) },
-  sharded: { name: 'kv', module: new URL('./kv-group.js', import.meta.url) },
-};
+const CONTENT = { name: 'kv', module: new URL('./kv-replica.js', import.meta.url) };
 
 /** The options of `startStore`. */
 export interface StoreOptions
@@ -71,8 +49,6 @@ export const STORE_OPTIONS: NamesOf<StoreOptions> = {
   ...JOIN_OPTIONS,
 };
 
-const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0, onWarning: 0 };
-
 /**
  * Starts a replicated key/value store. Resolves when it accepts writes or, for an unsharded store,
  * when its replicas have booted. An existing data directory keeps its layout. Rejects with `USAGE`
@@ -86,37 +62,9 @@ const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0, onWarning: 0 };
  */
 export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
   refuseMisspelt('startStore', options, STORE_OPTIONS);
-  return abortableStart('startStore', signalOf(options), () => start(options));
-}
-
-async function start(options: StoreOptions): Promise<KvStore> {
-  const { replicas, sharded } = await openStore(CONTENTS, options);
-  const store = new KvStore(replicas, sharded);
-  replicas.onMissing = () => store.close();
-  void sharded?.removed.then(() => store.close()).catch(() => {});
-  return store;
-}
-
-/** Starts one group, or a sharded store if the options or the data directory ask for one. */
-export async function openStore(
-  contents: { readonly unsharded: Content; readonly sharded: Content },
-  options: StoreOptions,
-): Promise<{ readonly replicas: Replicas; readonly sharded: ShardedSystem | undefined }> {
-  const { replicas, ...rest } = options;
-  const { groups, shards, join, dataDir, balanceMs, certs, peerPort, name, advertise } = rest;
-  const isAsked =
-    (groups ?? shards ?? join) !== undefined || readPendingRestore(dataDir)?.isSharded === true;
-  if (!isAsked && (dataDir === undefined || !hasLayout(dataDir, 'shards'))) {
-    const unused = { balanceMs, certs, peerPort, name, advertise };
-    warnOfUnknownOptions('a store without groups, shards or join', unused as object, GROUP_OPTIONS);
-    return { replicas: await startGroup(contents.unsharded, options), sharded: undefined };
-  }
-  if (replicas !== undefined && typeof replicas !== 'number') {
-    throw usage('in a sharded store, replicas must be a number, not a list of names');
-  }
-  const given = { ...rest, ...(replicas !== undefined && { replicas }), content: contents.sharded };
-  const sharded = await ShardedSystem.start({ ...given, member: await joinCluster(given) });
-  return { replicas: sharded.replicas, sharded };
+  return abortableStart('startStore', signalOf(options), () => {
+    return openStore(CONTENT, options, async (store) => new KvStore(store, await store.started));
+  });
 }
 
 /** The options of `KvStore.clerk`. */
@@ -138,47 +86,36 @@ export interface StoreClerkOptions extends ClerkOptions {
  * await store.clerk().put('k', 'v');
  * await store.close();
  */
-export class KvStore {
-  readonly #replicas: Replicas;
-  /** Undefined in an unsharded store. */
-  readonly #sharded: ShardedSystem | undefined;
-  /** One for each clerk that has an endpoint of its own. */
-  readonly #routers: KeyRouter[] = [];
-  /** The router that all other clerks share. */
+export class KvStore extends StoreHandle {
+  readonly #store: Store;
+  readonly #host: { readonly assertCapacity: () => void; readonly locks: LockHub };
+  /** The router that all clerks share, except those with their own endpoint. */
   #shared: KeyRouter | undefined;
-  readonly #capacity: CapacityMonitor;
-  readonly #locks: LockHub;
 
-  constructor(replicas: Replicas, sharded: ShardedSystem | undefined) {
-    this.#replicas = replicas;
-    this.#sharded = sharded;
-    this.#locks = new LockHub(replicas.system);
-    this.#capacity = replicas.monitor('store');
+  /** @internal */
+  constructor(store: Store, capacity: CapacityMonitor) {
+    super(store);
+    const locks = new LockHub(store.replicas.system);
+    this.#store = store;
+    this.#host = { assertCapacity: capacity.assert, locks };
+    const releaseLocks = () => {
+      const [hasLocks, released] = [locks.sessions.size > 0, locks.close()];
+      return hasLocks ? released : undefined;
+    };
+    store.onClose({ beforeHandOver: releaseLocks });
   }
 
-  /** The names of the replicas. In a sharded store they include the controller's replicas. */
-  get nodes(): readonly string[] {
-    return this.#replicas.layout.nodes;
-  }
-
-  /** The network between the replicas and clerks, for fault injection and counters. */
-  get network(): Network {
-    return this.#replicas.system.network;
-  }
-
-  /** Creates a clerk in this thread. Clerks are cheap, and by default share one endpoint. */
+  /**
+   * Creates a clerk in this thread. Clerks are cheap, and by default share one endpoint. Closing
+   * the store releases their locks.
+   */
   clerk(options: StoreClerkOptions = {}): Clerk {
     refuseMisspelt('clerk', options, { timeoutMs: true, reads: true, ownEndpoint: true });
     const { ownEndpoint = false, ...rest } = options;
-    const host = { assertCapacity: this.#capacity.assert, locks: this.#locks };
-    if (!ownEndpoint) {
-      this.#shared ??= this.#router();
-      const shared = this.#shared;
-      return new Clerk({ of: (key) => shared.of(key), close: () => {} }, rest, host);
-    }
-    const router = this.#router();
-    this.#routers.push(router);
-    return new Clerk(router, rest, host);
+    const newRouter = () => shardRouter(this.#store.client(), this.#store.shards);
+    if (ownEndpoint) return new Clerk(newRouter(), rest, this.#host);
+    this.#shared ??= newRouter();
+    return new Clerk({ of: this.#shared.of, close: () => {} }, rest, this.#host);
   }
 
   /**
@@ -186,9 +123,7 @@ export class KvStore {
    * Throws `USAGE` if the store is not sharded.
    */
   admin(options: AdminOptions = {}): ShardAdmin {
-    warnOfUnknownOptions('admin', options, ADMIN_OPTIONS);
-    if (this.#sharded !== undefined) return this.#sharded.adminWith(options);
-    throw usage('admin() needs a sharded store: start the store with groups: 1 or more');
+    return this.#store.admin(options);
   }
 
   /** The name of a group's leader, by default the first group's. Group 0 is the controller. */
@@ -196,54 +131,6 @@ export class KvStore {
   leader(gid: number | undefined, options?: Abortable): Promise<string>;
   leader(first?: number | Abortable, second?: Abortable): Promise<string> {
     const [gid, options] = typeof first === 'object' ? [undefined, first] : [first, second];
-    return abortableCall('leader', options, async () => {
-      if (this.#sharded !== undefined) return this.#sharded.leader(gid);
-      if (gid === undefined || gid === 1) return this.#replicas.leader();
-      throw new ConclaveError('UNKNOWN_GROUP', `this store has one group, and no group ${gid}`);
-    });
-  }
-
-  /** Terminates a replica's thread at once. Accepts a promise, as in `kill(leader())`. */
-  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return this.#replicas.kill(node, options);
-  }
-
-  /** Restarts a replica from its data on disk. Requires `dataDir`. */
-  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return this.#replicas.restart(node, options);
-  }
-
-  /**
-   * Writes a consistent backup of the whole store to a file or a stream, while the store serves.
-   * The backup has every write that was acknowledged before the call. Rejects with `OUTPUT` if it
-   * cannot be written, and with `TIMEOUT` if a group has no leader.
-   *
-   * @example
-   * await store.backup('store.backup');
-   */
-  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
-    return backUp(subjectOf(this.#replicas, this.#sharded), destination, options);
-  }
-
-  /** Releases the clerks' locks and stops cleanly. Pending operations reject with `CLOSED`. */
-  async close(): Promise<void> {
-    this.#replicas.beginClose();
-    const hasLocks = this.#locks.sessions.size > 0;
-    const released = this.#locks.close();
-    if (hasLocks) await released;
-    for (const router of this.#routers) router.close();
-    this.#shared?.close();
-    await this.#sharded?.fleet?.handOver();
-    await (this.#sharded ?? this.#replicas).close();
-  }
-
-  #router(): KeyRouter {
-    const sharded = this.#sharded;
-    if (sharded === undefined) return groupRouter(groupClient(this.#replicas));
-    return shardRouter(sharded.client(), sharded.shards);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
+    return this.#store.leader(gid, options);
   }
 }

@@ -10,4 +10,5 @@
 export type { CertificateExpiry } from '../../runtime/tls/tls-files.js';
 export { DEFAULT_TIMES, type PortTimes } from './port/port-thread-protocol.js';
 export { type RedisServer, type RedisServerOptions, startServer } from './server/serve-redis.js';
+export type { ServerStore } from './server/server-store.js';
 export type { RedisTlsOptions } from './server/tls-option.js';

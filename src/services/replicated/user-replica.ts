@@ -6,9 +6,8 @@ import { RESULT_BYTES_MAX } from '../../../actors/rsm/wire.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
-import { groupReplica } from '../../store/replicas/thread/group-replica.js';
+import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 import { heapLimitBytes, oldBytes } from '../../store/replicas/thread/memory-gauge.js';
-import { replicaBinding } from '../../store/replicas/thread/replica-node.js';
 import { CODE_TAG_BYTES, codeTagOf, hashOf } from './code-record.js';
 import {
   encodeFailure,
@@ -20,11 +19,13 @@ import { CHECK_SNAPSHOT, SnapshotCheckedMachine } from './snapshot-check.js';
 
 export interface UserReplicaInput {
   readonly stateMachine: string;
-  /** The state is measured once the thread uses this much memory. Undefined: never. */
-  readonly measureFromBytes: number | undefined;
-  /** `Content.code` in a cluster. Undefined in a single process. */
+  /** The state is measured once the thread uses this much memory. */
+  readonly measureFromBytes: number;
+  /** The store has no memory limit, so the state is never measured. */
+  readonly isUnlimited?: boolean;
+  /** See `Topology.code`. */
   readonly code?: string;
-  /** The hash that the module must still have when a replica loads it. */
+  /** The hash that the module must still have when a replica with a `code` loads it. */
   readonly sha256?: string | undefined;
 }
 
@@ -35,17 +36,16 @@ const PAUSE_FACTOR = 50;
 export async function actor(given: unknown): Promise<ActorBinding> {
   const input = given as UserReplicaInput;
   const { stateMachine, code, sha256 } = input;
-  if (sha256 !== undefined && sha256 !== hashOf(stateMachine)) {
+  if (code !== undefined && sha256 !== undefined && sha256 !== hashOf(stateMachine)) {
     const remedy = 'restore the file, or stop all servers and start them with the new code';
     throw new ConclaveError('APP', `${stateMachine} was edited while its cluster runs: ${remedy}`);
   }
   const machine = new UserMachine(await loadStateMachine(stateMachine), input);
-  if (code === undefined) return replicaBinding(input, () => machine);
-  // In a cluster the state is the only shard of the only group. That shard never moves, and a
-  // snapshot replaces the whole state, so the thread needs only one machine.
+  // The state is the only shard of the only group. That shard never moves, and a snapshot replaces
+  // the whole state, so the thread needs only one machine.
   const unused = { index: 0, timeMicros: 0, nowMicros: 0 };
   const check = () => resultOf(machine.read(CHECK_SNAPSHOT, unused));
-  return groupReplica(() => machine, undefined, check)(input);
+  return contentReplica(() => machine, undefined, check)(input);
 }
 
 /** Adds the size of the state and, in a cluster, the detection of replays with other code. */
@@ -57,9 +57,9 @@ class UserMachine extends SnapshotCheckedMachine {
   #hasChanged = true;
   #measureAtMs = 0;
 
-  constructor(create: () => UserStateMachine, { measureFromBytes, code }: UserReplicaInput) {
+  constructor(create: () => UserStateMachine, { code, ...input }: UserReplicaInput) {
     super(create);
-    this.#measureFromBytes = measureFromBytes ?? Number.POSITIVE_INFINITY;
+    this.#measureFromBytes = input.isUnlimited ? Number.POSITIVE_INFINITY : input.measureFromBytes;
     this.#codeTag = code === undefined ? undefined : codeTagOf(code);
   }
 

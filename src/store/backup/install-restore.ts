@@ -20,8 +20,15 @@ import { removeTree } from '../../runtime/storage/held-files.js';
 import { makeDirectories } from '../../runtime/storage/make-directories.js';
 import { interrupted } from '../../runtime/support/aborted.js';
 import { performance, setImmediate } from '../../runtime/support/timers.js';
+import type { Telemetry } from '../telemetry/telemetry.js';
 import { BackupReader, USER_CONTENT, type VerifiedBackup } from './backup-file.js';
-import { BACKUP_FILE, type PendingRestore, removePendingRestore } from './pending-restore.js';
+import {
+  BACKUP_FILE,
+  type PendingRestore,
+  readPendingRestore,
+  removePendingRestore,
+  withCurrentFloor,
+} from './pending-restore.js';
 
 /** A sync blocks the main thread, so this bounds the delay of a health check. */
 const SYNC_BYTES = 4 * 1024 * 1024;
@@ -36,16 +43,28 @@ export interface NewStore {
   readonly isHere: (node: string) => boolean;
 }
 
+interface InstallOptions {
+  readonly dataDir?: string;
+  readonly signal?: AbortSignal;
+  readonly telemetry?: Telemetry | undefined;
+  /** Set in a cluster, whose servers have agreed on the version floor during bootstrap. */
+  readonly member?: unknown;
+}
+
 /**
- * This process must hold the directory's lock. After a crash, the next start repeats this function.
- * Rejects with `STORAGE`, `INTERRUPTED` and the errors of `BackupReader`.
+ * Installs the directory's pending restore, if it has one, and resolves with `store`. This process
+ * must hold the directory's lock. After a crash, the next start repeats this function. Rejects with
+ * `STORAGE`, `INTERRUPTED` and the errors of `BackupReader`.
  */
-export async function installRestore(
-  dataDir: string,
-  restore: PendingRestore,
-  store: NewStore,
-  signal: AbortSignal | undefined,
-): Promise<void> {
+export async function installRestore<Store extends NewStore>(
+  store: Store,
+  { dataDir, signal, telemetry, member }: InstallOptions,
+): Promise<Store> {
+  const pending = readPendingRestore(dataDir);
+  if (dataDir === undefined || pending === undefined) return store;
+  const message = 'creating the replicas from the restored data';
+  telemetry?.record({ event: 'restore_started', level: 'info', source: 'server', message });
+  const restore = member === undefined ? withCurrentFloor(pending) : pending;
   let sliceEndMs = 0;
   for (const _ of installSteps(dataDir, restore, store)) {
     if (performance.now() < sliceEndMs) continue;
@@ -53,6 +72,7 @@ export async function installRestore(
     if (signal?.aborted) throw interrupted('the start was aborted', signal);
     sliceEndMs = performance.now() + SLICE_MS;
   }
+  return store;
 }
 
 function* installSteps(dataDir: string, restore: PendingRestore, store: NewStore): Generator<void> {

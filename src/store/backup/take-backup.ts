@@ -15,18 +15,12 @@ import {
   newestCopies,
 } from '../../../actors/rsm/backup-protocol.js';
 import { CAPTURES_MAX, isLastChunk, PAUSE_MICROS_MAX } from '../../../actors/rsm/backup-source.js';
-import { specOf } from '../../../machines/topology/advance.js';
-import { dataGroups, groupOf } from '../../../machines/topology/layout.js';
 import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { performance, sleep, unixMs } from '../../runtime/support/timers.js';
 import type { Asker } from '../clients/asker.js';
-import type { Replicas } from '../replicas/replicas.js';
 import type { LogEvent } from '../telemetry/events.js';
-import type { SingleGroupLayout } from '../topology/group-layout.js';
-import { groupClient } from '../topology/replica-group.js';
-import type { ShardedSystem } from '../topology/sharded-system.js';
 import {
   BackupEncoder,
   type BackupHeader,
@@ -71,48 +65,6 @@ export interface SubjectGroup {
 
 /** The attempt has failed, but another one may succeed. The message is the reason. */
 class AttemptFailed extends Error {}
-
-/** The client of each unsharded store. It is reused, because endpoint names are limited. */
-const CLIENTS = new WeakMap<Replicas, Asker>();
-
-export function subjectOf(replicas: Replicas, sharded: ShardedSystem | undefined): BackupSubject {
-  const isClosed = () => replicas.operator.isClosed;
-  const report = (event: LogEvent) => replicas.health.report(event);
-  const whyNoMajority = (): string | undefined => {
-    const down = (nodes: readonly string[]) => nodes.filter(replicas.isDead);
-    const voters = replicas.layout.voters.find(
-      (it) => 2 * down(it).length >= Math.max(1, it.length),
-    );
-    return voters && `a group has no majority without ${down(voters).join(', ')}`;
-  };
-  const common = { isClosed, report, whyNoMajority };
-  if (sharded === undefined) {
-    const { content } = replicas.layout as SingleGroupLayout;
-    const client = (): Asker => {
-      if (!CLIENTS.has(replicas)) CLIENTS.set(replicas, groupClient(replicas, undefined, 'backup'));
-      return CLIENTS.get(replicas) as Asker;
-    };
-    const groups = async () => [{ gid: 1, generation: '', client }];
-    return { description: { content, shards: 1, isSharded: false }, ...common, groups };
-  }
-  const { placement, progress } = sharded;
-  const clientOf = (gid: number, generation: string): Asker | undefined => {
-    const group = groupOf(placement.current, gid);
-    if (group?.founders[0] !== generation) return undefined;
-    return progress.clientOf(gid, specOf(placement.current, group).servers);
-  };
-  const groups = async () => {
-    if (!(await new Promise((resolve) => placement.refresh(resolve)))) return undefined;
-    return dataGroups(placement.current)
-      .filter(({ state }) => state !== 'starting')
-      .map(({ gid, founders: [generation = ''] }) => {
-        return { gid, generation, client: () => clientOf(gid, generation) };
-      });
-  };
-  const { content, shards } = placement.current;
-  const description = { content, shards, isSharded: true, cluster: sharded.cluster };
-  return { description, ...common, groups };
-}
 
 /** The `backup` method of every kind of store. */
 export function backUp(

@@ -31,6 +31,7 @@ import {
 import { askerOf } from '../identity/ask-peer.js';
 import { LISTEN_MS, PeerWatch } from '../identity/peer-watch.js';
 import { LOCATE, type Whereabouts } from '../identity/rules.js';
+import type { Lifecycle } from '../replicas/lifecycle.js';
 import { readStoreLayout, writeStoreLayout } from '../topology/sharded-layout.js';
 import { openBootstrapListener } from './bootstrap-listener.js';
 import { clusterOf, type Membership, readClusterFile, writeClusterFile } from './cluster-file.js';
@@ -62,6 +63,7 @@ export interface BootstrapOptions extends JoinOptions {
   readonly signal: AbortSignal | undefined;
   /** Receives warnings, and the reason for waiting whenever it changes. */
   readonly warn: (message: string) => void;
+  readonly lifecycle?: Lifecycle;
 }
 
 export interface FoundCluster extends Membership {

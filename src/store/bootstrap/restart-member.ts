@@ -18,6 +18,7 @@ import { performance, sleep } from '../../runtime/support/timers.js';
 import { askerOf, askPeer } from '../identity/ask-peer.js';
 import { LISTEN_MS, PeerWatch } from '../identity/peer-watch.js';
 import { LOCATE, type Whereabouts, whereaboutsAfterStart } from '../identity/rules.js';
+import { Lifecycle } from '../replicas/lifecycle.js';
 import { removalNotice, withPortAdvice } from '../topology/cluster-member.js';
 import { readStoreLayout } from '../topology/sharded-layout.js';
 import { openBootstrapListener } from './bootstrap-listener.js';
@@ -40,6 +41,7 @@ export interface RestartOptions {
   readonly listen: Place;
   readonly signal: AbortSignal | undefined;
   readonly warn: (message: string) => void;
+  readonly lifecycle?: Lifecycle;
 }
 
 /** Long enough to skip one dead IP address of a host name and reach a distant server. */
@@ -52,7 +54,7 @@ export async function restartMember(
   options: RestartOptions,
   known: Membership,
 ): Promise<Membership & { readonly whereabouts: Whereabouts }> {
-  const { dataDir, certs, flags, listen } = options;
+  const { dataDir, certs, flags, listen, warn, lifecycle = new Lifecycle() } = options;
   const { cluster, name } = known;
   const layout = readStoreLayout(dataDir);
   const all: readonly StoreServer[] = layout?.servers ?? known.members;
@@ -84,8 +86,12 @@ export async function restartMember(
     const restoredFrom = layout?.restoredFrom ?? null;
     const self = { cluster, name, place, members, restoredFrom, layout: layout?.number };
     const ask = askerOf(certificates);
-    watch = new PeerWatch({ ...whereabouts, loop: THREAD_LOOP, self: () => self, ask });
-    await untilFreeOfConflicts(watch, members.length === 0, options);
+    const onConflict = (reason: string | undefined): void => {
+      lifecycle.setConflict(reason);
+      if (reason !== undefined) warn(`not serving: ${reason}`);
+    };
+    watch = new PeerWatch({ ...whereabouts, loop: THREAD_LOOP, self: () => self, ask, onConflict });
+    await untilFreeOfConflicts(watch, lifecycle, members.length === 0, options.signal);
     const membership = { ...known, whereabouts, certs: certs && resolve(certs) };
     const hasChanged = JSON.stringify(membership) !== JSON.stringify(known);
     if (hasChanged) writeClusterFile(dataDir, membership, true);
@@ -166,17 +172,14 @@ function checkMove({ certs, warn }: RestartOptions, name: string, from: string, 
  */
 async function untilFreeOfConflicts(
   watch: PeerWatch,
+  lifecycle: Lifecycle,
   isOnlyMember: boolean,
-  { signal, warn }: RestartOptions,
+  signal: AbortSignal | undefined,
 ): Promise<void> {
   const endMs = performance.now() + LISTEN_MS;
+  const isListening = () => performance.now() < endMs && (watch.isAsking || isOnlyMember);
   watch.wake(0);
-  for (let reported = ''; ; ) {
-    await sleep(POLL_MS, { signal });
-    const { conflict, isAsking } = watch;
-    if (conflict === undefined) {
-      if (performance.now() >= endMs || !(isAsking || isOnlyMember)) return;
-    } else if (conflict !== reported) warn(`not serving: ${conflict}`);
-    reported = conflict ?? '';
-  }
+  do await sleep(POLL_MS, { signal });
+  while (!signal?.aborted && (lifecycle.state === 'inConflict' || isListening()));
+  signal?.throwIfAborted();
 }

@@ -118,3 +118,13 @@ export function logBytesWithin(maxBytes: number, replicas: number): number {
   const share = Math.floor((LOGS_SHARE * maxBytes) / replicas);
   return Math.min(DEFAULT_RSM_OPTIONS.maxRaftState, Math.max(LOG_BYTES_MIN, share));
 }
+
+/** The warning about heap usage when there is no memory limit, and so no write is refused. */
+export function heapAdviceOn(space: MemorySpace): string {
+  const [used, max] = [space.heapBytes, 2 * space.heapMaxBytes].map((it) =>
+    Math.ceil(it / 2 ** 20),
+  );
+  const heap = `${used} of ${max} MiB of a replica's heap are in use`;
+  if (!isMemoryShort(space)) return `${heap}: there is enough memory again`;
+  return `${heap}; it crashes at the limit: store less, or raise Node's --max-old-space-size`;
+}

@@ -8,23 +8,24 @@ import type { PresetName } from '../../runtime/router/presets.js';
 import { usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import type { Telemetry } from '../telemetry/telemetry.js';
+import type { CapacityMonitorOptions } from './capacity.js';
 import type { DiskSpace } from './shortage.js';
 
 /** The state machine that replicas run. This is all that a new kind of content has to provide. */
 export interface Content {
   /** A label that is recorded in the data directory. It must match when that is reopened. */
   readonly name: string;
-  /**
-   * The module that a replica's thread loads. It exports `actor`, which is created by
-   * `replicaBinding` for an unsharded group, or by `groupReplica` for a sharded one.
-   */
+  /** The module that a replica's thread loads. It exports `actor`, made by `contentReplica`. */
   readonly module: URL;
   /** Plain data that is merged into the input of `actor`. */
   readonly input?: object;
   /** Identifies a user's code. Servers whose `code` differs refuse to work together. */
   readonly code?: string;
-  /** The state cannot be split by key, so it stays in one shard of one group. */
+  /** A user's state machine, which cannot be split by key. It is one shard of one group. */
   readonly isIndivisible?: boolean;
+  /** Names the source of the warnings about memory and disk space; default `store`. */
+  readonly warnsAs?: string;
+  readonly capacity?: Partial<Pick<CapacityMonitorOptions, 'remedy' | 'compact'>>;
 }
 
 /** The options that `startStore` and `startReplicated` have in common. */

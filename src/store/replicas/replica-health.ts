@@ -25,6 +25,7 @@ import type { AddSample, Collector } from '../telemetry/metrics.js';
 import { ReplicaStats } from '../telemetry/replica-stats.js';
 import type { ObservedStore, Telemetry } from '../telemetry/telemetry.js';
 import type { CapacityMonitor } from './capacity.js';
+import type { Lifecycle } from './lifecycle.js';
 
 interface Group {
   /** Absent in a store without shards, whose only group counts as group 1. */
@@ -43,7 +44,7 @@ export interface CheckedReplicas {
   };
   readonly raft: { readonly heartbeatMicros: number };
   readonly capacity: CapacityMonitor | undefined;
-  readonly whyHalted?: string | undefined;
+  readonly lifecycle: Lifecycle;
   readonly isDead: (node: string) => boolean;
   status(node: string): Promise<Status>;
   survey(nodes: readonly string[]): Promise<{ readonly answers: ReadonlyMap<string, Status> }>;
@@ -77,7 +78,6 @@ const GROUP_EVENTS: Readonly<Partial<Record<EventName, string>>> = {
 const CATCH_UP = { minMs: 1_000, heartbeats: 3, pollMs: 5 } as const;
 
 export class ReplicaHealth implements ObservedStore {
-  phase: ObservedStore['phase'] = 'starting';
   /** The sources of metrics. Each entry point adds its own. */
   readonly collectors: Collector[] = [
     { refresh: () => this.#refresh(), collect: (add) => this.#collect(add) },
@@ -89,6 +89,7 @@ export class ReplicaHealth implements ObservedStore {
   readonly #leaders = new Set<string>();
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #startedMs = performance.now();
+  #loggedPhase: ObservedStore['phase'] = 'starting';
   readonly #requests = { read: 0, write: 0 };
   readonly #failures = { TIMEOUT: 0, CLOSED: 0, INPUT: 0, MEMORY_FULL: 0, DISK_FULL: 0 };
 
@@ -99,15 +100,23 @@ export class ReplicaHealth implements ObservedStore {
     telemetry?.attach(this);
     const fields = { version: packageVersion(), pid: process.pid };
     this.#reportPhase('starting', `Conclave ${fields.version} is starting`, fields);
+    replicas.lifecycle.onChange(() => this.#logPhase());
+  }
+
+  get phase(): ObservedStore['phase'] {
+    const { state, hasServed } = this.#replicas.lifecycle;
+    if (state === 'stopped') return state;
+    if (state === 'draining') return 'stopping';
+    return hasServed ? 'serving' : 'starting';
   }
 
   get isServing(): boolean {
-    return this.phase === 'serving' && this.#replicas.whyHalted === undefined;
+    return this.#replicas.lifecycle.state === 'serving';
   }
 
   /** Counts and logs an event. Does nothing without the `telemetry` option. */
   report(event: LogEvent): void {
-    // The initial groups join during the first start, which `started` reports.
+    // The initial groups join during the first start, which the event `started` reports.
     const isRoutine = event.event === 'group_changed' && this.phase === 'starting';
     this.#telemetry?.record(isRoutine ? { ...event, level: 'debug' } : event);
   }
@@ -127,24 +136,17 @@ export class ReplicaHealth implements ObservedStore {
     return stats.buffer;
   }
 
-  started(): void {
-    if (this.phase !== 'starting') return;
-    this.phase = 'serving';
-    const durationMs = Math.round(performance.now() - this.#startedMs);
-    this.#reportPhase('started', `started in ${durationText(durationMs)}`, { durationMs });
-  }
-
-  stopping(): void {
-    if (this.phase === 'stopping' || this.phase === 'stopped') return;
-    this.phase = 'stopping';
+  #logPhase(): void {
+    const { phase } = this;
+    if (phase === this.#loggedPhase) return;
+    this.#loggedPhase = phase;
+    if (phase === 'serving') {
+      const durationMs = Math.round(performance.now() - this.#startedMs);
+      this.#reportPhase('started', `started in ${durationText(durationMs)}`, { durationMs });
+      return;
+    }
     for (const timer of this.#timers) clearInterval(timer);
-    this.#reportPhase('stopping', 'shutting down');
-  }
-
-  stopped(): void {
-    if (this.phase === 'stopped') return;
-    this.phase = 'stopped';
-    this.#reportPhase('stopped', 'stopped');
+    this.#reportPhase(phase, phase === 'stopping' ? 'shutting down' : phase);
   }
 
   /** Counts a request of one of the library's clients. */
@@ -193,7 +195,7 @@ export class ReplicaHealth implements ObservedStore {
    */
   async whyNotReady(): Promise<string | undefined> {
     if (this.phase !== 'serving') return `the server is ${this.phase}`;
-    if (this.#replicas.whyHalted !== undefined) return this.#replicas.whyHalted;
+    if (!this.isServing) return this.#replicas.lifecycle.conflict;
     // A new group has no shards yet. Its first election must not make every server unready.
     const joined = this.#groups().filter(({ state }) => state !== 'starting' && state !== 'ready');
     const surveys = joined.map(async (group) => {

@@ -3,14 +3,14 @@
  * failure, runs each replica on a thread, forwards events, and monitors disk and memory. It also
  * tracks which replicas are running, and sends admin requests to their leaders.
  *
- * `RaftCluster`, `startReplicated`, `startStore`, `startServer` and the MapReduce coordinator
- * differ in their `Content`, and in whether their layout is one group or a sharded store.
+ * A `Store` has one, and so does a `RaftCluster`.
  */
 
+import { EventEmitter } from 'node:events';
 import { resolve as resolvePath } from 'node:path';
 import type { MessagePort } from 'node:worker_threads';
 import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
-import type { Envelope } from '../../../actors/ports.js';
+import type { Envelope, Micros } from '../../../actors/ports.js';
 import {
   type AdminRequest,
   decodeAdminResult,
@@ -22,6 +22,7 @@ import type { RsmOptions } from '../../../actors/rsm/rsm.js';
 import { NO_MEMBERS, simpleConfiguration } from '../../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../../machines/raft/effects.js';
 import type { RaftOptions } from '../../../machines/raft/state.js';
+import type { StoreState } from '../../../machines/store/lifecycle.js';
 import type { LogLine } from '../../runtime/host/control-protocol.js';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
 import type {
@@ -44,12 +45,12 @@ import {
 } from '../../runtime/support/errors.js';
 import { performance, queueMicrotask, sleep, unixMs } from '../../runtime/support/timers.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
-import { installRestore } from '../backup/install-restore.js';
-import { readPendingRestore, withCurrentFloor } from '../backup/pending-restore.js';
+import { RsmEndpoint } from '../clients/rsm-endpoint.js';
 import type { LogEvent } from '../telemetry/events.js';
 import { CapacityMonitor, type CapacityMonitorOptions } from './capacity.js';
 import { diskSpaceReader } from './disk-space.js';
 import { takeLastSnapshots } from './last-snapshots.js';
+import { Lifecycle } from './lifecycle.js';
 import { defaultMaxBytes, logBytesWithin, machineBytes } from './memory-space.js';
 import {
   type CapacityOptions,
@@ -64,6 +65,7 @@ import {
 } from './options.js';
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
 import { noticeOf, ReplicaHealth } from './replica-health.js';
+import type { DiskSpace, MemorySpace } from './shortage.js';
 
 /**
  * A client that is notified when a replica dies, so that it can retry without waiting for a
@@ -113,7 +115,30 @@ export type ReplicasOptions = Omit<ReplicaGroupOptions, 'replicas'> &
     readonly gateway?: ActorSystemOptions | undefined;
     /** The name of the endpoint that sends admin requests; default `operator`. */
     readonly operator?: string;
+    /** The lifecycle of the store, which began with its bootstrap. */
+    readonly lifecycle?: Lifecycle;
+    /** Passes an action on to the server that runs a replica. Returns undefined if it may not. */
+    readonly forward?: (node: string, action: ReplicaAction) => Promise<void> | undefined;
   };
+
+/** What a store reports to its parts and to its service. */
+export interface StoreEvents {
+  /** An actor has started, exited or logged a line. */
+  actor: [event: SystemEvent];
+  /** A replica on another server has become reachable or unreachable. */
+  reachable: [address: string, isAlive: boolean];
+  /** The controller's replicas have new addresses. */
+  controllers: [addresses: readonly string[]];
+  /** See `PartitionWatchOptions.report`. */
+  cutOff: [reason: string | undefined];
+  /** A replica has reported. The event has the totals, and the highest fsync latency. */
+  memory: [space: MemorySpace, syncMicros: Micros];
+  disk: [space: DiskSpace];
+  /** Disk space is low, and the logs are about to be compacted. */
+  compaction: [];
+  /** The data has disappeared and the replicas were killed, or the server has left its cluster. */
+  ended: [];
+}
 
 const STATUS_TIMEOUT_MS = 1_000;
 /** Long enough for very slow disks, where the election timeout can reach 20 s. */
@@ -140,17 +165,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   readonly health: ReplicaHealth;
   /** Undefined until `monitor` is called. */
   capacity: CapacityMonitor | undefined;
-  /** Called when disk space is low, before the logs are compacted. */
-  onCompaction: () => void = () => {};
-  /** If set, passes an action on to the server that runs the replica. */
-  forward: ((node: string, action: ReplicaAction) => Promise<void>) | undefined;
+  readonly lifecycle: Lifecycle;
+  readonly events = new EventEmitter<StoreEvents>();
   /** Set once the data directory, or the files of a majority, have disappeared. */
   missing: ConclaveError | undefined;
-  /** Called after `missing` is set and the replicas have been killed. */
-  onMissing: () => Promise<void> = async () => {};
   readonly #directory: DirectoryWatch | undefined;
-  /** The reason given to `halt`. */
-  whyHalted: string | undefined;
   readonly #given: ReplicasOptions;
   readonly #clients = new Set<DeathListener>();
   readonly #dead = new Set<string>();
@@ -180,7 +199,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
    */
   static async open<Layout extends ReplicaLayout>(
     given: ReplicasOptions,
-    openLayout: () => Layout,
+    openLayout: () => Layout | Promise<Layout>,
   ): Promise<Replicas<Layout>> {
     const { dataDir, fsync = true, network } = given;
     checkReplicasOptions(given);
@@ -194,15 +213,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       fsync,
     });
     try {
-      const layout = openLayout();
-      const restore = readPendingRestore(dataDir);
-      if (dataDir !== undefined && restore !== undefined) {
-        given.telemetry?.record(RESTORE_STARTED);
-        // The servers of a cluster have agreed on their floor during bootstrap.
-        const pending = given.gateway === undefined ? withCurrentFloor(restore) : restore;
-        await installRestore(dataDir, pending, layout, given.signal);
-      }
-      made = new Replicas(system, layout, given);
+      made = new Replicas(system, await openLayout(), given);
       // A group that spans servers always runs with fsync, so it needs no recovery.
       for (const nodes of made.layout.voters) {
         if (dataDir === undefined || !nodes.every(made.layout.isHere)) continue;
@@ -231,7 +242,10 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       epochMicros: unixMs() * 1000 - system.now(),
     };
     this.lost.catch(() => {});
+    this.lifecycle = given.lifecycle ?? new Lifecycle();
     this.health = new ReplicaHealth(this, given.telemetry);
+    this.lifecycle.onChange((before) => this.#follow(before));
+    this.lifecycle.send({ type: 'opened' });
     if (given.dataDir === undefined) return;
     const onMissing = (error: ConclaveError): void => this.#stopForMissing(error);
     this.#directory = new DirectoryWatch(resolvePath(given.dataDir), VITAL, onMissing);
@@ -264,10 +278,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     });
   }
 
-  /**
-   * Ends the startup, and starts to monitor memory and disk space. Its warnings name `actor` as
-   * their source.
-   */
+  /** Starts to monitor memory and disk space. Its warnings name `actor` as their source. */
   monitor(actor: string, overrides: Partial<CapacityMonitorOptions> = {}): CapacityMonitor {
     const { dataDir, diskSpace } = this.#given;
     const groups = () => this.layout.groups.map(({ nodes }) => nodes.filter(this.layout.isHere));
@@ -278,8 +289,10 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       readDisk: diskSpace ?? (dataDir ? diskSpaceReader(dataDir, this.isOutOfRoom) : undefined),
       failure: () => this.missing,
       onRefused: this.health.callFailed,
+      onMemory: (space, syncMicros) => this.events.emit('memory', space, syncMicros),
+      onDisk: (space) => this.events.emit('disk', space),
       compact: () => {
-        this.onCompaction();
+        this.events.emit('compaction');
         return this.snapshot(groups().flat()).catch(() => {});
       },
       warn: (message, isLow) => {
@@ -288,44 +301,41 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       },
       ...overrides,
     });
-    this.health.started();
     return this.capacity;
   }
 
   /** Snapshots the replicas whose logs would slow down the next start. Never rejects. */
   async takeLastSnapshots(): Promise<void> {
     const { dataDir } = this.#given;
-    if (dataDir === undefined || (this.missing ?? this.whyHalted) !== undefined) return;
+    if (dataDir === undefined || (this.missing ?? this.lifecycle.conflict) !== undefined) return;
     const running = this.layout.nodes.filter((it) => this.layout.isHere(it) && !this.isDead(it));
     const sizes = new Map(running.map((it) => [it, this.capacity?.memoryOf([it])?.dataBytes ?? 0]));
     const space = diskSpaceReader(dataDir, this.isOutOfRoom);
     await takeLastSnapshots({ sizes, replicas: this, space });
   }
 
-  /** Pauses all local replicas, also across restarts, or resumes them if `reason` is undefined. */
-  halt(reason: string | undefined): void {
-    this.whyHalted = reason;
-    for (const node of this.layout.nodes) this.#applyHalt(node);
+  #follow(before: StoreState): void {
+    const { state } = this.lifecycle;
+    if (state === 'draining') {
+      this.capacity?.close();
+      this.#directory?.check();
+      this.#directory?.close();
+    } else if (state === 'inConflict' || before === 'inConflict') {
+      for (const node of this.layout.nodes) this.#pauseOrResume(node);
+    }
   }
 
-  #applyHalt(node: string): void {
+  /** During a conflict, the replicas keep their state and take no turns. */
+  #pauseOrResume(node: string): void {
     if (!this.system.actors.includes(node) || !this.layout.nodes.includes(node)) return;
-    if (this.whyHalted === undefined) this.system.resume(node);
+    if (this.lifecycle.conflict === undefined) this.system.resume(node);
     else this.system.pause(node);
   }
 
   /** Stops all replicas cleanly. */
   close(): Promise<void> {
-    this.beginClose();
-    return this.system.close().finally(() => this.health.stopped());
-  }
-
-  /** The first step of a shutdown: the server is no longer ready, and monitoring stops. */
-  beginClose(): void {
-    this.health.stopping();
-    this.capacity?.close();
-    this.#directory?.check();
-    this.#directory?.close();
+    this.lifecycle.send({ type: 'stopRequested' });
+    return this.system.close().finally(() => this.lifecycle.send({ type: 'threadsStopped' }));
   }
 
   /**
@@ -355,6 +365,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       }),
     );
     await Promise.race([Promise.all(survivors), this.lost]);
+    this.lifecycle.send({ type: 'replicasBooted' });
   }
 
   /** The error of a replica that has crashed and has not been started again. */
@@ -367,6 +378,20 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     return `${prefix}-${++this.#clientCount}`;
   }
 
+  /**
+   * Creates a client of one group in this thread, with its own endpoint. The store's own clients
+   * have a `name`, and the metrics do not count their requests.
+   */
+  groupClient(nodes: readonly string[], name?: string): RsmEndpoint {
+    const { system, isDead, rsm } = this;
+    const requestEnded = name === undefined ? this.health.requestEnded : undefined;
+    const options = { nodes, sessionTtlMicros: rsm.sessionTtlMicros, isDead, requestEnded };
+    const endpoint = system.endpoint(name ?? this.nextName('client'));
+    const client = new RsmEndpoint(endpoint, () => system.now(), options);
+    this.addDeathListener(client);
+    return client;
+  }
+
   /** Notifies the client whenever a replica dies. */
   addDeathListener(client: DeathListener): void {
     this.#clients.add(client);
@@ -377,7 +402,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     this.#track(event);
     this.health.handleEvent(event);
     // Structured events go only to the telemetry. Listeners treat each line as a warning.
-    if (event.type !== 'log' || event.event === undefined) this.#given.onEvent?.(event);
+    if (event.type === 'log' && event.event !== undefined) return;
+    this.events.emit('actor', event);
+    this.#given.onEvent?.(event);
   }
 
   #track(event: SystemEvent): void {
@@ -386,7 +413,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       this.#gone.delete(event.actor);
       this.#crashes.delete(event.actor);
       // The system switches to the new incarnation only after this handler returns.
-      if (this.whyHalted !== undefined) queueMicrotask(() => this.#applyHalt(event.actor));
+      if (this.lifecycle.conflict) queueMicrotask(() => this.#pauseOrResume(event.actor));
     }
     if (event.type !== 'exited') return;
     const { actor, death, restartInMs } = event;
@@ -407,11 +434,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
         for (const client of this.#clients) client.nodeDied(name);
       }
     }
-  }
-
-  /** @deprecated Use `setReachable`. */
-  turned(node: string, isAlive: boolean): void {
-    this.setReachable(node, isAlive);
+    this.events.emit('reachable', this.layout.addressOf(node), isAlive);
   }
 
   /**
@@ -452,7 +475,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     }
     const running = this.layout.nodes.filter((it) => this.layout.isHere(it) && !this.#gone.has(it));
     const killed = Promise.allSettled(running.map(async (node) => this.system.kill(node)));
-    void killed.then(() => this.onMissing()).catch(() => {});
+    void killed.then(() => this.events.emit('ended'));
     this.#lose(error);
   }
 
@@ -558,7 +581,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
 
   /** For `snapshot`, this only sends the request and does not wait for the snapshot. */
   async perform(node: string, action: ReplicaAction): Promise<void> {
-    if (this.forward !== undefined && !this.layout.isHere(node)) return this.forward(node, action);
+    const forwarded = this.layout.isHere(node) ? undefined : this.#given.forward?.(node, action);
+    if (forwarded !== undefined) return forwarded;
     if (action === 'snapshot') return void this.post(node, 'snapshot');
     if (action === 'kill') return this.system.kill(node);
     if (this.missing !== undefined) throw this.missing;
@@ -595,13 +619,6 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     return this.operator.request({ to: address, kind: 'raftAdmin', payload, timeoutMs });
   }
 }
-
-const RESTORE_STARTED: LogEvent = {
-  event: 'restore_started',
-  level: 'info',
-  source: 'server',
-  message: 'creating the replicas from the restored data',
-};
 
 /** Passes on an event that occurs before the `Replicas` exist, such as during bootstrap. */
 export function handleEarlyEvent(given: ReplicasOptions, event: SystemEvent): void {

@@ -3,7 +3,7 @@ import { groupState, knownGroup, type StoreLayout } from '../../../machines/topo
 import type { LogEvent } from '../telemetry/events.js';
 import type { Collector } from '../telemetry/metrics.js';
 import type { ClusterMember } from './cluster-member.js';
-import type { MeasuredServer, Peers } from './peers.js';
+import type { MeasuredServer, ServerReport } from './server-report.js';
 
 const GROUP_NEWS: Readonly<Record<string, string>> = {
   joining: 'is joining the store',
@@ -45,7 +45,10 @@ export function layoutEvents(before: StoreLayout, now: StoreLayout): readonly Lo
 }
 
 /** The metrics of the connections to other servers. */
-export function clusterMetrics(peers: Peers, member: ClusterMember): Collector {
+export function clusterMetrics(
+  peers: { report(): readonly ServerReport[]; measure(): Promise<readonly MeasuredServer[]> },
+  member: ClusterMember,
+): Collector {
   let measured: readonly MeasuredServer[] = [];
   return {
     refresh: async () => {

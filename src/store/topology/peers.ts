@@ -7,7 +7,6 @@ import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import type { TopologyResult } from '../../../actors/shards/controller-commands.js';
 import { execute, TopologyRefusal } from '../../../machines/topology/commands.js';
 import {
-  addressOf,
   allGroups,
   isNeeded,
   nodesOn,
@@ -16,18 +15,19 @@ import {
   serverOf,
   stayingServers,
 } from '../../../machines/topology/layout.js';
-import type { LaneStats } from '../../runtime/gateway/outgoing-lane.js';
-import type { PeerStats } from '../../runtime/gateway/peer.js';
+import type { Answerer } from '../../runtime/gateway/questions.js';
 import type { ServerEvent } from '../../runtime/host/system-options.js';
 import { packageVersion } from '../../runtime/platform/package-version.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
-import { clearTimeout, performance, setTimeout, sleep } from '../../runtime/support/timers.js';
+import { performance, sleep } from '../../runtime/support/timers.js';
 import { askerOf, askPeer } from '../identity/ask-peer.js';
 import { PeerWatch } from '../identity/peer-watch.js';
 import { LOCATE } from '../identity/rules.js';
+import type { Lifecycle } from '../replicas/lifecycle.js';
 import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
 import type { ClusterMember } from './cluster-member.js';
+import { clusterMetrics } from './cluster-telemetry.js';
 import { ConnectionLog } from './connection-log.js';
 import type { AskedStore } from './group-health.js';
 import { type GroupHealth, healthOf, whyUnserved } from './group-health.js';
@@ -35,38 +35,8 @@ import { nextTakeover } from './leader-rule.js';
 import { catchUpAfterMove } from './moved-replicas.js';
 import { CHECK_MS, PartitionWatch } from './partition-watch.js';
 import type { Reconciler } from './reconciler.js';
+import { linkReport, type MeasuredServer, type ServerReport } from './server-report.js';
 import type { ShardedLayout } from './sharded-layout.js';
-
-/** A server as `admin servers` and `admin status` show it, seen from the queried server. */
-export interface ServerReport {
-  readonly server: string;
-  readonly place: string;
-  readonly isConnected: boolean;
-  readonly isLeaving: boolean;
-  /** Some group would lose its majority without this server, even with all others running. */
-  readonly isNeeded: boolean;
-  readonly replicas: readonly string[];
-}
-
-/** Statistics of the link to a server. Fields are null if unknown, and for the queried server. */
-export interface LinkReport {
-  /** Why the server is unreachable. */
-  readonly reason: string | null;
-  readonly roundTripMs: number | null;
-  readonly clockAheadMs: number | null;
-  readonly lanes: Readonly<Record<string, LaneReport>> | null;
-}
-
-export interface MeasuredServer extends ServerReport, LinkReport {
-  /** The certificate's expiry as ISO 8601. Set only for the queried server, if it has one. */
-  readonly certificateEnd: string | null;
-  /** The version of the package that the server runs, or null if the server is unreachable. */
-  readonly release: string | null;
-  /** The cluster version that the server uses, or null if the server is unreachable. */
-  readonly clusterVersion: number | null;
-}
-
-type LaneReport = Pick<LaneStats, 'isUp' | 'sentCount' | 'droppedCount' | 'waitingBytes'>;
 
 const NO_ADDRESS = 'the servers in --join have not confirmed its address: start it, or list it';
 const SPREAD_LEADERS_MS = 1_000;
@@ -85,18 +55,11 @@ const HANDOVER_GRACE_MS = 200;
 interface PeerStore extends AskedStore {
   readonly replicas: Replicas<ShardedLayout>;
   readonly placement: Reconciler;
-  readonly admin: Record<'drain' | 'remove', (server: string) => Promise<void>> & {
-    replace(server: string, by: string): Promise<void>;
-  };
 }
 
 export class Peers {
-  /** Called when a replica on another server becomes reachable or unreachable. */
-  onTurned: (node: string, isAlive: boolean) => void = () => {};
-  /** Called with the reason while this server is cut off from the cluster; see `PartitionWatch`. */
-  onCutOff: (why: string | undefined) => void = () => {};
-  /** Called when a conflict with another cluster begins, changes or ends. */
-  onConflict: (reason: string | undefined) => void = () => {};
+  /** Whether the servers may kill, restart and snapshot each other's replicas. */
+  sharesReplicas: boolean;
   /** Element 0 is 1 while this server's replicas may be old copies; see `RaftSpawnInput`. */
   readonly mayBeOutdated = new Int32Array(new SharedArrayBuffer(4));
   readonly #store: PeerStore;
@@ -108,7 +71,7 @@ export class Peers {
   readonly #connected = new Set<string>();
   readonly #log = new ConnectionLog((server, message, level, isConnected) => {
     // A failure is expected while the peer is still starting (`info`), or this server is stopping.
-    const isExpected = level === 'info' || this.#isClosed;
+    const isExpected = level === 'info' || this.#lifecycle.isStopping;
     this.#store.replicas.warn(`server ${server}`, message, level, {
       event: isConnected ? 'peer_connected' : 'peer_unreachable',
       level: isConnected ? 'info' : isExpected ? 'debug' : 'warn',
@@ -118,31 +81,37 @@ export class Peers {
   /** The addresses that have been asked for their layout and have not answered yet. */
   readonly #asked = new Set<string>();
   #layout: StoreLayout;
-  #leaderTimer: NodeJS.Timeout | undefined;
-  #partitionTimer: NodeJS.Timeout | undefined;
+  /** The periodic checks, which run from the end of the start until the shutdown. */
+  #checks: readonly Promise<void>[] | undefined;
   #health: readonly GroupHealth[] = [];
   #takingOver: Promise<unknown> | undefined;
-  #isServing = false;
-  #isHandingOver = false;
-  #isClosed = false;
+  readonly #lifecycle: Lifecycle;
 
-  constructor(store: PeerStore, member: ClusterMember) {
+  constructor(store: PeerStore, member: ClusterMember, sharesReplicas: boolean) {
+    const { lifecycle, events, health } = store.replicas;
+    this.sharesReplicas = sharesReplicas;
     this.#store = store;
     this.#member = member;
+    this.#lifecycle = lifecycle;
     this.#layout = store.placement.current;
     this.#expectDisks();
     this.#partition = new PartitionWatch({
       isAnyAway: () => this.#servers.some(({ name }) => !this.isReachable(name)),
       whyUnserved: () => whyUnserved(store),
       electionMs: store.replicas.raft.electionMaxMicros / 1000,
-      report: (why) => this.onCutOff(why),
+      report: (why) => events.emit('cutOff', why),
     });
     this.mayBeOutdated[0] = member.whereabouts.mayBeOutdated ? 1 : 0;
     this.#watch = this.#newWatch();
     const knowsAll = this.#others.every((it) => this.#watch.addressOf(it) !== undefined);
     this.#watch.wake(knowsAll ? FIRST_QUESTION_MS : 0);
     this.#updateGateway();
-    store.replicas.system.servers.answerer = (question) => this.#answer(question);
+    health.collectors.push(clusterMetrics(this, member));
+    health.watchCertificates('peer', member.certificates);
+    lifecycle.onChange(() => {
+      if (lifecycle.state !== 'serving' || this.#checks !== undefined) return;
+      this.#checks = [this.#spreadLeaders(), this.#watchPartition()];
+    });
   }
 
   #newWatch(): PeerWatch {
@@ -158,7 +127,7 @@ export class Peers {
         place,
         restoredFrom: this.#layout.restoredFrom ?? null,
         members: this.#others,
-        hasServed: this.#isServing,
+        hasServed: this.#lifecycle.hasServed,
         layout: this.#layout.number,
         identity: gateway.diskIdentity,
       }),
@@ -172,20 +141,14 @@ export class Peers {
     });
   }
 
-  /** The reason why this server must not serve, if it is in conflict with another cluster. */
-  get conflict(): string | undefined {
-    return this.#watch.conflict;
-  }
-
-  /** Stops serving, or starts again. The replicas keep their state, and take no turns. */
+  /** Stops serving, or starts again. */
   #conflictChanged(reason: string | undefined): void {
     const { replicas } = this.#store;
-    replicas.halt(reason);
+    this.#lifecycle.setConflict(reason);
     this.#updateGateway();
     const message = reason ? `not serving: ${reason}` : 'the conflict with another cluster is over';
     const level = reason ? 'error' : 'info';
     replicas.warn('server', message, 'warn', { event: 'cluster_conflict', level });
-    this.onConflict(reason);
   }
 
   #found({ name: server, place }: Pick<StoreServer, 'name' | 'place'>, address: string): void {
@@ -216,7 +179,7 @@ export class Peers {
     const moved = { replicas, placement, unknownAddresses, ...this.#member.whereabouts };
     if (!(await catchUpAfterMove(moved))) return;
     Atomics.store(this.mayBeOutdated, 0, 0);
-    if (!this.#isClosed) this.#saveWhereabouts();
+    if (!this.#store.placement.isClosed) this.#saveWhereabouts();
     // A replica that restarted just before the flag was cleared waits for another survey.
     await catchUpAfterMove(moved);
   }
@@ -225,11 +188,11 @@ export class Peers {
   #updateGateway(): void {
     const { servers: gateway, clusterVersion } = this.#store.replicas.system;
     // A new member of release 0.1.0 does not announce its address.
-    const usesLayout = clusterVersion === CLUSTER_VERSION_1 && this.#isServing;
+    const usesLayout = clusterVersion === CLUSTER_VERSION_1 && this.#lifecycle.hasServed;
     for (const server of this.#others) {
       const { name, place } = server;
       const known = this.#watch.addressOf(server) ?? (usesLayout ? place : undefined);
-      const address = this.conflict === undefined ? known : undefined;
+      const address = this.#lifecycle.conflict === undefined ? known : undefined;
       if (this.#dialled.has(name) && this.#dialled.get(name) === address) continue;
       this.#dialled.set(name, address);
       if (address === undefined) gateway.hold(name);
@@ -238,7 +201,8 @@ export class Peers {
       if (address !== undefined) continue;
       if (known === undefined)
         this.#log.report({ server: name, isConnected: false, reason: NO_ADDRESS });
-      for (const node of nodesOn(this.#layout, name)) this.#setReachable(node, false);
+      for (const node of nodesOn(this.#layout, name))
+        this.#store.replicas.setReachable(node, false);
     }
     for (const name of this.#dialled.keys()) {
       if (this.#others.some((it) => it.name === name)) continue;
@@ -263,7 +227,7 @@ export class Peers {
     else this.#watch.wake();
     for (const node of nodesOn(this.#layout, server)) {
       if (isConnected) void this.#awaitReplica(server, node);
-      else this.#setReachable(node, false);
+      else this.#store.replicas.setReachable(node, false);
     }
   }
 
@@ -273,14 +237,13 @@ export class Peers {
 
   /** Asks every other server for its layout. */
   askPeers(): void {
-    if (this.conflict !== undefined) return;
+    if (this.#lifecycle.conflict !== undefined) return;
     for (const address of this.#watch.contacts) void this.#learnFrom(address);
   }
 
   /** Transfers this server's leaderships to other servers, so that a stop interrupts no client. */
   async handOver(): Promise<void> {
-    this.#isHandingOver = true;
-    if (this.conflict !== undefined) return;
+    if (this.#lifecycle.conflict !== undefined) return;
     await this.#takingOver;
     const { replicas } = this.#store;
     const { isHere } = replicas.layout;
@@ -298,25 +261,17 @@ export class Peers {
     await resign(controller).catch(() => {});
   }
 
-  /**
-   * Lets this server kill, restart and snapshot the replicas of its peers, and lets them do so
-   * here.
-   */
-  shareReplicas(): void {
-    this.#store.replicas.forward = async (node, action) => {
-      const server = serverOf(this.#layout, node);
-      await this.#ask(server, { type: 'replica', node, action }).catch((cause) => {
+  /** See `ReplicasOptions.forward`. */
+  forward(node: string, action: ReplicaAction): Promise<void> | undefined {
+    if (!this.sharesReplicas) return undefined;
+    const server = serverOf(this.#layout, node);
+    return this.#ask(server, { type: 'replica', node, action }).then(
+      () => {},
+      (cause) => {
         const message = `cannot ${action} '${node}' on server '${server}': ${messageOf(cause)}`;
         throw new ConclaveError((cause as ConclaveError).code, message, { cause });
-      });
-    };
-  }
-
-  /** Called once the store is serving requests. */
-  begin(): void {
-    this.#isServing = true;
-    void this.#spreadLeaders();
-    void this.#watchPartition();
+      },
+    );
   }
 
   /** Updates the gateway and the clients for a new layout. */
@@ -327,10 +282,10 @@ export class Peers {
     this.#expectDisks();
     // Otherwise a client would wait for a timeout at each replica that is retired or unreachable.
     const [old, now] = [nodesOf(before), nodesOf(layout)];
-    for (const node of old) if (!now.includes(node)) this.#setReachable(node, false);
+    for (const node of old) if (!now.includes(node)) this.#store.replicas.setReachable(node, false);
     for (const node of now.filter((it) => !old.includes(it))) {
       if (!this.isReachable(serverOf(layout, node) ?? this.#member.name))
-        this.#setReachable(node, false);
+        this.#store.replicas.setReachable(node, false);
     }
   }
 
@@ -355,7 +310,7 @@ export class Peers {
       ...it,
       ...linkReport(servers[it.server]),
       ...(it.server !== name &&
-        !this.#dialled.get(it.server) && { reason: this.conflict ?? NO_ADDRESS }),
+        !this.#dialled.get(it.server) && { reason: this.#lifecycle.conflict ?? NO_ADDRESS }),
       certificateEnd: it.server === name ? certificateEnd() : null,
       release: it.server === name ? packageVersion() : (servers[it.server]?.build?.release ?? null),
       // Servers connect only if they use the same version.
@@ -363,27 +318,9 @@ export class Peers {
     }));
   }
 
-  /** See `ShardAdmin.drain`. */
-  drain(server: string): Promise<void> {
-    return this.#store.admin.drain(server);
-  }
-
-  /** See `ShardAdmin.remove`. */
-  remove(server: string): Promise<void> {
-    return this.#store.admin.remove(server);
-  }
-
-  /** See `ShardAdmin.replace`. */
-  replace(server: string, by: string): Promise<void> {
-    return this.#store.admin.replace(server, by);
-  }
-
   close(): void {
-    this.#isClosed = true;
     this.#log.close();
     this.#watch.close();
-    clearTimeout(this.#leaderTimer);
-    clearTimeout(this.#partitionTimer);
   }
 
   get #servers(): readonly StoreServer[] {
@@ -407,9 +344,9 @@ export class Peers {
   }
 
   async #watchPartition(): Promise<void> {
-    await this.#partition.check(performance.now());
-    if (!this.#isClosed)
-      this.#partitionTimer = setTimeout(() => void this.#watchPartition(), CHECK_MS);
+    for (; !this.#lifecycle.isStopping; await sleep(CHECK_MS, { ref: false })) {
+      await this.#partition.check(performance.now());
+    }
   }
 
   /**
@@ -417,7 +354,7 @@ export class Peers {
    * refuse this server if it has been removed.
    */
   async #learnFrom(address: string): Promise<void> {
-    if (this.#asked.has(address) || this.#isClosed) return;
+    if (this.#asked.has(address) || this.#store.placement.isClosed) return;
     this.#asked.add(address);
     const { cluster, certificates } = this.#member;
     const question = { type: 'layout', cluster, number: this.#layout.number ?? 0 };
@@ -444,23 +381,19 @@ export class Peers {
    */
   async #awaitReplica(server: string, node: string): Promise<void> {
     const { replicas } = this.#store;
-    const isAwaited = () => !this.#isClosed && this.#connected.has(server) && replicas.isDead(node);
+    const isAwaited = () =>
+      !this.#store.placement.isClosed && this.#connected.has(server) && replicas.isDead(node);
     while (isAwaited() && nodesOn(this.#layout, server).includes(node)) {
       replicas.status(node).then(
-        () => isAwaited() && this.#setReachable(node, true),
+        () => isAwaited() && this.#store.replicas.setReachable(node, true),
         () => {},
       );
       await sleep(PROBE_MS);
     }
   }
 
-  #setReachable(node: string, isAlive: boolean): void {
-    this.#store.replicas.setReachable(node, isAlive);
-    this.onTurned(addressOf(this.#layout, node), isAlive);
-  }
-
   /** Answers a server that is not connected as a member. */
-  async #answer(question: Readonly<Record<string, unknown>>): Promise<object> {
+  readonly answer: Answerer = async (question) => {
     const { cluster, introduction } = this.#member;
     const layout = this.#layout;
     if (question['type'] === 'join') return { cluster, layout: await this.#admit(question) };
@@ -470,12 +403,12 @@ export class Peers {
     if (question['type'] === LOCATE) return this.#watch.answer(question);
     if (question['type'] === 'replica') return this.#perform(question);
     const { clusterVersion } = this.#store.replicas.system;
-    return { ...introduction, clusterVersion, isServing: this.#isServing };
-  }
+    return { ...introduction, clusterVersion, isServing: this.#lifecycle.hasServed };
+  };
 
   async #perform({ cluster, node, action }: Readonly<Record<string, unknown>>): Promise<object> {
     const { replicas } = this.#store;
-    if (replicas.forward === undefined || cluster !== this.#member.cluster) {
+    if (!this.sharesReplicas || cluster !== this.#member.cluster) {
       throw usage('it does not accept commands for its replicas');
     }
     if (!nodesOn(this.#layout, this.#member.name).includes(String(node))) {
@@ -489,7 +422,8 @@ export class Peers {
     if (typeof name !== 'string' || typeof place !== 'string' || typeof disk !== 'string') {
       throw usage('a joining server must send its name, its address and its disk');
     }
-    if (this.conflict !== undefined) throw usage('it is in conflict with another cluster');
+    if (this.#lifecycle.conflict !== undefined)
+      throw usage('it is in conflict with another cluster');
     const command = { type: 'admitServer', server: { name, place, disk } } as const;
     // Check the command against the local layout first. Refusing it must not require a majority,
     // because the controller may have none without the servers that are asking to join.
@@ -508,9 +442,9 @@ export class Peers {
   }
 
   async #spreadLeaders(): Promise<void> {
-    await this.#takeOverGroup();
-    if (this.#isClosed) return;
-    this.#leaderTimer = setTimeout(() => void this.#spreadLeaders(), SPREAD_LEADERS_MS);
+    for (; !this.#lifecycle.isStopping; await sleep(SPREAD_LEADERS_MS, { ref: false })) {
+      await this.#takeOverGroup();
+    }
   }
 
   /** Takes over the leadership of one group from a server that leads too many groups. */
@@ -522,7 +456,7 @@ export class Peers {
     const [before, now] = [this.#health, await healthOf(this.#store)];
     this.#health = now;
     const next = nextTakeover({ server, before, now, serverOf: (node) => serverOf(layout, node) });
-    if (next === undefined || this.#isHandingOver) return;
+    if (next === undefined || this.#lifecycle.isStopping) return;
     this.#takingOver = this.#store.replicas.resign(next.from, [next.to]).catch(() => {});
     await this.#takingOver;
   }
@@ -530,22 +464,4 @@ export class Peers {
 
 function nodesOf(layout: StoreLayout): readonly string[] {
   return allGroups(layout).flatMap(({ nodes }) => nodes);
-}
-
-function linkReport(peer: PeerStats | undefined): LinkReport {
-  const ping = peer?.isConnected ? peer.lanes.control : undefined;
-  const lanes = Object.entries(peer?.lanes ?? {}).map(([name, lane]) => {
-    const { isUp, sentCount, droppedCount, waitingBytes } = lane;
-    return [name, { isUp, sentCount, droppedCount, waitingBytes }] as const;
-  });
-  return {
-    reason: peer?.reason ?? null,
-    roundTripMs: millis(ping?.roundTripMicros),
-    clockAheadMs: millis(ping?.clockMicros),
-    lanes: peer === undefined ? null : Object.fromEntries(lanes),
-  };
-}
-
-function millis(micros: number | undefined): number | null {
-  return micros === undefined ? null : Math.round(micros) / 1000;
 }

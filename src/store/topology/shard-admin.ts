@@ -50,10 +50,10 @@ import type { Content } from '../replicas/options.js';
 import { asItsCause, type Replicas } from '../replicas/replicas.js';
 import type { ClusterUpgrade } from './cluster-upgrade.js';
 import { assertMemoryFor, type ChangeOfHolders } from './memory-check.js';
-import type { MeasuredServer } from './peers.js';
 import { PendingRequest } from './pending-request.js';
 import type { ProgressClient } from './progress.js';
 import type { Reconciler } from './reconciler.js';
+import type { MeasuredServer } from './server-report.js';
 import type { ShardedLayout } from './sharded-layout.js';
 
 /** A group to add: its id, or its id with options. */
@@ -167,7 +167,7 @@ interface Call {
 
 type Work<T> = (call: Call) => Promise<T>;
 
-export const ALONE = 'this server is not part of a cluster: restart it with --join to add servers';
+const ALONE = 'this server is not part of a cluster: restart it with --join to add servers';
 
 /**
  * Changes the groups, replicas, servers and shard assignment of a store while it serves.

@@ -36,12 +36,13 @@ const FIRST_VERSION = 1;
 
 /** The size of a new store. A cluster has one group, so that multi-key commands are atomic. */
 export const CLUSTER_SIZE = { groups: 1, replicas: REPLICAS, shards: 16 };
-const DEFAULT_SIZE = { ...CLUSTER_SIZE, groups: 2 };
+export const DEFAULT_SIZE = { ...CLUSTER_SIZE, groups: 2 };
 const SIZE_MAX = { groups: 64, replicas: MEMBERS_MAX, shards: 16_384 };
 const DIMENSIONS = ['groups', 'replicas', 'shards'] as const;
 
 /** The requested size. An omitted field keeps its stored value, or gets the default. */
-export type AskedSize = { readonly [what in (typeof DIMENSIONS)[number]]?: number | undefined };
+export type AskedSize = { readonly [what in Dimension | 'defaultGroups']?: number | undefined };
+export type Dimension = (typeof DIMENSIONS)[number];
 
 export interface AskedLayout extends AskedSize {
   readonly content: string;
@@ -51,9 +52,9 @@ export interface AskedLayout extends AskedSize {
 
 /** Fills in the omitted fields. Throws `USAGE` if a field is out of range. */
 export function sizeOf(asked: AskedSize, defaults = DEFAULT_SIZE): typeof DEFAULT_SIZE {
-  const size = { ...defaults };
+  const size = { ...defaults, groups: asked.defaultGroups ?? defaults.groups };
   for (const what of DIMENSIONS) {
-    const count = asked[what] ?? defaults[what];
+    const count = asked[what] ?? size[what];
     if (Number.isInteger(count) && count >= 1 && count <= SIZE_MAX[what]) size[what] = count;
     else throw usage(`a store has 1 to ${SIZE_MAX[what]} ${what}, not ${count}`);
   }

@@ -9,7 +9,7 @@ import {
   withServer,
 } from '../../services/redis/admin/admin-client.js';
 import { parseAdminRequest, WITH_WARNINGS } from '../../services/redis/admin/admin-request.js';
-import type { MeasuredServer } from '../../store/topology/peers.js';
+import type { MeasuredServer } from '../../store/topology/server-report.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import { passwordIn } from './input-text.js';

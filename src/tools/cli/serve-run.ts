@@ -49,7 +49,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
     }
     server = await startServer({ ...options, signal, telemetry, onEvent: watch.handle });
-    feedPages(server.store, { password: options.password, allowFaults: values.allowFaults });
+    feedPages(server, { password: options.password, allowFaults: values.allowFaults });
     const page = await opening;
     page?.show(exhibitOf(server, options.password));
     const { host, ports } = server;

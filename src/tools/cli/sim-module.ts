@@ -5,8 +5,8 @@ import { isNear } from '../../runtime/support/misspelt.js';
 import { moduleUrl, UserModule } from '../../runtime/support/user-module.js';
 import type { Machines } from '../../services/durable/options.js';
 import { isMachine } from '../../services/durable/xstate/internals.js';
-import { durableScenario, WORKFLOW_FIELDS } from '../sim/durable/scenario.js';
-import type { Workflow } from '../sim/durable/workflow.js';
+import { durableScenario, WORKFLOW_FIELDS } from '../durable-sim/scenario.js';
+import type { Workflow } from '../durable-sim/workflow.js';
 import type { Scenario } from '../sim/index.js';
 import runSeed, { type SeedOutcome, type SeedTask } from './sim-worker.js';
 

@@ -16,7 +16,8 @@ import {
   type Interest,
   type UnplacedEvent,
 } from '../../runtime/trace/event-ring.js';
-import type { Peers, ServerReport } from '../../store/topology/peers.js';
+import type { Peers } from '../../store/topology/peers.js';
+import type { ServerReport } from '../../store/topology/server-report.js';
 import type { SimAction } from '../sim/actions.js';
 import { REAL_LINKS } from '../viz/live/protocol.js';
 import {
@@ -57,13 +58,13 @@ interface Watch {
 
 export class AllServers {
   readonly #system: ActorSystem;
-  readonly #fleet: Peers;
+  readonly #peers: Peers;
   readonly #endpoint: Endpoint;
   #streamCount = 0;
 
-  constructor(system: ActorSystem, fleet: Peers) {
+  constructor(system: ActorSystem, peers: Peers) {
     this.#system = system;
-    this.#fleet = fleet;
+    this.#peers = peers;
     this.#endpoint = system.endpoint('page');
   }
 
@@ -80,14 +81,14 @@ export class AllServers {
   /** Forwards an action to the server that hosts the replica. Rejects if that fails. */
   async do(action: SimAction): Promise<void> {
     if (!('actor' in action)) throw new RangeError(REAL_LINKS);
-    const home = this.#fleet.report().find(({ replicas }) => replicas.includes(action.actor));
+    const home = this.#peers.report().find(({ replicas }) => replicas.includes(action.actor));
     if (home === undefined) throw new RangeError(`there is no actor '${action.actor}'`);
     if (!home.isConnected) throw new RangeError(`Server ${home.server} is unreachable.`);
     await this.#ask(home.server, { type: 'do', action });
   }
 
   #poll(watch: Watch): void {
-    const reports = this.#fleet.report();
+    const reports = this.#peers.report();
     for (const report of reports) {
       this.#report(watch, report);
       if (report.isConnected) void this.#fetch(watch, report.server);

@@ -1,5 +1,5 @@
 /** Describes a Redis server to the live visualizer: its actors and its command port. */
-import type { RedisServer } from '../../services/redis/server/serve-redis.js';
+import { RedisServer } from '../../services/redis/server/serve-redis.js';
 import { AllServers } from './all-servers.js';
 import type { Shown } from './live-page.js';
 
@@ -7,9 +7,9 @@ export function exhibitOf(server: RedisServer, password: string | undefined): Sh
   const { host, port, system, shards, tls } = server;
   // Reach a server that listens on all interfaces through loopback.
   const own = ['0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host;
-  const { fleet } = server.store;
-  const servers = fleet && new AllServers(system, fleet);
-  const from = fleet === undefined ? `port ${port}` : `from ${system.servers.address.slice(1)}`;
+  const { peers } = RedisServer.storeOf(server).topology;
+  const servers = peers && new AllServers(system, peers);
+  const from = peers === undefined ? `port ${port}` : `from ${system.servers.address.slice(1)}`;
   const title = `live · ${from}`;
   return {
     title,

@@ -10,7 +10,7 @@ import { hasCode, messageOf } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { type UnplacedEvent, unpackEvents } from '../../runtime/trace/event-ring.js';
 import { PORT_THREAD_NAME } from '../../services/redis/server/port-thread-link.js';
-import type { ShardedSystem } from '../../store/topology/sharded-system.js';
+import { RedisServer } from '../../services/redis/server/serve-redis.js';
 import type { SimAction } from '../sim/actions.js';
 import {
   decodeFeed,
@@ -35,10 +35,10 @@ interface Reader {
 }
 
 /** Serves the feed until the store closes. Does nothing for a single-server store. */
-export function feedPages(store: ShardedSystem, access: AccessOptions): void {
-  if (store.fleet === undefined) return;
-  const feed = new ServerFeed(store, access);
-  const endpoint = store.system.endpoint(FEED);
+export function feedPages(server: RedisServer, access: AccessOptions): void {
+  if (RedisServer.storeOf(server).topology.peers === undefined) return;
+  const feed = new ServerFeed(server, access);
+  const endpoint = server.system.endpoint(FEED);
   endpoint.onMessage = async (message) => {
     const answer = await feed.answer(message.from, message.payload);
     try {
@@ -50,18 +50,18 @@ export function feedPages(store: ShardedSystem, access: AccessOptions): void {
 }
 
 class ServerFeed {
-  readonly #store: ShardedSystem;
+  readonly #server: RedisServer;
   readonly #access: AccessOptions;
   readonly #readers = new Map<Address, Reader>();
 
-  constructor(store: ShardedSystem, access: AccessOptions) {
-    this.#store = store;
+  constructor(server: RedisServer, access: AccessOptions) {
+    this.#server = server;
     this.#access = access;
   }
 
   /** Never rejects. Errors are returned in the answer. */
   async answer(from: Address, bytes: Uint8Array): Promise<FeedAnswer> {
-    const now = this.#store.system.now();
+    const now = this.#server.system.now();
     try {
       const request = decodeFeed<FeedRequest>(bytes);
       if (request.type === 'events') {
@@ -75,8 +75,8 @@ class ServerFeed {
   }
 
   async #do(action: SimAction): Promise<void> {
-    const { system } = this.#store;
-    if (this.#access.allowFaults === true) return await applyAction(system, this.#store, action);
+    const { system } = this.#server;
+    if (this.#access.allowFaults === true) return await applyAction(system, this.#server, action);
     const name = system.servers.address.slice(1);
     throw new RangeError(`Faults are off on server ${name}: start it with --allow-faults, too.`);
   }
@@ -85,7 +85,7 @@ class ServerFeed {
     const known = this.#readers.get(from);
     if (known?.session === session) return known;
     const outbox = new Outbox();
-    const stop = this.#store.system.tap((batch) => outbox.add(batch), interestIn(this.#access));
+    const stop = this.#server.system.tap((batch) => outbox.add(batch), interestIn(this.#access));
     this.#end(from);
     const lease = setTimeout(() => this.#end(from), LEASE_MS).unref();
     const reader = { session, outbox, lease, stop };
@@ -105,8 +105,9 @@ class ServerFeed {
     const batches = outbox.next(now);
     if (batches === undefined) return [];
     outbox.taken();
-    const { system, fleet, nodes } = this.#store;
-    const lost = fleet?.report().filter(({ isConnected }) => !isConnected) ?? [];
+    const { system, nodes } = this.#server;
+    const { peers } = RedisServer.storeOf(this.#server).topology;
+    const lost = peers?.report().filter(({ isConnected }) => !isConnected) ?? [];
     const away = lost.map(({ server }) => serverAddress(server));
     const view = { own: system.servers.address, away, nodes, port: PORT_THREAD_NAME };
     return batches.flatMap(unpackEvents).flatMap((event) => sharedEvents(event, view));

@@ -20,9 +20,8 @@ import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { clearInterval, setInterval, unixMs } from '../../../runtime/support/timers.js';
-import type { RsmEndpoint } from '../../../store/clients/rsm-endpoint.js';
-import type { Replicas } from '../../../store/replicas/replicas.js';
-import { groupClient, startGroup } from '../../../store/topology/replica-group.js';
+import type { Asker } from '../../../store/clients/asker.js';
+import { openStore, type Store } from '../../../store/store.js';
 
 const CONTENT = { name: 'mapreduce', module: new URL('./coordinator-replica.js', import.meta.url) };
 /** The timeout for a call. By then, the caller has already timed out and retried. */
@@ -34,8 +33,8 @@ const CALL_MILLIS_MAX = 5_000;
 const MAX_RAFT_STATE = 8 * 1024 * 1024;
 
 export class ReplicatedCoordinator {
-  readonly #group: Replicas;
-  readonly #client: RsmEndpoint;
+  readonly #store: Store;
+  readonly #client: Asker;
   readonly #proxy: Endpoint;
   readonly #sweeper: NodeJS.Timeout;
   #isSweeping = false;
@@ -56,32 +55,34 @@ export class ReplicatedCoordinator {
     // Queue the requests of workers that start before the replicas are ready.
     const early: Uint8Array[] = [];
     proxy.onMessage = (envelope) => early.push(encodeJobCall(envelope));
-    const group = await startGroup({ ...CONTENT, input: { job } }, options);
-    const coordinator = new ReplicatedCoordinator(proxy, group, input);
+    const coordinator = await openStore({ ...CONTENT, input: { job } }, options, async (store) => {
+      await store.started;
+      return new ReplicatedCoordinator(proxy, store, input);
+    });
     for (const call of early) void coordinator.#submit(call);
     return coordinator;
   }
 
-  private constructor(proxy: Endpoint, group: Replicas, { spec }: CoordinatorInput) {
+  private constructor(proxy: Endpoint, store: Store, { spec }: CoordinatorInput) {
     this.#proxy = proxy;
-    this.#group = group;
-    this.#client = groupClient(group);
+    this.#store = store;
+    this.#client = store.client().shard(0);
     proxy.onMessage = (envelope) => void this.#submit(encodeJobCall(envelope));
     this.#sweeper = setInterval(() => this.#sweep(), Math.ceil(sweepMicros(spec) / 1000));
   }
 
   /** Kills and restarts the leader's thread. Resolves with the leader's name. */
   async killLeader(): Promise<string> {
-    const leader = await this.#group.leader();
-    await this.#group.kill(leader);
-    await this.#group.restart(leader);
+    const { replicas } = this.#store;
+    const leader = await replicas.leader();
+    await replicas.kill(leader);
+    await replicas.restart(leader);
     return leader;
   }
 
   async close(): Promise<void> {
     clearInterval(this.#sweeper);
-    this.#client.close();
-    await this.#group.close();
+    await this.#store.close();
   }
 
   /** Checks for overdue attempts through the log, so that all replicas reach the same result. */

@@ -5,12 +5,12 @@ import {
   type ShardConfiguration,
   shardsOf,
 } from '../../../../machines/shards/configuration.js';
-import { warningsOfStop } from '../../../../machines/topology/fault-tolerance.js';
 import { usage } from '../../../runtime/support/errors.js';
-import { subjectOf, takeBackup } from '../../../store/backup/take-backup.js';
-import type { Peers } from '../../../store/topology/peers.js';
-import { ALONE, type ShardAdmin } from '../../../store/topology/shard-admin.js';
-import type { ShardedSystem } from '../../../store/topology/sharded-system.js';
+import { setImmediate } from '../../../runtime/support/timers.js';
+import { takeBackup } from '../../../store/backup/take-backup.js';
+import type { Store } from '../../../store/store.js';
+import type { ShardAdmin } from '../../../store/topology/shard-admin.js';
+import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import {
   type AdminRequest,
   type JoiningGroup,
@@ -19,22 +19,16 @@ import {
 } from './admin-request.js';
 import { BackupDownloads } from './backup-download.js';
 
-export interface ServerOwner {
-  /** Opens a port for the group if each group has its own. Otherwise does nothing. */
-  openPort(gid: GroupId): Promise<void>;
-  /** Stops the server after the reply to the current command has been sent. */
-  stopSoon(): void;
-}
-
 export class ServerAdmin {
-  readonly #store: ShardedSystem;
-  readonly #owner: ServerOwner;
+  readonly #store: Store<ShardedTopology>;
+  readonly #openPort: (gid: GroupId) => Promise<void>;
   readonly #downloads: BackupDownloads;
 
-  constructor(store: ShardedSystem, owner: ServerOwner) {
+  /** `openPort` opens a port for a group if each group has its own. */
+  constructor(store: Store<ShardedTopology>, openPort: (gid: GroupId) => Promise<void>) {
     this.#store = store;
-    this.#owner = owner;
-    this.#downloads = new BackupDownloads(() => takeBackup(subjectOf(store.replicas, store)));
+    this.#openPort = openPort;
+    this.#downloads = new BackupDownloads(() => takeBackup(store.backupSubject));
   }
 
   /** Resolves with `OK` or a JSON document. Rejects with `USAGE` or an error of `ShardAdmin`. */
@@ -44,8 +38,8 @@ export class ServerAdmin {
     const wantsWarnings = words[0] === WITH_WARNINGS;
     const request = parseAdminRequest(words.slice(wantsWarnings ? 1 : 0));
     if (request.verb === 'query') return JSON.stringify(await this.#query(request.number));
-    if (request.verb === 'servers') return JSON.stringify(await this.#fleet.measure());
-    if (request.verb === 'status') return JSON.stringify(this.#status());
+    if (request.verb === 'servers') return JSON.stringify(await this.#store.admin({}).servers());
+    if (request.verb === 'status') return JSON.stringify(this.#store.topology.summary());
     const warnings: string[] = [];
     await this.#change(request, (warning) => warnings.push(warning));
     return wantsWarnings && warnings.length > 0 ? JSON.stringify(warnings) : 'OK';
@@ -55,15 +49,16 @@ export class ServerAdmin {
     request: Exclude<AdminRequest, { verb: 'query' | 'servers' }>,
     onWarning: (message: string) => void,
   ): Promise<void> {
-    const admin = this.#store.adminWith({ idempotent: true, onWarning });
+    const admin = this.#store.admin({ idempotent: true, onWarning });
     switch (request.verb) {
       case 'status':
         return;
       case 'backup':
         throw usage("the server writes no files for a client: run 'conclave admin backup FILE'");
       case 'stop':
-        for (const warning of this.#warningsOfStop()) onWarning(warning);
-        this.#owner.stopSoon();
+        for (const warning of this.#store.topology.warningsOfStop()) onWarning(warning);
+        // The reply to this command is sent first.
+        setImmediate(() => void this.#store.close().catch(() => {}));
         return;
       case 'join':
         return this.#join(admin, request.groups);
@@ -93,41 +88,17 @@ export class ServerAdmin {
     }
   }
 
-  /** The status fields that only the main thread knows. The Redis thread adds the rest. */
-  #status(): object {
-    const { lostShards = [] } = this.#store.placement.current.damage ?? {};
-    const unfinishedUpgrade = this.#store.upgrade?.whyUnfinished;
-    return {
-      clusterId: this.#store.cluster,
-      conflict: this.#store.fleet?.conflict,
-      clusterVersion: this.#store.system.clusterVersion,
-      ...(unfinishedUpgrade !== undefined && { unfinishedUpgrade }),
-      ...(lostShards.length > 0 && { lostShards }),
-    };
-  }
-
-  #warningsOfStop(): readonly string[] {
-    const { current, unreachable } = this.#store.placement;
-    return warningsOfStop(current, this.#store.replicas.layout.server ?? '', unreachable);
-  }
-
-  get #fleet(): Peers {
-    const { fleet } = this.#store;
-    if (fleet !== undefined) return fleet;
-    throw usage(ALONE);
-  }
-
   /** Opens the ports first, because clients are redirected as soon as a group owns a slot. */
   async #join(admin: ShardAdmin, groups: readonly JoiningGroup[]): Promise<void> {
-    for (const { gid } of groups) await this.#owner.openPort(gid);
+    for (const { gid } of groups) await this.#openPort(gid);
     await admin.join(
       groups.map(({ gid, replicas }) => ({ gid, ...(replicas !== undefined && { replicas }) })),
     );
   }
 
   async #query(number: number | undefined): Promise<object> {
-    const configuration = await this.#store.admin.query(number);
-    const { complete } = await this.#store.progress.now();
+    const configuration = await this.#store.admin({}).query(number);
+    const { complete } = await this.#store.topology.progress.now();
     return documentOf(configuration, complete);
   }
 }

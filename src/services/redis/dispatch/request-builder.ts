@@ -1,6 +1,6 @@
 /**
  * Builds the store request for a command, a transaction or a `WATCH`. A request targets one shard,
- * all shards atomically, or several shards independently (see `dispatch/run.ts`).
+ * all shards atomically, or several shards independently (see `requests/run.ts`).
  *
  * `fallback` callbacks run after later commands of the same pipeline have been parsed. They must
  * use the connection state that was captured with the command, never the client's current state.

@@ -5,14 +5,11 @@
  */
 
 import type { MessagePort } from 'node:worker_threads';
-import type { Micros } from '../../../../actors/ports.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { listenError } from '../../../runtime/support/listening.js';
 import { setImmediate, setTimeout } from '../../../runtime/support/timers.js';
-import type { ActorSystem } from '../../../runtime/system/actor-system.js';
-import type { DiskSpace, MemorySpace } from '../../../store/replicas/shortage.js';
-import type { LogEvent } from '../../../store/telemetry/events.js';
+import type { Replicas } from '../../../store/replicas/replicas.js';
 import type {
   Administered,
   FromPortThread,
@@ -26,16 +23,12 @@ export const PORT_THREAD_NAME = 'redis-port';
 const DRAIN_MS_MAX = 4_000;
 
 export interface PortThreadLinkOptions {
-  readonly system: ActorSystem;
+  readonly replicas: Replicas;
   readonly input: PortThreadInput;
   /** The ports to open at startup. */
   readonly ports: readonly PortOfGroup[];
-  /** Returns the replicas that are currently dead. */
-  readonly dead: () => readonly string[];
   /** Runs an admin command. Resolves with its output, or rejects with the error. */
   readonly administer: (words: readonly string[]) => Promise<string>;
-  readonly report: (event: LogEvent) => void;
-  readonly warn: (message: string) => void;
 }
 
 export class PortThreadLink {
@@ -43,14 +36,30 @@ export class PortThreadLink {
   #channel: MessagePort | undefined;
   #ports: readonly PortOfGroup[];
   #listeners: ((message: FromPortThread) => void)[] = [];
-  #controllers: readonly string[];
+  /** The latest report of each type. A restarted thread receives them again. */
+  readonly #reports = new Map<string, ToPortThread>();
   #isOpen = false;
   #isClosing = false;
 
   constructor(options: PortThreadLinkOptions) {
     this.#options = options;
     this.#ports = options.ports;
-    this.#controllers = options.input.controllers;
+    const { events, lifecycle } = options.replicas;
+    events.on('actor', (event) => this.handleEvent(event));
+    events.on('reachable', (node, isAlive) =>
+      this.#post({ type: isAlive ? 'lives' : 'died', node }),
+    );
+    events.on('controllers', (nodes) => this.#report({ type: 'controllers', nodes }));
+    events.on('memory', (memory, syncMicros) =>
+      this.#report({ type: 'memory', memory, syncMicros }),
+    );
+    events.on('disk', (space) => this.#report({ type: 'space', space }));
+    events.on('cutOff', (why) => this.#post({ type: 'cutOff', why }));
+    lifecycle.onChange((before) => {
+      if (before !== 'inConflict' && lifecycle.state !== 'inConflict') return;
+      this.#report({ type: 'conflict', why: lifecycle.conflict });
+      this.#post({ type: 'cutOff', why: lifecycle.conflict });
+    });
   }
 
   /** The open ports, with the numbers that were actually bound. */
@@ -60,9 +69,9 @@ export class PortThreadLink {
 
   /** Starts the Redis thread without opening a port. */
   async begin(): Promise<void> {
-    const { system, input } = this.#options;
+    const { replicas, input } = this.#options;
     const supervision = { restart: 'onFailure' } as const;
-    await system.spawn({
+    await replicas.system.spawn({
       name: PORT_THREAD_NAME,
       module: MODULE,
       exportName: 'portThread',
@@ -86,18 +95,8 @@ export class PortThreadLink {
     await opened;
   }
 
-  /** Reports the free space in the data directory. */
-  reportSpace(space: DiskSpace): void {
-    this.#post({ type: 'space', space });
-  }
-
-  /** Reports the memory usage of the replicas, and the sync latency of the slowest disk. */
-  reportMemory(memory: MemorySpace, syncMicros: Micros): void {
-    this.#post({ type: 'memory', memory, syncMicros });
-  }
-
   /** Handles an actor lifecycle event. */
-  hear(event: SystemEvent): void {
+  handleEvent(event: SystemEvent): void {
     if (event.type === 'log') return;
     const { type, actor } = event;
     if (actor !== PORT_THREAD_NAME) {
@@ -106,28 +105,6 @@ export class PortThreadLink {
       // Each incarnation of the Redis thread needs a new channel.
       setImmediate(() => this.#connect());
     }
-  }
-
-  /** Updates the controller's replicas. The list is sent again if the thread restarts. */
-  readdress(controllers: readonly string[]): void {
-    this.#controllers = controllers;
-    this.#post({ type: 'controllers', nodes: controllers });
-  }
-
-  /** Reports that a replica on another server has become reachable or unreachable. */
-  turned(node: string, isAlive: boolean): void {
-    this.#post({ type: isAlive ? 'lives' : 'died', node });
-  }
-
-  /** Reports why this server cannot serve clients. Undefined means that it has recovered. */
-  cutOff(why: string | undefined): void {
-    this.#post({ type: 'cutOff', why });
-  }
-
-  /** Reports a conflict with another cluster. Undefined means that it is over. */
-  conflict(why: string | undefined): void {
-    this.#post({ type: 'conflict', why });
-    this.cutOff(why);
   }
 
   /** Drains the server. Resolves when all accepted requests are answered, or after a timeout. */
@@ -144,11 +121,12 @@ export class PortThreadLink {
   #connect(): void {
     if (this.#isClosing) return;
     this.#channel?.close();
-    const channel = this.#options.system.channel(PORT_THREAD_NAME);
+    const { system, layout, isDead } = this.#options.replicas;
+    const channel = system.channel(PORT_THREAD_NAME);
     this.#channel = channel;
     channel.on('message', (message: FromPortThread) => this.#handleMessage(message));
-    this.#post({ type: 'controllers', nodes: this.#controllers });
-    for (const node of this.#options.dead()) this.#post({ type: 'died', node });
+    for (const report of this.#reports.values()) this.#post(report);
+    for (const node of layout.nodes.filter(isDead)) this.#post({ type: 'died', node });
     if (this.#isOpen) this.#post({ type: 'open', ports: this.#ports });
   }
 
@@ -158,13 +136,14 @@ export class PortThreadLink {
       this.#ports = [...others, ...message.ports];
     } else if (message.type === 'administer') void this.#administer(message.id, message.words);
     else if (message.type === 'tlsRefused') this.#reportRefusal(message.client, message.reason);
-    else if (message.type === 'warning') this.#options.warn(message.message);
+    else if (message.type === 'warning')
+      this.#options.replicas.warn(PORT_THREAD_NAME, message.message);
     for (const listen of [...this.#listeners]) listen(message);
   }
 
   #reportRefusal(client: string, reason: string): void {
     const logged = { event: 'tls_refused', level: 'warn', source: 'redis port' } as const;
-    this.#options.report({
+    this.#options.replicas.health.report({
       ...logged,
       message: `refused ${client}: ${reason}`,
       fields: { client },
@@ -180,6 +159,11 @@ export class PortThreadLink {
       outcome = { error: `${isTyped ? error.code : 'ERR'} ${messageOf(error)}` };
     }
     this.#post({ type: 'administered', id, outcome });
+  }
+
+  #report(message: ToPortThread): void {
+    this.#reports.set(message.type, message);
+    this.#post(message);
   }
 
   #post(message: ToPortThread): void {

@@ -5,20 +5,16 @@
 
 import { createHash } from 'node:crypto';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
+import type { GroupLayout } from '../../../../machines/topology/layout.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { packageVersion } from '../../../runtime/platform/package-version.js';
-import type { Network } from '../../../runtime/router/network.js';
-import { type Abortable, abortableCall, aborted } from '../../../runtime/support/aborted.js';
+import { serverAddress } from '../../../runtime/router/server-address.js';
+import type { Abortable } from '../../../runtime/support/aborted.js';
 import { isLoopback, plainHost } from '../../../runtime/support/addresses.js';
 import { messageOf, usage } from '../../../runtime/support/errors.js';
 import { assertFree } from '../../../runtime/support/listening.js';
 import { type NamesOf, refuseMisspelt } from '../../../runtime/support/misspelt.js';
-import {
-  clearInterval,
-  setImmediate,
-  setInterval,
-  unixMs,
-} from '../../../runtime/support/timers.js';
+import { clearInterval, setInterval, unixMs } from '../../../runtime/support/timers.js';
 import type { ActorSystem } from '../../../runtime/system/actor-system.js';
 import {
   type CertificateExpiry,
@@ -26,17 +22,15 @@ import {
   type TlsFiles,
   type TlsPaths,
 } from '../../../runtime/tls/tls-files.js';
-import type { BackupInfo } from '../../../store/backup/backup-file.js';
-import type { BackupDestination } from '../../../store/backup/save-backup.js';
-import { backUp, subjectOf } from '../../../store/backup/take-backup.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../../store/bootstrap/join-check.js';
-import { joinCluster } from '../../../store/bootstrap/join-cluster.js';
 import { GROUP_OPTIONS } from '../../../store/replicas/options.js';
 import type { DiskSpace } from '../../../store/replicas/shortage.js';
-import { type ShardedOptions, ShardedSystem } from '../../../store/topology/sharded-system.js';
+import { openStore, type Store } from '../../../store/store.js';
+import { StoreHandle } from '../../../store/store-handle.js';
+import { DEFAULT_SIZE } from '../../../store/topology/sharded-layout.js';
+import type { ShardedOptions, ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import { type AdminToken, createAdminToken, removeAdminToken } from '../admin/admin-token.js';
 import { ServerAdmin } from '../admin/server-admin.js';
-import type { Announced } from '../cluster/announced.js';
 import { masterNamesOf } from '../cluster/sentinel.js';
 import { CommandStats } from '../port/command-stats.js';
 import {
@@ -47,14 +41,14 @@ import {
   type PortTimes,
 } from '../port/port-thread-protocol.js';
 import { announcedAs } from './announce-option.js';
+import { type DeprecatedStore, withDeprecatedMembers } from './deprecated-store.js';
 import { PORT_THREAD_NAME, PortThreadLink } from './port-thread-link.js';
-import { assertLayout, groupsOfNew } from './server-layout.js';
+import { assertLayout } from './server-layout.js';
+import type { ServerStore } from './server-store.js';
 import { openTlsFiles, type RedisTlsOptions } from './tls-option.js';
 
 /** The options of `startServer`. All of them are optional. */
-export interface RedisServerOptions
-  extends Omit<ShardedOptions, 'content' | 'member' | 'diskSpace'>,
-    JoinOptions {
+export interface RedisServerOptions extends Omit<ShardedOptions, 'diskSpace'>, JoinOptions {
   /**
    * The number of replica groups that share the shards. An existing data directory keeps its
    * groups. Default: 1. With `cluster`, the default is 2 on a single server, or one per server in
@@ -128,15 +122,17 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
   ...JOIN_OPTIONS,
 };
 
-type BoundedOptions = RedisServerOptions & {
-  readonly announced: Announced;
-  readonly adminToken?: AdminToken | undefined;
+type CheckedOptions = RedisServerOptions & {
+  readonly host: string;
   readonly tlsFiles: TlsFiles | undefined;
-  readonly member?: ShardedOptions['member'];
   readonly sentinelNames: readonly string[];
 };
 
-const CONTENT = { name: 'redis', module: new URL('../redis-group.js', import.meta.url) };
+const CONTENT = {
+  name: 'redis',
+  module: new URL('../redis-replica.js', import.meta.url),
+  warnsAs: PORT_THREAD_NAME,
+};
 const OPEN_PEER_PORT =
   'the password does not protect the peer port: without --certs, any user of this machine can ' +
   'join the cluster and read its data';
@@ -160,7 +156,7 @@ export const DEFAULT_PORT = 6380;
 export async function startServer(options: RedisServerOptions = {}): Promise<RedisServer> {
   refuseMisspelt('startServer', options, OPTIONS);
   refuseMisspelt('times', options.times, DEFAULT_TIMES);
-  const { password, dataDir, signal, replicas, shards, cluster } = options;
+  const { password, dataDir, replicas, shards, cluster, join } = options;
   const host = plainHost(options.host ?? DEFAULT_HOST);
   const tlsFiles = openTlsFiles(options.tls, options.certs);
   if (!isLoopback(host) && password === undefined && tlsFiles?.paths.ca === undefined) {
@@ -171,46 +167,21 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   if (password === '') throw usage('a password must not be empty');
   if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
   await assertFree(host, options.port ?? DEFAULT_PORT);
-  const groupsNow = () => options.groups ?? groupsOfNew(dataDir, cluster, options.join?.length);
-  // A single server uses `certs` only for its clients.
+  announcedAs(options.announce, host, undefined);
+  // With one group, multi-key commands are atomic as in Redis.
+  const defaultGroups = cluster === true ? (join?.length ?? DEFAULT_SIZE.groups) : 1;
+  // Without `join`, `certs` is only for the clients.
   const { certs: _, ...withoutCerts } = options;
-  const joining = options.join === undefined && tlsFiles !== undefined ? withoutCerts : options;
-  const member = await joinCluster({ ...joining, content: CONTENT, groups: groupsNow() });
-  // Joining a cluster writes its layout to the data directory, so read the layout again.
-  const groups = groupsNow();
-  const announced = announcedAs(
-    options.announce,
-    host,
-    member?.members.find(({ name }) => name === member.name)?.place,
+  const forStore = join === undefined && tlsFiles !== undefined ? withoutCerts : options;
+  return openStore(
+    CONTENT,
+    { ...forStore, defaultGroups },
+    async (store: Store<ShardedTopology>) => {
+      const server = new RedisServer(store, { ...options, host, sentinelNames, tlsFiles });
+      await server.open();
+      return server;
+    },
   );
-  const bounded = { ...options, host, announced, sentinelNames, tlsFiles };
-  let server: RedisServer | undefined;
-  const onEvent = (event: SystemEvent): void => {
-    server?.hear(event);
-    options.onEvent?.(event);
-  };
-  const store = await ShardedSystem.open({
-    ...bounded,
-    content: CONTENT,
-    onEvent,
-    member,
-    ...(groups !== undefined && { groups }),
-  });
-  const warn = (message: string): void => store.replicas.warn(PORT_THREAD_NAME, message);
-  if (password !== undefined && member !== undefined && member.certs === undefined)
-    warn(OPEN_PEER_PORT);
-  if (!isLoopback(host) && tlsFiles === undefined) warn(CLEAR_TEXT);
-  const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
-  try {
-    server = new RedisServer(store, { ...bounded, adminToken, member });
-    await Promise.race([server.open(), aborted(signal)]);
-    return server;
-  } catch (error) {
-    if (adminToken !== undefined) removeAdminToken(adminToken);
-    // Wait for the replicas to stop, so that the caller can reuse the data directory.
-    await store.close().catch(() => {});
-    throw error;
-  }
 }
 
 /** A server that cannot write its token still serves, because the password works without it. */
@@ -235,51 +206,55 @@ function tryAdminToken(
  * await server.kill(server.leader()); // the other replicas elect a new leader
  * await server.close();
  */
-export class RedisServer {
-  readonly #store: ShardedSystem;
-  readonly #options: BoundedOptions;
-  readonly #portThread: PortThreadLink;
-  readonly #admin: ServerAdmin;
-  readonly #stats = new CommandStats();
-  #closing: Promise<void> | undefined;
-  #expiryTimer: NodeJS.Timeout | undefined;
-  #tellStopped = (): void => {};
+export class RedisServer extends StoreHandle {
+  /** The address that the server listens on. */
+  readonly host: string;
+  /** The sharded store behind the server. */
+  readonly store: ServerStore & DeprecatedStore;
   /** Resolves when the server has stopped, whether by `close()` or by `conclave admin stop`. */
-  readonly stopped = new Promise<void>((resolve) => {
-    this.#tellStopped = resolve;
-  });
+  readonly stopped: Promise<void>;
+  readonly #store: Store<ShardedTopology>;
+  readonly #options: CheckedOptions;
+  readonly #portThread: PortThreadLink;
+  readonly #stats = new CommandStats();
+  #expiryTimer: NodeJS.Timeout | undefined;
 
   /** Internal. Call `startServer` instead. */
-  constructor(store: ShardedSystem, options: BoundedOptions) {
+  constructor(store: Store<ShardedTopology>, options: CheckedOptions) {
+    super(store);
+    const { host, password, dataDir, join, certs, tlsFiles } = options;
+    const { replicas } = store;
+    this.host = host;
+    this.store = withDeprecatedMembers(store);
+    this.stopped = store.stopped.catch(() => {});
     this.#store = store;
     this.#options = options;
-    this.#admin = new ServerAdmin(store, {
-      openPort: (gid) => this.#openFor(gid),
-      stopSoon: () => this.#stopSoon(),
-    });
+    const warn = (message: string): void => replicas.warn(PORT_THREAD_NAME, message);
+    if (password !== undefined && join !== undefined && certs === undefined) warn(OPEN_PEER_PORT);
+    if (!isLoopback(host) && tlsFiles === undefined) warn(CLEAR_TEXT);
+    const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
+    const admin = new ServerAdmin(store, (gid) => this.#openFor(gid));
     this.#portThread = new PortThreadLink({
-      system: store.system,
-      input: this.#input(),
+      replicas,
+      input: this.#input(adminToken),
       ports: this.#firstPorts(),
-      dead: () => store.nodes.filter((node) => store.replicas.isDead(node)),
-      administer: (words) => this.#admin.execute(words),
-      report: (event) => store.replicas.health.report(event),
-      warn: (message) => store.replicas.warn(PORT_THREAD_NAME, message),
+      administer: (words) => admin.execute(words),
     });
-    store.replicas.health.collectors.push(this.#stats);
-    store.replicas.health.watchCertificates('redis', options.tlsFiles);
-    void store.removed.then(() => this.#stopSoon());
-    store.onControllers = (controllers) => this.#portThread.readdress(controllers);
-    if (store.fleet !== undefined) {
-      store.fleet.onTurned = (node, isAlive) => this.#portThread.turned(node, isAlive);
-      store.fleet.onConflict = (why) => this.#portThread.conflict(why);
-      store.fleet.onCutOff = (why) => this.#portThread.cutOff(why);
-    }
+    replicas.health.collectors.push(this.#stats);
+    replicas.health.watchCertificates('redis', tlsFiles);
+    // This also runs if the start fails.
+    replicas.lifecycle.onChange(() => {
+      if (replicas.lifecycle.state !== 'draining') return;
+      clearInterval(this.#expiryTimer);
+      if (adminToken !== undefined) removeAdminToken(adminToken);
+    });
+    const afterHandOver = () => this.#portThread.close().then(() => replicas.takeLastSnapshots());
+    store.onClose({ afterHandOver });
   }
 
-  /** The address that the server listens on. */
-  get host(): string {
-    return this.#options.host ?? DEFAULT_HOST;
+  /** The internal store, for the tools. The package exports only the type of this class. */
+  static storeOf(server: RedisServer): Store<ShardedTopology> {
+    return server.#store;
   }
 
   /** The port that the server listens on. If each group has a port, that of the first group. */
@@ -305,24 +280,13 @@ export class RedisServer {
    * const first = Math.min(...server.certificates().map(({ expiresMs }) => expiresMs));
    */
   certificates(): readonly CertificateExpiry[] {
-    const { member, tlsFiles } = this.#options;
-    const ofPeerPort = member?.certificates?.expiries('peer') ?? [];
-    return [...ofPeerPort, ...(tlsFiles?.expiries('redis') ?? [])];
-  }
-
-  /** The sharded store behind the server. */
-  get store(): ShardedSystem {
-    return this.#store;
+    const ofPeerPort = this.#store.topology.member?.certificates?.expiries('peer') ?? [];
+    return [...ofPeerPort, ...(this.#options.tlsFiles?.expiries('redis') ?? [])];
   }
 
   /** The actor system that runs the threads. Use it to observe them or to spawn more actors. */
   get system(): ActorSystem {
-    return this.#store.system;
-  }
-
-  /** The names of all replicas, including the controller's. */
-  get nodes(): readonly string[] {
-    return this.#store.nodes;
+    return this.#store.replicas.system;
   }
 
   /** The number of shards. */
@@ -331,18 +295,13 @@ export class RedisServer {
   }
 
   /** The groups with the names of their replicas. */
-  get groups(): ShardedSystem['groups'] {
-    return this.#store.groups;
+  get groups(): readonly GroupLayout[] {
+    return this.#store.topology.groups;
   }
 
   /** Rejects with the cause if the controller or a group permanently loses its majority. */
   get lost(): Promise<never> {
     return this.#store.replicas.lost;
-  }
-
-  /** The network between the replicas and the Redis thread, for fault injection and counters. */
-  get network(): Network {
-    return this.#store.network;
   }
 
   /**
@@ -352,7 +311,7 @@ export class RedisServer {
    * console.log(await server.leader());
    */
   leader(gid?: GroupId, options?: Abortable): Promise<string> {
-    return abortableCall('leader', options, () => this.#store.leader(gid));
+    return this.#store.leader(gid, options);
   }
 
   /**
@@ -366,52 +325,15 @@ export class RedisServer {
     return this.#store.replicas.health.whyNotReady();
   }
 
-  /**
-   * Terminates a replica's thread abruptly, to simulate a crash.
-   *
-   * @example
-   * await server.kill(server.leader());
-   */
-  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return this.#store.replicas.kill(node, options);
-  }
-
-  /**
-   * Restarts a replica, which recovers from disk. Rejects with `USAGE` without a `dataDir`.
-   *
-   * @example
-   * const server = await startServer({ port: 0, dataDir: 'data' });
-   * const node = await server.leader();
-   * await server.kill(node);
-   * await server.restart(node);
-   */
-  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
-    return this.#store.replicas.restart(node, options);
-  }
-
-  /**
-   * Writes a backup of all keys to a file or a stream; see `KvStore.backup`.
-   *
-   * @example
-   * await server.backup('server.backup');
-   */
-  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
-    return backUp(subjectOf(this.#store.replicas, this.#store), destination, options);
-  }
-
   /** Internal. Called once, by `startServer`. */
   async open(): Promise<void> {
     // The Redis thread starts in parallel with the replicas, but listens only once they are up.
-    const [replicas, port] = [this.#store.begin(), this.#portThread.begin()];
+    const spawned = this.#portThread.begin();
     // If the replicas fail to start, the Redis thread fails too. Report the replicas' error.
-    port.catch(() => {});
-    await replicas;
-    await port;
+    spawned.catch(() => {});
+    await this.#store.started;
+    await spawned;
     await this.#portThread.open();
-    this.#store.replicas.monitor(PORT_THREAD_NAME, {
-      onMemory: (memory, syncMicros) => this.#portThread.reportMemory(memory, syncMicros),
-      onDisk: (space) => this.#portThread.reportSpace(space),
-    });
     this.#checkExpiry();
     this.#expiryTimer = setInterval(() => this.#checkExpiry(), DAY_MS).unref();
   }
@@ -422,56 +344,19 @@ export class RedisServer {
     if (warning !== undefined) this.#store.replicas.warn(PORT_THREAD_NAME, warning);
   }
 
-  /** Internal. Forwards an actor lifecycle event to the Redis thread. */
+  /** @deprecated The server receives these events by itself. */
   hear(event: SystemEvent): void {
-    this.#portThread.hear(event);
-  }
-
-  /**
-   * Shuts down gracefully: answers the pending requests, then stops all threads. Idempotent.
-   *
-   * @example
-   * await server.close();
-   */
-  close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
-  }
-
-  /** Calls `close()`, for `await using`. */
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
-  }
-
-  async #close(): Promise<void> {
-    clearInterval(this.#expiryTimer);
-    const { adminToken } = this.#options;
-    if (adminToken !== undefined) removeAdminToken(adminToken);
-    const { replicas, fleet } = this.#store;
-    replicas.beginClose();
-    try {
-      await fleet?.handOver();
-      await this.#portThread.close();
-      await replicas.takeLastSnapshots();
-      await this.#store.close();
-    } finally {
-      this.#tellStopped();
-    }
-  }
-
-  /** Stops in a later turn, so that the reply to the admin command is sent first. */
-  #stopSoon(): void {
-    setImmediate(() => void this.close().catch(() => {}));
+    this.#portThread.handleEvent(event);
   }
 
   get #hasGroupPorts(): boolean {
-    return this.#options.cluster === true && this.#store.fleet === undefined;
+    return this.#options.cluster === true && this.#options.join === undefined;
   }
 
   #firstPorts(): readonly PortOfGroup[] {
     const { port = DEFAULT_PORT } = this.#options;
     if (!this.#hasGroupPorts) return [{ gid: null, port }];
-    return this.#store.groups.map(({ gid }, at) => ({ gid, port: port === 0 ? 0 : port + at }));
+    return this.groups.map(({ gid }, at) => ({ gid, port: port === 0 ? 0 : port + at }));
   }
 
   /** Opens a group's port. It stays open if the group leaves, to redirect its clients. */
@@ -485,21 +370,21 @@ export class RedisServer {
       .catch(() => this.#portThread.add({ gid, port: 0 }));
   }
 
-  #input(): PortThreadInput {
+  #input(adminToken: AdminToken | undefined): PortThreadInput {
     const { password, clientsMax = CLIENTS_MAX, times, fsync = true, dataDir } = this.#options;
-    const { layout, maxMemory } = this.#store.replicas;
+    const { layout, maxMemory, rsm } = this.#store.replicas;
     const digest = password && createHash('sha256').update(password).digest();
     return {
       host: this.host,
-      announced: this.#options.announced,
+      announced: announcedAs(this.#options.announce, this.host, this.#store.topology.member?.place),
       sentinelNames: this.#options.sentinelNames,
       controllers: layout.controllerAddresses,
-      server: this.#store.fleet && this.system.servers.address,
+      server: layout.server && serverAddress(layout.server),
       isCluster: this.#options.cluster ?? false,
-      sessionTtlMicros: this.#store.sessionTtlMicros,
+      sessionTtlMicros: rsm.sessionTtlMicros,
       passwordDigest: digest === undefined || digest === '' ? undefined : Uint8Array.from(digest),
       tls: this.tls,
-      adminToken: this.#options.adminToken,
+      adminToken,
       adminTrustLoopback: this.#options.adminTrustLoopback === true,
       clientsMax,
       times: { ...DEFAULT_TIMES, ...times },
@@ -511,7 +396,7 @@ export class RedisServer {
         fsync,
         dataDir: dataDir ?? null,
         shards: this.#store.shards,
-        hasSeveralGroups: this.#store.groups.length > 1,
+        hasSeveralGroups: this.groups.length > 1,
         maxMemoryBytes: maxMemory,
       },
     };

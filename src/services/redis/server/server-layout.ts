@@ -6,30 +6,17 @@
 import { usage } from '../../../runtime/support/errors.js';
 import {
   type AskedSize,
+  type Dimension,
   readStoreLayout,
   sizeConflict,
 } from '../../../store/topology/sharded-layout.js';
 
 /** For each flag, how to change that part of the layout. */
-const CHANGED_BY: Readonly<Record<keyof AskedSize, string>> = {
+const CHANGED_BY: Readonly<Record<Dimension, string>> = {
   groups: "change it with 'conclave admin join' and 'conclave admin leave'",
   replicas: "change it with 'conclave admin add-replica' and 'conclave admin remove-replica'",
   shards: "the shard count is fixed; 'conclave admin move' moves shards",
 };
-
-/**
- * Returns the default number of groups. A new store gets one, so that multi-key commands are atomic
- * as in Redis. In cluster mode it gets one per server. Returns undefined if the store already
- * exists, or in single-server cluster mode, where the store's own default applies.
- */
-export function groupsOfNew(
-  dataDir: string | undefined,
-  isCluster: boolean | undefined,
-  servers?: number,
-): number | undefined {
-  if (dataDir !== undefined && readStoreLayout(dataDir) !== undefined) return undefined;
-  return isCluster === true ? servers : 1;
-}
 
 /**
  * Throws `USAGE` if the requested layout conflicts with the data directory. Also throws the errors

@@ -55,7 +55,7 @@ export class DemoStore {
   }
 
   #shardOf(key: string): number {
-    return shardOf(slotOf(new TextEncoder().encode(key)), this.server.store.shards);
+    return shardOf(slotOf(new TextEncoder().encode(key)), this.server.shards);
   }
 
   async #use(number: number): Promise<void> {

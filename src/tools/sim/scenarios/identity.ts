@@ -1,7 +1,7 @@
 /**
  * Scenario `identity`: an operator makes ordinary mistakes with the data directories of a cluster,
- * while servers restart and are partitioned. Each server runs the real `PeerWatch`. Raft is left
- * out: a server counts as serving while it is connected to a majority and has no conflict.
+ * while servers restart and are partitioned. Each server runs the real `PeerWatch` and the `store`
+ * chart. Raft is left out: a server in the state `serving` serves while it reaches a majority.
  */
 
 import { LISTEN_MS, PeerWatch, QUESTION_TIMEOUT_MS } from '../../../store/identity/peer-watch.js';
@@ -10,6 +10,7 @@ import {
   type Whereabouts,
   whereaboutsAfterStart,
 } from '../../../store/identity/rules.js';
+import { Lifecycle } from '../../../store/replicas/lifecycle.js';
 import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import { injectedBugs } from './injected-bugs.js';
 import { SimThread } from './redis/port/thread.js';
@@ -61,7 +62,7 @@ interface Server {
   readonly directory: Directory;
   readonly loop: SimThread;
   readonly watch: PeerWatch;
-  hasServed: boolean;
+  readonly lifecycle: Lifecycle;
 }
 
 type Mistake = 'wipe' | 'recover' | 'swap' | 'revert' | 'staging' | 'typo' | 'move';
@@ -120,18 +121,22 @@ class IdentityRun {
 
   #start(name: string, place: string, join: readonly string[], directory: Directory): void {
     const { sim, random } = this.#world;
-    this.#servers.get(place)?.loop.die();
+    this.#stop(place);
     const stored = directory.whereabouts ?? { place, join, addresses: {}, mayBeOutdated: false };
     const next = whereaboutsAfterStart(stored, { place, join, isConfirmed: true });
     directory.whereabouts = this.#world.hasBug('copy-dials-original') ? stored : next;
     const loop = new SimThread(sim, { random, roundMicros: 100 });
+    const lifecycle = new Lifecycle();
     const watch: PeerWatch = new PeerWatch({
       loop,
       join,
       addresses: directory.whereabouts.addresses,
-      self: () => ({ ...directory, name, place, hasServed: server.hasServed }),
+      self: () => ({ ...directory, name, place, hasServed: lifecycle.hasServed }),
       ask: (address, question, done) => this.#ask(server, address, question, done),
-      onConflict: () => sim.sometimes('identity: a conflict stopped a server'),
+      onConflict: (reason) => {
+        sim.sometimes('identity: a conflict stopped a server');
+        lifecycle.setConflict(reason);
+      },
       rule: this.#rule(),
       connections: {
         isConnected: (member) => this.#isConnected(server, member),
@@ -144,12 +149,30 @@ class IdentityRun {
         },
       },
     });
-    const server: Server = { name, place, join, directory, loop, watch, hasServed: false };
+    const server: Server = { name, place, join, directory, loop, watch, lifecycle };
     this.#servers.set(place, server);
     watch.wake(0);
-    loop.after(LISTEN_MS, () => {
-      if (watch.conflict === undefined) directory.cluster ??= `new${++this.#count}`;
-    });
+    const bootstrapMs = directory.members.length === 0 ? LISTEN_MS : 0;
+    loop.after(bootstrapMs, () => this.#boot(server));
+  }
+
+  /** Takes a server through its start. Only a server without a cluster waits for a conflict. */
+  #boot(server: Server): void {
+    const { loop, lifecycle, directory } = server;
+    if (directory.cluster === null && lifecycle.state === 'inConflict') return;
+    directory.cluster ??= `new${++this.#count}`;
+    lifecycle.send({ type: 'opened' });
+    const bootMs = this.#world.random.uniform(0, LISTEN_MS);
+    loop.after(bootMs, () => lifecycle.send({ type: 'replicasBooted' }));
+  }
+
+  /** Stops the server at this address, if there is one. */
+  #stop(place: string): void {
+    const server = this.#servers.get(place);
+    server?.lifecycle.send({ type: 'stopRequested' });
+    server?.loop.die();
+    server?.lifecycle.send({ type: 'threadsStopped' });
+    this.#servers.delete(place);
   }
 
   #rule(): typeof conflictWith {
@@ -190,19 +213,25 @@ class IdentityRun {
   }
 
   #isServing(server: Server): boolean {
-    const { cluster, members } = server.directory;
+    return server.lifecycle.state === 'serving' && this.#hasMajority(server);
+  }
+
+  #hasMajority(server: Server): boolean {
+    const { members } = server.directory;
     const connected = members.filter(({ name }) => this.#isConnected(server, name));
-    const hasMajority = 2 * (1 + connected.length) > 1 + members.length;
-    return cluster !== null && server.watch.conflict === undefined && hasMajority;
+    return 2 * (1 + connected.length) > 1 + members.length;
   }
 
   #check(): void {
     const { sim } = this.#world;
     const serving = [...this.#servers.values()].filter((it) => this.#isServing(it));
     const split = new Map<string, number>();
-    for (const server of this.#servers.values()) server.watch.wake();
+    for (const server of this.#servers.values()) {
+      server.watch.wake();
+      const hasCaughtUp = server.lifecycle.state === 'catchingUp' && this.#hasMajority(server);
+      if (hasCaughtUp) server.lifecycle.send({ type: 'caughtUp' });
+    }
     for (const server of serving) {
-      server.hasServed = true;
       for (const other of serving.filter((it) => this.#isSplit(server, it))) {
         const [own, its] = [server, other].map((it) => `${it.place} of ${it.directory.cluster}`);
         const what = `${own} names ${its}, and both serve`;
@@ -239,7 +268,7 @@ class IdentityRun {
     });
   }
 
-  #make(mistake: Mistake, { name, place, join, directory, loop }: Server): void {
+  #make(mistake: Mistake, { name, place, join, directory }: Server): void {
     const empty = { cluster: null, restoredFrom: null, members: [], whereabouts: undefined };
     const restoredFrom = directory.cluster;
     const fresh = `${name}${++this.#count}`;
@@ -255,8 +284,7 @@ class IdentityRun {
       const staging = NAMES.map((it) => `staging-${it}`);
       this.#start(name, `staging-${name}`, staging, { ...directory });
     } else {
-      loop.die();
-      this.#servers.delete(place);
+      this.#stop(place);
       this.#start(name, fresh, [fresh, ...this.#members().map((it) => it.place)], directory);
     }
   }

@@ -1,13 +1,13 @@
 /**
- * A sharded store on worker threads. The controller, the replica groups and their clients share one
- * actor system and one network. `Content` defines what the shards hold.
+ * The groups and the controller of a sharded store, on one server or in a cluster. The controller
+ * owns the layout, and this class runs the replicas that the layout puts on this server.
  */
 
 import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../../actors/mover/mover.js';
-import type { Status } from '../../../actors/raft/clients.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { specOf } from '../../../machines/topology/advance.js';
+import { warningsOfStop } from '../../../machines/topology/fault-tolerance.js';
 import {
   allGroups,
   CONTROLLER_GROUP,
@@ -18,13 +18,11 @@ import {
   type StoreLayout,
 } from '../../../machines/topology/layout.js';
 import { isRepairing } from '../../../machines/topology/repair.js';
-import type { LogLine } from '../../runtime/host/control-protocol.js';
+import { type Answerer, STILL_STARTING } from '../../runtime/gateway/questions.js';
 import { isDataLost } from '../../runtime/host/supervision.js';
 import type { ServerEvent, SystemEvent } from '../../runtime/host/system-options.js';
-import type { Network } from '../../runtime/router/network.js';
 import { serverAddress } from '../../runtime/router/server-address.js';
 import { deleteRetired, retireActorDirectory } from '../../runtime/storage/retired-files.js';
-import { aborted } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import {
@@ -34,31 +32,30 @@ import {
   sleep,
   unixMs,
 } from '../../runtime/support/timers.js';
-import type { ActorSystem } from '../../runtime/system/actor-system.js';
+import { installRestore } from '../backup/install-restore.js';
+import type { SubjectGroup } from '../backup/take-backup.js';
 import { ShardEndpoint } from '../clients/shard-endpoint.js';
-import type { CapacityMonitor } from '../replicas/capacity.js';
 import type { CapacityOptions, Content, ReplicaGroupOptions } from '../replicas/options.js';
-import { asItsCause, Replicas } from '../replicas/replicas.js';
+import { Replicas, type ReplicasOptions } from '../replicas/replicas.js';
 import {
   type ClusterMember,
   removalNotice,
   systemOptionsOf,
   withPortAdvice,
 } from './cluster-member.js';
-import { clusterMetrics, layoutEvents } from './cluster-telemetry.js';
+import { layoutEvents } from './cluster-telemetry.js';
 import { ClusterUpgrade } from './cluster-upgrade.js';
 import { untilReady } from './group-health.js';
 import { QUIET_MS as MOVE_QUIET_MS } from './moved-replicas.js';
 import { Peers } from './peers.js';
 import { ProgressClient } from './progress.js';
 import { Reconciler, type ReconcilerHost } from './reconciler.js';
-import { groupClient } from './replica-group.js';
-import { type AdminOptions, ShardAdmin } from './shard-admin.js';
-import { ShardedLayout, sizeOf } from './sharded-layout.js';
+import { type AdminOptions, type AdminStore, ShardAdmin } from './shard-admin.js';
+import { type AskedSize, ShardedLayout, sizeOf } from './sharded-layout.js';
+import type { Topology } from './topology.js';
 
 /** The election timeout defaults to 300 to 600 ms, or 600 to 1,200 ms in a cluster. */
 export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'>, CapacityOptions {
-  readonly content: Content;
   /** The number of replica groups; default 2, or as in the data directory. */
   readonly groups?: number;
   /** The number of replicas per group; default 3, or as in the data directory. */
@@ -74,9 +71,14 @@ export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'>, C
   readonly mover?: Partial<Omit<MoverOptions, 'controllers'>>;
   /** Aborts the start, which rejects with the signal's reason after everything has stopped. */
   readonly signal?: AbortSignal;
-  /** This server's identity in a cluster; default: a single server. */
-  readonly member?: ClusterMember | undefined;
 }
+
+type OpenOptions = ShardedOptions &
+  Pick<ReplicasOptions, 'lifecycle'> &
+  Pick<AskedSize, 'defaultGroups'> & {
+    /** This server's identity in a cluster; default: a single server. */
+    readonly member?: ClusterMember | undefined;
+  };
 
 /** How long a start may take before it reports what it is waiting for. */
 const QUIET_MS = { alone: 30_000, inCluster: 3_000 };
@@ -90,25 +92,23 @@ const CLEANUP_MS = 5 * 60_000;
  */
 const LIMITS_OF_THREADS = { maxYoungGenerationSizeMb: 12 } as const;
 
-export class ShardedSystem {
+export class ShardedTopology implements Topology {
   #resolveRemoved = (): void => {};
-  readonly system: ActorSystem;
   readonly replicas: Replicas<ShardedLayout>;
   readonly progress: ProgressClient;
-  readonly admin: ShardAdmin;
   /** Keeps this server's replicas in line with the controller's layout. */
   readonly placement: Reconciler;
-  /**
-   * Resolves when an operator has removed this server from its cluster. The caller must then close
-   * this system.
-   */
+  /** Resolves when an operator has removed this server from its cluster. */
   readonly removed = new Promise<void>((resolve) => {
     this.#resolveRemoved = resolve;
   });
-  /** The other servers of the cluster. Undefined on a single server. */
-  readonly fleet: Peers | undefined;
-  /** Finishes a rolling upgrade. Undefined on a single server, which is always upgraded. */
+  /** Undefined on a single server, like `peers`, `upgrade` and `code`. */
+  readonly member: ClusterMember | undefined;
+  readonly peers: Peers | undefined;
+  /** Finishes a rolling upgrade. */
   readonly upgrade: ClusterUpgrade | undefined;
+  readonly code: string | undefined;
+  readonly #content: Content;
   readonly #given: ShardedOptions;
   readonly #layout: ShardedLayout;
   readonly #client: ShardEndpoint;
@@ -125,38 +125,25 @@ export class ShardedSystem {
   #cleanupTimer: NodeJS.Timeout | undefined;
   #hasSaveFailed = false;
 
-  /**
-   * Starts the controller and the groups, and resolves when every shard accepts writes. A replica
-   * with a corrupt disk stays down, and its group continues if it has a majority. Rejects with
-   * `USAGE` (also if the stored layout differs), or with the errors of `ActorSystem.start` and
-   * `ActorSystem.spawn`.
-   */
-  static async start(given: ShardedOptions): Promise<ShardedSystem> {
-    const made = await ShardedSystem.open(given);
-    await made.begin();
-    return made;
-  }
-
-  /** The first half of `start`. Other actors can then start in parallel with `begin`. */
-  static async open(given: ShardedOptions): Promise<ShardedSystem> {
-    const { dataDir, content, balanceMs, member } = given;
+  /** Rejects with `USAGE`, also if the stored layout differs, and the errors of `Replicas.open`. */
+  static async open(content: Content, given: OpenOptions): Promise<ShardedTopology> {
+    const { dataDir, balanceMs, member } = given;
     sizeOf(given);
     if (!(balanceMs === undefined || balanceMs > 0)) throw usage('balanceMs must be above 0');
-    let made: ShardedSystem | undefined;
-    // The gateway can report on servers before the store exists, so buffer its events.
+    let peers: Peers | undefined;
+    // The gateway runs before the peers exist, so buffer its events.
     const early: ServerEvent[] = [];
-    const onServer = (it: ServerEvent) => (made ? made.fleet?.handleEvent(it) : early.push(it));
-    const onEvent = (event: SystemEvent): void => {
-      given.onEvent?.(event);
-      if (made !== undefined) made.#track(event);
-    };
-    const gateway = member && { ...systemOptionsOf(member, content.code), onServer };
+    const onServer = (it: ServerEvent) => (peers ? peers.handleEvent(it) : early.push(it));
+    const onQuestion: Answerer = (it) => (peers?.answer ?? STILL_STARTING)(it);
+    const gateway = member && { ...systemOptionsOf(member, content.code), onServer, onQuestion };
+    const forward: ReplicasOptions['forward'] = (node, action) => peers?.forward(node, action);
     const replicas = await Replicas.open(
-      { ...given, onEvent, gateway, deployment: member ? 'cluster' : 'sharded' },
-      () => new ShardedLayout(dataDir, { ...given, content: content.name }),
+      { ...given, gateway, forward, deployment: member ? 'cluster' : 'sharded' },
+      () => installRestore(new ShardedLayout(dataDir, { ...given, content: content.name }), given),
     ).catch(withPortAdvice);
     try {
-      made = new ShardedSystem(replicas, given);
+      const made = new ShardedTopology(replicas, content, given);
+      peers = made.peers;
       early.forEach(onServer);
       return made;
     } catch (error) {
@@ -165,134 +152,72 @@ export class ShardedSystem {
     }
   }
 
-  /** Starts the replicas; call it once. Settles like `start`, and closes the store on failure. */
-  async begin(): Promise<void> {
-    try {
-      await Promise.race([this.#begin(), this.replicas.lost, aborted(this.#given.signal)]);
-    } catch (error) {
-      await this.close();
-      throw asItsCause(error);
-    }
-  }
-
-  private constructor(replicas: Replicas<ShardedLayout>, given: ShardedOptions) {
+  private constructor(replicas: Replicas<ShardedLayout>, content: Content, given: OpenOptions) {
+    const { member } = given;
     this.replicas = replicas;
-    this.system = replicas.system;
+    this.member = member;
+    this.code = member && content.code;
     this.#layout = replicas.layout;
+    this.#content = content;
     this.#given = given;
     this.#client = this.client('shard-admin');
     this.placement = new Reconciler(this.#reconcilerHost(), this.#layout.current);
     this.progress = new ProgressClient(this.#client, (nodes) => {
-      return groupClient(replicas, nodes, replicas.nextName('group-client'));
+      return replicas.groupClient(nodes, replicas.nextName('group-client'));
     });
-    this.upgrade = given.member && new ClusterUpgrade(this, given.member);
-    this.admin = this.adminWith({});
-    this.fleet = given.member && new Peers(this, given.member);
-    if (this.fleet && given.member) {
-      replicas.health.collectors.push(clusterMetrics(this.fleet, given.member));
-      replicas.health.watchCertificates('peer', given.member.certificates);
-    }
-    replicas.onCompaction = () => this.deleteRetired(0);
+    this.upgrade = member && new ClusterUpgrade(this, member);
+    this.peers = member && new Peers(this, member, content.isIndivisible === true);
+    replicas.events.on('actor', (event) => this.#track(event));
+    replicas.events.on('compaction', () => this.deleteRetired(0));
   }
 
-  /** Returns an admin with its own options, such as a timeout. */
-  adminWith(options: AdminOptions): ShardAdmin {
+  admin(options: AdminOptions = {}): ShardAdmin {
     const { replicas, placement, progress, stopped, upgrade } = this;
-    const { controller } = this.#client;
-    const lastFailure = () => this.#lastFailure;
-    const servers = () => this.fleet?.measure();
-    const { content } = this.#given;
-    return new ShardAdmin(
-      {
-        replicas,
-        placement,
-        progress,
-        controller,
-        content,
-        cluster: this.cluster,
-        servers,
-        lastFailure,
-        stopped,
-        upgrade,
-      },
-      options,
-    );
+    const store: AdminStore = {
+      ...{ replicas, placement, progress, stopped, upgrade },
+      controller: this.#client.controller,
+      content: this.#content,
+      cluster: this.member?.cluster,
+      servers: () => this.peers?.measure(),
+      lastFailure: () => this.#lastFailure,
+    };
+    return new ShardAdmin(store, options);
   }
 
-  /** The cluster's id. Undefined on a single server. */
-  get cluster(): string | undefined {
-    return this.#given.member?.cluster;
+  get description(): Topology['description'] {
+    const { content, shards } = this.#layout.current;
+    return { content, shards, isSharded: true, cluster: this.member?.cluster };
   }
 
   /** Resolves when the replicas that are being stopped or retired have ended. Never rejects. */
   readonly stopped = (): Promise<unknown> => Promise.all(this.#stopping);
-
-  /** The memory monitor, once the entry point has started it. */
-  get memory(): CapacityMonitor | undefined {
-    return this.replicas.capacity;
-  }
-
-  /** The network between all replicas and clients. Use it to inject faults and read counters. */
-  get network(): Network {
-    return this.system.network;
-  }
-
-  /** Whether the named replica belongs to this server. */
-  get isHere(): (node: string) => boolean {
-    return this.#layout.isHere;
-  }
-
-  /** The number of shards. */
-  get shards(): number {
-    return this.#layout.current.shards;
-  }
-
-  /** The replicas of the controller. */
-  get controllers(): readonly string[] {
-    return this.#layout.current.controllers;
-  }
 
   /** The running groups, including those that have not joined yet. */
   get groups(): readonly GroupLayout[] {
     return this.#layout.groups;
   }
 
-  /** All replicas, including the controller's. */
-  get nodes(): readonly string[] {
-    return this.#layout.nodes;
-  }
-
-  /** How long a shard keeps an idle session. */
-  get sessionTtlMicros(): number {
-    return this.replicas.rsm.sessionTtlMicros;
-  }
-
   /** Creates a client with its own endpoint in this thread. */
   client(name = this.replicas.nextName('client')): ShardEndpoint {
-    const { sessionTtlMicros } = this;
+    const { system, rsm, isDead, health } = this.replicas;
     const controllers = this.#layout.controllerAddresses;
-    const { isDead } = this.replicas;
-    const endpoint = this.system.endpoint(name);
-    const { requestEnded } = this.replicas.health;
-    const options = { controllers, sessionTtlMicros, isDead, requestEnded };
-    const client = new ShardEndpoint(endpoint, () => this.system.now(), options);
+    const { sessionTtlMicros } = rsm;
+    const options = { controllers, sessionTtlMicros, isDead, requestEnded: health.requestEnded };
+    const client = new ShardEndpoint(system.endpoint(name), () => system.now(), options);
     this.replicas.addDeathListener(client);
     this.#clients.add(client);
     return client;
   }
 
-  /** Called with the controller's new addresses whenever they change. */
-  onControllers: (controllers: readonly string[]) => void = () => {};
-
   /** Passes a layout change on to the peers, the clients and the replicas. */
   #changed(): void {
-    this.fleet?.changed(this.#layout.current);
+    this.peers?.changed(this.#layout.current);
     const controllers = this.#layout.controllerAddresses;
     if (controllers.join() === this.#announcedControllers) return;
     this.#announcedControllers = controllers.join();
     for (const client of this.#clients) client.readdress(controllers);
     for (const node of this.groups.flatMap(({ nodes }) => nodes)) this.#readdress(node);
-    this.onControllers(controllers);
+    this.replicas.events.emit('controllers', controllers);
   }
 
   /** Sends the controller's current addresses to a local replica. */
@@ -306,11 +231,6 @@ export class ShardedSystem {
     }
   }
 
-  /** Handles an event from the actor system. */
-  hear(event: SystemEvent): void {
-    this.replicas.handleEvent(event);
-  }
-
   #track(event: SystemEvent): void {
     const { actor } = event;
     // A restarted replica has the addresses from its original spawn, which may be out of date.
@@ -318,53 +238,58 @@ export class ShardedSystem {
     if (event.type !== 'exited' || !isDataLost(event.death.error) || this.replicas.missing) return;
     const gid = allGroups(this.#layout.current).find(({ nodes }) => nodes.includes(actor))?.gid;
     // A user's state machine has no Redis server that `conclave admin` could connect to.
-    const remedy = this.#given.content.isIndivisible
+    const remedy = this.#content.isIndivisible
       ? `admin().removeReplica(${gid}, '${actor}'), then admin().addReplica(${gid})`
       : `conclave admin remove-replica ${gid} ${actor}, then add-replica ${gid}`;
     this.replicas.warn(actor, `replace it: ${remedy}`);
   }
 
-  /** Builds a log line for the operator. */
-  warning(actor: string, message: string, level: LogLine['level'] = 'warn'): LogLine {
-    return { type: 'log', actor, at: this.system.now(), level, message, fields: undefined };
+  nodesOf(gid: GroupId = this.groups[0]?.gid ?? 1): readonly string[] {
+    const nodes = groupOf(this.#layout.current, gid)?.nodes;
+    if (nodes !== undefined) return nodes;
+    throw new ConclaveError('UNKNOWN_GROUP', `there is no group ${gid}`);
   }
 
-  /** A replica's own status. Rejects with `TIMEOUT` if the replica is dead or partitioned. */
-  status(node: string): Promise<Status> {
-    return this.replicas.status(node);
+  async groupsToBackUp(): Promise<readonly SubjectGroup[] | undefined> {
+    const { placement, progress } = this;
+    if (!(await new Promise((resolve) => placement.refresh(resolve)))) return undefined;
+    const started = this.groups.filter(({ state }) => state !== 'starting');
+    return started.map(({ gid, founders: [generation = ''] }) => {
+      const client = () => {
+        const group = groupOf(placement.current, gid);
+        if (group?.founders[0] !== generation) return undefined;
+        return progress.clientOf(gid, specOf(placement.current, group).servers);
+      };
+      return { gid, generation, client };
+    });
   }
 
-  /**
-   * The leader of a group (default: the first; 0 is the controller). Rejects with `TIMEOUT` or
-   * `UNKNOWN_GROUP`.
-   */
-  leader(gid: GroupId = this.groups[0]?.gid ?? 1, timeoutMs?: number): Promise<string> {
-    const nodes = this.groupOf(gid)?.nodes;
-    if (nodes === undefined) {
-      return Promise.reject(new ConclaveError('UNKNOWN_GROUP', `there is no group ${gid}`));
-    }
-    return this.replicas.leader(nodes, timeoutMs);
+  /** The fields of `conclave admin status` that need no request. */
+  summary(): object {
+    const { lostShards = [] } = this.placement.current.damage ?? {};
+    return {
+      clusterId: this.member?.cluster,
+      conflict: this.replicas.lifecycle.conflict,
+      clusterVersion: this.replicas.system.clusterVersion,
+      unfinishedUpgrade: this.upgrade?.whyUnfinished,
+      ...(lostShards.length > 0 && { lostShards }),
+    };
   }
 
-  /** Terminates a replica's thread without flushing anything. Resolves when it has exited. */
-  kill(node: string | PromiseLike<string>): Promise<void> {
-    return this.replicas.kill(node);
+  /** The groups that would lose their majority or their fault tolerance if this server stopped. */
+  warningsOfStop(): readonly string[] {
+    const { current, unreachable } = this.placement;
+    return warningsOfStop(current, this.#layout.server ?? '', unreachable);
   }
 
-  /** Restarts a replica from its disk, killing it first if it is running. */
-  restart(node: string | PromiseLike<string>): Promise<void> {
-    return this.replicas.restart(node);
+  handOver(): Promise<void> | undefined {
+    return this.peers?.handOver();
   }
 
-  /** The running group with this id, if any. Id 0 is the controller. */
-  groupOf(gid: GroupId): GroupLayout | undefined {
-    return groupOf(this.#layout.current, gid);
-  }
-
-  /** Stops everything cleanly. */
   async close(): Promise<void> {
+    this.replicas.lifecycle.send({ type: 'stopRequested' });
     this.#starting.abort();
-    this.fleet?.close();
+    this.peers?.close();
     this.placement.close();
     clearInterval(this.#cleanupTimer);
     this.progress.close();
@@ -372,8 +297,9 @@ export class ShardedSystem {
     await this.replicas.close();
   }
 
-  async #begin(): Promise<void> {
-    const { member } = this.#given;
+  /** Resolves when every shard accepts writes. A replica with corrupt data stays down. */
+  async start(): Promise<void> {
+    const { member } = this;
     // A crash may have left the files of retired replicas in place.
     for (const name of retiredNames(this.#layout.current)) {
       this.#moveAside(name);
@@ -385,7 +311,7 @@ export class ShardedSystem {
     const removed = this.removed.then(() => Promise.reject(usage(notice)));
     const quietMs = member === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
     const booted = this.replicas.waitForBoot([...this.#running.values()]);
-    const caughtUp = booted.then(() => this.fleet?.catchUpAfterMove());
+    const caughtUp = booted.then(() => this.peers?.catchUpAfterMove());
     // If a server is down, the others may serve without the replicas of a server that has moved.
     const ready = booted
       .then(() => untilReady(this, quietMs))
@@ -395,21 +321,25 @@ export class ShardedSystem {
     await Promise.race([ready, removed, refused]).finally(() => this.#starting.abort());
     // Retired files are deleted only now, because a store that cannot start may need them.
     this.#cleanupTimer = setInterval(() => this.deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
-    this.fleet?.begin();
-    void this.removed.then(() => this.#warn(notice));
+    void this.removed.then(() => {
+      this.#warn(notice);
+      this.replicas.events.emit('ended');
+    });
   }
 
   #start(group: GroupLayout, node: string, failed: () => void): void {
-    const { content, balanceMs = 0, mover, member } = this.#given;
+    const { balanceMs = 0, mover } = this.#given;
+    const content = this.#content;
     const { gid, founders } = group;
     const controllers = this.#layout.controllerAddresses;
     const loadMicros = Math.round(balanceMs * 1000);
     const input = {
       ...content.input,
       // In a cluster, the other replicas may already be running, unless this is the first start.
-      beginTogether: member === undefined || this.#layout.isNew,
-      mayBeOutdated: this.fleet?.mayBeOutdated,
-      shards: this.shards,
+      beginTogether: this.member === undefined || this.#layout.isNew,
+      mayBeOutdated: this.peers?.mayBeOutdated,
+      code: this.code,
+      shards: this.#layout.current.shards,
       gid,
       mover: { ...DEFAULT_MOVER, loadMicros, ...mover, controllers, generation: founders[0] ?? '' },
     };
@@ -430,7 +360,7 @@ export class ShardedSystem {
   /** Stops a replica, and then calls `stopped`. */
   #stop(node: string, stopped: () => void = () => {}): void {
     this.#running.delete(node);
-    const stopping = this.system
+    const stopping = this.replicas.system
       .stop(node)
       .catch((error: unknown) => {
         // The replica never booted, or has already been stopped.
@@ -468,12 +398,11 @@ export class ShardedSystem {
   }
 
   #reconcilerHost(): ReconcilerHost {
-    const { replicas } = this;
-    const { member } = this.#given;
+    const { replicas, member } = this;
     const own = member?.members.find(({ name }) => name === member.name);
     return {
       loop: THREAD_LOOP,
-      self: own && { ...own, disk: this.system.servers.diskId ?? null },
+      self: own && { ...own, disk: this.replicas.system.servers.diskId ?? null },
       controller: this.#client.controller,
       groupClient: (group) => {
         return this.progress.clientOf(group.gid, specOf(this.#layout.current, group).servers);
@@ -484,10 +413,10 @@ export class ShardedSystem {
           () => done(undefined),
         );
       },
-      askPeers: () => this.fleet?.askPeers(),
-      isReachable: (server) => this.fleet?.isReachable(server) ?? true,
+      askPeers: () => this.peers?.askPeers(),
+      isReachable: (server) => this.peers?.isReachable(server) ?? true,
       whyNotUpgraded: () => {
-        const isOld = this.system.clusterVersion === CLUSTER_VERSION_1;
+        const isOld = this.replicas.system.clusterVersion === CLUSTER_VERSION_1;
         return isOld ? this.upgrade?.whyUnfinished : undefined;
       },
       save: (layout) => this.#save(layout),

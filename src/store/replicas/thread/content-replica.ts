@@ -1,4 +1,7 @@
-/** A replica of a shard group. While it is the leader, it also drives the group's shard moves. */
+/**
+ * A replica of a store's content. In a sharded store it holds one state machine per shard, and
+ * drives the group's shard moves while it is the leader.
+ */
 
 import { Mover, type MoverOptions } from '../../../../actors/mover/mover.js';
 import type { RsmSpawnInput } from '../../../../actors/rsm/rsm-actor.js';
@@ -12,9 +15,10 @@ import { PublishingWork, type Speaker } from './publishing-work.js';
 import { workingReplicaBinding } from './replica-node.js';
 import { ShardMoveWatch } from './shard-move-watch.js';
 
-/** The plain data that a group replica is spawned with. */
-export interface GroupReplicaInput extends RsmSpawnInput {
-  readonly gid: GroupId;
+/** The plain data that a replica is spawned with. */
+interface ContentReplicaInput extends RsmSpawnInput {
+  /** Absent, like the other fields, in a store with a fixed layout. */
+  readonly gid?: GroupId;
   readonly shards: number;
   readonly mover: MoverOptions;
 }
@@ -56,20 +60,24 @@ class SecureGroup extends GroupMachine {
 type CreateSpeaking<S> = (shard: Shard, shards: number, speaker: S) => StateMachine;
 
 /**
- * Creates the `BindingFactory` of a group replica. If `newSpeaker` is given, each incarnation gets
+ * Creates the `BindingFactory` of a replica. If `newSpeaker` is given, each incarnation gets
  * its own speaker, which is passed to the shards' state machines. For `selfCheck`, see
  * `ReplicaParts`.
  */
-export function groupReplica<S extends Speaker | undefined = undefined>(
+export function contentReplica<S extends Speaker | undefined = undefined>(
   createOne: CreateSpeaking<S>,
   newSpeaker: () => S = () => undefined as S,
   selfCheck?: () => unknown,
 ): (input: unknown) => ActorBinding {
   return (input) => {
-    const { gid, shards, mover, rsm } = input as GroupReplicaInput;
+    const { gid, shards, mover, rsm } = input as ContentReplicaInput;
     const { sessionTtlMicros } = rsm;
     return workingReplicaBinding(input, ({ thread }, probe) => {
       const speaker = newSpeaker();
+      if (gid === undefined) {
+        const work = speaker && { work: new PublishingWork(undefined, speaker) };
+        return { machine: createOne(0, 1, speaker), selfCheck, ...work };
+      }
       const create = (shard: Shard): StateMachine => createOne(shard, shards, speaker);
       const clusterVersion = thread?.clusterVersion;
       const options = { gid, shards, sessionTtlMicros, create, clusterVersion };

@@ -1,12 +1,12 @@
 /** The actor module for a group replica in which each shard holds a Redis keyspace. */
 
 import { randomInt } from 'node:crypto';
-import { groupReplica } from '../../store/replicas/thread/group-replica.js';
+import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 import { scriptEngine } from './script-engine.js';
 import { EventSpeaker } from './store/event-speaker.js';
 import { RedisMachine } from './store/redis-machine.js';
 
-export const actor = groupReplica(
+export const actor = contentReplica(
   (shard, shards, events) => {
     const scripts = { engine: scriptEngine, shard, shards };
     const [low = 0, high = 0] = crypto.getRandomValues(new Uint32Array(2));

@@ -9,19 +9,19 @@ import {
   type RequestOf,
   shardOf,
   WATCH,
-} from '../../../../actors/durable/protocol.js';
-import type { Prng } from '../../../runtime/random/prng.js';
-import { messageOf, usage } from '../../../runtime/support/errors.js';
-import { type NamesOf, refuseMisspelt } from '../../../runtime/support/misspelt.js';
-import { type Definition, leavesOf } from '../../../services/durable/definition.js';
-import { MACHINE_OPTIONS, type Machines, settingsOf } from '../../../services/durable/options.js';
-import type { HostPorts, HostSettings } from '../../../services/durable/ports.js';
-import { HEARTBEATS_PER_LEASE } from '../../../services/durable/shard-link.js';
-import { encode, flattener } from '../../../services/durable/values.js';
-import type { ActorTree } from '../../../services/durable/xstate/actor-tree.js';
-import { loadTree } from '../../../services/durable/xstate/record.js';
-import type { Scenario, ScenarioRun, World } from '../scenario.js';
-import type { Simulation } from '../simulation.js';
+} from '../../../actors/durable/protocol.js';
+import type { Prng } from '../../runtime/random/prng.js';
+import { messageOf, usage } from '../../runtime/support/errors.js';
+import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { type Definition, leavesOf } from '../../services/durable/definition.js';
+import { MACHINE_OPTIONS, type Machines, settingsOf } from '../../services/durable/options.js';
+import type { HostPorts, HostSettings } from '../../services/durable/ports.js';
+import { HEARTBEATS_PER_LEASE } from '../../services/durable/shard-link.js';
+import { encode, flattener } from '../../services/durable/values.js';
+import type { ActorTree } from '../../services/durable/xstate/actor-tree.js';
+import { loadTree } from '../../services/durable/xstate/record.js';
+import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
+import type { Simulation } from '../sim/simulation.js';
 import { type ClientWorld, SimClient } from './sim-client.js';
 import { SimProcess } from './sim-process.js';
 import { SimStore } from './sim-store.js';

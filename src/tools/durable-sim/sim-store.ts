@@ -2,8 +2,8 @@
  * The real state machines of the shards, without Raft. Like the replicated store, this store
  * executes each command exactly once. The other scenarios check that the replicated store does.
  */
-import { ByteReader, concatenate } from '../../../../actors/codec/bytes.js';
-import { DurableMachine } from '../../../../actors/durable/durable-machine.js';
+import { ByteReader, concatenate } from '../../../actors/codec/bytes.js';
+import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import {
   COMMIT,
   COMMIT_BEFORE,
@@ -11,7 +11,7 @@ import {
   encodeRequest,
   type Operation,
   type RequestOf,
-} from '../../../../actors/durable/protocol.js';
+} from '../../../actors/durable/protocol.js';
 
 export interface SimStoreOptions {
   readonly shards: number;

@@ -6,7 +6,7 @@ import type {
   InputFrom,
   SnapshotFrom,
 } from 'xstate';
-import type { MachineOptions, Machines } from '../../../services/durable/options.js';
+import type { MachineOptions, Machines } from '../../services/durable/options.js';
 
 /**
  * Machines, the calls to make, and the checks to run.

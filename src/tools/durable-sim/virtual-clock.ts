@@ -2,8 +2,8 @@
  * The time that simulated machines and shards see. It follows the simulator's time, and also skips
  * the periods in which only heartbeats would happen.
  */
-import type { Prng } from '../../../runtime/random/prng.js';
-import type { Simulation } from '../simulation.js';
+import type { Prng } from '../../runtime/random/prng.js';
+import type { Simulation } from '../sim/simulation.js';
 
 /** Every run starts on 1 January 2030. */
 const START_MICROS = 1_893_456_000_000_000;

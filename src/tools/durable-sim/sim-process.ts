@@ -1,11 +1,11 @@
 /** One incarnation of a simulated process: the real host, with simulated ports and stubbed jobs. */
-import { CLUSTER_VERSION } from '../../../../actors/cluster-version.js';
-import type { Prng } from '../../../runtime/random/prng.js';
-import type { EventLoop } from '../../../runtime/support/event-loop.js';
-import type { Job, RunningJob } from '../../../services/durable/definition.js';
-import { Host } from '../../../services/durable/host.js';
-import type { HostPorts, HostSettings } from '../../../services/durable/ports.js';
-import type { Simulation } from '../simulation.js';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
+import type { Prng } from '../../runtime/random/prng.js';
+import type { EventLoop } from '../../runtime/support/event-loop.js';
+import type { Job, RunningJob } from '../../services/durable/definition.js';
+import { Host } from '../../services/durable/host.js';
+import type { HostPorts, HostSettings } from '../../services/durable/ports.js';
+import type { Simulation } from '../sim/simulation.js';
 import type { SimStore } from './sim-store.js';
 import type { VirtualClock } from './virtual-clock.js';
 import type { Stub } from './workflow.js';

@@ -1,8 +1,8 @@
 /** A simulated caller, which follows a script and changes to another process after a crash. */
-import { ConclaveError, usage } from '../../../runtime/support/errors.js';
-import type { Request } from '../../../services/durable/batch.js';
-import { checkEvent, checkedKey } from '../../../services/durable/options.js';
-import { copyOf } from '../../../services/durable/values.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import type { Request } from '../../services/durable/batch.js';
+import { checkEvent, checkedKey } from '../../services/durable/options.js';
+import { copyOf } from '../../services/durable/values.js';
 import type { ProcessWorld, SimProcess } from './sim-process.js';
 import type { Script } from './workflow.js';
 

@@ -1,0 +1,186 @@
+/**
+ * A replicated store: its replicas, its topology, its backups and its lifecycle. Every service
+ * opens one with `openStore`, and supplies only its content and its public methods.
+ */
+import type { GroupId } from '../../machines/shards/configuration.js';
+import { hasLayout } from '../runtime/storage/layout-file.js';
+import { type Abortable, abortableCall, aborted } from '../runtime/support/aborted.js';
+import { usage } from '../runtime/support/errors.js';
+import { warnOfUnknownOptions } from '../runtime/support/misspelt.js';
+import { setImmediate } from '../runtime/support/timers.js';
+import { readPendingRestore } from './backup/pending-restore.js';
+import type { BackupSubject } from './backup/take-backup.js';
+import type { JoinOptions } from './bootstrap/join-check.js';
+import { joinCluster } from './bootstrap/join-cluster.js';
+import type { CapacityMonitor } from './replicas/capacity.js';
+import { Lifecycle } from './replicas/lifecycle.js';
+import { type Content, GROUP_OPTIONS, type ReplicaGroupOptions } from './replicas/options.js';
+import { asItsCause } from './replicas/replicas.js';
+import { FixedTopology } from './topology/fixed-topology.js';
+import type { AdminOptions, ShardAdmin } from './topology/shard-admin.js';
+import { type ShardedOptions, ShardedTopology } from './topology/sharded-topology.js';
+import type { StoreClient, Topology } from './topology/topology.js';
+
+export type OpenStoreOptions = Omit<ShardedOptions, 'replicas'> &
+  Pick<ReplicaGroupOptions, 'replicas'> &
+  JoinOptions & {
+    /** Makes the store sharded, with this many groups if it is new and `groups` is not set. */
+    readonly defaultGroups?: number;
+  };
+
+/** A service's part in the shutdown. The store waits for each step. */
+interface ShutdownSteps {
+  /** Runs while the service's clients are still open. */
+  beforeHandOver?(): Promise<unknown> | undefined;
+  /** Runs when other servers have taken over the leaderships, before the replicas stop. */
+  afterHandOver?(): Promise<unknown> | undefined;
+}
+
+const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0, onWarning: 0 };
+
+/**
+ * Opens a store and creates its service. `createService` runs while the replicas start, and must
+ * wait for `store.started`. If anything fails, the store is closed before the call rejects.
+ */
+export async function openStore<Service, T extends Topology = Topology>(
+  content: Content,
+  options: OpenStoreOptions,
+  createService: (store: Store<T>) => Promise<Service>,
+): Promise<Service> {
+  const lifecycle = new Lifecycle();
+  const topology = (await openTopology(content, { ...options, lifecycle })) as T;
+  try {
+    const store = new Store(topology, content, options.signal);
+    const service = await Promise.race([createService(store), aborted(options.signal)]);
+    lifecycle.send({ type: 'caughtUp' });
+    // The reply to the admin command that has removed this server is sent first.
+    store.replicas.events.on('ended', () => setImmediate(() => store.close().catch(() => {})));
+    return service;
+  } catch (error) {
+    await topology.close().catch(() => {});
+    throw asItsCause(error);
+  }
+}
+
+/** The layout is fixed, unless the options or the data directory ask for shards. */
+async function openTopology(
+  content: Content,
+  options: OpenStoreOptions & { readonly lifecycle: Lifecycle },
+): Promise<Topology> {
+  const { replicas, ...rest } = options;
+  const { groups, shards, defaultGroups, join, dataDir } = rest;
+  if (content.isIndivisible && join === undefined) {
+    // This only refuses the other cluster options, and the data directory of a member.
+    await joinCluster(rest);
+    return FixedTopology.open(content, options);
+  }
+  const isSharded =
+    (groups ?? shards ?? defaultGroups ?? join) !== undefined ||
+    readPendingRestore(dataDir)?.isSharded === true ||
+    (dataDir !== undefined && hasLayout(dataDir, 'shards'));
+  if (!isSharded) {
+    const { balanceMs, certs, peerPort, name, advertise } = rest;
+    const unused = { balanceMs, certs, peerPort, name, advertise };
+    warnOfUnknownOptions('a store without groups, shards or join', unused as object, GROUP_OPTIONS);
+    return FixedTopology.open(content, options);
+  }
+  if (replicas !== undefined && typeof replicas !== 'number') {
+    throw usage('in a sharded store, replicas must be a number, not a list of names');
+  }
+  const size = {
+    ...(replicas !== undefined && { replicas }),
+    ...(content.isIndivisible && { shards: 1 }),
+  };
+  const member = await joinCluster({ ...rest, ...size, content });
+  return ShardedTopology.open(content, { ...rest, ...size, member });
+}
+
+export class Store<T extends Topology = Topology> {
+  readonly topology: T;
+  readonly replicas: T['replicas'];
+  /** Resolves when clients may send requests, with the monitor that refuses writes at a limit. */
+  readonly started: Promise<CapacityMonitor>;
+  readonly #clients: StoreClient[] = [];
+  readonly #shutdownSteps: ShutdownSteps[] = [];
+  #startShutdown = (): void => {};
+  /** Settles when the store has stopped, whether or not `close` was called. */
+  readonly stopped = new Promise<void>((resolve) => {
+    this.#startShutdown = () => {
+      this.#startShutdown = () => {};
+      resolve(this.#shutDown());
+    };
+  });
+
+  constructor(topology: T, content: Content, signal: AbortSignal | undefined) {
+    const { replicas } = topology;
+    this.topology = topology;
+    this.replicas = replicas;
+    this.started = Promise.race([topology.start(), replicas.lost, aborted(signal)]).then(() => {
+      const { warnsAs = 'store', capacity } = content;
+      return replicas.monitor(warnsAs, { ...topology.capacity, ...capacity });
+    });
+    this.started.catch(() => {});
+  }
+
+  get shards(): number {
+    return this.topology.description.shards;
+  }
+
+  /** Creates a client, which closes with the store. */
+  client(): StoreClient {
+    const client = this.topology.client();
+    this.#clients.push(client);
+    return client;
+  }
+
+  admin(options: AdminOptions): ShardAdmin {
+    warnOfUnknownOptions('admin', options, ADMIN_OPTIONS);
+    return this.topology.admin(options);
+  }
+
+  /** The leader of a group, by default the first. Rejects with `TIMEOUT` or `UNKNOWN_GROUP`. */
+  leader(gid: GroupId | undefined, options: Abortable | undefined): Promise<string> {
+    const find = async () => this.replicas.leader(this.topology.nodesOf(gid));
+    return abortableCall('leader', options, find);
+  }
+
+  /** The store as `takeBackup` needs it. */
+  get backupSubject(): BackupSubject {
+    const { replicas, topology } = this;
+    const down = (nodes: readonly string[]) => nodes.filter(replicas.isDead);
+    return {
+      description: topology.description,
+      groups: () => topology.groupsToBackUp(),
+      isClosed: () => replicas.operator.isClosed,
+      report: (event) => replicas.health.report(event),
+      whyNoMajority: () => {
+        const { voters } = replicas.layout;
+        const group = voters.find((it) => 2 * down(it).length >= Math.max(1, it.length));
+        return group && `a group has no majority without ${down(group).join(', ')}`;
+      },
+    };
+  }
+
+  onClose(steps: ShutdownSteps): void {
+    this.#shutdownSteps.push(steps);
+  }
+
+  /** Stops cleanly. Idempotent. */
+  close(): Promise<void> {
+    this.#startShutdown();
+    return this.stopped;
+  }
+
+  async #shutDown(): Promise<void> {
+    this.replicas.lifecycle.send({ type: 'stopRequested' });
+    try {
+      const pending = this.#shutdownSteps.flatMap((it) => it.beforeHandOver?.() ?? []);
+      if (pending.length > 0) await Promise.all(pending);
+      for (const client of this.#clients) client.close();
+      await this.topology.handOver?.();
+      await Promise.all(this.#shutdownSteps.map((it) => it.afterHandOver?.()));
+    } finally {
+      await this.topology.close();
+    }
+  }
+}
