@@ -56,7 +56,9 @@ export function checkDeadline({ was, is, now, effects }: CheckedStep): string | 
 export function checkStatus({ is, role, effects }: CheckedStep): string | undefined {
   const { id, currentTerm, leaderId: leader, commitIndex } = is;
   const { firstIndex, lastIndex, snapshot } = is.log;
-  const told = effects.find((it) => it.type === 'answerStatus')?.status;
+  const status = effects.find((it) => it.type === 'answerStatus')?.status;
+  // The scenario `raft-old-disk` checks the effects of these two fields.
+  const { lastTerm: _, isOutdated: __, ...told } = { ...status };
   const log = { firstIndex, lastIndex, commitIndex, snapshotIndex: snapshot.index };
   const office = { id, currentTerm, leader, isLeader: role === 'leader' };
   const isTrue = isSameData(told, { ...office, ...log, configuration: configurationOf(is) });
