@@ -50,7 +50,10 @@ test('network: three machines', { skip }, async (t) => {
 
   await t.test('all get new addresses behind their names while they run', async (t) => {
     machines.renumber(77);
-    for (const name of NAMES) t.equal(await machines.ask(name, 'SET', name, 'moved'), 'OK');
+    // A server disconnects its clients while it is cut off from the others.
+    const set = (name: (typeof NAMES)[number]) =>
+      machines.ask(name, 'SET', name, 'moved').catch(() => {});
+    for (const name of NAMES) await until(async () => (await set(name)) === 'OK');
     t.equal(await machines.ask('b', 'GET', 'key'), 'value');
   });
 });
