@@ -221,7 +221,7 @@ const perform: EffectTable<typeof raftMachine, RaftPorts> = {
     const payload = encodeReadResult({ ok: true, index });
     for (const waiter of waiters) reply(router, waiter, 'raftReadResult', payload);
   },
-  tellOffice: ({ isLeader, term }, { service }) => {
+  reportLeadership: ({ isLeader, term }, { service }) => {
     if (isLeader) service.elected?.(term);
     else service.resigned?.();
   },

@@ -38,8 +38,8 @@ export type SnapshotFile = Exclude<SnapshotBytes, Uint8Array>;
 
 /** Storage for large snapshots. Each file is created atomically. */
 export interface SnapshotFiles {
-  /** If `isPatient`, writes run in the background (see `whenWritten`); otherwise they block. */
-  create(isPatient?: boolean): SnapshotWriter;
+  /** If `inBackground`, writes run in the background (see `whenWritten`); otherwise they block. */
+  create(inBackground?: boolean): SnapshotWriter;
   /** Throws `DATA_CORRUPT` if the file is missing or does not match `file`. */
   open(file: SnapshotFile): SnapshotSource & { close(): void };
   /** Deletes all snapshot files except `names`. */

@@ -73,7 +73,7 @@ export function appendHeader(effect: Replicate): Uint8Array {
  * Builds a minimal heartbeat with the term of `append`. It has `prevIndex` 0, which matches any
  * log, and confirms no round. It can therefore safely overtake earlier messages.
  */
-export function signOfLife(append: Uint8Array): Uint8Array {
+export function emptyHeartbeat(append: Uint8Array): Uint8Array {
   const [term] = array(splitHeader(append).fields, 6);
   return headerOf([count(term), 0, 0, 0, 0, []]);
 }

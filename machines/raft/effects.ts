@@ -178,7 +178,7 @@ export type RaftEffect =
       readonly by: 'round' | 'lease';
     }
   /** Notifies the service that this node became the leader or stepped down. */
-  | { readonly type: 'tellOffice'; readonly isLeader: boolean; readonly term: Term }
+  | { readonly type: 'reportLeadership'; readonly isLeader: boolean; readonly term: Term }
   /** Warns the operator that `node` has lost entries that it acknowledged, up to `index`. */
   | { readonly type: 'reportLostEntries'; readonly node: NodeId; readonly index: Index }
   | { readonly type: 'answerStatus'; readonly waiter: Waiter; readonly status: RaftStatus }

@@ -83,14 +83,14 @@ export function askPreVotes(context: RaftContext, event: RaftEvent): Result {
 export function campaign(context: RaftContext, event: RaftEvent): Result {
   const now = nowOf(event) ?? context.electionDeadline;
   const currentTerm = context.currentTerm + 1;
-  const standing = changeContext(context, {
+  const candidate = changeContext(context, {
     currentTerm,
     votedFor: context.id,
     votes: [],
     leaderId: null,
   });
-  const sends = requests(standing, 'requestVote', currentTerm, event.type === 'timeoutNow');
-  const [saved, effects] = saveHardState(context, [standing, sends]);
+  const sends = requests(candidate, 'requestVote', currentTerm, event.type === 'timeoutNow');
+  const [saved, effects] = saveHardState(context, [candidate, sends]);
   const waiting = postponeElection(changeContext(saved, { ballotToken: saved.writtenToken }), now);
   return chain([waiting, effects], (next) => armElection(next, now));
 }
@@ -224,9 +224,9 @@ function countIf(
 ): Result {
   // Record the voter's sync latency even from a late reply: it lengthens the next timeout.
   const isSlower = syncMicros > context.votersSyncMicros;
-  const told = isSlower ? changeContext(context, { votersSyncMicros: syncMicros }) : context;
-  if (!isValid || context.votes.includes(from)) return [told, []];
-  return [changeContext(told, { votes: [...context.votes, from] }), []];
+  const updated = isSlower ? changeContext(context, { votersSyncMicros: syncMicros }) : context;
+  if (!isValid || context.votes.includes(from)) return [updated, []];
+  return [changeContext(updated, { votes: [...context.votes, from] }), []];
 }
 
 /** Whether the votes form a quorum. A joint configuration needs both majorities (Raft §6). */

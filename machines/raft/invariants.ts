@@ -68,7 +68,7 @@ export function checkDelta(before: RaftSnapshot, after: RaftSnapshot): string | 
     return `S10: the snapshot went from ${a.log.snapshot.index} back to ${b.log.snapshot.index}`;
   }
   if (isSameTerm && a.leader !== null && b.leader !== null) {
-    return checkTenure(a, b, a.leader, b.leader);
+    return checkLeaderState(a, b, a.leader, b.leader);
   }
   return undefined;
 }
@@ -134,8 +134,9 @@ function checkRole(snapshot: RaftSnapshot): string | undefined {
   const role = roleOf(snapshot);
   if ((role === 'leader') !== (context.leader !== null))
     return `S28: wrong leader state for a ${role}`;
-  const stands = role === 'candidate' || role === 'leader';
-  if (stands && context.votedFor !== context.id) return `S8: a ${role} that voted for another`;
+  const hasCampaigned = role === 'candidate' || role === 'leader';
+  if (hasCampaigned && context.votedFor !== context.id)
+    return `S8: a ${role} that voted for another`;
   if (role === 'leader' && context.leaderId !== context.id) return 'S28: a leader follows another';
   return undefined;
 }
@@ -184,18 +185,18 @@ function checkLeader(
       return `S26: ${inFlight} entries are in flight to ${id}`;
     }
   }
-  const { reserve } = leader;
-  const isAsked = (id: string) => !reserve.includes(id);
-  const isKnown = reserve === before?.reserve && was?.log.configurations === log.configurations;
-  if (reserve.length > 0 && !isKnown && !isQuorum(configurationOf(context), isAsked)) {
-    return `S28: no quorum is left after deferring ${reserve.join(', ')}`;
+  const { deferred } = leader;
+  const isAsked = (id: string) => !deferred.includes(id);
+  const isKnown = deferred === before?.deferred && was?.log.configurations === log.configurations;
+  if (deferred.length > 0 && !isKnown && !isQuorum(configurationOf(context), isAsked)) {
+    return `S28: no quorum is left after deferring ${deferred.join(', ')}`;
   }
   if (leader.rounds.length > ROUNDS_MAX) return `S26: ${leader.rounds.length} rounds`;
   return undefined;
 }
 
 /** Within one term, a leader only appends to its log (S2) and no `matchIndex` decreases (S27). */
-function checkTenure(
+function checkLeaderState(
   a: RaftContext,
   b: RaftContext,
   before: LeaderState,

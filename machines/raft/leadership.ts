@@ -59,8 +59,8 @@ export function becomeLeader(context: RaftContext, event: RaftEvent): Result {
     transfer: null,
     transferStarted: false,
     change: null,
-    reserve: [],
-    race: null,
+    deferred: [],
+    selection: null,
     awaited: null,
   };
   const dropped: RaftEffect[] = context.incoming === null ? [] : [{ type: 'dropChunks' }];
@@ -76,7 +76,7 @@ export function becomeLeader(context: RaftContext, event: RaftEvent): Result {
     (next) => appendOwn(next, membersNotInLog(next), now),
     (next) => startRound(next, now, 'round'),
     (next) => [next, [heartbeatTimer(next)]],
-    (next) => [next, [{ type: 'tellOffice', isLeader: true, term: next.currentTerm }]],
+    (next) => [next, [{ type: 'reportLeadership', isLeader: true, term: next.currentTerm }]],
     // A single-node cluster is its own quorum, so its first round is confirmed immediately.
     confirmRounds,
   );
@@ -116,7 +116,7 @@ export function stepDown(context: RaftContext): Result {
     );
     effects.push(answerAdmin(change.waiter, outcome));
   }
-  effects.push({ type: 'tellOffice', isLeader: false, term });
+  effects.push({ type: 'reportLeadership', isLeader: false, term });
   return [next, effects];
 }
 
@@ -125,7 +125,7 @@ export function sendHeartbeats(context: RaftContext, { now }: EventOf<'heartbeat
   let done = reviewTransfer(context, now);
   done = joined(done, reviewChange(done[0], now));
   done = joined(done, renewTransfers(done[0], now));
-  done = joined(done, startRound(beginQuorumSelection(done[0]), now, 'beat'));
+  done = joined(done, startRound(beginQuorumSelection(done[0]), now, 'heartbeat'));
   done = joined(done, [done[0], [heartbeatTimer(context)]]);
   return joined(done, confirmRounds(done[0]));
 }
@@ -164,7 +164,7 @@ export function countAppendResult(context: RaftContext, event: EventOf<'appendRe
   if (before.transfer !== null && after.transfer === null) {
     effects.push({ type: 'releaseSnapshot', to: from });
   }
-  return afterAnswer([withProgress(context, from, after), effects], from, now);
+  return afterReply([withProgress(context, from, after), effects], from, now);
 }
 
 /** Records a reply. Even a rejection shows that the follower is alive, and confirms its round. */
@@ -179,7 +179,7 @@ export function recordReply(
 }
 
 /** Does the work that a reply can unblock: reads, commits, replication and admin requests. */
-export function afterAnswer(result: Result, from: string, now: Micros): Result {
+export function afterReply(result: Result, from: string, now: Micros): Result {
   let done = joined(result, confirmRounds(result[0]));
   done = joined(done, askNextRound(done[0], now));
   done = joined(done, advanceCommit(done[0], now));

@@ -324,7 +324,7 @@ export const raftMachine = setup({
           description: 'Appends and replicates entries, and commits those stored by a quorum.',
           meta: {
             source: 'Raft §5.3-5.4, §8',
-            timers: { heartbeat: 'H', reserve: 'R' },
+            timers: { heartbeat: 'H', deferred: 'R' },
             collapsed: true,
           },
           tags: 'leads',

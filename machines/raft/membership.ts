@@ -132,7 +132,7 @@ function enter(context: RaftContext, configuration: Configuration, now: Micros):
   return chain(
     appendOwn(context, configuration, now),
     (next) => syncProgress(next, now),
-    (next) => replicateAll(next, 'news'),
+    (next) => replicateAll(next, 'entries'),
   );
 }
 

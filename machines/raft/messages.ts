@@ -113,33 +113,33 @@ export type RaftMessage =
   /** The leader asks this node to start an election immediately (thesis §3.10). */
   | (FromPeer & { readonly type: 'timeoutNow' });
 
-interface Told {
+interface LocalEvent {
   readonly now: Micros;
 }
 
 export type RaftInternal =
   /** The commands proposed in one turn, packed, with one waiter per entry. */
-  | (Told & {
+  | (LocalEvent & {
       readonly type: 'propose';
       readonly count: number;
       readonly entries: Uint8Array;
       readonly waiters: readonly Waiter[];
     })
   /** The linearizable reads requested in one turn. */
-  | (Told & { readonly type: 'readsRequested'; readonly waiters: readonly Waiter[] })
-  | (Told & {
+  | (LocalEvent & { readonly type: 'readsRequested'; readonly waiters: readonly Waiter[] })
+  | (LocalEvent & {
       readonly type: 'transferRequested';
       readonly target: NodeId;
       readonly waiter: Waiter;
     })
-  | (Told & {
+  | (LocalEvent & {
       readonly type: 'changeRequested';
       readonly membership: Membership;
       readonly waiter: Waiter;
     })
-  | (Told & { readonly type: 'statusRequested'; readonly waiter: Waiter })
+  | (LocalEvent & { readonly type: 'statusRequested'; readonly waiter: Waiter })
   /** The service has finished a snapshot of its state after entry `index`. */
-  | (Told & {
+  | (LocalEvent & {
       readonly type: 'snapshotTaken';
       readonly index: Index;
       readonly bytes: SnapshotBytes;
@@ -148,23 +148,23 @@ export type RaftInternal =
    * A failure hint: the leader of `term` has failed. `isCertain` means that its thread has exited.
    * Otherwise the hint may be wrong. Any hint may be late or duplicated.
    */
-  | (Told & { readonly type: 'leaderDown'; readonly term: Term; readonly isCertain: boolean })
+  | (LocalEvent & { readonly type: 'leaderDown'; readonly term: Term; readonly isCertain: boolean })
   /** The highest term and the most up-to-date log among all voters; see `lost-entries.ts`. */
-  | (Told & {
+  | (LocalEvent & {
       readonly type: 'votersSurveyed';
       readonly term: Term;
       readonly lastTerm: Term;
       readonly lastIndex: Index;
     })
   /** `draw` is a random unsigned 32-bit number, used to randomize the election timeout. */
-  | (Told & { readonly type: 'electionTimer'; readonly draw: number })
-  | (Told & { readonly type: 'heartbeatTimer' })
-  | (Told & { readonly type: 'reserveTimer' })
+  | (LocalEvent & { readonly type: 'electionTimer'; readonly draw: number })
+  | (LocalEvent & { readonly type: 'heartbeatTimer' })
+  | (LocalEvent & { readonly type: 'reserveTimer' })
   /**
    * All local writes with a token up to `upTo` are on disk. `syncMicros` is the disk's estimated
    * sync latency, if known.
    */
-  | (Told & {
+  | (LocalEvent & {
       readonly type: 'persisted';
       readonly upTo: number;
       readonly syncMicros?: Micros;

@@ -34,10 +34,10 @@ const ROUNDS_MAX = 64;
 const SILENT_TIMEOUTS = 20;
 
 /**
- * Why the leader is sending. `news`: send new entries, if any. `round`: send at least a heartbeat,
- * because the round needs replies. `beat`: like `round`, and also resend a snapshot chunk.
+ * Why the leader is sending. `entries`: send new entries, if any. `round`: send at least an empty
+ * append, because the round needs replies. `heartbeat`: also resend a snapshot chunk.
  */
-type Cause = 'news' | 'round' | 'beat';
+type Cause = 'entries' | 'round' | 'heartbeat';
 
 /** The initial progress of a follower (Raft Figure 2, "volatile state on leaders"). */
 export function freshProgress(lastIndex: Index, now: Micros): Progress {
@@ -75,7 +75,7 @@ export function syncProgress(context: RaftContext, now: Micros): Result {
     return it.transfer !== null && !members.includes(id);
   });
   const effects = released.map(([to]): RaftEffect => ({ type: 'releaseSnapshot', to }));
-  return [withLeader(context, { progress, reserve: [], race: null }), effects];
+  return [withLeader(context, { progress, deferred: [], selection: null }), effects];
 }
 
 /** The leader appends, and replicates in parallel with its own disk write (thesis §10.2.1). */
@@ -94,7 +94,7 @@ export function propose(context: RaftContext, event: EventOf<'propose'>): Result
     { type: 'persistEntries', first, runs, skip: 0, entries, token },
     { type: 'admit', first, term: currentTerm, waiters },
   ];
-  return joined([next, effects], replicateAll(next, 'news'));
+  return joined([next, effects], replicateAll(next, 'entries'));
 }
 
 /** Rejects proposals or reads, and tells the callers which node is the leader, if known. */
@@ -128,7 +128,7 @@ export function replicateAll(context: RaftContext, cause: Cause): Result {
 
 /** Whether this follower is deferred and gets its entries later, in a batch (`thrifty.ts`). */
 function isDeferred(leader: LeaderState, id: NodeId, { mode }: Progress): boolean {
-  return mode === 'replicate' && leader.reserve.includes(id);
+  return mode === 'replicate' && leader.deferred.includes(id);
 }
 
 /** Starts the timer that updates the deferred followers, unless it is already running. */
@@ -151,12 +151,16 @@ export function replicateTo(context: RaftContext, to: NodeId): Result {
     return progress.nextIndex > context.log.lastIndex ? [context, []] : armDeferredTimer(context);
   }
   const effects: RaftEffect[] = [];
-  const next = replicate({ context, to, cause: 'news', effects }, progress);
+  const next = replicate({ context, to, cause: 'entries', effects }, progress);
   return next === progress ? [context, effects] : [withProgress(context, to, next), effects];
 }
 
 /** Starts a heartbeat round. Replies from a quorum confirm the leadership (thesis §6.4). */
-export function startRound(context: RaftContext, now: Micros, cause: 'round' | 'beat'): Result {
+export function startRound(
+  context: RaftContext,
+  now: Micros,
+  cause: 'round' | 'heartbeat',
+): Result {
   const leader = leaderOf(context);
   const round = leader.round + 1;
   const isFull = leader.rounds.length >= ROUNDS_MAX;
@@ -185,7 +189,7 @@ function probe(sending: Sending, progress: Progress): Progress {
   const { log, options } = context;
   const { nextIndex, isPaused } = progress;
   if (isPaused) {
-    if (cause !== 'news') effects.push(append(sending, progress, nextIndex, nextIndex - 1));
+    if (cause !== 'entries') effects.push(append(sending, progress, nextIndex, nextIndex - 1));
     return progress;
   }
   const last = lastWithin(log, nextIndex, log.lastIndex, options.appendBytesMax);
@@ -203,7 +207,7 @@ function stream(sending: Sending, progress: Progress): Progress {
   const limit = isOpen ? lastWithin(log, matchIndex + 1, reach, options.windowBytes) : reach;
   if (nextIndex > limit) {
     // An empty append also detects lost messages: the follower rejects it if entries are missing.
-    if (cause !== 'news') effects.push(append(sending, progress, nextIndex, nextIndex - 1));
+    if (cause !== 'entries') effects.push(append(sending, progress, nextIndex, nextIndex - 1));
     return progress;
   }
   const next = draftOfProgress(progress);
@@ -279,7 +283,7 @@ function heartbeatDuringSnapshot(
   { context, to, cause, effects }: Sending,
   progress: Progress,
 ): Progress {
-  if (cause === 'news') return progress;
+  if (cause === 'entries') return progress;
   const { currentTerm: term } = context;
   const { round } = leaderOf(context);
   const heartbeat = { term, prevIndex: 0, prevTerm: 0, commitIndex: 0, round, runs: [] };
@@ -287,6 +291,6 @@ function heartbeatDuringSnapshot(
     withLossNotice(progress, { type: 'replicate', to, ...heartbeat, first: 1, last: 0 }),
   );
   const transfer = progress.transfer as NonNullable<Progress['transfer']>;
-  if (cause === 'beat') effects.push(sendChunk(context, to, transfer));
+  if (cause === 'heartbeat') effects.push(sendChunk(context, to, transfer));
   return progress;
 }

@@ -5,7 +5,7 @@
  */
 import { answeredRound, follows } from './append.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
-import { afterAnswer, probeFrom, raiseMatch, recordReply } from './leadership.js';
+import { afterReply, probeFrom, raiseMatch, recordReply } from './leadership.js';
 import {
   bytesOf,
   compactTo,
@@ -27,8 +27,8 @@ import { sendToDeferred } from './thrifty.js';
  * followers their missing entries; otherwise they would need the whole snapshot.
  */
 export function takeSnapshot(context: RaftContext, event: EventOf<'snapshotTaken'>): Result {
-  const told: Result = context.leader === null ? [context, []] : sendToDeferred(context);
-  return chain(told, (next) => compact(next, event));
+  const sent: Result = context.leader === null ? [context, []] : sendToDeferred(context);
+  return chain(sent, (next) => compact(next, event));
 }
 
 function compact(context: RaftContext, event: EventOf<'snapshotTaken'>): Result {
@@ -212,7 +212,7 @@ export function countSnapshotResult(
   const { transfer } = before;
   const effects: RaftEffect[] = [];
   if (mayPredateLoss(before, event)) {
-    return afterAnswer([withProgress(context, from, after), effects], from, now);
+    return afterReply([withProgress(context, from, after), effects], from, now);
   }
   if (isDone) {
     raiseMatch(context, after, lastIndex);
@@ -221,14 +221,14 @@ export function countSnapshotResult(
       probeFrom(after, matchIndex + 1);
       effects.push({ type: 'releaseSnapshot', to: from });
     }
-  } else if (transfer?.lastIndex === lastIndex && isNews(nextOffset, transfer.offset)) {
+  } else if (transfer?.lastIndex === lastIndex && hasMoved(nextOffset, transfer.offset)) {
     after.transfer = { lastIndex, offset: nextOffset };
     effects.push(sendChunk(context, from, { lastIndex, offset: nextOffset }));
   }
-  return afterAnswer([withProgress(context, from, after), effects], from, now);
+  return afterReply([withProgress(context, from, after), effects], from, now);
 }
 
 /** Whether the follower made progress, or lost its chunks and needs to start again. */
-function isNews(nextOffset: number, offset: number): boolean {
+function hasMoved(nextOffset: number, offset: number): boolean {
   return nextOffset > offset || (nextOffset === 0 && offset > 0);
 }

@@ -177,12 +177,12 @@ export interface LeaderState {
   /** The pending membership change, if any. */
   readonly change: Change | null;
   /** Deferred followers, which get entries later and in batches. The others must form a quorum. */
-  readonly reserve: readonly NodeId[];
+  readonly deferred: readonly NodeId[];
   /**
    * Set during quorum selection. The leader selects the first quorum that acknowledges a later
    * index or a later round than these.
    */
-  readonly race: Reached | null;
+  readonly selection: Reached | null;
   /** The last index and round when the deferred followers' timer was set; null if it is not set. */
   readonly awaited: Reached | null;
 }
@@ -326,7 +326,7 @@ export type Result = Reduced<RaftContext, RaftEffect>;
 
 export function initialContext(input: RaftInput): RaftContext {
   const { id, options, currentTerm, votedFor, log, now, draw, firstMicros } = input;
-  const electionMicros = firstMicros ?? drawTimeout(options, draw);
+  const electionMicros = firstMicros ?? randomTimeout(options, draw);
   return {
     id,
     options,
@@ -359,7 +359,7 @@ export function initialContext(input: RaftInput): RaftContext {
 }
 
 /** Maps a random number to an election timeout, uniformly within the configured range. */
-export function drawTimeout(options: RaftOptions, draw: number): Micros {
+export function randomTimeout(options: RaftOptions, draw: number): Micros {
   const { electionMinMicros, electionMaxMicros } = options;
   // The remainder is already an integer. `Math.floor` makes V8 store it unboxed, which keeps all
   // times computed from it unboxed too.
@@ -471,8 +471,8 @@ export function draftOfLeader(before: LeaderState): Draft<LeaderState> {
     transfer: before.transfer,
     transferStarted: before.transferStarted,
     change: before.change,
-    reserve: before.reserve,
-    race: before.race,
+    deferred: before.deferred,
+    selection: before.selection,
     awaited: before.awaited,
   };
 }

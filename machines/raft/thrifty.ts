@@ -28,8 +28,8 @@ import {
 export function beginQuorumSelection(context: RaftContext): RaftContext {
   if (context.options.reserveMicros === 0) return context;
   // Skip the heartbeat's own round: it involves no disk write, so it would favor idle followers.
-  const race = { lastIndex: context.log.lastIndex, round: leaderOf(context).round + 1 };
-  return withLeader(context, { reserve: [], race });
+  const selection = { lastIndex: context.log.lastIndex, round: leaderOf(context).round + 1 };
+  return withLeader(context, { deferred: [], selection });
 }
 
 /**
@@ -38,18 +38,18 @@ export function beginQuorumSelection(context: RaftContext): RaftContext {
  * transfer, so that new voters and the transfer target are not delayed.
  */
 export function endQuorumSelection(context: RaftContext): Result {
-  const { race, progress, change, transfer } = leaderOf(context);
-  if (race === null || change !== null || transfer !== null) return [context, []];
+  const { selection, progress, change, transfer } = leaderOf(context);
+  if (selection === null || change !== null || transfer !== null) return [context, []];
   const reached = { lastIndex: context.commitIndex, round: confirmedRound(context) };
-  const isOver = reached.lastIndex > race.lastIndex || reached.round > race.round;
+  const isOver = reached.lastIndex > selection.lastIndex || reached.round > selection.round;
   if (!isOver) return [context, []];
   // The followers formed a quorum before the leader's own write was durable. Defer none of them.
-  if (!has(context, context.id, reached)) return [withLeader(context, { race: null }), []];
+  if (!has(context, context.id, reached)) return [withLeader(context, { selection: null }), []];
   const configuration = configurationOf(context);
   const isAble = (id: NodeId) => isVoter(configuration, id) && has(context, id, reached);
   if (!isQuorum(configuration, isAble)) return [context, []];
-  const reserve = progress.map((entry) => entry[0]).filter((id) => !isAble(id));
-  return [withLeader(context, { reserve, race: null }), []];
+  const deferred = progress.map((entry) => entry[0]).filter((id) => !isAble(id));
+  return [withLeader(context, { deferred, selection: null }), []];
 }
 
 /** Whether the node has `lastIndex` on disk and has replied to `round`. */
@@ -61,7 +61,7 @@ function has(context: RaftContext, id: NodeId, { lastIndex, round }: Reached): b
 
 /** Stops deferring followers until the next quorum selection ends. */
 export function clearDeferred(context: RaftContext): RaftContext {
-  return withLeader(context, { reserve: [] });
+  return withLeader(context, { deferred: [] });
 }
 
 /**
@@ -69,15 +69,15 @@ export function clearDeferred(context: RaftContext): RaftContext {
  * not replied in time, sends to all followers and starts a new selection.
  */
 export function catchUpDeferred(context: RaftContext, _event: EventOf<'reserveTimer'>): Result {
-  const { awaited, reads, reserve } = leaderOf(context);
+  const { awaited, reads, deferred } = leaderOf(context);
   const fired = withLeader(context, { awaited: null });
-  if (awaited === null || reserve.length === 0) return [fired, []];
+  if (awaited === null || deferred.length === 0) return [fired, []];
   const isDone = isQuorum(configurationOf(context), (id) => {
-    return !reserve.includes(id) && has(context, id, awaited);
+    return !deferred.includes(id) && has(context, id, awaited);
   });
   if (!isDone) {
-    const race = { lastIndex: context.commitIndex, round: confirmedRound(context) };
-    return replicateAll(withLeader(fired, { reserve: [], race }), 'round');
+    const selection = { lastIndex: context.commitIndex, round: confirmedRound(context) };
+    return replicateAll(withLeader(fired, { deferred: [], selection }), 'round');
   }
   const isIdle = reads.length === 0 && context.commitIndex === context.log.lastIndex;
   return isIdle ? sendToDeferred(fired) : chain(sendToDeferred(fired), armDeferredTimer);
@@ -85,8 +85,8 @@ export function catchUpDeferred(context: RaftContext, _event: EventOf<'reserveTi
 
 /** Sends the deferred followers their missing entries. They remain deferred. */
 export function sendToDeferred(context: RaftContext): Result {
-  const { reserve } = leaderOf(context);
-  if (reserve.length === 0) return [context, []];
-  const [sent, effects] = replicateAll(clearDeferred(context), 'news');
-  return [withLeader(sent, { reserve }), effects];
+  const { deferred } = leaderOf(context);
+  if (deferred.length === 0) return [context, []];
+  const [sent, effects] = replicateAll(clearDeferred(context), 'entries');
+  return [withLeader(sent, { deferred }), effects];
 }

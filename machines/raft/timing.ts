@@ -19,10 +19,10 @@ import {
   configurationOf,
   type Draft,
   draftOf,
-  drawTimeout,
   nowOf,
   type RaftContext,
   type Result,
+  randomTimeout,
   type SlowDisk,
 } from './state.js';
 
@@ -100,10 +100,10 @@ export function rearmElection(
   if (electionMicros !== null) return armElection(postponeElection(fired, now), now);
   const shortest = shortestTimeout(context, now);
   const share = shortest / options.electionMinMicros;
-  const drawn = Math.round(share * chooseTimeout(context, draw));
-  const deadline = electionDeadline - shortest + drawn;
+  const timeout = Math.round(share * chooseTimeout(context, draw));
+  const deadline = electionDeadline - shortest + timeout;
   return armElection(
-    changeContext(fired, { electionMicros: drawn, electionDeadline: deadline }),
+    changeContext(fired, { electionMicros: timeout, electionDeadline: deadline }),
     now,
   );
 }
@@ -126,7 +126,7 @@ export function successionRank(context: RaftContext): { rank: number; count: num
  */
 function chooseTimeout(context: RaftContext, draw: number): Micros {
   const { options, leaderId } = context;
-  if (!options.staggeredElections || leaderId === null) return drawTimeout(options, draw);
+  if (!options.staggeredElections || leaderId === null) return randomTimeout(options, draw);
   const { rank, count } = successionRank(context);
   const slotMicros = (options.electionMaxMicros - options.electionMinMicros) / count;
   return options.electionMinMicros + Math.floor((rank + 1 / 4) * slotMicros);

@@ -32,7 +32,7 @@ export function beginTransfer(context: RaftContext, event: Request): Result {
   return chain(
     // The target may now be elected despite stickiness, so the lease is no longer safe.
     withLeader(clearDeferred(context), { transfer, transferStarted: true }),
-    (next) => replicateAll(next, 'news'),
+    (next) => replicateAll(next, 'entries'),
     (next) => [next, pushTarget(next, target)],
   );
 }

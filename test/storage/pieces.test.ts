@@ -79,9 +79,9 @@ test('snapshot files: any pieces written, at once or behind, are read back in an
   });
   const cuts = fc.infiniteStream(fc.nat(150));
   await fc.assert(
-    fc.asyncProperty(fc.nat(2000), fc.boolean(), cuts, async (sizeBytes, isPatient, lengths) => {
+    fc.asyncProperty(fc.nat(2000), fc.boolean(), cuts, async (sizeBytes, inBackground, lengths) => {
       const bytes = content(sizeBytes, sizeBytes);
-      const writer = snapshots.create(isPatient);
+      const writer = snapshots.create(inBackground);
       for (const piece of inPieces(bytes, lengths)) writer.append(piece);
       writer.end();
       await new Promise<void>((resolve) => {

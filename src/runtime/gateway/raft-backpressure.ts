@@ -9,7 +9,7 @@
  */
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import type { Address, Envelope, Micros } from '../../../actors/ports.js';
-import { pieceOf, signOfLife } from '../../../actors/raft/wire.js';
+import { emptyHeartbeat, pieceOf } from '../../../actors/raft/wire.js';
 import { type Lane, laneOf } from '../router/lanes.js';
 import type { OutgoingLane } from './outgoing-lane.js';
 
@@ -56,7 +56,7 @@ export class RaftBackpressure {
     }
     if (this.#keptAlive.has(to)) return;
     this.#keptAlive.add(to);
-    control.send({ ...message, payload: signOfLife(message.payload) }, from, to);
+    control.send({ ...message, payload: emptyHeartbeat(message.payload) }, from, to);
   }
 
   /** Returns false if the same snapshot chunk is already in flight. */

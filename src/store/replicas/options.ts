@@ -112,8 +112,8 @@ const HEARTBEAT_BETWEEN_MICROS = 100_000;
  * several milliseconds. With a shorter delay, the follower would receive each entry separately
  * instead of in batches.
  */
-const RESERVE_MICROS = 20_000;
-const RESERVES_PER_HEARTBEAT = 5;
+const DEFERRAL_MICROS = 20_000;
+const DEFERRALS_PER_HEARTBEAT = 5;
 
 export type TimingOptions = Pick<ReplicaGroupOptions, 'electionMs' | 'options'> & {
   readonly heartbeatMs?: number;
@@ -146,8 +146,8 @@ export function raftOptions(given: TimingOptions, deployment: Deployment): RaftO
   const timed = { ...options, ...timings, leaseReads };
   if (deployment === 'group') return timed;
   const reserveMicros = Math.min(
-    RESERVE_MICROS,
-    Math.ceil(heartbeatMicros / RESERVES_PER_HEARTBEAT),
+    DEFERRAL_MICROS,
+    Math.ceil(heartbeatMicros / DEFERRALS_PER_HEARTBEAT),
   );
   return { ...timed, reserveMicros: given.options?.reserveMicros ?? reserveMicros };
 }

@@ -6,7 +6,7 @@
  * must refuse. Those seeds also bootstrap a cluster (`bootstrap.ts`).
  */
 import type { Address, Micros } from '../../../../actors/ports.js';
-import { signOfLife } from '../../../../actors/raft/wire.js';
+import { emptyHeartbeat } from '../../../../actors/raft/wire.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 import { LANES, laneOf } from '../../../runtime/router/lanes.js';
@@ -162,7 +162,7 @@ class ServersRun {
       const { kind, from, to, payload } = flight.envelope;
       if (kind !== 'raftAppend' || payload === last || !this.#random.chance(1, 8)) return;
       if (this.#serverOf.get(from) === this.#serverOf.get(to)) return;
-      last = signOfLife(payload);
+      last = emptyHeartbeat(payload);
       this.#sim.sometimes('servers: a sign of life went ahead');
       const sign = { ...flight, envelope: { ...flight.envelope, payload: last } };
       this.#sim.repeat(sign, this.#random.pick([0, 0, 0, 20 * MILLI]));

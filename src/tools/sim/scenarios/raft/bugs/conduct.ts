@@ -174,7 +174,7 @@ export const CONDUCT_BUGS: Zoo = {
     reducers: {
       sendHeartbeats: (c, e) => {
         const [next, effects] = right.sendHeartbeats(c, e);
-        const all = inOffice(next, ({ progress }) => ({ reserve: progress.map(([id]) => id) }));
+        const all = inOffice(next, ({ progress }) => ({ deferred: progress.map(([id]) => id) }));
         return [all, effects];
       },
     },
@@ -186,8 +186,8 @@ export const CONDUCT_BUGS: Zoo = {
     reducers: {
       countAppendResult: (c, e) => {
         const [next, effects] = right.countAppendResult(c, e);
-        const isFound = (next.leader?.reserve.length ?? 0) > (c.leader?.reserve.length ?? 0);
-        return [isFound ? inOffice(next, () => ({ reserve: [] })) : next, effects];
+        const isFound = (next.leader?.deferred.length ?? 0) > (c.leader?.deferred.length ?? 0);
+        return [isFound ? inOffice(next, () => ({ deferred: [] })) : next, effects];
       },
     },
   },

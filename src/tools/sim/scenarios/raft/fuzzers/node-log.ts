@@ -51,7 +51,7 @@ export function checkIdle(node: RaftContext, now: number): void {
   const results = [
     confirmRounds(node),
     advanceCommit(node, now),
-    ...(leader.reserve.length === 0 ? [sendToDeferred(node)] : []),
+    ...(leader.deferred.length === 0 ? [sendToDeferred(node)] : []),
     ...leader.progress.map(([id]) => replicateTo(node, id)),
   ];
   for (const [after, effects] of results) {

@@ -23,8 +23,8 @@ export class CheckedFiles implements SnapshotFiles {
     return this.#begun.size > 0 || this.#whole.size > 1;
   }
 
-  create(isPatient?: boolean): SnapshotWriter {
-    const writer = this.#files.create(isPatient);
+  create(inBackground?: boolean): SnapshotWriter {
+    const writer = this.#files.create(inBackground);
     const [finish, discard] = [writer.finish.bind(writer), writer.discard.bind(writer)];
     if (this.#begun.add(writer).size > 2) this.#report('more files are begun than its own and one');
     writer.finish = () => {

@@ -31,28 +31,28 @@ export function checkReserve(
   { was, is, effects }: CheckedStep,
   memory: Memory,
 ): string | undefined {
-  const { awaited, reserve } = was.leader as LeaderState;
+  const { awaited, deferred } = was.leader as LeaderState;
   if (awaited === null || is.leader === null) return undefined;
-  if (reserve.length === 0) {
-    const isIdle = effects.length === 0 && is.leader.race === was.leader?.race;
+  if (deferred.length === 0) {
+    const isIdle = effects.length === 0 && is.leader.selection === was.leader?.selection;
     return isIdle ? undefined : 'S45: nobody is in reserve, and its timer has something done';
   }
   const has = reaches(was, awaited, memory);
-  const isDone = isAgreed(configurationOf(was), (id) => !reserve.includes(id) && has(id));
+  const isDone = isAgreed(configurationOf(was), (id) => !deferred.includes(id) && has(id));
   if (isDone) {
-    if (is.leader.reserve !== reserve) return 'S45: the reserve has gone';
+    if (is.leader.deferred !== deferred) return 'S45: the reserve has gone';
     // The quorum may still fail at what is under way.
     const isOpen = is.leader.reads.length > 0 || is.commitIndex < is.log.lastIndex;
     return isOpen === (is.leader.awaited !== null) ? undefined : 'S45: a timer too many or few';
   }
   const isAsked = (id: NodeId) => effects.some((it) => 'to' in it && it.to === id);
   const isRight =
-    is.leader.race?.lastIndex === is.commitIndex &&
-    is.leader.reserve.length === 0 &&
-    reserve.every(isAsked);
+    is.leader.selection?.lastIndex === is.commitIndex &&
+    is.leader.deferred.length === 0 &&
+    deferred.every(isAsked);
   return isRight
     ? undefined
-    : `S45: no quorum has ${awaited.lastIndex}, and [${reserve}] are not asked`;
+    : `S45: no quorum has ${awaited.lastIndex}, and [${deferred}] are not asked`;
 }
 
 /** The reserve's timer is armed for all that there is at that moment. */
@@ -67,10 +67,11 @@ export function checkWaitedFor({ was, is }: CheckedStep): string | undefined {
 /** Each heartbeat begins a race for what comes after it. */
 export function checkStart({ is: { leader, log, options } }: CheckedStep): string | undefined {
   if (leader === null) return undefined;
-  const { race, reserve, round } = leader;
-  const isBegun = race?.lastIndex === log.lastIndex && race.round === round;
-  const isRight = reserve.length === 0 && (options.reserveMicros === 0 ? race === null : isBegun);
-  return isRight ? undefined : `S45: a heartbeat begins the race ${JSON.stringify(race)}`;
+  const { selection, deferred, round } = leader;
+  const isBegun = selection?.lastIndex === log.lastIndex && selection.round === round;
+  const isRight =
+    deferred.length === 0 && (options.reserveMicros === 0 ? selection === null : isBegun);
+  return isRight ? undefined : `S45: a heartbeat begins the race ${JSON.stringify(selection)}`;
 }
 
 /** What is committed, and the latest round that a quorum has answered. */
@@ -92,40 +93,43 @@ export function checkRace(step: CheckedStep, memory: Memory): string | undefined
   const isNews = event.type === 'persisted' || answererIn(step) !== undefined;
   const before = was.leader;
   const office = is.leader;
-  if (!isNews || before === null || before.race === null || office === null) return undefined;
+  if (!isNews || before === null || before.selection === null || office === null) return undefined;
   // Who learns, or is to lead, is not kept waiting; who has just joined is not known yet.
   if (before.change !== null || before.transfer !== null) {
     const goesOn = office.change !== null || office.transfer !== null;
-    const isChosen = goesOn && office.reserve.length > 0;
-    return isChosen ? `S45: [${office.reserve}] are kept waiting` : undefined;
+    const isChosen = goesOn && office.deferred.length > 0;
+    return isChosen ? `S45: [${office.deferred}] are kept waiting` : undefined;
   }
   if (was.log.configurations !== is.log.configurations) return undefined;
-  const { race } = before;
+  const { selection } = before;
   // Most answers decide nothing.
   const isFar =
-    is.commitIndex <= race.lastIndex && !office.progress.some((it) => it[1].round > race.round);
-  if (isFar && office.race === race && office.progress.length > 0) return undefined;
+    is.commitIndex <= selection.lastIndex &&
+    !office.progress.some((it) => it[1].round > selection.round);
+  if (isFar && office.selection === selection && office.progress.length > 0) return undefined;
   const reached = reachedBy(is, office, memory);
-  const isOver = reached.lastIndex > race.lastIndex || reached.round > race.round;
+  const isOver = reached.lastIndex > selection.lastIndex || reached.round > selection.round;
   const has = reaches(is, reached, memory);
   // Without the own disk the others are all needed.
   const isFound = isOver && (!has(is.id) || isAgreed(configurationOf(is), has));
-  if (!isFound) return office.race === race ? undefined : 'S45: the race ends, and nobody has won';
-  if (office.race !== null) return `S45: the race for ${race.lastIndex} is over, and goes on`;
+  if (!isFound)
+    return office.selection === selection ? undefined : 'S45: the race ends, and nobody has won';
+  if (office.selection !== null)
+    return `S45: the race for ${selection.lastIndex} is over, and goes on`;
   return checkChosen(is, office, has);
 }
 
 function checkChosen(
   is: RaftContext,
-  { reserve, progress }: LeaderState,
+  { deferred, progress }: LeaderState,
   has: (id: NodeId) => boolean,
 ): string | undefined {
-  if (!has(is.id)) return reserve.length === 0 ? undefined : `S45: [${reserve}] are needed`;
-  const asked = progress.map((it) => it[0]).filter((id) => !reserve.includes(id));
+  if (!has(is.id)) return deferred.length === 0 ? undefined : `S45: [${deferred}] are needed`;
+  const asked = progress.map((it) => it[0]).filter((id) => !deferred.includes(id));
   const late = asked.find((id) => !has(id));
-  if (late !== undefined) return `S45: [${reserve}] are in reserve, and ${late} is late`;
+  if (late !== undefined) return `S45: [${deferred}] are in reserve, and ${late} is late`;
   const { voters, outgoing } = configurationOf(is);
   const votes = (id: NodeId) => voters.includes(id) || outgoing.includes(id);
-  const isRight = asked.every(votes) && !reserve.some((id) => votes(id) && has(id));
+  const isRight = asked.every(votes) && !deferred.some((id) => votes(id) && has(id));
   return isRight ? undefined : `S45: [${asked}] are asked, and are not the voters who were first`;
 }

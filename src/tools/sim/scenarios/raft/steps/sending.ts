@@ -164,7 +164,7 @@ export function checkWaiting(step: CheckedStep, memory: Memory): string | undefi
   if (leader === null || (leader === was.leader && is.log === was.log)) return undefined;
   const before = was.leader?.progress;
   const isSame =
-    is.log === was.log && leader.reserve === was.leader?.reserve && event.type !== 'reserveTimer';
+    is.log === was.log && leader.deferred === was.leader?.deferred && event.type !== 'reserveTimer';
   if (!isSame || leader.progress !== before) {
     for (let at = 0; at < leader.progress.length; at++) {
       const entry = leader.progress[at] as (typeof leader.progress)[number];
@@ -181,7 +181,7 @@ export function checkWaiting(step: CheckedStep, memory: Memory): string | undefi
 
 function checkFollower(
   { event, is: { log, options } }: CheckedStep,
-  { reserve }: LeaderState,
+  { deferred }: LeaderState,
   id: NodeId,
   progress: Progress,
   memory: Memory,
@@ -201,7 +201,7 @@ function checkFollower(
   const isFull = count >= options.windowEntries || (count > 0 && mayBeFull);
   // The reserve gets all by its timer, and before a snapshot takes it away.
   const isDue = event.type === 'reserveTimer' || event.type === 'snapshotTaken';
-  if (isFull || (reserve.includes(id) && !isDue && memory.timers.reserve !== undefined)) {
+  if (isFull || (deferred.includes(id) && !isDue && memory.timers.reserve !== undefined)) {
     return undefined;
   }
   return `S40: ${id} lacks ${nextIndex}, and nothing is on its way`;

@@ -40,8 +40,8 @@ function checkKnown(
 
 /** Who stays in reserve hears news only by the reserve's timer, or before a snapshot. */
 function isKeptBack({ event, was, is }: CheckedStep, id: NodeId, before?: Progress): boolean {
-  const reserve = is.leader?.reserve;
-  if (reserve !== was.leader?.reserve || reserve?.includes(id) !== true) return false;
+  const deferred = is.leader?.deferred;
+  if (deferred !== was.leader?.deferred || deferred?.includes(id) !== true) return false;
   const { type } = event;
   return before?.mode === 'replicate' && type !== 'reserveTimer' && type !== 'snapshotTaken';
 }

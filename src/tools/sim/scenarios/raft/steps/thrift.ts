@@ -55,5 +55,5 @@ function isAwaited({ event, was, is }: CheckedStep): boolean {
   const { leader, log } = is;
   if (leader === null || leader.round !== was.leader?.round) return true;
   if (event.type === 'reserveTimer') return true;
-  return leader.reserve.some((id) => (progressIn(is, id)?.nextIndex ?? 0) <= log.lastIndex);
+  return leader.deferred.some((id) => (progressIn(is, id)?.nextIndex ?? 0) <= log.lastIndex);
 }
