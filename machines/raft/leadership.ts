@@ -27,7 +27,6 @@ import {
   configurationOf,
   type Draft,
   draftOfProgress,
-  joined,
   leaderOf,
   nowOf,
   type Progress,
@@ -122,12 +121,14 @@ export function stepDown(context: RaftContext): Result {
 
 /** Sends heartbeats, and aborts a leadership transfer or membership change that has timed out. */
 export function sendHeartbeats(context: RaftContext, { now }: EventOf<'heartbeatTimer'>): Result {
-  let done = reviewTransfer(context, now);
-  done = joined(done, reviewChange(done[0], now));
-  done = joined(done, renewTransfers(done[0], now));
-  done = joined(done, startRound(beginQuorumSelection(done[0]), now, 'heartbeat'));
-  done = joined(done, [done[0], [heartbeatTimer(context)]]);
-  return joined(done, confirmRounds(done[0]));
+  return chain(
+    reviewTransfer(context, now),
+    (next) => reviewChange(next, now),
+    (next) => renewTransfers(next, now),
+    (next) => startRound(beginQuorumSelection(next), now, 'heartbeat'),
+    (next) => [next, [heartbeatTimer(next)]],
+    confirmRounds,
+  );
 }
 
 /**
@@ -180,13 +181,16 @@ export function recordReply(
 
 /** Does the work that a reply can unblock: reads, commits, replication and admin requests. */
 export function afterReply(result: Result, from: string, now: Micros): Result {
-  let done = joined(result, confirmRounds(result[0]));
-  done = joined(done, askNextRound(done[0], now));
-  done = joined(done, advanceCommit(done[0], now));
-  done = joined(done, endQuorumSelection(done[0]));
-  done = joined(done, replicateTo(done[0], from));
-  done = joined(done, advanceTransfer(done[0], from));
-  return leaderOf(done[0]).change === null ? done : joined(done, advanceChange(done[0], now));
+  return chain(
+    result,
+    confirmRounds,
+    (next) => askNextRound(next, now),
+    (next) => advanceCommit(next, now),
+    endQuorumSelection,
+    (next) => replicateTo(next, from),
+    (next) => advanceTransfer(next, from),
+    (next) => (leaderOf(next).change === null ? [next, []] : advanceChange(next, now)),
+  );
 }
 
 /** Handles an acknowledgement. `matchIndex` rises only to the acknowledged index (B5, B6, S27). */
@@ -246,8 +250,7 @@ export function probeFrom(progress: Draft<Progress>, nextIndex: number): void {
 
 /** The leader counts toward a quorum only after its own write is durable (thesis §10.2.1; B12). */
 export function countOwnDisk(context: RaftContext, event: EventOf<'persisted'>): Result {
-  const done = advanceCommit(context, event.now);
-  return joined(done, endQuorumSelection(done[0]));
+  return chain(advanceCommit(context, event.now), endQuorumSelection);
 }
 
 /**
@@ -259,11 +262,13 @@ export function advanceCommit(context: RaftContext, now: Micros): Result {
   const index = quorumIndex(context);
   if (index <= context.commitIndex) return [context, []];
   if (termAt(context.log, index) !== context.currentTerm) return [context, []];
-  let done = commitTo(context, index);
-  done = joined(done, askEarlyReads(done[0], now));
-  done = joined(done, advanceChange(done[0], now));
-  // A removed leader is about to step down, so send the new commit index to all followers now.
-  return isRemoved(done[0]) ? joined(done, replicateAll(clearDeferred(done[0]), 'round')) : done;
+  return chain(
+    commitTo(context, index),
+    (next) => askEarlyReads(next, now),
+    (next) => advanceChange(next, now),
+    // A removed leader is about to step down, so send the new commit index to all followers now.
+    (next) => (isRemoved(next) ? replicateAll(clearDeferred(next), 'round') : [next, []]),
+  );
 }
 
 /** The last entry that a quorum has on disk. */

@@ -383,10 +383,7 @@ export function chain(
   return result;
 }
 
-/**
- * Combines the results of two consecutive steps. The hot path uses this instead of `chain`, because
- * allocating a closure costs more than most steps do.
- */
+/** Combines the results of two consecutive steps. */
 export function joined(first: Result, second: Result): Result {
   if (first[1].length === 0) return second;
   return [second[0], second[1].length === 0 ? first[1] : [...first[1], ...second[1]]];
