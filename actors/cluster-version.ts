@@ -20,7 +20,7 @@ export const CLUSTER_VERSION_1 = 1;
 export const CLUSTER_VERSION_2 = 2;
 
 /** The oldest version that this release supports. */
-export const CLUSTER_VERSION_MIN = CLUSTER_VERSION_1;
+const CLUSTER_VERSION_MIN = CLUSTER_VERSION_1;
 
 /** Whether this release can read the data of this version, and work in a cluster that uses it. */
 export function isSupportedVersion(version: unknown): version is number {

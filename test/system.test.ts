@@ -35,7 +35,7 @@ test('systems: what is renamed or removed may be held by a scanner', async (t) =
 test('systems: the scripts of the package are commands for cmd.exe too', async (t) => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
   for (const command of Object.values(scripts).flatMap((it) => it.split(' && '))) {
-    t.match(command, /^(node|npm|biome|depcruise|tap)( [\w./:=-]+| "[^"$%`\\]*")*$/, command);
+    t.match(command, /^(node|npm|biome|depcruise|knip|tap)( [\w./:=-]+| "[^"$%`\\]*")*$/, command);
   }
 });
 

@@ -4,13 +4,13 @@
  */
 import { Parser, type Result } from 'tap-parser';
 
-export interface Skipped {
+interface Skipped {
   /** File and test. */
   readonly name: string;
   readonly reason: string;
 }
 
-export interface Failure {
+interface Failure {
   /** File, tests and assertion. */
   readonly name: string;
   /** What tap says of it: expected, found, where. */

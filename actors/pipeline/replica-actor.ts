@@ -17,7 +17,7 @@ export interface Waiter {
 }
 
 /** The state machine that the log replicates. */
-export interface StateMachinePort {
+interface StateMachinePort {
   /** Applies one committed entry and returns the reply for its client. */
   apply(index: Index, entry: Uint8Array): Uint8Array;
 }

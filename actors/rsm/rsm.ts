@@ -91,7 +91,7 @@ const BACKUP_TIMER = 'backup';
 const BACKUP_CHECK_MICROS = 100_000;
 
 /** The timer that checks for expiries, and its minimum interval. */
-export const DUE_TIMER = 'due';
+const DUE_TIMER = 'due';
 const DUE_CHECK_MICROS = 100_000;
 /** While an expiry is scheduled, the leader writes the time to the log at least this often. */
 const TIME_ENTRY_INTERVAL_MICROS = 60_000_000;

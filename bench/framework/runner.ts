@@ -32,7 +32,7 @@ export interface ReportedComparison extends Comparison, Summary {
   readonly holds?: boolean;
 }
 
-export interface PlotPoint extends Summary {
+interface PlotPoint extends Summary {
   readonly x: number;
 }
 

@@ -10,7 +10,7 @@ import { supports } from '../framework/statistics.js';
 import { Clients, type Pipeline } from './closed-loop.js';
 
 /** Pairs of concurrency level and the fraction of `operations` to run at that level. */
-export const LOADS = [
+const LOADS = [
   [1, 0.04],
   [16, 0.2],
   [64, 0.4],

@@ -25,7 +25,7 @@ import { replicaPorts } from '../../src/tools/sim/scenarios/shards/replica.js';
 import { simTimers } from '../../src/tools/sim/scenarios/sim-client.js';
 
 /** The simulated costs of a machine. */
-export interface MachineCosts extends WorkCosts {
+interface MachineCosts extends WorkCosts {
   readonly syncMicros: number;
   /** The one-way network latency between machines. */
   readonly hopMicros: number;

@@ -21,12 +21,12 @@ import { tasksOf } from './job-tasks.js';
 import type { LiveAttempt, TaskState } from './task.js';
 
 /** An attempt is slow once it has run for this multiple of the median duration. */
-export const SLOW_FACTOR = 2;
+const SLOW_FACTOR = 2;
 /**
  * A slow attempt gets a backup after this many tenths of the task timeout, regardless of its
  * progress.
  */
-export const BACKUP_AFTER_TENTHS = 6;
+const BACKUP_AFTER_TENTHS = 6;
 
 export interface Choice {
   readonly kind: TaskKind;

@@ -34,7 +34,7 @@ export type Call =
   | { readonly kind: 'nextTask'; readonly body: NextTask }
   | { readonly kind: 'taskProgress'; readonly body: TaskProgress };
 
-export type MrWorkerTimer = 'retry' | 'ask' | 'beat';
+type MrWorkerTimer = 'retry' | 'ask' | 'beat';
 
 export type MrWorkerEffect =
   | {

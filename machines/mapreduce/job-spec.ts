@@ -96,7 +96,7 @@ export interface MapTask {
 }
 
 /** One reduce task: all pairs of one partition. */
-export interface ReduceTask {
+interface ReduceTask {
   readonly kind: 'reduce';
   /** The partition, and the number in `mr-out-N`. */
   readonly index: number;

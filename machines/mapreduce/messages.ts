@@ -104,7 +104,7 @@ export type ClientNews =
   /** The caller cancels the job. */
   | { readonly type: 'cancel' };
 
-export type JobPhase = 'map' | 'reduce' | 'commit' | 'succeeded' | 'failed' | 'cancelled';
+type JobPhase = 'map' | 'reduce' | 'commit' | 'succeeded' | 'failed' | 'cancelled';
 
 export interface TaskCounts {
   readonly total: number;

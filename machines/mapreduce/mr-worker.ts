@@ -86,6 +86,7 @@ export type MrWorkerEvent =
       readonly progress: Progress;
     };
 
+/** @public The declaration of `mrWorkerActor` names this type. */
 export interface MrWorkerInput {
   readonly worker: string;
   readonly incarnation: number;

@@ -181,7 +181,7 @@ function isStalled({ limits }: TaskContext, attempt: LiveAttempt, now: number): 
   return now - attempt.progressAt >= 2 * limits.taskTimeoutMicros;
 }
 
-export function assign(context: TaskContext, event: On<'attemptAssigned'>): Result {
+function assign(context: TaskContext, event: On<'attemptAssigned'>): Result {
   if (context.live.length >= LIVE_ATTEMPTS_MAX) {
     throw new Error(`task ${context.kind} ${context.index} has enough live attempts`);
   }
@@ -202,7 +202,7 @@ export function assign(context: TaskContext, event: On<'attemptAssigned'>): Resu
   return [{ ...context, attemptsCount: number, backupsCount, live }, []];
 }
 
-export function noteProgress(context: TaskContext, event: On<'attemptProgressed'>): Result {
+function noteProgress(context: TaskContext, event: On<'attemptProgressed'>): Result {
   const attempt = find(context, event.attempt);
   if (attempt === undefined) return unchanged(context);
   const heard = { ...attempt, heardAt: event.now };

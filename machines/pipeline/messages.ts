@@ -19,7 +19,7 @@ export type Epoch = number;
  * Tells a follower that is still in the older epoch `since` to truncate its log after `index`.
  * Later entries may differ from the leader's.
  */
-export interface Cut {
+interface Cut {
   readonly since: Epoch;
   readonly index: Index;
 }

@@ -88,7 +88,7 @@ export function requestChange(context: RaftContext, event: EventOf<'changeReques
  * True if the latest configuration and an entry of the current term are both committed. Without
  * this rule, two leaders could create configurations whose quorums do not overlap.
  */
-export function mayAppendConfiguration(context: RaftContext): boolean {
+function mayAppendConfiguration(context: RaftContext): boolean {
   const { commitIndex, log } = context;
   return commitIndex >= Math.max(leaderOf(context).startIndex, configurationIndex(log));
 }

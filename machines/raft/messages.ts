@@ -70,7 +70,7 @@ export interface AppendResult {
 }
 
 /** One chunk of a snapshot, starting at byte `offset` (Raft §7). */
-export interface InstallSnapshot {
+interface InstallSnapshot {
   readonly term: Term;
   readonly round: number;
   readonly lastIndex: Index;

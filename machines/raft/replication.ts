@@ -40,7 +40,7 @@ const SILENT_TIMEOUTS = 20;
 type Cause = 'entries' | 'round' | 'heartbeat';
 
 /** The initial progress of a follower (Raft Figure 2, "volatile state on leaders"). */
-export function freshProgress(lastIndex: Index, now: Micros): Progress {
+function freshProgress(lastIndex: Index, now: Micros): Progress {
   return {
     matchIndex: 0,
     matchRound: 0,

@@ -121,7 +121,7 @@ export interface Progress {
 }
 
 /** What a leader remembers about a follower that has lost entries (`lost-entries.ts`). */
-export interface DetectedLoss {
+interface DetectedLoss {
   /**
    * The index that the follower must recover. It is an entry of the leader's term, at or after
    * every entry that the follower may have acknowledged.
@@ -143,7 +143,7 @@ export interface LogEnd {
 /** The vote floor of a node that may be an old copy, until it is surveyed. No log reaches it. */
 export const UNKNOWN_FLOOR: LogEnd = { lastTerm: Number.MAX_SAFE_INTEGER, lastIndex: 0 };
 
-export interface PendingReads {
+interface PendingReads {
   /** Confirmed when a quorum has answered this round, or a later one. */
   readonly round: number;
   /** The commit index when the reads arrived. */
@@ -193,7 +193,7 @@ export interface Reached {
   readonly round: number;
 }
 
-export interface Transfer {
+interface Transfer {
   readonly target: NodeId;
   readonly waiter: Waiter;
   readonly deadline: Micros;
@@ -208,7 +208,7 @@ export interface Change {
 }
 
 /** A snapshot that is being received. */
-export interface Incoming {
+interface Incoming {
   readonly from: NodeId;
   readonly term: Term;
   readonly lastIndex: Index;
@@ -224,7 +224,7 @@ export interface Write {
 }
 
 /** A snapshot that is not yet known to be on disk. */
-export interface SnapshotWrite {
+interface SnapshotWrite {
   readonly index: Index;
   /** The token of the snapshot's last record. */
   readonly token: number;

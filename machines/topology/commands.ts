@@ -41,7 +41,7 @@ import {
 /** The servers that the sender of a command could not reach. */
 type Unreachable = readonly string[];
 
-export interface NewGroup {
+interface NewGroup {
   readonly gid: GroupId;
   readonly weight: number;
   readonly replicas: number;

@@ -134,6 +134,6 @@ export const ring = createMachine({
   ),
 });
 
-export const stateless = createMachine({ id: 'stateless', on: { PING: { actions: 'pong' } } });
+const stateless = createMachine({ id: 'stateless', on: { PING: { actions: 'pong' } } });
 
 export const SAMPLES = [order, player, odd, large, stateless];

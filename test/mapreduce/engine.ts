@@ -103,7 +103,7 @@ export async function runEngine(options: EngineOptions): Promise<EngineRun> {
   return { outputs, lines, spills, tasks: tasks.length };
 }
 
-export function runMap(app: App, job: JobSpec, task: MapTask) {
+function runMap(app: App, job: JobSpec, task: MapTask) {
   const id = `m${task.index}.1`;
   return runMapAttempt({ id, attempt: 1, task, skip: [] }, contextOf(app, job, id));
 }
@@ -133,7 +133,7 @@ function contextOf(app: App, job: JobSpec, id: string) {
 }
 
 /** Splits text into lines, sorted by their bytes. */
-export function sortedLines(text: string): string[] {
+function sortedLines(text: string): string[] {
   const lines = text.split('\n');
   lines.pop();
   return sortByBytes(lines);

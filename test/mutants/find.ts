@@ -10,7 +10,7 @@ import { changeNumbers } from './rules/numbers.js';
 import { changeWrites } from './rules/writes.js';
 import type { Sources } from './sources.js';
 
-export type FindChanges = (node: ts.Node, place: Place) => void;
+type FindChanges = (node: ts.Node, place: Place) => void;
 
 const ALL: readonly FindChanges[] = [changeConditions, changeNumbers, changeWrites, changeCharts];
 

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type ts from 'typescript';
 
-export const RULES = {
+const RULES = {
   condition: 'a condition that always holds, or never',
   'early return': 'an early return that is left out',
   operand: 'an operand of && or || that is left out',
@@ -21,7 +21,7 @@ export const RULES = {
 export type Rule = keyof typeof RULES;
 
 /** A change as a rule finds it. */
-export interface Change {
+interface Change {
   readonly rule: Rule;
   /** What is replaced, in characters of the file; the end is not included. */
   readonly start: number;
@@ -55,7 +55,7 @@ export type Found = Change & Pick<Mutant, 'isStatic' | 'isPure' | 'harmless'>;
 const SHOWN_MAX = 300;
 
 /** The lines that a change touches, in one: as they are, and with the change. */
-export function linesOf(source: string, change: Change): readonly [before: string, after: string] {
+function linesOf(source: string, change: Change): readonly [before: string, after: string] {
   const { start, end, form, text } = change;
   const from = source.lastIndexOf('\n', start - 1) + 1;
   const to = source.indexOf('\n', end);

@@ -6,7 +6,7 @@ import type { Test } from 'tap';
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
 
-export const chromiumPath = find();
+const chromiumPath = find();
 
 /** What a test of the page is given: whether it can run. */
 export const inChromium = { skip: chromiumPath === undefined && 'Chromium is not installed' };

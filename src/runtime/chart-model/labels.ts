@@ -55,7 +55,7 @@ export function conditionText(condition: Condition): string {
 }
 
 /** Formats an action or guard with its parameters, such as `notify(to: "owner")`. */
-export function callText({ name, params, hasComputedParams }: Call): string {
+function callText({ name, params, hasComputedParams }: Call): string {
   if (hasComputedParams) return `${name}(…)`;
   if (params === undefined) return name;
   const isRecord = typeof params === 'object' && params !== null && !Array.isArray(params);

@@ -26,7 +26,7 @@ export const LENGTH_BYTES = 4;
 /** A frame that declares a greater length closes the connection. */
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 /** The maximum size of a frame before the peer's hello has been accepted. */
-export const HELLO_BYTES_MAX = 4 * 1024;
+const HELLO_BYTES_MAX = 4 * 1024;
 
 /** The peer sent data that is not a valid frame. */
 export class BadFrame extends Error {}

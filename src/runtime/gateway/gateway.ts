@@ -33,11 +33,7 @@ import { TICK_MS } from './watch.js';
 const CLOSE_MS = 1_000;
 
 /** Called when a peer becomes reachable or unreachable, with the reason if it is unreachable. */
-export type ChangeListener = (
-  server: string,
-  isConnected: boolean,
-  reason: string | undefined,
-) => void;
+type ChangeListener = (server: string, isConnected: boolean, reason: string | undefined) => void;
 
 export interface GatewayOptions {
   readonly self: Identity;

@@ -39,9 +39,9 @@ import type { Resident, ThreadHost } from './thread-host.js';
 import type { ThreadObserver } from './thread-observer.js';
 
 /** The mailbox limit. Further messages are dropped and counted, and senders must retry. */
-export const MAILBOX_INPUTS_MAX = 65_536;
+const MAILBOX_INPUTS_MAX = 65_536;
 /** The maximum number of inputs per turn, so that a flood of messages cannot starve timers. */
-export const TURN_INPUTS_MAX = 4_096;
+const TURN_INPUTS_MAX = 4_096;
 
 export interface LocalActorOptions {
   readonly seat: ActorSeat;

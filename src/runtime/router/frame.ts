@@ -21,7 +21,7 @@ const TWO_32 = 2 ** 32;
  * A delay must fit in one unsigned word (71 minutes). Longer delays on a congested link are capped.
  */
 const DELAY_MICROS_MAX = TWO_32 - 1;
-export const FRAME_HEADER_BYTES = HEADER_WORDS * 4;
+const FRAME_HEADER_BYTES = HEADER_WORDS * 4;
 const FIRST_CAPACITY_BYTES = 64 * 1024;
 /** A buffer that has grown beyond this size for one large message is not reused. */
 const KEPT_CAPACITY_BYTES = 1024 * 1024;

@@ -28,7 +28,7 @@ export interface FreeSpaceSource {
 export const SYSTEM: FreeSpaceSource = { statfs, totalBytes: runDf };
 
 /** The free bytes for the given block size, or undefined if the numbers are impossible. */
-export function freeBytesIn({ blocks, bavail }: Numbers, blockBytes: number): number | undefined {
+function freeBytesIn({ blocks, bavail }: Numbers, blockBytes: number): number | undefined {
   const isPlausible = blocks > 0 && bavail >= 0 && bavail <= blocks && blockBytes > 0;
   const freeBytes = bavail * blockBytes;
   return isPlausible && Number.isSafeInteger(blocks * blockBytes) ? freeBytes : undefined;

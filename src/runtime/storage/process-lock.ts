@@ -104,7 +104,7 @@ function newestHolder(directory: string): string {
  * the kernel lock. Any other lock file with `hasSocket` must then be from a dead process, or have
  * been copied with the directory.
  */
-export function lockDirectory(directory: string, hasSocket = false): () => void {
+function lockDirectory(directory: string, hasSocket = false): () => void {
   const name = `lock-${process.pid}-${randomBytes(8).toString('hex')}`;
   const path = join(directory, name);
   publish(directory, name, { ...ownerOf(process.pid), hasSocket });

@@ -17,7 +17,7 @@ import { hashOf, TraceHash } from './hash.js';
 export const RECORDING_VERSION = 1;
 
 /** One batch of inputs, and the time at which the actor received it. */
-export interface RecordedBatch {
+interface RecordedBatch {
   readonly now: Micros;
   readonly inputs: readonly Input[];
 }

@@ -16,7 +16,7 @@ import * as sort from './apps/sort.js';
 import * as wc from './apps/wc.js';
 import { AppError, WrongExportsError } from './attempt-errors.js';
 
-export const BUILTIN_APPS = ['wc', 'indexer', 'grep', 'sort'] as const;
+const BUILTIN_APPS = ['wc', 'indexer', 'grep', 'sort'] as const;
 
 const MODULE = /\.[cm]?[jt]s$/;
 

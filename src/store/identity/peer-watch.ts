@@ -27,7 +27,7 @@ const RESULT_AGE_MS_MAX = 2 * QUESTION_TIMEOUT_MS;
 type Message = Readonly<Record<string, unknown>>;
 type Member = Pick<StoreServer, 'name' | 'place'>;
 
-export interface WatchedServer
+interface WatchedServer
   extends Pick<IdentityReport, 'cluster' | 'name' | 'place' | 'restoredFrom'> {
   /** The other members, with their addresses in the layout. */
   readonly members: readonly Member[];
@@ -39,7 +39,7 @@ export interface WatchedServer
 }
 
 /** The parts of a watch that need a running store. */
-export interface WatchedConnections {
+interface WatchedConnections {
   isConnected(server: string): boolean;
   /** Whether the handshake would accept a member that presents this disk identity. */
   acceptsDisk(server: string, identity: unknown): boolean;

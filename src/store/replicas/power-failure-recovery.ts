@@ -145,7 +145,7 @@ function agree(replicas: readonly Replica[], warn: GroupInDoubt['warn']): void {
  * The most up-to-date log among those that contain the newest snapshot's last entry. That entry was
  * committed, so a log without it cannot be the right choice.
  */
-export function mostComplete<T extends { readonly contents: { readonly state: Recovered } }>(
+function mostComplete<T extends { readonly contents: { readonly state: Recovered } }>(
   replicas: readonly T[],
 ): T | undefined {
   const logOf = ({ contents }: T): LogMetadata => contents.state.log;
@@ -172,7 +172,7 @@ function bringUp({ log, contents }: Replica, { contents: best }: UsableReplica):
 }
 
 /** The last index at which two logs match, or undefined if one was compacted past that index. */
-export function lastInCommon(a: LogMetadata, b: LogMetadata): number | undefined {
+function lastInCommon(a: LogMetadata, b: LogMetadata): number | undefined {
   const first = Math.max(a.firstIndex, b.firstIndex) - 1;
   for (let index = Math.min(a.lastIndex, b.lastIndex); index >= first; index--) {
     if (termAt(a, index) === termAt(b, index)) return index;

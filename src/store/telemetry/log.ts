@@ -27,7 +27,7 @@ export interface LogRecord {
 }
 
 /** In each window, the first `BURST` similar events are logged, and then only the last one. */
-export const WINDOW_MS = 10_000;
+const WINDOW_MS = 10_000;
 export const BURST = 10;
 /** The kinds of events that one window tells apart. All further kinds count as one per level. */
 export const KINDS_MAX = 2_048;

@@ -42,7 +42,7 @@ export const METRICS = {
 } as const satisfies Record<string, Definition>;
 
 export type MetricName = keyof typeof METRICS;
-export type Labels = Readonly<Record<string, string | number>>;
+type Labels = Readonly<Record<string, string | number>>;
 
 export interface Sample {
   readonly name: MetricName;

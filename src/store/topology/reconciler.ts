@@ -44,7 +44,7 @@ import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
 import type { Asker } from '../clients/asker.js';
 
 /** Receives the reply, or undefined if none came in time. */
-export type OnReply = (reply: Uint8Array | undefined) => void;
+type OnReply = (reply: Uint8Array | undefined) => void;
 
 export interface ReconcilerHost {
   readonly loop: EventLoop;
@@ -364,7 +364,7 @@ export class Reconciler {
 }
 
 /** Whether the layout has no server with this name and this data directory. */
-export function isRemovedFrom(layout: StoreLayout, self: StoreServer | undefined): boolean {
+function isRemovedFrom(layout: StoreLayout, self: StoreServer | undefined): boolean {
   if (self === undefined || layout.servers === undefined) return false;
   const disk = serverIn(layout, self.name)?.disk;
   return disk !== null && disk !== self.disk;

@@ -21,7 +21,7 @@ const TITLE_HEIGHT = 20;
 const PADDING = 10;
 /** The height of the divider between a state's description and its actions. */
 const RULE_HEIGHT = 9;
-export const STATE_COLUMNS = 44;
+const STATE_COLUMNS = 44;
 
 /** The text in a state's box, and the size in pixels that it needs. */
 export interface Box {

@@ -21,7 +21,7 @@ export interface Variant {
   readonly cycleBreaking: 'DEPTH_FIRST' | 'GREEDY' | 'INTERACTIVE';
 }
 
-export const ANY_STATE: Size = { width: 70, height: 20 };
+const ANY_STATE: Size = { width: 70, height: 20 };
 const DOT: Size = { width: 10, height: 10 };
 const ROOT = 'chart';
 

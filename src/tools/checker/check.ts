@@ -53,7 +53,7 @@ export function partsOf<State>(model: Model<State>, history: Iterable<Operation>
   return [...byName].map(([name, operations]) => partOf(model, name, operations));
 }
 
-export function partOf<State>(
+function partOf<State>(
   model: Model<State>,
   name: string,
   claims: readonly Operation[],

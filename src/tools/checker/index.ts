@@ -3,7 +3,6 @@
  * has no clock of its own: pass `now` along with `timeoutMs`, or set a step limit. The public
  * `conclave/checker` entry point supplies `now`.
  */
-export type { Limits } from './budget.js';
 export type { Failure, LinearizedStep } from './explain.js';
 export { parseHistory } from './history-lines.js';
 export type { Model } from './model.js';

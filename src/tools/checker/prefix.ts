@@ -18,7 +18,7 @@ export interface Prefix extends HistoryPart {
 }
 
 /** Returns the prefix that consists of the first `eventCount` calls and returns. */
-export function prefixOf<State>(
+function prefixOf<State>(
   model: Model<State>,
   part: HistoryPart,
   options: { readonly events: Int32Array; readonly eventCount: number },

@@ -3,7 +3,7 @@ import type { Model } from './model.js';
 import type { Operation } from './operation.js';
 import type { Spans } from './timeline.js';
 
-export type ValueKind = 'read' | 'put' | 'append';
+type ValueKind = 'read' | 'put' | 'append';
 
 /** Parallel arrays, indexed by operation. */
 export interface ValueOperations extends Spans {

@@ -28,7 +28,7 @@ export interface Watchdogs {
   readonly eventsAtOnce: number;
 }
 
-export const WATCHDOGS: Watchdogs = {
+const WATCHDOGS: Watchdogs = {
   events: 20_000_000,
   simMicros: 24 * 3600 * 1_000_000,
   eventsAtOnce: 100_000,

@@ -15,7 +15,7 @@ import type { Scenario, ScenarioRun, Setting, World } from './scenario.js';
 import { findScenario, SCENARIOS } from './scenarios/index.js';
 import { Simulation } from './simulation.js';
 
-export const DEFAULT_DURATION_MICROS = 30_000_000;
+const DEFAULT_DURATION_MICROS = 30_000_000;
 
 export interface RunOptions {
   /** A scenario or its name; default `swarm`, which picks one by the seed. */

@@ -12,7 +12,7 @@ import type { FaultClass, ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
 
 /** The CLI's default number of nodes, for scenarios that do not pick it at random. */
-export const DEFAULT_NODES = 5;
+const DEFAULT_NODES = 5;
 
 /**
  * The options of `simulate()`.

@@ -8,7 +8,7 @@ import { raftTest } from './raft-test.js';
  * Mended: the labs only warn when the term changes although nothing has failed. On a real clock
  * that stays so: a machine that is busy may be late with a heartbeat.
  */
-export function* initialElection(lab: RaftLab): Script {
+function* initialElection(lab: RaftLab): Script {
   yield* lab.checkOneLeader();
   yield* lab.sleep(50);
   const term = yield* lab.checkTerms();
@@ -19,7 +19,7 @@ export function* initialElection(lab: RaftLab): Script {
   yield* lab.checkOneLeader();
 }
 
-export function* reElection(lab: RaftLab): Script {
+function* reElection(lab: RaftLab): Script {
   const first = yield* lab.checkOneLeader();
   lab.disconnect(first);
   yield* lab.checkOneLeader();
@@ -36,7 +36,7 @@ export function* reElection(lab: RaftLab): Script {
   yield* lab.checkOneLeader();
 }
 
-export function* manyElections(lab: RaftLab): Script {
+function* manyElections(lab: RaftLab): Script {
   yield* lab.checkOneLeader();
   for (let round = 1; round < 10; round++) {
     const away = [0, 0, 0].map(() => lab.random.below(lab.servers));

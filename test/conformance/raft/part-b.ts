@@ -7,7 +7,7 @@ import { raftTest } from './raft-test.js';
 /** Where terms may change meanwhile, a test may begin anew so often. */
 const TRIES = 5;
 
-export function* basicAgree(lab: RaftLab): Script {
+function* basicAgree(lab: RaftLab): Script {
   for (let index = 1; index <= 3; index++) {
     lab.checkUncommitted(index);
     lab.equal(yield* lab.one(100 * index, { servers: 3 }), index, 'the index of the agreement');
@@ -15,7 +15,7 @@ export function* basicAgree(lab: RaftLab): Script {
 }
 
 /** Each command is sent to each peer once. */
-export function* rpcBytes(lab: RaftLab): Script {
+function* rpcBytes(lab: RaftLab): Script {
   yield* lab.one(99, { servers: 3 });
   const before = lab.traffic.bytes();
   let sent = 0;
@@ -29,7 +29,7 @@ export function* rpcBytes(lab: RaftLab): Script {
   lab.expect(bytes <= limit, `${bytes} bytes for ${sent} of commands, more than ${limit}`);
 }
 
-export function* followerFailure(lab: RaftLab): Script {
+function* followerFailure(lab: RaftLab): Script {
   yield* lab.one(101, { servers: 3 });
   const first = yield* lab.checkOneLeader();
   lab.disconnect(lab.after(first));
@@ -44,7 +44,7 @@ export function* followerFailure(lab: RaftLab): Script {
   lab.checkUncommitted(4);
 }
 
-export function* leaderFailure(lab: RaftLab): Script {
+function* leaderFailure(lab: RaftLab): Script {
   yield* lab.one(101, { servers: 3 });
   lab.disconnect(yield* lab.checkOneLeader());
   yield* lab.one(102, { servers: 2 });
@@ -56,7 +56,7 @@ export function* leaderFailure(lab: RaftLab): Script {
   lab.checkUncommitted(4);
 }
 
-export function* failAgree(lab: RaftLab): Script {
+function* failAgree(lab: RaftLab): Script {
   yield* lab.one(101, { servers: 3 });
   const away = lab.after(yield* lab.checkOneLeader());
   lab.disconnect(away);
@@ -71,7 +71,7 @@ export function* failAgree(lab: RaftLab): Script {
   yield* lab.one(107, { servers: 3, retry: true });
 }
 
-export function* failNoAgree(lab: RaftLab): Script {
+function* failNoAgree(lab: RaftLab): Script {
   yield* lab.one(10, { servers: 5 });
   const leader = yield* lab.checkOneLeader();
   const away = [1, 2, 3].map((steps) => lab.after(leader, steps));
@@ -87,7 +87,7 @@ export function* failNoAgree(lab: RaftLab): Script {
   yield* lab.one(1000, { servers: 5, retry: true });
 }
 
-export function* concurrentStarts(lab: RaftLab): Script {
+function* concurrentStarts(lab: RaftLab): Script {
   for (let attempt = 0; attempt < TRIES; attempt++) {
     if (attempt > 0) yield* lab.sleep(3000);
     const leader = yield* lab.checkOneLeader();
@@ -134,7 +134,7 @@ function* commandsOf(
   return found;
 }
 
-export function* rejoin(lab: RaftLab): Script {
+function* rejoin(lab: RaftLab): Script {
   yield* lab.one(101, { servers: 3, retry: true });
   const first = yield* lab.checkOneLeader();
   lab.disconnect(first);
@@ -149,7 +149,7 @@ export function* rejoin(lab: RaftLab): Script {
 }
 
 /** Logs that part far: a leader must find quickly where they agree. */
-export function* backup(lab: RaftLab): Script {
+function* backup(lab: RaftLab): Script {
   yield* lab.one(lab.command(), { servers: 5, retry: true });
   const first = yield* lab.checkOneLeader();
   const far = [2, 3, 4].map((steps) => lab.after(first, steps));
@@ -181,7 +181,7 @@ function* agreeOften(lab: RaftLab, count: number, servers: number): Script {
 }
 
 /** How many calls an election, ten agreements and a second of rest may take. */
-export function* count(lab: RaftLab): Script {
+function* count(lab: RaftLab): Script {
   const calls = () => lab.traffic.callsInto();
   yield* lab.checkOneLeader();
   const election = calls();

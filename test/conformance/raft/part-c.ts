@@ -5,7 +5,7 @@ import type { Command } from './lab-service.js';
 import type { RaftLab, Started } from './raft-lab.js';
 import { raftTest } from './raft-test.js';
 
-export function* persist1(lab: RaftLab): Script {
+function* persist1(lab: RaftLab): Script {
   yield* lab.one(11, { servers: 3, retry: true });
   yield* lab.start(...lab.all());
   lab.connect(...lab.all());
@@ -24,7 +24,7 @@ export function* persist1(lab: RaftLab): Script {
   yield* lab.one(16, { servers: 3, retry: true });
 }
 
-export function* persist2(lab: RaftLab): Script {
+function* persist2(lab: RaftLab): Script {
   let next = 1;
   for (let round = 0; round < 5; round++) {
     yield* lab.one(10 + next++, { servers: 5, retry: true });
@@ -44,7 +44,7 @@ export function* persist2(lab: RaftLab): Script {
 
 type Four = [number, number, number, number];
 
-export function* persist3(lab: RaftLab): Script {
+function* persist3(lab: RaftLab): Script {
   yield* lab.one(101, { servers: 3, retry: true });
   const leader = yield* lab.checkOneLeader();
   const [follower, third] = [lab.after(leader), lab.after(leader, 2)];
@@ -62,7 +62,7 @@ export function* persist3(lab: RaftLab): Script {
  * Leaders crash all the time, mostly before they have committed what they took: the situation of
  * Figure 8 in the paper comes about again and again (Raft §5.4.2).
  */
-export function* figure8(lab: RaftLab): Script {
+function* figure8(lab: RaftLab): Script {
   yield* lab.one(lab.command(), { servers: 1, retry: true });
   for (let round = 0; round < 1000; round++) {
     const leader = lastLeader(yield* lab.proposeToAll(lab.command()));
@@ -85,7 +85,7 @@ function* shortOrLong({ random }: RaftLab): Script {
   yield* sleep(random.chance(1, 10) ? random.below(ELECTION_MILLIS / 2) : random.below(13));
 }
 
-export function* unreliableAgree(lab: RaftLab): Script {
+function* unreliableAgree(lab: RaftLab): Script {
   const others = [];
   for (let round = 1; round < 50; round++) {
     for (let n = 0; n < 4; n++) {
@@ -99,7 +99,7 @@ export function* unreliableAgree(lab: RaftLab): Script {
   lab.expect(lab.committed >= 246, `only ${lab.committed} of 246 commands are committed`);
 }
 
-export function* figure8Unreliable(lab: RaftLab): Script {
+function* figure8Unreliable(lab: RaftLab): Script {
   yield* lab.one(lab.command(), { servers: 1, retry: true });
   for (let round = 0; round < 1000; round++) {
     if (round === 200) lab.net.switch({ longReordering: true });
@@ -115,7 +115,7 @@ export function* figure8Unreliable(lab: RaftLab): Script {
 }
 
 /** Clients go on while servers come and go; what one saw committed must be there at the end. */
-export function* churn(lab: RaftLab): Script {
+function* churn(lab: RaftLab): Script {
   let isOver = false;
   const clients = [0, 1, 2].map((me) => lab.go(churnClient(lab, me, () => isOver)));
   for (let round = 0; round < 20; round++) {

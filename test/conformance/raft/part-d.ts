@@ -58,7 +58,7 @@ function* restartAll(lab: RaftLab): Script {
   yield* lab.restart(...lab.all());
 }
 
-export function* snapshotAllCrash(lab: RaftLab): Script {
+function* snapshotAllCrash(lab: RaftLab): Script {
   yield* lab.one(lab.command(), { servers: 3, retry: true });
   for (let round = 0; round < 5; round++) {
     const count = SNAPSHOT_EVERY / 2 + lab.random.below(SNAPSHOT_EVERY);
@@ -71,7 +71,7 @@ export function* snapshotAllCrash(lab: RaftLab): Script {
 }
 
 /** Who writes its state anew after a restart must not lose the snapshot. */
-export function* snapshotInit(lab: RaftLab): Script {
+function* snapshotInit(lab: RaftLab): Script {
   for (let n = 0; n < SNAPSHOT_EVERY + 1; n++) {
     yield* lab.one(lab.command(), { servers: 3, retry: true });
   }

@@ -31,7 +31,7 @@ export interface RaftLabPlan {
 }
 
 /** A network that delivers everything; a call to nobody costs up to 7 s. */
-export const LAB_NETWORK: LabSettings = {
+const LAB_NETWORK: LabSettings = {
   unreliable: false,
   longReordering: false,
   longDelays: true,

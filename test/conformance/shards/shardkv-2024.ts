@@ -9,7 +9,7 @@ import { CHALLENGES } from './challenges.js';
 import { type ShardLabPlan, type ShardScript, shardTest } from './shard-bed.js';
 import type { ShardLab } from './shard-lab.js';
 
-export const PLAN: ShardLabPlan = {
+const PLAN: ShardLabPlan = {
   shards: 10,
   shardOf: (key) => key.charCodeAt(0) % 10,
   controllers: 3,
@@ -17,7 +17,7 @@ export const PLAN: ShardLabPlan = {
 };
 
 /** What the tester knows of each key. */
-export class Expected {
+class Expected {
   readonly values = new Map<string, string>();
 
   *put(lab: ShardLab, clerk: LabClerk, count: number, length: number): Script {
@@ -151,7 +151,7 @@ function* missChange(lab: ShardLab): Script {
 }
 
 /** Clerks that append to keys of their own while something happens. */
-export class Appenders {
+class Appenders {
   readonly #lab: ShardLab;
   readonly #expected: Expected;
   readonly #running: Pending<void>[] = [];

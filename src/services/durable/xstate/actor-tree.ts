@@ -37,7 +37,7 @@ import { runPlainAction } from './plain-actions.js';
 import { heldSnapshotOf, restoreHeldSnapshot } from './snapshots.js';
 
 /** A step fails after this many transitions and events, because it is probably an endless loop. */
-export const MICROSTEPS_MAX = 100_000;
+const MICROSTEPS_MAX = 100_000;
 
 export interface TreeOptions {
   readonly key: string;

@@ -6,18 +6,18 @@
 import type { Partitioning } from '../../../../machines/mapreduce/job-spec.js';
 import { compareBytes } from './key-order.js';
 
-export const FNV_OFFSET = 0x811c9dc5 | 0;
-export const FNV_PRIME = 0x01000193;
+const FNV_OFFSET = 0x811c9dc5 | 0;
+const FNV_PRIME = 0x01000193;
 
 /** FNV-1a 32 of `bytes[start, end)`, as a signed integer. */
-export function fnv1a(bytes: Uint8Array, start: number, end: number): number {
+function fnv1a(bytes: Uint8Array, start: number, end: number): number {
   let hash = FNV_OFFSET;
   for (let i = start; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), FNV_PRIME);
   return hash;
 }
 
 /** The partition, 0 to `partitions` - 1, of a key with this hash. */
-export function partitionOfHash(hash: number, partitions: number): number {
+function partitionOfHash(hash: number, partitions: number): number {
   return (hash & 0x7fffffff) % partitions;
 }
 
@@ -25,7 +25,7 @@ export function partitionOfHash(hash: number, partitions: number): number {
  * Returns the key's range, which is the number of boundaries less than or equal to the key.
  * `boundaries` must be ascending, and n boundaries make n + 1 partitions.
  */
-export function partitionOfRange(
+function partitionOfRange(
   boundaries: readonly Uint8Array[],
   bytes: Uint8Array,
   start: number,

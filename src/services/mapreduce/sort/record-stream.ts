@@ -38,7 +38,7 @@ export function writeVarint(bytes: Uint8Array, at: number, value: number): numbe
 }
 
 /** Reads the varint between `at` and `end`. */
-export function readVarint(bytes: Uint8Array, at: number, end: number): number {
+function readVarint(bytes: Uint8Array, at: number, end: number): number {
   let value = 0;
   let scale = 1;
   for (let i = at; i < end; i++) {

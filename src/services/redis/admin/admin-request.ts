@@ -30,7 +30,7 @@ export interface JoiningGroup {
   readonly replicas: number | undefined;
 }
 
-export const REPLICAS_MAX = 9;
+const REPLICAS_MAX = 9;
 
 interface VerbRow {
   readonly verb: AdminRequest['verb'];

@@ -10,7 +10,7 @@ import { certificateNames, readCertificates, TlsFiles } from '../../../runtime/t
 const HANDSHAKE_MS = 10_000;
 
 /** The names are those of the flags of `redis-cli`. */
-export interface AdminTls {
+interface AdminTls {
   /** The file of trusted certificate authorities. Undefined selects Node's default ones. */
   readonly cacert?: string | undefined;
   readonly cert?: string | undefined;

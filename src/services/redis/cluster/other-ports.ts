@@ -138,7 +138,7 @@ function decodeStatus(bytes: Uint8Array): PeerStatus | undefined {
   }
 }
 
-export function encodePublication({ channel, message, isOfShard }: Publication): Uint8Array {
+function encodePublication({ channel, message, isOfShard }: Publication): Uint8Array {
   const writer = new ByteWriter(9 + channel.byteLength + message.byteLength);
   return writer
     .u8(isOfShard ? 1 : 0)
@@ -147,7 +147,7 @@ export function encodePublication({ channel, message, isOfShard }: Publication):
     .finish();
 }
 
-export function decodePublication(bytes: Uint8Array): Publication {
+function decodePublication(bytes: Uint8Array): Publication {
   const reader = new ByteReader(bytes);
   const isOfShard = reader.u8() === 1;
   return { isOfShard, channel: reader.bytes(), message: reader.bytes() };

@@ -21,8 +21,8 @@ import {
 } from './module-bytes.js';
 
 /** The export names of the two counters. */
-export const STEPS = 'steps';
-export const DEPTH = 'depth';
+const STEPS = 'steps';
+const DEPTH = 'depth';
 
 /** A position in a function where instructions are inserted. */
 interface Mark {

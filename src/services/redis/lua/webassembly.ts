@@ -21,7 +21,7 @@ export interface WasmGlobal {
 }
 
 /** The imports of a module, by module name and function name. */
-export type WasmImports = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+type WasmImports = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 
 export interface WasmModule {
   /** The imports that the module requires. */

@@ -1,8 +1,6 @@
 /** Size limits of the Redis server: on requests, on buffers and on batches. */
 import { BATCH_BYTES_MAX, LIMITS, WIDE_LIMITS } from '../store/errors.js';
 
-/** The maximum key size. It is checked after parsing, once the keys of a command are known. */
-export const KEY_BYTES_MAX = 64 * 1024;
 /** The maximum size of an argument or value. */
 export const VALUE_BYTES_MAX = WIDE_LIMITS.valueBytes;
 /** The maximum total size of a command's arguments, including large ones. */

@@ -16,7 +16,7 @@ type Client = Pick<ConnectedClient, 'state' | 'push' | 'isWaiting'>;
 const TABLE_BYTES_MAX = 32 * 1024 * 1024;
 /** The approximate overhead of one key that one client tracks. */
 const ENTRY_BYTES = 250;
-export const INVALIDATE_CHANNEL = '__redis__:invalidate';
+const INVALIDATE_CHANNEL = '__redis__:invalidate';
 
 export class Tracking {
   readonly #clientOf: (id: number) => Client | undefined;

@@ -11,7 +11,7 @@ export { SLOTS, shardOf, slotOf } from '../../../../actors/shards/slots.js';
  * Where a command executes. The state machine runs `read` commands as queries and `write` commands
  * from the log. The Redis server handles the other kinds itself.
  */
-export type CommandKind = 'read' | 'write' | 'connection' | 'transaction' | 'cluster';
+type CommandKind = 'read' | 'write' | 'connection' | 'transaction' | 'cluster';
 
 export interface CommandSpec {
   /** The name in lower case. */

@@ -234,7 +234,7 @@ function isExecutable(argv: Argv): boolean {
 }
 
 /** Returns the total size of the arguments that are large enough to be uploaded in chunks. */
-export function longBytesOf(argv: Argv): number {
+function longBytesOf(argv: Argv): number {
   let sizeBytes = 0;
   for (const { length } of argv) if (length > LIMITS.valueBytes) sizeBytes += length;
   return sizeBytes;

@@ -14,7 +14,7 @@ const OPERATIONS_MAX = 60_000;
 const EXPLAINED_MAX = 12;
 
 /** An operation in compact form. `client` is an index into `PageKey.clients`. */
-export type PageOperation = readonly [
+type PageOperation = readonly [
   client: number,
   call: number,
   end: number | null,
@@ -24,13 +24,13 @@ export type PageOperation = readonly [
 ];
 
 /** A linearization of all operations, or of a prefix if the key fails. */
-export interface PageOrder {
+interface PageOrder {
   readonly name: string;
   /** Each operation's index and the state after it. */
   readonly steps: readonly (readonly [op: number, state: string])[];
 }
 
-export interface PageKey {
+interface PageKey {
   readonly name: string;
   readonly outcome: SearchOutcome;
   readonly clients: readonly string[];

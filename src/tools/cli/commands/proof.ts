@@ -21,7 +21,7 @@ const options = {
   jobs: seedJobs,
 };
 
-export type ProofValues = ValuesOf<typeof options>;
+type ProofValues = ValuesOf<typeof options>;
 export type ProofInvocation = Invocation<ProofValues>;
 
 export const proof = {

@@ -21,7 +21,7 @@ const DOCUMENT = /\.(md|markdown)$|^(readme|licen[cs]e|changelog|history)(\.txt)
 const SIZE_BYTES_MAX = 8 * 2 ** 20;
 
 /** Returns Conclave's package root, which is four levels above dist/src/tools/cli/demo. */
-export function packageRoot(): string {
+function packageRoot(): string {
   return fileURLToPath(new URL('../../../../../', import.meta.url)).replace(/[\\/]$/, '');
 }
 

@@ -7,7 +7,7 @@ import type { MapTask, RecordId } from '../../../../machines/mapreduce/job-spec.
 import type { Prng } from '../../../runtime/random/prng.js';
 
 /** What is special about a seed's job; the rest is a word count. */
-export type Twist =
+type Twist =
   | 'none'
   /** Some lines kill every attempt that meets them, and are to be skipped. */
   | 'badRecords'
@@ -113,7 +113,7 @@ export function mapLine(text: string, index: number, tag: string | undefined): r
 }
 
 /** Counts the ones, and lists the tags. */
-export function reduceKey(key: string, values: readonly string[]): string {
+function reduceKey(key: string, values: readonly string[]): string {
   const tags = [...new Set(values.filter((value) => value !== '1'))].sort();
   const count = values.filter((value) => value === '1').length;
   return [key, String(count), ...tags].join(' ');

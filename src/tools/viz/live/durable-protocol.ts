@@ -9,7 +9,7 @@ export const LISTED_MAX = 50;
 /** The `state` of a `list` query that selects the failed instances. */
 export const FAILED_FILTER = '#failed';
 
-export interface DurableQueries {
+interface DurableQueries {
   readonly machines: { readonly query: object; readonly result: readonly string[] };
   /** The result is the overview as SVG. */
   readonly chart: {

@@ -20,7 +20,7 @@ export interface ActorState {
   readonly clockAheadMicros: Micros;
 }
 
-export interface LastStep {
+interface LastStep {
   readonly event: string;
   readonly from: StateValue | null;
   readonly at: Micros;

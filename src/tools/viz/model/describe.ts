@@ -139,20 +139,3 @@ function leavesOf(value: StateValue): string[] {
   if (typeof value === 'string') return [value];
   return Object.values(value).flatMap(leavesOf);
 }
-
-/** Returns the path of every active state, parents before children. */
-export function statePaths(value: StateValue | null): string[] {
-  const paths: string[] = [];
-  const walk = (inner: StateValue, prefix: string): void => {
-    if (typeof inner === 'string') {
-      paths.push(prefix + inner);
-      return;
-    }
-    for (const [region, child] of Object.entries(inner)) {
-      paths.push(prefix + region);
-      walk(child, `${prefix}${region}.`);
-    }
-  };
-  if (value !== null) walk(value, '');
-  return paths;
-}

@@ -109,7 +109,7 @@ function isLostAtOnce({ events }: Recording, event: TraceEvent, at: number): boo
 }
 
 /** Describes an event, including the content of its message if it has one. */
-export function sentenceOf(recording: Recording, event: TraceEvent, at: number): string {
+function sentenceOf(recording: Recording, event: TraceEvent, at: number): string {
   const known = SENTENCES.get(event);
   if (known !== undefined) return known;
   const text = read(recording, event, at);

@@ -9,11 +9,7 @@ import { type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 
 /** Returns the live leader with the highest term in the actor's group. */
-export function groupLeader(
-  recording: Recording,
-  position: number,
-  actor: Address,
-): RaftNode | undefined {
+function groupLeader(recording: Recording, position: number, actor: Address): RaftNode | undefined {
   const prefix = groupPrefix(actor);
   let latest: RaftNode | undefined;
   for (const name of recording.actors) {

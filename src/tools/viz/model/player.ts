@@ -25,7 +25,7 @@ export type Setup = Pick<
 export const DEFAULT_SETUP: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
 
 /** A run stops at this many events, to bound the browser's memory use. */
-export const EVENTS_MAX = 600_000;
+const EVENTS_MAX = 600_000;
 /** The number of simulator steps between two calls of `isLate`. */
 const SLICE_EVENTS = 200;
 /** How much simulated time a jump may run in search of the next mark. */

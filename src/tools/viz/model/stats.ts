@@ -8,7 +8,7 @@ import type { TraceEvent } from '../../../runtime/trace/record.js';
 import type { Recording } from './recording.js';
 
 /** The counts for one interval of `SLOT_MICROS`. */
-export interface Slot {
+interface Slot {
   readonly messages: number;
   readonly commits: number;
 }

@@ -10,7 +10,7 @@ import type { RaftNode } from './raft-node.js';
 import { logAt, type Moment, nodeAt, peersOf } from './reach.js';
 import { sentence } from './words.js';
 
-export interface PlacedEntry {
+interface PlacedEntry {
   readonly actor: Address;
   readonly index: number;
 }
@@ -66,7 +66,7 @@ function read(event: Violation, moment: Moment): Broken {
   };
 }
 
-export function invariantText({ invariant }: Pick<Violation, 'invariant'>) {
+function invariantText({ invariant }: Pick<Violation, 'invariant'>) {
   const known = INVARIANTS.get(invariantIdOf(invariant) ?? '');
   return { name: known?.name ?? invariant, rule: known?.says ?? '' };
 }

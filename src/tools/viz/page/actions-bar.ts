@@ -252,7 +252,7 @@ function canAsk({ player }: App): boolean {
   return player.refusalOf('ask') === undefined;
 }
 
-export function canPropose(app: App): boolean {
+function canPropose(app: App): boolean {
   return canAsk(app) && shardsOf(app) === undefined;
 }
 

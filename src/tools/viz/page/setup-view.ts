@@ -216,7 +216,7 @@ export async function loadServedTrace(app: App, token: string): Promise<void> {
  * Opens a trace. A simulator trace is reproduced from its seed and actions. A trace from worker
  * threads cannot be reproduced, so its recorded events are shown.
  */
-export function openTrace(app: App, text: string): void {
+function openTrace(app: App, text: string): void {
   const { header, events } = readTrace(text.split('\n'));
   const { seed, scenario, host, options } = header;
   if (host !== 'sim' || seed === null || scenario === null) {

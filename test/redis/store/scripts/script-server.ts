@@ -16,7 +16,7 @@ const latin1 = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 export const ALONE = { engine: scriptEngine, shard: 0, shards: 1 };
 
 /** Bulk strings as texts, errors as `{ err }`. */
-export function plain(reply: Reply): unknown {
+function plain(reply: Reply): unknown {
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
   if (typeof reply === 'bigint') return Number(reply);
   if (Array.isArray(reply)) return reply.map(plain);

@@ -36,7 +36,7 @@ export type ClientChecker = Pick<
 export type Result = HistoryOperation['result'];
 
 /** What came of an operation that was executed. */
-export interface Told {
+interface Told {
   readonly result: Uint8Array;
   /** An earlier copy of it may have been executed before. */
   readonly isRepeated: boolean;

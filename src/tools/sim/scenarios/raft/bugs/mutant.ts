@@ -14,7 +14,7 @@ import type { SyncMeter } from '../../../../../runtime/storage/sync-meter.js';
 
 export type Definition = ReturnType<typeof defineRaftActor>;
 
-export interface Mutant {
+interface Mutant {
   readonly what: string;
   /** The invariants of which one must see it, within 200 seeds. */
   readonly caughtBy: readonly string[];
