@@ -5,8 +5,8 @@
 import { assign, setup } from 'xstate';
 import type { Ignored } from '../chart.js';
 
-/** The states in which a server is not in conflict and not shutting down, in their order. */
-export type Stage = 'bootstrapping' | 'joining' | 'catchingUp' | 'serving';
+/** How far the start has come. The start continues during a conflict. */
+type Stage = 'bootstrapping' | 'joining' | 'catchingUp' | 'serving';
 export type StoreState = Stage | 'inConflict' | 'draining' | 'stopped';
 
 export type StoreEvent =
@@ -15,115 +15,111 @@ export type StoreEvent =
   | { readonly type: 'conflictEnded' | 'stopRequested' | 'threadsStopped' };
 
 interface StoreContext {
-  /** How far the start has come. The server returns to this state when a conflict ends. */
-  readonly stage: Stage;
-  /** The reason why the server must not serve. It stays set during a shutdown. */
+  /** Whether the start has finished. It stays true during a shutdown. */
+  readonly hasServed: boolean;
+  /** The reason why the server must not serve. */
   readonly conflict: string | undefined;
 }
 
 const meta = { source: 'docs/inside/replicas.md#lifecycle' };
+const identity = { source: 'docs/inside/identity.md' };
 
 export const storeMachine = setup({
   types: {} as { context: StoreContext; events: StoreEvent },
   actions: {
-    reachJoining: assign({ stage: 'joining' }),
-    reachCatchingUp: assign({ stage: 'catchingUp' }),
-    reachServing: assign({ stage: 'serving' }),
+    recordStart: assign({ hasServed: true }),
     recordConflict: assign({
       conflict: ({ event }) => (event.type === 'conflictFound' ? event.reason : undefined),
     }),
   },
-  guards: {
-    wasJoining: ({ context }) => context.stage === 'joining',
-    wasCatchingUp: ({ context }) => context.stage === 'catchingUp',
-    wasServing: ({ context }) => context.stage === 'serving',
-  },
 }).createMachine({
   id: 'store',
   description: 'A store on one server, from its start to its shutdown.',
-  context: { stage: 'bootstrapping', conflict: undefined },
-  initial: 'running',
+  context: { hasServed: false, conflict: undefined },
+  type: 'parallel',
   states: {
-    running: {
-      description: 'Has no conflict with another cluster.',
+    phase: {
+      description: 'The start and the shutdown.',
       meta,
-      initial: 'bootstrapping',
-      on: {
-        conflictFound: { target: 'inConflict', description: 'finds a conflict' },
-        stopRequested: { target: 'draining', description: 'is closed' },
-      },
+      initial: 'running',
       states: {
-        bootstrapping: {
-          description: 'Finds or creates its cluster, and opens its data directory.',
+        running: {
+          description: 'Is ready while it is serving and has no conflict.',
+          on: { stopRequested: { target: 'draining', description: 'is closed' } },
           meta,
-          on: { opened: { target: 'joining', description: 'opens its layout' } },
+          initial: 'bootstrapping',
+          states: {
+            bootstrapping: {
+              description: 'Finds or creates its cluster, and opens its data directory.',
+              meta,
+              on: { opened: { target: 'joining', description: 'opens its layout' } },
+            },
+            joining: {
+              description: 'Starts its replicas, and connects to the other servers.',
+              meta,
+              on: { replicasBooted: { target: 'catchingUp', description: 'replicas have booted' } },
+            },
+            catchingUp: {
+              description: 'Waits until every shard has a leader, and the service has started.',
+              meta,
+              on: { caughtUp: { target: 'serving', description: 'accepts writes' } },
+            },
+            serving: { description: 'Serves clients.', meta, entry: 'recordStart' },
+          },
         },
-        joining: {
-          description: 'Starts its replicas, and connects to the other servers.',
+        draining: {
+          description: 'Is not ready. Hands over its leaderships, and answers pending requests.',
           meta,
-          entry: 'reachJoining',
-          on: { replicasBooted: { target: 'catchingUp', description: 'replicas have booted' } },
+          on: { threadsStopped: { target: 'stopped', description: 'threads have stopped' } },
         },
-        catchingUp: {
-          description: 'Waits until every shard has a leader, and the service has started.',
-          meta,
-          entry: 'reachCatchingUp',
-          on: { caughtUp: { target: 'serving', description: 'accepts writes' } },
-        },
-        serving: { description: 'Serves clients.', meta, entry: 'reachServing' },
+        stopped: { description: 'Has released its data directory and its ports.', meta },
       },
     },
-    inConflict: {
-      description: 'Pauses its replicas and refuses clients, because another cluster may serve.',
-      meta: { source: 'docs/inside/identity.md' },
-      entry: 'recordConflict',
-      on: {
-        opened: { actions: 'reachJoining' },
-        replicasBooted: { actions: 'reachCatchingUp' },
-        caughtUp: { actions: 'reachServing' },
-        conflictFound: { actions: 'recordConflict' },
-        conflictEnded: (
-          [
-            ['wasServing', 'serving'],
-            ['wasCatchingUp', 'catchingUp'],
-            ['wasJoining', 'joining'],
-            [undefined, 'bootstrapping'],
-          ] as const
-        ).map(([guard, stage]) => ({
-          ...(guard && { guard }),
-          target: `running.${stage}`,
-          actions: 'recordConflict' as const,
-          description: 'the conflict ends',
-        })),
-        stopRequested: { target: 'draining', description: 'is closed' },
+    identity: {
+      description: 'Whether another cluster may be serving.',
+      meta: identity,
+      initial: 'noConflict',
+      states: {
+        noConflict: {
+          description: 'Knows of no other cluster.',
+          meta: identity,
+          on: { conflictFound: { target: 'inConflict', description: 'finds a conflict' } },
+        },
+        inConflict: {
+          description: 'Pauses its replicas and refuses clients.',
+          meta: identity,
+          entry: 'recordConflict',
+          on: {
+            conflictFound: { actions: 'recordConflict' },
+            conflictEnded: {
+              target: 'noConflict',
+              actions: 'recordConflict',
+              description: 'the conflict ends',
+            },
+          },
+        },
       },
     },
-    draining: {
-      description: 'Is not ready. Hands over its leaderships, and answers pending requests.',
-      meta,
-      on: { threadsStopped: { target: 'stopped', description: 'threads have stopped' } },
-    },
-    stopped: { description: 'Has released its data directory and its ports.', meta, type: 'final' },
   },
 });
 
 const early = 'The start has not come this far.';
 const done = 'The start is past this step.';
-const running = {
-  conflictEnded: 'There is no conflict.',
-  threadsStopped: 'A shutdown drains first.',
-};
 const stopping = 'The server is shutting down.';
+const whileStopping = {
+  opened: stopping,
+  replicasBooted: stopping,
+  caughtUp: stopping,
+  stopRequested: stopping,
+};
 
 export const ignoredByStore: Ignored = {
-  'running.bootstrapping': { ...running, replicasBooted: early, caughtUp: early },
-  'running.joining': { ...running, opened: done, caughtUp: early },
-  'running.catchingUp': { ...running, opened: done, replicasBooted: done },
-  'running.serving': { ...running, opened: done, replicasBooted: done, caughtUp: done },
-  inConflict: { threadsStopped: running.threadsStopped },
-  draining: Object.fromEntries(
-    ['opened', 'replicasBooted', 'caughtUp', 'conflictFound', 'conflictEnded', 'stopRequested'].map(
-      (event) => [event, stopping],
-    ),
-  ),
+  'phase.running': { threadsStopped: 'A shutdown drains first.' },
+  'phase.running.bootstrapping': { replicasBooted: early, caughtUp: early },
+  'phase.running.joining': { opened: done, caughtUp: early },
+  'phase.running.catchingUp': { opened: done, replicasBooted: done },
+  'phase.running.serving': { opened: done, replicasBooted: done, caughtUp: done },
+  'identity.noConflict': { conflictEnded: 'There is no conflict.' },
+  'phase.draining': whileStopping,
+  'phase.stopped': { ...whileStopping, threadsStopped: stopping },
 };

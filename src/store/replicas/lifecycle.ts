@@ -1,7 +1,6 @@
 /** Runs the `store` statechart for one server. The simulator runs this class unchanged. */
 import { createStepper } from '../../../machines/step.js';
 import {
-  type Stage,
   type StoreEvent,
   type StoreState,
   storeMachine,
@@ -9,12 +8,14 @@ import {
 
 export class Lifecycle {
   readonly #stepper = createStepper(storeMachine);
-  readonly #listeners: ((before: StoreState) => void)[] = [];
+  readonly #stateListeners: (() => void)[] = [];
+  readonly #conflictListeners: (() => void)[] = [];
   #snapshot = this.#stepper.initial(undefined)[0];
 
   get state(): StoreState {
-    const { value } = this.#snapshot;
-    return typeof value === 'string' ? value : (value.running as Stage);
+    const { phase, identity } = this.#snapshot.value;
+    if (typeof phase === 'string') return phase;
+    return identity === 'inConflict' ? identity : phase.running;
   }
 
   /** The reason why this server must not serve, if it is in conflict with another cluster. */
@@ -24,7 +25,7 @@ export class Lifecycle {
 
   /** Whether the start has finished. It stays true during a conflict and a shutdown. */
   get hasServed(): boolean {
-    return this.#snapshot.context.stage === 'serving';
+    return this.#snapshot.context.hasServed;
   }
 
   get isStopping(): boolean {
@@ -35,8 +36,8 @@ export class Lifecycle {
     const { state, conflict } = this;
     if (state === 'stopped') return;
     [this.#snapshot] = this.#stepper.step(this.#snapshot, event);
-    if (this.state === state && this.conflict === conflict) return;
-    for (const listener of this.#listeners) listener(state);
+    if (this.conflict !== conflict) for (const listener of this.#conflictListeners) listener();
+    if (this.state !== state) for (const listener of this.#stateListeners) listener();
   }
 
   /** Begins or changes a conflict, or ends it if `reason` is undefined. */
@@ -44,8 +45,12 @@ export class Lifecycle {
     this.send(reason === undefined ? { type: 'conflictEnded' } : { type: 'conflictFound', reason });
   };
 
-  /** Calls the listener, with the previous state, whenever the state or the conflict changes. */
-  onChange(listener: (before: StoreState) => void): void {
-    this.#listeners.push(listener);
+  onStateChange(listener: () => void): void {
+    this.#stateListeners.push(listener);
+  }
+
+  /** Calls the listener when a conflict begins, changes or ends, also during a shutdown. */
+  onConflictChange(listener: () => void): void {
+    this.#conflictListeners.push(listener);
   }
 }

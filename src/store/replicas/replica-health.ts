@@ -100,7 +100,7 @@ export class ReplicaHealth implements ObservedStore {
     telemetry?.attach(this);
     const fields = { version: packageVersion(), pid: process.pid };
     this.#reportPhase('starting', `Conclave ${fields.version} is starting`, fields);
-    replicas.lifecycle.onChange(() => this.#logPhase());
+    replicas.lifecycle.onStateChange(() => this.#logPhase());
   }
 
   get phase(): ObservedStore['phase'] {

@@ -22,7 +22,6 @@ import type { RsmOptions } from '../../../actors/rsm/rsm.js';
 import { NO_MEMBERS, simpleConfiguration } from '../../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../../machines/raft/effects.js';
 import type { RaftOptions } from '../../../machines/raft/state.js';
-import type { StoreState } from '../../../machines/store/lifecycle.js';
 import type { LogLine } from '../../runtime/host/control-protocol.js';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
 import type {
@@ -244,7 +243,10 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     this.lost.catch(() => {});
     this.lifecycle = given.lifecycle ?? new Lifecycle();
     this.health = new ReplicaHealth(this, given.telemetry);
-    this.lifecycle.onChange((before) => this.#follow(before));
+    this.lifecycle.onStateChange(() => this.#stopMonitorsIfDraining());
+    this.lifecycle.onConflictChange(() => {
+      for (const node of this.layout.nodes) this.#pauseOrResume(node);
+    });
     this.lifecycle.send({ type: 'opened' });
     if (given.dataDir === undefined) return;
     const onMissing = (error: ConclaveError): void => this.#stopForMissing(error);
@@ -314,15 +316,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     await takeLastSnapshots({ sizes, replicas: this, space });
   }
 
-  #follow(before: StoreState): void {
-    const { state } = this.lifecycle;
-    if (state === 'draining') {
-      this.capacity?.close();
-      this.#directory?.check();
-      this.#directory?.close();
-    } else if (state === 'inConflict' || before === 'inConflict') {
-      for (const node of this.layout.nodes) this.#pauseOrResume(node);
-    }
+  #stopMonitorsIfDraining(): void {
+    if (this.lifecycle.state !== 'draining') return;
+    this.capacity?.close();
+    this.#directory?.check();
+    this.#directory?.close();
   }
 
   /** During a conflict, the replicas keep their state and take no turns. */

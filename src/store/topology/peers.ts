@@ -108,7 +108,7 @@ export class Peers {
     this.#updateGateway();
     health.collectors.push(clusterMetrics(this, member));
     health.watchCertificates('peer', member.certificates);
-    lifecycle.onChange(() => {
+    lifecycle.onStateChange(() => {
       if (lifecycle.state !== 'serving' || this.#checks !== undefined) return;
       this.#checks = [this.#spreadLeaders(), this.#watchPartition()];
     });

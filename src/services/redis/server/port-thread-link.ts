@@ -55,8 +55,7 @@ export class PortThreadLink {
     );
     events.on('disk', (space) => this.#report({ type: 'space', space }));
     events.on('cutOff', (why) => this.#post({ type: 'cutOff', why }));
-    lifecycle.onChange((before) => {
-      if (before !== 'inConflict' && lifecycle.state !== 'inConflict') return;
+    lifecycle.onConflictChange(() => {
       this.#report({ type: 'conflict', why: lifecycle.conflict });
       this.#post({ type: 'cutOff', why: lifecycle.conflict });
     });

@@ -243,7 +243,7 @@ export class RedisServer extends StoreHandle {
     replicas.health.collectors.push(this.#stats);
     replicas.health.watchCertificates('redis', tlsFiles);
     // This also runs if the start fails.
-    replicas.lifecycle.onChange(() => {
+    replicas.lifecycle.onStateChange(() => {
       if (replicas.lifecycle.state !== 'draining') return;
       clearInterval(this.#expiryTimer);
       if (adminToken !== undefined) removeAdminToken(adminToken);
