@@ -2,9 +2,10 @@
  * A replicated store: its replicas, its topology, its backups and its lifecycle. Every service
  * opens one with `openStore`, and supplies only its content and its public methods.
  */
+import { once } from 'node:events';
 import type { GroupId } from '../../machines/shards/configuration.js';
 import { hasLayout } from '../runtime/storage/layout-file.js';
-import { type Abortable, abortableCall, aborted } from '../runtime/support/aborted.js';
+import { type Abortable, abortableCall, aborted, signalOf } from '../runtime/support/aborted.js';
 import { usage } from '../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../runtime/support/misspelt.js';
 import { setImmediate } from '../runtime/support/timers.js';
@@ -48,13 +49,15 @@ export async function openStore<Service, T extends Topology = Topology>(
   createService: (store: Store<T>) => Promise<Service>,
 ): Promise<Service> {
   const lifecycle = new Lifecycle();
+  const signal = signalOf(options);
   const topology = (await openTopology(content, { ...options, lifecycle })) as T;
   try {
-    const store = new Store(topology, content, options.signal);
-    const service = await Promise.race([createService(store), aborted(options.signal)]);
+    const ended = once(topology.replicas.events, 'ended');
+    const store = new Store(topology, content, signal);
+    const service = await Promise.race([createService(store), aborted(signal)]);
     lifecycle.send({ type: 'caughtUp' });
     // The reply to the admin command that has removed this server is sent first.
-    store.replicas.events.on('ended', () => setImmediate(() => store.close().catch(() => {})));
+    void ended.then(() => setImmediate(() => store.close().catch(() => {})));
     return service;
   } catch (error) {
     await topology.close().catch(() => {});

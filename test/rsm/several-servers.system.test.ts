@@ -182,6 +182,21 @@ test('startReplicated with join: a replica warns if it replays with other code',
   await until(async () => /with other code than the server/.test(after.stderr));
 });
 
+test('startReplicated with join: close() snapshots without the controller', async (t) => {
+  const folder = t.testdir();
+  const ports = await freePorts(2);
+  const start = (stateMachine: string) =>
+    ['a', 'b'].map((name, at) => {
+      const member = { name, peerPort: ports[at] as number, dataDir: join(folder, name) };
+      const addresses = ports.map((port) => `127.0.0.1:${port}`);
+      return new Server(t, { ...member, join: addresses, replicas: 1, stateMachine });
+    }) as [Server, Server];
+  const before = start(listModule(folder, 'v1'));
+  await before[1].call('submit', 'x');
+  for (const server of before) await server.call('close');
+  t.same(await start(listModule(folder, 'v2', '1'))[0].call('read'), ['x']);
+});
+
 test('startReplicated with join: unsuitable options and directories are refused', async (t) => {
   const folder = t.testdir();
   const [peerPort = 0] = await freePorts(1);

@@ -37,9 +37,10 @@ interface Closing {
 
 /** Never rejects. If a snapshot is missing, it warns, and the next start replays the log. */
 export async function closeWithSnapshot(closing: Closing): Promise<void> {
-  const { store, nodes, record, mayReplay, actor } = closing;
+  const { store, record, mayReplay, actor } = closing;
   const { replicas } = store;
-  const snapshot = nodes.every(replicas.layout.isHere) ? snapshotGroup : snapshotPart;
+  const { layout } = replicas;
+  const snapshot = layout.nodes.every(layout.isHere) ? snapshotGroup : snapshotPart;
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(), timeoutOf(replicas));
   try {
@@ -69,7 +70,7 @@ export async function snapshotWholeLog(
 }
 
 /**
- * Snapshots a group whose replicas all run here. One without the snapshot would replay its log at
+ * Snapshots a store that runs entirely here. A replica without the snapshot would replay its log at
  * the next start, so dead and disconnected replicas are restarted or reconnected first.
  */
 async function snapshotGroup({ store, nodes, record }: Closing): Promise<void> {

@@ -304,7 +304,7 @@ export class PeerWatch {
       if (reason === undefined) this.#rivals.delete(key);
       conflict ??= reason;
     }
-    if (conflict === this.#conflict) return;
+    if (conflict === this.#conflict || this.#isClosed) return;
     this.#conflict = conflict;
     this.#host.onConflict?.(conflict);
   }

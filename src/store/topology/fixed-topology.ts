@@ -1,4 +1,5 @@
 /** One group of replicas with fixed names, in one process. It is one shard, with no controller. */
+import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { installRestore } from '../backup/install-restore.js';
 import type { SubjectGroup } from '../backup/take-backup.js';
@@ -41,7 +42,7 @@ export class FixedTopology implements Topology {
     this.replicas = replicas;
     this.description = { content: content.name, shards: 1, isSharded: false };
     this.#content = content;
-    this.#signal = given.signal;
+    this.#signal = signalOf(given);
     if (content.isIndivisible !== true) return;
     // In one process, a user's state machine has only the limits that its options ask for.
     const isUnlimited = given.maxMemory === undefined;
