@@ -10,7 +10,7 @@ const ROOT = fileURLToPath(new URL('../', import.meta.url));
 const FOLDERS = ['machines', 'actors', 'src', 'test', 'bench'];
 const OUTPUT = /(\.d\.([cm]?)ts|\.([cm]?)js(\.map)?)$/;
 /** `page.mjs` builds the visualizer, so the compiler writes no output for these sources. */
-const PAGE = /^src[\\/]viz[\\/]page[\\/]/;
+const PAGE = /^src[\\/]tools[\\/]viz[\\/]page[\\/]/;
 
 const filesIn = (folder) => {
   if (!existsSync(ROOT + folder)) return [];

@@ -12,7 +12,8 @@ const FOLDERS = ['machines', 'actors', 'src', 'test', 'bench'];
 const COMMENT = /^\s*(\/\/|\/?\*)/;
 /** Top-level statements begin in the first column; the formatter sees to that. */
 const MODULE_STATE = /^(export )?(let|var)\s/;
-const STATELESS = /^(machines|actors|src\/(sim|checker|router|codec|random|storage|trace))\//;
+const STATELESS =
+  /^(machines|actors|src\/(tools\/(sim|checker)|runtime\/(router|codec|random|storage|trace)))\//;
 /** Tests say what they are for by their names. */
 const NEEDS_HEADER = /^(?!.*\.test\.ts$)/;
 

@@ -5,8 +5,8 @@ import type { Scenario } from '../../src/tools/sim/index.js';
 import { pathsBelow } from '../paths-below.js';
 
 const FOLDERS = ['machines', 'actors', 'src'];
-/** What judges, and what tells stories, keeps nothing out. */
-const WATCHES = /^src\/(sim|viz)\//;
+/** The simulator and the visualizer mention faults, but prevent none. */
+const WATCHES = /^src\/tools\/(sim|viz)\//;
 const COMMENT = /^\s*(?:\/\/|\/?\*)|\/\/ |\bsource: /;
 const CODE = /\b[A-K]\d{1,2}\b/g;
 
