@@ -3,24 +3,21 @@
  * compares `conclave serve` (default settings, after a clean shutdown) with Redis using its
  * append-only file on the same disk.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
+import { fillKeys } from './peers/fill-keys.js';
 import { ask } from './peers/resp-ask.js';
 import { isInstalled } from './systems/installed.js';
 import { freePorts } from './systems/sandbox.js';
 
 const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
 const SIZES = [0, 100_000, 1_000_000] as const;
-const CLIENTS = 50;
-const PIPELINE = 16;
-const OK = '+OK\r\n';
 const RETRY_MS = 5;
 const READY_MS_MAX = 120_000;
 
@@ -71,40 +68,6 @@ async function stop(child: ChildProcess): Promise<void> {
   await ended;
 }
 
-/** Writes each key once, using pipelined clients. */
-async function fill(port: number, context: RunContext, keys: number): Promise<void> {
-  const value = 'x'.repeat(context.option('size'));
-  let next = 0;
-  const client = async (): Promise<void> => {
-    const socket = connect(port, '127.0.0.1');
-    try {
-      while (next < keys) {
-        context.signal.throwIfAborted();
-        const first = next;
-        next = Math.min(keys, next + PIPELINE);
-        const requests = Array.from({ length: next - first }, (_, at) => {
-          const key = `key:${String(first + at).padStart(12, '0')}`;
-          return `*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${value.length}\r\n${value}\r\n`;
-        });
-        socket.write(requests.join(''));
-        await replies(socket, OK.repeat(requests.length));
-      }
-    } finally {
-      socket.destroy();
-    }
-  };
-  await Promise.all(Array.from({ length: CLIENTS }, client));
-}
-
-async function replies(socket: Socket, expected: string): Promise<void> {
-  let text = '';
-  while (text.length < expected.length) {
-    const [chunk] = (await once(socket, 'data')) as [Buffer];
-    text += chunk.toString('latin1');
-  }
-  if (text !== expected) throw new Error(`unexpected reply to a write: ${text.slice(0, 80)}`);
-}
-
 async function measureServer(server: Server, keys: number, context: RunContext): Promise<Row[]> {
   const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   const label = `${server.name}, ${keys} keys`;
@@ -113,7 +76,7 @@ async function measureServer(server: Server, keys: number, context: RunContext):
   try {
     context.progress(`${label}: filling`);
     child = (await start(server, port, directory)).child;
-    await fill(port, context, keys);
+    await fillKeys({ port, keys, sizeBytes: context.option('size'), signal: context.signal });
     await stop(child);
     const again = await start(server, port, directory);
     child = again.child;

@@ -3,10 +3,12 @@
  * not verify them. The client periodically sends 100 pipelined commands on its own keys, which adds
  * almost nothing to the measured load.
  */
+
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setImmediate as nextRound, setTimeout as sleep } from 'node:timers/promises';
+import { commandBytes } from '../../src/services/redis/protocol/resp-client.js';
 
 const KEYS = 50;
 /** One round runs per this many load operations, so the check adds 1% to the load. */
@@ -61,7 +63,7 @@ export async function checkAnswers(
       };
     });
     for (const { words } of exchanges) {
-      socket.write(encoded(words));
+      socket.write(commandBytes(words));
       // Writes in one event loop iteration are sent together, so yield to split the pipeline.
       if (words[0] === 'GET') await nextRound();
     }
@@ -82,11 +84,6 @@ function exchangesOf(round: number): readonly Exchange[] {
     if (at < KEYS) return { words: ['SET', key, value], reply: '+OK\r\n' };
     return { words: ['GET', key], reply: `$${value.length}\r\n${value}\r\n` };
   });
-}
-
-function encoded(words: readonly string[]): string {
-  const bulks = words.map((word) => `$${word.length}\r\n${word}\r\n`);
-  return `*${words.length}\r\n${bulks.join('')}`;
 }
 
 function faultIn(text: string, exchanges: readonly Exchange[]): string {

@@ -1,19 +1,14 @@
 /** A raw Redis client for tests. It sends the given bytes and exposes the bytes received. */
+
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import { commandBytes } from '../../src/services/redis/protocol/resp-client.js';
 
 /** A reply of RESP2 or RESP3 as plain data; an error is `Error`. */
 export type Shown = string | number | null | Error | readonly Shown[];
 
 export function asArray(words: readonly (string | Uint8Array)[]): Buffer {
-  const parts = words.map((word) => Buffer.from(word as string, 'latin1'));
-  const head = Buffer.from(`*${parts.length}\r\n`);
-  const bulks = parts.flatMap((it) => [
-    Buffer.from(`$${it.byteLength}\r\n`),
-    it,
-    Buffer.from('\r\n'),
-  ]);
-  return Buffer.concat([head, ...bulks]);
+  return commandBytes(words.map((word) => Buffer.from(word as string, 'latin1')));
 }
 
 export class WireClient {

@@ -8,24 +8,21 @@ import { connect as connectTls } from 'node:tls';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { TlsFiles } from '../../runtime/tls/tls-files.js';
-import { ReplyReader } from '../../services/redis/protocol/reply-reader.js';
+import { commandBytes, RespClient } from '../../services/redis/protocol/resp-client.js';
 import type { CommandPort } from './live-protocol.js';
 
 const REPLY_MS_MAX = 15_000;
 const SHOWN_CHARS = 2_000;
 const CR_LF = '\r\n';
 
-interface Asked {
-  readonly resolve: (text: string) => void;
-  readonly reject: (error: Error) => void;
-  readonly timer: NodeJS.Timeout;
+interface Connection {
+  readonly socket: Socket;
+  readonly client: RespClient;
 }
 
 export class CommandClient {
   readonly #port: CommandPort;
-  #socket: Socket | undefined;
-  #replies = new ReplyReader();
-  #asked: Asked[] = [];
+  #connection: Connection | undefined;
 
   constructor(port: CommandPort) {
     this.#port = port;
@@ -40,64 +37,33 @@ export class CommandClient {
   }
 
   words(words: readonly (string | number)[]): Promise<string> {
-    const parts = words.map(String).map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`);
-    return this.#ask(`*${parts.length}\r\n${parts.join('')}`);
+    return this.#ask(commandBytes(words.map(String)));
   }
 
   close(): void {
-    this.#socket?.destroy();
+    this.#connection?.socket.destroy();
   }
 
-  #ask(bytes: string): Promise<string> {
-    return new Promise((resolve, reject) => {
-      const socket = this.#connected();
-      const late = () =>
-        socket.destroy(new ConclaveError('TIMEOUT', 'the store did not reply in time'));
-      const timer = setTimeout(late, REPLY_MS_MAX);
-      this.#asked.push({ resolve, reject, timer });
-      socket.write(bytes);
-    });
+  async #ask(command: string | Uint8Array): Promise<string> {
+    const { socket, client } = this.#connection ?? this.#connect();
+    const late = () =>
+      socket.destroy(new ConclaveError('TIMEOUT', 'the store did not reply in time'));
+    const timer = setTimeout(late, REPLY_MS_MAX);
+    const reply = await client.send(command).finally(() => clearTimeout(timer));
+    const text = shown(reply, 0).text.slice(0, SHOWN_CHARS);
+    if ('-!'.includes(reply.toString('latin1', 0, 1))) throw new ConclaveError('INPUT', text);
+    return text;
   }
 
-  #connected(): Socket {
-    if (this.#socket !== undefined) return this.#socket;
+  #connect(): Connection {
     const { password } = this.#port;
-    const socket = dial(this.#port);
-    this.#socket = socket;
-    this.#replies = new ReplyReader();
-    socket.on('data', (chunk: Buffer) => {
-      try {
-        this.#take(chunk);
-      } catch (error) {
-        socket.destroy(error as Error);
-      }
+    const socket = dial(this.#port).on('close', () => {
+      this.#connection = undefined;
     });
-    let why: Error = new ConclaveError('CLOSED', 'the store has closed the connection');
-    socket.on('error', (error) => {
-      why = error;
-    });
-    socket.on('close', () => {
-      this.#socket = undefined;
-      for (const { reject, timer } of this.#asked.splice(0)) {
-        clearTimeout(timer);
-        reject(why);
-      }
-    });
+    const client = new RespClient(socket, 'the store has closed the connection');
+    this.#connection = { socket, client };
     if (password !== undefined) this.words(['AUTH', password]).catch(() => {});
-    return socket;
-  }
-
-  #take(chunk: Buffer): void {
-    this.#replies.push(chunk);
-    for (let bytes = this.#replies.next(); bytes !== undefined; bytes = this.#replies.next()) {
-      const asked = this.#asked.shift();
-      if (asked === undefined) continue;
-      clearTimeout(asked.timer);
-      const reply = readReply(bytes);
-      const text = reply.text.slice(0, SHOWN_CHARS);
-      if (reply.isError) asked.reject(new ConclaveError('INPUT', text));
-      else asked.resolve(text);
-    }
+    return this.#connection;
   }
 }
 
@@ -114,15 +80,6 @@ function dial({ host, port, tls }: CommandPort): Socket {
     if (socket.getPeerCertificate().raw?.equals(certificate.raw)) socket.uncork();
     else socket.destroy(new ConclaveError('REFUSED', "the store's certificate has just changed"));
   });
-}
-
-interface Reply {
-  readonly text: string;
-  readonly isError: boolean;
-}
-
-function readReply(bytes: Buffer): Reply {
-  return { text: shown(bytes, 0).text, isError: '-!'.includes(String.fromCharCode(bytes[0] ?? 0)) };
 }
 
 /** Formats one item of a complete reply, and returns the offset at which it ends. */

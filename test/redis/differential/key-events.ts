@@ -6,9 +6,10 @@
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import type { Prng } from '../../../src/runtime/random/prng.js';
+import { commandBytes } from '../../../src/services/redis/protocol/resp-client.js';
 import type { SocketServer } from './deep-pipelines.js';
 import { RandomCommands } from './random-commands.js';
-import { encodeArgv, type Frame, FrameReader } from './resp2.js';
+import { type Frame, FrameReader } from './resp2.js';
 
 const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 const LAST = 'the last';
@@ -28,11 +29,11 @@ class Told {
   }
 
   send(argv: readonly Uint8Array[]): void {
-    this.#sender.write(encodeArgv(argv));
+    this.#sender.write(commandBytes(argv));
   }
 
   async begin(events: string): Promise<void> {
-    this.#listener.write(encodeArgv(['PSUBSCRIBE', '__key*'].map(latin1)));
+    this.#listener.write(commandBytes(['PSUBSCRIBE', '__key*'].map(latin1)));
     await this.#next();
     this.send(['CONFIG', 'SET', 'notify-keyspace-events', events].map(latin1));
   }

@@ -10,14 +10,6 @@ export interface Frame {
   readonly value: Value;
 }
 
-export function encodeArgv(argv: readonly Uint8Array[]): Buffer {
-  const parts: Uint8Array[] = [Buffer.from(`*${argv.length}\r\n`)];
-  for (const word of argv) {
-    parts.push(Buffer.from(`$${word.byteLength}\r\n`), word, Buffer.from('\r\n'));
-  }
-  return Buffer.concat(parts);
-}
-
 /** Encodes what a state machine answers; maps and doubles are not among it. */
 export function encodeResp2(reply: Reply): Buffer {
   if (reply === null) return Buffer.from('$-1\r\n');

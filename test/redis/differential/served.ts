@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { type RedisServerOptions, startServer } from '../../../src/services/redis/index.js';
 import type { SocketServer } from './deep-pipelines.js';
-import { type RedisServer, SocketConnection } from './servers.js';
+import { connectionOn, type RedisServer } from './servers.js';
 
 /** In memory: what is compared are replies. */
 export async function startServed(
@@ -19,7 +19,7 @@ export async function startServed(
   };
   return {
     open,
-    connect: async () => new SocketConnection(await open()),
+    connect: async () => connectionOn(await open()),
     stop: async () => {
       for (const socket of sockets) socket.destroy();
       await server.close();

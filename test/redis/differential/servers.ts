@@ -1,4 +1,5 @@
 /** The targets of the differential tests: a real Redis, or any Redis-compatible server. */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -6,8 +7,9 @@ import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { VALUE_BYTES_MAX } from '../../../src/services/redis/protocol/limits.js';
+import { commandBytes, RespClient } from '../../../src/services/redis/protocol/resp-client.js';
 import type { SocketServer } from './deep-pipelines.js';
-import { encodeArgv, type Frame, FrameReader } from './resp2.js';
+import { type Frame, frameOf } from './resp2.js';
 
 export interface Connection {
   /** One command; resolves with its reply. */
@@ -46,7 +48,7 @@ export async function startRedis(): Promise<
   return {
     path,
     open,
-    connect: async () => new SocketConnection(await open()),
+    connect: async () => connectionOn(await open()),
     stop: async () => {
       for (const socket of sockets) socket.destroy();
       const ended = once(server, 'close');
@@ -71,32 +73,7 @@ async function patientConnect(server: ChildProcess, to: NetConnectOpts): Promise
   }
 }
 
-export class SocketConnection implements Connection {
-  readonly #socket: Socket;
-  readonly #frames = new FrameReader();
-  readonly #waiting: ((frame: Frame) => void)[] = [];
-
-  constructor(socket: Socket) {
-    this.#socket = socket;
-    socket.on('data', (bytes) => this.#receive(bytes as Buffer));
-    socket.on('error', (error) => {
-      throw error;
-    });
-  }
-
-  send(argv: readonly Uint8Array[]): Promise<Frame> {
-    return new Promise((resolve) => {
-      this.#waiting.push(resolve);
-      this.#socket.write(encodeArgv(argv));
-    });
-  }
-
-  #receive(bytes: Buffer): void {
-    this.#frames.push(bytes);
-    for (;;) {
-      const frame = this.#frames.next();
-      if (frame === undefined) return;
-      this.#waiting.shift()?.(frame);
-    }
-  }
+export function connectionOn(socket: Socket): Connection {
+  const client = new RespClient(socket);
+  return { send: async (argv) => frameOf(await client.send(commandBytes(argv))) };
 }

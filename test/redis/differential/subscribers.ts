@@ -2,11 +2,12 @@
  * Clients that subscribe and publish at random, identically on two servers. After each command,
  * every client sends a `PING` with a unique marker to collect the messages received so far.
  */
+
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import type { Prng } from '../../../src/runtime/random/prng.js';
+import { commandBytes } from '../../../src/services/redis/protocol/resp-client.js';
 import type { SocketServer } from './deep-pipelines.js';
-import { encodeArgv } from './resp2.js';
 
 const CHANNELS = ['a', 'b', 'news.1', 'news.2', '', 'bin\r\n\xff'];
 const PATTERNS = ['*', 'news.*', 'a', 'n?ws.[12]', '', '\\a', 'nothing'];
@@ -68,7 +69,7 @@ class Listener {
   async hear(commands: readonly Words[]): Promise<string> {
     const word = `<${++this.#count}>`;
     const all = [...commands, ['ping', word]].map((words) => {
-      return encodeArgv(words.map((it) => Buffer.from(it, 'latin1')));
+      return commandBytes(words.map((it) => Buffer.from(it, 'latin1')));
     });
     this.#socket.write(Buffer.concat(all));
     while (!this.#text.endsWith(`${word}\r\n`)) await once(this.#socket, 'data');

@@ -1,4 +1,5 @@
 /** The client behind `conclave admin`. It sends one command to a running server. */
+
 import type { Socket } from 'node:net';
 import { hostAndPort, hostIn, isLoopback } from '../../../runtime/support/addresses.js';
 import {
@@ -6,9 +7,10 @@ import {
   codeOf,
   ERROR_CODES,
   type ErrorCode,
+  hasCode,
   messageOf,
 } from '../../../runtime/support/errors.js';
-import { ReplyReader } from '../protocol/reply-reader.js';
+import { commandBytes, RespClient } from '../protocol/resp-client.js';
 import { connected, dial, type SocketAddress } from './admin-socket.js';
 import { readAdminToken, TOKEN_FILE_VERB, TOKEN_USER, tokenProof } from './admin-token.js';
 
@@ -33,7 +35,7 @@ export function askServer(
 export async function withServer<T>(
   address: ServerAddress,
   signal: AbortSignal,
-  use: (ask: (words: readonly string[]) => Promise<string>) => Promise<T>,
+  use: (ask: Ask) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
   const { password } = address;
@@ -42,14 +44,14 @@ export async function withServer<T>(
   signal.addEventListener('abort', abort);
   try {
     await connected(socket, address);
-    const line = new Line(socket, address);
-    if (password !== undefined) await line.ask(['AUTH', password]);
+    const ask = askOn(socket, address);
+    if (password !== undefined) await ask(['AUTH', password]);
     return await use((words) => {
       const command = ['CONCLAVE.ADMIN', ...words];
-      return line.ask(command).catch(async (error: unknown) => {
+      return ask(command).catch(async (error: unknown) => {
         if (!messageOf(error).startsWith('NOAUTH ')) throw error;
-        await authenticateWithToken(line, socket);
-        return line.ask(command);
+        await authenticateWithToken(ask, socket);
+        return ask(command);
       });
     });
   } catch (error) {
@@ -64,12 +66,12 @@ export async function withServer<T>(
 /**
  * Authenticates as the server's own OS user; see `admin/admin-token.ts`. Rejects with `REFUSED`.
  */
-async function authenticateWithToken(line: Line, socket: Socket): Promise<void> {
+async function authenticateWithToken(ask: Ask, socket: Socket): Promise<void> {
   const client = hostAndPort(socket.localAddress ?? '', socket.localPort ?? 0);
   const server = hostAndPort(socket.remoteAddress ?? '', socket.remotePort ?? 0);
   const required = 'NOAUTH the server requires a password: give --password-file';
   const file = isLoopback(hostIn(server))
-    ? await line.ask(['CONCLAVE.ADMIN', TOKEN_FILE_VERB]).catch(() => undefined)
+    ? await ask(['CONCLAVE.ADMIN', TOKEN_FILE_VERB]).catch(() => undefined)
     : undefined;
   if (file === undefined) throw new ConclaveError('REFUSED', required);
   let proof: string;
@@ -80,7 +82,7 @@ async function authenticateWithToken(line: Line, socket: Socket): Promise<void> 
     const message = `${required}, or run this as the server's OS user (${why})`;
     throw new ConclaveError('REFUSED', message, { cause });
   }
-  await line.ask(['AUTH', TOKEN_USER, proof]).catch((cause: unknown) => {
+  await ask(['AUTH', TOKEN_USER, proof]).catch((cause: unknown) => {
     const message = `${required}, or connect to the server directly instead of through a proxy`;
     throw new ConclaveError('REFUSED', message, { cause });
   });
@@ -90,55 +92,24 @@ const GONE =
   'the server closed the connection before it answered: check that --port is its Redis port; ' +
   'if the command was a change, it may have been made, so repeat it at any server';
 
-interface Asked {
-  readonly resolve: (text: string) => void;
-  readonly reject: (error: Error) => void;
-}
+/** Sends a command and resolves with the reply text. */
+type Ask = (words: readonly string[]) => Promise<string>;
 
-/** A connection with one request in flight at a time. */
-class Line {
-  readonly #socket: Socket;
-  readonly #address: ServerAddress;
-  readonly #replies = new ReplyReader();
-  #asked: Asked | undefined;
-
-  constructor(socket: Socket, address: ServerAddress) {
-    this.#socket = socket;
-    this.#address = address;
-    socket.on('data', (chunk: Buffer) => this.#take(chunk));
-    socket.on('error', (error) => this.#asked?.reject(error));
-    socket.on('close', () => this.#asked?.reject(new ConclaveError('CLOSED', GONE)));
-  }
-
-  ask(words: readonly string[]): Promise<string> {
-    return new Promise((resolve, reject) => {
-      if (this.#socket.destroyed) throw new ConclaveError('CLOSED', GONE);
-      this.#asked = { resolve, reject };
-      const parts = words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`);
-      this.#socket.write(`*${parts.length}\r\n${parts.join('')}`);
-    });
-  }
-
-  #take(chunk: Buffer): void {
-    let reply: Buffer | undefined;
-    try {
-      this.#replies.push(chunk);
-      reply = this.#replies.next();
-    } catch (cause) {
-      this.#asked?.reject(this.#notConclaveError(cause));
-      return;
-    }
-    if (reply === undefined) return;
-    const answer = answerIn(reply) ?? this.#notConclaveError();
-    if (typeof answer === 'string') this.#asked?.resolve(answer);
-    else this.#asked?.reject(answer);
-  }
-
-  #notConclaveError(cause?: unknown): ConclaveError {
-    const where = hostAndPort(this.#address.host, this.#address.port);
+function askOn(socket: Socket, { host, port }: ServerAddress): Ask {
+  const client = new RespClient(socket, GONE);
+  const notConclave = (cause?: unknown): ConclaveError => {
+    const where = hostAndPort(host, port);
     const message = `the program at ${where} is not a Conclave server; check --host and --port`;
     return new ConclaveError('UNREACHABLE', message, { cause });
-  }
+  };
+  return async (words) => {
+    const reply = await client.send(commandBytes(words)).catch((error: unknown) => {
+      throw hasCode(error, 'INPUT') ? notConclave(error) : error;
+    });
+    const answer = answerIn(reply) ?? notConclave();
+    if (typeof answer !== 'string') throw answer;
+    return answer;
+  };
 }
 
 /** Decodes a status, bulk string or error. Returns undefined for any other reply type. */
