@@ -1,7 +1,7 @@
 /** Builds the writer, the reader and the type of a binary message from one description. */
 
 import { stringOf } from './byte-strings.js';
-import type { ByteReader, ByteWriter } from './bytes.js';
+import { ByteReader, ByteWriter } from './bytes.js';
 import { MalformedMessage } from './fields.js';
 
 export interface Schema<T> {
@@ -11,6 +11,37 @@ export interface Schema<T> {
 }
 
 export type ValueOf<S> = S extends Schema<infer T> ? T : never;
+
+export function encode<T>(schema: Schema<T>, value: NoInfer<T>): Uint8Array {
+  const writer = new ByteWriter();
+  schema.write(writer, value);
+  return writer.finish();
+}
+
+/** Throws `MalformedMessage`. Ignores extra bytes, so that a later release can append fields. */
+export function decode<T>(schema: Schema<T>, message: Uint8Array): T {
+  return schema.read(new ByteReader(message));
+}
+
+export const u32: Schema<number> = {
+  write: (writer, value) => writer.u32(value),
+  read: (reader) => reader.u32(),
+};
+
+/** Any 64-bit float. */
+export const float: Schema<number> = {
+  write: (writer, value) => writer.number(value),
+  read: (reader) => reader.number(),
+};
+
+/** A safe integer that is not negative, stored as a float. */
+export const count: Schema<number> = { write: float.write, read: (reader) => reader.count() };
+
+/** Length-prefixed bytes. The decoded value is a view of the message. */
+export const view: Schema<Uint8Array> = {
+  write: (writer, value) => writer.bytes(value),
+  read: (reader) => reader.bytes(),
+};
 
 export const flag: Schema<boolean> = {
   write: (writer, value) => writer.u8(value ? 1 : 0),
@@ -65,7 +96,8 @@ export function oneOf<const T extends string>(...names: readonly T[]): Schema<T>
 /** All empty lists share this array, which saves memory. */
 const EMPTY: readonly never[] = [];
 
-export function list<T>(item: Schema<T>): Schema<readonly T[]> {
+/** Reading a list that is longer than `lengthMax` fails before it allocates anything. */
+export function list<T>(item: Schema<T>, lengthMax = Infinity): Schema<readonly T[]> {
   return {
     write: (writer, values) => {
       writer.u32(values.length);
@@ -74,10 +106,40 @@ export function list<T>(item: Schema<T>): Schema<readonly T[]> {
     read: (reader) => {
       let left = reader.u32();
       if (left === 0) return EMPTY;
+      if (left > lengthMax) throw new MalformedMessage(`a list of ${left}`);
       const values: T[] = [];
       for (; left > 0; left--) values.push(item.read(reader));
       return values;
     },
+  };
+}
+
+/** A list without a length prefix. It extends to the end of the message. */
+export function remaining<T>(item: Schema<T>): Schema<readonly T[]> {
+  return {
+    write: (writer, values) => {
+      for (const value of values) item.write(writer, value);
+    },
+    read: (reader) => {
+      const values: T[] = [];
+      while (!reader.isAtEnd) values.push(item.read(reader));
+      return values;
+    },
+  };
+}
+
+/** A last field that older releases do not write. Their messages decode to `fallback`. */
+export function appended<T>(field: Schema<T>, fallback: T): Schema<T> {
+  return { write: field.write, read: (reader) => (reader.isAtEnd ? fallback : field.read(reader)) };
+}
+
+export function pair<A, B>(first: Schema<A>, second: Schema<B>): Schema<readonly [A, B]> {
+  return {
+    write: (writer, [a, b]) => {
+      first.write(writer, a);
+      second.write(writer, b);
+    },
+    read: (reader) => [first.read(reader), second.read(reader)],
   };
 }
 
@@ -96,6 +158,32 @@ export function struct<F extends Readonly<Record<string, Schema<unknown>>>>(
       const value: Record<string, unknown> = { ...template };
       for (const { name, schema } of entries) value[name] = schema.read(reader);
       return value as { [Name in keyof F]: ValueOf<F[Name]> };
+    },
+  };
+}
+
+type Variants = Readonly<Record<string, readonly [code: number, fields: Schema<object>]>>;
+
+type VariantOf<V extends Variants> = {
+  [Type in keyof V]: { readonly type: Type } & ValueOf<V[Type][1]>;
+}[keyof V];
+
+/**
+ * A union that is tagged by `type`: one byte for the variant's code, then the variant's fields.
+ * `what` names the message in errors.
+ */
+export function union<V extends Variants>(what: string, variants: V): Schema<VariantOf<V>> {
+  const types = new Map(Object.entries(variants).map(([type, [code]]) => [code, type]));
+  return {
+    write: (writer, value) => {
+      const [code, fields] = variants[value.type] as V[string];
+      fields.write(writer.u8(code), value);
+    },
+    read: (reader) => {
+      const code = reader.u8();
+      const type = types.get(code);
+      if (type === undefined) throw new MalformedMessage(`${what} of kind ${code}`);
+      return { type, ...(variants[type] as V[string])[1].read(reader) } as VariantOf<V>;
     },
   };
 }

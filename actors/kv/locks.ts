@@ -8,8 +8,9 @@
  * The lock is never granted in the waiter's absence. A waiter that has died therefore delays the
  * queue only until its place expires, and not for the lock's whole time to live.
  */
-import { stringOf } from '../codec/byte-strings.js';
+
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
+import { blob, count, list, pair, struct, text } from '../codec/schema.js';
 import type { Holder, WaitOutcome } from './commands.js';
 
 /** When the queue is full, a new waiter gets no place and retries with its next heartbeat. */
@@ -30,6 +31,10 @@ export interface Claim {
   readonly untilMicros: number;
   readonly timeMicros: number;
 }
+
+const HOLDER = struct({ token: count, untilMicros: count, owner: text });
+const HOLDERS = struct({ tokens: count, held: list(pair(blob, HOLDER)) });
+const QUEUES = list(pair(blob, list(struct({ ticket: blob, address: blob, untilMicros: count }))));
 
 export class Locks {
   readonly #held = new Map<string, Holder>();
@@ -145,37 +150,21 @@ export class Locks {
 
   /** Writes the holders, and then the queues if `hasWaiters`. */
   write(writer: ByteWriter): void {
-    writer.number(this.#tokens).u32(this.#held.size);
-    for (const [name, { token, untilMicros, owner }] of this.#held) {
-      writer.byteString(name).number(token).number(untilMicros).text(owner);
-    }
+    HOLDERS.write(writer, { tokens: this.#tokens, held: [...this.#held] });
     if (!this.hasWaiters) return;
-    writer.u32(this.#queues.size);
-    for (const [name, queue] of this.#queues) {
-      writer.byteString(name).u32(queue.size);
-      for (const { ticket, address, untilMicros } of queue.values()) {
-        writer.byteString(ticket).byteString(address).number(untilMicros);
-      }
-    }
+    const queues = [...this.#queues].map(([name, queue]) => [name, [...queue.values()]] as const);
+    QUEUES.write(writer, queues);
   }
 
   read(reader: ByteReader, hasWaiters: boolean): void {
     this.#held.clear();
     this.#queues.clear();
     this.#due = null;
-    this.#tokens = reader.count();
-    for (let left = reader.u32(); left > 0; left--) {
-      const name = stringOf(reader.bytes());
-      const holder = { token: reader.count(), untilMicros: reader.count(), owner: reader.text() };
-      this.#held.set(name, holder);
-    }
-    for (let queues = hasWaiters ? reader.u32() : 0; queues > 0; queues--) {
-      const queue = new Map<string, Waiter>();
-      this.#queues.set(stringOf(reader.bytes()), queue);
-      for (let left = reader.u32(); left > 0; left--) {
-        const [ticket, address] = [stringOf(reader.bytes()), stringOf(reader.bytes())];
-        queue.set(ticket, { ticket, address, untilMicros: reader.count() });
-      }
+    const { tokens, held } = HOLDERS.read(reader);
+    this.#tokens = tokens;
+    for (const [name, holder] of held) this.#held.set(name, holder);
+    for (const [name, waiters] of hasWaiters ? QUEUES.read(reader) : []) {
+      this.#queues.set(name, new Map(waiters.map((waiter) => [waiter.ticket, waiter])));
     }
   }
 

@@ -6,6 +6,7 @@
  * answer another worker that is parked. The chart uses the log's time, so all replicas reach the
  * same state.
  */
+
 import type { SnapshotFrom } from 'xstate';
 import type { JobEffect } from '../../machines/mapreduce/effects.js';
 import { jobMachine } from '../../machines/mapreduce/job.js';
@@ -13,6 +14,16 @@ import type { JobContext, JobEvent } from '../../machines/mapreduce/job-state.js
 import { createStepper } from '../../machines/step.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
+import {
+  count,
+  decode,
+  encode,
+  remaining,
+  type Schema,
+  struct,
+  text,
+  view,
+} from '../codec/schema.js';
 import { codeOfKind, kindOfCode, type MessageKind } from '../message-kinds.js';
 import type { Envelope } from '../ports.js';
 import type { ApplyContext, StateMachine } from '../rsm/state-machine.js';
@@ -39,6 +50,13 @@ export type ObserveJob = (before: JobSnapshot | undefined, after: JobSnapshot) =
 
 const CALL = 1;
 const SWEEP = 2;
+
+const KIND: Schema<MessageKind> = {
+  write: (writer, kind) => writer.u8(codeOfKind(kind)),
+  read: (reader) => kindOfCode(reader.u8()),
+};
+
+const REPLIES = remaining(struct({ to: text, correlation: count, kind: KIND, payload: view }));
 
 /** All replicas can share one stepper, because it keeps no state (`machines/step.ts`). */
 const STEPPER = createStepper(jobMachine);
@@ -68,12 +86,12 @@ export class ReplicatedJob implements StateMachine {
       for (const effect of effects) if (effect.type === 'reply') replies.push(replyOf(effect));
       this.#observe(before, after);
     }
-    return encodeReplies(replies);
+    return encode(REPLIES, replies);
   }
 
   /** Reads are unused. The client requests the status with a command, so it is never stale. */
   read(): Uint8Array {
-    return encodeReplies([]);
+    return encode(REPLIES, []);
   }
 
   /** The state is plain data, so JSON can store it. */
@@ -134,21 +152,7 @@ function replyOf({ replyTo, answer }: Extract<JobEffect, { type: 'reply' }>): Jo
   return { to, correlation, kind: answer.kind, payload: encodeAnswer(answer) };
 }
 
-function encodeReplies(replies: readonly JobReply[]): Uint8Array {
-  const writer = new ByteWriter();
-  for (const { to, correlation, kind, payload } of replies) {
-    writer.text(to).number(correlation).u8(codeOfKind(kind)).bytes(payload);
-  }
-  return writer.finish();
-}
-
 /** Decodes the result of a command. The payloads are views of `result`. */
 export function decodeJobReplies(result: Uint8Array): readonly JobReply[] {
-  const reader = new ByteReader(result);
-  const replies: JobReply[] = [];
-  while (!reader.isAtEnd) {
-    const [to, correlation] = [reader.text(), reader.count()];
-    replies.push({ to, correlation, kind: kindOfCode(reader.u8()), payload: reader.bytes() });
-  }
-  return replies;
+  return decode(REPLIES, result);
 }

@@ -2,8 +2,19 @@
  * The queries with which a server reads a backup from the leader of a group. They are ordinary
  * linearizable reads, so a backup adds nothing to any log. Every query is idempotent.
  */
-import { ByteReader, ByteWriter } from '../codec/bytes.js';
-import { MalformedMessage } from '../codec/fields.js';
+
+import { ByteWriter } from '../codec/bytes.js';
+import {
+  count,
+  decode,
+  float,
+  oneOf,
+  remaining,
+  type Schema,
+  struct,
+  text,
+  u32,
+} from '../codec/schema.js';
 import type { CopyStage } from './state-machine.js';
 
 /** No state machine's own query starts with these bytes. */
@@ -52,22 +63,28 @@ export interface Capture extends Watermarks {
   readonly shards: readonly CapturedShard[];
 }
 
+const QUERY = struct({ operation: oneOf(...OPERATIONS), id: text, number: count, shard: u32 });
+
+const CAPTURE: Schema<Capture> = struct({
+  unixMicros: float,
+  lagMicros: float,
+  versionFloor: count,
+  shards: remaining(struct({ shard: u32, configuration: count, stage: oneOf(...STAGES) })),
+});
+
 export function isBackupQuery(query: Uint8Array): boolean {
   return query[0] === PREFIX[0] && PREFIX.every((byte, at) => query[at] === byte);
 }
 
 export function encodeBackupQuery({ operation, id, number, shard }: BackupQuery): Uint8Array {
-  const writer = new ByteWriter().raw(PREFIX).u8(OPERATIONS.indexOf(operation)).text(id);
-  writer.number(number ?? 0).u32(shard ?? 0);
+  const writer = new ByteWriter().raw(PREFIX);
+  QUERY.write(writer, { operation, id, number: number ?? 0, shard: shard ?? 0 });
   return writer.finish();
 }
 
 /** Throws `MalformedMessage`. */
 export function decodeBackupQuery(query: Uint8Array): Required<BackupQuery> {
-  const reader = new ByteReader(query.subarray(PREFIX.length));
-  const operation = OPERATIONS[reader.u8()];
-  if (operation === undefined) throw new MalformedMessage('unknown backup operation');
-  return { operation, id: reader.text(), number: reader.count(), shard: reader.u32() };
+  return decode(QUERY, query.subarray(PREFIX.length));
 }
 
 /** Starts a reply. The caller appends the body. */
@@ -82,22 +99,12 @@ export function decodeBackupReply(reply: Uint8Array): BackupReply | undefined {
 }
 
 export function writeCapture(writer: ByteWriter, capture: Capture): ByteWriter {
-  writer.number(capture.unixMicros).number(capture.lagMicros).number(capture.versionFloor);
-  for (const { shard, configuration, stage } of capture.shards) {
-    writer.u32(shard).number(configuration).u8(STAGES.indexOf(stage));
-  }
+  CAPTURE.write(writer, capture);
   return writer;
 }
 
 export function decodeCapture(body: Uint8Array): Capture {
-  const reader = new ByteReader(body);
-  const [unixMicros, lagMicros, versionFloor] = [reader.number(), reader.number(), reader.count()];
-  const shards: CapturedShard[] = [];
-  while (!reader.isAtEnd) {
-    const [shard, configuration] = [reader.u32(), reader.count()];
-    shards.push({ shard, configuration, stage: STAGES[reader.u8()] as CopyStage });
-  }
-  return { unixMicros, lagMicros, versionFloor, shards };
+  return decode(CAPTURE, body);
 }
 
 /**

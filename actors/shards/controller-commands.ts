@@ -16,27 +16,20 @@ import type { RepairCommand } from '../../machines/topology/repair.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import {
-  readConfiguration,
-  readGroups,
-  readNumbers,
-  readTexts,
-  writeConfiguration,
-  writeGroups,
-  writeNumbers,
-  writeTexts,
-} from './configuration-codec.js';
-import { readRates, type ShardRates, writeRates } from './load-reports.js';
-
-const CHANGES: readonly Change['type'][] = ['join', 'leave', 'move', 'readdress', 'set'];
-const SETTLED = 16;
-const LOAD = 17;
-const PLACE = 18;
-const TOPOLOGY = 19;
-
-const QUERY = 32;
-const PROGRESS = 33;
-const SERVERS = 34;
-const PLACEMENT = 35;
+  count,
+  decode,
+  encode,
+  flag,
+  list,
+  pair,
+  type Schema,
+  struct,
+  text,
+  u32,
+  union,
+} from '../codec/schema.js';
+import { ADDRESSES, CONFIGURATION, GROUPS } from './configuration-codec.js';
+import { RATES, type ShardRates } from './load-reports.js';
 
 /** Pass this as the number to query the newest configuration. */
 export const NEWEST = -1;
@@ -91,141 +84,108 @@ export type ControllerQuery =
   /** Returns a group's replica addresses, or its last known ones if it has left. */
   | { readonly type: 'servers'; readonly gid: GroupId };
 
+/** An object as JSON text. The reader does not check its fields. */
+function json<T extends object>(): Schema<T> {
+  return {
+    write: (writer, value) => writer.text(JSON.stringify(value)),
+    read: (reader) => {
+      const source = reader.text();
+      try {
+        const value: unknown = JSON.parse(source);
+        if (typeof value === 'object' && value !== null) return value as T;
+      } catch {
+        // Reported below, like any other value that is not an object.
+      }
+      throw new MalformedMessage('text that is not a JSON object');
+    },
+  };
+}
+
+export const PLACEMENT = struct({ number: count, text });
+export const SETTLED = list(pair(u32, count));
+const FOLLOWER = struct({ gid: u32, generation: text });
+
+const CHANGE: Schema<Change> = union('a command', {
+  join: [0, struct({ groups: GROUPS })],
+  leave: [1, struct({ isEmptyAllowed: flag, gids: list(u32, GROUPS_MAX) })],
+  move: [2, struct({ gid: u32, shards: list(u32, SHARDS_MAX) })],
+  readdress: [3, struct({ gid: u32, servers: ADDRESSES })],
+  set: [4, struct({ configuration: CONFIGURATION })],
+});
+
+/** The codes below this one belong to `CHANGE`. */
+const FIRST_COMMAND = 16;
+
+const COMMAND = union('a command', {
+  settled: [FIRST_COMMAND, struct({ gid: u32, number: count })],
+  load: [17, struct({ gid: u32, number: count, rates: RATES })],
+  place: [18, struct({ placement: PLACEMENT })],
+  topology: [19, struct({ command: json<TopologyCommand>() })],
+});
+
+const CONFIGURATION_QUERY: Schema<{ readonly number: number; readonly follower?: Follower }> = {
+  write: (writer, { number, follower }) => {
+    writer.number(number);
+    if (follower !== undefined) FOLLOWER.write(writer, follower);
+  },
+  read: (reader) => {
+    const number = reader.number();
+    return reader.isAtEnd ? { number } : { number, follower: FOLLOWER.read(reader) };
+  },
+};
+
+const QUERY: Schema<ControllerQuery> = union('a query', {
+  configuration: [32, CONFIGURATION_QUERY],
+  progress: [33, struct({})],
+  servers: [34, struct({ gid: u32 })],
+  placement: [35, struct({ number: count })],
+});
+
 export function encodeChange(change: Change): Uint8Array {
-  const writer = new ByteWriter().u8(CHANGES.indexOf(change.type));
-  switch (change.type) {
-    case 'join':
-      writeGroups(writer, change.groups);
-      break;
-    case 'leave':
-      writer.u8(change.isEmptyAllowed ? 1 : 0);
-      writeNumbers(writer, change.gids);
-      break;
-    case 'move':
-      writer.u32(change.gid);
-      writeNumbers(writer, change.shards);
-      break;
-    case 'readdress':
-      writer.u32(change.gid);
-      writeTexts(writer, change.servers);
-      break;
-    case 'set':
-      writeConfiguration(writer, change.configuration);
-      break;
-  }
-  return writer.finish();
+  return encode(CHANGE, change);
 }
 
 export function encodeSettled(gid: GroupId, number: number): Uint8Array {
-  return new ByteWriter(16).u8(SETTLED).u32(gid).number(number).finish();
+  return encode(COMMAND, { type: 'settled', gid, number });
 }
 
 export function encodeLoad(gid: GroupId, number: number, rates: ShardRates): Uint8Array {
-  return writeRates(new ByteWriter().u8(LOAD).u32(gid).number(number), rates).finish();
+  return encode(COMMAND, { type: 'load', gid, number, rates });
 }
 
-export function encodePlace({ number, text }: Placement): Uint8Array {
-  return new ByteWriter(16 + text.length).u8(PLACE).number(number).text(text).finish();
+export function encodePlace(placement: Placement): Uint8Array {
+  return encode(COMMAND, { type: 'place', placement });
 }
 
 export function encodeTopology(command: TopologyCommand): Uint8Array {
-  return new ByteWriter().u8(TOPOLOGY).text(JSON.stringify(command)).finish();
-}
-
-export function encodeTopologyResult(result: TopologyResult): Uint8Array {
-  return new ByteWriter().u8(OK).text(JSON.stringify(result)).finish();
-}
-
-export function decodeTopologyResult(result: Uint8Array): TopologyResult {
-  const reader = new ByteReader(result);
-  const status = reader.u8();
-  if (status === OK) return readObject(reader) as TopologyResult;
-  return { ok: false, code: 'USAGE', detail: readRefusal(status, reader).detail };
-}
-
-function readObject(reader: ByteReader): object {
-  const text = reader.text();
-  try {
-    const value: unknown = JSON.parse(text);
-    if (typeof value === 'object' && value !== null) return value;
-  } catch {
-    // Reported below, like any other value that is not an object.
-  }
-  throw new MalformedMessage('text that is not a JSON object');
+  return encode(COMMAND, { type: 'topology', command });
 }
 
 /** Throws `MalformedMessage` if the bytes are not a valid command. */
 export function decodeControllerCommand(bytes: Uint8Array): ControllerCommand {
-  const reader = new ByteReader(bytes);
-  const kind = reader.u8();
-  if (kind === SETTLED) {
-    return { type: 'settled', gid: reader.u32(), number: reader.count() };
-  }
-  if (kind === LOAD) {
-    const [gid, number] = [reader.u32(), reader.count()];
-    return { type: 'load', gid, number, rates: readRates(reader) };
-  }
-  if (kind === PLACE) {
-    return { type: 'place', placement: { number: reader.count(), text: reader.text() } };
-  }
-  if (kind === TOPOLOGY) {
-    return { type: 'topology', command: readObject(reader) as TopologyCommand };
-  }
-  const type = CHANGES[kind];
-  if (type === undefined) throw new MalformedMessage(`a command of kind ${kind}`);
-  return { type: 'change', change: readChange(type, reader) };
-}
-
-function readChange(type: Change['type'], reader: ByteReader): Change {
-  switch (type) {
-    case 'join':
-      return { type, groups: readGroups(reader) };
-    case 'leave': {
-      const isEmptyAllowed = reader.u8() === 1;
-      return { type, gids: readNumbers(reader, GROUPS_MAX), isEmptyAllowed };
-    }
-    case 'move': {
-      const gid = reader.u32();
-      return { type, shards: readNumbers(reader, SHARDS_MAX), gid };
-    }
-    case 'readdress':
-      return { type, gid: reader.u32(), servers: readTexts(reader) };
-    case 'set':
-      return { type, configuration: readConfiguration(reader) };
-  }
+  if ((bytes[0] ?? 0) >= FIRST_COMMAND) return decode(COMMAND, bytes);
+  return { type: 'change', change: decode(CHANGE, bytes) };
 }
 
 export function encodeQuery(number: number, follower?: Follower): Uint8Array {
-  const writer = new ByteWriter(64).u8(QUERY).number(number);
-  if (follower !== undefined) writer.u32(follower.gid).text(follower.generation);
-  return writer.finish();
+  return encode(QUERY, { type: 'configuration', number, ...(follower && { follower }) });
 }
 
 export function encodeProgressQuery(): Uint8Array {
-  return Uint8Array.of(PROGRESS);
+  return encode(QUERY, { type: 'progress' });
 }
 
 export function encodeServersQuery(gid: GroupId): Uint8Array {
-  return new ByteWriter(8).u8(SERVERS).u32(gid).finish();
+  return encode(QUERY, { type: 'servers', gid });
 }
 
 /** Asks for the placement, if it is newer than `number`. */
 export function encodePlacementQuery(number: number): Uint8Array {
-  return new ByteWriter(16).u8(PLACEMENT).number(number).finish();
+  return encode(QUERY, { type: 'placement', number });
 }
 
 export function decodeControllerQuery(bytes: Uint8Array): ControllerQuery {
-  const reader = new ByteReader(bytes);
-  const kind = reader.u8();
-  if (kind === QUERY) {
-    const query = { type: 'configuration', number: reader.number() } as const;
-    if (reader.isAtEnd) return query;
-    return { ...query, follower: { gid: reader.u32(), generation: reader.text() } };
-  }
-  if (kind === PROGRESS) return { type: 'progress' };
-  if (kind === PLACEMENT) return { type: 'placement', number: reader.count() };
-  if (kind === SERVERS) return { type: 'servers', gid: reader.u32() };
-  throw new MalformedMessage(`a query of kind ${kind}`);
+  return decode(QUERY, bytes);
 }
 
 export type ControllerError =
@@ -278,12 +238,16 @@ export interface ControllerProgress {
   readonly settled: readonly (readonly [gid: GroupId, number: number])[];
 }
 
-export function encodeChanged(number: number, isNew: boolean): Uint8Array {
-  return new ByteWriter(10)
-    .u8(OK)
-    .number(number)
-    .u8(isNew ? 1 : 0)
-    .finish();
+const CHANGED = struct({ number: count, isNew: flag });
+const FOUND = struct({ newest: count, complete: count, configuration: CONFIGURATION });
+const PROGRESS = struct({ newest: count, complete: count, oldest: count, settled: SETTLED });
+const TOPOLOGY_RESULT = json<TopologyResult>();
+
+/** A result is a status byte, followed by the value or by the text of the error. */
+function encodeOk<T>(schema: Schema<T>, value: T): Uint8Array {
+  const writer = new ByteWriter().u8(OK);
+  schema.write(writer, value);
+  return writer.finish();
 }
 
 export function encodeControllerError(error: ControllerError, detail: string): Uint8Array {
@@ -293,74 +257,71 @@ export function encodeControllerError(error: ControllerError, detail: string): U
     .finish();
 }
 
-function readRefusal(status: number, reader: ByteReader): ControllerRefusal {
+/** Returns undefined if the result is a success. */
+function refusalIn(result: Uint8Array): ControllerRefusal | undefined {
+  const reader = new ByteReader(result);
+  const status = reader.u8();
+  if (status === OK) return undefined;
   const error = ERRORS[status - 1];
   if (error === undefined) throw new MalformedMessage(`a result of status ${status}`);
   return { ok: false, error, detail: reader.text() };
 }
 
-export function decodeChanged(result: Uint8Array): ChangeResult {
+/** Throws `MalformedMessage` if the result is not a success. */
+function decodeOk<T>(schema: Schema<T>, result: Uint8Array, what = 'result'): T {
   const reader = new ByteReader(result);
-  const status = reader.u8();
-  if (status !== OK) return readRefusal(status, reader);
-  return { ok: true, number: reader.count(), isNew: reader.u8() === 1 };
+  if (reader.u8() !== OK) throw new MalformedMessage(`no ${what}`);
+  return schema.read(reader);
 }
 
-export function encodeFound({ configuration, newest, complete }: Omit<Found, 'ok'>): Uint8Array {
-  const writer = new ByteWriter().u8(OK).number(newest).number(complete);
-  writeConfiguration(writer, configuration);
-  return writer.finish();
+export function encodeChanged(number: number, isNew: boolean): Uint8Array {
+  return encodeOk(CHANGED, { number, isNew });
+}
+
+export function decodeChanged(result: Uint8Array): ChangeResult {
+  return refusalIn(result) ?? { ok: true, ...decodeOk(CHANGED, result) };
+}
+
+export function encodeFound(found: Omit<Found, 'ok'>): Uint8Array {
+  return encodeOk(FOUND, found);
 }
 
 export function decodeFound(result: Uint8Array): Found | ControllerRefusal {
-  const reader = new ByteReader(result);
-  const status = reader.u8();
-  if (status !== OK) return readRefusal(status, reader);
-  const [newest, complete] = [reader.count(), reader.count()];
-  return { ok: true, configuration: readConfiguration(reader), newest, complete };
+  return refusalIn(result) ?? { ok: true, ...decodeOk(FOUND, result) };
+}
+
+export function encodeTopologyResult(result: TopologyResult): Uint8Array {
+  return encodeOk(TOPOLOGY_RESULT, result);
+}
+
+export function decodeTopologyResult(result: Uint8Array): TopologyResult {
+  const refusal = refusalIn(result);
+  if (refusal === undefined) return decodeOk(TOPOLOGY_RESULT, result);
+  return { ok: false, code: 'USAGE', detail: refusal.detail };
 }
 
 export function encodeServers(servers: readonly string[]): Uint8Array {
-  const writer = new ByteWriter().u8(OK);
-  writeTexts(writer, servers);
-  return writer.finish();
-}
-
-export function encodePlacement({ number, text }: Placement): Uint8Array {
-  return new ByteWriter(16 + text.length).u8(OK).number(number).text(text).finish();
-}
-
-/** `text` is empty if there is no newer placement. */
-export function decodePlacement(result: Uint8Array): Placement {
-  const reader = new ByteReader(result);
-  if (reader.u8() !== OK) throw new MalformedMessage('no placement');
-  return { number: reader.count(), text: reader.text() };
+  return encodeOk(ADDRESSES, servers);
 }
 
 /** Returns an empty list if the controller does not know the group. */
 export function decodeServers(result: Uint8Array): readonly string[] {
-  const reader = new ByteReader(result);
-  if (reader.u8() !== OK) throw new MalformedMessage('no addresses');
-  return readTexts(reader);
+  return decodeOk(ADDRESSES, result, 'addresses');
 }
 
-export function encodeProgress({
-  newest,
-  complete,
-  oldest,
-  settled,
-}: ControllerProgress): Uint8Array {
-  const writer = new ByteWriter().u8(OK).number(newest).number(complete).number(oldest);
-  writer.u32(settled.length);
-  for (const [gid, number] of settled) writer.u32(gid).number(number);
-  return writer.finish();
+export function encodePlacement(placement: Placement): Uint8Array {
+  return encodeOk(PLACEMENT, placement);
+}
+
+/** `text` is empty if there is no newer placement. */
+export function decodePlacement(result: Uint8Array): Placement {
+  return decodeOk(PLACEMENT, result, 'placement');
+}
+
+export function encodeProgress(progress: ControllerProgress): Uint8Array {
+  return encodeOk(PROGRESS, progress);
 }
 
 export function decodeProgress(result: Uint8Array): ControllerProgress {
-  const reader = new ByteReader(result);
-  if (reader.u8() !== OK) throw new MalformedMessage('no progress');
-  const [newest, complete, oldest] = [reader.count(), reader.count(), reader.count()];
-  const settled: (readonly [GroupId, number])[] = [];
-  for (let left = reader.u32(); left > 0; left--) settled.push([reader.u32(), reader.count()]);
-  return { newest, complete, oldest, settled };
+  return decodeOk(PROGRESS, result, 'progress');
 }

@@ -3,6 +3,7 @@
  * group has followed that history, and the store's layout. It is replicated like any other state
  * machine (`actors/rsm`), so retried commands take effect once and queries are linearizable.
  */
+
 import { type Change, changed, redistributed } from '../../machines/shards/changes.js';
 import {
   emptyConfiguration,
@@ -23,13 +24,9 @@ import {
 } from '../../machines/topology/repair.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
+import { list, pair, u32 } from '../codec/schema.js';
 import type { StateMachine } from '../rsm/state-machine.js';
-import {
-  readConfiguration,
-  readTexts,
-  writeConfiguration,
-  writeTexts,
-} from './configuration-codec.js';
+import { ADDRESSES, CONFIGURATION } from './configuration-codec.js';
 import {
   type ControllerCommand,
   decodeControllerCommand,
@@ -43,7 +40,9 @@ import {
   encodeTopologyResult,
   type Follower,
   NEWEST,
+  PLACEMENT,
   type Placement,
+  SETTLED,
   type TopologyCommand,
 } from './controller-commands.js';
 import { LoadReports, type ShardRates, sorted } from './load-reports.js';
@@ -69,6 +68,8 @@ const PENDING_MAX = 1024;
 /** Version 1 has no placement. */
 const SNAPSHOT_VERSIONS = [1, 2];
 const SNAPSHOT_VERSION = 2;
+const LEFT = list(pair(u32, ADDRESSES));
+const HISTORY = list(CONFIGURATION);
 const AS_MADE: Placement = { number: 0, text: '' };
 const REPAIRING = 'the store is being repaired: try again when it is ready';
 
@@ -88,10 +89,10 @@ export class ControllerMachine implements StateMachine {
   /** Consecutive; the last is the newest. */
   #history: ShardConfiguration[];
   /** The latest settled configuration of each group that is still involved. */
-  readonly #settled = new Map<GroupId, number>();
+  #settled = new Map<GroupId, number>();
   readonly #loads = new LoadReports();
   /** New addresses of groups that have left but may still have shards to hand over. */
-  readonly #left = new Map<GroupId, readonly string[]>();
+  #left = new Map<GroupId, readonly string[]>();
   #complete = 0;
   #placement = AS_MADE;
   /** The parsed placement. Undefined until the `adopt` command has been applied. */
@@ -160,14 +161,11 @@ export class ControllerMachine implements StateMachine {
 
   snapshot(): Uint8Array {
     const writer = new ByteWriter(4096).u8(SNAPSHOT_VERSION).number(this.#complete);
-    writer.u32(this.#settled.size);
-    for (const [gid, number] of sorted(this.#settled)) writer.u32(gid).number(number);
+    SETTLED.write(writer, sorted(this.#settled));
     this.#loads.write(writer);
-    writer.u32(this.#left.size);
-    for (const [gid, servers] of sorted(this.#left)) writeTexts(writer.u32(gid), servers);
-    writer.u32(this.#history.length);
-    for (const configuration of this.#history) writeConfiguration(writer, configuration);
-    writer.number(this.#placement.number).text(this.#placement.text);
+    LEFT.write(writer, sorted(this.#left));
+    HISTORY.write(writer, this.#history);
+    PLACEMENT.write(writer, this.#placement);
     return writer.finish();
   }
 
@@ -178,14 +176,11 @@ export class ControllerMachine implements StateMachine {
       throw new MalformedMessage(`a snapshot of version ${version}`);
     }
     this.#complete = reader.count();
-    this.#settled.clear();
-    for (let left = reader.u32(); left > 0; left--) this.#settled.set(reader.u32(), reader.count());
+    this.#settled = new Map(SETTLED.read(reader));
     this.#loads.read(reader);
-    this.#left.clear();
-    for (let left = reader.u32(); left > 0; left--) this.#left.set(reader.u32(), readTexts(reader));
-    this.#history = [];
-    for (let left = reader.u32(); left > 0; left--) this.#history.push(readConfiguration(reader));
-    this.#placement = version === 1 ? AS_MADE : { number: reader.count(), text: reader.text() };
+    this.#left = new Map(LEFT.read(reader));
+    this.#history = [...HISTORY.read(reader)];
+    this.#placement = version === 1 ? AS_MADE : PLACEMENT.read(reader);
     const layout = storedLayout(this.#placement);
     this.#layout = layout?.version === LAYOUT_VERSION ? layout : undefined;
   }

@@ -3,26 +3,32 @@
  * steps of a shard move. An operation wraps a whole batch for the shard's own state machine
  * (`actors/rsm/wire.ts`), so client sessions belong to the shard and move with it.
  */
+
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { Chunk } from '../../machines/shards/move.js';
 import type { ChunkKind } from '../../machines/shards/shard.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
+import {
+  appended,
+  count,
+  decode,
+  encode,
+  flag,
+  list,
+  pair,
+  type Schema,
+  struct,
+  text,
+  u32,
+  union,
+} from '../codec/schema.js';
 import type { ApplyContext } from '../rsm/state-machine.js';
-import { readConfiguration, writeConfiguration } from './configuration-codec.js';
+import { CONFIGURATION } from './configuration-codec.js';
 
+/** Client operations are on the hot path, so they bypass the schemas `COMMAND` and `QUERY`. */
 const OPERATE = 1;
-const CONFIGURE = 2;
-const CHUNK = 3;
-const SOURCE_DELETED = 4;
-const FREEZE = 5;
-const DELETE = 6;
-const RESET = 7;
-const SEPARATE_CLOCKS = 8;
-
 const ASK = 16;
-const PULL = 17;
-const STATUS = 18;
 
 /** One shard in one configuration. */
 export interface ShardInConfiguration {
@@ -62,6 +68,40 @@ export interface WantedChunk extends NextChunk {
   readonly isContent: boolean;
 }
 
+const SHARD = { shard: u32, number: count };
+const NEXT_CHUNK = { copy: count, at: u32 };
+/** Copy id 0 matches no copy. */
+const NO_CHUNK: NextChunk = { copy: 0, at: 0 };
+const NO_BYTES = new Uint8Array();
+const CHUNK_HEAD_BYTES = 13;
+
+/** The chunk's bytes extend to the end of the message. */
+const CHUNK: Schema<Chunk> = {
+  write: (writer, { copy, at, kind, bytes }) => {
+    writer.number(copy).u32(at).u8(CHUNK_KINDS.indexOf(kind)).raw(bytes);
+  },
+  read: (reader) => {
+    const [copy, at, kind] = [reader.count(), reader.u32(), CHUNK_KINDS[reader.u8()]];
+    if (kind === undefined) throw new MalformedMessage('a chunk of no known kind');
+    return { copy, at, kind, bytes: reader.rest() };
+  },
+};
+
+const COMMAND = union('a command', {
+  configure: [2, struct({ configuration: CONFIGURATION })],
+  chunk: [3, struct({ ...SHARD, chunk: CHUNK })],
+  sourceDeleted: [4, struct(SHARD)],
+  freeze: [5, struct({ ...SHARD, next: appended(struct(NEXT_CHUNK), NO_CHUNK) })],
+  delete: [6, struct(SHARD)],
+  reset: [7, struct({ configuration: CONFIGURATION })],
+  separateClocks: [8, struct({})],
+});
+
+const QUERY = union('a query', {
+  pull: [17, struct({ ...SHARD, wanted: struct({ ...NEXT_CHUNK, isContent: flag }) })],
+  status: [18, struct({})],
+});
+
 /** The size of the header before a shard's batch or queries. */
 export const SHARD_HEAD_BYTES = 5;
 
@@ -75,83 +115,43 @@ export function encodeOperate(shard: Shard, entry: Uint8Array): Uint8Array {
 }
 
 export function encodeConfigure(configuration: ShardConfiguration): Uint8Array {
-  const writer = new ByteWriter(1024).u8(CONFIGURE);
-  writeConfiguration(writer, configuration);
-  return writer.finish();
+  return encode(COMMAND, { type: 'configure', configuration });
 }
 
 export function encodeReset(configuration: ShardConfiguration): Uint8Array {
-  const writer = new ByteWriter(1024).u8(RESET);
-  writeConfiguration(writer, configuration);
-  return writer.finish();
+  return encode(COMMAND, { type: 'reset', configuration });
 }
 
 /** Needs cluster version 3. */
 export function encodeSeparateClocks(): Uint8Array {
-  return Uint8Array.of(SEPARATE_CLOCKS);
+  return encode(COMMAND, { type: 'separateClocks' });
 }
 
 /** Returns the header and the chunk separately, to avoid copying the chunk. */
-export function encodeChunk(
-  { shard, number }: ShardInConfiguration,
-  chunk: Chunk,
-): readonly Uint8Array[] {
-  const writer = new ByteWriter(32).u8(CHUNK).u32(shard).number(number);
-  return [writeChunkHead(writer, chunk).finish(), chunk.bytes];
-}
-
-const CHUNK_HEAD_BYTES = 13;
-
-function writeChunkHead(writer: ByteWriter, { copy, at, kind }: Chunk): ByteWriter {
-  return writer.number(copy).u32(at).u8(CHUNK_KINDS.indexOf(kind));
-}
-
-function readChunk(reader: ByteReader): Chunk {
-  const [copy, at, kind] = [reader.count(), reader.u32(), CHUNK_KINDS[reader.u8()]];
-  if (kind === undefined) throw new MalformedMessage('a chunk of no known kind');
-  return { copy, at, kind, bytes: reader.rest() };
+export function encodeChunk(of: ShardInConfiguration, chunk: Chunk): readonly Uint8Array[] {
+  const head = encode(COMMAND, { ...of, type: 'chunk', chunk: { ...chunk, bytes: NO_BYTES } });
+  return [head, chunk.bytes];
 }
 
 export function encodeSourceDeleted(of: ShardInConfiguration): Uint8Array {
-  return step(SOURCE_DELETED, of);
+  return encode(COMMAND, { ...of, type: 'sourceDeleted' });
 }
 
 /** Asks the source to freeze the shard. The reply may carry the next chunk. */
-export function encodeFreeze(
-  { shard, number }: ShardInConfiguration,
-  { copy, at }: NextChunk,
-): Uint8Array {
-  const writer = new ByteWriter(32).u8(FREEZE).u32(shard).number(number);
-  return writer.number(copy).u32(at).finish();
+export function encodeFreeze(of: ShardInConfiguration, next: NextChunk): Uint8Array {
+  return encode(COMMAND, { ...of, type: 'freeze', next });
 }
 
 /** Asks the source to delete the shard, after the new owner has committed all of it. */
 export function encodeDelete(of: ShardInConfiguration): Uint8Array {
-  return step(DELETE, of);
-}
-
-function step(kind: number, { shard, number }: ShardInConfiguration): Uint8Array {
-  return new ByteWriter(16).u8(kind).u32(shard).number(number).finish();
+  return encode(COMMAND, { ...of, type: 'delete' });
 }
 
 /** Throws `MalformedMessage` if the bytes are not a valid command. */
 export function decodeGroupCommand(bytes: Uint8Array): GroupCommand {
   const reader = new ByteReader(bytes);
-  const kind = reader.u8();
-  if (kind === OPERATE) return { type: 'operate', shard: reader.u32(), entry: reader.rest() };
-  if (kind === CONFIGURE) return { type: 'configure', configuration: readConfiguration(reader) };
-  if (kind === RESET) return { type: 'reset', configuration: readConfiguration(reader) };
-  if (kind === SEPARATE_CLOCKS) return { type: 'separateClocks' };
-  const of = { shard: reader.u32(), number: reader.count() };
-  if (kind === CHUNK) return { type: 'chunk', ...of, chunk: readChunk(reader) };
-  if (kind === SOURCE_DELETED) return { type: 'sourceDeleted', ...of };
-  if (kind === FREEZE) {
-    // Entries from older releases end here. Copy id 0 matches no copy.
-    const next = reader.isAtEnd ? { copy: 0, at: 0 } : { copy: reader.count(), at: reader.u32() };
-    return { type: 'freeze', ...of, next };
-  }
-  if (kind === DELETE) return { type: 'delete', ...of };
-  throw new MalformedMessage(`a command of kind ${kind}`);
+  if (reader.u8() !== OPERATE) return decode(COMMAND, bytes);
+  return { type: 'operate', shard: reader.u32(), entry: reader.rest() };
 }
 
 export function writeAskHead(writer: ByteWriter, shard: Shard): ByteWriter {
@@ -164,31 +164,18 @@ export function encodeAsk(shard: Shard, queries: Uint8Array): Uint8Array {
   return writeAskHead(writer, shard).raw(queries).finish();
 }
 
-export function encodePull({ shard, number }: ShardInConfiguration, of: WantedChunk): Uint8Array {
-  const writer = new ByteWriter(32).u8(PULL).u32(shard).number(number);
-  return writer
-    .number(of.copy)
-    .u32(of.at)
-    .u8(of.isContent ? 1 : 0)
-    .finish();
+export function encodePull(of: ShardInConfiguration, wanted: WantedChunk): Uint8Array {
+  return encode(QUERY, { ...of, type: 'pull', wanted });
 }
 
 export function encodeStatusQuery(): Uint8Array {
-  return Uint8Array.of(STATUS);
+  return encode(QUERY, { type: 'status' });
 }
 
 export function decodeGroupQuery(bytes: Uint8Array): GroupQuery {
   const reader = new ByteReader(bytes);
-  const kind = reader.u8();
-  if (kind === STATUS) return { type: 'status' };
-  const shard = reader.u32();
-  if (kind === ASK) return { type: 'ask', shard, queries: reader.rest() };
-  if (kind === PULL) {
-    const number = reader.count();
-    const [copy, at, isContent] = [reader.count(), reader.u32(), reader.u8() === 1];
-    return { type: 'pull', shard, number, wanted: { copy, at, isContent } };
-  }
-  throw new MalformedMessage(`a query of kind ${kind}`);
+  if (reader.u8() !== ASK) return decode(QUERY, bytes);
+  return { type: 'ask', shard: reader.u32(), queries: reader.rest() };
 }
 
 /** A redirect for a moving shard: the group that the client should try instead. */
@@ -237,18 +224,16 @@ export function decodeStepResult(bytes: Uint8Array): StepResult {
 }
 
 export function encodePulled(chunk: Chunk): Uint8Array {
-  const { bytes } = chunk;
-  const writer = new ByteWriter(1 + CHUNK_HEAD_BYTES + bytes.length);
-  return writeChunkHead(writer.u8(STEP_RESULTS.indexOf('done')), chunk)
-    .raw(bytes)
-    .finish();
+  const writer = new ByteWriter(1 + CHUNK_HEAD_BYTES + chunk.bytes.length);
+  CHUNK.write(writer.u8(STEP_RESULTS.indexOf('done')), chunk);
+  return writer.finish();
 }
 
 /** Returns a chunk whose bytes are a view of `result`, or the status if there is no chunk. */
 export function decodePulled(result: Uint8Array): Chunk | StepResult {
   const status = decodeStepResult(result);
   const isChunk = status === 'done' && result.length > 1;
-  return isChunk ? readChunk(new ByteReader(result.subarray(1))) : status;
+  return isChunk ? decode(CHUNK, result.subarray(1)) : status;
 }
 
 /** A group's current configuration and the states of its shards. */
@@ -259,20 +244,12 @@ export interface GroupStatus {
   readonly shards: readonly (readonly [shard: Shard, value: string])[];
 }
 
-export function encodeGroupStatus({ gid, number, isSettled, shards }: GroupStatus): Uint8Array {
-  const writer = new ByteWriter()
-    .u32(gid)
-    .number(number)
-    .u8(isSettled ? 1 : 0);
-  writer.u32(shards.length);
-  for (const [shard, value] of shards) writer.u32(shard).text(value);
-  return writer.finish();
+const STATUS = struct({ gid: u32, number: count, isSettled: flag, shards: list(pair(u32, text)) });
+
+export function encodeGroupStatus(status: GroupStatus): Uint8Array {
+  return encode(STATUS, status);
 }
 
 export function decodeGroupStatus(bytes: Uint8Array): GroupStatus {
-  const reader = new ByteReader(bytes);
-  const head = { gid: reader.u32(), number: reader.count(), isSettled: reader.u8() === 1 };
-  const shards: (readonly [Shard, string])[] = [];
-  for (let left = reader.u32(); left > 0; left--) shards.push([reader.u32(), reader.text()]);
-  return { ...head, shards };
+  return decode(STATUS, bytes);
 }

@@ -9,7 +9,7 @@ import { MalformedMessage } from '../codec/fields.js';
 import { UnitReader } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import type { Replicated } from '../rsm/replicated.js';
-import { readConfiguration, writeConfiguration } from './configuration-codec.js';
+import { CONFIGURATION } from './configuration-codec.js';
 import type { ShardSlot } from './shard-slot.js';
 
 const SNAPSHOT_VERSION = 1;
@@ -37,8 +37,8 @@ export function writeGroupSnapshot(
 ): Iterable<Uint8Array> {
   const version = hasSeparateClocks ? SNAPSHOT_VERSION_SEPARATE_CLOCKS : SNAPSHOT_VERSION;
   const head = new ByteWriter(4096).u8(version);
-  writeConfiguration(head, configuration);
-  writeConfiguration(head, before);
+  CONFIGURATION.write(head, configuration);
+  CONFIGURATION.write(head, before);
   head.u32(slots.length);
   for (const { state, staged } of slots) {
     const { number, peer, copy, chunks } = state.context;
@@ -141,8 +141,8 @@ function readHead(reader: ByteReader, slots: readonly ShardSlot[]): Head {
   if (version !== SNAPSHOT_VERSION && !hasSeparateClocks) {
     throw new MalformedMessage(`a snapshot of version ${version}`);
   }
-  const configuration = readConfiguration(reader);
-  const before = readConfiguration(reader);
+  const configuration = CONFIGURATION.read(reader);
+  const before = CONFIGURATION.read(reader);
   if (reader.u32() !== slots.length) throw new MalformedMessage('another number of shards');
   const stagedCounts = slots.map((slot) => {
     const value = SHARD_VALUES[reader.u8()];

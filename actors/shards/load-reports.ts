@@ -3,12 +3,18 @@
  * reports from every group, so a short burst moves nothing. Reports are cleared at each new
  * configuration, so the effect of one move is measured before the next.
  */
+
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { relieve } from '../../machines/shards/load.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
+import { count, list, pair, struct, u32 } from '../codec/schema.js';
 
 /** Operations per second of each shard, as integers. */
 export type ShardRates = readonly (readonly [shard: Shard, rate: number])[];
+
+export const RATES = list(pair(u32, count));
+
+const STORED = struct({ number: count, groups: list(struct({ gid: u32, count, rates: RATES })) });
 
 const REPORTS_MIN = 3;
 
@@ -53,36 +59,24 @@ export class LoadReports {
   }
 
   write(writer: ByteWriter): void {
-    writer.number(this.#number).u32(this.#groups.size);
-    for (const [gid, { count, rates }] of sorted(this.#groups)) {
-      writer.u32(gid).number(count);
-      writeRates(writer, sorted(rates));
-    }
+    const groups = sorted(this.#groups).map(([gid, it]) => ({
+      ...it,
+      gid,
+      rates: sorted(it.rates),
+    }));
+    STORED.write(writer, { number: this.#number, groups });
   }
 
   read(reader: ByteReader): void {
-    this.#number = reader.count();
+    const { number, groups } = STORED.read(reader);
+    this.#number = number;
     this.#groups.clear();
-    for (let left = reader.u32(); left > 0; left--) {
-      const [gid, count] = [reader.u32(), reader.count()];
-      this.#groups.set(gid, { count, rates: new Map(readRates(reader)) });
-    }
+    for (const it of groups)
+      this.#groups.set(it.gid, { count: it.count, rates: new Map(it.rates) });
   }
 }
 
 /** Sorts by key, so that equal states serialize to equal bytes. */
 export function sorted<T>(map: ReadonlyMap<number, T>): (readonly [number, T])[] {
   return [...map].sort(([a], [b]) => a - b);
-}
-
-export function writeRates(writer: ByteWriter, rates: ShardRates): ByteWriter {
-  writer.u32(rates.length);
-  for (const [shard, rate] of rates) writer.u32(shard).number(rate);
-  return writer;
-}
-
-export function readRates(reader: ByteReader): ShardRates {
-  const rates: (readonly [Shard, number])[] = [];
-  for (let left = reader.u32(); left > 0; left--) rates.push([reader.u32(), reader.count()]);
-  return rates;
 }

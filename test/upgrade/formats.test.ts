@@ -24,7 +24,7 @@ const CODES = {
   'actors/rsm/replicated.ts': 3,
   'actors/kv/commands.ts': 19,
   'actors/kv/kv-machine.ts': 3,
-  'actors/shards/controller-commands.ts': 9,
+  'actors/shards/controller-commands.ts': 14,
   'actors/shards/group-commands.ts': 11,
   'src/services/redis/store/request.ts': 16,
   'src/services/redis/store/reply.ts': 15,
@@ -33,9 +33,9 @@ const CODES = {
 
 function codeCount(path: string): number {
   const source = readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
-  return (
-    source.match(/^(export )?const (?!\w*(BYTES|MAX|OFFSET\b))[A-Z_]+ = \d{1,3};$/gm)?.length ?? 0
-  );
+  const constants = /^(export )?const (?!\w*(BYTES|MAX|OFFSET\b))[A-Z_]+ = \d{1,3};$/gm;
+  const unionVariants = /^ +\w+: \[\d{1,3}, /gm;
+  return [...source.matchAll(constants), ...source.matchAll(unionVariants)].length;
 }
 
 function emptySnapshotBytes(machine: StateMachine): number {

@@ -1,7 +1,18 @@
 import fc from 'fast-check';
 import { test } from 'tap';
 import { ByteReader, ByteWriter } from '../../../actors/codec/bytes.js';
-import { blob, list, repeatedText, struct } from '../../../actors/codec/schema.js';
+import {
+  appended,
+  blob,
+  decode,
+  encode,
+  flag,
+  list,
+  repeatedText,
+  struct,
+  u32,
+  union,
+} from '../../../actors/codec/schema.js';
 
 test('repeated and changing text, and byte strings, survive a round trip', (t) => {
   const schema = list(struct({ name: repeatedText(), body: blob }));
@@ -14,5 +25,20 @@ test('repeated and changing text, and byte strings, survive a round trip', (t) =
     return JSON.stringify(schema.read(new ByteReader(writer.finish()))) === JSON.stringify(values);
   });
   t.doesNotThrow(() => fc.assert(property, { seed: 1 }));
+  t.end();
+});
+
+test('a union writes its code first, and rejects unknown codes and lists that are too long', (t) => {
+  const schema = union('a command', {
+    stop: [3, struct({})],
+    move: [7, struct({ shards: list(u32, 1), isForced: appended(flag, true) })],
+  });
+  const move = { type: 'move', shards: [9], isForced: false } as const;
+  const bytes = encode(schema, move);
+  t.same([...bytes], [7, 1, 0, 0, 0, 9, 0, 0, 0, 0]);
+  t.same(decode(schema, bytes), move);
+  t.same(decode(schema, bytes.subarray(0, -1)), { ...move, isForced: true }, 'an older release');
+  t.throws(() => decode(schema, Uint8Array.of(4)), /a command of kind 4/);
+  t.throws(() => decode(schema, Uint8Array.of(7, 2, 0, 0, 0)), /a list of 2/);
   t.end();
 });

@@ -1,15 +1,28 @@
 /** Keeps `LeaderPorts` up to date by polling the local replicas and the other servers. */
-import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
+import {
+  decode,
+  encode,
+  remaining,
+  type Schema,
+  struct,
+  text,
+  u32,
+} from '../../../../actors/codec/schema.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import type { Status } from '../../../../actors/raft/clients.js';
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import { splitAddress } from '../../../runtime/router/server-address.js';
 import type { PortAddress } from './announced.js';
-import type { Claim, LeaderPorts, LeaderReport } from './leader-ports.js';
+import type { LeaderPorts, LeaderReport } from './leader-ports.js';
 
 const ANSWER_MS_MAX = 1_000;
 const NOTHING = new Uint8Array();
+
+const REPORT: Schema<LeaderReport> = struct({
+  address: struct({ host: text, port: u32 }),
+  claims: remaining(struct({ gid: u32, term: u32, server: text })),
+});
 
 export interface LeaderPollerOptions {
   readonly endpoint: Pick<Endpoint, 'name' | 'request' | 'reply'>;
@@ -60,7 +73,7 @@ export class LeaderPoller {
     if (envelope.kind !== 'portLeaders') return false;
     const address = this.#options.address();
     const { claims } = this.#ports;
-    const payload = address === undefined ? NOTHING : encodeLeaderReport({ address, claims });
+    const payload = address === undefined ? NOTHING : encode(REPORT, { address, claims });
     this.#options.endpoint.reply(envelope, { kind: 'portLeadersResult', payload });
     return true;
   }
@@ -72,7 +85,7 @@ export class LeaderPoller {
     const request = { to: endpoint.name + server, kind: 'portLeaders', payload: NOTHING } as const;
     try {
       const { payload } = await endpoint.request({ ...request, timeoutMs: ANSWER_MS_MAX });
-      const { address, claims } = decodeLeaderReport(payload);
+      const { address, claims } = decode(REPORT, payload);
       this.#ports.hear(server, { address, claims: claims.filter(({ gid }) => gids.includes(gid)) });
     } catch {
       // The server timed out, or sent an empty answer because it does not accept clients.
@@ -80,20 +93,4 @@ export class LeaderPoller {
     }
     this.#asked.delete(server);
   }
-}
-
-function encodeLeaderReport({ address, claims }: LeaderReport): Uint8Array {
-  const writer = new ByteWriter().text(address.host).u32(address.port);
-  for (const { gid, term, server } of claims) writer.u32(gid).u32(term).text(server);
-  return writer.finish();
-}
-
-function decodeLeaderReport(bytes: Uint8Array): LeaderReport {
-  const reader = new ByteReader(bytes);
-  const address = { host: reader.text(), port: reader.u32() };
-  const claims: Claim[] = [];
-  while (!reader.isAtEnd) {
-    claims.push({ gid: reader.u32(), term: reader.u32(), server: reader.text() });
-  }
-  return { address, claims };
 }

@@ -12,7 +12,7 @@
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { PortAddress } from './announced.js';
 
-export interface Claim {
+interface Claim {
   readonly gid: GroupId;
   readonly term: number;
   /** The server's address in the actor directory, such as `@b`. */

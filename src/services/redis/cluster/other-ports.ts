@@ -3,9 +3,22 @@
  * without waiting for an acknowledgement, so an unreachable server misses it. Only subscriber
  * counts and probes wait for an answer.
  */
-import { stringOf } from '../../../../actors/codec/byte-strings.js';
+
 import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
+import {
+  appended,
+  blob,
+  decode,
+  encode,
+  flag,
+  oneOf,
+  pair,
+  remaining,
+  struct,
+  text,
+  u32,
+} from '../../../../actors/codec/schema.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import type { Topic } from '../clients/client-state.js';
@@ -13,8 +26,18 @@ import type { Subscriptions } from '../pubsub/subscriptions.js';
 import type { Publication } from '../store/reply.js';
 import type { PeerStatus } from './sentinel.js';
 
-const TOPICS: readonly Topic[] = ['channel', 'pattern', 'shard'];
 const ANSWER_MS_MAX = 1_000;
+
+const STATUS = struct({
+  address: struct({ port: u32, host: text }),
+  isServing: appended(flag, true),
+});
+const QUESTION = struct({
+  topic: oneOf<Topic>('channel', 'pattern', 'shard'),
+  isForAll: flag,
+  names: remaining(blob),
+});
+const COUNTS = remaining(pair(blob, u32));
 
 /** The number of subscribers for each channel or pattern. */
 export type SubscriberCounts = ReadonlyMap<string, number>;
@@ -66,7 +89,7 @@ export class OtherPorts {
     const { kind, payload } = envelope;
     if (kind === 'portAddress') {
       this.#options.onProbe(envelope.from, decodeStatus(payload));
-      const answer = encodeStatus(this.#options.status());
+      const answer = encode(STATUS, this.#options.status());
       endpoint.reply(envelope, { kind: 'portAddressResult', payload: answer });
       return true;
     }
@@ -75,7 +98,7 @@ export class OtherPorts {
       if (kind === 'publish') subscriptions.publish(decodePublication(payload));
       else {
         const { topic, names } = decodeQuestion(payload);
-        const answer = encodeCounts(subscriptions.counts(topic, names));
+        const answer = encode(COUNTS, [...subscriptions.counts(topic, names)]);
         endpoint.reply(envelope, { kind: 'subscribersResult', payload: answer });
       }
     } catch (error) {
@@ -89,7 +112,7 @@ export class OtherPorts {
     const request = {
       to,
       kind: 'portAddress',
-      payload: encodeStatus(this.#options.status()),
+      payload: encode(STATUS, this.#options.status()),
       timeoutMs: ANSWER_MS_MAX,
     } as const;
     try {
@@ -111,7 +134,7 @@ export class OtherPorts {
     const add = async (to: Address): Promise<void> => {
       const request = { to, kind: 'subscribers', payload, timeoutMs: ANSWER_MS_MAX } as const;
       const answer = await this.#options.endpoint.request(request);
-      for (const [name, count] of decodeCounts(answer.payload)) {
+      for (const [name, count] of decode(COUNTS, answer.payload)) {
         sums.set(name, count + (sums.get(name) ?? 0));
       }
     };
@@ -120,19 +143,10 @@ export class OtherPorts {
   }
 }
 
-function encodeStatus({ address, isServing }: PeerStatus): Uint8Array {
-  const writer = new ByteWriter().u32(address.port).text(address.host);
-  return writer.u8(isServing ? 1 : 0).finish();
-}
-
 /** Returns undefined for an empty or malformed payload. */
 function decodeStatus(bytes: Uint8Array): PeerStatus | undefined {
-  if (bytes.length === 0) return undefined;
   try {
-    const reader = new ByteReader(bytes);
-    const [port, host] = [reader.u32(), reader.text()];
-    // Older servers send the address only.
-    return { address: { host, port }, isServing: reader.isAtEnd || reader.u8() === 1 };
+    return decode(STATUS, bytes);
   } catch {
     return undefined;
   }
@@ -154,30 +168,10 @@ function decodePublication(bytes: Uint8Array): Publication {
 }
 
 function encodeQuestion(topic: Topic, names: readonly string[] | undefined): Uint8Array {
-  const writer = new ByteWriter().u8(TOPICS.indexOf(topic)).u8(names === undefined ? 1 : 0);
-  for (const name of names ?? []) writer.byteString(name);
-  return writer.finish();
+  return encode(QUESTION, { topic, isForAll: names === undefined, names: names ?? [] });
 }
 
 function decodeQuestion(bytes: Uint8Array) {
-  const reader = new ByteReader(bytes);
-  const topic = TOPICS[reader.u8()];
-  if (topic === undefined) throw new MalformedMessage('a subscriber query has an unknown topic');
-  if (reader.u8() === 1) return { topic, names: undefined };
-  const names: string[] = [];
-  while (!reader.isAtEnd) names.push(stringOf(reader.bytes()));
-  return { topic, names };
-}
-
-function encodeCounts(counts: SubscriberCounts): Uint8Array {
-  const writer = new ByteWriter();
-  for (const [name, count] of counts) writer.byteString(name).u32(count);
-  return writer.finish();
-}
-
-function decodeCounts(bytes: Uint8Array): SubscriberCounts {
-  const reader = new ByteReader(bytes);
-  const counts = new Map<string, number>();
-  while (!reader.isAtEnd) counts.set(stringOf(reader.bytes()), reader.u32());
-  return counts;
+  const { topic, isForAll, names } = decode(QUESTION, bytes);
+  return { topic, names: isForAll ? undefined : names };
 }

@@ -2,7 +2,9 @@
  * Key events, which drive keyspace notifications and client tracking. Each event class is a letter
  * in the `notify-keyspace-events` setting and a bit in a mask here.
  */
+
 import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
+import { count, decode, encode, flag, struct, u32 } from '../../../../actors/codec/schema.js';
 
 /** The class letters, in the order in which Redis prints them. */
 const CLASSES = 'g$lshzxetdnKE';
@@ -136,15 +138,12 @@ export interface Wanted {
   readonly isNew: boolean;
 }
 
-export function encodeWanted({ wanted, madeAt, isNew }: Wanted): Uint8Array {
-  return new ByteWriter(13)
-    .u32(wanted)
-    .number(madeAt)
-    .u8(isNew ? 1 : 0)
-    .finish();
+const WANTED = struct({ wanted: u32, madeAt: count, isNew: flag });
+
+export function encodeWanted(wanted: Wanted): Uint8Array {
+  return encode(WANTED, wanted);
 }
 
 export function decodeWanted(bytes: Uint8Array): Wanted {
-  const reader = new ByteReader(bytes);
-  return { wanted: reader.u32(), madeAt: reader.count(), isNew: reader.u8() === 1 };
+  return decode(WANTED, bytes);
 }
