@@ -1,6 +1,6 @@
 /** Reads units (groups of binary fields) from a stream whose chunks may split a unit anywhere. */
 import { ByteReader, concatenate } from './bytes.js';
-import { FieldCutOff } from './fields.js';
+import { FieldCutOff, MalformedMessage } from './fields.js';
 
 /**
  * The number of bytes first copied from a new chunk to complete a unit that began in the previous
@@ -78,4 +78,32 @@ export class UnitReader {
     }
     return [at, true];
   }
+}
+
+/**
+ * Restores a snapshot that consists of a head and a list of items, from chunks that may be split
+ * anywhere. `readHead` returns the number of items.
+ */
+export function itemsRestoring(
+  readHead: (reader: ByteReader) => number,
+  readItem: (reader: ByteReader) => void,
+) {
+  const units = new UnitReader();
+  let left: number | undefined;
+  const read = (reader: ByteReader): boolean => {
+    if (left === undefined) left = readHead(reader);
+    else {
+      readItem(reader);
+      left--;
+    }
+    return left > 0;
+  };
+  return {
+    take: (bytes: Uint8Array): void => {
+      if (left !== 0) units.take(bytes, read);
+    },
+    end: (): void => {
+      if (left !== 0) throw new MalformedMessage('the snapshot is truncated');
+    },
+  };
 }

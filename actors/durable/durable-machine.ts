@@ -6,7 +6,7 @@
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { amount, list, struct } from '../codec/schema.js';
-import { UnitReader } from '../codec/unit-reader.js';
+import { itemsRestoring } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
@@ -163,24 +163,10 @@ export class DurableMachine implements StateMachine {
   beginRestore(): RestoreSink {
     const table = new InstanceTable();
     this.#table = table;
-    const units = new UnitReader();
-    let left: number | undefined;
-    const read = (reader: ByteReader): boolean => {
-      if (left === undefined) left = this.#readHead(reader);
-      else {
-        table.set(ROW.read(reader));
-        left--;
-      }
-      return left > 0;
-    };
-    return {
-      take: (bytes) => {
-        if (left !== 0) units.take(bytes, read);
-      },
-      end: () => {
-        if (left !== 0) throw new MalformedMessage('the snapshot is truncated');
-      },
-    };
+    return itemsRestoring(
+      (reader) => this.#readHead(reader),
+      (reader) => table.set(ROW.read(reader)),
+    );
   }
 
   raiseVersions(floor: number): void {

@@ -6,7 +6,7 @@
 import { stringOf } from '../codec/byte-strings.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
-import { UnitReader } from '../codec/unit-reader.js';
+import { itemsRestoring } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
@@ -170,24 +170,10 @@ export class KvMachine implements StateMachine {
     // A snapshot replaces the whole state (F6).
     this.#items.clear();
     this.#sizeBytes = 0;
-    const units = new UnitReader();
-    let left: number | undefined;
-    const read = (reader: ByteReader): boolean => {
-      if (left === undefined) left = this.#readHead(reader);
-      else {
-        this.#readItem(reader);
-        left--;
-      }
-      return left > 0;
-    };
-    return {
-      take: (bytes) => {
-        if (left !== 0) units.take(bytes, read);
-      },
-      end: () => {
-        if (left !== 0) throw new MalformedMessage('the snapshot is truncated');
-      },
-    };
+    return itemsRestoring(
+      (reader) => this.#readHead(reader),
+      (reader) => this.#readItem(reader),
+    );
   }
 
   get versionFloor(): number {

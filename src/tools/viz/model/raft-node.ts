@@ -1,10 +1,6 @@
 /** Extracts the fields that the visualizer shows from a Raft machine's snapshot. */
 import type { Configuration } from '../../../../machines/raft/configuration.js';
-import {
-  effectiveConfiguration,
-  type TermRun,
-  termAt,
-} from '../../../../machines/raft/log-metadata.js';
+import { effectiveConfiguration, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { Progress, RaftContext } from '../../../../machines/raft/state.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 
@@ -25,8 +21,6 @@ export interface RaftNode {
   readonly lastTerm: number;
   readonly snapshotIndex: number;
   readonly snapshotTerm: number;
-  /** The terms of the log entries, run-length encoded. */
-  readonly runs: readonly TermRun[];
   readonly configuration: Configuration;
   /** The leader's replication state for each follower. Empty on other nodes. */
   readonly progress: readonly (readonly [string, Progress])[];
@@ -54,7 +48,6 @@ export function raftNodeOf(snapshot: unknown): RaftNode | undefined {
     lastTerm: log.runs.at(-1)?.[0] ?? log.baseTerm,
     snapshotIndex: log.snapshot.index,
     snapshotTerm: log.snapshot.term,
-    runs: log.runs,
     configuration: effectiveConfiguration(log),
     progress: context.leader?.progress ?? [],
     electionDeadline: context.electionDeadline,

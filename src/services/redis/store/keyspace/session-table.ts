@@ -34,7 +34,7 @@ const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 const SWEEPS_PER_TTL = 16;
 
 export class SessionTable {
-  #table = new FrozenTable<KeptReply>();
+  readonly #table = new FrozenTable<KeptReply>();
   readonly #ttlMs: number;
   readonly #sessionsMax: number;
   #replyBytes = 0;
@@ -85,12 +85,6 @@ export class SessionTable {
       this.#table.delete(id);
       this.#replyBytes -= reply.length;
     }
-  }
-
-  clear(): void {
-    this.#table = new FrozenTable();
-    this.#replyBytes = 0;
-    this.sweptMs = 0;
   }
 
   /** See `FrozenTable.freeze`. */
