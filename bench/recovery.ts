@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeGet, encodePut } from '../actors/kv/commands.js';
-import type { Asker } from '../src/store/clients/asker.js';
+import type { BaseClient } from '../src/store/clients/base-client.js';
 import type { Replicas } from '../src/store/replicas/replicas.js';
 import { openStore, type Store } from '../src/store/store.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
@@ -91,7 +91,7 @@ async function measureSize(megabytes: number, context: RunContext): Promise<Row[
 class FilledStore {
   readonly #group: Replicas;
   readonly #node: string;
-  readonly #client: Asker;
+  readonly #client: BaseClient;
   readonly #signal: AbortSignal;
   readonly #value: Uint8Array;
   #keys = 0;

@@ -23,12 +23,12 @@ export class LockNotifier {
   }
 
   /** Enables notifications. Called once a new leader has applied the entries of earlier terms. */
-  speak(): void {
+  startPublishing(): void {
     this.#isEnabled = true;
   }
 
   /** Disables notifications. Called when the replica steps down. */
-  fallSilent(): void {
+  stopPublishing(): void {
     this.#isEnabled = false;
     this.#pending.clear();
   }

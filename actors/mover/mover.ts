@@ -122,7 +122,7 @@ export class Mover implements LeaderWork {
     return this.#peers.take(input, now);
   }
 
-  isPressing(): boolean {
+  needsDrive(): boolean {
     const { isSettled, settled } = this.#machine;
     return !isSettled || settled > this.#reported;
   }

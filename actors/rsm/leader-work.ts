@@ -19,7 +19,7 @@ export interface LeaderWork {
   /** Called in each turn of an up-to-date leader. Returns the entries to propose. */
   drive(now: Micros, timers: TimersPort): readonly Uint8Array[];
   /** Whether the entries just applied require another call of `drive`. */
-  isPressing(): boolean;
+  needsDrive(): boolean;
   /** Called after a batch of committed entries has been applied and answered. */
   settled?(): void;
 }

@@ -395,7 +395,7 @@ export class Rsm implements RaftService {
     this.#snapshotIfDue();
     if (!this.#leads) return;
     this.#armDueTimer(timers);
-    if (this.#host.work?.isPressing() === true) this.#wakeWork();
+    if (this.#host.work?.needsDrive() === true) this.#wakeWork();
   }
 
   // ---- internals

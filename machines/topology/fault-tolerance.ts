@@ -56,10 +56,10 @@ export function warningsOfChange(before: StoreLayout, after: StoreLayout): reado
   return allGroups(after).flatMap((group) => {
     const { gid, nodes } = group;
     const old = groupOf(before, gid);
-    const givers = (old === undefined ? dataGroups(before) : left).map((it) => it.gid);
+    const sources = (old === undefined ? dataGroups(before) : left).map((it) => it.gid);
     const isData = dataGroups(after).some((it) => it.gid === gid);
     const why = old && whyLower(toleranceOf(after, group), [toleranceOf(before, old)]);
-    if (why === undefined) return isData ? warningsOfMove(before, after, { givers, gid }) : [];
+    if (why === undefined) return isData ? warningsOfMove(before, after, { sources, gid }) : [];
     const remedy = nodes.some((node) => isLost(after, node))
       ? 'start the replaced server with an empty data directory'
       : 'give it an odd number of replicas, each on its own server';
@@ -67,13 +67,13 @@ export function warningsOfChange(before: StoreLayout, after: StoreLayout): reado
   });
 }
 
-/** Warns if the group `gid`, which has received shards from `givers`, is weaker than they were. */
+/** Warns if the group `gid`, which has received shards from `sources`, is weaker than they were. */
 export function warningsOfMove(
   before: StoreLayout,
   after: StoreLayout,
-  { givers, gid }: { readonly givers: readonly GroupId[]; readonly gid: GroupId },
+  { sources, gid }: { readonly sources: readonly GroupId[]; readonly gid: GroupId },
 ): readonly string[] {
-  const earlier = givers
+  const earlier = sources
     .flatMap((it) => groupOf(before, it) ?? [])
     .map((it) => toleranceOf(before, it));
   const group = groupOf(after, gid);

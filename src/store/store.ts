@@ -16,7 +16,7 @@ import { joinCluster } from './bootstrap/join-cluster.js';
 import type { CapacityMonitor } from './replicas/capacity.js';
 import { Lifecycle } from './replicas/lifecycle.js';
 import { type Content, GROUP_OPTIONS, type ReplicaGroupOptions } from './replicas/options.js';
-import { asItsCause } from './replicas/replicas.js';
+import { withCodeOfCause } from './replicas/replicas.js';
 import { FixedTopology } from './topology/fixed-topology.js';
 import type { AdminOptions, ShardAdmin } from './topology/shard-admin.js';
 import { type ShardedOptions, ShardedTopology } from './topology/sharded-topology.js';
@@ -61,7 +61,7 @@ export async function openStore<Service, T extends Topology = Topology>(
     return service;
   } catch (error) {
     await topology.close().catch(() => {});
-    throw asItsCause(error);
+    throw withCodeOfCause(error);
   }
 }
 

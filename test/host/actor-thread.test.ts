@@ -67,7 +67,7 @@ function makeThread(pool: PlayedPool): ActorThread {
   return new ActorThread({
     pool,
     limits: {},
-    seats: [],
+    setups: [],
     shared,
     thread: 1,
     onLog: () => {},

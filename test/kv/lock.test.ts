@@ -8,7 +8,7 @@ import { Clerk } from '../../src/services/kv/clerk.js';
 import { Election, Leadership } from '../../src/services/kv/election.js';
 import { Lock, type LockContext } from '../../src/services/kv/lock.js';
 import { LockHub, LockSession } from '../../src/services/kv/lock-session.js';
-import { Asker } from '../../src/store/clients/asker.js';
+import { BaseClient } from '../../src/store/clients/base-client.js';
 
 interface Asked {
   isOver: boolean;
@@ -18,7 +18,7 @@ interface Asked {
 }
 
 /** A store without a majority: it executes all that was sent when it heals, given up or not. */
-class CutStore extends Asker<Asked> {
+class CutStore extends BaseClient<Asked> {
   readonly sent: Asked[] = [];
   readonly #hub = new LockHub();
   readonly #machine = new KvMachine({ notify: ({ ticket }) => this.#hub.wake(ticket) });

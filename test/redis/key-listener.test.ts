@@ -7,7 +7,7 @@ import { THREAD_LOOP } from '../../src/runtime/support/event-loop.js';
 import { Settings } from '../../src/services/redis/clients/settings.js';
 import { SILENT_CHECKS } from '../../src/services/redis/pubsub/event-gaps.js';
 import { KeyListener } from '../../src/services/redis/pubsub/key-listener.js';
-import { EventSpeaker } from '../../src/services/redis/store/event-speaker.js';
+import { EventPublisher } from '../../src/services/redis/store/event-publisher.js';
 import { EVENT } from '../../src/services/redis/store/key-events.js';
 
 const LEADER = 'g1n0@b';
@@ -20,7 +20,7 @@ class Link {
   losesEvents = false;
   losesRegistrations = false;
   readonly listener: KeyListener;
-  #speaker = new EventSpeaker();
+  #publisher = new EventPublisher();
   #nowMicros = 0;
   #tick = (): void => {};
 
@@ -52,19 +52,19 @@ class Link {
 
   restartLeader(): void {
     this.#nowMicros++;
-    this.#speaker = new EventSpeaker();
+    this.#publisher = new EventPublisher();
     const send = (message: object): void => {
       if (!this.losesEvents) this.listener.take({ ...message, from: LEADER } as Envelope);
     };
-    this.#speaker.begin({ send } as unknown as RouterPort);
-    this.#speaker.speak();
+    this.#publisher.begin({ send } as unknown as RouterPort);
+    this.#publisher.startPublishing();
   }
 
   write(): void {
     this.isStale = true;
-    if (this.#speaker.wanted === 0) return;
-    this.#speaker.emit({ type: EVENT.string, name: 'set', key: Uint8Array.of(1), database: 0 });
-    this.#speaker.flush();
+    if (this.#publisher.wanted === 0) return;
+    this.#publisher.emit({ type: EVENT.string, name: 'set', key: Uint8Array.of(1), database: 0 });
+    this.#publisher.flush();
   }
 
   async passSeconds(count: number): Promise<void> {
@@ -78,7 +78,7 @@ class Link {
   #register(message: object): void {
     if (this.losesRegistrations) return;
     const input = { type: 'message', envelope: { ...message, from: 'port@a' } } as Input;
-    this.#speaker.take(input, this.#nowMicros);
+    this.#publisher.take(input, this.#nowMicros);
   }
 }
 

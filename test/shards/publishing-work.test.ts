@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import type { LeaderWork } from '../../actors/rsm/leader-work.js';
-import { PublishingWork, type Speaker } from '../../src/store/replicas/thread/publishing-work.js';
+import { type Publisher, PublishingWork } from '../../src/store/replicas/thread/publishing-work.js';
 
 /** Notes the names of what is called. */
 function noting<T extends object>(calls: string[]): T {
@@ -19,13 +19,13 @@ const METHODS: Record<keyof LeaderWork, true> = {
   resigned: true,
   take: true,
   drive: true,
-  isPressing: true,
+  needsDrive: true,
   settled: true,
 };
 
-test('shards: who speaks beside a leader keeps nothing from its work', (t) => {
+test('shards: a publisher passes every call on to the wrapped work', (t) => {
   const calls: string[] = [];
-  const work = new PublishingWork(noting<LeaderWork>(calls), noting<Speaker>([]));
+  const work = new PublishingWork(noting<LeaderWork>(calls), noting<Publisher>([]));
   for (const name of Object.keys(METHODS)) {
     (work[name as keyof LeaderWork] as () => void).call(work);
   }

@@ -60,7 +60,7 @@ export class ActorThreadPool {
     limits: ResourceLimits,
     signal: AbortSignal,
   ): Promise<Error> {
-    const filename = bundleOfActors(boot.seats.map(({ module }) => module)) ?? ENTRY;
+    const filename = bundleOfActors(boot.setups.map(({ module }) => module)) ?? ENTRY;
     for (;;) {
       const flags = flagsOfThreads(process.execArgv, this.#refused);
       const pool = makePool(filename, limits, flags);

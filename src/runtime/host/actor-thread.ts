@@ -16,7 +16,7 @@ import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { ActorThreadPool, ResourceLimits, RunningThread } from './actor-thread-pool.js';
 import { processClock } from './clock.js';
 import {
-  type ActorSeat,
+  type ActorSetup,
   FLAG_WORDS,
   type FromThread,
   type LogLine,
@@ -42,7 +42,7 @@ export interface ThreadDeath {
 export interface ActorThreadOptions {
   readonly pool: Pick<ActorThreadPool, 'run'>;
   readonly limits: ResourceLimits;
-  readonly seats: readonly ActorSeat[];
+  readonly setups: readonly ActorSetup[];
   /** The settings and memory that all threads of the system share. */
   readonly shared: Pick<
     ThreadBoot,
@@ -73,7 +73,7 @@ const STOP_TIMEOUT_MS = 5_000;
 
 export class ActorThread {
   readonly thread: number;
-  readonly seats: readonly ActorSeat[];
+  readonly setups: readonly ActorSetup[];
   /** Resolves when all its actors have booted; rejects with `ACTOR_FAILED` when one could not. */
   readonly ready: Promise<void>;
   /** Resolves when the thread has stopped executing. */
@@ -89,12 +89,12 @@ export class ActorThread {
   constructor(options: ActorThreadOptions) {
     const { port1, port2 } = new MessageChannel();
     this.thread = options.thread;
-    this.seats = options.seats;
+    this.setups = options.setups;
     this.#control = port1;
     const closed = new Promise<void>((resolve) => port1.once('close', resolve));
-    const { shared, thread, seats } = options;
+    const { shared, thread, setups } = options;
     const flags = this.#flags.buffer as SharedArrayBuffer;
-    const boot = { ...shared, thread, seats, control: port2, flags, clock: processClock.share() };
+    const boot = { ...shared, thread, setups, control: port2, flags, clock: processClock.share() };
     this.#running = options.pool.run(boot, options.limits);
     this.dead = Promise.all([this.#running.ended, closed]).then(([reason]) => this.#onExit(reason));
     this.ready = new Promise((resolve, reject) => {
@@ -252,7 +252,7 @@ export class ActorThread {
   }
 
   #deathError(): ConclaveError {
-    const names = this.seats.map(({ name }) => `'${name}'`).join(', ');
+    const names = this.setups.map(({ name }) => `'${name}'`).join(', ');
     const cause = this.#death?.error;
     const why = cause === undefined ? (this.#death?.cause ?? 'its thread ended') : messageOf(cause);
     return new ConclaveError('ACTOR_FAILED', `actor ${names}: ${why}`, { cause });

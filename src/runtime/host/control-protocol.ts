@@ -11,7 +11,7 @@ import type { Failure } from './failure.js';
 import type { Notice } from './notices.js';
 
 /** The plain data that a thread needs to create one actor. */
-export interface ActorSeat {
+export interface ActorSetup {
   readonly name: Address;
   readonly id: number;
   readonly incarnation: number;
@@ -40,7 +40,7 @@ export interface ThreadBoot {
   readonly recording: boolean;
   /** The events that observers want, or undefined if there are no observers. */
   readonly observed: Interest | undefined;
-  readonly seats: readonly ActorSeat[];
+  readonly setups: readonly ActorSetup[];
 }
 
 /** A port to another thread. The receiver takes ownership of it. */

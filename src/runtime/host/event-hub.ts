@@ -52,10 +52,10 @@ export class EventHub {
     // The sort is stable, so a thread's events with equal timestamps keep their order.
     this.#held.sort((a, b) => a.at - b.at);
     const end = this.#held.findIndex(({ at }) => at > upTo);
-    const ripe = end < 0 ? this.#held : this.#held.slice(0, end);
-    if (ripe.length === 0) return;
+    const due = end < 0 ? this.#held : this.#held.slice(0, end);
+    if (due.length === 0) return;
     this.#held = end < 0 ? [] : this.#held.slice(end);
-    this.#listener(ripe.map((event) => this.#place(event)));
+    this.#listener(due.map((event) => this.#place(event)));
   }
 
   /** Numbers an event, and puts its fields in the order that trace files use. */

@@ -29,7 +29,7 @@ import { setImmediate, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding, ThreadContext } from './binding.js';
-import type { ActorSeat, ActorStats, LogLine } from './control-protocol.js';
+import type { ActorSetup, ActorStats, LogLine } from './control-protocol.js';
 import { DiskCommits } from './disk-commits.js';
 import { livenessTicks } from './liveness-ticks.js';
 import type { NoticeBoard } from './notices.js';
@@ -44,7 +44,7 @@ const MAILBOX_INPUTS_MAX = 65_536;
 const TURN_INPUTS_MAX = 4_096;
 
 export interface LocalActorOptions {
-  readonly seat: ActorSeat;
+  readonly setup: ActorSetup;
   readonly binding: ActorBinding;
   readonly router: ThreadRouter;
   readonly log: ActorLog;
@@ -75,10 +75,10 @@ function clusterUnixMs({ clusterClock, now }: LocalActorOptions): number {
   return typeof clock === 'object' ? Math.floor((clock.epochMicros + now()) / 1000) : unixMs();
 }
 
-function loggerOf({ seat, now, onLog }: LocalActorOptions): ActorPorts['logger'] {
+function loggerOf({ setup, now, onLog }: LocalActorOptions): ActorPorts['logger'] {
   return {
     log: (level, message, fields) =>
-      onLog({ type: 'log', actor: seat.name, at: now(), level, message, fields }),
+      onLog({ type: 'log', actor: setup.name, at: now(), level, message, fields }),
   };
 }
 
@@ -107,12 +107,12 @@ export class LocalActor implements Mailbox, Resident {
 
   constructor(options: LocalActorOptions) {
     this.#options = options;
-    const { seat, binding, router, log } = options;
-    this.#numbers = new RequestNumbers(options.processOffset, seat.incarnation);
+    const { setup, binding, router, log } = options;
+    this.#numbers = new RequestNumbers(options.processOffset, setup.incarnation);
     const own = binding.ports?.({
-      name: seat.name,
-      incarnation: seat.incarnation,
-      input: seat.input,
+      name: setup.name,
+      incarnation: setup.incarnation,
+      input: setup.input,
       complete: (port, event) => {
         this.#put({ type: 'completed', port, event });
         options.host.soon(this);
@@ -123,7 +123,7 @@ export class LocalActor implements Mailbox, Resident {
     const wake = (): void => options.host.soon(this);
     // A paused thread sees the end of a background fsync late. That is not a slow disk.
     const runningMicros = (): Micros => options.now() - options.host.pausedMicros;
-    const isSynced = options.fsync && seat.storageDir !== undefined;
+    const isSynced = options.fsync && setup.storageDir !== undefined;
     const onSync = (micros: Micros, cpuMicros: Micros): void =>
       this.#syncListener?.(micros, cpuMicros);
     const commits = new DiskCommits({
@@ -151,7 +151,7 @@ export class LocalActor implements Mailbox, Resident {
         logger: loggerOf(options),
       },
       clock: { now: options.now },
-      random: stream(options.seed, `actor.${seat.name}.${seat.incarnation}`),
+      random: stream(options.seed, `actor.${setup.name}.${setup.incarnation}`),
       commit: (upTo) => {
         router.flush();
         return commits.commit(upTo);
@@ -161,11 +161,11 @@ export class LocalActor implements Mailbox, Resident {
         this.#alarm = deadline;
       },
     };
-    const observed = observedHost(host, seat.name, options.observer);
+    const observed = observedHost(host, setup.name, options.observer);
     options.observer.sample(
       new StateSampler({
-        name: seat.name,
-        incarnation: seat.incarnation,
+        name: setup.name,
+        incarnation: setup.incarnation,
         state: () => this.#actor.state,
         shown: () => this.#show?.(),
       }),
@@ -176,7 +176,7 @@ export class LocalActor implements Mailbox, Resident {
 
   #threadContext(): ThreadContext {
     const options = this.#options;
-    const { seat, log } = options;
+    const { setup, log } = options;
     return {
       onTurn: (listener) => this.#turnListeners.push(listener),
       onSync: (listener) => {
@@ -184,7 +184,7 @@ export class LocalActor implements Mailbox, Resident {
       },
       report: (level, event, message, fields) => {
         const at = options.now();
-        options.onLog({ type: 'log', actor: seat.name, at, level, message, fields, event });
+        options.onLog({ type: 'log', actor: setup.name, at, level, message, fields, event });
       },
       onChannel: (listener) => {
         this.#channelListener = listener;
@@ -203,10 +203,10 @@ export class LocalActor implements Mailbox, Resident {
       // A recording reads all records up front, so it cannot use the archive's positions.
       archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
       openSnapshots: () => {
-        if (seat.storageDir === undefined) {
+        if (setup.storageDir === undefined) {
           return options.isRecorded ? undefined : new MemorySnapshots();
         }
-        const snapshots = openDiskSnapshots(seat.storageDir, options.fsync && !this.#hasStarted);
+        const snapshots = openDiskSnapshots(setup.storageDir, options.fsync && !this.#hasStarted);
         if (options.log instanceof SegmentedLog) options.log.snapshots = snapshots;
         return snapshots;
       },
@@ -214,7 +214,7 @@ export class LocalActor implements Mailbox, Resident {
   }
 
   get name(): Address {
-    return this.#options.seat.name;
+    return this.#options.setup.name;
   }
 
   /** Whether the machine has reached a final state. */
@@ -247,8 +247,8 @@ export class LocalActor implements Mailbox, Resident {
 
   /** Boots the machine from its log. The actor's exceptions propagate. */
   start(): void {
-    const { seat, log } = this.#options;
-    const { name, incarnation, input } = seat;
+    const { setup, log } = this.#options;
+    const { name, incarnation, input } = setup;
     // A recording keeps the records, which are otherwise read lazily.
     const records = this.#recorder === undefined ? log.records() : [...log.records()];
     this.#recorder?.booted({ name, incarnation, input, records });
@@ -338,12 +338,12 @@ export class LocalActor implements Mailbox, Resident {
   }
 
   #send(message: Outgoing): void {
-    const { seat, router, now } = this.#options;
+    const { setup, router, now } = this.#options;
     if (message.rpc === 'request') {
       const { to, kind, correlation = 0, timeoutMicros = Number.POSITIVE_INFINITY } = message;
       this.#requests.open({ to, kind, correlation, deadline: now() + timeoutMicros });
     }
-    router.send(seat.id, seat.incarnation, this.#numbers.outgoing(message));
+    router.send(setup.id, setup.incarnation, this.#numbers.outgoing(message));
   }
 
   /** Queues an input. The mailbox limit applies only to messages, so completions are never lost. */

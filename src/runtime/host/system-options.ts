@@ -4,7 +4,7 @@ import type { PresetName } from '../router/presets.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import type { ThreadDeath } from './actor-thread.js';
 import type { ResourceLimits } from './actor-thread-pool.js';
-import type { ActorSeat, LogLine } from './control-protocol.js';
+import type { ActorSetup, LogLine } from './control-protocol.js';
 import type { SupervisionPolicy } from './supervision.js';
 
 /** The options of `ActorSystem.start`. */
@@ -109,10 +109,10 @@ export interface ThreadOptions {
 }
 
 /** Builds the description of an actor that is sent to its thread. */
-export function seatOf(
+export function setupOf(
   { name, module, exportName = 'actor', input }: ActorSpec,
-  placement: Pick<ActorSeat, 'id' | 'incarnation' | 'storageDir'>,
-): ActorSeat {
+  placement: Pick<ActorSetup, 'id' | 'incarnation' | 'storageDir'>,
+): ActorSetup {
   return { name, module: String(module), exportName, input, ...placement };
 }
 

@@ -28,7 +28,7 @@ import {
 } from './binding.js';
 import { joinProcessClock, SystemClock } from './clock.js';
 import {
-  type ActorSeat,
+  type ActorSetup,
   type FromThread,
   type LogLine,
   type ThreadBoot,
@@ -117,11 +117,11 @@ class ThreadMain {
 
   async start(): Promise<void> {
     this.#boot.control.on('message', (message: ToThread) => this.#onMessage(message));
-    for (const seat of this.#boot.seats) {
+    for (const setup of this.#boot.setups) {
       try {
-        await this.#create(seat);
+        await this.#create(setup);
       } catch (error) {
-        this.#fail(seat.name, error);
+        this.#fail(setup.name, error);
       }
     }
     const waiting = this.#waiting ?? [];
@@ -132,18 +132,18 @@ class ThreadMain {
     this.#finish();
   }
 
-  async #create(seat: ActorSeat): Promise<void> {
-    const binding = await bindingOf(seat, await this.#load(seat.module));
-    if ('serve' in binding) this.#createEndpoint(seat, binding);
-    else this.#createActor(seat, binding);
+  async #create(setup: ActorSetup): Promise<void> {
+    const binding = await bindingOf(setup, await this.#load(setup.module));
+    if ('serve' in binding) this.#createEndpoint(setup, binding);
+    else this.#createActor(setup, binding);
   }
 
-  #createActor(seat: ActorSeat, binding: ActorBinding): void {
+  #createActor(setup: ActorSetup, binding: ActorBinding): void {
     const actor: LocalActor = new LocalActor({
-      seat,
+      setup,
       binding,
       router: this.#router,
-      log: this.#openLog(seat),
+      log: this.#openLog(setup),
       fsync: this.#boot.fsync,
       seed: this.#boot.seed,
       processOffset: this.#boot.processOffset,
@@ -158,32 +158,32 @@ class ThreadMain {
       isRecorded: this.#boot.recording,
     });
     this.#actors.push(actor);
-    this.#router.attach(seat.id, actor);
+    this.#router.attach(setup.id, actor);
     this.#host.add(actor, () => actor.start());
   }
 
-  #createEndpoint(seat: ActorSeat, binding: EndpointBinding): void {
+  #createEndpoint(setup: ActorSetup, binding: EndpointBinding): void {
     const endpoint = new Endpoint({
-      ...seat,
+      ...setup,
       processOffset: this.#boot.processOffset,
       router: this.#router,
       now: this.#now,
       alarm: (deadline) => this.#host.alarm(deadline),
       notices: this.#notices,
       onClose: (closed) => {
-        this.#router.detach(seat.id);
+        this.#router.detach(setup.id);
         this.#host.remove(closed);
       },
     });
-    this.#router.attach(seat.id, endpoint);
+    this.#router.attach(setup.id, endpoint);
     this.#host.add(endpoint, () =>
       binding.serve(endpoint, {
-        ...seat,
+        ...setup,
         complete: () => {
           throw new Error('an endpoint has no mailbox for completions; call its own code');
         },
         onStop: (cleanup) => this.#cleanups.push(cleanup),
-        onChannel: (listener) => this.#channelListeners.set(seat.name, listener),
+        onChannel: (listener) => this.#channelListeners.set(setup.name, listener),
         now: this.#now,
         servers: () => this.#directory.servers(),
         clusterVersion: () => this.#directory.clusterVersion(),
@@ -209,7 +209,7 @@ class ThreadMain {
     };
   }
 
-  #openLog({ name, storageDir, incarnation }: ActorSeat): ActorLog {
+  #openLog({ name, storageDir, incarnation }: ActorSetup): ActorLog {
     if (storageDir === undefined) return new MemoryLog();
     const fsync = this.#boot.fsync ? 'always' : 'never';
     // A power failure can only have happened before the first incarnation in this process.
@@ -290,7 +290,7 @@ class ThreadMain {
 
   /** Stops the thread once the machines of all its actors are final. */
   #finish(): void {
-    const isOver = this.#boot.seats.length === this.#actors.length;
+    const isOver = this.#boot.setups.length === this.#actors.length;
     if (isOver && this.#actors.every((actor) => actor.isFinished)) void this.#stop('finished');
   }
 
@@ -329,18 +329,18 @@ class ThreadMain {
 }
 
 async function bindingOf(
-  seat: ActorSeat,
+  setup: ActorSetup,
   module: UserModule,
 ): Promise<ActorBinding | EndpointBinding> {
   const exported =
-    module.named(seat.exportName) ??
-    (seat.exportName === ACTOR ? module.whole(isBinding) : undefined);
+    module.named(setup.exportName) ??
+    (setup.exportName === ACTOR ? module.whole(isBinding) : undefined);
   const isFactory = typeof exported === 'function';
-  const binding = isFactory ? await (exported as BindingFactory)(seat.input) : exported;
+  const binding = isFactory ? await (exported as BindingFactory)(setup.input) : exported;
   if (isBinding(binding)) return binding;
   throw new TypeError(
-    `${seat.module} does not export a binding '${seat.exportName}'; ` +
-      `export const ${seat.exportName}: ActorBinding = { definition }`,
+    `${setup.module} does not export a binding '${setup.exportName}'; ` +
+      `export const ${setup.exportName}: ActorBinding = { definition }`,
   );
 }
 

@@ -25,7 +25,7 @@ import {
   type ActorSystemOptions,
   assertPlain,
   type SystemEvent,
-  seatOf,
+  setupOf,
   type ThreadOptions,
 } from '../host/system-options.js';
 import { ThreadHost } from '../host/thread-host.js';
@@ -426,14 +426,14 @@ export class ActorSystem {
   #startThread(cell: Cell, ids: readonly number[]): ActorThread {
     const thread = this.#threadCount++;
     const incarnation = 1 + Math.max(...ids.map((id) => this.#directory.incarnationOf(id)));
-    const seats = cell.specs.map((spec, at) => {
+    const setups = cell.specs.map((spec, at) => {
       const storageDir = this.#data?.actorDirectory(spec.name);
-      return seatOf(spec, { id: ids[at] as number, incarnation, storageDir });
+      return setupOf(spec, { id: ids[at] as number, incarnation, storageDir });
     });
     const actorThread = new ActorThread({
       pool: this.#pool,
       limits: cell.options.limits ?? {},
-      seats,
+      setups,
       shared: {
         directory: this.#directory.buffer,
         links: this.#links,
@@ -453,12 +453,12 @@ export class ActorSystem {
     this.#router.connect(thread, actorThread.open(MAIN_THREAD));
     for (const [it, other] of this.#threads) other.connect({ thread, port: actorThread.open(it) });
     this.#threads.set(thread, actorThread);
-    for (const { id, name } of seats) {
+    for (const { id, name } of setups) {
       this.#cells.set(name, cell);
       this.#crashes.delete(name);
       this.#directory.place(id, thread, incarnation);
     }
-    for (const { name } of seats) {
+    for (const { name } of setups) {
       this.#observation.lived(name, incarnation);
       this.#emit({ type: 'spawned', actor: name, incarnation });
     }

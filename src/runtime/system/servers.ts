@@ -277,7 +277,7 @@ export class Servers {
    * routes the peers' names to that thread.
    */
   lived(thread: ActorThread): void {
-    if (!thread.seats.some(({ name }) => name === this.address)) return;
+    if (!thread.setups.some(({ name }) => name === this.address)) return;
     const { directory, cluster = 'conclave', settings = '', server, certs } = this.#options;
     this.#thread = thread;
     const gateway = thread.channel(this.address);

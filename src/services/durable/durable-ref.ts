@@ -20,7 +20,7 @@ import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
-import { type RequestOptions, TIMEOUT_MS_MAX } from '../../store/clients/asker.js';
+import { type RequestOptions, TIMEOUT_MS_MAX } from '../../store/clients/base-client.js';
 import { notFound, type Request } from './batch.js';
 import { leavesOf } from './definition.js';
 import { closedError, type Host } from './host.js';

@@ -16,7 +16,7 @@ import {
 } from '../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
-import { failure } from '../../store/clients/asker.js';
+import { failure } from '../../store/clients/base-client.js';
 import type { HostPorts } from './ports.js';
 
 /** A host sends this many heartbeats during one lease. */

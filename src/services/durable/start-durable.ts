@@ -10,7 +10,7 @@ import { refuseMisspelt, warnOfUnknownOptions } from '../../runtime/support/miss
 import { sleep } from '../../runtime/support/timers.js';
 import type { BackupInfo } from '../../store/backup/backup-file.js';
 import type { BackupDestination } from '../../store/backup/save-backup.js';
-import type { RequestOptions } from '../../store/clients/asker.js';
+import type { RequestOptions } from '../../store/clients/base-client.js';
 import type { CapacityMonitor } from '../../store/replicas/capacity.js';
 import type { Replicas } from '../../store/replicas/replicas.js';
 import { openStore, type Store } from '../../store/store.js';

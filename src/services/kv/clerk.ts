@@ -18,7 +18,7 @@ import {
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
-import { failure, limitsOf, type RequestOptions } from '../../store/clients/asker.js';
+import { failure, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
 import { bytesOf, checkedName, checkedVersion, type Value } from './arguments.js';
 import { Election } from './election.js';
 import type { KeyRouter } from './key-router.js';

@@ -7,7 +7,7 @@
 import { processClock } from '../../runtime/host/clock.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { clearInterval, performance, setInterval, sleep } from '../../runtime/support/timers.js';
-import type { Asker, RequestOptions } from '../../store/clients/asker.js';
+import type { BaseClient, RequestOptions } from '../../store/clients/base-client.js';
 import { type HeldLock, Lock, type LockContext } from './lock.js';
 
 /** The options of `Election.campaign`. */
@@ -60,7 +60,7 @@ class LeaderLock extends Lock {
  */
 export class Election {
   readonly #lock: Lock;
-  readonly #client: Asker;
+  readonly #client: BaseClient;
 
   constructor(name: string, context: LockContext) {
     this.#lock = new LeaderLock(name, context);
@@ -102,7 +102,7 @@ export class Leadership implements Leader {
   #wake = new AbortController();
 
   /** The leadership ends when `client` closes. */
-  constructor(held: HeldLock, value: string, ttlMs: number, client?: Pick<Asker, 'onClose'>) {
+  constructor(held: HeldLock, value: string, ttlMs: number, client?: Pick<BaseClient, 'onClose'>) {
     this.value = value;
     this.token = held.token;
     this.#held = held;

@@ -11,7 +11,7 @@ export type { Holder } from '../../../actors/kv/commands.js';
 export type { ApplyContext, ReadContext } from '../../../actors/rsm/state-machine.js';
 export type { ShardConfiguration } from '../../../machines/shards/configuration.js';
 export type { Abortable } from '../../runtime/support/aborted.js';
-export type { RequestOptions } from '../../store/clients/asker.js';
+export type { RequestOptions } from '../../store/clients/base-client.js';
 export type { ReplicaGroupOptions } from '../../store/replicas/options.js';
 export type { MeasuredServer } from '../../store/topology/server-report.js';
 export type {

@@ -1,14 +1,14 @@
 /** Routes each key to the client of the shard that owns it. */
 
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
-import type { Asker } from '../../store/clients/asker.js';
+import type { BaseClient } from '../../store/clients/base-client.js';
 import type { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
 import type { StoreClient } from '../../store/topology/topology.js';
 
 /** Selects the client that a clerk uses for each key. */
 export interface KeyRouter {
   /** The client of the shard that owns this key or lock name. */
-  of(key: string): Asker;
+  of(key: string): BaseClient;
   close(): void;
 }
 

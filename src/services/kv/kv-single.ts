@@ -12,7 +12,7 @@ export interface SingleInput {
 /** The `BindingFactory` of the server. */
 export function actor(input: unknown): ActorBinding {
   const notifier = new LockNotifier();
-  notifier.speak();
+  notifier.startPublishing();
   const perform: typeof singleActor.perform = {
     ...singleActor.perform,
     execute: (effect, ports) => {

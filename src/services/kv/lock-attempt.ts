@@ -19,7 +19,7 @@ import { elapsedMs } from '../../runtime/host/clock.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
-import { type Asker, TIMEOUT_MS_MAX } from '../../store/clients/asker.js';
+import { type BaseClient, TIMEOUT_MS_MAX } from '../../store/clients/base-client.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
 /** A waiter's queue entry expires after the lock's TTL, clamped to these bounds. */
@@ -44,7 +44,7 @@ export interface AttemptOptions<Held> {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   /** The store's client, which stays open while the clerk closes. */
-  readonly client: Asker;
+  readonly client: BaseClient;
   readonly session: LockSession;
   /**
    * Creates the caller's handle for a granted lock. Returns undefined if the lock is already lost.
@@ -200,7 +200,7 @@ interface PendingAttempts {
   readonly waiters: Set<() => void>;
 }
 
-const OF_CLIENTS = new WeakMap<Asker, AbandonedAttempts>();
+const OF_CLIENTS = new WeakMap<BaseClient, AbandonedAttempts>();
 
 /**
  * Tracks lock attempts whose callers have stopped waiting. Each abandoned attempt still has to
@@ -212,7 +212,7 @@ class AbandonedAttempts {
   readonly #byName = new Map<string, PendingAttempts>();
 
   /** The abandoned attempts of all locks that use this client. */
-  static of(client: Asker): AbandonedAttempts {
+  static of(client: BaseClient): AbandonedAttempts {
     const tries = OF_CLIENTS.get(client) ?? new AbandonedAttempts();
     OF_CLIENTS.set(client, tries);
     return tries;

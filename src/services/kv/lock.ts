@@ -15,7 +15,7 @@ import {
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
-import { type Asker, limitsOf, type RequestOptions } from '../../store/clients/asker.js';
+import { type BaseClient, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
 import { ttlMicrosOf } from './arguments.js';
 import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
 import type { LockClaim, LockSession } from './lock-session.js';
@@ -55,9 +55,9 @@ export interface HeldLock {
 /** The services that a clerk provides to its locks. */
 export interface LockContext {
   /** The clerk's client for this lock. Its requests reject once the clerk closes. */
-  readonly client: Asker;
+  readonly client: BaseClient;
   /** The store's client, which stays open to release locks while the clerk closes. */
-  readonly storeClient: Asker;
+  readonly storeClient: BaseClient;
   readonly session: LockSession;
   /** The clerk's timeout. It applies to calls that do not wait in the lock's queue. */
   readonly timeoutMs?: number | undefined;

@@ -3,26 +3,26 @@
  * one log entry. Each clerk can still be closed separately.
  */
 import type { Done, Outcome, RequestKind } from '../../../actors/rsm/requests.js';
-import { Asker, type Pending } from '../../store/clients/asker.js';
+import { BaseClient, type Pending } from '../../store/clients/base-client.js';
 import type { KeyRouter } from './key-router.js';
 
 /** One clerk's view of the shared router. */
 export class SharedRouter implements KeyRouter {
   readonly #router: KeyRouter;
-  readonly #askers = new Map<Asker, OwnAsker>();
+  readonly #clients = new Map<BaseClient, OwnClient>();
   #isClosed = false;
 
   constructor(router: KeyRouter) {
     this.#router = router;
   }
 
-  of(key: string): Asker {
+  of(key: string): BaseClient {
     const shared = this.#router.of(key);
-    let own = this.#askers.get(shared);
+    let own = this.#clients.get(shared);
     if (own === undefined) {
-      own = new OwnAsker(shared);
+      own = new OwnClient(shared);
       if (this.#isClosed) own.close();
-      this.#askers.set(shared, own);
+      this.#clients.set(shared, own);
     }
     return own;
   }
@@ -30,19 +30,19 @@ export class SharedRouter implements KeyRouter {
   /** Fails this clerk's pending requests with `closed`. Other clerks are not affected. */
   close(): void {
     this.#isClosed = true;
-    for (const asker of this.#askers.values()) asker.close();
+    for (const client of this.#clients.values()) client.close();
   }
 }
 
 const REFUSED: Outcome = { ok: false, error: 'closed', isUnknown: false };
 const OVER: Pending = { isOver: true };
 
-class OwnAsker extends Asker {
-  readonly #shared: Asker;
+class OwnClient extends BaseClient {
+  readonly #shared: BaseClient;
   readonly #open = new Set<Pending>();
   #isClosed = false;
 
-  constructor(shared: Asker) {
+  constructor(shared: BaseClient) {
     super();
     this.#shared = shared;
   }

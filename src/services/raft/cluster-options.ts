@@ -5,7 +5,7 @@ import type { PresetName } from '../../runtime/router/presets.js';
 import { type NamesOf, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { moduleUrl } from '../../runtime/support/user-module.js';
 import type { NodeState } from './node-protocol.js';
-import { SERVICE, type ServiceSeat, type ServiceSpec } from './service.js';
+import { type ResolvedService, SERVICE, type ServiceSpec } from './service.js';
 
 /** A node's name, which is also its address. */
 export type NodeName = string;
@@ -70,7 +70,7 @@ export interface NodeStateEvent extends NodeState {
 /** An event passed to `RaftClusterOptions.onEvent`. */
 export type RaftClusterEvent = SystemEvent | NodeStateEvent;
 
-export function serviceSeat(service: ServiceSpec | undefined): ServiceSeat | undefined {
+export function resolveService(service: ServiceSpec | undefined): ResolvedService | undefined {
   if (service === undefined) return undefined;
   warnOfUnknownOptions('service', service, { module: 0, exportName: 0, input: 0 });
   const { module, exportName = SERVICE, input } = service;

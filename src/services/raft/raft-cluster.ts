@@ -35,7 +35,7 @@ import { queueMicrotask } from '../../runtime/support/timers.js';
 import { NETWORK_OPTIONS } from '../../runtime/system/system-names.js';
 import { retryAdminRequest } from '../../store/replicas/admin-retry.js';
 import { nodeNames } from '../../store/replicas/options.js';
-import { asItsCause, Replicas } from '../../store/replicas/replicas.js';
+import { Replicas, withCodeOfCause } from '../../store/replicas/replicas.js';
 import { SingleGroupLayout } from '../../store/topology/group-layout.js';
 import { ApplyStream } from './apply-stream.js';
 import {
@@ -43,7 +43,7 @@ import {
   type NodeName,
   type NodeRef,
   type RaftClusterOptions,
-  serviceSeat,
+  resolveService,
 } from './cluster-options.js';
 import { LeaderWatch } from './leader-watch.js';
 import { NodeLink } from './node-link.js';
@@ -394,7 +394,7 @@ export class RaftCluster {
     this.#assertOpen();
     await abortableOn('restart', node, options, async (name) => {
       await this.#replicas.restart(this.#link(name).name).catch((error: unknown) => {
-        throw asItsCause(error);
+        throw withCodeOfCause(error);
       });
     });
   }
@@ -441,13 +441,13 @@ export class RaftCluster {
     this.#links.set(name, link);
     this.#network.added(name);
     try {
-      const service = serviceSeat(this.#given.service);
+      const service = resolveService(this.#given.service);
       const content = { module: service === undefined ? PLAIN_NODE : NODE, input: { service } };
       await replicas.spawn(name, replicas.layout.founders, content, signal && { signal });
     } catch (error) {
       link.close();
       this.#links.delete(name);
-      throw asItsCause(error);
+      throw withCodeOfCause(error);
     }
   }
 

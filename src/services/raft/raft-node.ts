@@ -15,11 +15,11 @@ import { connectFailureHints } from '../../store/replicas/thread/failure-hints.j
 import { laterIn, SnapshotTaker } from '../../store/replicas/thread/snapshot-taker.js';
 import { ApplyFeed } from './apply-feed.js';
 import type { FromNode, NodeState, ToNode } from './node-protocol.js';
-import { type CreateService, loadService, noService, type ServiceSeat } from './service.js';
+import { type CreateService, loadService, noService, type ResolvedService } from './service.js';
 
 /** The input that a node is spawned with. */
 export interface RaftNodeInput extends RaftSpawnInput {
-  readonly service: ServiceSeat | undefined;
+  readonly service: ResolvedService | undefined;
 }
 
 /** The `BindingFactory` of a node. */

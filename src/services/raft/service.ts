@@ -50,7 +50,7 @@ export interface ServiceSpec {
 }
 
 /** A resolved `ServiceSpec`, as plain data that can be sent to a thread. */
-export interface ServiceSeat {
+export interface ResolvedService {
   readonly module: string;
   readonly exportName: string;
   readonly input: unknown;
@@ -63,8 +63,8 @@ export const SERVICE = 'service';
 export const noService: CreateService = () => ({ apply: () => {}, restore: () => {} });
 
 /** Imports a service. Throws `APP` if the module fails to load or exports no service. */
-export async function loadService(seat: ServiceSeat): Promise<CreateService> {
-  const { module, exportName } = seat;
+export async function loadService(resolved: ResolvedService): Promise<CreateService> {
+  const { module, exportName } = resolved;
   const exported = await importModule(module);
   const isService = (it: unknown): boolean => {
     return typeof (it as Partial<NodeService> | undefined)?.apply === 'function';

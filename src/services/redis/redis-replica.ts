@@ -3,7 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 import { scriptEngine } from './script-engine.js';
-import { EventSpeaker } from './store/event-speaker.js';
+import { EventPublisher } from './store/event-publisher.js';
 import { RedisMachine } from './store/redis-machine.js';
 
 export const actor = contentReplica(
@@ -12,5 +12,5 @@ export const actor = contentReplica(
     const [low = 0, high = 0] = crypto.getRandomValues(new Uint32Array(2));
     return new RedisMachine({ scripts, events, hashSeed: [low, high] });
   },
-  () => new EventSpeaker(randomInt(2 ** 48 - 1)),
+  () => new EventPublisher(randomInt(2 ** 48 - 1)),
 );

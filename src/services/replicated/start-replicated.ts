@@ -17,7 +17,7 @@ import {
 } from '../../runtime/support/misspelt.js';
 import { moduleUrl } from '../../runtime/support/user-module.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
-import { type Asker, limitsOf } from '../../store/clients/asker.js';
+import { type BaseClient, limitsOf } from '../../store/clients/base-client.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import type { CapacityMonitor } from '../../store/replicas/capacity.js';
 import { defaultMaxBytes, machineBytes } from '../../store/replicas/memory-space.js';
@@ -176,7 +176,7 @@ export class ReplicatedMachine extends StoreHandle {
   readonly #replicas: Replicas;
   /** The bytes that precede each operation; see `codeTagOf`. */
   readonly #codeTag: Uint8Array | undefined;
-  readonly #client: Asker;
+  readonly #client: BaseClient;
   readonly #capacity: CapacityMonitor;
   #hasSubmitted = false;
 

@@ -19,7 +19,7 @@ import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { performance, sleep, unixMs } from '../../runtime/support/timers.js';
-import type { Asker } from '../clients/asker.js';
+import type { BaseClient } from '../clients/base-client.js';
 import type { LogEvent } from '../telemetry/events.js';
 import {
   BackupEncoder,
@@ -60,7 +60,7 @@ export interface SubjectGroup {
   /** Differs between all generations of all groups. */
   readonly generation: string;
   /** A client of the group's current replicas. Undefined once the group is retired. */
-  client(): Pick<Asker, 'ask'> | undefined;
+  client(): Pick<BaseClient, 'ask'> | undefined;
 }
 
 /** The attempt has failed, but another one may succeed. The message is the reason. */

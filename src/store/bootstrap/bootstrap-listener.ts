@@ -33,8 +33,8 @@ function visitorOf({ connection, refusal }: Accepted, answerer: Answerer): Conne
   const reader = new FrameReader((body) => {
     const refused = refusal ?? REFUSED;
     if (body[0] === QUESTION) {
-      const turnAway = (): Promise<object> => Promise.reject(new Error(refused));
-      answerQuestion(connection, body, refusal === undefined ? answerer : turnAway);
+      const refuse = (): Promise<object> => Promise.reject(new Error(refused));
+      answerQuestion(connection, body, refusal === undefined ? answerer : refuse);
     } else if (body[0] === HELLO) {
       connection.end(frameOf(HELLO, encodeGreeting({ refused })));
     } else throw new BadFrame('neither a question nor a hello');

@@ -28,7 +28,7 @@ import {
   withCurrentFloor,
   writePendingRestore,
 } from '../backup/pending-restore.js';
-import { askerOf } from '../identity/ask-peer.js';
+import { askPeerWith } from '../identity/ask-peer.js';
 import { LISTEN_MS, PeerWatch } from '../identity/peer-watch.js';
 import { LOCATE, type Whereabouts } from '../identity/rules.js';
 import type { Lifecycle } from '../replicas/lifecycle.js';
@@ -266,7 +266,7 @@ class Bootstrap {
       loop: THREAD_LOOP,
       join: [...this.#places.keys()],
       addresses: {},
-      ask: askerOf(certs === undefined ? undefined : new Certificates(certs)),
+      ask: askPeerWith(certs === undefined ? undefined : new Certificates(certs)),
       self: () => {
         const { name, place, restore } = this.#self;
         const restoredFrom = restore?.cluster ?? this.#restoredFrom ?? null;

@@ -48,9 +48,9 @@ export function checkJoinOptions({ join: list = [], name, advertise, certs }: Jo
     throw usage(`no other server can dial ${text}: give the name or the address of the machine`);
   }
   if (certs === undefined) return;
-  const trouble = troubleIn(certs);
-  if (trouble === undefined) return;
-  throw new ConclaveError('INPUT', `${join(certs, 'server.crt')} ${trouble}`);
+  const problem = problemIn(certs);
+  if (problem === undefined) return;
+  throw new ConclaveError('INPUT', `${join(certs, 'server.crt')} ${problem}`);
 }
 
 /**
@@ -76,7 +76,7 @@ export function certificateEnd(folder: string): string | null {
 }
 
 /** Each file may hold several certificates: a chain, or the old and new CA during a rotation. */
-function troubleIn(folder: string): string | undefined {
+function problemIn(folder: string): string | undefined {
   const { certificate, chain, authorities } = new Certificates(folder).current;
   const remedy = "make a new one with 'conclave cert server HOST'";
   if (!chain.some((own) => authorities.some(({ publicKey }) => own.verify(publicKey)))) {

@@ -15,7 +15,7 @@ import type { Place } from '../../runtime/gateway/transport.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { performance, sleep } from '../../runtime/support/timers.js';
-import { askerOf, askPeer } from '../identity/ask-peer.js';
+import { askPeer, askPeerWith } from '../identity/ask-peer.js';
 import { LISTEN_MS, PeerWatch } from '../identity/peer-watch.js';
 import { LOCATE, type Whereabouts, whereaboutsAfterStart } from '../identity/rules.js';
 import { Lifecycle } from '../replicas/lifecycle.js';
@@ -85,7 +85,7 @@ export async function restartMember(
     const whereabouts = whereaboutsAfterStart(stored, { place, join: flags.join, isConfirmed });
     const restoredFrom = layout?.restoredFrom ?? null;
     const self = { cluster, name, place, members, restoredFrom, layout: layout?.number };
-    const ask = askerOf(certificates);
+    const ask = askPeerWith(certificates);
     const onConflict = (reason: string | undefined): void => {
       lifecycle.setConflict(reason);
       if (reason !== undefined) warn(`not serving: ${reason}`);

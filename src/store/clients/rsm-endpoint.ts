@@ -10,8 +10,8 @@ import type { Done, RequestKind } from '../../../actors/rsm/requests.js';
 import type { Shard } from '../../../machines/shards/configuration.js';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../../runtime/support/event-loop.js';
-import { Asker } from './asker.js';
-import { Gathering } from './gathering.js';
+import { BaseClient } from './base-client.js';
+import { FlushScheduler } from './flush-scheduler.js';
 
 /** The part of an endpoint that a client uses. The endpoint tracks the calls in flight. */
 export type CallingEndpoint = Pick<Endpoint, 'call' | 'close' | 'nodeDied' | 'openCount'> &
@@ -26,7 +26,7 @@ export interface RsmEndpointOptions {
   readonly requestTimeoutMs?: number;
   /** Whether a node is known to be down. Requests to such a node fail without waiting. */
   readonly isDead?: (node: string) => boolean;
-  /** Whether other callers are likely to send requests soon (see `Gathering`); default false. */
+  /** Whether other callers may send requests soon (see `FlushScheduler`); default false. */
   readonly isMoreNear?: () => boolean;
   /** See `ClientHost.requestEnded`. */
   readonly requestEnded?: ClientHost['requestEnded'];
@@ -37,7 +37,7 @@ export interface RsmEndpointOptions {
 const BACKOFF = { pauseMicrosMin: 5_000, pauseMicrosMax: 100_000 } as const;
 
 /** Sends requests to one shard. */
-class ShardAsker extends Asker<Request> {
+class ShardClient extends BaseClient<Request> {
   readonly client: Client;
   readonly #shard: Shard;
 
@@ -58,9 +58,9 @@ class ShardAsker extends Asker<Request> {
   }
 }
 
-export class RsmEndpoint extends ShardAsker {
+export class RsmEndpoint extends ShardClient {
   readonly #host: ThreadClientHost;
-  readonly #shards = new Map<Shard, Asker>();
+  readonly #shards = new Map<Shard, BaseClient>();
 
   /** `now` is the clock of the endpoint's system, in microseconds. */
   constructor(endpoint: CallingEndpoint, now: () => number, options: RsmEndpointOptions) {
@@ -72,10 +72,10 @@ export class RsmEndpoint extends ShardAsker {
     });
   }
 
-  shard(shard: Shard): Asker {
-    const asker = this.#shards.get(shard) ?? new ShardAsker(this.client, shard);
-    this.#shards.set(shard, asker);
-    return asker;
+  shard(shard: Shard): BaseClient {
+    const client = this.#shards.get(shard) ?? new ShardClient(this.client, shard);
+    this.#shards.set(shard, client);
+    return client;
   }
 
   /** Updates `nodes` after a membership change. */
@@ -91,7 +91,7 @@ export class RsmEndpoint extends ShardAsker {
   /** Fails all pending requests with `closed`. */
   close(): void {
     this.#host.close();
-    for (const asker of [this, ...this.#shards.values()]) asker.notifyClosed();
+    for (const client of [this, ...this.#shards.values()]) client.notifyClosed();
   }
 }
 
@@ -103,7 +103,7 @@ class ThreadClientHost implements ClientHost {
   readonly requestEnded: ClientHost['requestEnded'];
   readonly #isDead: (node: string) => boolean;
   readonly #loop: EventLoop;
-  readonly #gathering: Gathering;
+  readonly #flushes: FlushScheduler;
   readonly #timers = new Map<() => void, Timer>();
   #isClosed = false;
 
@@ -117,7 +117,7 @@ class ThreadClientHost implements ClientHost {
     this.requestEnded = options.requestEnded;
     this.#isDead = options.isDead ?? (() => false);
     this.#loop = loop;
-    this.#gathering = new Gathering(this.client, loop, options.isMoreNear ?? (() => false));
+    this.#flushes = new FlushScheduler(this.client, loop, options.isMoreNear ?? (() => false));
   }
 
   send(call: Call): void {
@@ -147,7 +147,7 @@ class ThreadClientHost implements ClientHost {
   }
 
   wantFlush(): void {
-    this.#gathering.want();
+    this.#flushes.want();
   }
 
   close(): void {

@@ -21,7 +21,7 @@ export async function askPeer(
 }
 
 /** The `ask` of a `PeerWatch`. It drops the reason for a failure, which the gateway reports. */
-export function askerOf(certificates: Certificates | undefined): PeerWatchHost['ask'] {
+export function askPeerWith(certificates: Certificates | undefined): PeerWatchHost['ask'] {
   return (address, question, done) => {
     void askPeer(certificates, address, question).then(done, () => done(undefined));
   };

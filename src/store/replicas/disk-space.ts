@@ -21,17 +21,17 @@ export function adviceOn(space: DiskSpace, remedy = DELETE_KEYS): string {
 
 /**
  * Returns a function that reads the disk space. That function rejects with the file system's error,
- * or with `STORAGE` if the free space is unknown. While `isOutOfRoom` reports a recent disk-full
+ * or with `STORAGE` if the free space is unknown. While `isDiskFull` reports a recent disk-full
  * error, the free space counts as 0, because the file system does not report quotas.
  */
 export function diskSpaceReader(
   dataDir: string,
-  isOutOfRoom: () => boolean = () => false,
+  isDiskFull: () => boolean = () => false,
 ): () => Promise<DiskSpace> {
   const readFree = freeBytesReader(dataDir);
   return async () => {
     const [found, reserveBytes] = await Promise.all([readFree(), reserveOf(dataDir)]);
-    const freeBytes = isOutOfRoom() ? 0 : found;
+    const freeBytes = isDiskFull() ? 0 : found;
     if (freeBytes !== undefined) return { freeBytes, reserveBytes };
     throw new ConclaveError('STORAGE', `cannot determine the free disk space of ${dataDir}`);
   };

@@ -61,11 +61,11 @@ export function replicaHeapMax({ heapLimitBytes }: ReplicaMemory): number {
 
 /** The report with the highest applied index. The other replicas will reach the same size. */
 export function mostAdvancedOf(replicas: GroupMemory): ReplicaMemory | undefined {
-  let foremost: ReplicaMemory | undefined;
+  let newest: ReplicaMemory | undefined;
   for (const replica of replicas) {
-    if (replica !== undefined && replica.index > (foremost?.index ?? -1)) foremost = replica;
+    if (replica !== undefined && replica.index > (newest?.index ?? -1)) newest = replica;
   }
-  return foremost;
+  return newest;
 }
 
 export function memorySpaceOf(groups: readonly GroupMemory[], maxBytes: number): MemorySpace {

@@ -11,7 +11,7 @@ import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { packageVersion } from '../../runtime/platform/package-version.js';
 import { clearInterval, performance, setInterval, sleep } from '../../runtime/support/timers.js';
 import type { CertificateExpiry, TlsFiles } from '../../runtime/tls/tls-files.js';
-import { FAILURE_CODES } from '../clients/asker.js';
+import { FAILURE_CODES } from '../clients/base-client.js';
 import { CertificateWatch, CHECK_MS } from '../telemetry/certificate-watch.js';
 import {
   describeForLog,

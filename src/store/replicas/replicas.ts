@@ -189,7 +189,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   readonly isDead = (node: string): boolean => this.#dead.has(node);
 
   /** Whether a replica recently crashed because its disk was full. */
-  readonly isOutOfRoom = (): boolean => performance.now() < this.#diskFullMs + DISK_FULL_MS;
+  readonly isDiskFull = (): boolean => performance.now() < this.#diskFullMs + DISK_FULL_MS;
 
   /**
    * Starts the actor system, opens the layout while the data directory is locked, and repairs the
@@ -222,7 +222,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     } catch (error) {
       await (made ?? system).close();
       const isOfDisk = environmentCodeOf(error) !== undefined;
-      throw asItsCause(isOfDisk ? storageError(`${dataDir} cannot be used`, error) : error);
+      throw withCodeOfCause(isOfDisk ? storageError(`${dataDir} cannot be used`, error) : error);
     }
   }
 
@@ -288,7 +288,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       maxBytes: this.maxMemory,
       groups,
       channel: (node) => this.system.channel(node),
-      readDisk: diskSpace ?? (dataDir ? diskSpaceReader(dataDir, this.isOutOfRoom) : undefined),
+      readDisk: diskSpace ?? (dataDir ? diskSpaceReader(dataDir, this.isDiskFull) : undefined),
       failure: () => this.missing,
       onRefused: this.health.callFailed,
       onMemory: (space, syncMicros) => this.events.emit('memory', space, syncMicros),
@@ -312,7 +312,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     if (dataDir === undefined || (this.missing ?? this.lifecycle.conflict) !== undefined) return;
     const running = this.layout.nodes.filter((it) => this.layout.isHere(it) && !this.isDead(it));
     const sizes = new Map(running.map((it) => [it, this.capacity?.memoryOf([it])?.dataBytes ?? 0]));
-    const space = diskSpaceReader(dataDir, this.isOutOfRoom);
+    const space = diskSpaceReader(dataDir, this.isDiskFull);
     await takeLastSnapshots({ sizes, replicas: this, space });
   }
 
@@ -439,7 +439,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
    * If `node` is the leader, tries briefly to transfer the leadership to each of `others`. Returns
    * whether one of them took over.
    */
-  async resign(node: string, others: readonly string[]): Promise<boolean> {
+  async stepDown(node: string, others: readonly string[]): Promise<boolean> {
     for (const target of others) {
       if (this.#dead.has(node) || !(await this.status(node)).isLeader) return false;
       const reply = await this.ask(node, { type: 'transfer', target }, TRANSFER_MS);
@@ -454,7 +454,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const left = group?.filter((node) => !this.#gone.has(node));
     if (group === undefined || left === undefined || 2 * left.length > group.length) return;
     const message = `actor '${actor}': ${messageOf(cause)}`;
-    const error = asItsCause(new ConclaveError('ACTOR_FAILED', message, { cause }));
+    const error = withCodeOfCause(new ConclaveError('ACTOR_FAILED', message, { cause }));
     if (error instanceof ConclaveError && error.code === 'DATA_MISSING')
       this.#stopForMissing(error);
     else this.#lose(error);
@@ -634,7 +634,7 @@ export function checkReplicasOptions(given: ReplicasOptions): void {
 }
 
 /** Gives a boot failure the error code of its cause, if the cause has one. */
-export function asItsCause(error: unknown): unknown {
+export function withCodeOfCause(error: unknown): unknown {
   if (!(error instanceof ConclaveError) || !(error.cause instanceof ConclaveError)) return error;
   return new ConclaveError(error.cause.code, error.message, { cause: error.cause });
 }

@@ -5,7 +5,7 @@ import type { Collector } from '../telemetry/metrics.js';
 import type { ClusterMember } from './cluster-member.js';
 import type { MeasuredServer, ServerReport } from './server-report.js';
 
-const GROUP_NEWS: Readonly<Record<string, string>> = {
+const GROUP_MESSAGES: Readonly<Record<string, string>> = {
   joining: 'is joining the store',
   serving: 'has joined the store',
   leaving: 'is leaving the store',
@@ -36,7 +36,7 @@ export function layoutEvents(before: StoreLayout, now: StoreLayout): readonly Lo
   for (const group of before.version === now.version ? now.groups : []) {
     const old = knownGroup(before, group.gid);
     const state = groupState(group);
-    const message = GROUP_NEWS[state];
+    const message = GROUP_MESSAGES[state];
     if (message === undefined || (old !== undefined && groupState(old) === state)) continue;
     const [source, fields] = [`group ${group.gid}`, { group: group.gid, state }];
     events.push({ event: 'group_changed', level: 'info', source, message, fields });

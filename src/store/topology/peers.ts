@@ -21,7 +21,7 @@ import { packageVersion } from '../../runtime/platform/package-version.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { performance, sleep } from '../../runtime/support/timers.js';
-import { askerOf, askPeer } from '../identity/ask-peer.js';
+import { askPeer, askPeerWith } from '../identity/ask-peer.js';
 import { PeerWatch } from '../identity/peer-watch.js';
 import { LOCATE } from '../identity/rules.js';
 import type { Lifecycle } from '../replicas/lifecycle.js';
@@ -120,7 +120,7 @@ export class Peers {
     return new PeerWatch({
       ...whereabouts,
       loop: THREAD_LOOP,
-      ask: askerOf(certificates),
+      ask: askPeerWith(certificates),
       self: () => ({
         cluster,
         name,
@@ -248,17 +248,17 @@ export class Peers {
     const { replicas } = this.#store;
     const { isHere } = replicas.layout;
     const groups = allGroups(this.#layout).map(({ nodes }) => nodes);
-    const resign = async (nodes: readonly string[]): Promise<boolean> => {
+    const stepDown = async (nodes: readonly string[]): Promise<boolean> => {
       const others = nodes.filter((node) => !isHere(node) && !replicas.isDead(node));
       let hasMoved = false;
-      for (const node of nodes.filter(isHere)) hasMoved ||= await replicas.resign(node, others);
+      for (const node of nodes.filter(isHere)) hasMoved ||= await replicas.stepDown(node, others);
       return hasMoved;
     };
     // Clients wait only for the data groups, so the controller goes last.
     const [controller = [], ...data] = groups;
-    const results = await Promise.all(data.map((nodes) => resign(nodes).catch(() => false)));
+    const results = await Promise.all(data.map((nodes) => stepDown(nodes).catch(() => false)));
     if (results.includes(true)) await sleep(HANDOVER_GRACE_MS);
-    await resign(controller).catch(() => {});
+    await stepDown(controller).catch(() => {});
   }
 
   /** See `ReplicasOptions.forward`. */
@@ -457,7 +457,7 @@ export class Peers {
     this.#health = now;
     const next = nextTakeover({ server, before, now, serverOf: (node) => serverOf(layout, node) });
     if (next === undefined || this.#lifecycle.isStopping) return;
-    this.#takingOver = this.#store.replicas.resign(next.from, [next.to]).catch(() => {});
+    this.#takingOver = this.#store.replicas.stepDown(next.from, [next.to]).catch(() => {});
     await this.#takingOver;
   }
 }

@@ -41,7 +41,7 @@ import {
 import { nextPlacement } from '../../../machines/topology/placement.js';
 import { isRepairing, resetConfiguration } from '../../../machines/topology/repair.js';
 import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
-import type { Asker } from '../clients/asker.js';
+import type { BaseClient } from '../clients/base-client.js';
 
 /** Receives the reply, or undefined if none came in time. */
 type OnReply = (reply: Uint8Array | undefined) => void;
@@ -50,9 +50,9 @@ export interface ReconcilerHost {
   readonly loop: EventLoop;
   /** This server. Undefined in a store on a single server. */
   readonly self: StoreServer | undefined;
-  readonly controller: Asker;
+  readonly controller: BaseClient;
   /** A client of one group. Only a repair needs it. */
-  groupClient(group: GroupLayout): Asker;
+  groupClient(group: GroupLayout): BaseClient;
   /** Sends a request to a replica on this server. */
   askReplica(node: string, request: AdminRequest, timeoutMs: number, done: OnReply): void;
   /** Asks the other servers for their layouts, and passes their answers to `learn`. */
@@ -370,8 +370,8 @@ function isRemovedFrom(layout: StoreLayout, self: StoreServer | undefined): bool
   return disk !== null && disk !== self.disk;
 }
 
-function ask(asker: Asker, kind: RequestKind, bytes: Uint8Array, done: OnReply): void {
-  asker.requestWithin(kind, bytes, REQUEST_MS, (outcome) => {
+function ask(client: BaseClient, kind: RequestKind, bytes: Uint8Array, done: OnReply): void {
+  client.requestWithin(kind, bytes, REQUEST_MS, (outcome) => {
     done(outcome.ok ? outcome.result : undefined);
   });
 }

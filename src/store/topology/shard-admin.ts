@@ -44,10 +44,10 @@ import { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { clearTimeout, setTimeout, sleep } from '../../runtime/support/timers.js';
-import { type Asker, TIMEOUT_MS_MAX } from '../clients/asker.js';
+import { type BaseClient, TIMEOUT_MS_MAX } from '../clients/base-client.js';
 import { retryAdminRequest } from '../replicas/admin-retry.js';
 import type { Content } from '../replicas/options.js';
-import { asItsCause, type Replicas } from '../replicas/replicas.js';
+import { type Replicas, withCodeOfCause } from '../replicas/replicas.js';
 import type { ClusterUpgrade } from './cluster-upgrade.js';
 import { assertMemoryFor, type ChangeOfHolders } from './memory-check.js';
 import { PendingRequest } from './pending-request.js';
@@ -145,7 +145,7 @@ export interface AdminStore {
   readonly replicas: Replicas<ShardedLayout>;
   readonly placement: Reconciler;
   readonly progress: ProgressClient;
-  readonly controller: Asker;
+  readonly controller: BaseClient;
   readonly content: Content;
   /** The cluster's id. Undefined on a single server. */
   readonly cluster?: string | undefined;
@@ -250,8 +250,8 @@ export class ShardAdmin {
       const change = encodeChange({ type: 'move', shards, gid });
       const result = await controller.result('once', change, decodeChanged, this.#timeoutMs);
       if (!result.ok) throw new ConclaveError(CODES[result.error], result.detail);
-      const givers = shards.map((shard) => owners[shard] ?? gid);
-      this.#warn(warningsOfMove(placement.current, placement.current, { givers, gid }));
+      const sources = shards.map((shard) => owners[shard] ?? gid);
+      this.#warn(warningsOfMove(placement.current, placement.current, { sources, gid }));
       await this.#store.progress.complete(result.number, this.#timeoutMs);
     });
   }
@@ -522,7 +522,7 @@ export class ShardAdmin {
       // The controller cancels a command whose replica cannot boot. Report the boot failure as the
       // reason.
       const isBootFailure = hasCode(error, 'BUSY') && lastFailure() !== failureBefore;
-      throw isBootFailure ? asItsCause(lastFailure()) : error;
+      throw isBootFailure ? withCodeOfCause(lastFailure()) : error;
     } finally {
       clearTimeout(timer);
       pending?.abandon();

@@ -1,14 +1,14 @@
 /** The part of a store that decides which replicas exist, and where they run. */
 import type { GroupId, Shard } from '../../../machines/shards/configuration.js';
 import type { BackupSubject } from '../backup/take-backup.js';
-import type { Asker } from '../clients/asker.js';
+import type { BaseClient } from '../clients/base-client.js';
 import type { CapacityMonitorOptions } from '../replicas/capacity.js';
 import type { Replicas } from '../replicas/replicas.js';
 import type { AdminOptions, ShardAdmin } from './shard-admin.js';
 
 /** A client in the caller's thread, with its own network endpoint. */
 export interface StoreClient {
-  shard(shard: Shard): Asker;
+  shard(shard: Shard): BaseClient;
   close(): void;
 }
 

@@ -9,7 +9,7 @@ import { leavesOf } from '../../services/durable/definition.js';
 import type { DurableRef } from '../../services/durable/durable-ref.js';
 import type { Machines } from '../../services/durable/options.js';
 import { addressOf, replaced } from '../../services/durable/values.js';
-import type { RequestOptions } from '../../store/clients/asker.js';
+import type { RequestOptions } from '../../store/clients/base-client.js';
 import { overviewOf } from '../charts/overview.js';
 import { layoutOverview } from '../charts/overview-layout.js';
 import { overviewSvg } from '../charts/overview-svg.js';

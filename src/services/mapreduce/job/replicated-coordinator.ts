@@ -20,7 +20,7 @@ import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { clearInterval, setInterval, unixMs } from '../../../runtime/support/timers.js';
-import type { Asker } from '../../../store/clients/asker.js';
+import type { BaseClient } from '../../../store/clients/base-client.js';
 import { openStore, type Store } from '../../../store/store.js';
 
 const CONTENT = { name: 'mapreduce', module: new URL('./coordinator-replica.js', import.meta.url) };
@@ -34,7 +34,7 @@ const MAX_RAFT_STATE = 8 * 1024 * 1024;
 
 export class ReplicatedCoordinator {
   readonly #store: Store;
-  readonly #client: Asker;
+  readonly #client: BaseClient;
   readonly #proxy: Endpoint;
   readonly #sweeper: NodeJS.Timeout;
   #isSweeping = false;

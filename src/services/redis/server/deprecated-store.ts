@@ -119,9 +119,9 @@ export function withDeprecatedMembers(
 type KeptReplicas = Pick<
   Replicas<ShardedLayout>,
   | ('system' | 'layout' | 'operator' | 'raft' | 'rsm' | 'maxMemory' | 'capacity' | 'lost')
-  | ('isDead' | 'isOutOfRoom' | 'spawn' | 'monitor' | 'takeLastSnapshots' | 'close' | 'warn')
+  | ('isDead' | 'spawn' | 'monitor' | 'takeLastSnapshots' | 'close' | 'warn')
   | ('waitForBoot' | 'crash' | 'nextName' | 'addDeathListener' | 'handleEvent' | 'setReachable')
-  | ('resign' | 'status' | 'survey' | 'leader' | 'administer' | 'snapshot' | 'post' | 'ask')
+  | ('status' | 'survey' | 'leader' | 'administer' | 'snapshot' | 'post' | 'ask')
 >;
 
 function deprecatedReplicas(replicas: Replicas<ShardedLayout>) {
@@ -144,6 +144,8 @@ function deprecatedReplicas(replicas: Replicas<ShardedLayout>) {
     ...{ perform, kill: action('kill'), restart: action('restart') },
     beginClose: send('stopRequested'),
     turned: (node: string, isAlive: boolean) => replicas.setReachable(node, isAlive),
+    resign: replicas.stepDown.bind(replicas),
+    isOutOfRoom: replicas.isDiskFull,
     forward: undefined as typeof perform | undefined,
     onCompaction: (): void => {},
   };

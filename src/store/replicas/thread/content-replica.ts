@@ -11,7 +11,7 @@ import { GroupMachine, type GroupOptions } from '../../../../actors/shards/group
 import type { GroupId, Shard } from '../../../../machines/shards/configuration.js';
 import type { ShardEffect } from '../../../../machines/shards/shard.js';
 import type { ActorBinding } from '../../../runtime/host/binding.js';
-import { PublishingWork, type Speaker } from './publishing-work.js';
+import { type Publisher, PublishingWork } from './publishing-work.js';
 import { workingReplicaBinding } from './replica-node.js';
 import { ShardMoveWatch } from './shard-move-watch.js';
 
@@ -32,12 +32,12 @@ class SecureGroup extends GroupMachine {
   /** Called after each entry that may be a step of a shard move. */
   onStep: (index: number) => void = () => {};
   readonly #secure: () => void;
-  readonly #speaker: Speaker | undefined;
+  readonly #publisher: Publisher | undefined;
 
-  constructor(options: GroupOptions, secure: () => void, speaker: Speaker | undefined) {
+  constructor(options: GroupOptions, secure: () => void, publisher: Publisher | undefined) {
     super(options);
     this.#secure = secure;
-    this.#speaker = speaker;
+    this.#publisher = publisher;
   }
 
   protected override execute(command: GroupCommand, context: ApplyContext): Uint8Array {
@@ -51,37 +51,37 @@ class SecureGroup extends GroupMachine {
   protected override perform(shard: Shard, effect: ShardEffect, context: StepContext): void {
     const perform = (): void => super.perform(shard, effect, context);
     // The source group already published the events of the replayed entries.
-    if (effect.type === 'replay' && this.#speaker !== undefined) this.#speaker.quietly(perform);
+    if (effect.type === 'replay' && this.#publisher !== undefined) this.#publisher.quietly(perform);
     else perform();
   }
 }
 
 /** Makes the state machine of one shard. */
-type CreateSpeaking<S> = (shard: Shard, shards: number, speaker: S) => StateMachine;
+type CreateWithPublisher<S> = (shard: Shard, shards: number, publisher: S) => StateMachine;
 
 /**
- * Creates the `BindingFactory` of a replica. If `newSpeaker` is given, each incarnation gets
- * its own speaker, which is passed to the shards' state machines. For `selfCheck`, see
+ * Creates the `BindingFactory` of a replica. If `newPublisher` is given, each incarnation gets
+ * its own publisher, which is passed to the shards' state machines. For `selfCheck`, see
  * `ReplicaParts`.
  */
-export function contentReplica<S extends Speaker | undefined = undefined>(
-  createOne: CreateSpeaking<S>,
-  newSpeaker: () => S = () => undefined as S,
+export function contentReplica<S extends Publisher | undefined = undefined>(
+  createOne: CreateWithPublisher<S>,
+  newPublisher: () => S = () => undefined as S,
   selfCheck?: () => unknown,
 ): (input: unknown) => ActorBinding {
   return (input) => {
     const { gid, shards, mover, rsm } = input as ContentReplicaInput;
     const { sessionTtlMicros } = rsm;
     return workingReplicaBinding(input, ({ thread }, probe) => {
-      const speaker = newSpeaker();
+      const publisher = newPublisher();
       if (gid === undefined) {
-        const work = speaker && { work: new PublishingWork(undefined, speaker) };
-        return { machine: createOne(0, 1, speaker), selfCheck, ...work };
+        const work = publisher && { work: new PublishingWork(undefined, publisher) };
+        return { machine: createOne(0, 1, publisher), selfCheck, ...work };
       }
-      const create = (shard: Shard): StateMachine => createOne(shard, shards, speaker);
+      const create = (shard: Shard): StateMachine => createOne(shard, shards, publisher);
       const clusterVersion = thread?.clusterVersion;
       const options = { gid, shards, sessionTtlMicros, create, clusterVersion };
-      const machine = new SecureGroup(options, () => thread?.secureLog(), speaker);
+      const machine = new SecureGroup(options, () => thread?.secureLog(), publisher);
       if (thread !== undefined && probe !== undefined) {
         const moves = new ShardMoveWatch(thread.report);
         machine.onStep = (index) => moves.stepped(machine.slots, probe.isReplayed(index));
@@ -90,7 +90,7 @@ export function contentReplica<S extends Speaker | undefined = undefined>(
       return {
         machine,
         selfCheck,
-        work: speaker === undefined ? work : new PublishingWork(work, speaker),
+        work: publisher === undefined ? work : new PublishingWork(work, publisher),
       };
     });
   };

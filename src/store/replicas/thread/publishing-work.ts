@@ -1,12 +1,12 @@
-/** Adds a `Speaker`, which publishes events about applied commands, to a leader's other work. */
+/** Adds a `Publisher`, which publishes events about applied commands, to a leader's other work. */
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../../../../actors/ports.js';
 import type { LeaderWork } from '../../../../actors/rsm/leader-work.js';
 
-export interface Speaker {
+export interface Publisher {
   begin(router: RouterPort): void;
   /** Starts publishing. The replica leads and has applied all entries of earlier terms. */
-  speak(): void;
-  fallSilent(): void;
+  startPublishing(): void;
+  stopPublishing(): void;
   /** Runs `run` without publishing, because another group already published its events. */
   quietly(run: () => void): void;
   /** Returns true if it consumed the input. */
@@ -17,15 +17,15 @@ export interface Speaker {
 
 export class PublishingWork implements LeaderWork {
   readonly #work: LeaderWork | undefined;
-  readonly #speaker: Speaker;
+  readonly #publisher: Publisher;
 
-  constructor(work: LeaderWork | undefined, speaker: Speaker) {
+  constructor(work: LeaderWork | undefined, publisher: Publisher) {
     this.#work = work;
-    this.#speaker = speaker;
+    this.#publisher = publisher;
   }
 
   begin(router: RouterPort, wake: () => void): void {
-    this.#speaker.begin(router);
+    this.#publisher.begin(router);
     this.#work?.begin(router, wake);
   }
 
@@ -39,28 +39,28 @@ export class PublishingWork implements LeaderWork {
 
   arrived(): void {
     this.#work?.arrived?.();
-    this.#speaker.speak();
+    this.#publisher.startPublishing();
   }
 
   resigned(): void {
-    this.#speaker.fallSilent();
+    this.#publisher.stopPublishing();
     this.#work?.resigned();
   }
 
   take(input: Input, now: Micros): boolean {
-    return this.#speaker.take(input, now) || this.#work?.take(input, now) === true;
+    return this.#publisher.take(input, now) || this.#work?.take(input, now) === true;
   }
 
   drive(now: Micros, timers: TimersPort): readonly Uint8Array[] {
     return this.#work?.drive(now, timers) ?? [];
   }
 
-  isPressing(): boolean {
-    return this.#work?.isPressing() === true;
+  needsDrive(): boolean {
+    return this.#work?.needsDrive() === true;
   }
 
   settled(): void {
     this.#work?.settled?.();
-    this.#speaker.flush();
+    this.#publisher.flush();
   }
 }

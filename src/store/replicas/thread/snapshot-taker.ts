@@ -27,9 +27,9 @@ const LARGE_SLICE = { ms: 6, bytes: 4 * 1024 * 1024 } as const;
  */
 const WRITTEN_MS_MAX = 50;
 const OUTRUN_BYTES = 16 * 1024 * 1024;
-/** The node counts as busy if other work takes more than this share of a `LOOK_MS` interval. */
+/** The node counts as busy if other work takes more than this share of a `SAMPLE_MS` interval. */
 const WANTED_SHARE = 0.5;
-const LOOK_MS = 50;
+const SAMPLE_MS = 50;
 /**
  * After each slice, a busy node pauses for this multiple of the slice's duration, including its
  * write. The pause matters because all replicas of a group take snapshots at about the same time.
@@ -195,7 +195,7 @@ class Demand {
   isHigh(): boolean {
     const nowMs = performance.now();
     const passedMs = nowMs - this.#sinceMs;
-    if (passedMs < LOOK_MS) return this.#isHigh;
+    if (passedMs < SAMPLE_MS) return this.#isHigh;
     const { active } = performance.eventLoopUtilization();
     this.#isHigh = active - this.#activeMs > WANTED_SHARE * passedMs;
     this.#sinceMs = nowMs;

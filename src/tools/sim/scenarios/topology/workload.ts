@@ -3,7 +3,7 @@
  * all appends that were acknowledged before it began, in the same order as every other read (S81).
  */
 import { decodeGot, encodeAppend, encodeGet } from '../../../../../actors/kv/commands.js';
-import type { Asker } from '../../../../store/clients/asker.js';
+import type { BaseClient } from '../../../../store/clients/base-client.js';
 import type { Cluster } from './cluster.js';
 import type { SimServer } from './server.js';
 
@@ -60,29 +60,29 @@ export class Workload {
       const isRead = this.#isHealed || random.chance(1, 3);
       if (shard !== undefined) {
         process?.loop.turn(() => {
-          const asker = process.client.shard(shard);
-          if (isRead) this.#read(asker, shard);
-          else this.#append(asker, shard);
+          const client = process.client.shard(shard);
+          if (isRead) this.#read(client, shard);
+          else this.#append(client, shard);
         });
       }
       this.#think();
     });
   }
 
-  #append(asker: Asker, shard: number): void {
+  #append(client: BaseClient, shard: number): void {
     const key = this.#keys[shard] as Key;
     const value = ++key.appends;
     const command = encodeAppend('key', Uint8Array.of(value >> 8, value & 0xff), false);
-    asker.requestWithin('once', command, TIMEOUT_MS, ({ ok }) => {
+    client.requestWithin('once', command, TIMEOUT_MS, ({ ok }) => {
       if (ok) key.acknowledged.push(value);
     });
   }
 
-  #read(asker: Asker, shard: number): void {
+  #read(client: BaseClient, shard: number): void {
     const key = this.#keys[shard] as Key;
     const required = [...key.acknowledged, ...key.longest];
     const isFinal = this.#isHealed;
-    asker.requestWithin('read', encodeGet('key'), TIMEOUT_MS, (outcome) => {
+    client.requestWithin('read', encodeGet('key'), TIMEOUT_MS, (outcome) => {
       if (!outcome.ok) return;
       const values = valuesIn(decodeGot(outcome.result)?.value ?? new Uint8Array());
       const problem = problemWith(values, required, key.longest);

@@ -33,11 +33,11 @@ interface Listener {
   sequence: number;
 }
 
-export class EventSpeaker implements KeyEvents {
+export class EventPublisher implements KeyEvents {
   readonly #listeners = new Map<Address, Listener>();
   readonly #firstStream: number;
   #router: RouterPort | undefined;
-  #isSpeaking = false;
+  #isPublishing = false;
   #wanted = 0;
   #events: KeyEvent[] = [];
 
@@ -62,14 +62,14 @@ export class EventSpeaker implements KeyEvents {
   }
 
   /** Starts sending events. Called once a new leader has applied all entries of earlier terms. */
-  speak(): void {
-    this.#isSpeaking = true;
+  startPublishing(): void {
+    this.#isPublishing = true;
     this.#recount();
     for (const [port, listener] of this.#listeners) this.#sendStatus(port, listener, true);
   }
 
-  fallSilent(): void {
-    this.#isSpeaking = false;
+  stopPublishing(): void {
+    this.#isPublishing = false;
     this.#events = [];
     this.#recount();
   }
@@ -98,7 +98,7 @@ export class EventSpeaker implements KeyEvents {
       listener.wanted = wanted;
       listener.heardAt = now;
       this.#listeners.set(from, listener);
-      if (this.#isSpeaking) this.#sendStatus(from, listener, hasMissed);
+      if (this.#isPublishing) this.#sendStatus(from, listener, hasMissed);
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;
     }
@@ -135,7 +135,7 @@ export class EventSpeaker implements KeyEvents {
 
   #recount(): void {
     this.#wanted = 0;
-    if (!this.#isSpeaking) return;
+    if (!this.#isPublishing) return;
     for (const { wanted } of this.#listeners.values()) this.#wanted |= wanted;
   }
 }

@@ -16,7 +16,7 @@ const ENOUGH_BYTES = 16 * 1024;
 /** The most event loop iterations that a trickle of requests can delay a flush. */
 const ROUNDS_MAX = 8;
 
-export class Gathering {
+export class FlushScheduler {
   readonly #client: Pick<Client, 'unflushed' | 'flush'>;
   readonly #loop: EventLoop;
   readonly #isMoreNear: () => boolean;
@@ -45,10 +45,10 @@ export class Gathering {
   readonly #roundEnded = (): void => {
     const { requests, bytes } = this.#client.unflushed;
     // The first iteration may have polled the sockets before the replies were written.
-    const isDry = this.#rounds > 0 && requests === this.#requestsBefore;
+    const isQuiet = this.#rounds > 0 && requests === this.#requestsBefore;
     const isEnough = requests >= ENOUGH_REQUESTS || bytes >= ENOUGH_BYTES;
     this.#requestsBefore = requests;
-    if (isDry || isEnough || ++this.#rounds >= ROUNDS_MAX) this.#flush();
+    if (isQuiet || isEnough || ++this.#rounds >= ROUNDS_MAX) this.#flush();
     else this.#loop.soon(this.#roundEnded);
   };
 

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { THREAD_LOOP } from '../../src/runtime/support/event-loop.js';
-import { Gathering } from '../../src/store/clients/gathering.js';
+import { FlushScheduler } from '../../src/store/clients/flush-scheduler.js';
 
 /** After how many rounds of the loop it is sent, when round n brings requests of those sizes. */
 function roundsUntilSent(brought: (round: number) => readonly number[], isMoreNear = true): number {
@@ -10,13 +10,13 @@ function roundsUntilSent(brought: (round: number) => readonly number[], isMoreNe
     sent++;
     Object.assign(unflushed, { requests: 0, bytes: 0 });
   };
-  const gathering = new Gathering(
+  const scheduler = new FlushScheduler(
     { unflushed, flush },
     { ...THREAD_LOOP, soon: (run) => void next.push(run), gather: (run) => run() },
     () => isMoreNear,
   );
   const once = (): number => {
-    gathering.want();
+    scheduler.want();
     let round = 0;
     for (; next.length > 0; round++) {
       for (const bytes of brought(round)) {
@@ -35,7 +35,7 @@ function roundsUntilSent(brought: (round: number) => readonly number[], isMoreNe
   return first;
 }
 
-test('gathering: who is alone waits for no round of the loop', (t) => {
+test('flush scheduler: who is alone waits for no round of the loop', (t) => {
   t.equal(
     roundsUntilSent(() => [10], false),
     0,
@@ -43,7 +43,7 @@ test('gathering: who is alone waits for no round of the loop', (t) => {
   t.end();
 });
 
-test('gathering: it goes on for as long as rounds bring requests', (t) => {
+test('flush scheduler: it goes on for as long as rounds bring requests', (t) => {
   t.equal(
     roundsUntilSent(() => []),
     2,
@@ -60,7 +60,7 @@ test('gathering: it goes on for as long as rounds bring requests', (t) => {
   t.end();
 });
 
-test('gathering: a trickle keeps nobody for long, and what is enough leaves at once', (t) => {
+test('flush scheduler: a trickle keeps nobody for long, and what is enough leaves at once', (t) => {
   t.equal(
     roundsUntilSent(() => [10]),
     8,

@@ -19,7 +19,7 @@ export interface RequestOptions extends Abortable {
 const REQUEST_OPTIONS = { timeoutMs: 0, signal: 0 };
 
 /**
- * Converts a caller's options to the last two arguments of `Asker.result`. `where` is the name of
+ * Converts a caller's options to the last two arguments of `BaseClient.result`. `where` names
  * the public method that was called.
  */
 export function limitsOf(
@@ -38,7 +38,7 @@ export interface Pending {
   readonly isOver: boolean;
 }
 
-export abstract class Asker<P extends Pending = Pending> {
+export abstract class BaseClient<P extends Pending = Pending> {
   readonly #closeListeners = new Set<() => void>();
   #hasClosed = false;
 
