@@ -1,9 +1,9 @@
 /**
  * Runs the compiled tests and prints the counts, the failures and the skipped tests. The file name
  * selects the suite: `x.test.ts` for `npm test`, `x.system.test.ts` for `npm run test:system`, and
- * `x.long.test.ts` for `npm run test:long`.
+ * likewise for `extended` and `long`.
  *
- *     node dist/test/run.js [system | long] [FILE…]
+ *     node dist/test/run.js [system | extended | long] [FILE…]
  *
  * Each file runs in its own process, so a leak, crash or hang cannot affect other files. The counts
  * are saved in `dist/test/results.json`, and tap's output in `dist/test/results.tap`.
@@ -19,15 +19,21 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const COMPILED = join(ROOT, 'dist', 'test');
 
 const MINUTE = 60_000;
-/** For how long a test may say nothing: far more than any needs, also on a busy machine. */
-const SILENT_MS = { quick: 5 * MINUTE, system: 5 * MINUTE, windows: 4 * MINUTE, long: 60 * MINUTE };
+/** How long a test may print nothing: far longer than any needs, also on a busy machine. */
+const SILENT_MS = {
+  quick: 5 * MINUTE,
+  system: 5 * MINUTE,
+  extended: 5 * MINUTE,
+  // An extended test runs these under Wine. They time out first, so that it can say which one hung.
+  windows: 4 * MINUTE,
+  long: 60 * MINUTE,
+};
 type Suite = keyof typeof SILENT_MS;
 
 function suiteOf(name: string): Suite {
-  if (name.endsWith('.system.test.js')) return 'system';
-  // A system test names them, under Wine, and is to hear which of them hung.
-  if (name.endsWith('.windows.test.js')) return 'windows';
-  return name.endsWith('.long.test.js') ? 'long' : 'quick';
+  return (
+    (Object.keys(SILENT_MS) as Suite[]).find((it) => name.endsWith(`.${it}.test.js`)) ?? 'quick'
+  );
 }
 
 /** By the sources: what was compiled of a file that is gone may still be there. */
@@ -79,7 +85,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 }
 
 const [first, ...more] = process.argv.slice(2);
-const suite = first === 'system' || first === 'long' ? first : 'quick';
+const suite = first === 'system' || first === 'extended' || first === 'long' ? first : 'quick';
 const named = suite === 'quick' && first !== undefined ? [first, ...more] : more;
 const runs = await runAll(named.length > 0 ? named.map((it) => resolve(it)) : filesOf(suite));
 

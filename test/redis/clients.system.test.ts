@@ -1,6 +1,6 @@
 /**
  * Real clients: `redis-cli` and `redis-benchmark`, of Debian's `redis-tools`. Those of Node
- * programs are in `libraries.system.test.ts`.
+ * programs are in `libraries.extended.test.ts`.
  */
 import { execFile, execFileSync } from 'node:child_process';
 import { promisify } from 'node:util';

@@ -1,0 +1,46 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, test } from 'tap';
+import { isInstalled } from '../../bench/systems/installed.js';
+import { conclave } from '../cli/child.js';
+import { processesIn } from './processes.js';
+
+file.setTimeout(300_000);
+
+const skip =
+  !(isInstalled('etcd') && isInstalled('redis-server')) &&
+  'needs the Debian packages etcd-server and redis-server';
+
+test('bench --overview: three answers on one screen, and a report', { skip }, async (t) => {
+  const directory = t.testdir();
+  const options = { cwd: directory, env: { TMPDIR: directory } };
+  const { code, stdout, stderr } = await conclave(
+    ['bench', '--overview', '--duration', '1', '--option', 'warm-up=0'],
+    options,
+  );
+  t.equal(code, 0, stderr);
+  const lines = (stdout + stderr).trimEnd().split('\n');
+  t.ok(lines.length <= 40 && lines.every(({ length }) => length <= 100), stdout);
+  t.match(stdout, /Conclave .* etcd .* Redis/);
+  for (const load of ['write', 'read']) {
+    for (const clients of [1, 50, 256]) {
+      t.match(stdout, new RegExp(`^${load}, ${clients} client.*×.*×$`, 'm'));
+    }
+  }
+  t.match(stdout, /^serve, leader killed +\d/m);
+  t.match(stdout, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603$/m);
+  t.match(stdout, /^process killed \(SIGKILL\) +\d.*×$/m);
+  t.notMatch(stdout, /MISSED|NaN|undefined/);
+  t.match(stdout, /bench-report\.html\n$/);
+  const report = readFileSync(join(directory, 'bench-report.html'), 'utf8');
+  for (const title of [
+    'Election time',
+    'leader is killed',
+    'by replicas',
+    'by groups',
+    'by value',
+  ]) {
+    t.match(report.slice(0, report.indexOf('<table')), title);
+  }
+  t.same([readdirSync(directory), processesIn(directory)], [['bench-report.html'], []]);
+});
