@@ -36,6 +36,15 @@ function reasonsOf(decision: Decision): string {
   return decision.type === 'wait' ? decision.reasons.join('; ') : decision.type;
 }
 
+test('bootstrap: a restored server warns that a running cluster may have newer writes', async (t) => {
+  const restored = introduction('a', { restore: { checksum: 'sum', versionFloor: 1 } });
+  const reasons = reasonsOf(decided([restored, introduction('b', { cluster: 'old' })]));
+  t.match(
+    reasons,
+    /b:1 belongs to cluster old, which may have newer writes\. To keep that cluster/,
+  );
+});
+
 test('bootstrap: all agree to the same cluster, and begin when all have agreed', async (t) => {
   const first = decided(ABC);
   t.equal(first.type, 'agree');

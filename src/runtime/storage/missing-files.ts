@@ -32,7 +32,7 @@ export function assertPresent(path: string, fd?: number): void {
 
 export function dataMissing(path: string, cause?: unknown): ConclaveError {
   const problem = `${path} was deleted, renamed or replaced while in use`;
-  const remedy = 'put it back and restart, or use the other replicas or a backup';
+  const remedy = 'put it back and restart, or restore a backup; in a cluster, use admin replace';
   return new ConclaveError('DATA_MISSING', `${problem}, so writes to it would be lost: ${remedy}`, {
     cause,
   });

@@ -94,8 +94,10 @@ export function decide(
   const member = others.find(([, { cluster }]) => cluster !== null);
   if (member !== undefined && self.restore !== undefined && member[1].cluster !== self.consent) {
     return wait(
-      `this server is restored from a backup, but ${member[0]} already belongs to a cluster: ` +
-        "stop that server and empty its data directory, or empty this server's to join it",
+      `this server holds restored or recovered data, but ${member[0]} belongs to cluster ` +
+        `${member[1].cluster}, which may have newer writes. To keep that cluster, start this ` +
+        'server with an empty data directory. To keep the restored data and lose those writes, ' +
+        'take a backup of that cluster, then stop its servers and empty their data directories',
     );
   }
   if (member !== undefined) return joining(member, others);

@@ -172,8 +172,12 @@ function rejoin({ expects, place }: IdentityReport): string {
   return `stop this server, run 'conclave admin replace ${expects} ${expects}' there, and ${start}`;
 }
 
+/** The last sentences of every conflict between two clusters. */
 function stopAll({ cluster }: IdentityReport): string {
-  return `stop all servers of cluster ${cluster} and restart this one`;
+  return (
+    `stop all servers of cluster ${cluster} and restart this one. Clusters are never merged, so ` +
+    'copy a data directory before you empty it'
+  );
 }
 
 /** What a data directory remembers of its server's earlier runs. */
