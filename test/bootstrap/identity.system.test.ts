@@ -118,9 +118,12 @@ test('identity: a recovered cluster never serves next to the old one', async (t)
   b.process.child.kill('SIGSTOP');
   await start(a, [a]).ready();
   b.process.child.kill('SIGCONT');
-  const replaced = /was restored or recovered as cluster .* Keep the new cluster/;
+  await b.process.until(() =>
+    /recovered as cluster .* Keep the new cluster/.test(b.process.stderr),
+  );
+  // With b, it is a majority of the old cluster, so the advice depends on which server answers first.
+  const replaced = /was restored or recovered as cluster .* [Kk]eep the new cluster/;
   t.match(await refusalOf(start(c, all), replaced), replaced, 'an old member does not start');
-  await b.process.until(() => replaced.test(b.process.stderr));
   t.equal(await ask(a.process.port, 'SET', 'lock', 'a', 'NX'), 'OK');
 });
 
