@@ -22,10 +22,13 @@ interface Connection {
 
 export class CommandClient {
   readonly #port: CommandPort;
+  readonly #timeoutMs: number | null;
   #connection: Connection | undefined;
 
-  constructor(port: CommandPort) {
+  /** With a `timeoutMs` of null, a command waits for its reply indefinitely. */
+  constructor(port: CommandPort, timeoutMs: number | null = REPLY_MS_MAX) {
     this.#port = port;
+    this.#timeoutMs = timeoutMs;
   }
 
   /** Sends a command line as typed, including quotes. Rejects if the server returns an error. */
@@ -36,8 +39,15 @@ export class CommandClient {
     return this.#ask(`${command}${CR_LF}`);
   }
 
+  /**
+   * An admin command gets a separate connection without a timeout, because a topology change
+   * replies only when its data has moved.
+   */
   words(words: readonly (string | number)[]): Promise<string> {
-    return this.#ask(commandBytes(words.map(String)));
+    const command = commandBytes(words.map(String));
+    if (words[0] !== 'CONCLAVE.ADMIN') return this.#ask(command);
+    const client = new CommandClient(this.#port, null);
+    return client.#ask(command).finally(() => client.close());
   }
 
   close(): void {
@@ -48,7 +58,7 @@ export class CommandClient {
     const { socket, client } = this.#connection ?? this.#connect();
     const late = () =>
       socket.destroy(new ConclaveError('TIMEOUT', 'the store did not reply in time'));
-    const timer = setTimeout(late, REPLY_MS_MAX);
+    const timer = this.#timeoutMs === null ? undefined : setTimeout(late, this.#timeoutMs);
     const reply = await client.send(command).finally(() => clearTimeout(timer));
     const text = shown(reply, 0).text.slice(0, SHOWN_CHARS);
     if ('-!'.includes(reply.toString('latin1', 0, 1))) throw new ConclaveError('INPUT', text);
