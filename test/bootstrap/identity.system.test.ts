@@ -121,7 +121,7 @@ test('identity: a recovered cluster never serves next to the old one', async (t)
   await b.process.until(() =>
     /recovered as cluster .* Keep the new cluster/.test(b.process.stderr),
   );
-  // With b, it is a majority of the old cluster, so the advice depends on which server answers first.
+  // With b it forms an old majority, so the advice depends on which server answers first.
   const replaced = /was restored or recovered as cluster .* [Kk]eep the new cluster/;
   t.match(await refusalOf(start(c, all), replaced), replaced, 'an old member does not start');
   t.equal(await ask(a.process.port, 'SET', 'lock', 'a', 'NX'), 'OK');
