@@ -73,6 +73,8 @@ test('live page: groups join and leave, shards move, members change', inChromium
   await press('group 2 joins');
   await page.locator('#status', { hasText: 'CONCLAVE.ADMIN join 2: OK' }).waitFor(TOLD);
   await chipsOf(2).nth(1).waitFor();
+  // Each group's state reaches the page separately.
+  await chipsOf(1).nth(2).waitFor({ state: 'detached' });
   t.equal(await chipsOf(1).count(), 2, 'each has half of them');
   await page.locator('.run-title', { hasText: '2 groups' }).waitFor();
 
