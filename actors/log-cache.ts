@@ -87,6 +87,8 @@ export class LogCache {
   #lastRead: { readonly chunk: Chunk; readonly bytes: Uint8Array } | undefined;
   #firstIndex: Index = 1;
   #lastIndex: Index = 0;
+  /** The sum of `usedBytes` over all chunks. The oldest chunk may begin with compacted entries. */
+  #usedBytes = 0;
 
   constructor(options: LogCacheOptions = {}) {
     const { chunkBytes = CHUNK_BYTES, archive, recentBytes = RECENT_BYTES } = options;
@@ -108,16 +110,14 @@ export class LogCache {
 
   /** The total size of the entries, including their length prefixes. */
   get sizeBytes(): number {
-    let sizeBytes = 0;
-    for (const chunk of this.#chunks) {
-      sizeBytes += chunk.usedBytes - startOf(chunk, this.#firstIndex);
-    }
-    return sizeBytes;
+    const oldest = this.#chunks[0];
+    return oldest === undefined ? 0 : this.#usedBytes - startOf(oldest, this.#firstIndex);
   }
 
   /** Drops all entries. The next entry to be appended is `lastIndex + 1`. */
   reset(lastIndex: Index): void {
     this.#chunks.length = 0;
+    this.#usedBytes = 0;
     this.#firstIndex = lastIndex + 1;
     this.#lastIndex = lastIndex;
   }
@@ -131,6 +131,7 @@ export class LogCache {
     const keep = this.#chunks.findIndex(({ first, count }) => first + count > index + 1);
     this.#chunks.splice(0, keep < 0 ? this.#chunks.length : keep);
     this.#firstIndex = index + 1;
+    this.#recount();
   }
 
   /** Copies entries to the end of the log. Throws unless `first` is `lastIndex + 1`. */
@@ -145,6 +146,7 @@ export class LogCache {
     }
     (chunk.bytes as Uint8Array).set(packed, chunk.usedBytes);
     chunk.usedBytes += packed.length;
+    this.#usedBytes += packed.length;
     chunk.to = this.#archive?.position ?? 0;
     this.#lastIndex = chunk.first + chunk.count - 1;
     if (this.#lastIndex !== first + count - 1) {
@@ -166,6 +168,7 @@ export class LogCache {
       last.isSealed = true;
     }
     this.#lastIndex = index;
+    this.#recount();
   }
 
   /** Pins the entries up to `index` in memory, because the archive is about to delete them. */
@@ -202,6 +205,10 @@ export class LogCache {
         visit(index, bytes.subarray(start, startOf(chunk, index + 1)));
       }
     }
+  }
+
+  #recount(): void {
+    this.#usedBytes = this.#chunks.reduce((sum, { usedBytes }) => sum + usedBytes, 0);
   }
 
   #chunkFor(first: Index, sizeBytes: number): Chunk {

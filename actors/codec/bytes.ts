@@ -3,7 +3,8 @@
  * which MessagePack is too slow. Numbers are little-endian, and variable fields are
  * length-prefixed.
  *
- * On hot paths use `length` instead of `byteLength`, which costs a function call in V8.
+ * On hot paths use `length` instead of `byteLength`, which costs a function call in V8. A write
+ * to the store passes about 150 fields through these classes, so each method checks its own bounds.
  */
 import { FieldCutOff, MalformedMessage } from './fields.js';
 
@@ -58,13 +59,13 @@ export class ByteWriter {
   }
 
   u8(value: number): this {
-    this.#reserve(1);
+    if (this.#at + 1 > this.#bytes.length) this.#grow(1);
     this.#bytes[this.#at++] = value;
     return this;
   }
 
   u32(value: number): this {
-    this.#reserve(4);
+    if (this.#at + 4 > this.#bytes.length) this.#grow(4);
     const bytes = this.#bytes;
     const at = this.#at;
     bytes[at] = value;
@@ -100,7 +101,7 @@ export class ByteWriter {
    * string is not ASCII.
    */
   #ascii(value: string): boolean {
-    this.#reserve(4 + value.length);
+    if (this.#at + 4 + value.length > this.#bytes.length) this.#grow(4 + value.length);
     const bytes = this.#bytes;
     const start = this.#at + 4;
     for (let at = 0; at < value.length; at++) {
@@ -114,7 +115,8 @@ export class ByteWriter {
   /** Like `bytes`, for a string with one character per byte (`byte-strings.ts`). */
   byteString(value: string): this {
     const { length } = value;
-    this.u32(length).#reserve(length);
+    this.u32(length);
+    if (this.#at + length > this.#bytes.length) this.#grow(length);
     const bytes = this.#bytes;
     const start = this.#at;
     for (let at = 0; at < length; at++) bytes[start + at] = value.charCodeAt(at);
@@ -124,7 +126,7 @@ export class ByteWriter {
 
   /** Writes bytes without a length prefix, so the reader must know their length. */
   raw(value: Uint8Array): this {
-    this.#reserve(value.length);
+    if (this.#at + value.length > this.#bytes.length) this.#grow(value.length);
     this.#bytes.set(value, this.#at);
     this.#at += value.length;
     return this;
@@ -140,21 +142,12 @@ export class ByteWriter {
     return this.#bytes.subarray(0, this.#at);
   }
 
-  #reserve(sizeBytes: number): void {
-    const needed = this.#at + sizeBytes;
-    if (needed > this.#bytes.length) this.#grow(needed);
-  }
-
-  #grow(needed: number): void {
-    const bytes = new Uint8Array(Math.max(needed, 2 * this.#bytes.length));
+  /** Makes space for `sizeBytes` more bytes. */
+  #grow(sizeBytes: number): void {
+    const bytes = new Uint8Array(Math.max(this.#at + sizeBytes, 2 * this.#bytes.length));
     bytes.set(this.#bytes.subarray(0, this.#at));
     this.#bytes = bytes;
   }
-}
-
-function wordAt(bytes: Uint8Array, at: number): number {
-  const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
-  return low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
 }
 
 /** Throws `MalformedMessage` if a field is truncated. Binary fields are views of the input. */
@@ -176,17 +169,24 @@ export class ByteReader {
   }
 
   u8(): number {
-    return this.#bytes[this.#take(1)] as number;
+    if (++this.#at > this.#bytes.length) throw this.#cutOff();
+    return this.#bytes[this.#at - 1] as number;
   }
 
   u32(): number {
-    return wordAt(this.#bytes, this.#take(4)) >>> 0;
+    const bytes = this.#bytes;
+    const at = this.#at;
+    this.#at += 4;
+    if (this.#at > bytes.length) throw this.#cutOff();
+    const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+    return (low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24)) >>> 0;
   }
 
   number(): number {
-    const at = this.#take(8);
-    NUMBER.setInt32(0, wordAt(this.#bytes, at), true);
-    NUMBER.setInt32(4, wordAt(this.#bytes, at + 4), true);
+    const at = this.#at;
+    this.#at += 8;
+    if (this.#at > this.#bytes.length) throw this.#cutOff();
+    for (let byte = 0; byte < 8; byte++) NUMBER.setUint8(byte, this.#bytes[at + byte] as number);
     return NUMBER.getFloat64(0, true);
   }
 
@@ -203,13 +203,17 @@ export class ByteReader {
 
   /** Reads `length` bytes that have no length prefix. */
   raw(length: number): Uint8Array {
-    const start = this.#take(length);
-    return this.#bytes.subarray(start, start + length);
+    const start = this.#at;
+    this.#at += length;
+    if (this.#at > this.#bytes.length) throw this.#cutOff();
+    return this.#bytes.subarray(start, this.#at);
   }
 
   /** Skips a length-prefixed field. */
   skip(): void {
-    this.#take(this.u32());
+    const length = this.u32();
+    this.#at += length;
+    if (this.#at > this.#bytes.length) throw this.#cutOff();
   }
 
   text(): string {
@@ -223,28 +227,24 @@ export class ByteReader {
 
   /** Skips the next text field and returns true, if that field equals the ASCII string `known`. */
   skipText(known: string): boolean {
-    const bytes = this.#bytes;
-    const start = this.#at + 4;
+    const before = this.#at;
     const { length } = known;
-    if (start + length > bytes.length || wordAt(bytes, this.#at) !== length) return false;
-    for (let at = 0; at < length; at++) {
+    let isEqual = before + 4 + length <= this.#bytes.length && this.u32() === length;
+    for (let at = 0; isEqual && at < length; at++) {
       const code = known.charCodeAt(at);
-      if (code > 0x7f || bytes[start + at] !== code) return false;
+      isEqual = code <= 0x7f && this.#bytes[this.#at++] === code;
     }
-    this.#at = start + length;
-    return true;
+    if (!isEqual) this.#at = before;
+    return isEqual;
   }
 
   rest(): Uint8Array {
-    return this.#bytes.subarray(this.#take(this.#bytes.length - this.#at));
+    return this.raw(this.#bytes.length - this.#at);
   }
 
-  #take(sizeBytes: number): number {
-    const start = this.#at;
-    this.#at += sizeBytes;
-    const missingBytes = this.#at - this.#bytes.length;
-    if (missingBytes > 0) throw new FieldCutOff(missingBytes);
-    return start;
+  /** The error for a field that ends at the current position, beyond the input. */
+  #cutOff(): FieldCutOff {
+    return new FieldCutOff(this.#at - this.#bytes.length);
   }
 }
 

@@ -30,21 +30,16 @@ export class SmallLists {
   #writeList(list: readonly unknown[], depth: number): boolean {
     if (list.length > ITEMS_MAX || depth > DEPTH_MAX) return false;
     this.#scratch[this.#at++] = 0x90 | list.length;
-    for (let item = 0; item < list.length; item++) {
-      if (!this.#writeItem(list[item], depth)) return false;
+    for (let at = 0; at < list.length; at++) {
+      const item = list[at];
+      if (typeof item === 'boolean') this.#scratch[this.#at++] = item ? 0xc3 : 0xc2;
+      else if (typeof item === 'number' && item >>> 0 === item) this.#writeNumber(item);
+      else if (!Array.isArray(item) || !this.#writeList(item, depth + 1)) return false;
     }
     return true;
   }
 
-  #writeItem(value: unknown, depth: number): boolean {
-    if (typeof value === 'number') return this.#writeNumber(value);
-    if (typeof value === 'boolean') this.#scratch[this.#at++] = value ? 0xc3 : 0xc2;
-    else return Array.isArray(value) && this.#writeList(value, depth + 1);
-    return true;
-  }
-
-  #writeNumber(value: number): boolean {
-    if (value >>> 0 !== value) return false;
+  #writeNumber(value: number): void {
     if (value >= 0x80) {
       const bytes = value < 0x100 ? 1 : value < 0x10000 ? 2 : 4;
       this.#scratch[this.#at++] = bytes === 1 ? 0xcc : bytes === 2 ? 0xcd : 0xce;
@@ -52,7 +47,6 @@ export class SmallLists {
         this.#scratch[this.#at++] = value >>> shift;
     }
     this.#scratch[this.#at++] = value;
-    return true;
   }
 
   /** Returns undefined unless the range from `start` to `end` is exactly one small list. */

@@ -204,7 +204,7 @@ export class KvMachine implements StateMachine {
     const key = stringOf(reader.bytes());
     const version = reader.count();
     const buffer = reader.bytes().slice();
-    this.#set(key, { buffer, length: buffer.byteLength, version });
+    this.#set(key, { buffer, length: buffer.byteLength, version }, this.#items.get(key));
   }
 
   #execute(operation: number, reader: ByteReader, context: ApplyContext): Uint8Array {
@@ -250,8 +250,8 @@ export class KvMachine implements StateMachine {
     return result.u8(OK).number(item.version).raw(contentOf(item)).finish();
   }
 
-  #set(key: string, item: Item): Item {
-    const before = this.#items.get(key);
+  /** `before` is the key's current item, which the caller has already looked up. */
+  #set(key: string, item: Item, before: Item | undefined): Item {
     this.#sizeBytes += item.length - (before?.length ?? -key.length - ITEM_BYTES);
     this.#items.set(key, item);
     return item;
@@ -271,10 +271,10 @@ export class KvMachine implements StateMachine {
     // Reuse the buffer: allocating costs about 25 times as much as copying a few hundred bytes.
     if (item !== undefined && this.#canReuseBuffer(item, length) && this.#items.isOpen(key)) {
       item.buffer.set(value);
-      return this.#set(key, { buffer: item.buffer, length, version });
+      return this.#set(key, { buffer: item.buffer, length, version }, item);
     }
     // Copy the value, because the command is a view of the log.
-    return this.#set(key, { buffer: value.slice(), length, version });
+    return this.#set(key, { buffer: value.slice(), length, version }, item);
   }
 
   #canReuseBuffer({ buffer }: Item, length: number): boolean {
@@ -292,7 +292,7 @@ export class KvMachine implements StateMachine {
       buffer.set(contentOf(item));
     }
     buffer.set(value, item.length);
-    return this.#set(key, { buffer, length, version: item.version + 1 });
+    return this.#set(key, { buffer, length, version: item.version + 1 }, item);
   }
 
   #fetchAppend(key: string, value: Uint8Array): Uint8Array {

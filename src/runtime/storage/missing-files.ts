@@ -8,6 +8,7 @@ import {
   type FSWatcher,
   fstatSync,
   openSync,
+  type Stats,
   statSync,
   watch,
 } from 'node:fs';
@@ -16,14 +17,13 @@ import { SYNCS_DIRECTORIES } from '../platform/system.js';
 import { ConclaveError, codeOf } from '../support/errors.js';
 
 /**
- * Throws `DATA_MISSING` if `path` does not exist, or names another file than the descriptor `fd`.
+ * Throws `DATA_MISSING` if `path` does not exist, or names another file than the open file `open`.
  * Other errors, such as a lack of permission, say nothing about the file and are ignored.
  */
-export function assertPresent(path: string, fd?: number): void {
+export function assertPresent(path: string, open?: Stats): void {
   try {
     const named = statSync(path);
-    const open = fd === undefined ? named : fstatSync(fd);
-    if (named.ino === open.ino && named.dev === open.dev) return;
+    if (open === undefined || (named.ino === open.ino && named.dev === open.dev)) return;
   } catch (error) {
     if (codeOf(error) !== 'ENOENT' && codeOf(error) !== 'ENOTDIR') return;
   }
@@ -45,6 +45,7 @@ export class DirectoryWatch {
   readonly #onMissing: (error: ConclaveError) => void;
   /** While the directory is open, no new directory can get its inode number. */
   #fd: number | undefined;
+  #stats: Stats | undefined;
   #watcher: FSWatcher | undefined;
   #isOpen = true;
 
@@ -57,6 +58,7 @@ export class DirectoryWatch {
     if (!SYNCS_DIRECTORIES) return;
     try {
       this.#fd = openSync(path, 'r');
+      this.#stats = fstatSync(this.#fd);
       this.#watcher = watch(path, { persistent: false }, () => this.check()).on('error', () => {});
     } catch {
       // The system limits the number of watches. Each log still checks its files when it writes.
@@ -66,7 +68,7 @@ export class DirectoryWatch {
   check(): void {
     if (!this.#isOpen) return;
     try {
-      assertPresent(this.#path, this.#fd);
+      assertPresent(this.#path, this.#stats);
       for (const entry of this.#entries) assertPresent(entry);
     } catch (error) {
       this.close();

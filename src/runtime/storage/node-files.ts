@@ -18,6 +18,7 @@ import {
   openSync,
   readdirSync,
   readSync,
+  type Stats,
   unlink,
   write,
   writeSync,
@@ -67,6 +68,8 @@ class NodeFile implements SegmentFile {
   readonly #fd: number;
   readonly #syncs: SyncThread;
   #isOpen = true;
+  /** The device and inode, which do not change while the file is open. */
+  #stats: Stats | undefined;
 
   constructor(path: string, fd: number, syncs: SyncThread) {
     this.path = path;
@@ -106,7 +109,8 @@ class NodeFile implements SegmentFile {
   }
 
   assertPresent(): void {
-    assertPresent(this.path, this.#fd);
+    this.#stats ??= fstatSync(this.#fd);
+    assertPresent(this.path, this.#stats);
   }
 
   close(): void {

@@ -135,7 +135,9 @@ export class ShardDatabases implements Databases {
   }
 
   get size(): number {
-    return this.#sum(({ index, size }) => (index === LIBRARIES_DATABASE ? 0 : size));
+    let sum = 0;
+    for (const { index, size } of this.#used) if (index !== LIBRARIES_DATABASE) sum += size;
+    return sum;
   }
 
   sizeMeter(): () => number {
@@ -149,9 +151,12 @@ export class ShardDatabases implements Databases {
   }
 
   get memoryUse(): MemoryUse {
-    const uses = this.#used.map(({ memoryUse }) => memoryUse);
-    const bufferBytes = uses.reduce((sum, use) => sum + use.bufferBytes, 0);
-    return { keys: this.size, heapBytes: 0, bufferBytes };
+    let [keys, bufferBytes] = [0, 0];
+    for (const { index, memoryUse } of this.#used) {
+      if (index !== LIBRARIES_DATABASE) keys += memoryUse.keys;
+      bufferBytes += memoryUse.bufferBytes;
+    }
+    return { keys, heapBytes: 0, bufferBytes };
   }
 
   /** The earliest expiry time of any key, in milliseconds. */
@@ -243,12 +248,6 @@ export class ShardDatabases implements Databases {
     this.#loading = 0;
     this.#versionFloor = 0;
     this.at(0);
-  }
-
-  #sum(of: (space: Keyspace) => number): number {
-    let sum = 0;
-    for (const space of this.#used) sum += of(space);
-    return sum;
   }
 }
 

@@ -46,12 +46,13 @@ export class ClockWatch {
 
   /**
    * The current reading. The replica calls this in every turn, so that it notices a clock change
-   * before it timestamps an entry.
+   * before it timestamps an entry. It passes the time of the turn. If that time is stale, the only
+   * effect is an unnecessary measurement.
    */
-  read(): ClockReading {
-    const { unixMs, now, clusterClock } = this.#options;
+  read(now = this.#options.now()): ClockReading {
+    const { unixMs, clusterClock } = this.#options;
     const cluster = clusterClock();
-    if (Math.abs(unixMs() * 1000 - now() - this.#epochMicros) >= CHANGE_MICROS) this.#measure();
+    if (Math.abs(unixMs() * 1000 - now - this.#epochMicros) >= CHANGE_MICROS) this.#measure();
     if (cluster !== this.#cluster) {
       this.#cluster = cluster;
       this.#reading = this.#readingBy(cluster);

@@ -66,7 +66,7 @@ export function workingReplicaBinding(
           return taker.take(index, take());
         },
         snapshotBytes,
-        ...(clockWatch && { readClock: () => clockWatch.read() }),
+        ...(clockWatch && { readClock: (now: number) => clockWatch.read(now) }),
         clusterVersion: context.thread?.clusterVersion,
         ...work,
       } satisfies RsmHost;

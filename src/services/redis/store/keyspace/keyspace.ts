@@ -105,8 +105,9 @@ export class Keyspace {
 
   /** The memory used by keys and values, and by the replies stored in sessions. */
   get memoryUse(): MemoryUse {
-    const dataBytes = this.#sizeBytes + INDEX_BYTES * this.size;
-    return { keys: this.size, heapBytes: 0, bufferBytes: dataBytes + this.sessions.replyBytes };
+    const keys = this.#table.size;
+    const dataBytes = this.#sizeBytes + INDEX_BYTES * keys;
+    return { keys, heapBytes: 0, bufferBytes: dataBytes + this.sessions.replyBytes };
   }
 
   /** True if nothing has ever been written to this keyspace, whose versions began at `first`. */
