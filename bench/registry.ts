@@ -1,5 +1,6 @@
 /** All benchmarks, in the order in which `conclave bench` lists and runs them. */
 import { backupBenchmark } from './backup.js';
+import { callsBenchmark } from './calls.js';
 import { checkerBenchmark } from './checker.js';
 import { diskLog } from './disk-log.js';
 import { durableBenchmark } from './durable.js';
@@ -34,6 +35,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   pipeline,
   throughput,
   scaling,
+  callsBenchmark,
   scriptsBenchmark,
   reads,
   durableBenchmark,

@@ -15,6 +15,8 @@ const STDERR_MAX = 500;
 
 export class Sandbox {
   readonly signal: AbortSignal;
+  /** The environment variables of the children that start from now on. */
+  readonly environment = { ...process.env };
   readonly #directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
   readonly #children = new Set<ChildProcess>();
   /** Describes the first child that exited although the benchmark did not stop it. */
@@ -55,7 +57,10 @@ export class Sandbox {
   spawn([command = '', ...words]: readonly string[], hasChannel = false): ChildProcess {
     if (this.#isClosed) throw new ConclaveError('CLOSED', 'the benchmark has ended');
     const channel = hasChannel ? (['ipc'] as const) : [];
-    const child = spawn(command, words, { stdio: ['ignore', 'ignore', 'pipe', ...channel] });
+    const child = spawn(command, words, {
+      env: this.environment,
+      stdio: ['ignore', 'ignore', 'pipe', ...channel],
+    });
     let stderr = '';
     child.stderr?.on('data', (chunk) => {
       stderr = `${stderr}${chunk}`.slice(-STDERR_MAX);
