@@ -20,6 +20,7 @@ import {
   startControlled,
   startEtcd,
 } from './systems/deployments.js';
+import { titleOfPeer } from './systems/installed.js';
 import { Sandbox, stop } from './systems/sandbox.js';
 
 type Fault = 'thread' | 'SIGKILL' | 'SIGTERM' | 'SIGSTOP';
@@ -204,10 +205,12 @@ function secondsOf({ option, isSet }: RunContext): number {
 }
 
 const nameOf = (system: string, fault: string): string => `${system.toLowerCase()}: ${fault}`;
+const titleOf = (system: Subject['system']): string =>
+  system === 'etcd' ? titleOfPeer(system) : system;
 
 function gapRows({ system, fault, gapsMs }: Subject, subjects: readonly Subject[]): Row[] {
   const row = (column: string, unit: string, value: number): Row => {
-    const cell = { case: CASES[fault], group: system, column };
+    const cell = { case: CASES[fault], group: titleOf(system), column };
     return { name: `${nameOf(system, fault)}, ${column}`, unit, value, cell };
   };
   const count = row('trials', 'trials', gapsMs.length);
@@ -231,7 +234,7 @@ function timelineRows({ system, fault, timeline }: Subject): Row[] {
   return Array.from({ length: (toMs - fromMs) / binMs }, (_, bin) => {
     const startMs = fromMs + bin * binMs;
     const inBin = prompt.filter(({ doneMs }) => doneMs >= startMs && doneMs < startMs + binMs);
-    const plot = { plot: fault, series: system, x: startMs + binMs / 2 };
+    const plot = { plot: fault, series: titleOf(system), x: startMs + binMs / 2 };
     const value = (1000 * inBin.length) / binMs;
     const name = `${nameOf(system, fault)}, ${startMs} ms`;
     return { name, unit: 'writes/s', value, plot, isOnlyPlotted: true };

@@ -32,8 +32,8 @@ import { installedPeers, PEERS } from './systems/installed.js';
 
 /** The benchmarks of the overview, each with its share of the time. Unused time is passed on. */
 const OVERVIEW: Readonly<Record<string, number>> = {
-  throughput: 22,
-  election: 32,
+  throughput: 26,
+  election: 28,
   failover: 13,
   scaling: 9,
 };

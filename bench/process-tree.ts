@@ -2,7 +2,7 @@
  * Runs a program and measures its elapsed time, and the CPU time and memory of its process tree.
  */
 import { spawn } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 const SAMPLE_MILLIS = 20;
 /** The process tree is rebuilt once per this many samples, because that scans all processes. */
@@ -51,6 +51,17 @@ export function measureProcess(
       else reject(new Error(`${command} ${args.join(' ')} exited with code ${code}`));
     });
   });
+}
+
+/**
+ * Returns the total resident memory of running processes, and the CPU time of their live threads.
+ * That time has a resolution of nanoseconds. Both values are 0 on other systems than Linux.
+ */
+export function usageOf(pids: readonly number[]): { residentMB: number; cpuMs: number } {
+  const folders = pids.map((pid) => `/proc/${pid}/task`).filter((it) => existsSync(it));
+  const threads = folders.flatMap((it) => readdirSync(it).map((id) => `${it}/${id}/schedstat`));
+  const cpuNs = threads.reduce((sum, file) => sum + Number(read(file).split(' ')[0]), 0);
+  return { residentMB: (sampleOf(pids).residentKB * 1024) / 1e6, cpuMs: cpuNs / 1e6 };
 }
 
 /** Returns the ids of a process and all its descendants. */

@@ -43,22 +43,24 @@ async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
   const budget = new Budget(option('duration'));
   const load = { isWrite: true, clients: option('clients') };
   const rounds = quick || isOverview ? 2 : 5;
-  // Cases with the same replicas and groups share a server.
+  // Cases with the same replicas and groups share a server. The defaults are measured only once.
   const servers = new Map<string, Promise<Deployment>>();
   context.progress('starting the servers');
   const starting = SWEEPS.flatMap(({ setting, noun, values }) =>
-    values.map(async (x) => {
-      const { size, ...layout } = { ...DEFAULTS, [setting]: x };
-      const key = JSON.stringify(layout);
-      const isFirst = !servers.has(key);
-      const server = servers.get(key) ?? startServe(sandbox, layout);
-      servers.set(key, server);
-      const { connect, ports } = await server;
-      const name = counted(x, noun);
-      const open = () => connect(ports[0] as number);
-      const generator = new LoadGenerator({ name, open, keys: KEYS, sizeBytes: size, seed });
-      return { name, generator, load, rounds, setting, x, isFirst, layout };
-    }),
+    values
+      .filter((x) => x !== DEFAULTS[setting] || setting === 'replicas')
+      .map(async (x) => {
+        const { size, ...layout } = { ...DEFAULTS, [setting]: x };
+        const key = JSON.stringify(layout);
+        const isFirst = !servers.has(key);
+        const server = servers.get(key) ?? startServe(sandbox, layout);
+        servers.set(key, server);
+        const { connect, ports } = await server;
+        const name = counted(x, noun);
+        const open = () => connect(ports[0] as number);
+        const generator = new LoadGenerator({ name, open, keys: KEYS, sizeBytes: size, seed });
+        return { name, generator, load, rounds, setting, x, isFirst, layout };
+      }),
   );
   const cases = await Promise.all(starting);
   try {
@@ -79,6 +81,11 @@ async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
         const [rate, ...latencies] = rowsOf(name, result, { case: name }) as [Row, ...Row[]];
         const series = `Conclave, ${counted(load.clients, 'client')}`;
         rows.push({ ...rate, unit: 'writes/s', plot: { plot: setting, series, x } }, ...latencies);
+        if (setting !== 'replicas' || x !== DEFAULTS.replicas) continue;
+        for (const other of ['groups', 'size'] as const) {
+          const plot = { plot: other, series, x: DEFAULTS[other] };
+          rows.push({ ...rate, unit: 'writes/s', plot, isOnlyPlotted: true });
+        }
       }
     }
     return rows;
@@ -98,6 +105,10 @@ export const scaling: Benchmark = {
   warmUp: false,
   plots: plotsOf,
   seconds: ({ option }) => option('duration'),
-  notes: () => ['Each case changes one of the defaults: 3 replicas, 1 group, 256-byte values.'],
+  notes: () => [
+    'Each case changes one of the defaults: 3 replicas, 1 group, 256-byte values. ' +
+      'All servers run at once and get a short warm-up, so ' +
+      'compare these cases only with each other.',
+  ],
   run: (context) => Sandbox.run(context.signal, (sandbox) => measure(sandbox, context)),
 };

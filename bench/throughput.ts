@@ -1,10 +1,12 @@
 /**
  * Measures the throughput and latency of `conclave serve` over the network, with closed-loop
  * clients and at fixed arrival rates. With `--against`, the same loads run on etcd and Redis.
+ * Every system goes through the same phases: idle, cold start, warm-up, and the measured loads.
  *
  * The detail rows add pipelined loads, two Node.js servers without a disk, and the layers below the
  * server (`throughput-layers.ts`).
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
@@ -16,9 +18,10 @@ import {
   linkFaultsOf,
 } from './framework/options.js';
 import { counted, summarise } from './framework/statistics.js';
-import { type Load, LoadGenerator, type Measurement } from './load/generator.js';
+import { type Load, LoadGenerator, Measurement } from './load/generator.js';
 import { type Case, interleave, rowsOf } from './load/interleave.js';
 import { CLIENTS_OPTION, FSYNC_OPTION, REPLICAS_OPTION } from './peers/measure-loads.js';
+import { usageOf } from './process-tree.js';
 import {
   type Deployment,
   startBaseline,
@@ -28,31 +31,36 @@ import {
   startRedis,
   startServe,
 } from './systems/deployments.js';
+import { titleOfPeer } from './systems/installed.js';
 import { Sandbox } from './systems/sandbox.js';
 import { COMMITS_PLOT, layerComparisons, measureLayers } from './throughput-layers.js';
 
-/** The systems that the table shows: their names in row names, and their titles. */
-const TITLES: Readonly<Record<string, string>> = {
-  conclave: 'Conclave',
-  etcd: 'etcd',
-  'redis alone': 'Redis',
-};
 const ONE_PROCESS = 'conclave, one process';
 const CLIENTS = [1, 50, 256];
 const RATE_CONNECTIONS = 50;
 /** The arrival rates of the latency plot, as shares of a system's best closed-loop write rate. */
 const RATE_SHARES = [0.1, 0.3, 0.5, 0.7];
-/** The shares of the time budget. */
-const SHARE = { warmUp: 0.25, closedLoop: 0.72 };
+/** The cold start is this many writes of one client. */
+const COLD_WRITES = 1500;
+/** The idle CPU use is the median of this many samples, which leaves out the end of the start. */
+const IDLE_SAMPLES = 3;
+/** Each phase's share of the time that remains when it begins. For `cold`, it is a limit. */
+const SHARE = { idle: 0.13, cold: 0.3, warmUp: 0.2, closedLoop: 0.65 };
 
 interface Target {
+  /** The prefix of the target's row names. */
   readonly name: string;
+  /** The heading of the target's columns. Undefined if the table does not show the target. */
+  readonly title: string | undefined;
   readonly port: number;
+  readonly pids: readonly number[];
   readonly generator: LoadGenerator;
 }
 
 interface TargetCase extends Case {
   readonly target: Target;
+  /** The label of the case's line in the table. */
+  readonly label: string;
   readonly isDetail: boolean;
 }
 
@@ -72,6 +80,12 @@ function hasDetails({ option, isSet, isDetailed }: RunContext): boolean {
 
 const hasFaults = (context: RunContext): boolean =>
   describeFaults(linkFaultsOf(context)).length > 0;
+
+function titleOfTarget(name: string): string | undefined {
+  if (name === 'conclave') return 'Conclave';
+  if (name === 'etcd') return titleOfPeer('etcd');
+  return name === 'redis alone' ? titleOfPeer('Redis') : undefined;
+}
 
 function labelOf({ isWrite, clients, pipeline = 1, isOneKey, rate }: Load): string {
   const command = isWrite ? 'SET' : 'GET';
@@ -104,10 +118,12 @@ async function startTargets(sandbox: Sandbox, context: RunContext): Promise<Targ
   const fsync = option('fsync') !== 0;
   const settings = { replicas: replicasOf(context), groups: option('groups'), fsync };
   const target = async (name: string, starting: Promise<Deployment>, offset = 0) => {
-    const { ports, connect, ready } = await starting;
+    const { ports, processes, connect, ready } = await starting;
     const port = ports[((await ready()) + offset) % ports.length] as number;
     const open = () => connect(port);
-    return { name, port, generator: new LoadGenerator({ name, open, keys, sizeBytes, seed }) };
+    const generator = new LoadGenerator({ name, open, keys, sizeBytes, seed });
+    const pids = processes.flatMap(({ pid }) => pid ?? []);
+    return { name, title: titleOfTarget(name), port, pids, generator };
   };
   const single = () =>
     hasFaults(context)
@@ -127,13 +143,14 @@ async function startTargets(sandbox: Sandbox, context: RunContext): Promise<Targ
 }
 
 function caseFor(target: Target, load: Load, context: RunContext): TargetCase {
-  const { name, port, generator } = target;
-  const isDetail = TITLES[name] === undefined || load.pipeline !== undefined;
+  const { name, title, port, generator } = target;
+  const isDetail = title === undefined || load.pipeline !== undefined;
   // A single client's latency must be measured without a second client.
   const isCheckable = /^(conclave|redis)/.test(name) && load.clients > 1 && load.rate === undefined;
   const operations = Math.ceil(context.option('operations') * (load.clients === 1 ? 0.05 : 0.5));
   return {
     name: `${name}: ${labelOf(load)}`,
+    label: caseOf(load),
     ...{ target, generator, load, isDetail },
     rounds: isDetail ? 1 : context.quick || context.isOverview ? 3 : 5,
     operations: operations > 0 && load.rate === undefined ? operations : undefined,
@@ -141,13 +158,55 @@ function caseFor(target: Target, load: Load, context: RunContext): TargetCase {
   };
 }
 
-/** Runs unmeasured loads. Conclave gets the most time, because V8 must compile its code first. */
+/** Measures the CPU use and memory of the empty servers, all at once. It needs Linux's `/proc`. */
+async function measureIdle(targets: readonly Target[], ms: number, context: RunContext) {
+  if (process.platform !== 'linux') return [];
+  context.progress('idle servers');
+  const measure = async ({ name, title = '', pids }: Target): Promise<Row[]> => {
+    const percents: number[] = [];
+    while (percents.length < IDLE_SAMPLES) {
+      const [before, startMs] = [usageOf(pids), performance.now()];
+      await sleep(ms / IDLE_SAMPLES, undefined, { signal: context.signal });
+      percents.push((100 * (usageOf(pids).cpuMs - before.cpuMs)) / (performance.now() - startMs));
+    }
+    const row = (column: string, unit: string, value: number): Row => {
+      const cell = { case: 'idle, all processes', column, group: targets.length > 1 ? title : '' };
+      return { name: `${name}: idle, ${column}`, unit, value, cell };
+    };
+    return [
+      { ...row('CPU', '%', summarise(percents).median), samples: percents },
+      row('memory', 'MB', usageOf(pids).residentMB),
+    ];
+  };
+  return (await Promise.all(targets.map(measure))).flat();
+}
+
+/**
+ * Measures the first writes after the start. If the first system cannot finish them within `ms`,
+ * the others run only as many as it did, and the table shows that number.
+ */
+async function measureCold(targets: readonly Target[], ms: number, context: RunContext) {
+  const results = new Map<TargetCase, Measurement>();
+  const load = { isWrite: true, clients: 1 };
+  let limit = { ms, operations: COLD_WRITES };
+  for (const target of targets) {
+    const [name, result] = [`${target.name}: SET, cold start`, new Measurement()];
+    context.progress(name);
+    await target.generator.run(load, limit, result);
+    limit = { ms: Infinity, operations: result.count };
+    const label = `write, first ${result.count.toLocaleString('en-US')}`;
+    results.set({ ...caseFor(target, load, context), name, label }, result);
+  }
+  return results;
+}
+
+/** Runs the same unmeasured loads on every system, for the same time. */
 async function warmUp(targets: readonly Target[], ms: number, context: RunContext): Promise<void> {
   const operations = context.isSet('warm-up') ? context.option('warm-up') : undefined;
   if (operations === 0) return;
   const cases = targets.flatMap(({ name, generator }) =>
     [true, false].map((isWrite) => {
-      const weight = (name.startsWith('conclave') ? 5 : 1) * (isWrite ? 2 : 1);
+      const weight = isWrite ? 2 : 1;
       const load = { isWrite, clients: 50 };
       return { name: `${name}: warm-up`, generator, load, rounds: 1, weight, operations };
     }),
@@ -159,22 +218,29 @@ async function measureServers(sandbox: Sandbox, budget: Budget, context: RunCont
   context.progress('starting the servers');
   const targets = await startTargets(sandbox, context);
   try {
+    const shown = targets.filter(({ title }) => title !== undefined);
+    const idle = await measureIdle(shown, SHARE.idle * budget.remainingMs, context);
+    const cold = await measureCold(shown, SHARE.cold * budget.remainingMs, context);
     await warmUp(targets, SHARE.warmUp * budget.remainingMs, context);
-    const shown = targets.filter(({ name }) => TITLES[name] !== undefined);
     const fixed = { isWrite: true, clients: RATE_CONNECTIONS, rate: context.option('rate') };
     const cases = [
       ...loadsOf(context).flatMap((load) => targets.map((it) => caseFor(it, load, context))),
       ...shown.map((target) => caseFor(target, fixed, context)),
     ];
-    const results = await interleave(cases, SHARE.closedLoop * budget.remainingMs, context);
-    const sweep = RATE_SHARES.flatMap((share) =>
+    // A short run has too few requests at each rate for a p99, so it has no latency plot.
+    const rateShares = context.isOverview || context.quick ? [] : RATE_SHARES;
+    const casesMs = (rateShares.length > 0 ? SHARE.closedLoop : 1) * budget.remainingMs;
+    const results = await interleave(cases, casesMs, context);
+    const sweep = rateShares.flatMap((share) =>
       shown.map((target) => {
         const rate = Math.ceil(share * peakWrites(results, target));
-        return { ...caseFor(target, { ...fixed, rate }, context), rounds: 1, share };
+        // A lower rate runs for longer, so that a system's points have the same number of samples.
+        return { ...caseFor(target, { ...fixed, rate }, context), rounds: 1, weight: 1 / share };
       }),
     );
     const swept = await interleave(sweep, budget.remainingMs, context);
-    return [...tableRows(results, shown.length), ...[...swept].flatMap(latencyPoint)];
+    const table = tableRows(new Map([...results, ...cold]), shown.length);
+    return [...table, ...idle, ...[...swept].flatMap(latencyPoint)];
   } finally {
     for (const { generator } of targets) generator.close();
   }
@@ -191,14 +257,14 @@ function peakWrites(results: ReadonlyMap<TargetCase, Measurement>, target: Targe
 function latencyPoint([{ name, target }, result]: [TargetCase, Measurement]): Row[] {
   const value = result.latencyMs(0.99);
   const x = Number((result.rates[0] as number).toPrecision(2));
-  const plot = { plot: 'latency', series: TITLES[target.name] as string, x };
+  const plot = { plot: 'latency', series: target.title as string, x };
   return value === undefined ? [] : [{ name, unit: 'ms', value, plot, isOnlyPlotted: true }];
 }
 
 function tableRows(results: ReadonlyMap<TargetCase, Measurement>, systems: number): Row[] {
-  return [...results].flatMap(([{ name, target, load, isDetail }, result]) => {
+  return [...results].flatMap(([{ name, target, label, load, isDetail }, result]) => {
     if (isDetail) return rowsOf(name, result);
-    const cell = { case: caseOf(load), group: systems > 1 ? (TITLES[target.name] as string) : '' };
+    const cell = { case: label, group: systems > 1 ? (target.title as string) : '' };
     const rows = rowsOf(name, result, cell);
     const ours = [...results].find(([it]) => it.load === load)?.[1] as Measurement;
     if (ours === result) return rows;
@@ -290,14 +356,17 @@ function titleOf(context: RunContext): string {
 
 function notesOf(context: RunContext): string[] {
   const { against } = context;
-  if (against.length === 0 || context.option('port') === 0) return [];
+  if (context.option('port') === 0) return [];
+  const cold = 'first = one client on a new server, before the warm-up.';
+  if (against.length === 0) return [cold];
   const members = counted(replicasOf(context), 'member');
   const layout = serversOf(context) === replicasOf(context) ? '' : ' in separate processes';
   const differences = [
     ...(against.includes('etcd') ? [`etcd: ${members}${layout}, gRPC.`] : []),
     ...(against.includes('redis') ? ['Redis: one copy, no replication.'] : []),
   ];
-  return [`ratio = Conclave's ops/s ÷ the other's, with the same fsync. ${differences.join(' ')}`];
+  const ratio = "ratio = Conclave's ops/s ÷ the other's, with the same fsync and warm-up.";
+  return [[cold, ratio, ...differences].join(' ')];
 }
 
 const toggle = (name: string, description: string) => {
@@ -308,7 +377,7 @@ export const throughput: Benchmark = {
   name: 'throughput',
   description: 'writes/s, reads/s and latency of the server, compared with etcd and Redis',
   options: [
-    durationOption(60, 20),
+    durationOption(90, 20),
     { ...CLIENTS_OPTION, description: 'only this many clients, instead of 1, 50 and 256' },
     REPLICAS_OPTION,
     { name: 'groups', unit: 'groups', value: 1, range: [1, 16], description: 'replica groups' },

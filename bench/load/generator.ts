@@ -36,6 +36,11 @@ export class Measurement {
   readonly mediansMs: number[] = [];
   readonly #latenciesNs = createHistogram();
 
+  /** The number of requests in all rounds. */
+  get count(): number {
+    return this.#latenciesNs.count;
+  }
+
   add(latenciesNs: ReturnType<typeof createHistogram>, elapsedMs: number): void {
     this.rates.push((1000 * latenciesNs.count) / elapsedMs);
     this.mediansMs.push(latenciesNs.percentile(50) / 1e6);

@@ -121,9 +121,15 @@ function summary(results: Results): string {
     line('writes/s, 50 clients', 'cluster', 'SET, 50 clients, pipeline 1', ''),
     line('reads/s, 50 clients', 'cluster', 'GET, 50 clients, pipeline 1', ''),
     line('median write latency, 1 client', 'cluster', 'SET, 1 client, pipeline 1, p50', ' ms'),
+    line('writes/s after a start, 1 client', 'cluster', 'SET, cold start', ''),
     line('median failover after `kill -9`', 'failover', 'SIGKILL, median', ' ms'),
-  ];
-  const table = markdownTable(plainTable(['Conclave, 3 servers', 'etcd, 3 members'], lines));
+    line('idle CPU, share of one core', 'cluster', 'idle, CPU', '%'),
+    line('idle memory', 'cluster', 'idle, memory', ' MB'),
+  ].filter(([, ours]) => ours !== '–');
+  // The heading of etcd's columns has the version that was measured.
+  const row = reportOf(results, 'cluster')?.rows.find(({ name }) => name.startsWith('etcd: '));
+  const titles = ['Conclave, 3 servers', `${row?.cell?.group ?? 'etcd'}, 3 members`];
+  const table = markdownTable(plainTable(titles, lines));
   const charts = chartsOfStep(results, 'election').map(([file, { title }]) => {
     return `![${title}](docs/benchmarks/${file})`;
   });

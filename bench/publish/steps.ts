@@ -12,7 +12,7 @@ export interface Step {
 }
 
 /** The limit of the whole run. */
-export const SECONDS_MAX = 1_200;
+export const SECONDS_MAX = 1_320;
 /** A step with a `--duration` may overrun it by this much. */
 const OVERRUN_SECONDS = 25;
 
@@ -32,16 +32,16 @@ function sized(name: string, secondsMax: number, full: string, quick = full): St
 
 /**
  * The most important steps come first. The limits of those up to `scaling` add up to less than
- * `SECONDS_MAX`. All steps together take about 16 minutes on two idle cores.
+ * `SECONDS_MAX`. All steps together take about 18 minutes on two idle cores.
  */
 export const STEPS: readonly Step[] = [
-  timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 60, 14),
+  timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 90, 20),
   timed('election', 'election', 150, 24),
   timed('failover', 'failover', 100, 24),
   sized('mailbox', 80, '--quick', '--quick --runs 1'),
   sized('mapreduce', 120, '--size 50 --runs 1', '--size 5 --runs 1'),
   timed('scaling', 'scaling', 45, 10),
-  timed('server', 'throughput --against redis', 55, 20),
+  timed('server', 'throughput --against redis', 75, 20),
   sized('durable', 240, '--runs 1', '--quick'),
   timed('election-latency', 'election --latency 7ms', 40, 20),
   sized('slurm', 60, '--size 20 --runs 1', '--size 2 --runs 1'),
@@ -53,5 +53,6 @@ export const STEPS: readonly Step[] = [
   sized('scripts', 50, '--against redis --option operations=30000 --runs 1'),
   sized('watching', 60, '--quick --runs 1'),
   sized('backup', 150, '--runs 1', '--quick'),
+  sized('calls', 90, '--runs 1', '--quick'),
   sized('memory', 100, '--option keys=100000', '--option keys=20000'),
 ];

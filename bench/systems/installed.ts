@@ -1,4 +1,5 @@
 /** Finds the optional programs that benchmarks use. */
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
@@ -14,4 +15,18 @@ export function isInstalled(program: string): boolean {
 
 export function installedPeers(): string[] {
   return Object.keys(PEERS).filter((peer) => isInstalled(PEERS[peer] as string));
+}
+
+const titles = new Map<string, string>();
+
+/** Returns the name of an installed system with its version, such as `etcd 3.4.23`. */
+export function titleOfPeer(name: 'etcd' | 'Redis'): string {
+  let title = titles.get(name);
+  if (title === undefined) {
+    const program = PEERS[name.toLowerCase()] as string;
+    const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
+    title = [name, ...(/\d+\.\d+\.\d+/.exec(stdout ?? '') ?? [])].join(' ');
+    titles.set(name, title);
+  }
+  return title;
 }

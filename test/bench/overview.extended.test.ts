@@ -27,6 +27,9 @@ test('bench --overview: three answers on one screen, and a report', { skip }, as
       t.match(stdout, new RegExp(`^${load}, ${clients} client.*×.*×$`, 'm'));
     }
   }
+  t.match(stdout, /etcd \d+\.\d+\.\d+ .* Redis \d+\.\d+\.\d+/, 'the versions are named');
+  t.match(stdout, /^write, first \d.*×.*×$/m);
+  t.match(stdout, /^idle, all processes( +\d[\d.,]*){6}$/m);
   t.match(stdout, /^serve, leader killed +\d/m);
   t.match(stdout, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603$/m);
   t.match(stdout, /^process killed \(SIGKILL\) +\d.*×$/m);
@@ -42,5 +45,6 @@ test('bench --overview: three answers on one screen, and a report', { skip }, as
   ]) {
     t.match(report.slice(0, report.indexOf('<table')), title);
   }
+  t.notMatch(report, 'Write latency against throughput', 'a short run has too few samples');
   t.same([readdirSync(directory), processesIn(directory)], [['bench-report.html'], []]);
 });
