@@ -58,6 +58,9 @@ export const MESSAGE_KINDS = [
   'lockWake',
   // A gateway reports a new leader or a dead actor to the other servers.
   'notice',
+  // The controller reports a new configuration or layout to the groups and the servers.
+  'announce',
+  'announceResult',
 ] as const;
 
 /**

@@ -7,8 +7,9 @@
  * once do no harm (J11).
  */
 import type { GroupId, Shard } from '../../machines/shards/configuration.js';
-import { type MoverEvent, moverMachine, pollInterval } from '../../machines/shards/mover.js';
+import { type MoverEvent, moverMachine } from '../../machines/shards/mover.js';
 import { createStepper, type Stepped } from '../../machines/step.js';
+import { CLUSTER_VERSION_2 } from '../cluster-version.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
 import type { LeaderWork } from '../rsm/leader-work.js';
 import type { RequestKind } from '../rsm/requests.js';
@@ -33,7 +34,10 @@ export interface MoverOptions extends LoadOptions {
   readonly controllers: readonly Address[];
   /** Identifies the group's generation to the controller; see `Follower`. */
   readonly generation?: string;
-  /** The interval at which the controller is polled for a new configuration. */
+  /**
+   * The interval at which pending work is checked. Until a rolling upgrade has finished, it is also
+   * the interval at which the controller is polled for a new configuration.
+   */
   readonly pollMicros: Micros;
   /** A move that makes no progress for this long is retried. */
   readonly retryMicros: Micros;
@@ -82,8 +86,7 @@ export class Mover implements LeaderWork {
   #now: Micros = 0;
 
   constructor(machine: GroupMachine, options: MoverOptions) {
-    const { pollMicros, retryMicros } = options;
-    [this.#state] = stepper.initial({ pollMicros, retryMicros });
+    [this.#state] = stepper.initial({ retryMicros: options.retryMicros });
     this.#machine = machine;
     this.#options = options;
     this.#controllers = options.controllers;
@@ -119,7 +122,9 @@ export class Mover implements LeaderWork {
 
   take(input: Input, now: Micros): boolean {
     this.#now = now;
-    return this.#peers.take(input, now);
+    const isAnnouncement = input.type === 'message' && input.envelope.kind === 'announce';
+    if (isAnnouncement) this.#send({ type: 'announced' });
+    return isAnnouncement || this.#peers.take(input, now);
   }
 
   needsDrive(): boolean {
@@ -141,10 +146,19 @@ export class Mover implements LeaderWork {
     this.#report();
     this.#measure();
     this.#peers.flush(now, timers);
-    const waitMicros = isSettled ? 0 : this.#pace.waitMicros(now);
-    const pollMicros = pollInterval(this.#options.pollMicros, current);
-    timers.set(MAIN_TIMER, waitMicros > 0 ? Math.min(waitMicros, pollMicros) : pollMicros);
+    if (!this.#isIdle) {
+      const waitMicros = isSettled ? 0 : this.#pace.waitMicros(now);
+      const { pollMicros } = this.#options;
+      timers.set(MAIN_TIMER, waitMicros > 0 ? Math.min(waitMicros, pollMicros) : pollMicros);
+    }
     return this.#entries.splice(0);
+  }
+
+  /** An idle mover needs no timer, because only an announcement can give it more work. */
+  get #isIdle(): boolean {
+    const { isSettled, needsSeparateClocks } = this.#machine;
+    const isWaiting = this.#state.context.dueAt === null;
+    return isWaiting && isSettled && !needsSeparateClocks && this.#options.loadMicros === 0;
   }
 
   get #leads(): boolean {
@@ -175,7 +189,10 @@ export class Mover implements LeaderWork {
       const now = this.#now;
       const found = result === undefined ? undefined : decodeFound(result);
       if (found?.ok !== true || found.newest <= current) {
-        this.#send({ type: 'nothingFound', now });
+        // The controller of an earlier release announces nothing.
+        const mustPoll = this.#machine.clusterVersion <= CLUSTER_VERSION_2;
+        const pollAt = mustPoll ? now + this.#options.pollMicros : null;
+        this.#send({ type: 'nothingFound', pollAt });
         return;
       }
       const next = found.configuration;

@@ -124,6 +124,15 @@ export class ControllerMachine implements StateMachine {
     return this.#layout;
   }
 
+  /** The addresses of the groups that an incomplete configuration may be waiting for. */
+  get unsettledReplicas(): readonly string[] {
+    const { number } = this.newest;
+    if (this.#complete === number) return [];
+    const gids = new Set(this.#live.flatMap(({ groups }) => groups.map(({ gid }) => gid)));
+    const unsettled = [...gids].filter((gid) => (this.#settled.get(gid) ?? 0) < number);
+    return unsettled.flatMap((gid) => this.#serversOf(gid));
+  }
+
   /** The configuration with this number, if it is still in the history. */
   at(number: number): ShardConfiguration | undefined {
     return this.#history[number - this.oldest];
@@ -149,7 +158,7 @@ export class ControllerMachine implements StateMachine {
   read(bytes: Uint8Array): Uint8Array {
     try {
       const query = decodeControllerQuery(bytes);
-      if (query.type === 'servers') return this.#serversOf(query.gid);
+      if (query.type === 'servers') return encodeServers(this.#serversOf(query.gid));
       if (query.type === 'placement') return this.#placementAfter(query.number);
       if (query.type === 'progress') return this.#progress();
       return this.#query(query.number, query.follower);
@@ -380,12 +389,12 @@ export class ControllerMachine implements StateMachine {
     return encodeFound({ configuration, newest: newest.number, complete: this.#complete });
   }
 
-  #serversOf(gid: GroupId): Uint8Array {
+  #serversOf(gid: GroupId): readonly string[] {
     const group = this.#layout && groupOf(this.#layout, gid);
-    if (this.#layout && group) return encodeServers(specOf(this.#layout, group).servers);
+    if (this.#layout && group) return specOf(this.#layout, group).servers;
     const latest = this.#history.findLast((it) => groupIn(it, gid) !== undefined);
     const last = latest && groupIn(latest, gid);
-    return encodeServers(this.#left.get(gid) ?? last?.servers ?? []);
+    return this.#left.get(gid) ?? last?.servers ?? [];
   }
 
   #progress(): Uint8Array {

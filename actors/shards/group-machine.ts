@@ -118,8 +118,11 @@ export class GroupMachine implements StateMachine {
 
   /** Whether the leader should propose the entry `separateClocks`. */
   get needsSeparateClocks(): boolean {
-    if (this.times.areSeparate) return false;
-    return (this.#options.clusterVersion?.() ?? CLUSTER_VERSION) > CLUSTER_VERSION_2;
+    return !this.times.areSeparate && this.clusterVersion > CLUSTER_VERSION_2;
+  }
+
+  get clusterVersion(): number {
+    return this.#options.clusterVersion?.() ?? CLUSTER_VERSION;
   }
 
   /** Operations executed by this replica since it started. Not replicated. */

@@ -9,10 +9,9 @@ import type { ShardConfiguration } from './configuration.js';
 type Micros = number;
 
 interface MoverContext {
-  readonly pollMicros: Micros;
   readonly retryMicros: Micros;
-  /** When the next poll, or the next retry of the proposal, is due. */
-  readonly dueAt: Micros;
+  /** When the next query, or the next retry of the proposal, is due. Null: no query is due. */
+  readonly dueAt: Micros | null;
   /** The group's configuration number at the time of the latest query. */
   readonly current: number;
   /** The configuration that the leader last proposed. */
@@ -27,22 +26,16 @@ export type MoverEvent =
   /** A turn of the leader in which a shard is arriving or leaving. */
   | { readonly type: 'shardsMoving' }
   | { readonly type: 'configurationFound'; readonly now: Micros; readonly next: ShardConfiguration }
-  /** The controller has no newer configuration, or did not reply. */
-  | { readonly type: 'nothingFound'; readonly now: Micros };
+  /** The controller has no newer configuration. `pollAt` is null if it will announce the next. */
+  | { readonly type: 'nothingFound'; readonly pollAt: Micros | null }
+  /** The controller has a configuration that this group has not settled. */
+  | { readonly type: 'announced' };
 
 export type MoverEffect =
   | { readonly type: 'query'; readonly current: number }
   | { readonly type: 'propose'; readonly next: ShardConfiguration }
   | { readonly type: 'advanceMoves' }
   | { readonly type: 'forgetMoves' };
-
-/** A group without a configuration polls faster, because the store's startup waits for it. */
-const FIRST_POLL_MICROS = 10_000;
-
-/** Returns the poll interval of a group in configuration `current`. */
-export function pollInterval(pollMicros: Micros, current: number): Micros {
-  return current === 0 ? Math.min(FIRST_POLL_MICROS, pollMicros) : pollMicros;
-}
 
 const on = reducerFor<MoverContext, MoverEvent, MoverEffect>();
 const meta = { source: 'docs/inside/shards.md#driving-a-move' };
@@ -52,20 +45,18 @@ export const moverMachine = setup({
     context: MoverContext;
     events: MoverEvent;
     emitted: MoverEffect;
-    input: Pick<MoverContext, 'pollMicros' | 'retryMicros'>;
+    input: Pick<MoverContext, 'retryMicros'>;
   },
   guards: {
-    isDue: ({ context, event }) => 'now' in event && event.now >= context.dueAt,
+    isDue: ({ context: { dueAt }, event }) =>
+      'now' in event && dueAt !== null && event.now >= dueAt,
     isNewer: ({ context, event }) => 'next' in event && event.next.number > context.current,
     isAdopted: ({ context: { next }, event }) =>
       'current' in event && event.current >= (next?.number ?? 0),
   },
   actions: {
-    pollAtOnce: on('elected', (it) => [{ ...it, dueAt: 0 }, []]),
-    pollLater: on('nothingFound', (it, { now }) => [
-      { ...it, dueAt: now + pollInterval(it.pollMicros, it.current) },
-      [],
-    ]),
+    queryAtOnce: on(['elected', 'announced'], (it) => [{ ...it, dueAt: 0 }, []]),
+    queryLater: on('nothingFound', (it, { pollAt }) => [{ ...it, dueAt: pollAt }, []]),
     query: on('groupSettled', (it, { current }) => [
       { ...it, current },
       [{ type: 'query', current }],
@@ -87,7 +78,7 @@ export const moverMachine = setup({
     standby: {
       description: 'This replica is not the leader.',
       meta,
-      on: { elected: { description: 'becomes leader', target: 'leading', actions: 'pollAtOnce' } },
+      on: { elected: { description: 'becomes leader', target: 'leading', actions: 'queryAtOnce' } },
     },
     leading: {
       description: 'Adopts one configuration at a time.',
@@ -103,11 +94,12 @@ export const moverMachine = setup({
       },
       states: {
         waiting: {
-          description: 'No shard is moving. Waits for the next poll.',
+          description: 'No shard is moving. Waits for the controller to announce a configuration.',
           meta,
           on: {
+            announced: { actions: 'queryAtOnce' },
             groupSettled: {
-              description: 'poll timer fires',
+              description: 'a query is due',
               guard: 'isDue',
               target: 'querying',
               actions: 'query',
@@ -127,7 +119,7 @@ export const moverMachine = setup({
             nothingFound: {
               description: 'no new configuration',
               target: 'waiting',
-              actions: 'pollLater',
+              actions: 'queryLater',
             },
           },
         },

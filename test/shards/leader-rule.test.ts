@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { Status } from '../../actors/raft/clients.js';
 import type { GroupHealth } from '../../src/store/topology/group-health.js';
-import { nextTakeover } from '../../src/store/topology/leader-rule.js';
+import { mayTakeOver, nextTakeover } from '../../src/store/topology/leader-rule.js';
 
 const nodes = ['a', 'b', 'c'];
 
@@ -28,4 +28,15 @@ test('leaders: none is taken while it would make clients wait', async (t) => {
   t.equal(ofC(led('bb', { away: 'a' })), undefined, 'a replica is away');
   t.equal(ofC(led('bb'), led('bb', { commitIndex: 9 })), undefined, 'its own is behind');
   t.equal(ofC(led('bb', { currentTerm: 2 }), led('bb')), undefined, 'the leader is new');
+});
+
+test('leaders: the checks stop once only an election or a restart can change the result', async (t) => {
+  const isPending = (now: GroupHealth[], dead = '') => {
+    const view = { server: 'c', serverOf: (node: string) => node, now, before: [] };
+    return mayTakeOver(view, (node) => node === dead);
+  };
+  t.equal(isPending(led('abc')), false, 'the leaders are spread');
+  t.equal(isPending(led('bb', { away: 'a' }), 'a'), false, 'a replica is known to be down');
+  t.equal(isPending(led('bb')), true, 'the leaders are not spread');
+  t.equal(isPending(led('bc', { away: 'a' })), true, 'a live replica has not answered');
 });

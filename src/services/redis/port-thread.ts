@@ -6,6 +6,7 @@
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MessagePort } from 'node:worker_threads';
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';
 import { decodeStatus, encodeAdminRequest, type Status } from '../../../actors/raft/clients.js';
 import { decodeFound, encodeQuery, NEWEST } from '../../../actors/shards/controller-commands.js';
@@ -13,6 +14,7 @@ import type { ShardConfiguration } from '../../../machines/shards/configuration.
 import type { EndpointBinding, EndpointContext } from '../../runtime/host/binding.js';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
 import { messageOf } from '../../runtime/support/errors.js';
+import { OnDemandCheck } from '../../runtime/support/on-demand.js';
 import { clearInterval, setInterval, setTimeout, unixMs } from '../../runtime/support/timers.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
@@ -58,9 +60,9 @@ import { encodeCommand } from './store/request.js';
 const STATUS_TIMEOUT_MS = 1_000;
 const CONTROLLER_TIMEOUT_MS = 1_000;
 const AGAIN_MS = 20;
-/** How often the slot map is refreshed in cluster mode. */
+/** In cluster mode, the slot map is refreshed this long after an announcement or a failed try. */
 const FOLLOW_MS = 100;
-/** How often the total client memory is checked against its limit. */
+/** How often the total client memory is checked against its limit, while clients are active. */
 const CLIENT_MEMORY_CHECK_MS = 100;
 
 export const portThread: EndpointBinding = {
@@ -116,12 +118,11 @@ class PortThread implements PortServices {
   #changeCount = 0;
   #clientCount = 0;
   #prober: NodeJS.Timeout | undefined;
-  #follower: NodeJS.Timeout | undefined;
-  readonly #clientMemoryTimer = setInterval(
-    () => this.#enforceClientMemory(),
-    CLIENT_MEMORY_CHECK_MS,
-  );
+  readonly #follower = new OnDemandCheck(FOLLOW_MS, () => this.#follow());
+  readonly clientCheck = new OnDemandCheck(CLIENT_MEMORY_CHECK_MS, () => this.#checkClients());
   #owner: MessagePort | undefined;
+  /** A replica has died since the last probes, perhaps with its server. */
+  #isProbeDue = false;
   #isDraining = false;
   #isClosed = false;
 
@@ -170,8 +171,11 @@ class PortThread implements PortServices {
       new LeaderPoller(leaders, {
         ...{ endpoint, servers },
         status: (node) => this.status(node),
+        configuration: () => this.#known,
+        mustPoll: () => this.#mustPoll,
         address: () => (this.port === 0 || this.#isDraining ? undefined : address()),
       });
+    endpoint.onNotice(({ type }) => type === 'elected' && this.#leaderPoller?.changed());
     this.#keys = new KeyListener({
       ...{ endpoint, settings, subscriptions, tracking: this.tracking },
       ports: () => this.#others.addresses,
@@ -227,14 +231,24 @@ class PortThread implements PortServices {
     return this.port !== 0 && !this.#isDraining && this.whyCutOff === undefined;
   }
 
+  /** An earlier release announces neither configurations nor elections. */
+  get #mustPoll(): boolean {
+    return this.clusterVersion() <= CLUSTER_VERSION_2;
+  }
+
   async configuration(): Promise<ShardConfiguration | undefined> {
+    await this.#fetchConfiguration();
+    return this.#known;
+  }
+
+  /** Returns false if the controller did not answer in time. */
+  async #fetchConfiguration(): Promise<boolean> {
     const outcome = await this.#shards.ask('read', encodeQuery(NEWEST), CONTROLLER_TIMEOUT_MS);
     const found = outcome.ok ? decodeFound(outcome.result) : undefined;
-    if (found?.ok === true) {
-      this.#known = found.configuration;
-      this.cluster?.learn(found.configuration);
-    }
-    return this.#known;
+    if (found?.ok !== true) return false;
+    this.#known = found.configuration;
+    this.cluster?.learn(found.configuration);
+    return true;
   }
 
   async status(node: string): Promise<Status | null> {
@@ -259,8 +273,9 @@ class PortThread implements PortServices {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#prober);
-    clearInterval(this.#follower);
-    clearInterval(this.#clientMemoryTimer);
+    this.#follower.close();
+    this.#leaderPoller?.close();
+    this.clientCheck.close();
     this.#keys.close();
     for (const server of this.#servers.values()) server.close();
     this.#shards.close();
@@ -305,13 +320,13 @@ class PortThread implements PortServices {
     }
     if (this.cluster !== undefined) {
       await this.configuration();
-      await this.#follow();
-      this.#follower = setInterval(() => void this.#follow(), FOLLOW_MS);
+      await this.#leaderPoller?.gather();
+      this.#follower.request();
       await this.#warnOfHiddenKeys();
     }
     if (this.input.server !== undefined && !this.#isClosed) {
       void this.sentinel.check();
-      this.#prober = setInterval(() => void this.sentinel.check(), PROBE_MS);
+      this.#prober = setInterval(() => this.#probeIfNeeded(), PROBE_MS);
     }
     this.#post({ type: 'ready' });
   }
@@ -326,12 +341,19 @@ class PortThread implements PortServices {
     this.#post({ type: 'warning', message });
   }
 
-  /** Refreshes the slot map. Leaders are polled even while the controller is unavailable. */
-  async #follow(): Promise<void> {
-    await Promise.all([
-      this.configuration(),
-      this.#known && this.#leaderPoller?.gather(this.#known),
-    ]);
+  /** Refreshes the slot map. Returns true if it must be refreshed again. */
+  async #follow(): Promise<boolean> {
+    const hasAnswered = await this.#fetchConfiguration();
+    this.#leaderPoller?.changed();
+    return !hasAnswered || this.#mustPoll;
+  }
+
+  /** Only a subscriber can receive `+switch-master`, so an idle server sends no probes. */
+  #probeIfNeeded(): void {
+    const { sentinel, subscriptions } = this;
+    const isWatched = subscriptions.count('channel') + subscriptions.count('pattern') > 0;
+    if (isWatched || this.#isProbeDue || !sentinel.areAllServing) void sentinel.check();
+    this.#isProbeDue = false;
   }
 
   #handleMessage(message: ToPortThread): void {
@@ -343,6 +365,10 @@ class PortThread implements PortServices {
         this.#dead.add(message.node);
         this.#shards.nodeDied(message.node);
         this.#leaderPoller?.nodeDied(message.node);
+        this.#isProbeDue = true;
+        break;
+      case 'announced':
+        if (this.cluster !== undefined) this.#follower.request();
         break;
       case 'controllers':
         this.#shards.moveTo(message.nodes);
@@ -378,13 +404,15 @@ class PortThread implements PortServices {
     }
   }
 
-  #enforceClientMemory(): void {
+  /** Enforces the limit on the clients' memory. Returns true if the memory may still grow. */
+  #checkClients(): boolean {
     this.stats.setClients(this.clients.size);
     const maxBytes = clientBytesMax(this.input.about.maxMemoryBytes);
     for (const client of clientsToEvict(this.clients.values(), maxBytes)) {
       client.cut();
       this.counters.cutConnections++;
     }
+    return this.#shards.client.pending.requests > 0;
   }
 
   async #drain(): Promise<void> {

@@ -8,13 +8,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../../actors/ports.js';
 import { ConclaveError, hasCode } from '../../runtime/support/errors.js';
-import {
-  clearInterval,
-  clearTimeout,
-  performance,
-  setInterval,
-  setTimeout,
-} from '../../runtime/support/timers.js';
+import { clearTimeout, performance, setTimeout } from '../../runtime/support/timers.js';
 import { adviceOn } from './disk-space.js';
 import {
   memoryAdviceOn,
@@ -52,14 +46,10 @@ export interface CapacityMonitorOptions {
 
 interface Watched {
   port: MessagePort;
-  reportedMs: number;
   /** The last report. It is kept across a restart, because the replica will reload its data. */
   memory: ReplicaMemory | undefined;
 }
 
-const POLL_MS = 250;
-/** A replica that has not reported for this long may have restarted, so it is reconnected. */
-const SILENT_MS = 3_000;
 const DISK_POLL_MS = 1_000;
 /**
  * The interval between compactions while space is low. Deleting keys frees disk space only at the
@@ -70,7 +60,6 @@ const COMPACT_MS = 60_000;
 export class CapacityMonitor {
   readonly #options: CapacityMonitorOptions;
   readonly #watched = new Map<string, Watched>();
-  readonly #timer: NodeJS.Timeout;
   #diskTimer: NodeJS.Timeout | undefined;
   /** The errors for refused writes. Each is undefined while there is enough space. */
   #memoryMessage: string | undefined;
@@ -84,9 +73,7 @@ export class CapacityMonitor {
 
   constructor(options: CapacityMonitorOptions) {
     this.#options = options;
-    this.#poll();
-    this.#timer = setInterval(() => this.#poll(), POLL_MS);
-    this.#timer.unref();
+    for (const node of options.groups().flat()) this.#connect(node);
     if (options.readDisk !== undefined) void this.#pollDisk(options.readDisk);
   }
 
@@ -127,21 +114,21 @@ export class CapacityMonitor {
 
   close(): void {
     this.#isClosed = true;
-    clearInterval(this.#timer);
     clearTimeout(this.#diskTimer);
     for (const { port } of this.#watched.values()) port.close();
   }
 
-  /** Connects to new and restarted replicas, and disconnects from removed ones. */
-  #poll(): void {
+  /** Connects to an actor that has started if it is a replica, and forgets removed replicas. */
+  update(started?: string): void {
+    if (this.#isClosed) return;
     const nodes = new Set(this.#options.groups().flat());
-    for (const [node, { port, reportedMs }] of this.#watched) {
-      if (!nodes.has(node)) {
-        port.close();
-        this.#watched.delete(node);
-      } else if (performance.now() > reportedMs + SILENT_MS) this.#connect(node);
+    for (const [node, { port }] of this.#watched) {
+      if (nodes.has(node)) continue;
+      port.close();
+      this.#watched.delete(node);
     }
-    for (const node of nodes) if (!this.#watched.has(node)) this.#connect(node);
+    if (started !== undefined && nodes.has(started)) this.#connect(started);
+    if (this.#space !== undefined) this.#decide();
   }
 
   #connect(node: string): void {
@@ -149,11 +136,10 @@ export class CapacityMonitor {
     before?.port.close();
     const port = this.#channelTo(node);
     if (port === undefined) return;
-    const watched = { port, reportedMs: performance.now(), memory: before?.memory };
+    const watched = { port, memory: before?.memory };
     this.#watched.set(node, watched);
     port.on('message', (memory: ReplicaMemory) => {
       watched.memory = memory;
-      watched.reportedMs = performance.now();
       this.#decide();
     });
     port.unref();

@@ -42,7 +42,13 @@ import {
   storageError,
   usage,
 } from '../../runtime/support/errors.js';
-import { performance, queueMicrotask, sleep, unixMs } from '../../runtime/support/timers.js';
+import {
+  performance,
+  queueMicrotask,
+  setImmediate,
+  sleep,
+  unixMs,
+} from '../../runtime/support/timers.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { RsmEndpoint } from '../clients/rsm-endpoint.js';
 import type { LogEvent } from '../telemetry/events.js';
@@ -128,6 +134,8 @@ export interface StoreEvents {
   reachable: [address: string, isAlive: boolean];
   /** The controller's replicas have new addresses. */
   controllers: [addresses: readonly string[]];
+  /** The controller may have a new configuration. */
+  announced: [];
   /** See `PartitionWatchOptions.report`. */
   cutOff: [reason: string | undefined];
   /** A replica has reported. The event has the totals, and the highest fsync latency. */
@@ -412,10 +420,12 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       this.#crashes.delete(event.actor);
       // The system switches to the new incarnation only after this handler returns.
       if (this.lifecycle.conflict) queueMicrotask(() => this.#pauseOrResume(event.actor));
+      setImmediate(() => this.capacity?.update(event.actor));
     }
     if (event.type !== 'exited') return;
     const { actor, death, restartInMs } = event;
     this.#dead.add(actor);
+    if (death.cause === 'stopped') this.capacity?.update();
     if (death.cause === 'failed' && death.error) this.#crashes.set(actor, death.error);
     if (hasCode(death.error, 'DATA_MISSING')) this.#directory?.check();
     if (isDiskFull(death.error)) this.#diskFullMs = performance.now();

@@ -19,13 +19,29 @@ export interface Takeover {
   readonly to: string;
 }
 
-export function nextTakeover({ server, serverOf, now, before }: LeaderView): Takeover | undefined {
+/** Whether the server of the replica `leader` leads at least two more groups than this server. */
+function isBusier(leader: string, { server, serverOf, now }: LeaderView): boolean {
   const countOn = (name: string | undefined): number =>
-    now.filter(({ leader }) => leader !== undefined && serverOf(leader.id) === name).length;
+    now.filter((it) => it.leader !== undefined && serverOf(it.leader.id) === name).length;
+  return countOn(serverOf(leader)) - countOn(server) >= 2;
+}
+
+/** Whether a later check may find a takeover, even if no replica restarts or wins an election. */
+export function mayTakeOver(view: LeaderView, isDead: (node: string) => boolean): boolean {
+  return view.now.some(({ nodes, answers, leader }) => {
+    if (answers.length < nodes.filter((node) => !isDead(node)).length) return true;
+    if (nodes.some(isDead)) return false;
+    const isHere = nodes.some((node) => view.serverOf(node) === view.server);
+    return leader === undefined || (isHere && isBusier(leader.id, view));
+  });
+}
+
+export function nextTakeover(view: LeaderView): Takeover | undefined {
+  const { server, serverOf, now, before } = view;
   for (const { gid, nodes, answers, leader } of now) {
     // Skip a group that has no leader or has an unresponsive replica.
     if (leader === undefined || answers.length < nodes.length) continue;
-    if (countOn(serverOf(leader.id)) - countOn(server) < 2) continue;
+    if (!isBusier(leader.id, view)) continue;
     const earlier = before.find((it) => it.gid === gid)?.leader;
     if (earlier?.currentTerm !== leader.currentTerm) continue;
     // The target must be nearly up to date, because writes wait while it catches up.

@@ -30,7 +30,7 @@ export class PartitionWatch {
     this.#options = options;
   }
 
-  /** Call this every `CHECK_MS`. Calls must not overlap. */
+  /** Call this every `CHECK_MS` while a server is away, and once more. Calls must not overlap. */
   async check(nowMs: number): Promise<void> {
     const { isAnyAway, whyUnserved, electionMs, report } = this.#options;
     // If all servers are reachable, slow replies mean overload. Sending clients to another server

@@ -3,7 +3,7 @@
  * reachable, answers servers that want to join or are out of date, and spreads group leaders.
  */
 
-import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION_1, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { TopologyResult } from '../../../actors/shards/controller-commands.js';
 import { execute, TopologyRefusal } from '../../../machines/topology/commands.js';
 import {
@@ -20,6 +20,7 @@ import type { ServerEvent } from '../../runtime/host/system-options.js';
 import { packageVersion } from '../../runtime/platform/package-version.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
+import { OnDemandCheck } from '../../runtime/support/on-demand.js';
 import { performance, sleep } from '../../runtime/support/timers.js';
 import { askPeer, askPeerWith } from '../identity/ask-peer.js';
 import { PeerWatch } from '../identity/peer-watch.js';
@@ -31,7 +32,7 @@ import { clusterMetrics } from './cluster-telemetry.js';
 import { ConnectionLog } from './connection-log.js';
 import type { AskedStore } from './group-health.js';
 import { type GroupHealth, healthOf, whyUnserved } from './group-health.js';
-import { nextTakeover } from './leader-rule.js';
+import { mayTakeOver, nextTakeover } from './leader-rule.js';
 import { catchUpAfterMove } from './moved-replicas.js';
 import { CHECK_MS, PartitionWatch } from './partition-watch.js';
 import type { Reconciler } from './reconciler.js';
@@ -81,8 +82,11 @@ export class Peers {
   /** The addresses that have been asked for their layout and have not answered yet. */
   readonly #asked = new Set<string>();
   #layout: StoreLayout;
-  /** The periodic checks, which run from the end of the start until the shutdown. */
-  #checks: readonly Promise<void>[] | undefined;
+  /** These run after a change of a leader, a connection or the layout, until nothing is pending. */
+  readonly #checks = [
+    new OnDemandCheck(SPREAD_LEADERS_MS, () => this.#spreadLeaders()),
+    new OnDemandCheck(CHECK_MS, () => this.#checkPartition()),
+  ];
   #health: readonly GroupHealth[] = [];
   #takingOver: Promise<unknown> | undefined;
   readonly #lifecycle: Lifecycle;
@@ -96,7 +100,7 @@ export class Peers {
     this.#layout = store.placement.current;
     this.#expectDisks();
     this.#partition = new PartitionWatch({
-      isAnyAway: () => this.#servers.some(({ name }) => !this.isReachable(name)),
+      isAnyAway: () => this.#isAnyAway,
       whyUnserved: () => whyUnserved(store),
       electionMs: store.replicas.raft.electionMaxMicros / 1000,
       report: (why) => events.emit('cutOff', why),
@@ -108,11 +112,15 @@ export class Peers {
     this.#updateGateway();
     health.collectors.push(clusterMetrics(this, member));
     health.watchCertificates('peer', member.certificates);
-    lifecycle.onStateChange(() => {
-      if (lifecycle.state !== 'serving' || this.#checks !== undefined) return;
-      this.#checks = [this.#spreadLeaders(), this.#watchPartition()];
-    });
+    lifecycle.onStateChange(this.#requestChecks);
+    events.on('reachable', this.#requestChecks);
+    store.replicas.operator.onNotice(({ type }) => type === 'elected' && this.#requestChecks());
+    events.on('actor', ({ type }) => type === 'spawned' && this.#requestChecks());
   }
+
+  readonly #requestChecks = (): void => {
+    if (this.#lifecycle.hasServed) for (const check of this.#checks) check.request();
+  };
 
   #newWatch(): PeerWatch {
     const { cluster, name, place, whereabouts, certificates } = this.#member;
@@ -197,7 +205,7 @@ export class Peers {
       this.#dialled.set(name, address);
       if (address === undefined) gateway.hold(name);
       else gateway.add(name, address);
-      this.#connected.delete(name);
+      this.#disconnected(name);
       if (address !== undefined) continue;
       if (known === undefined)
         this.#log.report({ server: name, isConnected: false, reason: NO_ADDRESS });
@@ -222,13 +230,19 @@ export class Peers {
     if (address === undefined) return;
     this.#log.report(event);
     if (isConnected) this.#connected.add(server);
-    else this.#connected.delete(server);
+    else this.#disconnected(server);
     if (isConnected) void this.#learnFrom(address);
     else this.#watch.wake();
     for (const node of nodesOn(this.#layout, server)) {
       if (isConnected) void this.#awaitReplica(server, node);
       else this.#store.replicas.setReachable(node, false);
     }
+  }
+
+  #disconnected(server: string): void {
+    if (!this.#connected.delete(server)) return;
+    this.#store.placement.wake();
+    this.#requestChecks();
   }
 
   isReachable(server: string): boolean {
@@ -280,6 +294,7 @@ export class Peers {
     this.#layout = layout;
     this.#updateGateway();
     this.#expectDisks();
+    this.#requestChecks();
     // Otherwise a client would wait for a timeout at each replica that is retired or unreachable.
     const [old, now] = [nodesOf(before), nodesOf(layout)];
     for (const node of old) if (!now.includes(node)) this.#store.replicas.setReachable(node, false);
@@ -319,6 +334,7 @@ export class Peers {
   }
 
   close(): void {
+    for (const check of this.#checks) check.close();
     this.#log.close();
     this.#watch.close();
   }
@@ -343,10 +359,15 @@ export class Peers {
     }
   }
 
-  async #watchPartition(): Promise<void> {
-    for (; !this.#lifecycle.isStopping; await sleep(CHECK_MS, { ref: false })) {
-      await this.#partition.check(performance.now());
-    }
+  get #isAnyAway(): boolean {
+    return this.#servers.some(({ name }) => !this.isReachable(name));
+  }
+
+  async #checkPartition(): Promise<boolean> {
+    if (this.#lifecycle.isStopping) return false;
+    const wasAnyAway = this.#isAnyAway;
+    await this.#partition.check(performance.now());
+    return wasAnyAway;
   }
 
   /**
@@ -441,24 +462,27 @@ export class Peers {
     return result.layout;
   }
 
-  async #spreadLeaders(): Promise<void> {
-    for (; !this.#lifecycle.isStopping; await sleep(SPREAD_LEADERS_MS, { ref: false })) {
-      await this.#takeOverGroup();
-    }
-  }
-
-  /** Takes over the leadership of one group from a server that leads too many groups. */
-  async #takeOverGroup(): Promise<void> {
+  /**
+   * Takes over the leadership of one group from a server that leads too many groups. Returns true
+   * if another check is needed.
+   */
+  async #spreadLeaders(): Promise<boolean> {
     const { name: server } = this.#member;
+    const { groups, replicas } = this.#store;
     const layout = this.#layout;
-    const isStaying = stayingServers(layout).includes(server);
-    if (this.#store.groups.length < 2 || layout.moving !== undefined || !isStaying) return;
+    const isStaying = stayingServers(layout).includes(server) && !this.#lifecycle.isStopping;
+    if (groups.length < 2 || layout.moving !== undefined || !isStaying) return false;
     const [before, now] = [this.#health, await healthOf(this.#store)];
     this.#health = now;
-    const next = nextTakeover({ server, before, now, serverOf: (node) => serverOf(layout, node) });
-    if (next === undefined || this.#lifecycle.isStopping) return;
-    this.#takingOver = this.#store.replicas.stepDown(next.from, [next.to]).catch(() => {});
-    await this.#takingOver;
+    const view = { server, before, now, serverOf: (node: string) => serverOf(layout, node) };
+    const next = nextTakeover(view);
+    if (next !== undefined && !this.#lifecycle.isStopping) {
+      this.#takingOver = replicas.stepDown(next.from, [next.to]).catch(() => {});
+      await this.#takingOver;
+    }
+    // An earlier release does not report its elections.
+    const mustPoll = replicas.system.clusterVersion <= CLUSTER_VERSION_2;
+    return mustPoll || mayTakeOver(view, replicas.isDead);
   }
 }
 

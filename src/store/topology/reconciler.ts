@@ -3,10 +3,13 @@
  * and starts and retires the server's replicas. It asks the leaders on this server to change their
  * groups' voters to match the layout, and reports the results to the controller.
  *
+ * It polls the controller only while it has work, or might miss the controller's announcements.
+ *
  * The reconciler decides nothing irreversible and stores nothing but its copy of the layout. It can
  * therefore be killed, paused or out of date at any moment. The simulator runs this class
  * unchanged.
  */
+import type { Outgoing } from '../../../actors/ports.js';
 import {
   type AdminRequest,
   decodeAdminResult,
@@ -58,6 +61,8 @@ export interface ReconcilerHost {
   /** Asks the other servers for their layouts, and passes their answers to `learn`. */
   askPeers(): void;
   isReachable(server: string): boolean;
+  /** True while the controller's leader may run an earlier release, which announces nothing. */
+  mustPoll?(): boolean;
   /** Returns a reason while some replicas of the controller may not know topology commands. */
   whyNotUpgraded?(): string | undefined;
   /** Stores the layout durably. If it returns false, the reconciler keeps the previous layout. */
@@ -98,7 +103,10 @@ export class Reconciler {
   readonly #downSinceMs = new Map<string, number>();
   #pollMs = POLL_MS_MIN;
   #nextPlacementMs = 0;
+  /** Undefined while the reconciler is idle. */
   #timer: Timer | undefined;
+  /** The controller may have a layout that no pending poll will return. */
+  #isStale = true;
   #isRunning = false;
   #isClosed = false;
 
@@ -150,13 +158,28 @@ export class Reconciler {
   learn(layout: StoreLayout): void {
     if (!this.#isRunning || this.isRemoved) return;
     if ((layout.number ?? 0) <= (this.#layout.number ?? 0)) return;
-    if (!this.#host.save(layout)) return;
+    if (!this.#host.save(layout)) {
+      this.#isStale = true;
+      if (this.#timer === undefined) this.#schedule(this.#pollMs);
+      return;
+    }
     this.#layout = layout;
     this.#syncReplicas();
-    this.#pollMs = POLL_MS_MIN;
-    this.#schedule(0);
+    this.#hurry();
     for (const watcher of [...this.#watchers]) watcher();
     if (this.isRemoved) this.#host.removed();
+  }
+
+  /** Handles an announcement of the controller's `Announcer`, and returns the reply. */
+  announced(): Pick<Outgoing, 'kind' | 'payload'> {
+    this.wake();
+    return { kind: 'announceResult', payload: new Uint8Array() };
+  }
+
+  /** Fetches the layout now. The host calls this when a server has become unreachable. */
+  wake(): void {
+    this.#isStale = true;
+    if (this.#isRunning) this.#hurry();
   }
 
   /** Calls `watcher` when the layout changes and on `close`. Returns a function to stop that. */
@@ -193,6 +216,11 @@ export class Reconciler {
     });
   }
 
+  #hurry(): void {
+    this.#pollMs = POLL_MS_MIN;
+    this.#schedule(0);
+  }
+
   #schedule(delayMs: number): void {
     const { loop } = this.#host;
     loop.cancel(this.#timer);
@@ -200,13 +228,16 @@ export class Reconciler {
   }
 
   #tick(): void {
-    if (!this.#isRunning || this.isRemoved) return;
+    this.#timer = undefined;
+    if (!this.#isRunning || this.isRemoved || this.#isIdle) return;
     this.#schedule(this.#pollMs);
     const limitMs = this.#watchers.size > 0 ? POLL_MS_WATCHED : POLL_MS_MAX;
     this.#pollMs = Math.min(2 * this.#pollMs, limitMs);
     this.#task('poll', (finished) => {
+      this.#isStale = false;
       this.refresh((isFresh) => {
         finished();
+        this.#isStale ||= !isFresh;
         // All controller replicas that this server knows may have been replaced in the meantime.
         if (!isFresh && this.#isRunning) this.#host.askPeers();
       });
@@ -216,10 +247,23 @@ export class Reconciler {
       this.#report({ type: 'adopt', layout });
       return;
     }
-    this.#reportSelf();
+    const aboutSelf = this.#reportAboutSelf();
+    if (aboutSelf !== undefined) this.#report(aboutSelf);
     for (const group of allGroups(layout)) if (isChanging(group)) this.#changeMembers(group);
     if (layout.damage !== undefined && isRepairing(layout)) this.#repair(layout.damage);
     else this.#place();
+  }
+
+  /** Whether nothing is left to do until the next announcement or `wake`. */
+  get #isIdle(): boolean {
+    const layout = this.#layout;
+    if (this.#isStale || this.#inFlight.size > 0 || this.#host.mustPoll?.() === true) return false;
+    // The controller announces nothing to a server that it has removed. To that server, the others
+    // are unreachable.
+    if (this.unreachable.length + this.#downSinceMs.size > 0) return false;
+    if (layout.version < LAYOUT_VERSION || isRepairing(layout)) return false;
+    if (allGroups(layout).some(isChanging) || this.#reportAboutSelf() !== undefined) return false;
+    return layout.servers === undefined || !nextPlacement(layout, { unreachable: [], givenUp: [] });
   }
 
   /** Runs `begin` unless the task with this name is still waiting for a reply. */
@@ -267,15 +311,15 @@ export class Reconciler {
     this.#local.set(node, 'stopped');
   }
 
-  #reportSelf(): void {
+  /** The command that corrects the layout's entry for this server, if it needs correcting. */
+  #reportAboutSelf(): TopologyCommand | undefined {
     const { self } = this.#host;
-    if (self === undefined || self.disk === null) return;
-    if (this.#layout.servers === undefined) this.#report({ type: 'formCluster', server: self });
-    else if (serverIn(this.#layout, self.name)?.disk === null) {
-      this.#report({ type: 'claimDisk', server: self.name, disk: self.disk });
-    } else if (serverIn(this.#layout, self.name)?.place !== self.place) {
-      this.#report({ type: 'moveServer', server: self.name, disk: self.disk, place: self.place });
-    }
+    if (self === undefined || self.disk === null) return undefined;
+    if (this.#layout.servers === undefined) return { type: 'formCluster', server: self };
+    const { name: server, disk, place } = self;
+    const listed = serverIn(this.#layout, server);
+    if (listed?.disk === null) return { type: 'claimDisk', server, disk };
+    return listed?.place === place ? undefined : { type: 'moveServer', server, disk, place };
   }
 
   // ---- membership

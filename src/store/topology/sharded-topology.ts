@@ -3,7 +3,7 @@
  * owns the layout, and this class runs the replicas that the layout puts on this server.
  */
 
-import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION_1, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../../actors/mover/mover.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { specOf } from '../../../machines/topology/advance.js';
@@ -167,6 +167,11 @@ export class ShardedTopology implements Topology {
     });
     this.upgrade = member && new ClusterUpgrade(this, member);
     this.peers = member && new Peers(this, member, content.isIndivisible === true);
+    replicas.operator.onMessage = (message) => {
+      if (message.kind !== 'announce') return;
+      replicas.operator.reply(message, this.placement.announced());
+      replicas.events.emit('announced');
+    };
     replicas.events.on('actor', (event) => this.#track(event));
     replicas.events.on('compaction', () => this.deleteRetired(0));
   }
@@ -415,6 +420,7 @@ export class ShardedTopology implements Topology {
       },
       askPeers: () => this.peers?.askPeers(),
       isReachable: (server) => this.peers?.isReachable(server) ?? true,
+      mustPoll: () => replicas.system.clusterVersion <= CLUSTER_VERSION_2,
       whyNotUpgraded: () => {
         const isOld = this.replicas.system.clusterVersion === CLUSTER_VERSION_1;
         return isOld ? this.upgrade?.whyUnfinished : undefined;

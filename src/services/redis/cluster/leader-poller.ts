@@ -1,4 +1,7 @@
-/** Keeps `LeaderPorts` up to date by polling the local replicas and the other servers. */
+/**
+ * Keeps `LeaderPorts` up to date by polling the local replicas and the other servers. It polls
+ * after an election or another change, and for as long as a leader or a server is missing.
+ */
 import {
   decode,
   encode,
@@ -13,10 +16,14 @@ import type { Status } from '../../../../actors/raft/clients.js';
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import { splitAddress } from '../../../runtime/router/server-address.js';
+import { OnDemandCheck } from '../../../runtime/support/on-demand.js';
 import type { PortAddress } from './announced.js';
 import type { LeaderPorts, LeaderReport } from './leader-ports.js';
 
 const ANSWER_MS_MAX = 1_000;
+const POLL_MS = 100;
+/** The number of polls after a change. A stopping server accepts clients a little longer. */
+const POLLS_AFTER_CHANGE = 20;
 const NOTHING = new Uint8Array();
 
 const REPORT: Schema<LeaderReport> = struct({
@@ -29,6 +36,9 @@ export interface LeaderPollerOptions {
   /** See `EndpointContext.servers`. */
   readonly servers: () => readonly Address[];
   readonly status: (node: string) => Promise<Status | null>;
+  readonly configuration: () => ShardConfiguration | undefined;
+  /** True while another server may run an earlier release, which reports no elections. */
+  readonly mustPoll: () => boolean;
   /** This server's advertised address. Undefined while it does not accept clients. */
   readonly address: () => PortAddress | undefined;
 }
@@ -41,14 +51,37 @@ export class LeaderPoller {
    * poll cannot override the answer to a newer one.
    */
   readonly #asked = new Set<Address>();
+  readonly #poll = new OnDemandCheck(POLL_MS, () => this.#pollAgain());
+  #pollsLeft = 0;
 
   constructor(ports: LeaderPorts, options: LeaderPollerOptions) {
     this.#ports = ports;
     this.#options = options;
   }
 
+  /** Starts polling, because a leader, a server or the configuration may have changed. */
+  changed(): void {
+    this.#pollsLeft = POLLS_AFTER_CHANGE;
+    this.#poll.request();
+  }
+
+  close(): void {
+    this.#poll.close();
+  }
+
+  #pollAgain(): boolean {
+    const { configuration, servers, mustPoll } = this.#options;
+    const gids = configuration()?.groups.map(({ gid }) => gid);
+    // A server that does not answer must not delay the polls of the others.
+    void this.gather();
+    if (gids === undefined || mustPoll() || !this.#ports.knowsAll(servers(), gids)) return true;
+    return --this.#pollsLeft > 0;
+  }
+
   /** Polls each local replica and each other server once. Never rejects. */
-  async gather({ groups }: ShardConfiguration): Promise<void> {
+  async gather(): Promise<void> {
+    const groups = this.#options.configuration()?.groups;
+    if (groups === undefined) return;
     const { own } = this.#ports;
     const servers = this.#options.servers();
     const gids = groups.map(({ gid }) => gid);
@@ -66,6 +99,7 @@ export class LeaderPoller {
   /** A remote replica is reported dead only when its whole server is unreachable. */
   nodeDied(node: Address): void {
     this.#ports.lose(splitAddress(node)?.server ?? '');
+    this.changed();
   }
 
   /** Answers a poll from another server. Returns false for any other message. */

@@ -59,6 +59,12 @@ export class LeaderPorts {
     if (known !== undefined) this.others.set(server, { ...known, isUnreachable: true });
   }
 
+  /** Whether all these servers answered their last poll, and all these groups have a claim. */
+  knowsAll(servers: readonly string[], gids: readonly GroupId[]): boolean {
+    const hasAnswered = (server: string) => this.others.get(server)?.isUnreachable === false;
+    return servers.every(hasAnswered) && gids.every((gid) => this.#claims.has(gid));
+  }
+
   /** Drops servers and groups that are not listed. A group that rejoins restarts its terms. */
   keep(servers: readonly string[], gids: readonly GroupId[]): void {
     for (const server of this.others.keys()) {

@@ -74,6 +74,13 @@ export class Sentinel {
     return this.#options.peers().length;
   }
 
+  /** Whether every other server was serving at its last probe, and no server has been removed. */
+  get areAllServing(): boolean {
+    const members = this.#options.peers();
+    const isServing = (name: Address) => this.#peers.get(name)?.failures === 0;
+    return members.length === this.#peers.size && members.every(isServing);
+  }
+
   /** Records a master name that a client uses. The client ignores events with other names. */
   noteName(name: string): void {
     if (name.length > NAME_BYTES_MAX) return;

@@ -136,6 +136,7 @@ export class Connection implements ConnectedClient {
 
   push(bytes: Uint8Array): void {
     if (this.#isClosed || this.#socket.destroyed) return;
+    this.#options.services.clientCheck?.request();
     this.#pushes ??= new Pushes((all) => this.#send(all));
     if (this.#pushes.add(bytes)) this.#loop.gather(() => this.#pushes?.flush());
     if (this.#isBeyondLimit(this.#loop.unixMs())) {
@@ -189,6 +190,7 @@ export class Connection implements ConnectedClient {
 
   #receive(chunk: Uint8Array): void {
     this.#options.services.counters.inputBytes += chunk.length;
+    this.#options.services.clientCheck?.request();
     if (this.#isEnding) return;
     this.#parser.push(chunk);
     if (this.#run === undefined && !this.#isScheduled) this.#work();
@@ -408,6 +410,7 @@ export class Connection implements ConnectedClient {
     if (bytes.length === 0 || this.#isClosed || this.#socket.destroyed) return;
     this.#writtenBytes += bytes.length;
     this.#options.services.counters.outputBytes += bytes.length;
+    this.#options.services.clientCheck?.request();
     this.#socket.write(bytes);
   }
 

@@ -44,6 +44,8 @@ export interface ClientServices {
   /** Set while the server is in conflict with another cluster, and refuses all reads and writes. */
   readonly conflict?: string | undefined;
   readonly counters: PortCounters;
+  /** Checks the clients' total memory. Request it whenever a client may have changed. */
+  readonly clientCheck?: { request(): void };
   /** The counts behind `/metrics`. The simulator has none. */
   readonly stats?: Pick<CommandStats, 'countCommand'>;
   readonly clients: ReadonlyMap<number, ConnectedClient>;

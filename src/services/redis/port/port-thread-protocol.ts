@@ -95,6 +95,8 @@ export type ToPortThread =
   | { readonly type: 'lives'; readonly node: string }
   /** The set of controller replicas has changed. */
   | { readonly type: 'controllers'; readonly nodes: readonly string[] }
+  /** The controller may have a new configuration. */
+  | { readonly type: 'announced' }
   | { readonly type: 'administered'; readonly id: number; readonly outcome: Administered }
   /** The free space in the data directory. Sent about once per second. */
   | { readonly type: 'space'; readonly space: DiskSpace }

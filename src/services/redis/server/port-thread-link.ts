@@ -50,6 +50,7 @@ export class PortThreadLink {
       this.#post({ type: isAlive ? 'lives' : 'died', node }),
     );
     events.on('controllers', (nodes) => this.#report({ type: 'controllers', nodes }));
+    events.on('announced', () => this.#post({ type: 'announced' }));
     events.on('memory', (memory, syncMicros) =>
       this.#report({ type: 'memory', memory, syncMicros }),
     );

@@ -127,9 +127,13 @@ export class RespServer {
       state,
       services: this.#services,
       execution: this.#execution,
-      onClose: () => this.#clients.delete(state.id),
+      onClose: () => {
+        this.#clients.delete(state.id);
+        this.#services.clientCheck?.request();
+      },
     });
     this.#clients.set(state.id, connection);
+    this.#services.clientCheck?.request();
     return connection;
   }
 

@@ -1,5 +1,6 @@
 /** A replica of the shard controller. */
 import type { RsmSpawnInput } from '../../../../actors/rsm/rsm-actor.js';
+import { Announcer } from '../../../../actors/shards/announcer.js';
 import { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
 import type { ActorBinding } from '../../../runtime/host/binding.js';
 import { workingReplicaBinding } from './replica-node.js';
@@ -31,6 +32,7 @@ class SecureController extends ControllerMachine {
 export function actor(input: unknown): ActorBinding {
   const { shards } = input as ControllerReplicaInput;
   return workingReplicaBinding(input, ({ thread }) => {
-    return { machine: new SecureController(shards, () => thread?.secureLog()) };
+    const machine = new SecureController(shards, () => thread?.secureLog());
+    return { machine, work: new Announcer(machine) };
   });
 }

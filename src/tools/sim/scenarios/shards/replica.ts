@@ -15,6 +15,7 @@ import type {
   ReadContext,
   StateMachine,
 } from '../../../../../actors/rsm/state-machine.js';
+import { Announcer } from '../../../../../actors/shards/announcer.js';
 import {
   ControllerMachine,
   type ControllerOptions,
@@ -306,6 +307,7 @@ export function replicaPorts(cluster: Cluster): SimPorts {
       ...(machine instanceof GroupMachine && {
         work: new cluster.parts.mover(machine, cluster.mover),
       }),
+      ...(machine instanceof ControllerMachine && { work: new Announcer(machine) }),
     };
     const service: ShardsRsm = new ShardsRsm(machine, cluster, host, context);
     context.onStop(() => service.shutDown());

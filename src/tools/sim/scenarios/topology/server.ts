@@ -14,6 +14,7 @@ import { Replicated } from '../../../../../actors/rsm/replicated.js';
 import { Rsm } from '../../../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
+import { Announcer } from '../../../../../actors/shards/announcer.js';
 import { ControllerMachine } from '../../../../../actors/shards/controller-machine.js';
 import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
 import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
@@ -36,6 +37,8 @@ import { type Cluster, newestState, type ReplicaRecord } from './cluster.js';
 
 const MILLI = 1000;
 const CLIENT_REQUEST_MS = 500;
+/** How long the gateway may take to notice that it has lost a connection. */
+const GATEWAY_MS = 500;
 
 const mainThread = defineActor(setup({}).createMachine({ id: 'main-thread' }), {
   boot: () => undefined,
@@ -138,6 +141,12 @@ export class SimServer {
     });
     const reconciler = new Reconciler(this.#host({ loop, endpoint, client }), this.layout);
     this.#process = { loop, endpoint, client, reconciler };
+    endpoint.onRequest = () => reconciler.announced();
+    let unreachable = '';
+    loop.every(GATEWAY_MS, () => {
+      if (`${reconciler.unreachable}` !== unreachable) reconciler.wake();
+      unreachable = `${reconciler.unreachable}`;
+    });
     loop.turn(() => reconciler.start());
   }
 
@@ -203,7 +212,12 @@ export class SimServer {
           loop.after(random.uniform(1, 500), () => this.process?.reconciler.learn(layout));
         }
       },
-      isReachable: (server) => this.canReach(servers.get(server) as SimServer),
+      isReachable: (server) => {
+        const other = servers.get(server) as SimServer;
+        // A gateway disconnects a server that its layout no longer lists.
+        const isListed = other.layout?.servers?.some(({ name }) => name === this.name) ?? true;
+        return isListed && this.canReach(other);
+      },
       save: (layout) => {
         this.#save(layout, client);
         return true;
@@ -302,12 +316,13 @@ export class SimServer {
       replica.states.splice(0, replica.states.length, state, ...(before ? [before] : []));
       const log = smallLog(context.archive);
       const complete = (port: string, event: unknown): void => context.complete(port, event);
-      const work = replica.mover && { work: replica.mover };
+      const work =
+        machine instanceof GroupMachine ? replica.mover : new Announcer(machine, 'client');
       const service = new Rsm(state, rsm, {
         log,
         complete,
         snapshot: inMemorySnapshots(complete),
-        ...work,
+        ...(work && { work }),
       });
       return { log, snapshots: new SnapshotStore(), service };
     };

@@ -2,7 +2,7 @@
  * The simulated thread of a Redis front end: its event loop, clocks, randomness and network
  * endpoint. When it crashes, none of its pending callbacks run.
  */
-import type { Envelope, Input, Micros } from '../../../../../../actors/ports.js';
+import type { Envelope, Input, Micros, Outgoing } from '../../../../../../actors/ports.js';
 import type { Prng } from '../../../../../runtime/random/prng.js';
 import type { RequestNumbers } from '../../../../../runtime/router/request-numbers.js';
 import { ConclaveError, messageOf } from '../../../../../runtime/support/errors.js';
@@ -123,6 +123,8 @@ const TIMEOUT_MS = 5_000;
 
 /** What `src/runtime/host/endpoint.ts` is on threads. */
 export class SimEndpoint implements CallingEndpoint {
+  /** Returns the reply to a request from an actor. */
+  onRequest: (() => Pick<Outgoing, 'kind' | 'payload'>) | undefined;
   readonly #endpoint: Endpoint;
   readonly #waiters = new Map<number, { readonly to: string; readonly waiter: Waiter }>();
   readonly #numbers: RequestNumbers;
@@ -166,7 +168,10 @@ export class SimEndpoint implements CallingEndpoint {
   }
 
   #hear(input: Input): void {
-    if (input.type === 'message') this.#take(input.envelope)?.resolve(input.envelope);
+    if (input.type === 'message' && input.envelope.rpc === 'request' && this.onRequest) {
+      const { from: to, correlation } = input.envelope;
+      this.#endpoint.send({ ...this.onRequest(), to, rpc: 'reply', correlation });
+    } else if (input.type === 'message') this.#take(input.envelope)?.resolve(input.envelope);
     else if (input.type === 'noReply') {
       this.#take(input)?.reject(new ConclaveError('TIMEOUT', `no reply from '${input.to}'`));
     }
