@@ -1,6 +1,6 @@
 /**
  * Builds the bundles: one for a server's main thread, one for each built-in actor that has its own
- * thread, and one for the live visualizer. `bundle.ts` explains when they are used.
+ * thread, one for shared threads, and one for the live visualizer. `bundle.ts` explains when they are used.
  * `npm run build` runs this script after the compiler.
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
@@ -18,6 +18,14 @@ const ACTORS = [
   'services/durable/durable-replica',
   'services/kv/kv-replica',
   'services/raft/plain-node',
+  'services/redis/port-thread',
+  'store/replicas/thread/controller-replica',
+];
+/** The modules whose actors can be tenants of a shared thread. */
+const TENANTS = [
+  'runtime/gateway/gateway-entry',
+  'services/durable/durable-replica',
+  'services/kv/kv-replica',
   'services/redis/port-thread',
   'services/redis/redis-replica',
   'store/replicas/thread/controller-replica',
@@ -88,10 +96,20 @@ const actors = ACTORS.map((module) => {
   return make(module.replaceAll('/', '-'), entry);
 });
 
+/** A module is initialized when its first tenant arrives. */
+const shared = `
+  import runThread from './runtime/host/worker-entry.js';
+  import { UserModule } from './runtime/support/user-module.js';
+  const modules = { ${TENANTS.map((it) => `'/${it}.js': () => import('./${it}.js')`)} };
+  const load = (url) => modules[Object.keys(modules).find((it) => url.endsWith(it))]();
+  export default (boot) => runThread(boot, async (url) => UserModule.of(await load(url)));
+`;
+
 rmSync(OUT, { recursive: true, force: true });
 mkdirSync(OUT, { recursive: true });
 await Promise.all([
   ...actors,
+  make('shared', shared),
   make('serve', "export * from './tools/cli/run.js';", [
     externalLazyImports(/(serve-run|mapreduce-task)\.js$/),
   ]),

@@ -75,7 +75,11 @@ export function appendHeader(effect: Replicate): Uint8Array {
  */
 export function emptyHeartbeat(append: Uint8Array): Uint8Array {
   const [term] = array(splitHeader(append).fields, 6);
-  return headerOf([count(term), 0, 0, 0, 0, []]);
+  return emptyHeartbeatOf(count(term));
+}
+
+export function emptyHeartbeatOf(term: number): Uint8Array {
+  return headerOf([term, 0, 0, 0, 0, []]);
 }
 
 /** A key that identifies a snapshot chunk. A retransmitted chunk has the same key. */

@@ -24,7 +24,7 @@ export class StoreHandle {
     return this.#store.replicas.system.network;
   }
 
-  /** Terminates a replica's thread at once. Accepts a promise, as in `kill(leader())`. */
+  /** Kills a replica at once, without a flush. Accepts a promise, as in `kill(leader())`. */
   kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return this.#store.replicas.kill(node, options);
   }

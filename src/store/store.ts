@@ -82,8 +82,8 @@ async function openTopology(
     readPendingRestore(dataDir)?.isSharded === true ||
     (dataDir !== undefined && hasLayout(dataDir, 'shards'));
   if (!isSharded) {
-    const { balanceMs, certs, peerPort, name, advertise } = rest;
-    const unused = { balanceMs, certs, peerPort, name, advertise };
+    const { balanceMs, threads, certs, peerPort, name, advertise } = rest;
+    const unused = { balanceMs, threads, certs, peerPort, name, advertise };
     warnOfUnknownOptions('a store without groups, shards or join', unused as object, GROUP_OPTIONS);
     return FixedTopology.open(content, options);
   }

@@ -5,7 +5,7 @@ import { MAIN } from './child.js';
 
 file.setTimeout(240_000);
 
-const SERVE = ['serve', '--memory', '--port', '0', '--groups', '2'] as const;
+const SERVE = ['serve', '--memory', '--port', '0', '--groups', '2', '--threads', '9'] as const;
 /** Commands, with so many threads that they cannot have what they need. */
 const CASES: readonly (readonly [what: string, threads: number, words: readonly string[]])[] = [
   ['a replica', 5, [...SERVE, '--no-http']],

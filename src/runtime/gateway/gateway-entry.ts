@@ -17,7 +17,10 @@ export const actor: EndpointBinding = {
   serve(_, context) {
     let gateway: Gateway | undefined;
     const questions = new Questions();
-    const relay = context.openRelay((message) => gateway?.send(message));
+    const relay = context.openRelay((message) => gateway?.send(message), {
+      flush: () => gateway?.flush(),
+      keepAlive: () => gateway?.keepAlive(),
+    });
     context.notices.subscribe((notice, isLocal) => {
       if (isLocal) gateway?.announce(notice);
     });

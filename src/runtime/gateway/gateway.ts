@@ -77,6 +77,7 @@ export class Gateway implements KnownPeers {
   readonly #clock = new MajorityClock();
   #self: Identity;
   #listener: Listener | undefined;
+  #keptAliveAt = 0;
   #rejectedCount = 0;
   #unknownCount = 0;
 
@@ -158,6 +159,20 @@ export class Gateway implements KnownPeers {
     // it.
     const hasServerPart = from?.server === serverAddress(this.#options.self.server);
     peer.send(message, hasServerPart ? from.name : message.from, to.name);
+  }
+
+  /** Writes the queued messages now, instead of at the end of the current task. */
+  flush(): void {
+    for (const peer of this.#peers.values()) peer.flush();
+  }
+
+  /** Tells the peers that this server is alive, although its thread cannot read their data now. */
+  keepAlive(): void {
+    const now = this.#options.now();
+    if (now < this.#keptAliveAt + 1000 * TICK_MS) return;
+    this.#keptAliveAt = now;
+    for (const peer of this.#peers.values()) peer.keepAlive();
+    for (const incoming of this.#incoming) incoming.keepAlive();
   }
 
   /** Forwards a notice about an actor of this server to the connected peers. */

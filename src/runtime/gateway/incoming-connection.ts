@@ -112,6 +112,11 @@ export class IncomingConnection implements ConnectionHandler {
     else if (this.#receivedBytes > this.#acknowledgedBytes) this.#acknowledge();
   }
 
+  /** Repeats the last acknowledgement. */
+  keepAlive(): void {
+    if (this.#hello !== undefined) this.#acknowledge();
+  }
+
   destroy(): void {
     this.#options.connection.destroy();
   }

@@ -161,6 +161,15 @@ export class OutgoingLane {
     }
   }
 
+  flush(): void {
+    if (this.#isPumpScheduled) this.#pump();
+  }
+
+  /** This ping measures nothing, because its answer will be read late. */
+  keepAlive(): void {
+    if (this.#isUp && this.#writer.sizeBytes === 0) this.#write([frameOf(PING)]);
+  }
+
   /** Dials immediately, skipping the backoff, for example when the peer has connected to us. */
   dialNow(): void {
     if (this.#connection === undefined) this.#dial();

@@ -75,6 +75,15 @@ export class Peer {
     this.#backpressure.send(message, from, to);
   }
 
+  flush(): void {
+    this.#lanes.control.flush();
+    this.#lanes.log.flush();
+  }
+
+  keepAlive(): void {
+    for (const lane of Object.values(this.#lanes)) lane.keepAlive();
+  }
+
   stats(): PeerStats {
     const { control, log, bulk } = this.#lanes;
     const lanes = { control: control.stats(), log: log.stats(), bulk: bulk.stats() };

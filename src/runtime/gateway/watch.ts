@@ -18,17 +18,18 @@ export type Verdict = 'ping' | 'waiting' | 'silent';
 /** The dialling side, which sends data and receives acknowledgements. */
 export class SenderWatch {
   #arrivedBytes = 0;
-  #arrivedAtTick = 0;
+  #hasCome = false;
   #missed = 0;
 
-  /** Records the number of bytes that the peer has acknowledged. */
+  /** Records the number of bytes that the peer has acknowledged. A busy peer repeats the number. */
   arrived(bytes: number): void {
     this.#arrivedBytes = bytes;
+    this.#hasCome = true;
   }
 
   tick(sentBytes: number): Verdict {
-    const hasCome = this.#arrivedBytes > this.#arrivedAtTick;
-    this.#arrivedAtTick = this.#arrivedBytes;
+    const hasCome = this.#hasCome;
+    this.#hasCome = false;
     this.#missed = hasCome || this.#arrivedBytes >= sentBytes ? 0 : this.#missed + 1;
     if (this.#missed >= SILENT_TICKS) return 'silent';
     return this.#arrivedBytes >= sentBytes ? 'ping' : 'waiting';

@@ -18,12 +18,14 @@ import { processClock } from './clock.js';
 import {
   type ActorSetup,
   FLAG_WORDS,
+  type FromTenant,
   type FromThread,
   type LogLine,
   PAUSE_FLAG,
   type Peer,
   type ThreadBoot,
   type ThreadStats,
+  type ToTenant,
   type ToThread,
   UNTAKEN_FLAG,
 } from './control-protocol.js';
@@ -38,6 +40,22 @@ export interface ThreadDeath {
   readonly actor?: Address;
   readonly error?: Error;
 }
+
+/** One incarnation of a cell: a thread of its own, or a tenant of a shared thread. */
+export type Incarnation = Pick<
+  ActorThread,
+  | 'thread'
+  | 'setups'
+  | 'ready'
+  | 'dead'
+  | 'kill'
+  | 'stop'
+  | 'pause'
+  | 'resume'
+  | 'channel'
+  | 'stats'
+  | 'recordings'
+>;
 
 export interface ActorThreadOptions {
   readonly pool: Pick<ActorThreadPool, 'run'>;
@@ -61,6 +79,8 @@ export interface ActorThreadOptions {
   readonly onEvents: (batch: EventBatch) => void;
   /** Called with each notice that the thread publishes. */
   readonly onNotice?: NoticeListener;
+  /** Called when a tenant of a shared thread has booted or ended. */
+  readonly onTenant?: ((message: FromTenant) => void) | undefined;
 }
 
 interface ControlRequest {
@@ -69,7 +89,7 @@ interface ControlRequest {
 }
 
 /** A thread that has not stopped after this long is killed. */
-const STOP_TIMEOUT_MS = 5_000;
+export const STOP_TIMEOUT_MS = 5_000;
 
 export class ActorThread {
   readonly thread: number;
@@ -133,6 +153,10 @@ export class ActorThread {
 
   notify(notice: Notice, isLocal: boolean): void {
     this.#post({ type: 'notice', notice, isLocal });
+  }
+
+  command(message: ToTenant): void {
+    this.#post(message);
   }
 
   /** Terminates the thread at once, without flushing. */
@@ -214,7 +238,8 @@ export class ActorThread {
     });
   }
 
-  #listen({ onLog, onEvents, onNotice }: ActorThreadOptions, onReady: () => void): void {
+  #listen(options: ActorThreadOptions, onReady: () => void): void {
+    const { onLog, onEvents, onNotice, onTenant } = options;
     this.#control.on('message', (message: FromThread) => {
       if (message.type === 'ready') onReady();
       else if (message.type === 'clockWanted') processClock.publish();
@@ -225,6 +250,8 @@ export class ActorThread {
         Atomics.store(this.#flags, UNTAKEN_FLAG, 0);
       } else if (message.type === 'stopped') this.#hasStopped(message.reason);
       else if (message.type === 'failed') this.#failed(message);
+      else if (message.type === 'tenantReady' || message.type === 'tenantEnded')
+        onTenant?.(message);
       else this.#requests.shift()?.answer(message);
     });
   }
@@ -252,13 +279,21 @@ export class ActorThread {
   }
 
   #deathError(): ConclaveError {
-    const names = this.setups.map(({ name }) => `'${name}'`).join(', ');
-    const cause = this.#death?.error;
-    const why = cause === undefined ? (this.#death?.cause ?? 'its thread ended') : messageOf(cause);
-    return new ConclaveError('ACTOR_FAILED', `actor ${names}: ${why}`, { cause });
+    return deathError(this.setups, this.#death);
   }
 
   #post(message: ToThread, transfer: MessagePort[] = []): void {
     this.#control.postMessage(message, transfer);
   }
+}
+
+/** The error for a caller that was waiting for these actors. */
+export function deathError(
+  setups: readonly ActorSetup[],
+  death: ThreadDeath | undefined,
+): ConclaveError {
+  const names = setups.map(({ name }) => `'${name}'`).join(', ');
+  const cause = death?.error;
+  const why = cause === undefined ? (death?.cause ?? 'its thread ended') : messageOf(cause);
+  return new ConclaveError('ACTOR_FAILED', `actor ${names}: ${why}`, { cause });
 }

@@ -6,7 +6,14 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { AnyActorDefinition } from '../../../actors/define-actor.js';
-import type { Address, Envelope, LogLevel, Micros, RecordArchive } from '../../../actors/ports.js';
+import type {
+  Address,
+  Envelope,
+  LogLevel,
+  Micros,
+  Outgoing,
+  RecordArchive,
+} from '../../../actors/ports.js';
 import type { SnapshotFiles } from '../../../actors/raft/snapshot-store.js';
 import type { ClusterClock } from '../router/thread-directory.js';
 import type { Endpoint } from './endpoint.js';
@@ -49,6 +56,13 @@ export interface ThreadContext {
   onChannel(listener: (port: MessagePort) => void): void;
   /** Registers a function that gives observers a small summary of the ports, as plain data. */
   onShow(show: () => unknown): void;
+  /**
+   * Registers a function that returns the messages to send while a long task blocks this shared
+   * thread. It may be called in the middle of a turn, and must not change any state.
+   *
+   * @internal
+   */
+  onBlocked(keepalives: (state: unknown) => readonly Outgoing[]): void;
   /**
    * Runs a port's work immediately, between turns. As in a turn, an exception crashes the actor.
    * Does nothing once the actor has ended.
@@ -93,6 +107,12 @@ export interface ActorBinding {
   readonly definition: AnyActorDefinition;
   /** Creates the ports that the actor needs in addition to `ActorPorts`, by name. */
   readonly ports?: (context: PortContext) => Readonly<Record<string, unknown>>;
+  /**
+   * Lets the only other actor of a shared thread block that thread while it syncs, which is faster.
+   *
+   * @internal
+   */
+  readonly isMostlyIdle?: boolean;
 }
 
 /**
@@ -132,7 +152,15 @@ export interface EndpointContext extends PortContext {
   /** See `ThreadContext.notices`. */
   readonly notices: NoticeBoard;
   /** For a gateway: `deliver` receives outbound messages, and the relay injects inbound ones. */
-  openRelay(deliver: (envelope: Envelope) => void): Relay;
+  openRelay(deliver: (envelope: Envelope) => void, blocking?: RelayBlocking): Relay;
+}
+
+/** What a gateway does when an actor on the same thread blocks that thread. */
+export interface RelayBlocking {
+  /** Writes the outbound messages now, because a sync may follow. */
+  flush(): void;
+  /** Keeps the connections open during a long task. */
+  keepAlive(): void;
 }
 
 /** How a gateway reaches the actors and endpoints of its server. */

@@ -1,20 +1,20 @@
 /**
- * A cell is the set of actors that share a thread, across all its restarts. It is one failure
- * domain. The cell serializes restarts by the operator and by the supervisor, so that an
+ * A cell is a set of actors that start and end together, across all their restarts. It is one
+ * failure domain. The cell serializes restarts by the operator and by the supervisor, so that an
  * incarnation never starts while the previous one is running. The operator's latest command wins.
  */
 
 import { ConclaveError } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 import { moduleUrl } from '../support/user-module.js';
-import type { ActorThread, ThreadDeath } from './actor-thread.js';
+import type { Incarnation, ThreadDeath } from './actor-thread.js';
 import { Supervisor } from './supervision.js';
 import type { ActorSpec, ThreadOptions } from './system-options.js';
 
 /** The operations that a cell needs from its system. */
 export interface CellOwner {
-  /** Starts a thread for the cell's next incarnation. Throws on failure. */
-  start(cell: Cell): ActorThread;
+  /** Starts the cell's next incarnation. Throws on failure. */
+  start(cell: Cell): Incarnation;
   /** Stops routing messages to the cell's actors. */
   leave(cell: Cell): void;
   /** Reports that an incarnation has ended, with the delay before the restart, if there is one. */
@@ -30,7 +30,7 @@ export class Cell {
   incarnation = 0;
   readonly #owner: CellOwner;
   #supervisor: Supervisor;
-  #thread!: ActorThread;
+  #thread!: Incarnation;
   /** The backoff timer of the supervisor's restart. */
   #restartTimer: NodeJS.Timeout | undefined;
   /**
@@ -48,7 +48,7 @@ export class Cell {
     this.#supervisor = new Supervisor(options.supervision);
   }
 
-  get thread(): ActorThread {
+  get thread(): Incarnation {
     return this.#thread;
   }
 
@@ -105,7 +105,7 @@ export class Cell {
     }
   }
 
-  #startIncarnation(): ActorThread {
+  #startIncarnation(): Incarnation {
     const thread = this.#owner.start(this);
     this.#thread = thread;
     thread.ready.then(
@@ -119,7 +119,7 @@ export class Cell {
   }
 
   /** Waits for an incarnation to end, and decides whether to restart. */
-  async #watch(thread: ActorThread, command: number): Promise<void> {
+  async #watch(thread: Incarnation, command: number): Promise<void> {
     const death = await thread.dead;
     this.#owner.leave(this);
     const isOurs = command === this.#commandCount;

@@ -40,6 +40,7 @@ export interface ThreadBoot {
   readonly recording: boolean;
   /** The events that observers want, or undefined if there are no observers. */
   readonly observed: Interest | undefined;
+  /** The actors of a dedicated thread. A shared thread starts with none, and gets tenants. */
   readonly setups: readonly ActorSetup[];
 }
 
@@ -76,8 +77,22 @@ interface NoticeMessage {
   readonly isLocal: boolean;
 }
 
+/** The commands for one tenant of a shared thread (`shared-thread.ts`). */
+export type ToTenant =
+  /** `flags` holds the tenant's own `PAUSE_FLAG`. */
+  | { readonly type: 'addTenant'; readonly setup: ActorSetup; readonly flags: Int32Array }
+  | { readonly type: 'resumeTenant'; readonly actor: Address }
+  /** A clean end flushes the log first. Both kinds are answered with `tenantEnded`. */
+  | { readonly type: 'endTenant'; readonly actor: Address; readonly isClean: boolean };
+
+export type FromTenant =
+  | { readonly type: 'tenantReady'; readonly actor: Address }
+  /** The tenant runs no more code, and has closed its files. */
+  | { readonly type: 'tenantEnded'; readonly actor: Address; readonly error: Failure | undefined };
+
 export type ToThread =
   | NoticeMessage
+  | ToTenant
   | { readonly type: 'connect'; readonly peer: Peer }
   | { readonly type: 'channel'; readonly actor: Address; readonly port: MessagePort }
   | { readonly type: 'stop' }
@@ -105,6 +120,7 @@ export type FromThread =
   | { readonly type: 'events'; readonly batch: EventBatch }
   /** All buffered trace events have been sent. */
   | { readonly type: 'observed' }
+  | FromTenant
   | NoticeMessage
   | LogLine;
 

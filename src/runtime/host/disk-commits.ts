@@ -68,13 +68,15 @@ export class DiskCommits {
   }
 
   /** Implements `ActorHost.commit` for the records appended to the log. */
-  commit(upTo: number): boolean {
+  commit(upTo: number, mayBlock = true): boolean {
     if (upTo === this.#written) return true;
     this.#written = upTo;
     this.#turnCount++;
     const { log, now, ticks } = this.#options;
     const started = now();
-    if (this.#disk !== undefined && (this.#isSyncing || started < this.#slowUntil)) {
+    const isInline = mayBlock || !this.#disk?.isDurable;
+    const isBackground = !isInline || this.#isSyncing || started < this.#slowUntil;
+    if (this.#disk !== undefined && isBackground) {
       this.#begin(this.#disk);
       return false;
     }
@@ -131,7 +133,8 @@ export class DiskCommits {
       stopTicking();
       onTick();
       const micros = this.#note(started, ticksBefore, gapMicros);
-      this.#pauseUntil = isShared ? this.#options.now() + PAUSE_SHARE * micros : 0;
+      this.#pauseUntil =
+        isShared && micros > SLOW_MICROS ? this.#options.now() + PAUSE_SHARE * micros : 0;
       this.#hasEnded = true;
       this.#idle?.();
       this.#options.wake();

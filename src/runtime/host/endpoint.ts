@@ -21,7 +21,7 @@ export interface EndpointOptions {
   readonly incarnation: number;
   /** See `RequestNumbers`; default 0. */
   readonly processOffset?: number;
-  readonly router: ThreadRouter;
+  readonly router: Pick<ThreadRouter, 'send' | 'flush' | 'isReceiving'>;
   readonly now: () => Micros;
   /** Asks the thread's loop to run a turn no later than `deadline`. */
   readonly alarm: (deadline: Micros) => void;

@@ -24,12 +24,13 @@ import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
 import { MemorySnapshots } from '../storage/memory-snapshots.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
+import type { StoredSnapshots } from '../storage/snapshot-files.js';
 import { TokenSequences } from '../storage/token-sequences.js';
 import { setImmediate, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding, ThreadContext } from './binding.js';
-import type { ActorSetup, ActorStats, LogLine } from './control-protocol.js';
+import { type ActorSetup, type ActorStats, type LogLine, PAUSE_FLAG } from './control-protocol.js';
 import { DiskCommits } from './disk-commits.js';
 import { livenessTicks } from './liveness-ticks.js';
 import type { NoticeBoard } from './notices.js';
@@ -60,7 +61,11 @@ export interface LocalActorOptions {
   readonly clusterVersion: () => number;
   readonly notices: NoticeBoard;
   /** The loop that runs this actor's turns. */
-  readonly host: Pick<ThreadHost, 'ready' | 'soon' | 'guard' | 'pausedMicros'>;
+  readonly host: ThreadHost;
+  /** The pause flag of a tenant. Undefined on a dedicated thread, which pauses as a whole. */
+  readonly flags: Int32Array | undefined;
+  /** See `PortContext.onStop`. */
+  readonly onStop: (cleanup: () => void | Promise<void>) => void;
   readonly observer: ThreadObserver;
   readonly onLog: (line: LogLine) => void;
   /** Called after each turn that ends in a final state. */
@@ -83,6 +88,7 @@ function loggerOf({ setup, now, onLog }: LocalActorOptions): ActorPorts['logger'
 }
 
 export class LocalActor implements Mailbox, Resident {
+  readonly isUrgent: boolean;
   readonly #options: LocalActorOptions;
   // biome-ignore lint/suspicious/noExplicitAny: a thread runs actors of every type.
   readonly #actor: Actor<any, ActorPorts, any>;
@@ -90,17 +96,18 @@ export class LocalActor implements Mailbox, Resident {
   readonly #requests = new PendingRequests();
   readonly #numbers: RequestNumbers;
   readonly #commits: DiskCommits;
-  readonly #cleanups: (() => void | Promise<void>)[] = [];
   readonly #turnListeners: Parameters<ThreadContext['onTurn']>[0][] = [];
   #syncListener: ((micros: Micros, cpuMicros: Micros) => void) | undefined;
   #channelListener: ((port: MessagePort) => void) | undefined;
   #show: (() => unknown) | undefined;
+  #keepalives: ((state: unknown) => readonly Outgoing[]) | undefined;
   #inbox: Input[] = [];
   #alarm: Micros | undefined;
   /** Records below this number are being deleted. 0: no deletion is in progress. */
   #obsoleteBefore = 0;
   #hasStarted = false;
-  #isStopped = false;
+  #isMuted = false;
+  #snapshots: StoredSnapshots | undefined;
   #turnCount = 0;
   #inputCount = 0;
   #droppedCount = 0;
@@ -108,6 +115,7 @@ export class LocalActor implements Mailbox, Resident {
   constructor(options: LocalActorOptions) {
     this.#options = options;
     const { setup, binding, router, log } = options;
+    this.isUrgent = binding.isMostlyIdle !== true;
     this.#numbers = new RequestNumbers(options.processOffset, setup.incarnation);
     const own = binding.ports?.({
       name: setup.name,
@@ -117,7 +125,7 @@ export class LocalActor implements Mailbox, Resident {
         this.#put({ type: 'completed', port, event });
         options.host.soon(this);
       },
-      onStop: (cleanup) => this.#cleanups.push(cleanup),
+      onStop: options.onStop,
       thread: this.#threadContext(),
     });
     const wake = (): void => options.host.soon(this);
@@ -153,8 +161,10 @@ export class LocalActor implements Mailbox, Resident {
       clock: { now: options.now },
       random: stream(options.seed, `actor.${setup.name}.${setup.incarnation}`),
       commit: (upTo) => {
-        router.flush();
-        return commits.commit(upTo);
+        // Otherwise the loop flushes once after all turns, and the syncs of all actors overlap.
+        const mayBlock = options.host.mayBlock(this);
+        if (mayBlock) router.flush();
+        return commits.commit(upTo, mayBlock);
       },
       syncMicros: () => commits.syncMicros,
       wakeAt: (deadline) => {
@@ -192,6 +202,9 @@ export class LocalActor implements Mailbox, Resident {
       onShow: (show) => {
         this.#show = show;
       },
+      onBlocked: (keepalives) => {
+        this.#keepalives = keepalives;
+      },
       guard: (work) => options.host.guard(this, work),
       secureLog: () => log.secure?.(),
       syncMicros: () => this.#commits.syncMicros,
@@ -208,6 +221,7 @@ export class LocalActor implements Mailbox, Resident {
         }
         const snapshots = openDiskSnapshots(setup.storageDir, options.fsync && !this.#hasStarted);
         if (options.log instanceof SegmentedLog) options.log.snapshots = snapshots;
+        this.#snapshots = snapshots;
         return snapshots;
       },
     };
@@ -240,6 +254,7 @@ export class LocalActor implements Mailbox, Resident {
 
   /** When this actor needs its next turn if no message arrives. */
   nextDeadline(): Micros | undefined {
+    if (this.#isPaused()) return undefined;
     const request = this.#requests.nextDeadline();
     if (request === undefined) return this.#alarm;
     return this.#alarm === undefined ? request : Math.min(this.#alarm, request);
@@ -283,6 +298,7 @@ export class LocalActor implements Mailbox, Resident {
 
   /** Runs one turn with the queued inputs. Returns true if more inputs are queued. */
   turn(now: Micros): boolean {
+    if (this.#isPaused()) return false;
     this.#notifyDurable();
     for (const noReply of this.#requests.expire(now)) this.#put(noReply);
     const inbox = this.#inbox;
@@ -297,14 +313,35 @@ export class LocalActor implements Mailbox, Resident {
     return this.#inbox.length > 0;
   }
 
-  /** Stops cleanly: runs the ports' cleanups and closes the log. */
+  keepAlive(): void {
+    const { state } = this.#actor;
+    if (state === undefined || this.#isPaused()) return;
+    for (const message of this.#keepalives?.(state) ?? []) this.#send(message);
+  }
+
+  /** Flushes and closes the log, unless the actor is killed in the meantime. */
   async stop(): Promise<void> {
-    for (const cleanup of this.#cleanups) await cleanup();
-    this.#isStopped = true;
     await this.#commits.idle();
+    if (this.#isMuted) return;
     this.#commits.takeDurable();
     await this.#commits.idle();
-    this.#options.log.close();
+    if (!this.#isMuted) this.#options.log.close();
+  }
+
+  /** Drops every message that the actor's ports still send. */
+  mute(): void {
+    this.#isMuted = true;
+  }
+
+  /** Waits for a background sync, which uses the log's file, and closes the snapshots. */
+  async release(): Promise<void> {
+    await this.#commits.idle();
+    this.#snapshots?.close();
+  }
+
+  #isPaused(): boolean {
+    const { flags } = this.#options;
+    return flags !== undefined && Atomics.load(flags, PAUSE_FLAG) === 1;
   }
 
   /** Notifies the actor if a background fsync has finished. */
@@ -325,7 +362,6 @@ export class LocalActor implements Mailbox, Resident {
   /** Deletes one segment at a time between turns, because each deletion blocks on the disk. */
   #removeSegment(): void {
     const { log, host } = this.#options;
-    if (this.#isStopped) return;
     const isMore = log.truncateBefore(this.#obsoleteBefore, 1);
     if (isMore) setImmediate(() => host.guard(this, () => this.#removeSegment()));
     else this.#obsoleteBefore = 0;
@@ -338,6 +374,7 @@ export class LocalActor implements Mailbox, Resident {
   }
 
   #send(message: Outgoing): void {
+    if (this.#isMuted) return;
     const { setup, router, now } = this.#options;
     if (message.rpc === 'request') {
       const { to, kind, correlation = 0, timeoutMicros = Number.POSITIVE_INFINITY } = message;

@@ -58,6 +58,12 @@ export interface ActorSystemOptions {
    * @internal
    */
   readonly onQuestion?: (question: Readonly<Record<string, unknown>>) => Promise<object>;
+  /**
+   * The shared thread that runs the gateway; default: a thread of its own.
+   *
+   * @internal
+   */
+  readonly gatewayThread?: SharedThreadOptions | undefined;
   /** Called when an actor starts, exits or logs a line. */
   readonly onEvent?: (event: SystemEvent) => void;
   /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
@@ -106,6 +112,23 @@ export interface ThreadOptions {
   readonly stopTimeoutMs?: number;
   /** Aborts the spawn: the thread ends, and the call rejects with `INTERRUPTED`. */
   readonly signal?: AbortSignal;
+  /**
+   * Runs the actor on this shared thread. Only for the package's own actors, which release all
+   * their resources when they end.
+   *
+   * @internal
+   */
+  readonly sharedThread?: SharedThreadOptions | undefined;
+}
+
+/**
+ * Identifies a thread that several actors share. It starts with its first tenant.
+ *
+ * @internal
+ */
+export interface SharedThreadOptions {
+  readonly index: number;
+  readonly limits: ResourceLimits;
 }
 
 /** Builds the description of an actor that is sent to its thread. */

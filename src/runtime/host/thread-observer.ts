@@ -50,6 +50,12 @@ export class ThreadObserver implements Recorder {
     this.#samplers.set(sampler.name, sampler);
   }
 
+  /** Takes the last sample of an actor that has ended, and sends the buffered events. */
+  remove(actor: Address): void {
+    this.flush();
+    this.#samplers.delete(actor);
+  }
+
   /** Starts recording. All actors' states are sampled again, for the new observer. */
   start(interest: Interest = ALL_EVENTS): void {
     const { perSlot, payloadBytes } = this.#interest;

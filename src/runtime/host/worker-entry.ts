@@ -1,45 +1,31 @@
 /**
  * The code that an actor thread runs, as a never-ending Piscina task. It creates the thread's
- * router and loop, imports and boots its actors, and then serves its ports. Every stop aborts the
- * task, so a thread is never reused for another actor.
+ * router and loop, imports and boots its actors, and then serves its ports. A dedicated thread ends
+ * with its actors. A shared thread starts empty, and its tenants come and go.
  */
 
-import type { MessagePort } from 'node:worker_threads';
-import type { Address, Envelope } from '../../../actors/ports.js';
+import type { Address } from '../../../actors/ports.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Directory } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
-import type { ActorLog } from '../storage/actor-log.js';
-import { openDiskLog } from '../storage/disk-log.js';
-import { repairIfInDoubt } from '../storage/disk-repair.js';
-import { CUT_LOG } from '../storage/log-repair.js';
-import { MemoryLog } from '../storage/memory-log.js';
 import { messageOf } from '../support/errors.js';
-import { performance, setImmediate } from '../support/timers.js';
+import { nextTurn, performance, setImmediate } from '../support/timers.js';
 import { UserModule } from '../support/user-module.js';
 import type { Interest } from '../trace/event-ring.js';
-import {
-  ACTOR,
-  type ActorBinding,
-  type BindingFactory,
-  type EndpointBinding,
-  type Relay,
-} from './binding.js';
 import { joinProcessClock, SystemClock } from './clock.js';
 import {
-  type ActorSetup,
   type FromThread,
   type LogLine,
   type ThreadBoot,
   type ThreadStats,
+  type ToTenant,
   type ToThread,
   UNTAKEN_FLAG,
 } from './control-protocol.js';
-import { Endpoint } from './endpoint.js';
-import { describeFailure } from './failure.js';
-import { LocalActor } from './local-actor.js';
-import { NoticeBoard } from './notices.js';
+import { describeFailure, type Failure } from './failure.js';
+import { Hosted, type ThreadParts } from './hosted.js';
+import type { LocalActor } from './local-actor.js';
 import { ThreadHost } from './thread-host.js';
 import { ThreadObserver } from './thread-observer.js';
 
@@ -61,51 +47,49 @@ class ThreadMain {
   readonly #host: ThreadHost;
   readonly #router: ThreadRouter;
   readonly #observer: ThreadObserver;
-  readonly #now: () => number;
-  readonly #directory: Directory;
-  readonly #actors: LocalActor[] = [];
-  readonly #notices = new NoticeBoard((notice, isLocal) => {
-    this.#post({ type: 'notice', notice, isLocal });
-  });
-  /** Channels that arrived before the actors had booted. */
-  #waiting: Extract<ToThread, { type: 'channel' }>[] | undefined = [];
+  readonly #parts: ThreadParts;
+  readonly #hosted = new Map<Address, Hosted>();
+  /** The tenants that are ending. */
+  readonly #ending = new Set<Hosted>();
+  /** Tenants boot one at a time, so that the others take turns in between. */
+  #booting: Promise<void> = Promise.resolve();
   #isStopping = false;
-  readonly #cleanups: (() => void | Promise<void>)[] = [];
-  /** The `onChannel` listener of each endpoint. */
-  readonly #channelListeners = new Map<Address, (port: MessagePort) => void>();
 
   constructor(boot: ThreadBoot, load: Load) {
     this.#boot = boot;
     this.#load = load;
     joinProcessClock(boot.clock, () => this.#post({ type: 'clockWanted' }));
     const clock = new SystemClock(boot.epochMicros);
-    this.#now = () => clock.now();
-    this.#directory = new Directory(boot.directory);
+    const now = (): number => clock.now();
+    const directory = new Directory(boot.directory);
     const flags = new Int32Array(boot.flags);
-    const links = new LinkTable(boot.links, this.#directory.capacity);
+    const links = new LinkTable(boot.links, directory.capacity);
+    const isShared = boot.setups.length === 0;
     this.#host = new ThreadHost({
-      now: this.#now,
+      now,
       flags,
+      isShared,
       onFailure: (resident, error) => this.#fail(resident.name, error),
     });
     this.#router = new ThreadRouter({
       thread: boot.thread,
-      directory: this.#directory,
+      directory,
       policy: new LinkPolicy({
         table: links,
         seed: boot.seed,
-        nameOf: (id) => this.#directory.nameOf(id) ?? '',
+        nameOf: (id) => directory.nameOf(id) ?? '',
       }),
-      now: this.#now,
+      now,
       arrived: () => this.#host.arrived(),
       wake: () => this.#host.wake(),
+      hasTenants: isShared,
     });
     this.#host.use(this.#router);
     this.#observer = new ThreadObserver({
       thread: boot.thread,
-      now: this.#now,
+      now,
       router: this.#router,
-      nameOf: (id) => this.#directory.nameOf(id),
+      nameOf: (id) => directory.nameOf(id),
       isTaken: () => Atomics.load(flags, UNTAKEN_FLAG) === 0,
       ship: (batch) => {
         Atomics.store(flags, UNTAKEN_FLAG, 1);
@@ -113,113 +97,37 @@ class ThreadMain {
       },
     });
     if (boot.observed !== undefined) this.#observer.start(boot.observed);
+    this.#parts = {
+      ...{ boot, directory, now },
+      host: this.#host,
+      router: this.#router,
+      observer: this.#observer,
+      publish: (notice, isLocal) => this.#post({ type: 'notice', notice, isLocal }),
+      onLog: (line) => this.#log(line),
+      onFinished: () => this.#finish(),
+    };
+    for (const setup of boot.setups) this.#hosted.set(setup.name, new Hosted(setup, this.#parts));
   }
 
   async start(): Promise<void> {
     this.#boot.control.on('message', (message: ToThread) => this.#onMessage(message));
-    for (const setup of this.#boot.setups) {
-      try {
-        await this.#create(setup);
-      } catch (error) {
-        this.#fail(setup.name, error);
-      }
-    }
-    const waiting = this.#waiting ?? [];
-    this.#waiting = undefined;
-    for (const channel of waiting) this.#open(channel);
+    for (const hosted of [...this.#hosted.values()]) await this.#start(hosted);
     this.#router.open();
     this.#post({ type: 'ready' });
     this.#finish();
   }
 
-  async #create(setup: ActorSetup): Promise<void> {
-    const binding = await bindingOf(setup, await this.#load(setup.module));
-    if ('serve' in binding) this.#createEndpoint(setup, binding);
-    else this.#createActor(setup, binding);
-  }
-
-  #createActor(setup: ActorSetup, binding: ActorBinding): void {
-    const actor: LocalActor = new LocalActor({
-      setup,
-      binding,
-      router: this.#router,
-      log: this.#openLog(setup),
-      fsync: this.#boot.fsync,
-      seed: this.#boot.seed,
-      processOffset: this.#boot.processOffset,
-      now: this.#now,
-      clusterClock: () => this.#directory.clusterClock(),
-      clusterVersion: () => this.#directory.clusterVersion(),
-      notices: this.#notices,
-      host: this.#host,
-      observer: this.#observer,
-      onLog: (line) => this.#log(line),
-      onFinished: () => this.#finish(),
-      isRecorded: this.#boot.recording,
-    });
-    this.#actors.push(actor);
-    this.#router.attach(setup.id, actor);
-    this.#host.add(actor, () => actor.start());
-  }
-
-  #createEndpoint(setup: ActorSetup, binding: EndpointBinding): void {
-    const endpoint = new Endpoint({
-      ...setup,
-      processOffset: this.#boot.processOffset,
-      router: this.#router,
-      now: this.#now,
-      alarm: (deadline) => this.#host.alarm(deadline),
-      notices: this.#notices,
-      onClose: (closed) => {
-        this.#router.detach(setup.id);
-        this.#host.remove(closed);
-      },
-    });
-    this.#router.attach(setup.id, endpoint);
-    this.#host.add(endpoint, () =>
-      binding.serve(endpoint, {
-        ...setup,
-        complete: () => {
-          throw new Error('an endpoint has no mailbox for completions; call its own code');
-        },
-        onStop: (cleanup) => this.#cleanups.push(cleanup),
-        onChannel: (listener) => this.#channelListeners.set(setup.name, listener),
-        now: this.#now,
-        servers: () => this.#directory.servers(),
-        clusterVersion: () => this.#directory.clusterVersion(),
-        notices: this.#notices,
-        openRelay: (deliver) => this.#openRelay(deliver),
-      }),
-    );
-  }
-
-  #openRelay(deliver: (envelope: Envelope) => void): Relay {
-    const router = this.#router;
-    router.gateway = {
-      deliver: (envelope) => {
-        deliver(envelope);
-        return undefined;
-      },
-      // Message loss between servers is not reported. The request times out instead.
-      lost: () => {},
-    };
-    return {
-      forward: (server, message) => router.forward(server, message),
-      flush: () => router.flush(),
-    };
-  }
-
-  #openLog({ name, storageDir, incarnation }: ActorSetup): ActorLog {
-    if (storageDir === undefined) return new MemoryLog();
-    const fsync = this.#boot.fsync ? 'always' : 'never';
-    // A power failure can only have happened before the first incarnation in this process.
-    const where = incarnation === 1 ? repairIfInDoubt(storageDir, fsync) : undefined;
-    if (where !== undefined) {
-      const message = `${CUT_LOG} ${where}`;
-      const line = { type: 'log', actor: name, at: this.#now(), level: 'warn' } as const;
-      this.#log({ ...line, message, fields: undefined });
+  async #start(hosted: Hosted): Promise<void> {
+    const { name, module } = hosted.setup;
+    try {
+      await hosted.start(await this.#load(module));
+    } catch (error) {
+      if (this.#hosted.get(name) === hosted) this.#fail(name, error);
     }
-    return openDiskLog({ directory: storageDir, fsync });
+  }
+
+  get #actors(): LocalActor[] {
+    return [...this.#hosted.values()].flatMap(({ actor }) => actor ?? []);
   }
 
   #onMessage(message: ToThread): void {
@@ -227,14 +135,20 @@ class ThreadMain {
       case 'connect':
         this.#router.connect(message.peer.thread, message.peer.port);
         break;
-      case 'channel':
-        if (this.#waiting === undefined) this.#open(message);
-        else this.#waiting.push(message);
+      case 'channel': {
+        const hosted = this.#hosted.get(message.actor);
+        if (hosted === undefined) message.port.close();
+        else hosted.channel(message.port);
         break;
+      }
       case 'notice':
         // Receive pending messages first. A follower takes a message that follows a failure hint
         // as a sign that its leader is alive.
-        setImmediate(() => this.#notices.deliver(message.notice, message.isLocal));
+        setImmediate(() => {
+          for (const { notices } of this.#hosted.values()) {
+            notices.deliver(message.notice, message.isLocal);
+          }
+        });
         break;
       case 'observe':
         this.#observe(message.interest);
@@ -252,15 +166,51 @@ class ThreadMain {
       case 'takeRecordings':
         this.#post({ type: 'recordings', recordings: this.#recordings() });
         break;
+      default:
+        this.#onTenantCommand(message);
     }
   }
 
-  #open({ actor, port }: Extract<ToThread, { type: 'channel' }>): void {
-    const found = this.#actors.find(({ name }) => name === actor);
-    const listener = this.#channelListeners.get(actor);
-    if (found !== undefined) found.channel(port);
-    else if (listener !== undefined) listener(port);
-    else port.close();
+  #onTenantCommand(command: ToTenant): void {
+    if (command.type === 'addTenant') {
+      const actor = command.setup.name;
+      const tenant = new Hosted(command.setup, this.#parts, command.flags);
+      const isLive = (): boolean => this.#hosted.get(actor) === tenant && !this.#ending.has(tenant);
+      this.#hosted.set(actor, tenant);
+      this.#booting = this.#booting.then(async () => {
+        await this.#start(tenant);
+        if (isLive()) this.#post({ type: 'tenantReady', actor });
+        await nextTurn();
+      });
+      return;
+    }
+    const tenant = this.#hosted.get(command.actor);
+    if (tenant === undefined) return;
+    if (command.type === 'endTenant') void this.#endTenant(tenant, command.isClean);
+    else if (tenant.actor !== undefined) this.#host.soon(tenant.actor);
+  }
+
+  /** Ends one tenant. The main thread learns of it once the tenant's files are closed. */
+  async #endTenant(tenant: Hosted, isClean: boolean, crash?: Failure): Promise<void> {
+    if (!isClean) tenant.mute();
+    if (this.#ending.has(tenant)) return;
+    this.#ending.add(tenant);
+    let error = crash;
+    if (isClean) {
+      await this.#booting;
+      await tenant.stop().catch((thrown: unknown) => {
+        error = describeFailure(thrown);
+      });
+      tenant.mute();
+    }
+    // Messages from the tenant must not follow the notice that it is down.
+    await nextTurn();
+    this.#router.flush();
+    await tenant.release();
+    const actor = tenant.setup.name;
+    this.#hosted.delete(actor);
+    this.#ending.delete(tenant);
+    this.#post({ type: 'tenantEnded', actor, error });
   }
 
   #observe(interest: Interest | undefined): void {
@@ -290,7 +240,8 @@ class ThreadMain {
 
   /** Stops the thread once the machines of all its actors are final. */
   #finish(): void {
-    const isOver = this.#boot.setups.length === this.#actors.length;
+    const { length } = this.#boot.setups;
+    const isOver = length > 0 && length === this.#actors.length;
     if (isOver && this.#actors.every((actor) => actor.isFinished)) void this.#stop('finished');
   }
 
@@ -298,14 +249,19 @@ class ThreadMain {
     if (this.#isStopping) return;
     this.#isStopping = true;
     this.#host.halt();
-    for (const cleanup of this.#cleanups) await cleanup();
-    for (const actor of this.#actors) await actor.stop();
+    const all = [...this.#hosted.values()];
+    for (const hosted of all) if (hosted.actor === undefined) await hosted.stop();
+    for (const hosted of all) if (hosted.actor !== undefined) await hosted.stop();
     this.#observer.flush();
     this.#post({ type: 'stopped', reason });
   }
 
-  /** The thread is one failure domain, so an exception in any of its actors ends it. */
-  #fail(actor: string, error: unknown): never {
+  /** A dedicated thread is one failure domain, so an exception in any of its actors ends it. */
+  #fail(actor: string, error: unknown): void {
+    if (this.#boot.setups.length === 0) {
+      void this.#endTenant(this.#hosted.get(actor) as Hosted, false, describeFailure(error));
+      return;
+    }
     this.#observer.flush();
     this.#post({ type: 'failed', actor, error: describeFailure(error) });
     process.exit(1);
@@ -326,24 +282,4 @@ class ThreadMain {
   #post(message: FromThread): void {
     this.#boot.control.postMessage(message);
   }
-}
-
-async function bindingOf(
-  setup: ActorSetup,
-  module: UserModule,
-): Promise<ActorBinding | EndpointBinding> {
-  const exported =
-    module.named(setup.exportName) ??
-    (setup.exportName === ACTOR ? module.whole(isBinding) : undefined);
-  const isFactory = typeof exported === 'function';
-  const binding = isFactory ? await (exported as BindingFactory)(setup.input) : exported;
-  if (isBinding(binding)) return binding;
-  throw new TypeError(
-    `${setup.module} does not export a binding '${setup.exportName}'; ` +
-      `export const ${setup.exportName}: ActorBinding = { definition }`,
-  );
-}
-
-function isBinding(value: unknown): value is ActorBinding | EndpointBinding {
-  return typeof value === 'object' && value !== null && ('definition' in value || 'serve' in value);
 }

@@ -14,12 +14,19 @@ export function bundle(name: string): string | undefined {
   return existsSync(file) ? file.href : undefined;
 }
 
+/** Whether a module belongs to this package. */
+export function isBuiltIn(module: URL | string): boolean {
+  return String(module).startsWith(SOURCES.href);
+}
+
 /**
  * Returns the URL of the bundle with a built-in module's actors and the code that runs them.
- * Returns undefined if there is none, or if the actors come from several modules.
+ * Returns undefined if there is none, or if the actors come from several modules. A thread
+ * that starts without actors is a shared one.
  */
 export function bundleOfActors(modules: readonly string[]): string | undefined {
-  const [module = '', ...others] = new Set(modules);
-  if (others.length > 0 || !module.startsWith(SOURCES.href)) return undefined;
+  const [module, ...others] = new Set(modules);
+  if (module === undefined) return bundle('shared');
+  if (others.length > 0 || !isBuiltIn(module)) return undefined;
   return bundle(module.slice(SOURCES.href.length).replace('.js', '').replaceAll('/', '-'));
 }

@@ -56,6 +56,10 @@ export class HeldFrames {
     return 'held';
   }
 
+  get isEmpty(): boolean {
+    return this.#heap.size === 0;
+  }
+
   /** The time at which the next frame is due, if any. */
   nextDeadline(): Micros | undefined {
     return this.#heap.peek()?.deadline;

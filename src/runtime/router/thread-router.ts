@@ -10,7 +10,7 @@ import { type FrameHeader, unpackFrames } from './frame.js';
 import { type Frame, HeldFrames } from './held-frames.js';
 import type { LinkPolicy } from './link-policy.js';
 import { payloadBytes, payloadCopy } from './payload.js';
-import { fullAddresses, splitAddress } from './server-address.js';
+import { fullAddresses, isServerAddress, splitAddress } from './server-address.js';
 import { ThreadChannels } from './thread-channels.js';
 import { type Directory, NOWHERE } from './thread-directory.js';
 
@@ -21,6 +21,17 @@ export interface Mailbox {
   /** Reports that a request or its reply was lost. Only the labs' networks do this. */
   lost(correlation: number): void;
 }
+
+/** The mailbox for the messages to other servers. */
+export interface GatewayMailbox extends Mailbox {
+  /** Writes the delivered messages to their connections. */
+  flush(): void;
+  /** See `RelayBlocking`. */
+  keepAlive(): void;
+}
+
+/** The most messages that wait for an actor of this thread to boot. Further ones are dropped. */
+const EARLY_FRAMES_MAX = 4_096;
 
 /** Observes each message, for tracing. */
 export interface MessageObserver {
@@ -42,6 +53,8 @@ export interface ThreadRouterOptions {
   readonly arrived: () => void;
   /** Called when `deliverDue` has work, now or later, so that the loop reschedules. */
   readonly wake: () => void;
+  /** Actors are added while the router is open, so it keeps the messages that precede them. */
+  readonly hasTenants?: boolean;
   /** Default `HELD_FRAMES_MAX`. */
   readonly heldMax?: number;
 }
@@ -50,7 +63,7 @@ export class ThreadRouter {
   /** Undefined unless the system is being traced. */
   observer: MessageObserver | undefined;
   /** Receives the messages for other servers. Set only on the gateway's thread. */
-  gateway: Mailbox | undefined;
+  gateway: GatewayMailbox | undefined;
   readonly #options: ThreadRouterOptions;
   readonly #thread: number;
   readonly #directory: Directory;
@@ -58,6 +71,12 @@ export class ThreadRouter {
   readonly #mailboxes = new Map<number, Mailbox>();
   readonly #channels: ThreadChannels;
   #local: Frame[] = [];
+  /** The messages from this thread to the gateway on this thread. */
+  #outbound: Frame[] = [];
+  /** The messages for the actors that are still booting. */
+  readonly #early = new Map<number, Frame[]>();
+  /** The last incarnation of each tenant that has ended on this thread. */
+  readonly #ended = new Map<number, number>();
   readonly #held: HeldFrames;
   /** The arrival time of the frames that are being processed. */
   #now: Micros = 0;
@@ -93,10 +112,17 @@ export class ThreadRouter {
 
   attach(id: number, mailbox: Mailbox): void {
     this.#mailboxes.set(id, mailbox);
+    const early = this.#early.get(id) ?? [];
+    this.#early.delete(id);
+    if (early.length === 0) return;
+    this.#local = early.concat(this.#local);
+    this.#options.wake();
   }
 
   detach(id: number): void {
     this.#mailboxes.delete(id);
+    this.#early.delete(id);
+    if (this.#options.hasTenants) this.#ended.set(id, this.#directory.incarnationOf(id));
   }
 
   /** Closes the ports. Messages that were not flushed are lost. */
@@ -112,6 +138,11 @@ export class ThreadRouter {
   /** True while messages are being received. Anything sent then is flushed automatically. */
   get isReceiving(): boolean {
     return this.#isReceiving;
+  }
+
+  /** Whether messages from this thread to itself are waiting for `deliverDue`. */
+  get hasLocal(): boolean {
+    return this.#local.length > 0;
   }
 
   /** Decides a message's fate and queues it for `flush`. */
@@ -191,7 +222,16 @@ export class ThreadRouter {
   /** Sends everything that was queued since the last flush. */
   flush(): void {
     this.#channels.flush();
+    if (this.#outbound.length > 0) this.#flushOutbound();
     if (this.#local.length > 0) this.#options.wake();
+  }
+
+  /** Other servers get their messages at once, because the sender may now block on its disk. */
+  #flushOutbound(): void {
+    const frames = this.#outbound;
+    this.#outbound = [];
+    for (const { header, payload } of frames) this.#deliver(header, payload);
+    this.gateway?.flush();
   }
 
   /** The time at which the next delayed message is due, if any. */
@@ -236,7 +276,9 @@ export class ThreadRouter {
   #enqueue(header: FrameHeader, payload: Outgoing['payload']): void {
     const thread = this.#directory.threadOf(header.to);
     if (thread === this.#thread) {
-      this.#local.push({ header, payload: payloadCopy(payload) });
+      const isOutbound = header.elsewhere !== '' && !this.#mailboxes.has(header.to);
+      const isPrompt = isOutbound && header.delayMicros === 0 && this.#held.isEmpty;
+      (isPrompt ? this.#outbound : this.#local).push({ header, payload: payloadCopy(payload) });
       return;
     }
     if (this.#isAlive(thread)) this.#channels.add(thread, header, payload);
@@ -293,7 +335,8 @@ export class ThreadRouter {
 
   #deliver(header: FrameHeader, payload: Uint8Array): void {
     const { from, to, rpc, elsewhere } = header;
-    const mailbox = this.#mailboxes.get(to) ?? (elsewhere === '' ? undefined : this.gateway);
+    const mailbox = this.#mailboxes.get(to) ?? this.#gatewayFor(header);
+    if (mailbox === undefined && this.#keepEarly(header, payload)) return;
     if (header.lost) {
       mailbox?.lost(header.correlation);
       return;
@@ -321,6 +364,25 @@ export class ThreadRouter {
     if (reason !== 'stray' && this.#policy.reportsLoss(from, to)) {
       this.#reportLoss({ ...header, delayMicros: 0 });
     }
+  }
+
+  /** A message from another server has `elsewhere` too, but its receiver is not a server. */
+  #gatewayFor({ to, elsewhere }: FrameHeader): Mailbox | undefined {
+    const isOutbound = elsewhere !== '' && isServerAddress(this.#directory.nameOf(to) ?? '');
+    return isOutbound ? this.gateway : undefined;
+  }
+
+  /** Keeps a message if the directory lists an incarnation on this thread that is yet to boot. */
+  #keepEarly(header: FrameHeader, payload: Uint8Array): boolean {
+    const { to } = header;
+    if (!this.#options.hasTenants || this.#directory.threadOf(to) !== this.#thread) return false;
+    if (isServerAddress(this.#directory.nameOf(to) ?? '')) return false;
+    if (this.#directory.incarnationOf(to) <= (this.#ended.get(to) ?? 0)) return false;
+    const early = this.#early.get(to) ?? [];
+    if (early.length >= EARLY_FRAMES_MAX) return false;
+    early.push({ header: { ...header, delayMicros: 0 }, payload });
+    this.#early.set(to, early);
+    return true;
   }
 
   #offer(

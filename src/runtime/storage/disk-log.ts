@@ -22,6 +22,8 @@ export interface DiskLogOptions {
   /** Default `always`. */
   readonly fsync?: FsyncPolicy;
   readonly segmentSizes?: SegmentSizes;
+  /** The directory's files, for a caller that may have to close them without a flush. */
+  readonly files?: NodeFiles;
 }
 
 /**
@@ -29,8 +31,7 @@ export interface DiskLogOptions {
  * because two writers would corrupt the log. Throws `DATA_CORRUPT`, `DATA_VERSION` or `STORAGE`.
  */
 export function openDiskLog(options: DiskLogOptions): SegmentedLog {
-  const { directory, ...rest } = options;
-  const files = new NodeFiles(directory);
+  const { directory, files = new NodeFiles(directory), ...rest } = options;
   const isLazy = options.fsync === 'never';
   if (!isLazy) syncEntry(directory);
   return new SegmentedLog({

@@ -63,18 +63,24 @@ const GROWN_BY_BYTES_MAX = 32 * 1024;
  */
 const SPARE_OF_FREE_MAX = 1 / 16;
 
+/** The state that the files of one directory share. */
+interface Owner {
+  readonly syncs: SyncThread;
+  readonly open: Set<NodeFile>;
+}
+
 class NodeFile implements SegmentFile {
   path: string;
-  readonly #fd: number;
-  readonly #syncs: SyncThread;
-  #isOpen = true;
+  #fd: number;
+  readonly #owner: Owner;
   /** The device and inode, which do not change while the file is open. */
   #stats: Stats | undefined;
 
-  constructor(path: string, fd: number, syncs: SyncThread) {
+  constructor(path: string, fd: number, owner: Owner) {
     this.path = path;
     this.#fd = fd;
-    this.#syncs = syncs;
+    this.#owner = owner;
+    owner.open.add(this);
   }
 
   sizeBytes(): number {
@@ -101,7 +107,7 @@ class NodeFile implements SegmentFile {
   }
 
   syncSoon(done: (error: Error | null) => void): void {
-    this.#syncs.sync(this.#fd, done);
+    this.#owner.syncs.sync(this.#fd, done);
   }
 
   shorten(sizeBytes: number): void {
@@ -114,9 +120,11 @@ class NodeFile implements SegmentFile {
   }
 
   close(): void {
-    if (!this.#isOpen) return;
-    this.#isOpen = false;
-    closeSync(this.#fd);
+    if (!this.#owner.open.delete(this)) return;
+    const fd = this.#fd;
+    // The descriptor's number is reused. A late write must fail, and not reach another file.
+    this.#fd = -1;
+    closeSync(fd);
   }
 }
 
@@ -129,8 +137,8 @@ class GrowingFile extends NodeFile {
   readonly #zeros = new Uint8Array(GROWTH_BYTES);
   #endBytes = 0;
 
-  constructor(path: string, fd: number, syncs: SyncThread, sizeBytes: number) {
-    super(path, fd, syncs);
+  constructor(path: string, fd: number, owner: Owner, sizeBytes: number) {
+    super(path, fd, owner);
     this.#sizeBytes = sizeBytes;
   }
 
@@ -169,7 +177,7 @@ interface Spare {
 export class NodeFiles implements LogFiles {
   readonly path: string;
   readonly #names: RegExp;
-  readonly #syncs = new SyncThread();
+  readonly #owner: Owner = { syncs: new SyncThread(), open: new Set() };
   #spare: Spare | undefined;
   #zeros: Uint8Array | undefined;
 
@@ -190,7 +198,7 @@ export class NodeFiles implements LogFiles {
 
   open(name: string): SegmentFile {
     const path = join(this.path, name);
-    return new NodeFile(path, openSync(path, 'r+'), this.#syncs);
+    return new NodeFile(path, openSync(path, 'r+'), this.#owner);
   }
 
   hasRoomFor(sizeBytes: number): boolean {
@@ -201,7 +209,7 @@ export class NodeFiles implements LogFiles {
     const spare = this.#spare;
     if (spare?.state === 'ready' && spare.sizeBytes >= sizeBytes) {
       this.#spare = undefined;
-      return new NodeFile(spare.path, spare.fd, this.#syncs);
+      return new NodeFile(spare.path, spare.fd, this.#owner);
     }
     const path = this.#unnamedPath();
     const fd = openSync(path, 'wx+', PRIVATE_FILE);
@@ -211,8 +219,8 @@ export class NodeFiles implements LogFiles {
       const isFilled = sizeBytes <= FILL_NOW_BYTES;
       // The size and blocks become durable with the first batch, before the file is published.
       if (isFilled) writeFully(fd, new Uint8Array(sizeBytes), 0);
-      if (isFilled) return new NodeFile(path, fd, this.#syncs);
-      return new GrowingFile(path, fd, this.#syncs, sizeBytes);
+      if (isFilled) return new NodeFile(path, fd, this.#owner);
+      return new GrowingFile(path, fd, this.#owner, sizeBytes);
     } catch (error) {
       closeSync(fd);
       removeFile(path);
@@ -288,10 +296,13 @@ export class NodeFiles implements LogFiles {
     this.#fill(this.#spare, 0);
   }
 
+  /** Also closes the files that are still open. No background sync may be in flight. */
   close(): void {
-    if (this.#spare !== undefined) this.#abandon(this.#spare);
+    for (const file of this.#owner.open) file.close();
+    this.#owner.syncs.close();
+    const spare = this.#spare;
     this.#spare = undefined;
-    this.#syncs.close();
+    if (spare !== undefined && spare.state !== 'abandoned') this.#abandon(spare);
   }
 
   nowMicros(): number {

@@ -138,6 +138,11 @@ export class SegmentedLog implements ActorLog {
     this.archive = new StoredRecords(disk, this.#segments);
   }
 
+  /** Whether a sync waits for the disk. */
+  get isDurable(): boolean {
+    return this.#durable;
+  }
+
   records(): Iterable<Uint8Array> {
     this.#assertUsable();
     if (this.#recordsTaken || this.#recovery === undefined) {

@@ -172,6 +172,11 @@ export class StoredSnapshots implements SnapshotFiles {
     this.#files.assertPresent?.(this.#names);
   }
 
+  /** Closes all open snapshots. */
+  close(): void {
+    this.#files.close();
+  }
+
   keepOnly(names: readonly string[]): void {
     const obsolete = this.#names.filter((name) => !names.includes(name));
     this.#names = this.#names.filter((name) => names.includes(name));

@@ -9,17 +9,23 @@ import { stat } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { Address, Micros } from '../../../actors/ports.js';
-import { ActorThread, type ThreadDeath } from '../host/actor-thread.js';
+import {
+  ActorThread,
+  type ActorThreadOptions,
+  type Incarnation,
+  type ThreadDeath,
+} from '../host/actor-thread.js';
 import { ActorThreadPool } from '../host/actor-thread-pool.js';
 import { Cell, type CellOwner } from '../host/cell.js';
 import { processClock, SystemClock } from '../host/clock.js';
-import { FLAG_WORDS, type ThreadStats } from '../host/control-protocol.js';
+import { type ActorSetup, FLAG_WORDS, type ThreadStats } from '../host/control-protocol.js';
 import { Endpoint } from '../host/endpoint.js';
 import type { EventListener } from '../host/event-hub.js';
 import { livenessTicks } from '../host/liveness-ticks.js';
 import { type Notice, NoticeBoard } from '../host/notices.js';
 import { type BatchListener, Observation } from '../host/observation.js';
 import { Registrar } from '../host/registrar.js';
+import { SharedThreads } from '../host/shared-threads.js';
 import {
   type ActorSpec,
   type ActorSystemOptions,
@@ -92,6 +98,7 @@ export class ActorSystem {
   /** The error of each crashed actor, until it is restarted or stopped. */
   readonly #crashes = new Map<Address, Error>();
   readonly #threads = new Map<number, ActorThread>();
+  readonly #sharedThreads = new SharedThreads((options) => this.#startThread(options));
   readonly #notices = new NoticeBoard((notice, isLocal) => this.#broadcast(notice, isLocal));
   readonly #servers: Servers | undefined;
   #threadCount = MAIN_THREAD + 1;
@@ -396,6 +403,7 @@ export class ActorSystem {
     for (const endpoint of this.#endpoints.values()) endpoint.close();
     const cells = new Set(this.#cells.values());
     for (const cell of cells) cell.hold();
+    this.#sharedThreads.isClosing = true;
     // Stop the gateway last, so that it can forward the other actors' final messages.
     const gateway = this.#cells.get(this.#servers?.address ?? '');
     await Promise.all([...cells].map((cell) => (cell === gateway ? undefined : cell.stop())));
@@ -410,11 +418,11 @@ export class ActorSystem {
   }
 
   /** Starts a cell's next incarnation. On failure, releases the names that it newly claimed. */
-  #startIncarnation(cell: Cell): ActorThread {
+  #startIncarnation(cell: Cell): Incarnation {
     this.#assertOpen();
     const ids = this.#directory.claimAll(cell.specs.map(({ name }) => name));
     try {
-      return this.#startThread(cell, ids);
+      return this.#startCell(cell, ids);
     } catch (error) {
       for (const [at, { name }] of cell.specs.entries()) {
         if (this.#cells.get(name) !== cell) this.#directory.release(ids[at] as number);
@@ -423,17 +431,36 @@ export class ActorSystem {
     }
   }
 
-  #startThread(cell: Cell, ids: readonly number[]): ActorThread {
-    const thread = this.#threadCount++;
+  #startCell(cell: Cell, ids: readonly number[]): Incarnation {
     const incarnation = 1 + Math.max(...ids.map((id) => this.#directory.incarnationOf(id)));
     const setups = cell.specs.map((spec, at) => {
       const storageDir = this.#data?.actorDirectory(spec.name);
       return setupOf(spec, { id: ids[at] as number, incarnation, storageDir });
     });
+    const { sharedThread, limits = {} } = cell.options;
+    const started =
+      sharedThread === undefined
+        ? this.#startThread({ setups, limits })
+        : this.#sharedThreads.add(sharedThread, setups[0] as ActorSetup);
+    cell.incarnation = incarnation;
+    for (const { id, name } of setups) {
+      this.#cells.set(name, cell);
+      this.#crashes.delete(name);
+      this.#directory.place(id, started.thread, incarnation);
+    }
+    for (const { name } of setups) {
+      this.#observation.lived(name, incarnation);
+      this.#emit({ type: 'spawned', actor: name, incarnation });
+    }
+    this.#servers?.lived(started);
+    return started;
+  }
+
+  #startThread(own: Pick<ActorThreadOptions, 'setups' | 'limits' | 'onTenant'>): ActorThread {
+    const thread = this.#threadCount++;
     const actorThread = new ActorThread({
+      ...own,
       pool: this.#pool,
-      limits: cell.options.limits ?? {},
-      setups,
       shared: {
         directory: this.#directory.buffer,
         links: this.#links,
@@ -449,20 +476,9 @@ export class ActorSystem {
       onEvents: this.#observation.take,
       onNotice: this.#notices.publish,
     });
-    cell.incarnation = incarnation;
     this.#router.connect(thread, actorThread.open(MAIN_THREAD));
     for (const [it, other] of this.#threads) other.connect({ thread, port: actorThread.open(it) });
     this.#threads.set(thread, actorThread);
-    for (const { id, name } of setups) {
-      this.#cells.set(name, cell);
-      this.#crashes.delete(name);
-      this.#directory.place(id, thread, incarnation);
-    }
-    for (const { name } of setups) {
-      this.#observation.lived(name, incarnation);
-      this.#emit({ type: 'spawned', actor: name, incarnation });
-    }
-    this.#servers?.lived(actorThread);
     void actorThread.dead.then(() => this.#threads.delete(thread));
     return actorThread;
   }

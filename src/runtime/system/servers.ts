@@ -13,9 +13,9 @@ import type { ClockSample } from '../gateway/majority-clock.js';
 import { isLoopback, PEER_PORT, parsePlace } from '../gateway/place.js';
 import { type Answerer, STILL_STARTING } from '../gateway/questions.js';
 import type { Place } from '../gateway/transport.js';
-import type { ActorThread } from '../host/actor-thread.js';
+import type { Incarnation } from '../host/actor-thread.js';
 import type { Registrar } from '../host/registrar.js';
-import type { ActorSpec, ActorSystemOptions } from '../host/system-options.js';
+import type { ActorSpec, ActorSystemOptions, ThreadOptions } from '../host/system-options.js';
 import { packageVersion } from '../platform/package-version.js';
 import { serverAddress } from '../router/server-address.js';
 import {
@@ -38,6 +38,7 @@ export type ServerOptions = Pick<
   | 'dataDir'
   | 'onServer'
   | 'onQuestion'
+  | 'gatewayThread'
   | 'onEvent'
 >;
 
@@ -49,7 +50,7 @@ interface ServersOptions extends ServerOptions {
 
 /** The actor system, which runs the gateway as one of its actors. */
 interface GatewayOwner {
-  spawn(spec: ActorSpec): Promise<unknown>;
+  spawn(spec: ActorSpec & ThreadOptions): Promise<unknown>;
   close(): Promise<void>;
 }
 
@@ -86,7 +87,7 @@ export class Servers {
   #hasRaiseFailed = false;
   #place: Place;
   #agreedClock: ClockSample | undefined;
-  #thread: ActorThread | undefined;
+  #thread: Incarnation | undefined;
   #gateway: MessagePort | undefined;
   #opening: Waiter<void> | undefined;
   #closed: ConclaveError | undefined;
@@ -265,7 +266,9 @@ export class Servers {
       this.#opening = { resolve, reject };
     });
     try {
-      await Promise.all([listening, system.spawn({ name: this.address, module: GATEWAY })]);
+      const sharedThread = this.#options.gatewayThread;
+      const spawned = system.spawn({ name: this.address, module: GATEWAY, sharedThread });
+      await Promise.all([listening, spawned]);
     } catch (error) {
       await system.close();
       throw error;
@@ -276,7 +279,7 @@ export class Servers {
    * Called when any thread starts. If it is the gateway's thread, this configures the gateway and
    * routes the peers' names to that thread.
    */
-  lived(thread: ActorThread): void {
+  lived(thread: Incarnation): void {
     if (!thread.setups.some(({ name }) => name === this.address)) return;
     const { directory, cluster = 'conclave', settings = '', server, certs } = this.#options;
     this.#thread = thread;

@@ -20,6 +20,7 @@ const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   settings: 0,
   onServer: 0,
   onQuestion: 0,
+  gatewayThread: 0,
   onEvent: 0,
   signal: 0,
 };
@@ -35,6 +36,7 @@ export const THREAD_OPTIONS: NamesOf<ThreadOptions> = {
   limits: 0,
   supervision: 0,
   stopTimeoutMs: 0,
+  sharedThread: 0,
   signal: 0,
 };
 

@@ -37,6 +37,11 @@ export interface StoreOptions
    * default: no load balancing.
    */
   readonly balanceMs?: number;
+  /**
+   * The number of threads for the replicas of a sharded store; default: half of the cores, at most
+   * 8. Replicas of one group never share a thread, so there may be more.
+   */
+  readonly threads?: number;
 }
 
 export const STORE_OPTIONS: NamesOf<StoreOptions> = {
@@ -44,6 +49,7 @@ export const STORE_OPTIONS: NamesOf<StoreOptions> = {
   groups: 0,
   shards: 0,
   balanceMs: 0,
+  threads: 0,
   diskSpace: 0,
   maxMemory: 0,
   ...JOIN_OPTIONS,

@@ -25,6 +25,8 @@ export interface ReplicaMemory {
   readonly keyBytes: number;
   /** The estimated live heap of the replica's thread, including the keys. */
   readonly heapBytes: number;
+  /** Identifies that heap, and orders the reports of the replicas that share it. */
+  readonly heap?: { readonly threadId: number; readonly reportCount: number };
   /** V8 terminates the thread when its heap exceeds this size. */
   readonly heapLimitBytes: number;
   /** The fsync latency of the replica's log, which is sent in the same report. */
@@ -71,21 +73,31 @@ export function mostAdvancedOf(replicas: GroupMemory): ReplicaMemory | undefined
 export function memorySpaceOf(groups: readonly GroupMemory[], maxBytes: number): MemorySpace {
   let [usedBytes, copies, meanBytes] = [0, 1, 0];
   let fullest = { heapBytes: 0, heapMaxBytes: Number.POSITIVE_INFINITY };
-  for (const replicas of groups) {
-    for (const replica of replicas) {
-      if (replica === undefined) continue;
-      const { heapBytes } = replica;
-      const heapMaxBytes = replicaHeapMax(replica);
-      if (heapBytes / heapMaxBytes >= fullest.heapBytes / fullest.heapMaxBytes) {
-        fullest = { heapBytes, heapMaxBytes };
-      }
+  for (const report of latestOfEachHeap(groups.flat())) {
+    const { heapBytes } = report;
+    const heapMaxBytes = replicaHeapMax(report);
+    if (heapBytes / heapMaxBytes >= fullest.heapBytes / fullest.heapMaxBytes) {
+      fullest = { heapBytes, heapMaxBytes };
     }
+  }
+  for (const replicas of groups) {
     const { keys = 0, dataBytes = 0 } = mostAdvancedOf(replicas) ?? {};
     usedBytes += replicas.length * dataBytes;
     copies = Math.max(copies, replicas.length);
     meanBytes = Math.max(meanBytes, dataBytes / Math.max(1, keys));
   }
   return { usedBytes, maxBytes, copies, meanBytes, ...fullest };
+}
+
+/** An idle replica's report is out of date once a neighbour on its thread has deleted keys. */
+function latestOfEachHeap(reports: GroupMemory): Iterable<ReplicaMemory> {
+  const latest = new Map<unknown, ReplicaMemory>();
+  for (const report of reports) {
+    if (report === undefined) continue;
+    const { threadId = report, reportCount = 0 } = report.heap ?? {};
+    if (reportCount >= (latest.get(threadId)?.heap?.reportCount ?? 0)) latest.set(threadId, report);
+  }
+  return latest.values();
 }
 
 /** The message for the operator when memory runs low or recovers. */
@@ -108,8 +120,8 @@ export function machineBytes(): number {
 }
 
 /** The default of `maxMemory` on a machine with `machine` bytes of memory. */
-export function defaultMaxBytes(machine: number, replicas: number): number {
-  const base = (replicas + OTHER_THREADS) * THREAD_BYTES;
+export function defaultMaxBytes(machine: number, replicaThreads: number): number {
+  const base = (replicaThreads + OTHER_THREADS) * THREAD_BYTES;
   return Math.max(MAX_BYTES_MIN, Math.floor(MACHINE_SHARE * (machine - base)));
 }
 

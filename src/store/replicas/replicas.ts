@@ -118,6 +118,8 @@ export type ReplicasOptions = Omit<ReplicaGroupOptions, 'replicas'> &
     readonly deployment?: Deployment;
     /** The options that connect the actor system to other servers. */
     readonly gateway?: ActorSystemOptions | undefined;
+    /** The number of threads that the replicas share; default: each has its own. */
+    readonly threadCount?: number;
     /** The name of the endpoint that sends admin requests; default `operator`. */
     readonly operator?: string;
     /** The lifecycle of the store, which began with its bootstrap. */
@@ -241,7 +243,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     this.operator = system.endpoint(given.operator ?? 'operator');
     const count = layout.groups.reduce((sum, { nodes }) => sum + nodes.length, 0);
     const perServer = Math.ceil(count / layout.serverCount);
-    this.maxMemory = given.maxMemory ?? defaultMaxBytes(machineBytes(), perServer);
+    const groupSizes = layout.groups.map(({ nodes }) => nodes.length);
+    const threads = Math.min(perServer, Math.max(given.threadCount ?? perServer, ...groupSizes));
+    this.maxMemory = given.maxMemory ?? defaultMaxBytes(machineBytes(), threads);
     this.raft = raftOptions(given, given.deployment ?? 'group');
     this.rsm = {
       ...rsmOptions(given),
@@ -262,7 +266,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   }
 
   /**
-   * Starts a replica on a thread of its own, and resolves when it has booted. `founders` are the
+   * Starts a replica, by default on its own thread, and resolves when it has booted. `founders` are the
    * group's initial voters. Any other replica starts with no members, until a leader adds it.
    */
   spawn(
@@ -577,7 +581,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     }
   }
 
-  /** Terminates a replica's thread without flushing. Resolves when the thread has exited. */
+  /** Kills a replica without flushing. Resolves when it runs no more code. */
   kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return abortableOn('kill', node, options, (name) => this.perform(name, 'kill'));
   }

@@ -20,7 +20,11 @@ import {
 import { isRepairing } from '../../../machines/topology/repair.js';
 import { type Answerer, STILL_STARTING } from '../../runtime/gateway/questions.js';
 import { isDataLost } from '../../runtime/host/supervision.js';
-import type { ServerEvent, SystemEvent } from '../../runtime/host/system-options.js';
+import type {
+  ServerEvent,
+  SharedThreadOptions,
+  SystemEvent,
+} from '../../runtime/host/system-options.js';
 import { serverAddress } from '../../runtime/router/server-address.js';
 import { deleteRetired, retireActorDirectory } from '../../runtime/storage/retired-files.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
@@ -50,6 +54,7 @@ import { QUIET_MS as MOVE_QUIET_MS } from './moved-replicas.js';
 import { Peers } from './peers.js';
 import { ProgressClient } from './progress.js';
 import { Reconciler, type ReconcilerHost } from './reconciler.js';
+import { ReplicaThreads } from './replica-threads.js';
 import { type AdminOptions, type AdminStore, ShardAdmin } from './shard-admin.js';
 import { type AskedSize, ShardedLayout, sizeOf } from './sharded-layout.js';
 import type { Topology } from './topology.js';
@@ -67,6 +72,11 @@ export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'>, C
    * default: shards move only on command, or when groups join or leave.
    */
   readonly balanceMs?: number;
+  /**
+   * The number of threads that run this process's replicas; default: half of the cores, at most 8.
+   * Replicas of one group never share a thread, so there may be more.
+   */
+  readonly threads?: number;
   /** The rate limit and timing of shard moves. */
   readonly mover?: Partial<Omit<MoverOptions, 'controllers'>>;
   /** Aborts the start, which rejects with the signal's reason after everything has stopped. */
@@ -86,11 +96,6 @@ const CONTROLLER = new URL('../replicas/thread/controller-replica.js', import.me
 /** How long the files of a retired replica are kept. */
 const RETENTION_MS = 60 * 60_000;
 const CLEANUP_MS = 5 * 60_000;
-/**
- * Limits the young generation. Most allocations are short-lived, and the Redis server's keys are
- * off the heap. V8's default would cost 48 MB per thread for little gain.
- */
-const LIMITS_OF_THREADS = { maxYoungGenerationSizeMb: 12 } as const;
 
 export class ShardedTopology implements Topology {
   #resolveRemoved = (): void => {};
@@ -108,6 +113,9 @@ export class ShardedTopology implements Topology {
   /** Finishes a rolling upgrade. */
   readonly upgrade: ClusterUpgrade | undefined;
   readonly code: string | undefined;
+  /** The shared thread for a service's own sockets, if they should join the replicas. */
+  readonly socketThread: SharedThreadOptions | undefined;
+  readonly #threads: ReplicaThreads;
   readonly #content: Content;
   readonly #given: ShardedOptions;
   readonly #layout: ShardedLayout;
@@ -130,19 +138,27 @@ export class ShardedTopology implements Topology {
     const { dataDir, balanceMs, member } = given;
     sizeOf(given);
     if (!(balanceMs === undefined || balanceMs > 0)) throw usage('balanceMs must be above 0');
+    const threads = new ReplicaThreads(content, given.threads);
+    const gatewayThread = threads.forSockets;
     let peers: Peers | undefined;
     // The gateway runs before the peers exist, so buffer its events.
     const early: ServerEvent[] = [];
     const onServer = (it: ServerEvent) => (peers ? peers.handleEvent(it) : early.push(it));
     const onQuestion: Answerer = (it) => (peers?.answer ?? STILL_STARTING)(it);
-    const gateway = member && { ...systemOptionsOf(member, content.code), onServer, onQuestion };
+    const gateway = member && {
+      ...systemOptionsOf(member, content.code),
+      onServer,
+      onQuestion,
+      gatewayThread,
+    };
     const forward: ReplicasOptions['forward'] = (node, action) => peers?.forward(node, action);
+    const deployment = member ? 'cluster' : 'sharded';
     const replicas = await Replicas.open(
-      { ...given, gateway, forward, deployment: member ? 'cluster' : 'sharded' },
+      { ...given, gateway, forward, deployment, threadCount: threads.count },
       () => installRestore(new ShardedLayout(dataDir, { ...given, content: content.name }), given),
     ).catch(withPortAdvice);
     try {
-      const made = new ShardedTopology(replicas, content, given);
+      const made = new ShardedTopology(replicas, content, given, threads);
       peers = made.peers;
       early.forEach(onServer);
       return made;
@@ -152,8 +168,15 @@ export class ShardedTopology implements Topology {
     }
   }
 
-  private constructor(replicas: Replicas<ShardedLayout>, content: Content, given: OpenOptions) {
+  private constructor(
+    replicas: Replicas<ShardedLayout>,
+    content: Content,
+    given: OpenOptions,
+    threads: ReplicaThreads,
+  ) {
     const { member } = given;
+    this.#threads = threads;
+    this.socketThread = member && threads.forSockets;
     this.replicas = replicas;
     this.member = member;
     this.code = member && content.code;
@@ -350,7 +373,7 @@ export class ShardedTopology implements Topology {
     };
     const module = gid === CONTROLLER_GROUP ? CONTROLLER : content.module;
     const booted = this.replicas
-      .spawn(node, founders, { module, input }, { limits: LIMITS_OF_THREADS })
+      .spawn(node, founders, { module, input }, this.#threads.place(node, gid))
       .catch((error: unknown) => {
         // A replica is stopped during its boot if it was replaced while this server was down.
         if (!this.#running.has(node)) return;
@@ -374,7 +397,10 @@ export class ShardedTopology implements Topology {
       .then(stopped, (error: unknown) => {
         if (!hasCode(error, 'CLOSED')) this.#warn(`cannot stop ${node}: ${messageOf(error)}`);
       })
-      .finally(() => this.#stopping.delete(stopping));
+      .finally(() => {
+        this.#stopping.delete(stopping);
+        if (!this.#running.has(node)) this.#threads.remove(node);
+      });
     this.#stopping.add(stopping);
   }
 

@@ -29,7 +29,7 @@ export const serveOptions = {
     shown: '1; with --cluster, 2 or one per server',
   }),
   replicas: integer('--replicas <n>', {
-    text: 'replicas per group, 1 to 9; each runs on its own thread',
+    text: 'replicas per group, 1 to 9',
     min: 1,
     max: 9,
     shown: '3',
@@ -132,6 +132,12 @@ export const serveOptions = {
     min: 100,
     max: 3_600_000,
     shown: 'off',
+  }),
+  threads: integer('--threads <n>', {
+    text: 'the number of threads for replicas; replicas of one group never share a thread',
+    min: 1,
+    max: 256,
+    shown: 'half of the cores, at most 8',
   }),
   join: text('--join <servers>', {
     text: 'the cluster members as HOST[:PORT],…; use the same list on every initial server',

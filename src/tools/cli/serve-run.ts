@@ -125,6 +125,7 @@ function serverOptions(values: Values): RedisServerOptions {
     ...(replicas !== undefined && { replicas }),
     ...(shards !== undefined && { shards }),
     ...(balanceMs !== undefined && { balanceMs }),
+    ...(values.threads !== undefined && { threads: values.threads }),
     ...(maxMemory !== undefined && { maxMemory }),
     ...(host !== undefined && { host }),
     ...(port !== undefined && { port }),

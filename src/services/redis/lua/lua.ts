@@ -3,7 +3,9 @@
  * which is captured once and restored before each run, so scripts cannot affect each other. A
  * script's steps, memory and call depth are all limited.
  */
+
 import { bytesOf, stringOf } from '../../../../actors/codec/byte-strings.js';
+import { longTask } from '../../../runtime/support/long-task.js';
 import { COLLECT, GLOBALS, type LuaApi, type State, TYPE } from './lua-api.js';
 import { I32, name, SECTION, section, unsigned, vector } from './module-bytes.js';
 import { compileModule, isTrap, type WasmFunction, type WasmModule } from './webassembly.js';
@@ -32,6 +34,9 @@ export class LuaLimit extends Error {}
 
 export const TOO_MANY_STEPS = 'it takes too many steps';
 const TOO_MUCH_MEMORY = 'it takes too much memory';
+
+/** Work in JavaScript reports its progress after this many steps, or about 2 ms. */
+const PROGRESS_STEPS = 100_000;
 
 /** Thrown to emulate `longjmp`, which carries a Lua error to the nearest protected call. */
 const JUMP = { jump: true };
@@ -64,6 +69,7 @@ export class Lua {
   #namesEnd: number;
   #nameAlignment = 1;
   #textBytes = 0;
+  #unreportedSteps = 0;
   readonly #scratch: number;
 
   constructor(module: WasmModule) {
@@ -107,8 +113,12 @@ export class Lua {
         this.charge(length >>> 4);
         this.#bytes.copyWithin(to, from, from + length);
       },
-      // The heap cannot grow, so the allocation fails and Lua raises a memory error.
-      emscripten_resize_heap: () => 0,
+      // The heap cannot grow, so the allocation fails and Lua raises a memory error. The step
+      // counter calls this too (`metering.ts`).
+      emscripten_resize_heap: () => {
+        longTask.progress();
+        return 0;
+      },
     });
     Object.assign(imports['wasi_snapshot_preview1'] ?? {}, { environ_sizes_get: () => 8 });
     return imports;
@@ -183,6 +193,11 @@ export class Lua {
   /** Charges steps for JavaScript work. Throws `LuaLimit` if fewer than `reserve` would remain. */
   charge(steps: number, reserve = 0): void {
     this.hostSteps -= steps;
+    this.#unreportedSteps += steps;
+    if (this.#unreportedSteps > PROGRESS_STEPS) {
+      this.#unreportedSteps = 0;
+      longTask.progress();
+    }
     if (this.hostSteps >= reserve) return;
     const left = this.steps + this.hostSteps;
     if (left < reserve) throw new LuaLimit(TOO_MANY_STEPS);

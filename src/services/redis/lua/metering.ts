@@ -5,7 +5,7 @@
  *
  * Lua's debug hooks are not enough, because they do not run inside library functions, and a single
  * pattern match can take arbitrarily long. Both counters are WebAssembly globals that scripts
- * cannot access.
+ * cannot access. About every million steps, the module also calls the host (`PROGRESS`).
  */
 import { concatenate } from '../../../../actors/codec/bytes.js';
 import {
@@ -23,6 +23,12 @@ import {
 /** The export names of the two counters. */
 const STEPS = 'steps';
 const DEPTH = 'depth';
+/**
+ * The import that reports progress. A new import would renumber all functions, so this is an
+ * existing one that has no effect: it asks for more heap, which the host always refuses.
+ */
+const PROGRESS = 'emscripten_resize_heap';
+const PROGRESS_MASK = 2 ** 20 - 1;
 
 /** A position in a function where instructions are inserted. */
 interface Mark {
@@ -53,14 +59,16 @@ export function metered(module: Uint8Array, depthMax: number): Uint8Array {
     return found;
   };
   const results = resultsOf(reader, find(SECTION.type));
-  const importCount = countImports(reader, find(SECTION.import));
+  const imports = importsOf(reader, find(SECTION.import));
   const types = typesOf(reader, find(SECTION.function));
-  const bodies = bodiesOf(reader, find(SECTION.code), importCount, (at) => {
+  const bodies = bodiesOf(reader, find(SECTION.code), imports.length, (at) => {
     return results[types[at] as number] as number;
   });
   reader.at = find(SECTION.global).start;
   const globalCount = reader.unsigned();
-  const meter = new Meter(module, { steps: globalCount, depthMax });
+  const progress = imports.indexOf(PROGRESS);
+  if (progress < 0) throw new Error(`the module does not import ${PROGRESS}`);
+  const meter = new Meter(module, { steps: globalCount, depthMax, progress });
   const changed = new Map<number, readonly Uint8Array[]>([
     [SECTION.global, appended(reader, find(SECTION.global), [GLOBAL, GLOBAL])],
     [
@@ -116,17 +124,18 @@ function resultsOf(reader: ModuleReader, { start }: Section): readonly number[] 
   });
 }
 
-/** Counts the imports. All must be functions, which take the first function indices. */
-function countImports(reader: ModuleReader, { start }: Section): number {
+/** Names the imports. All must be functions, which take the first function indices. */
+function importsOf(reader: ModuleReader, { start }: Section): readonly string[] {
   reader.at = start;
-  const count = reader.unsigned();
-  for (let left = count; left > 0; left--) {
+  return Array.from({ length: reader.unsigned() }, () => {
     reader.skipBytes();
-    reader.skipBytes();
+    const length = reader.unsigned();
+    const imported = String.fromCharCode(...reader.bytes.subarray(reader.at, reader.at + length));
+    reader.at += length;
     if (reader.byte() !== 0) throw new Error('the module imports something other than functions');
     reader.skipInteger();
-  }
-  return count;
+    return imported;
+  });
 }
 
 function typesOf(reader: ModuleReader, { start }: Section): readonly number[] {
@@ -197,7 +206,10 @@ class Meter {
   readonly #enter: readonly number[];
   readonly #leave: Uint8Array;
 
-  constructor(module: Uint8Array, options: { readonly steps: number; readonly depthMax: number }) {
+  constructor(
+    module: Uint8Array,
+    options: Readonly<Record<'steps' | 'depthMax' | 'progress', number>>,
+  ) {
     this.#module = module;
     const steps = unsigned(options.steps);
     const depth = unsigned(options.steps + 1);
@@ -206,7 +218,9 @@ class Meter {
       return [OP.globalGet, ...global, OP.i32Const, 1, op, OP.globalSet, ...global];
     };
     this.#step = Uint8Array.of(
-      ...[OP.globalGet, ...steps, OP.i32Eqz, ...trap],
+      ...[OP.globalGet, ...steps, OP.i32Const, ...signed(PROGRESS_MASK), OP.i32And, OP.i32Eqz],
+      ...[OP.if, EMPTY, OP.globalGet, ...steps, OP.i32Eqz, ...trap],
+      ...[OP.i32Const, 0, OP.call, ...unsigned(options.progress), OP.drop, OP.end],
       ...add(steps, OP.i32Sub),
     );
     this.#enter = [

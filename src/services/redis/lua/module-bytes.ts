@@ -14,6 +14,7 @@ export const OP = {
   br: 0x0c,
   return: 0x0f,
   call: 0x10,
+  drop: 0x1a,
   globalGet: 0x23,
   globalSet: 0x24,
   i32Const: 0x41,
@@ -21,6 +22,7 @@ export const OP = {
   i32GreaterSigned: 0x4a,
   i32Add: 0x6a,
   i32Sub: 0x6b,
+  i32And: 0x71,
 } as const;
 
 /** The codes of the `i32` value type and of the empty block type. */

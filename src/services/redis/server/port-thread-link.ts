@@ -5,7 +5,7 @@
  */
 
 import type { MessagePort } from 'node:worker_threads';
-import type { SystemEvent } from '../../../runtime/host/system-options.js';
+import type { SharedThreadOptions, SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { listenError } from '../../../runtime/support/listening.js';
 import { setImmediate, setTimeout } from '../../../runtime/support/timers.js';
@@ -25,6 +25,8 @@ const DRAIN_MS_MAX = 4_000;
 export interface PortThreadLinkOptions {
   readonly replicas: Replicas;
   readonly input: PortThreadInput;
+  /** Undefined if the Redis server has a thread of its own. */
+  readonly sharedThread: SharedThreadOptions | undefined;
   /** The ports to open at startup. */
   readonly ports: readonly PortOfGroup[];
   /** Runs an admin command. Resolves with its output, or rejects with the error. */
@@ -69,7 +71,7 @@ export class PortThreadLink {
 
   /** Starts the Redis thread without opening a port. */
   async begin(): Promise<void> {
-    const { replicas, input } = this.#options;
+    const { replicas, input, sharedThread } = this.#options;
     const supervision = { restart: 'onFailure' } as const;
     await replicas.system.spawn({
       name: PORT_THREAD_NAME,
@@ -77,6 +79,7 @@ export class PortThreadLink {
       exportName: 'portThread',
       input,
       supervision,
+      sharedThread,
     });
   }
 

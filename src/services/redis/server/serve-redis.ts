@@ -106,6 +106,7 @@ const OPTIONS: NamesOf<RedisServerOptions> = {
   groups: 0,
   shards: 0,
   balanceMs: 0,
+  threads: 0,
   mover: 0,
   maxMemory: 0,
   diskSpace: 0,
@@ -237,6 +238,7 @@ export class RedisServer extends StoreHandle {
     this.#portThread = new PortThreadLink({
       replicas,
       input: this.#input(adminToken),
+      sharedThread: store.topology.socketThread,
       ports: this.#firstPorts(),
       administer: (words) => admin.execute(words),
     });

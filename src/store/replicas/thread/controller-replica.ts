@@ -31,8 +31,9 @@ class SecureController extends ControllerMachine {
 /** The `BindingFactory` of a controller replica. */
 export function actor(input: unknown): ActorBinding {
   const { shards } = input as ControllerReplicaInput;
-  return workingReplicaBinding(input, ({ thread }) => {
+  const binding = workingReplicaBinding(input, ({ thread }) => {
     const machine = new SecureController(shards, () => thread?.secureLog());
     return { machine, work: new Announcer(machine) };
   });
+  return { ...binding, isMostlyIdle: true };
 }

@@ -1,12 +1,12 @@
 /**
  * Reports a replica's memory use from its thread to the store. The live heap size is known only
  * after a major garbage collection. Between collections it is estimated from the state machine's
- * own count.
+ * own count. The replicas of a shared thread have one heap, and each reports all of it.
  */
 
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
-import { type MessagePort, resourceLimits } from 'node:worker_threads';
+import { type MessagePort, resourceLimits, threadId } from 'node:worker_threads';
 import type { Micros } from '../../../../actors/ports.js';
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import type { MemoryUse } from '../../../../actors/rsm/state-machine.js';
@@ -20,6 +20,7 @@ const REPORT_MS = 1_000;
 const REPORT_BYTES = 256 * 1024;
 
 const NOTHING: MemoryUse = { keys: 0, heapBytes: 0, bufferBytes: 0 };
+const MAJOR = constants.NODE_PERFORMANCE_GC_MAJOR;
 const MEBIBYTE = 2 ** 20;
 const YOUNG_MB = 48;
 const NOT_OLD = new Set(['read_only_space', 'new_space', 'new_large_object_space']);
@@ -27,14 +28,41 @@ const NOT_OLD = new Set(['read_only_space', 'new_space', 'new_large_object_space
 /** A performance entry of type `gc`. */
 type Collection = PerformanceEntry & { readonly detail?: { readonly kind?: number } };
 
+/** The heap of this thread, and the gauges of the replicas that use it. */
+class Heap {
+  readonly gauges = new Set<MemoryGauge>();
+  /** The live heap after the last major collection, excluding the state machines' data. */
+  #overheadBytes = oldBytes();
+  #reportCount = 0;
+
+  constructor() {
+    new PerformanceObserver((list) => {
+      const collections = list.getEntries() as readonly Collection[];
+      if (!collections.some(({ detail }) => detail?.kind === MAJOR)) return;
+      this.#overheadBytes = oldBytes() - this.#dataBytes();
+      // Idle replicas take no turns, so ask them to report the result.
+      for (const gauge of this.gauges) gauge.look();
+    }).observe({ entryTypes: ['gc'] });
+  }
+
+  report(): Pick<ReplicaMemory, 'heapBytes' | 'heap'> {
+    const heapBytes = this.#dataBytes() + Math.max(0, this.#overheadBytes);
+    return { heapBytes, heap: { threadId, reportCount: ++this.#reportCount } };
+  }
+
+  #dataBytes(): number {
+    return [...this.gauges].reduce((sum, gauge) => sum + gauge.use().heapBytes, 0);
+  }
+}
+
+let threadHeap: Heap | undefined;
+
 export class MemoryGauge {
   readonly #replicated: Replicated;
   readonly #syncMicros: () => Micros;
-  readonly #observer: PerformanceObserver;
+  readonly #heap: Heap;
   readonly #heapLimitBytes = heapLimitBytes();
   #watchers: MessagePort[] = [];
-  /** The live heap after the last major collection, excluding the state machine's data. */
-  #overheadBytes: number;
   #reportedBytes = 0;
   #reportedMs = 0;
   #sampledMs = 0;
@@ -43,15 +71,9 @@ export class MemoryGauge {
   constructor(replicated: Replicated, syncMicros: () => Micros) {
     this.#replicated = replicated;
     this.#syncMicros = syncMicros;
-    this.#overheadBytes = oldBytes();
-    this.#observer = new PerformanceObserver((list) => {
-      const collections = list.getEntries() as readonly Collection[];
-      const isMajor = collections.some(({ detail }) => {
-        return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
-      });
-      if (isMajor) this.#overheadBytes = oldBytes() - this.#use().heapBytes;
-    });
-    this.#observer.observe({ entryTypes: ['gc'] });
+    threadHeap ??= new Heap();
+    this.#heap = threadHeap;
+    this.#heap.gauges.add(this);
   }
 
   /** Subscribes a port. It receives a report at once, and further reports as the replica works. */
@@ -74,7 +96,7 @@ export class MemoryGauge {
 
   close(): void {
     clearTimeout(this.#timer);
-    this.#observer.disconnect();
+    this.#heap.gauges.delete(this);
     for (const port of this.#watchers) port.close();
     this.#watchers = [];
   }
@@ -83,7 +105,7 @@ export class MemoryGauge {
     const nowMs = performance.now();
     this.#timer = undefined;
     this.#sampledMs = nowMs;
-    const { keys, heapBytes, bufferBytes } = this.#use();
+    const { keys, heapBytes, bufferBytes } = this.use();
     const dataBytes = heapBytes + bufferBytes;
     const isChanged = Math.abs(dataBytes - this.#reportedBytes) >= REPORT_BYTES;
     if (!isChanged && nowMs < this.#reportedMs + REPORT_MS) return;
@@ -94,14 +116,14 @@ export class MemoryGauge {
       keys,
       dataBytes,
       keyBytes: heapBytes,
-      heapBytes: Math.max(heapBytes, this.#overheadBytes + heapBytes),
+      ...this.#heap.report(),
       heapLimitBytes: this.#heapLimitBytes,
       syncMicros: this.#syncMicros(),
     };
     for (const port of this.#watchers) port.postMessage(memory);
   }
 
-  #use(): MemoryUse {
+  use(): MemoryUse {
     return this.#replicated.machine.memoryUse?.() ?? NOTHING;
   }
 }

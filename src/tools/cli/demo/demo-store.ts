@@ -78,6 +78,9 @@ const GROUPS = 2;
 const REPLICAS = 3;
 const SHARDS = 16;
 
+/** More than the demo has replicas, so that each has its own thread. */
+const THREADS = 64;
+
 export const STORE_TITLE = 'Sharded store: each replica has its own thread and log';
 
 interface StoreStage {
@@ -94,7 +97,7 @@ export async function startStage(
   const atMs = context.nowMs();
   const layout = { groups: GROUPS, replicas: REPLICAS, shards: SHARDS };
   const server = await atFirstFree(ports, (port) =>
-    startServer({ ...layout, dataDir: join(scratch, 'store'), port, signal }),
+    startServer({ ...layout, threads: THREADS, dataDir: join(scratch, 'store'), port, signal }),
   );
   const durationMs = context.nowMs() - atMs;
   const { controllers, nodes } = server.store;

@@ -6,7 +6,9 @@
  * The exact bytes of that image and the step accounting are part of the log format. They determine
  * the order of `pairs`, and how far a script gets before it hits the step limit.
  */
+
 import { sha1 } from '../../../../../actors/codec/sha1.js';
+import { longTask } from '../../../../runtime/support/long-task.js';
 import { openBit } from '../../lua/bit.js';
 import { Json } from '../../lua/json.js';
 import { type Image, Lua } from '../../lua/lua.js';
@@ -171,6 +173,8 @@ export class ScriptEngine {
     // neither `no-writes` nor `allow-oom`.
     if (shortage !== undefined && flags !== undefined) return shortage;
     const lua = this.#lua;
+    // One log entry can hold many short scripts.
+    longTask.progress();
     this.#json.reset();
     this.#random.seed(script.random);
     this.#redis.begin(script.calls, isReading, shortage);

@@ -1,0 +1,255 @@
+/**
+ * One actor or endpoint inside its worker thread, with all the resources that it holds. On a shared
+ * thread it must release them when it ends, because the thread goes on.
+ */
+import type { MessagePort } from 'node:worker_threads';
+import type { Micros } from '../../../actors/ports.js';
+import type { Directory } from '../router/thread-directory.js';
+import type { GatewayMailbox, ThreadRouter } from '../router/thread-router.js';
+import type { ActorLog } from '../storage/actor-log.js';
+import { openDiskLog } from '../storage/disk-log.js';
+import { repairIfInDoubt } from '../storage/disk-repair.js';
+import { CUT_LOG } from '../storage/log-repair.js';
+import { MemoryLog } from '../storage/memory-log.js';
+import { NodeFiles } from '../storage/node-files.js';
+import type { UserModule } from '../support/user-module.js';
+import {
+  ACTOR,
+  type ActorBinding,
+  type BindingFactory,
+  type EndpointBinding,
+  type EndpointContext,
+} from './binding.js';
+import type { ActorSetup, LogLine, ThreadBoot } from './control-protocol.js';
+import { Endpoint, type EndpointOptions } from './endpoint.js';
+import { LocalActor } from './local-actor.js';
+import { NoticeBoard, type NoticeListener } from './notices.js';
+import type { ThreadHost } from './thread-host.js';
+import type { ThreadObserver } from './thread-observer.js';
+
+/** The parts of a thread that all its actors use. */
+export interface ThreadParts {
+  readonly boot: ThreadBoot;
+  readonly host: ThreadHost;
+  readonly router: ThreadRouter;
+  readonly directory: Directory;
+  readonly observer: ThreadObserver;
+  readonly now: () => Micros;
+  readonly publish: NoticeListener;
+  readonly onLog: (line: LogLine) => void;
+  /** Called after each turn that ends in a final state. */
+  readonly onFinished: () => void;
+}
+
+export class Hosted {
+  readonly setup: ActorSetup;
+  /** Its subscriptions end with it, because the thread then stops delivering to this board. */
+  readonly notices: NoticeBoard;
+  /** Undefined for an endpoint, and before `start`. */
+  actor: LocalActor | undefined;
+  readonly #parts: ThreadParts;
+  readonly #flags: Int32Array | undefined;
+  #endpoint: Endpoint | undefined;
+  #files: NodeFiles | undefined;
+  #gateway: GatewayMailbox | undefined;
+  readonly #cleanups: (() => void | Promise<void>)[] = [];
+  readonly #channels = new Set<MessagePort>();
+  #onChannel: ((port: MessagePort) => void) | undefined;
+  #hasStarted = false;
+  #isMuted = false;
+
+  /** `flags` holds the pause flag of a tenant. */
+  constructor(setup: ActorSetup, parts: ThreadParts, flags?: Int32Array) {
+    this.setup = setup;
+    this.#parts = parts;
+    this.#flags = flags;
+    this.notices = new NoticeBoard((notice, isLocal) => {
+      if (!this.#isMuted) parts.publish(notice, isLocal);
+    });
+  }
+
+  /** Boots the module's actor or endpoint, and hands it the channels that have been waiting. */
+  async start(module: UserModule): Promise<void> {
+    const binding = await bindingOf(this.setup, module);
+    if (this.#isMuted) return;
+    if ('serve' in binding) this.#startEndpoint(binding);
+    else this.#startActor(binding);
+    this.#hasStarted = true;
+    if (!this.#isMuted) for (const port of this.#channels) this.#handOver(port);
+  }
+
+  channel(port: MessagePort): void {
+    this.#channels.add(port);
+    port.once('close', () => this.#channels.delete(port));
+    if (this.#hasStarted && !this.#isMuted) this.#handOver(port);
+  }
+
+  /** Takes no more turns, runs the cleanups, and flushes and closes the log. */
+  async stop(): Promise<void> {
+    const resident = this.actor ?? this.#endpoint;
+    if (resident !== undefined) this.#parts.host.remove(resident);
+    for (const cleanup of this.#cleanups.splice(0)) await cleanup();
+    await this.actor?.stop();
+  }
+
+  /** From now on the actor takes no turn, and sends and receives nothing. */
+  mute(): void {
+    const { host, router } = this.#parts;
+    const resident = this.actor ?? this.#endpoint;
+    this.#isMuted = true;
+    this.actor?.mute();
+    if (resident !== undefined) host.remove(resident);
+    router.detach(this.setup.id);
+    if (router.gateway === this.#gateway) router.gateway = undefined;
+    for (const port of this.#channels) port.removeAllListeners('message');
+  }
+
+  /** Releases the resources of a muted actor, without flushing its log. Never rejects. */
+  async release(): Promise<void> {
+    const steps = [
+      ...this.#cleanups.splice(0),
+      () => this.actor?.release(),
+      () => this.#files?.close(),
+      () => this.#parts.observer.remove(this.setup.name),
+    ];
+    for (const step of steps) {
+      try {
+        await step();
+      } catch {
+        // The actor has already ended, perhaps in an invalid state. Release the rest.
+      }
+    }
+    for (const port of this.#channels) port.close();
+  }
+
+  #handOver(port: MessagePort): void {
+    if (this.actor !== undefined) this.actor.channel(port);
+    else if (this.#onChannel !== undefined) this.#onChannel(port);
+    else port.close();
+  }
+
+  #startActor(binding: ActorBinding): void {
+    const { boot, directory, host, router } = this.#parts;
+    const actor = new LocalActor({
+      ...this.#parts,
+      setup: this.setup,
+      binding,
+      log: this.#openLog(),
+      fsync: boot.fsync,
+      seed: boot.seed,
+      processOffset: boot.processOffset,
+      isRecorded: boot.recording,
+      clusterClock: () => directory.clusterClock(),
+      clusterVersion: () => directory.clusterVersion(),
+      notices: this.notices,
+      flags: this.#flags,
+      onStop: (cleanup) => this.#cleanups.push(cleanup),
+    });
+    this.actor = actor;
+    router.attach(this.setup.id, actor);
+    host.add(actor, () => actor.start());
+  }
+
+  #startEndpoint(binding: EndpointBinding): void {
+    const { boot, directory, host, router, now } = this.#parts;
+    const { setup, notices } = this;
+    const endpoint = new Endpoint({
+      ...setup,
+      processOffset: boot.processOffset,
+      router: this.#endpointRouter(),
+      now,
+      alarm: (deadline) => host.alarm(deadline),
+      notices,
+      onClose: (closed) => {
+        if (!this.#isMuted) router.detach(setup.id);
+        host.remove(closed);
+      },
+    });
+    this.#endpoint = endpoint;
+    router.attach(setup.id, endpoint);
+    host.add(endpoint, () =>
+      binding.serve(endpoint, {
+        ...setup,
+        complete: () => {
+          throw new Error('an endpoint has no mailbox for completions; call its own code');
+        },
+        onStop: (cleanup) => this.#cleanups.push(cleanup),
+        onChannel: (listener) => {
+          this.#onChannel = listener;
+        },
+        now,
+        servers: () => directory.servers(),
+        clusterVersion: () => directory.clusterVersion(),
+        notices,
+        openRelay: this.#openRelay,
+      }),
+    );
+  }
+
+  /** An endpoint's own callbacks may run after it has ended. They must not send anything. */
+  #endpointRouter(): EndpointOptions['router'] {
+    const { router } = this.#parts;
+    return {
+      send: (from, incarnation, message) => {
+        if (!this.#isMuted) router.send(from, incarnation, message);
+      },
+      flush: () => router.flush(),
+      get isReceiving() {
+        return router.isReceiving;
+      },
+    };
+  }
+
+  readonly #openRelay: EndpointContext['openRelay'] = (deliver, blocking) => {
+    const { router } = this.#parts;
+    this.#gateway = {
+      deliver: (envelope) => void deliver(envelope),
+      // Message loss between servers is not reported. The request times out instead.
+      lost: () => {},
+      flush: () => blocking?.flush(),
+      keepAlive: () => blocking?.keepAlive(),
+    };
+    router.gateway = this.#gateway;
+    return {
+      forward: (server, message) => {
+        if (!this.#isMuted) router.forward(server, message);
+      },
+      flush: () => router.flush(),
+    };
+  };
+
+  #openLog(): ActorLog {
+    const { name, storageDir, incarnation } = this.setup;
+    if (storageDir === undefined) return new MemoryLog();
+    const { boot, now, onLog } = this.#parts;
+    const fsync = boot.fsync ? 'always' : 'never';
+    // A power failure can only have happened before the first incarnation in this process.
+    const where = incarnation === 1 ? repairIfInDoubt(storageDir, fsync) : undefined;
+    if (where !== undefined) {
+      const line = { type: 'log', actor: name, at: now(), level: 'warn' } as const;
+      onLog({ ...line, message: `${CUT_LOG} ${where}`, fields: undefined });
+    }
+    this.#files = new NodeFiles(storageDir);
+    return openDiskLog({ directory: storageDir, fsync, files: this.#files });
+  }
+}
+
+async function bindingOf(
+  setup: ActorSetup,
+  module: UserModule,
+): Promise<ActorBinding | EndpointBinding> {
+  const exported =
+    module.named(setup.exportName) ??
+    (setup.exportName === ACTOR ? module.whole(isBinding) : undefined);
+  const isFactory = typeof exported === 'function';
+  const binding = isFactory ? await (exported as BindingFactory)(setup.input) : exported;
+  if (isBinding(binding)) return binding;
+  throw new TypeError(
+    `${setup.module} does not export a binding '${setup.exportName}'; ` +
+      `export const ${setup.exportName}: ActorBinding = { definition }`,
+  );
+}
+
+function isBinding(value: unknown): value is ActorBinding | EndpointBinding {
+  return typeof value === 'object' && value !== null && ('definition' in value || 'serve' in value);
+}
