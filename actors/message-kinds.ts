@@ -61,6 +61,8 @@ export const MESSAGE_KINDS = [
   // The controller reports a new configuration or layout to the groups and the servers.
   'announce',
   'announceResult',
+  // The leader of an idle Raft group has stopped its heartbeats.
+  'raftSleep',
 ] as const;
 
 /**

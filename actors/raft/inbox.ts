@@ -27,6 +27,9 @@ export interface SnapshotTaken {
 /** The failure hint that a host sends with `complete('hints', …)`. */
 export type LeaderDown = Omit<EventOf<'leaderDown'>, 'now'>;
 
+/** The suspicion that a host sends with `complete('hints', …)`, to wake a sleeping group. */
+export type Wake = Omit<EventOf<'wake'>, 'now'>;
+
 export function eventsOf(
   inputs: readonly Input[],
   turn: Turn,
@@ -64,7 +67,7 @@ class Inbox {
     } else if (input.type === 'timer') this.#events.push(this.#timer(input.timer));
     else if (input.type === 'message') this.#takeMessage(input.envelope);
     else if (input.type === 'completed') {
-      this.#events.push({ ...(input.event as SnapshotTaken | LeaderDown), now });
+      this.#events.push({ ...(input.event as SnapshotTaken | LeaderDown | Wake), now });
     }
   }
 

@@ -25,6 +25,7 @@ export const KIND_OF = {
   installSnapshot: 'raftSnapshot',
   snapshotResult: 'raftSnapshotResult',
   timeoutNow: 'raftTimeoutNow',
+  sleep: 'raftSleep',
 } as const satisfies Record<RaftMessage['type'], MessageKind>;
 
 const TYPE_OF: ReadonlyMap<string, RaftMessage['type']> = new Map(
@@ -54,6 +55,8 @@ export function encodeMessage(message: PlainMessage): Uint8Array {
     }
     case 'timeoutNow':
       return encode([message.term]);
+    case 'sleep':
+      return encode([message.term, message.lastIndex]);
   }
 }
 
@@ -149,6 +152,8 @@ function decodeRare(
     }
     case 'timeoutNow':
       return { type, ...head, term };
+    case 'sleep':
+      return { type, ...head, term, lastIndex: count(fields[1]) };
   }
 }
 

@@ -30,7 +30,8 @@ export type PlainMessage =
     }
   | (AppendResult & { readonly type: 'appendResult' })
   | (SnapshotResult & { readonly type: 'snapshotResult' })
-  | { readonly type: 'timeoutNow'; readonly term: Term };
+  | { readonly type: 'timeoutNow'; readonly term: Term }
+  | { readonly type: 'sleep'; readonly term: Term; readonly lastIndex: Index };
 
 export type Refusal = 'notLeader' | 'busy' | 'invalid' | 'timeout' | 'stale';
 
@@ -188,4 +189,4 @@ export type RaftEffect =
       readonly timer: 'election' | 'heartbeat' | 'reserve';
       readonly delayMicros: Micros;
     }
-  | { readonly type: 'cancelTimer'; readonly timer: 'heartbeat' | 'reserve' };
+  | { readonly type: 'cancelTimer'; readonly timer: 'election' | 'heartbeat' | 'reserve' };

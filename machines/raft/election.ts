@@ -57,12 +57,13 @@ export function canCampaign(context: RaftContext): boolean {
  * Leader stickiness (thesis §4.2.3): true if this node is the leader, or had contact with the
  * leader within the minimum election timeout. Such a node refuses votes, so a removed or
  * partitioned node cannot depose a healthy leader. Leases depend on this rule. The timeout grows on
- * slow disks, so a leader that stalls briefly on its disk still counts as alive.
+ * slow disks, so a leader that stalls briefly on its disk still counts as alive. So does the
+ * leader of a sleeping follower.
  */
 export function hasLiveLeader(context: RaftContext, now: Micros): boolean {
   const { options, contactAt, leader } = context;
   if (!options.checkQuorum) return false;
-  if (leader !== null) return true;
+  if (leader !== null || context.isAsleep) return true;
   return contactAt !== null && now < contactAt + shortestTimeout(context, now);
 }
 

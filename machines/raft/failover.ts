@@ -51,19 +51,23 @@ export function replaceLeader(context: RaftContext, { now }: { readonly now: Mic
  * votes, and campaigns only when the lease has expired.
  */
 export function suspectLeader(context: RaftContext, { now }: EventOf<'leaderDown'>): Result {
-  const { options, contactAt, leaderId, currentTerm, log } = context;
+  const { options, contactAt } = context;
   // The follower has already acted on an earlier hint.
   if (contactAt === null) return [context, []];
   if (options.leaseReads) {
     return campaignInTurn(context, Math.max(now, contactAt + shortestTimeout(context, now)), now);
   }
-  const end = { lastIndex: log.lastIndex, lastTerm: lastTerm(log) };
-  const message = { type: 'preVote', term: currentTerm + 1, ...end, isTransfer: false } as const;
-  const probe: RaftEffect = { type: 'send', to: leaderId as NodeId, message, after: 'now' };
   const firstAt = now + Math.ceil(staggerMicros(context, now) / 2);
-  return chain([changeContext(context, { contactAt: null }), [probe]], (next) =>
+  return chain([changeContext(context, { contactAt: null }), [probeLeader(context)]], (next) =>
     campaignInTurn(next, firstAt, now),
   );
+}
+
+/** Sends a pre-vote to the leader alone. A live leader refuses it, and wakes if it is asleep. */
+export function probeLeader({ leaderId, currentTerm, log }: RaftContext): RaftEffect {
+  const end = { lastIndex: log.lastIndex, lastTerm: lastTerm(log) };
+  const message = { type: 'preVote', term: currentTerm + 1, ...end, isTransfer: false } as const;
+  return { type: 'send', to: leaderId as NodeId, message, after: 'now' };
 }
 
 /** Whether this is the suspected leader's answer to the pre-vote that `suspectLeader` sent. */

@@ -19,4 +19,5 @@ export const ignoredByRaft: Ignored = {
     leaderDown: noLeader,
   },
   'role.leader': { timeoutNow: takesOver, leaderDown: noLeader },
+  'activity.asleep': { sleep: 'The message is a duplicate.' },
 };

@@ -61,6 +61,7 @@ export function becomeLeader(context: RaftContext, event: RaftEvent): Result {
     deferred: [],
     selection: null,
     awaited: null,
+    idle: null,
   };
   const dropped: RaftEffect[] = context.incoming === null ? [] : [{ type: 'dropChunks' }];
   const elected = changeContext(context, {

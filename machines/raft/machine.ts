@@ -1,7 +1,7 @@
 /**
- * The statechart of a Raft node. It has three parallel regions: the node's role, the state of a
- * membership change, and whether a snapshot is being received. The last two are derived from the
- * context and apply in every role.
+ * The statechart of a Raft node. It has four parallel regions: the node's role, the state of a
+ * membership change, whether a snapshot is being received, and whether the node sleeps. The second
+ * and third are derived from the context and apply in every role.
  */
 import { setup } from 'xstate';
 import { BOUNDED, reducerFor } from '../reducer.js';
@@ -20,6 +20,7 @@ import { lacksQuorum } from './leadership.js';
 import { isCatchingUp, isRemoved } from './membership.js';
 import type { EventOf, RaftEvent } from './messages.js';
 import { RAFT_REDUCERS, type RaftReducers } from './reducers.js';
+import { hasBeenIdle, isInSync } from './sleep.js';
 import { configurationOf, initialContext, type RaftContext, type RaftInput } from './state.js';
 import { isTransferOver, mayTransfer } from './transfer.js';
 
@@ -108,6 +109,12 @@ const GUARDS = {
   hasCaughtUp: ({ context }: Guarded) => !isCatchingUp(context),
   isReceiving: ({ context }: Guarded) => context.incoming !== null,
   isNotReceiving: ({ context }: Guarded) => context.incoming === null,
+  hasBeenIdle: ({ context, event }: Guarded) => {
+    return hasBeenIdle(context, (event as EventOf<'heartbeatTimer'>).now);
+  },
+  isInSync: ({ context, event }: Guarded) => isInSync(context, event as EventOf<'sleep'>),
+  /** The replies to a leader's last heartbeat arrive after the leader has fallen asleep. */
+  isRejection: ({ event }: Guarded) => !(event as EventOf<'appendResult'>).isSuccess,
 };
 
 function actionsOf(r: RaftReducers) {
@@ -153,6 +160,10 @@ function actionsOf(r: RaftReducers) {
     becomeLeader: on('*', r.becomeLeader),
     takeSnapshot: on('snapshotTaken', r.takeSnapshot),
     reportStatus: on('statusRequested', r.reportStatus),
+    fallAsleep: on(['heartbeatTimer', 'sleep'], r.fallAsleep),
+    resetIdleTime: on('wake', r.resetIdleTime),
+    trackIdleTime: on('heartbeatTimer', r.trackIdleTime),
+    wakeUp: on('*', r.wakeUp),
   };
 }
 
@@ -197,6 +208,10 @@ const nextCampaign = [
   },
   { actions: 'rearmElection' },
 ] as const;
+
+const onRequest = { description: 'request', target: 'awake' } as const;
+const onMessage = { description: 'message from a peer', target: 'awake' } as const;
+const onSuspicion = { description: 'failure suspected', target: 'awake' } as const;
 
 export const raftMachine = setup({
   types: {} as RaftTypes,
@@ -439,6 +454,53 @@ export const raftMachine = setup({
             description: 'completes or is dropped',
             guard: 'isNotReceiving',
             target: 'none',
+          },
+        },
+      },
+    },
+    // XState runs exit actions before a transition's actions, and entry actions after them. A node
+    // therefore wakes before its role handles an event, and falls asleep afterwards.
+    activity: {
+      description: 'Whether this node runs its timers.',
+      meta: { collapsed: true },
+      initial: 'awake',
+      states: {
+        awake: {
+          description: 'The leader sends heartbeats, and the other nodes time out without them.',
+          meta: { source: 'Raft §5.2' },
+          on: {
+            heartbeatTimer: [
+              { description: 'leader is idle', guard: 'hasBeenIdle', target: 'asleep' },
+              { actions: 'trackIdleTime' },
+            ],
+            sleep: { description: 'leader sleeps', guard: 'isInSync', target: 'asleep' },
+            wake: { actions: 'resetIdleTime' },
+          },
+        },
+        asleep: {
+          description: 'The group is idle. The node has no timers, and its host detects failures.',
+          entry: 'fallAsleep',
+          exit: 'wakeUp',
+          on: {
+            propose: onRequest,
+            readsRequested: onRequest,
+            transferRequested: onRequest,
+            changeRequested: onRequest,
+            votersSurveyed: onRequest,
+            appendEntries: onMessage,
+            appendResult: [
+              { ...onMessage, guard: 'isRejection' },
+              { ...onMessage, guard: 'isNewerTerm' },
+            ],
+            installSnapshot: onMessage,
+            snapshotResult: onMessage,
+            preVote: onMessage,
+            preVoteResult: onMessage,
+            requestVote: onMessage,
+            voteResult: onMessage,
+            timeoutNow: onMessage,
+            leaderDown: onSuspicion,
+            wake: onSuspicion,
           },
         },
       },

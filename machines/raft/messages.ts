@@ -111,7 +111,9 @@ export type RaftMessage =
       })
   | (FromPeer & SnapshotResult & { readonly type: 'snapshotResult' })
   /** The leader asks this node to start an election immediately (thesis §3.10). */
-  | (FromPeer & { readonly type: 'timeoutNow' });
+  | (FromPeer & { readonly type: 'timeoutNow' })
+  /** The leader's log ends at `lastIndex`, and the leader has stopped its heartbeats. */
+  | (FromPeer & { readonly type: 'sleep'; readonly lastIndex: Index });
 
 interface LocalEvent {
   readonly now: Micros;
@@ -149,6 +151,11 @@ export type RaftInternal =
    * Otherwise the hint may be wrong. Any hint may be late or duplicated.
    */
   | (LocalEvent & { readonly type: 'leaderDown'; readonly term: Term; readonly isCertain: boolean })
+  /**
+   * The host suspects that the member `node` is dead, stalled or unreachable, and has had no sign
+   * of life from it for `silentMicros`. The suspicion may be wrong.
+   */
+  | (LocalEvent & { readonly type: 'wake'; readonly node: NodeId; readonly silentMicros: Micros })
   /** The highest term and the most up-to-date log among all voters; see `lost-entries.ts`. */
   | (LocalEvent & {
       readonly type: 'votersSurveyed';

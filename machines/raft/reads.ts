@@ -35,6 +35,8 @@ export function isSettled(context: RaftContext): boolean {
 export function askReads(context: RaftContext, event: EventOf<'readsRequested'>): Result {
   const { waiters, now } = event;
   const leader = leaderOf(context);
+  // A group that serves reads is not idle.
+  if (leader.idle !== null) return askReads(withLeader(context, { idle: null }), event);
   if (!isSettled(context)) {
     if (leader.early.length + waiters.length > EARLY_READS_MAX)
       return refuseReads(context, waiters);

@@ -31,6 +31,7 @@ import type { EventOf } from './messages.js';
 import { noteDurable } from './persistence.js';
 import { askReads } from './reads.js';
 import { propose, refuse } from './replication.js';
+import { fallAsleep, resetIdleTime, trackIdleTime, wakeUp } from './sleep.js';
 import {
   acceptSnapshot,
   countSnapshotResult,
@@ -102,6 +103,10 @@ export const RAFT_REDUCERS = {
   becomeLeader,
   takeSnapshot,
   reportStatus,
+  fallAsleep,
+  resetIdleTime,
+  trackIdleTime,
+  wakeUp,
 };
 
 export type RaftReducers = typeof RAFT_REDUCERS;

@@ -44,6 +44,12 @@ export interface RaftOptions {
    * §6.4.1). A store or replicated state machine in one process turns it on.
    */
   readonly leaseReads: boolean;
+  /**
+   * A group that has been idle for this long stops its heartbeats and timers, until a request or a
+   * suspected failure wakes it. 0 turns it off. Needs `preVote` and `checkQuorum`. A store or
+   * replicated state machine turns it on.
+   */
+  readonly sleepMicros: Micros;
   /** The maximum drift of any node's clock, in parts per million. Only leases depend on it. */
   readonly clockDriftPpm: number;
   /** The maximum bytes of entries in flight to one follower. */
@@ -80,6 +86,7 @@ export const DEFAULT_OPTIONS: RaftOptions = {
   failureHints: true,
   staggeredElections: true,
   leaseReads: false,
+  sleepMicros: 0,
   clockDriftPpm: 10_000,
   windowBytes: 8 * 1024 * 1024,
   windowEntries: 65_536,
@@ -185,6 +192,8 @@ export interface LeaderState {
   readonly selection: Reached | null;
   /** The last index and round when the deferred followers' timer was set; null if it is not set. */
   readonly awaited: Reached | null;
+  /** The first heartbeat at which the leader was idle with this log, or null (`sleep.ts`). */
+  readonly idle: { readonly since: Micros; readonly lastIndex: Index } | null;
 }
 
 /** A point in replication: a log index and a heartbeat round. */
@@ -270,6 +279,8 @@ export interface RaftContext {
   readonly electionDeadline: Micros;
   /** When the election timer fires; null if it is not set. It may fire before the deadline. */
   readonly electionTimerAt: Micros | null;
+  /** The node has no timers, and relies on its host to detect failures (`sleep.ts`). */
+  readonly isAsleep: boolean;
   /** The token of the latest write. Tokens increase within an incarnation. */
   readonly writtenToken: number;
   /** Log writes that are not yet durable, oldest first. */
@@ -342,6 +353,7 @@ export function initialContext(input: RaftInput): RaftContext {
     electionMicros,
     electionDeadline: now + electionMicros,
     electionTimerAt: null,
+    isAsleep: false,
     writtenToken: 0,
     unsynced: [],
     placed: [],
@@ -440,6 +452,7 @@ export function draftOf(context: RaftContext): Draft<RaftContext> {
     electionMicros: context.electionMicros,
     electionDeadline: context.electionDeadline,
     electionTimerAt: context.electionTimerAt,
+    isAsleep: context.isAsleep,
     writtenToken: context.writtenToken,
     unsynced: context.unsynced,
     placed: context.placed,
@@ -471,6 +484,7 @@ export function draftOfLeader(before: LeaderState): Draft<LeaderState> {
     deferred: before.deferred,
     selection: before.selection,
     awaited: before.awaited,
+    idle: before.idle,
   };
 }
 

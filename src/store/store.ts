@@ -15,7 +15,12 @@ import type { JoinOptions } from './bootstrap/join-check.js';
 import { joinCluster } from './bootstrap/join-cluster.js';
 import type { CapacityMonitor } from './replicas/capacity.js';
 import { Lifecycle } from './replicas/lifecycle.js';
-import { type Content, GROUP_OPTIONS, type ReplicaGroupOptions } from './replicas/options.js';
+import {
+  type Content,
+  GROUP_OPTIONS,
+  type ReplicaGroupOptions,
+  SLEEP_MICROS,
+} from './replicas/options.js';
 import { withCodeOfCause } from './replicas/replicas.js';
 import { FixedTopology } from './topology/fixed-topology.js';
 import type { AdminOptions, ShardAdmin } from './topology/shard-admin.js';
@@ -50,7 +55,8 @@ export async function openStore<Service, T extends Topology = Topology>(
 ): Promise<Service> {
   const lifecycle = new Lifecycle();
   const signal = signalOf(options);
-  const topology = (await openTopology(content, { ...options, lifecycle })) as T;
+  const raft = { sleepMicros: SLEEP_MICROS, ...options.options };
+  const topology = (await openTopology(content, { ...options, options: raft, lifecycle })) as T;
   try {
     const ended = once(topology.replicas.events, 'ended');
     const store = new Store(topology, content, signal);

@@ -94,6 +94,7 @@ const SAMPLES: Readonly<Record<Kind, readonly Sample[]>> = {
     }),
   ],
   raftTimeoutNow: [ofPeer('raftTimeoutNow', { type: 'timeoutNow', term: 3 })],
+  raftSleep: [ofPeer('raftSleep', { type: 'sleep', term: 3, lastIndex: 4 })],
   // The service reads the command, and the request for a read is empty.
   raftPropose: [anything],
   raftRead: [anything],

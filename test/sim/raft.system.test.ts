@@ -18,11 +18,13 @@ const DURATION_MICROS = 6_000_000;
 
 /** Rare states that this many seeds reach; a batch that does not has lost its power. */
 const REACHED = [
+  'asleep',
   'change waits for learners',
   'check-quorum made a leader give up',
   'elected with a tail of two older terms',
   'entry replaced on disk',
   'joint configuration entered',
+  'leader failed during sleep',
   'lease read',
   'linearizable read',
   'pre-candidate caught up with a later term',

@@ -48,7 +48,7 @@ function emptySnapshotBytes(machine: StateMachine): number {
 
 test('upgrade: the formats are those of cluster version 3', async (t) => {
   t.equal(CLUSTER_VERSION, 3);
-  t.equal(MESSAGE_KINDS.length, 45, ADVICE);
+  t.equal(MESSAGE_KINDS.length, 46, ADVICE);
   const counts = Object.keys(CODES).map((path) => [path, codeCount(path)]);
   t.same(Object.fromEntries(counts), CODES, ADVICE);
   const create = () => new KvMachine();

@@ -42,7 +42,7 @@ export interface GatewayOptions {
   readonly now: () => number;
   readonly onChange: ChangeListener;
   readonly answer: Answerer;
-  /** Called with each notice from a peer, and when a peer's process appears to have ended. */
+  /** Called with each notice from a peer, and when a peer is silent or appears to have ended. */
   readonly onNotice: (notice: Notice) => void;
   /** Called when a peer presents a new disk identity or incarnation, so that it can be stored. */
   readonly onMet: (server: string, disk: ServerIdentity) => void;
@@ -294,7 +294,12 @@ export class Gateway implements KnownPeers {
   }
 
   #tick(): void {
-    for (const peer of this.#peers.values()) peer.tick();
+    for (const [node, peer] of this.#peers) {
+      peer.tick();
+      const { silentTicks } = peer;
+      if (silentTicks === undefined) continue;
+      this.#options.onNotice({ type: 'suspect', node, silentMicros: 1000 * TICK_MS * silentTicks });
+    }
     for (const incoming of this.#incoming) incoming.tick();
     this.#compareClocks();
   }

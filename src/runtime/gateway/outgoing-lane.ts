@@ -120,6 +120,11 @@ export class OutgoingLane {
     return this.#isUp;
   }
 
+  /** The number of ticks for which the peer has left data or a ping unacknowledged. */
+  get silentTicks(): number {
+    return this.#isUp ? this.#watch.missed : 0;
+  }
+
   /** The other server's wall clock; undefined while it is unknown. */
   get clock(): ClockSample | undefined {
     return this.#isUp ? this.#sample : undefined;

@@ -96,6 +96,13 @@ export class Peer {
     return this.#lanes.control.isUp;
   }
 
+  /** Undefined if the peer is connected and answers. Otherwise the ticks of silence, possibly 0. */
+  get silentTicks(): number | undefined {
+    const { control, log } = this.#lanes;
+    if (control.silentTicks > 0) return control.silentTicks;
+    return this.#isConnected && log.silentTicks === 0 ? undefined : 0;
+  }
+
   /** The peer's wall clock, or undefined while it is unknown. */
   get clock(): ClockSample | undefined {
     return this.#lanes.control.clock;

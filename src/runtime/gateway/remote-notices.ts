@@ -11,9 +11,14 @@ const GATEWAY = 'gateway';
 /** Encodes a notice about an actor of this server. */
 export function noticeMessage(notice: Notice): Envelope {
   const name = splitAddress(notice.node)?.name ?? notice.node;
-  const payload = encode([notice.type, name, notice.type === 'elected' ? notice.term : 0]);
+  const payload = encode([notice.type, name, numberOf(notice)]);
   const header = { kind: 'notice', rpc: 'none', correlation: 0, incarnation: 1 } as const;
   return { ...header, from: GATEWAY, to: GATEWAY, payload };
+}
+
+function numberOf(notice: Notice): number {
+  if (notice.type === 'elected') return notice.term;
+  return notice.type === 'suspect' ? notice.silentMicros : 0;
 }
 
 /**
@@ -22,9 +27,10 @@ export function noticeMessage(notice: Notice): Envelope {
  */
 export function readNotice(payload: Uint8Array, server: Address, now: Micros): Notice | undefined {
   try {
-    const [type, name, term] = array(unpack(payload), 3);
+    const [type, name, number] = array(unpack(payload), 3);
     const node = text(name) + server;
-    if (type === 'elected') return { type, node, term: count(term) };
+    if (type === 'elected') return { type, node, term: count(number) };
+    if (type === 'suspect') return { type, node, silentMicros: count(number) };
     return type === 'down' ? { type, node, at: now, isCertain: false } : undefined;
   } catch (error) {
     if (error instanceof MalformedMessage) return undefined;

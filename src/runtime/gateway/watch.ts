@@ -21,6 +21,11 @@ export class SenderWatch {
   #hasCome = false;
   #missed = 0;
 
+  /** The number of consecutive ticks at which the peer had acknowledged nothing new. */
+  get missed(): number {
+    return this.#missed;
+  }
+
   /** Records the number of bytes that the peer has acknowledged. A busy peer repeats the number. */
   arrived(bytes: number): void {
     this.#arrivedBytes = bytes;

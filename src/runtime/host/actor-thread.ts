@@ -52,6 +52,7 @@ export type Incarnation = Pick<
   | 'stop'
   | 'pause'
   | 'resume'
+  | 'isPaused'
   | 'channel'
   | 'stats'
   | 'recordings'

@@ -10,9 +10,19 @@ import { clearInterval, setInterval } from '../support/timers.js';
 const KEY = 'conclave.livenessTicks';
 
 /** Worker threads inherit the buffer from the thread that starts them. */
-const buffer = (getEnvironmentData(KEY) ?? new SharedArrayBuffer(4)) as SharedArrayBuffer;
+const buffer = (getEnvironmentData(KEY) ?? new SharedArrayBuffer(8)) as SharedArrayBuffer;
 setEnvironmentData(KEY, buffer);
-const counter = new Int32Array(buffer);
+const words = new Int32Array(buffer);
+const COUNTER = 0;
+/** 1 if a thread has read the counter recently. */
+const WANTED = 1;
+/** `tickOnDemand` stops 5 to 10 s after the last reading. A longer sync is undercounted. */
+const DEMAND_TICKS = 200;
+
+/** `Atomics.waitAsync`, which the compiler's ES2023 library does not declare. */
+const { waitAsync } = Atomics as unknown as {
+  waitAsync(words: Int32Array, index: number, value: number): { readonly value: unknown };
+};
 
 export interface LivenessTicks {
   /** The counter. It wraps around like a signed 32-bit integer. */
@@ -22,13 +32,49 @@ export interface LivenessTicks {
 }
 
 export const livenessTicks: LivenessTicks = {
-  count: () => Atomics.load(counter, 0),
+  count: () => {
+    if (Atomics.exchange(words, WANTED, 1) === 0) Atomics.notify(words, WANTED);
+    return Atomics.load(words, COUNTER);
+  },
   start: (onTick) => {
     const tick = (): void => {
-      Atomics.add(counter, 0, 1);
+      Atomics.add(words, COUNTER, 1);
       onTick?.();
     };
     const timer = setInterval(tick, TICK_MICROS / 1000).unref();
     return () => clearInterval(timer);
   },
 };
+
+/** The number of callers of `tickOnDemand` in this thread that have not stopped. */
+let userCount = 0;
+let isServing = false;
+
+/**
+ * Makes this thread advance the counter while any thread reads it, until the returned function is
+ * called. An idle process therefore has no timer.
+ */
+export function tickOnDemand(): () => void {
+  userCount++;
+  if (!isServing) void serveDemand();
+  return () => {
+    userCount--;
+  };
+}
+
+async function serveDemand(): Promise<void> {
+  isServing = true;
+  while (userCount > 0) {
+    await waitAsync(words, WANTED, 0).value;
+    Atomics.store(words, WANTED, 0);
+    await new Promise<void>((resolve) => {
+      let left = DEMAND_TICKS;
+      const stop = livenessTicks.start(() => {
+        if (--left > 0 && userCount > 0) return;
+        stop();
+        resolve();
+      });
+    });
+  }
+  isServing = false;
+}

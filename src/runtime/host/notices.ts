@@ -18,7 +18,12 @@ export type Notice =
       readonly node: Address;
       readonly at: Micros;
       readonly isCertain: boolean;
-    };
+    }
+  /**
+   * `node`, an actor or `@server`, may be dead, stalled or unreachable, and has been silent for at
+   * least `silentMicros`. The notice wakes sleeping Raft groups, and repeats while its cause lasts.
+   */
+  | { readonly type: 'suspect'; readonly node: Address; readonly silentMicros: Micros };
 
 /** `isLocal` is true if the notice is about this server's actors, so the gateway forwards it. */
 export type NoticeListener = (notice: Notice, isLocal: boolean) => void;

@@ -143,6 +143,10 @@ class Tenant implements Incarnation {
     this.#host.command({ type: 'resumeTenant', actor: this.#actor });
   }
 
+  get isPaused(): boolean {
+    return Atomics.load(this.#flags, PAUSE_FLAG) === 1;
+  }
+
   channel(actor: string): ReturnType<ActorThread['channel']> {
     // No tenant has an empty name, so the thread closes that channel.
     return this.#host.channel(this.#isDead ? '' : actor);

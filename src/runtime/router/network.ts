@@ -68,6 +68,20 @@ export class Network {
     return this.#directory.names();
   }
 
+  /**
+   * Returns each of `names` whose link to or from another of them is down or has faults.
+   *
+   * @internal
+   */
+  faultyAmong(names: readonly Address[]): ReadonlySet<Address> {
+    const ids = names.map((name) => this.#directory.find(name));
+    const isFaulty = (a: number | undefined, b: number | undefined): boolean => {
+      if (a === undefined || b === undefined || a === b) return false;
+      return !this.#table.isPlain(a, b) || !this.#table.isPlain(b, a);
+    };
+    return new Set(names.filter((_, at) => ids.some((other) => isFaulty(ids[at], other))));
+  }
+
   /** Increases whenever a link is changed through this object, so that a view knows to refresh. */
   get changes(): number {
     return this.#changes;

@@ -21,7 +21,7 @@ import { processClock, SystemClock } from '../host/clock.js';
 import { type ActorSetup, FLAG_WORDS, type ThreadStats } from '../host/control-protocol.js';
 import { Endpoint } from '../host/endpoint.js';
 import type { EventListener } from '../host/event-hub.js';
-import { livenessTicks } from '../host/liveness-ticks.js';
+import { tickOnDemand } from '../host/liveness-ticks.js';
 import { type Notice, NoticeBoard } from '../host/notices.js';
 import { type BatchListener, Observation } from '../host/observation.js';
 import { Registrar } from '../host/registrar.js';
@@ -122,7 +122,7 @@ export class ActorSystem {
       await system.#servers?.open(system);
       // An actor's thread blocks during a sync, so it cannot detect a pause of the process. This
       // thread advances the liveness ticks for it.
-      if (data !== undefined) system.#stopTicking = livenessTicks.start();
+      if (data !== undefined) system.#stopTicking = tickOnDemand();
       return system;
     } catch (error) {
       data?.close();
@@ -301,6 +301,20 @@ export class ActorSystem {
   resume(name: Address): void {
     this.#cell(name).thread.resume();
     this.#observation.paused(name, false);
+  }
+
+  /** @internal */
+  isPaused(name: Address): boolean {
+    return this.#cell(name).thread.isPaused;
+  }
+
+  /**
+   * Tells all threads and servers that the actor may have failed. This wakes its Raft group.
+   *
+   * @internal
+   */
+  suspect(name: Address, silentMicros: Micros): void {
+    this.#broadcast({ type: 'suspect', node: name, silentMicros }, true);
   }
 
   /** The actor's incarnation number: 1 at first, and higher after each restart. */

@@ -13,6 +13,7 @@ import type { RaftContext } from '../../../machines/raft/state.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import { connectFailureHints } from '../../store/replicas/thread/failure-hints.js';
 import { laterIn, SnapshotTaker } from '../../store/replicas/thread/snapshot-taker.js';
+import { connectWakeUps } from '../../store/replicas/thread/wake-ups.js';
 import { ApplyFeed } from './apply-feed.js';
 import type { FromNode, NodeState, ToNode } from './node-protocol.js';
 import { type CreateService, loadService, noService, type ResolvedService } from './service.js';
@@ -54,6 +55,7 @@ function nodePorts(
     onStop: (cleanup) => context.onStop(cleanup),
   });
   connectFailureHints(context);
+  connectWakeUps(context);
   const feed = new ApplyFeed(service, log, snapshots, later);
   const owners = new Owners(feed, take);
   context.thread?.onChannel((port) => owners.add(port, (work) => context.thread?.guard(work)));

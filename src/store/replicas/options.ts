@@ -43,7 +43,10 @@ export interface ReplicaGroupOptions {
    * 600 in a sharded store, or 600 to 1,200 with `join`.
    */
   readonly electionMs?: readonly [min: number, max: number];
-  /** Other Raft options (`RaftOptions`). Here `leaseReads` is on unless `join` is set. */
+  /**
+   * Other Raft options (`RaftOptions`). Here `leaseReads` is on unless `join` is set, and
+   * `sleepMicros` is one second.
+   */
   readonly options?: Partial<RaftOptions>;
   /** The initial settings of all links, including those of clients. */
   readonly network?: {
@@ -114,6 +117,9 @@ const HEARTBEAT_BETWEEN_MICROS = 100_000;
  */
 const DEFERRAL_MICROS = 20_000;
 const DEFERRALS_PER_HEARTBEAT = 5;
+
+/** A store's groups sleep after being idle for this long. */
+export const SLEEP_MICROS = 1_000_000;
 
 export type TimingOptions = Pick<ReplicaGroupOptions, 'electionMs' | 'options'> & {
   readonly heartbeatMs?: number;

@@ -56,6 +56,7 @@ import { CapacityMonitor, type CapacityMonitorOptions } from './capacity.js';
 import { diskSpaceReader } from './disk-space.js';
 import { takeLastSnapshots } from './last-snapshots.js';
 import { Lifecycle } from './lifecycle.js';
+import { LivenessMonitor } from './liveness-monitor.js';
 import { defaultMaxBytes, logBytesWithin, machineBytes } from './memory-space.js';
 import {
   type CapacityOptions,
@@ -180,6 +181,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   missing: ConclaveError | undefined;
   readonly #directory: DirectoryWatch | undefined;
   readonly #given: ReplicasOptions;
+  /** Undefined if groups do not sleep. */
+  readonly #liveness: LivenessMonitor | undefined;
   readonly #clients = new Set<DeathListener>();
   readonly #dead = new Set<string>();
   /** The dead replicas that failed and will not be restarted. */
@@ -255,6 +258,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     this.lost.catch(() => {});
     this.lifecycle = given.lifecycle ?? new Lifecycle();
     this.health = new ReplicaHealth(this, given.telemetry);
+    if (this.raft.sleepMicros > 0) this.#liveness = new LivenessMonitor(system, this.isDead);
     this.lifecycle.onStateChange(() => this.#stopMonitorsIfDraining());
     this.lifecycle.onConflictChange(() => {
       for (const node of this.layout.nodes) this.#pauseOrResume(node);
@@ -281,11 +285,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       : NO_MEMBERS;
     const hasLeases = this.system.clusterVersion > CLUSTER_VERSION_1;
     const options = hasLeases ? this.raft : withoutLease(this.raft);
-    const stats = this.health.add(name);
+    const shared = { stats: this.health.add(name), ticks: this.#liveness?.add(name) };
     return this.system.spawn({
       name,
       module,
-      input: { options, configuration, rsm: this.rsm, stats, beginTogether: true, ...input },
+      input: { options, configuration, rsm: this.rsm, ...shared, beginTogether: true, ...input },
       // Without a disk, a restarted replica could vote twice in one term, so it must stay dead.
       supervision: { restart: this.#given.dataDir === undefined ? 'never' : 'onFailure' },
       ...thread,
@@ -345,6 +349,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   /** Stops all replicas cleanly. */
   close(): Promise<void> {
     this.lifecycle.send({ type: 'stopRequested' });
+    this.#liveness?.close();
     return this.system.close().finally(() => this.lifecycle.send({ type: 'threadsStopped' }));
   }
 

@@ -75,6 +75,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S53: ['accurate ports', "The actor passes its machine's inputs and outputs on unchanged."],
   S54: ['no wasted work', 'A node sets no unnecessary timer and releases only what it holds.'],
   S55: ['fast path', 'A fast-path step gives the same result as the XState interpreter.'],
+  S56: ['sleep', 'A node sleeps only in an idle group, and a request or a message wakes it.'],
   S45: [
     'thrifty replication',
     'The fastest followers form the quorum, and the others are deferred.',
@@ -176,6 +177,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   L8: ['clients finish', 'Every client gets a reply.'],
   L13: ['finished commands', 'Every admin command finishes, and all servers match the layout.'],
   L14: ['cluster resumes', 'Moves, copies and wrong addresses elsewhere never stop a cluster.'],
+  L15: ['failures wake', 'No node stays asleep while its leader or a follower has failed.'],
   L9: ['shards settle', 'Every shard ends up only in the group that it is assigned to.'],
 
   // All runs.

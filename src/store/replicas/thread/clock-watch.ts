@@ -6,7 +6,7 @@
 import type { Micros } from '../../../../actors/ports.js';
 import type { ClockReading } from '../../../../actors/rsm/time-keeper.js';
 import type { ClusterClock } from '../../../runtime/router/thread-directory.js';
-import { clearInterval, setInterval } from '../../../runtime/support/timers.js';
+import { onThreadTick } from './thread-tick.js';
 
 export interface ClockWatchOptions {
   /** The monotonic clock. */
@@ -19,14 +19,14 @@ export interface ClockWatchOptions {
   readonly onChange: () => void;
 }
 
-const POLL_MS = 250;
 /** Smaller changes are ignored: Unix time has whole milliseconds, and threads are preempted. */
 const CHANGE_MICROS = 10_000;
 const TRIES = 5;
 
 export class ClockWatch {
   readonly #options: ClockWatchOptions;
-  readonly #timer: NodeJS.Timeout;
+  /** Stops polling the clock. */
+  readonly close: () => void;
   /** This machine's Unix time when the monotonic clock was 0. */
   #epochMicros: number;
   #cluster: ClusterClock;
@@ -37,11 +37,10 @@ export class ClockWatch {
     this.#epochMicros = this.#measureEpoch();
     this.#cluster = options.clusterClock();
     this.#reading = this.#readingBy(this.#cluster);
-    this.#timer = setInterval(() => {
+    this.close = onThreadTick(() => {
       const before = this.#reading;
       if (this.read() !== before) options.onChange();
-    }, POLL_MS);
-    this.#timer.unref();
+    });
   }
 
   /**
@@ -58,10 +57,6 @@ export class ClockWatch {
       this.#reading = this.#readingBy(cluster);
     }
     return this.#reading;
-  }
-
-  close(): void {
-    clearInterval(this.#timer);
   }
 
   #measure(): void {

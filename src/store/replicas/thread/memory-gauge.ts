@@ -67,6 +67,8 @@ export class MemoryGauge {
   #reportedMs = 0;
   #sampledMs = 0;
   #timer: NodeJS.Timeout | undefined;
+  /** Reports the last small change before the replica falls asleep and takes no more turns. */
+  #reportTimer: NodeJS.Timeout | undefined;
 
   constructor(replicated: Replicated, syncMicros: () => Micros) {
     this.#replicated = replicated;
@@ -96,6 +98,7 @@ export class MemoryGauge {
 
   close(): void {
     clearTimeout(this.#timer);
+    clearTimeout(this.#reportTimer);
     this.#heap.gauges.delete(this);
     for (const port of this.#watchers) port.close();
     this.#watchers = [];
@@ -108,7 +111,13 @@ export class MemoryGauge {
     const { keys, heapBytes, bufferBytes } = this.use();
     const dataBytes = heapBytes + bufferBytes;
     const isChanged = Math.abs(dataBytes - this.#reportedBytes) >= REPORT_BYTES;
-    if (!isChanged && nowMs < this.#reportedMs + REPORT_MS) return;
+    if (!isChanged && nowMs < this.#reportedMs + REPORT_MS) {
+      this.#reportTimer ??= setTimeout(() => {
+        this.#reportTimer = undefined;
+        this.look();
+      }, REPORT_MS);
+      return;
+    }
     this.#reportedBytes = dataBytes;
     this.#reportedMs = nowMs;
     const memory: ReplicaMemory = {

@@ -19,6 +19,7 @@ import { connectFailureHints } from './failure-hints.js';
 import { keepalivesOf } from './keepalives.js';
 import { MemoryGauge } from './memory-gauge.js';
 import { laterIn, SnapshotTaker } from './snapshot-taker.js';
+import { connectWakeUps } from './wake-ups.js';
 
 export const SELF_CHECK = 'check';
 
@@ -81,6 +82,7 @@ export function workingReplicaBinding(
         service.shutDown();
       });
       connectFailureHints(context);
+      connectWakeUps(context);
       const { thread } = context;
       thread?.onTurn(() => gauge.look());
       thread?.onBlocked((state) => keepalivesOf((state as RaftState).context));

@@ -75,6 +75,8 @@ function plainFamily({ kind, sizeBytes, from, to }: Flight): Family {
     case 'raftVoteResult':
     case 'raftPreVoteResult':
       return 'yes';
+    case 'raftSleep':
+      return 'heartbeat';
     case 'raftAppend':
       // Without the payload, guess from the size: the header alone is about 16 bytes.
       return sizeBytes > 16 ? 'append' : 'heartbeat';
@@ -133,6 +135,8 @@ function raftFamily(message: RaftMessage): Family {
       return 'snapshot';
     case 'snapshotResult':
       return 'ack';
+    case 'sleep':
+      return 'heartbeat';
   }
 }
 
@@ -165,6 +169,8 @@ function titleOf(message: RaftMessage): string {
         : 'snapshot chunk received';
     case 'timeoutNow':
       return 'start an election now';
+    case 'sleep':
+      return `sleep, term ${term}`;
   }
 }
 

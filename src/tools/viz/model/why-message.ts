@@ -61,6 +61,8 @@ function says(moment: Moment, flight: Flight, message: RaftMessage): string {
         `transfers leadership to ${to}, which starts an election immediately (TimeoutNow, ` +
         'thesis §3.10)'
       );
+    case 'sleep':
+      return `tells ${to} that the group is idle: heartbeats stop until the next request`;
   }
 }
 

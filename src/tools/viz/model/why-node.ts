@@ -32,6 +32,12 @@ export function whyNode(moment: Moment, actor: Address, time: Micros): string {
     return sentence(`${actor} is paused: it handles no messages until it resumes${more}`);
   }
   if (node === undefined) return '';
+  if (node.context.isAsleep) {
+    const role = node.role === 'leader' ? `leads term ${node.term}` : `follows ${node.leaderId}`;
+    return sentence(
+      `${actor} ${role}: the idle group sleeps until a request or a failure wakes it`,
+    );
+  }
   switch (node.role) {
     case 'leader':
       return leaderText(moment, node);

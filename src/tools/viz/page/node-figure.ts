@@ -176,7 +176,7 @@ function countdown(
   now: number,
   radius: number,
 ): string {
-  if (role === 'leader') return '';
+  if (role === 'leader' || context.isAsleep) return '';
   // A node that starts an election at startup has a timeout of zero.
   const whole = Math.max(1, electionMicros ?? context.options.electionMinMicros);
   const share = Math.min(1, Math.max(0, (electionDeadline - now) / whole));

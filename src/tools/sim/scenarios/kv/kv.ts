@@ -14,6 +14,7 @@ import { RaftChecker } from '../raft/checker.js';
 import { RaftOperator } from '../raft/clients.js';
 import { HintSource } from '../raft/hints.js';
 import { stateIn } from '../raft/service.js';
+import { WakeSource, withSleepingStore } from '../raft/sleep.js';
 import { TargetedFaults } from '../raft/targeted-faults.js';
 import { KV_BUGS, partsOf } from './bugs.js';
 import { KvChecker } from './checker.js';
@@ -30,7 +31,12 @@ const RECOVERY_TIMEOUTS = 60;
 /** `needs`: what the bug that is on needs to show itself. */
 type PlanOf = (world: World, needs: string | undefined) => KvPlan;
 
-export const kvScenario = kvScenarioWith(drawPlan);
+export const kvScenario = kvScenarioWith((world, needs) => {
+  const plan = drawPlan(world, needs);
+  return Object.keys(KV_BUGS).some((it) => world.hasBug(it))
+    ? plan
+    : withSleepingStore(plan, world);
+});
 
 export function kvScenarioWith(planOf: PlanOf): Scenario {
   return {
@@ -145,12 +151,13 @@ class KvRun {
     const ports = replicaPorts(oracles, rsm, given, clockOf, this.#wallClocks);
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input: RsmSpawnInput = { options, configuration, rsm, beginTogether };
+    const wakes = new WakeSource(sim, options);
     for (const name of this.#names) {
-      const watched: typeof ports = (context) => {
+      const watched = wakes.connect((context) => {
         const made = ports(context);
         this.#services.set(name, made['service'] as WatchedRsm);
         return made;
-      };
+      });
       const observe = this.#raft.observerOf(name, (step) => {
         this.#ambushes?.look(step);
         this.#hints.observe(name, step.after);

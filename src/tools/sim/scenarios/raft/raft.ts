@@ -11,6 +11,7 @@ import type { FaultTargets, Scenario, ScenarioRun, World } from '../../scenario.
 import { Ground, playRound } from '../fuzzer.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { RAFT_BUGS, raftDefinition } from './bugs/index.js';
+import { SLEEP_BUGS } from './bugs/sleeping.js';
 import { RaftChecker } from './checker.js';
 import { RaftClient, RaftOperator } from './clients.js';
 import { FaultScriptRun } from './fault-scripts.js';
@@ -25,6 +26,7 @@ import { Recovery } from './recovery.js';
 import { slowSomeDisks, withReserve } from './reserve.js';
 import { oracleService, wholeStateIn } from './service.js';
 import { checkedNode } from './shell/checked-node.js';
+import { SLEEP_STATES, WakeSource, withSleep } from './sleep.js';
 import { OldMail } from './stale-messages.js';
 import { type Step, TargetedFaults } from './targeted-faults.js';
 import { RaftVisitor } from './visitor.js';
@@ -35,7 +37,7 @@ export const raftScenario: Scenario = raftScenarioWith((world) => {
   const ground = new Ground(stream(world.sim.kernel.seed, 'raft.drill'), undefined);
   for (const row of [NODE_FUZZER, MAILBOX_FUZZER]) playRound(world.sim, ground, row);
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);
-  const plan = withFailover(withWorld(drawn, world), world);
+  const plan = withIdleTime(withFailover(withWorld(drawn, world), world), world);
   const under = RAFT_BUGS[bugOf(world) ?? '']?.under;
   return under === undefined ? plan : { ...plan, options: { ...plan.options, ...under } };
 });
@@ -46,6 +48,16 @@ function withFailover(plan: RaftPlan, { sim, isCalm }: World): RaftPlan {
   const hasHints = random.chance(1, 2) && isCalm !== true;
   const staggeredElections = random.chance(3, 4);
   return { ...plan, hasHints, options: { ...plan.options, staggeredElections } };
+}
+
+/** Where groups sleep, clients pause for longer. Only the bugs about sleep run with it. */
+function withIdleTime(plan: RaftPlan, world: World): RaftPlan {
+  const bug = bugOf(world);
+  if (bug !== undefined && !(bug in SLEEP_BUGS)) return plan;
+  const options = withSleep(plan.options, world, bug !== undefined);
+  if (options.sleepMicros === 0) return plan;
+  const paceMicros = Math.max(plan.load.paceMicros, 2 * options.electionMinMicros);
+  return { ...plan, options, load: { ...plan.load, paceMicros } };
 }
 
 /** The bug that is switched on. */
@@ -61,7 +73,7 @@ export function raftScenarioWith(plan: (world: World) => RaftPlan): Scenario {
     defaultNodes: 5,
     drawNodes: (random) => random.uniform(1, NODES_MAX),
     ...injectedBugs(RAFT_BUGS),
-    rareStates: RARE_STATES.map((name) => `raft: ${name}`),
+    rareStates: [...RARE_STATES, ...SLEEP_STATES].map((name) => `raft: ${name}`),
     start: (world) => new RaftRun(world, plan(world)).run(),
   };
 }
@@ -78,6 +90,7 @@ class RaftRun {
   readonly #oldMail: OldMail | undefined;
   readonly #noise: Noise | undefined;
   readonly #hints: HintSource;
+  readonly #wakes: WakeSource;
   readonly #losses: Losses;
   #recovery: Recovery | undefined;
   #visitor: RaftVisitor | undefined;
@@ -111,6 +124,8 @@ class RaftRun {
     this.#hints = new HintSource(sim);
     if (plan.hasHints === true) this.#hints.sendDuringFaults(world, plan.options);
     const bug = bugOf(world);
+    const skipsFollowers = bug === 'sleeps-through-failure';
+    this.#wakes = new WakeSource(sim, plan.options, { severed, skipsFollowers });
     for (const name of this.#names) {
       this.#spawn(name, members.includes(name) ? configuration : NO_MEMBERS, bug);
     }
@@ -161,7 +176,7 @@ class RaftRun {
       { definition: checkedNode(definition, this.#oracle, name) },
       {
         input: { options, configuration },
-        ports: this.#hints.connect(oracleService(this.#oracle, service)),
+        ports: this.#wakes.connect(this.#hints.connect(oracleService(this.#oracle, service))),
         observe: this.#oracle.observerOf(name, (step) => this.#look(step)),
         ...(files && { files }),
         meter: RAFT_BUGS[bug ?? '']?.meter,

@@ -21,6 +21,7 @@ import { RIGHT_PARTS, replicaPorts, type WatchedRsm } from '../kv/replica.js';
 import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
+import { WakeSource, withSleep } from '../raft/sleep.js';
 import {
   machineWithScripts,
   REDIS_BUGS,
@@ -94,7 +95,8 @@ class RedisRun {
     this.#names = Array.from({ length: world.nodes }, (_, i) => `n${i + 1}`);
     const machine = scripts === undefined ? rightMachine : () => machineWithScripts(scripts);
     const bug = Object.entries(zoo).find(([name]) => world.hasBug(name))?.[1];
-    this.#options = drawRaftOptions(random, false);
+    const options = drawRaftOptions(random, false);
+    this.#options = bug === undefined ? withSleep(options, world) : options;
     const often = random.pick([300, 2000] as const);
     const maxRaftState = random.pick([-1, often, 20_000] as const);
     this.#rsm = {
@@ -155,7 +157,8 @@ class RedisRun {
     const oracles = { raft: this.#raft, kv: this.#redis, sometimes };
     const clockOf = (name: string): number => sim.actor(name).clock.now();
     const parts = { ...RIGHT_PARTS, machine };
-    const ports = replicaPorts(oracles, this.#rsm, parts, clockOf, this.#wallClocks);
+    const wakes = new WakeSource(sim, this.#options);
+    const ports = wakes.connect(replicaPorts(oracles, this.#rsm, parts, clockOf, this.#wallClocks));
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input: RsmSpawnInput = { options: this.#options, configuration, rsm: this.#rsm };
     for (const name of this.#names) {

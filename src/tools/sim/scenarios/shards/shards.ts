@@ -27,6 +27,7 @@ import { checkHistories } from '../kv/kv.js';
 import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
+import { WakeSource, withSleepingStore } from '../raft/sleep.js';
 import type { MakeClient } from '../sim-client.js';
 import { partsOf, SHARDS_BUGS } from './bugs.js';
 import { ShardsChecker } from './checker.js';
@@ -44,7 +45,10 @@ const SECOND = 1_000_000;
 /** Faults stop; within this many election time-outs all is where it belongs (L8, L9). */
 const RECOVERY_TIMEOUTS = 60;
 
-export const shardsScenario: Scenario = shardsScenarioWith(drawPlan);
+export const shardsScenario: Scenario = shardsScenarioWith((world) => {
+  const hasBug = Object.keys(SHARDS_BUGS).some((it) => world.hasBug(it));
+  return hasBug ? drawPlan(world) : withSleepingStore(drawPlan(world), world);
+});
 
 /** The scenario with another plan than the seed's own. */
 export function shardsScenarioWith(plan: (world: World) => ShardsPlan): Scenario {
@@ -91,6 +95,7 @@ class ShardsRun {
   readonly #overview: Overview;
   readonly #oracle: ShardsChecker;
   readonly #wallClocks: WallClocks;
+  readonly #wakes: WakeSource;
   readonly #services = new Map<string, ShardsRsm>();
   readonly #clients: KvSimClient[] = [];
   readonly #operators: readonly ShardOperator[];
@@ -103,6 +108,7 @@ class ShardsRun {
     const { sim } = world;
     const { shards, options, rsm, load } = plan;
     this.#world = world;
+    this.#wakes = new WakeSource(sim, options);
     this.#plan = plan;
     this.#members = Array.from({ length: world.nodes + 1 }, (_, gid) => replicasOf(gid, plan));
     this.#overview = new Overview(this.#members.slice(1).map(specOf), emptyConfiguration(shards));
@@ -176,7 +182,7 @@ class ShardsRun {
     const founders = specOf(members).servers;
     const configuration = simpleConfiguration({ voters: founders, learners: [] });
     const { options, rsm } = this.#plan;
-    const ports = replicaPorts(cluster);
+    const ports = this.#wakes.connect(replicaPorts(cluster));
     for (const name of names) {
       const watched: typeof ports = (context) => {
         const made = ports(context);

@@ -12,6 +12,7 @@ import { ELECTION_BUGS } from './elections.js';
 import { MEMBERSHIP_BUGS, READ_BUGS, SNAPSHOT_BUGS } from './members-and-reads.js';
 import type { Definition, Zoo } from './mutant.js';
 import { REPLICATION_BUGS } from './replication.js';
+import { SLEEP_BUGS } from './sleeping.js';
 import { STORAGE_BUGS } from './storage.js';
 import { WORLD_BUGS } from './worlds.js';
 
@@ -25,6 +26,7 @@ export const RAFT_BUGS: Zoo = {
   ...CONDUCT_BUGS,
   ...DECISION_BUGS,
   ...WORLD_BUGS,
+  ...SLEEP_BUGS,
 };
 
 /** The node with that bug; the right one without. */

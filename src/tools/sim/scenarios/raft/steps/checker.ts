@@ -36,6 +36,7 @@ import { checkDeadline, checkRequest, checkStatus } from './requests.js';
 import { checkRace, checkReserve, checkStart, checkWaitedFor } from './reserve.js';
 import { checkBeat, checkFarewell, checkKept, checkReplicate, checkWaiting } from './sending.js';
 import { checkGrowth, checkTail } from './sizes.js';
+import { afterWaking, beforeSleeping, checkAsleep, checkWaking } from './sleeping.js';
 import { type CheckedStep, configurationOf } from './step.js';
 import { checkTerms } from './terms.js';
 import { checkNeeded } from './thrift.js';
@@ -83,21 +84,35 @@ export class StepChecker {
       effects: effects as readonly RaftEffect[],
     };
     const memory = this.#memory;
+    if (!was.isAsleep && !is.isAsleep) return this.#check(step, after as RaftSnapshot, memory);
+    const [woken, waking] = afterWaking(step, memory);
+    const [awake, sleeping] = beforeSleeping(woken);
+    for (const it of waking) this.#perform(it, now, memory);
+    const wrong = checkWaking(step) ?? this.#check(awake, after as RaftSnapshot, memory);
+    for (const it of sleeping) this.#perform(it, now, memory);
+    return wrong ?? (is.isAsleep ? checkAsleep(step, memory) : undefined);
+  }
+
+  #perform(effect: RaftEffect, now: number, memory: Memory): void {
+    memory.perform(effect, now);
+    this.#outbox.expect(effect);
+  }
+
+  #check(step: CheckedStep, after: RaftSnapshot, memory: Memory): string | undefined {
+    const { event, now } = step;
     memory.hear(step);
-    const wrong =
-      checkTerms(step) ?? checkEvent(step, memory) ?? checkRegions(step, after as RaftSnapshot);
+    const wrong = checkTerms(step) ?? checkEvent(step, memory) ?? checkRegions(step, after);
     if (wrong !== undefined) return wrong;
     // What does harm is told first.
     let waste: string | undefined;
     for (const it of step.effects) {
       waste ??= checkNeeded(step, it, memory) ?? checkSizes(step, it);
-      memory.perform(it, now);
-      this.#outbox.expect(it);
+      this.#perform(it, now, memory);
       const wrongEffect = checkEffect(step, it, memory);
       if (wrongEffect !== undefined) return wrongEffect;
     }
     if (event.type === 'persisted') {
-      const { upTo } = step.event as Extract<RaftEvent, { type: 'persisted' }>;
+      const { upTo } = event;
       const isWrong = checkDurable(step, this.#view) ?? checkForgotten(step, upTo, memory);
       if (isWrong !== undefined) return isWrong;
     }
@@ -242,7 +257,7 @@ function checkAfter(step: CheckedStep, memory: Memory): string | undefined {
     checkPieces(step) ??
     checkBallot(step) ??
     checkContact(step, memory) ??
-    checkTimers(step, memory) ??
+    (is.isAsleep ? undefined : checkTimers(step, memory)) ??
     checkPromised(step, memory);
   if (wrong !== undefined) return wrong;
   if (is.leader === null) {

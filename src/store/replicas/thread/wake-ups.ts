@@ -1,0 +1,47 @@
+/** Connects a Raft node to the failure detection that replaces heartbeats while it sleeps. */
+import { CLUSTER_VERSION_2 } from '../../../../actors/cluster-version.js';
+import type { Address, Micros } from '../../../../actors/ports.js';
+import type { Wake } from '../../../../actors/raft/inbox.js';
+import { membersOf } from '../../../../machines/raft/configuration.js';
+import { configurationOf, type RaftContext } from '../../../../machines/raft/state.js';
+import type { PortContext } from '../../../runtime/host/binding.js';
+import { splitAddress } from '../../../runtime/router/server-address.js';
+import { onThreadTick } from './thread-tick.js';
+
+/** The part of a replica's input that `LivenessMonitor` provides. */
+interface MonitoredInput {
+  /** Element 0 is a counter in shared memory, which shows that the replica's thread is running. */
+  readonly ticks?: Int32Array | undefined;
+}
+
+/** Wakes the node when a notice says that a member of its group may have failed. */
+export function connectWakeUps({ input, complete, onStop, thread }: PortContext): void {
+  if (thread === undefined) return;
+  const ticks = (input as MonitoredInput | undefined)?.ticks;
+  if (ticks !== undefined) onStop(onThreadTick(() => Atomics.add(ticks, 0, 1)));
+  /** Set while the node is asleep or may soon fall asleep, and has no `wake` in its mailbox. */
+  let sleeper: RaftContext | undefined;
+  const wake = (node: Address, silentMicros: Micros): void => {
+    sleeper = undefined;
+    complete('hints', { type: 'wake', node, silentMicros } satisfies Wake);
+  };
+  thread.onTurn((state) => {
+    const { context } = state as { context: RaftContext };
+    sleeper = context.isAsleep || context.leader?.idle != null ? context : undefined;
+    // An earlier release would ignore `sleep`. The event restarts the leader's idle time.
+    if (sleeper !== undefined && thread.clusterVersion() <= CLUSTER_VERSION_2) wake(context.id, 0);
+  });
+  thread.notices.subscribe((notice) => {
+    if (sleeper === undefined || notice.type === 'elected') return;
+    const node = watchedBy(sleeper).find((it) => {
+      return it === notice.node || splitAddress(it)?.server === notice.node;
+    });
+    if (node !== undefined) wake(node, notice.type === 'suspect' ? notice.silentMicros : 0);
+  });
+}
+
+/** A leader watches all members. A follower watches only its leader and its own links. */
+function watchedBy(context: RaftContext): readonly Address[] {
+  const { id, leader, leaderId } = context;
+  return leader === null ? [leaderId ?? id, id] : membersOf(configurationOf(context));
+}

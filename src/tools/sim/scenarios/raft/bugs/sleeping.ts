@@ -1,0 +1,40 @@
+/** Injected bugs in sleeping and waking (`machines/raft/sleep.ts`). */
+import { inOffice, right, without, type Zoo } from './mutant.js';
+
+const under = { preVote: true, checkQuorum: true };
+
+export const SLEEP_BUGS: Zoo = {
+  'lease-outlasts-sleep': {
+    what: 'a leader that wakes assumes that its lease was renewed while it slept',
+    caughtBy: ['S29', 'S35'],
+    under: { ...under, leaseReads: true },
+    reducers: {
+      wakeUp: (context, event) => {
+        const [awake, effects] = right.wakeUp(context, event);
+        return [inOffice(awake, () => ({ leaseFrom: event.now })), effects];
+      },
+    },
+  },
+  'sleep-counts-as-silence': {
+    what: 'a leader that wakes steps down, because no follower replied while it slept',
+    caughtBy: ['S34'],
+    under,
+    reducers: {
+      wakeUp: (context, event) => {
+        const [awake, effects] = right.wakeUp(context, event);
+        return [inOffice(awake, () => ({ progress: context.leader?.progress ?? [] })), effects];
+      },
+    },
+  },
+  'wakes-without-timer': {
+    what: 'a node that wakes does not restart its timers',
+    caughtBy: ['S39'],
+    under,
+    reducers: { wakeUp: (context, event) => without('setTimer', right.wakeUp(context, event)) },
+  },
+  'sleeps-through-failure': {
+    what: 'a host reports failures to sleeping leaders, but not to sleeping followers',
+    caughtBy: ['L15'],
+    under,
+  },
+};
