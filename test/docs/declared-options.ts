@@ -64,6 +64,7 @@ function fieldsOf(
 ): OptionRow[] {
   return members.flatMap((member) => {
     if (!ts.isPropertySignature(member) || member.type === undefined) return [];
+    if (ts.getJSDocTags(member).some(({ tagName }) => tagName.text === 'internal')) return [];
     const name = `${prefix}${member.name.getText()}`;
     if (ts.isTypeLiteralNode(member.type)) return fieldsOf(member.type.members, `${name}.`, values);
     const comment = ts.getJSDocCommentsAndTags(member).map((it) => commentOf(it));

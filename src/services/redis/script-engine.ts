@@ -4,6 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { longTask } from '../../runtime/support/long-task.js';
 import { ScriptEngine } from './store/scripts/engine.js';
 
 /** Written by `npm run build`. */
@@ -18,7 +19,7 @@ export function scriptEngine(): ScriptEngine {
 
 /** Creates a separate engine, optionally with a different step limit. */
 export function newEngine(stepsMax?: number): ScriptEngine {
-  return new ScriptEngine(readModule(), stepsMax);
+  return new ScriptEngine(readModule(), stepsMax, () => longTask.progress());
 }
 
 /** Throws if the module is missing. The replica must then stop, or it would diverge. */

@@ -270,8 +270,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   }
 
   /**
-   * Starts a replica, by default on its own thread, and resolves when it has booted. `founders` are the
-   * group's initial voters. Any other replica starts with no members, until a leader adds it.
+   * Starts a replica and resolves when it has booted. `founders` are the group's initial voters.
+   * Any other replica starts with no members, until a leader adds it.
    */
   spawn(
     name: string,

@@ -5,7 +5,6 @@
  */
 
 import { bytesOf, stringOf } from '../../../../actors/codec/byte-strings.js';
-import { longTask } from '../../../runtime/support/long-task.js';
 import { COLLECT, GLOBALS, type LuaApi, type State, TYPE } from './lua-api.js';
 import { I32, name, SECTION, section, unsigned, vector } from './module-bytes.js';
 import { compileModule, isTrap, type WasmFunction, type WasmModule } from './webassembly.js';
@@ -56,6 +55,8 @@ export class Lua {
   state: State;
   /** A separate step budget for work done in JavaScript. When it runs out, `steps` is charged. */
   hostSteps = 0;
+  /** Called every few milliseconds while a script runs. It must not affect the script. */
+  onProgress = (): void => {};
   readonly #main: State;
   readonly #bytes: Uint8Array;
   readonly #words: Int32Array;
@@ -116,7 +117,7 @@ export class Lua {
       // The heap cannot grow, so the allocation fails and Lua raises a memory error. The step
       // counter calls this too (`metering.ts`).
       emscripten_resize_heap: () => {
-        longTask.progress();
+        this.onProgress();
         return 0;
       },
     });
@@ -196,7 +197,7 @@ export class Lua {
     this.#unreportedSteps += steps;
     if (this.#unreportedSteps > PROGRESS_STEPS) {
       this.#unreportedSteps = 0;
-      longTask.progress();
+      this.onProgress();
     }
     if (this.hostSteps >= reserve) return;
     const left = this.steps + this.hostSteps;

@@ -8,7 +8,6 @@
  */
 
 import { sha1 } from '../../../../../actors/codec/sha1.js';
-import { longTask } from '../../../../runtime/support/long-task.js';
 import { openBit } from '../../lua/bit.js';
 import { Json } from '../../lua/json.js';
 import { type Image, Lua } from '../../lua/lua.js';
@@ -123,10 +122,11 @@ export class ScriptEngine {
   readonly #registration: Registration;
 
   /** `module` is the WebAssembly binary of the interpreter; see `lua/module.ts`. */
-  constructor(module: Uint8Array, stepsMax = STEPS_MAX) {
+  constructor(module: Uint8Array, stepsMax = STEPS_MAX, onProgress = (): void => {}) {
     this.#stepsMax = stepsMax;
     const lua = new Lua(compileModule(module));
     this.#lua = lua;
+    lua.onProgress = onProgress;
     openStandard(lua);
     this.#random.open(lua);
     openBit(lua);
@@ -174,7 +174,7 @@ export class ScriptEngine {
     if (shortage !== undefined && flags !== undefined) return shortage;
     const lua = this.#lua;
     // One log entry can hold many short scripts.
-    longTask.progress();
+    lua.onProgress();
     this.#json.reset();
     this.#random.seed(script.random);
     this.#redis.begin(script.calls, isReading, shortage);
