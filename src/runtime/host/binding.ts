@@ -156,7 +156,7 @@ export interface EndpointContext extends PortContext {
 }
 
 /** What a gateway does when an actor on the same thread blocks that thread. */
-export interface RelayBlocking {
+interface RelayBlocking {
   /** Writes the outbound messages now, because a sync may follow. */
   flush(): void;
   /** Keeps the connections open during a long task. */

@@ -515,7 +515,10 @@ export class ActorSystem {
 
   #broadcast(notice: Notice, isLocal: boolean): void {
     if (this.#closing !== undefined) return;
-    for (const thread of this.#threads.values()) thread.notify(notice, isLocal);
+    for (const thread of this.#threads.values()) {
+      // A suspicion repeats while its cause lasts, and would pile up in a paused thread's port.
+      if (notice.type !== 'suspect' || !thread.isPaused) thread.notify(notice, isLocal);
+    }
     this.#notices.deliver(notice, isLocal);
   }
 

@@ -17,6 +17,8 @@ import { THREAD_TICK_MS } from './thread/thread-tick.js';
  * period, so one check can miss a tick of a healthy thread.
  */
 const STALLED_CHECKS = 2;
+/** A stopped replica is reported for this many checks, because its last `sleep` may arrive late. */
+const STOPPED_CHECKS = 20;
 
 interface Watched {
   readonly ticks: Int32Array;
@@ -24,6 +26,8 @@ interface Watched {
   seen: number;
   /** The number of consecutive checks at which the counter had not advanced. */
   missed: number;
+  /** The number of checks since the replica was stopped. */
+  stopped: number;
 }
 
 export class LivenessMonitor {
@@ -37,10 +41,10 @@ export class LivenessMonitor {
     this.#isDead = isDead;
   }
 
-  /** Watches a replica unless it is stopped. Returns the counter for its thread to advance. */
+  /** Watches a replica until it is stopped. Returns the counter for its thread to advance. */
   add(node: Address): Int32Array {
     const ticks = this.#replicas.get(node)?.ticks ?? new Int32Array(new SharedArrayBuffer(4));
-    this.#replicas.set(node, { ticks, seen: 0, missed: 0 });
+    this.#replicas.set(node, { ticks, seen: 0, missed: 0, stopped: 0 });
     return ticks;
   }
 
@@ -57,8 +61,12 @@ export class LivenessMonitor {
     const isDown = (name: Address) => this.#isDead(name) || system.isPaused(name);
     // The gateway is the actor that has this server's name.
     const isCutOff = servers.some((it) => actors.has(it) && isDown(it));
-    for (const node of nodes) {
-      const it = this.#replicas.get(node) as Watched;
+    for (const [node, it] of this.#replicas) {
+      if (!actors.has(node)) {
+        if (++it.stopped > STOPPED_CHECKS) this.#replicas.delete(node);
+        else system.suspect(node, 0);
+        continue;
+      }
       const count = Atomics.load(it.ticks, 0);
       it.missed = count === it.seen ? it.missed + 1 : 0;
       it.seen = count;

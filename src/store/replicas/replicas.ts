@@ -258,7 +258,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     this.lost.catch(() => {});
     this.lifecycle = given.lifecycle ?? new Lifecycle();
     this.health = new ReplicaHealth(this, given.telemetry);
-    if (this.raft.sleepMicros > 0) this.#liveness = new LivenessMonitor(system, this.isDead);
+    // A follower obeys a leader on another server, whatever its own option says.
+    const maySleep = this.raft.sleepMicros > 0 || given.deployment === 'cluster';
+    if (maySleep) this.#liveness = new LivenessMonitor(system, this.isDead);
     this.lifecycle.onStateChange(() => this.#stopMonitorsIfDraining());
     this.lifecycle.onConflictChange(() => {
       for (const node of this.layout.nodes) this.#pauseOrResume(node);
