@@ -4,7 +4,7 @@ import { bundleOfActors } from '../src/runtime/platform/bundle.js';
 const source = (place: string): string => new URL(`../src/${place}`, import.meta.url).href;
 
 test('bundle: threads that load something of a user see the classes of the package', (t) => {
-  const own = source('services/redis/redis-replica.js');
+  const own = source('services/kv/kv-replica.js');
   const user = new URL('./fixtures/echo-actor.js', import.meta.url).href;
   t.equal(bundleOfActors([user]), undefined);
   t.equal(bundleOfActors([own, user]), undefined);
@@ -13,6 +13,7 @@ test('bundle: threads that load something of a user see the classes of the packa
     undefined,
     'it imports a user module',
   );
-  t.match(bundleOfActors([own, own]), /bundles\/services-redis-redis-replica\.cjs$/);
+  t.match(bundleOfActors([own, own]), /bundles\/services-kv-kv-replica\.cjs$/);
+  t.match(bundleOfActors([]), /bundles\/shared\.cjs$/);
   t.end();
 });

@@ -74,6 +74,8 @@ const follower = 'Only the leader moves shards.';
 const overtaken = "An earlier leader's entry has advanced the group since the query.";
 const replies = { configurationFound: overtaken, nothingFound: overtaken };
 
+const announced = 'The controller repeats the announcement until the group has settled.';
+
 export const ignoredByMover: Ignored = {
   standby: {
     steppedDown: follower,
@@ -81,10 +83,11 @@ export const ignoredByMover: Ignored = {
     shardsMoving: follower,
     configurationFound: follower,
     nothingFound: follower,
+    announced: follower,
   },
   leading: { elected: 'The replica is already the leader.' },
   'leading.waiting': replies,
-  'leading.querying': { groupSettled: 'The query is in flight.' },
-  'leading.proposing': replies,
-  'leading.migrating': replies,
+  'leading.querying': { groupSettled: 'The query is in flight.', announced },
+  'leading.proposing': { ...replies, announced },
+  'leading.migrating': { ...replies, announced },
 };

@@ -17,6 +17,7 @@ async function timersOf(...counts: readonly number[]): Promise<string[]> {
     archive: { position: 0, has: () => false, read: () => [] },
     ...{ openSnapshots: ignore, onShow: ignore, onTurn: ignore, onChannel: ignore },
     ...{ now: () => 0, clusterClock: () => 'alone', notices: { subscribe: ignore } },
+    onBlocked: ignore,
     clusterVersion: () => CLUSTER_VERSION,
   };
   const onStop = (cleanup: () => unknown) => cleanups.push(cleanup);

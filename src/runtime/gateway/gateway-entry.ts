@@ -87,7 +87,9 @@ function open(
     // and retries.
     if (context.incarnation > 1) {
       setImmediate(() => {
-        throw error;
+        context.guard(() => {
+          throw error;
+        });
       });
     }
     const code = error instanceof ConclaveError ? error.code : 'INTERNAL';

@@ -77,6 +77,7 @@ export class Gateway implements KnownPeers {
   readonly #clock = new MajorityClock();
   #self: Identity;
   #listener: Listener | undefined;
+  #isClosed = false;
   #keptAliveAt = 0;
   #rejectedCount = 0;
   #unknownCount = 0;
@@ -91,7 +92,9 @@ export class Gateway implements KnownPeers {
   async listen(place: Place): Promise<number> {
     const { transport } = this.#options;
     this.#listener = await transport.listen(place, (accepted) => this.#accept(accepted));
-    return this.#listener.port;
+    const { port } = this.#listener;
+    if (this.#isClosed) this.#listener.close();
+    return port;
   }
 
   has(server: string): boolean {
@@ -197,6 +200,7 @@ export class Gateway implements KnownPeers {
 
   /** Sends the queued messages, waiting at most `CLOSE_MS`, and closes all connections. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     clearInterval(this.#timer);
     this.#listener?.close();
     const peers = [...this.#peers.values()];

@@ -58,7 +58,7 @@ export interface ThreadContext {
   onShow(show: () => unknown): void;
   /**
    * Registers a function that returns the messages to send while a long task blocks this shared
-   * thread. It may be called in the middle of a turn, and must not change any state.
+   * thread. It may be called in the middle of a turn, so it may only queue inputs.
    *
    * @internal
    */
@@ -151,6 +151,8 @@ export interface EndpointContext extends PortContext {
   clusterVersion(): number;
   /** See `ThreadContext.notices`. */
   readonly notices: NoticeBoard;
+  /** See `ThreadContext.guard`. */
+  guard(work: () => void): void;
   /** For a gateway: `deliver` receives outbound messages, and the relay injects inbound ones. */
   openRelay(deliver: (envelope: Envelope) => void, blocking?: RelayBlocking): Relay;
 }

@@ -77,7 +77,7 @@ interface NoticeMessage {
   readonly isLocal: boolean;
 }
 
-/** The commands for one tenant of a shared thread (`shared-thread.ts`). */
+/** The commands for one tenant of a shared thread (`shared-threads.ts`). */
 export type ToTenant =
   /** `flags` holds the tenant's own `PAUSE_FLAG`. */
   | { readonly type: 'addTenant'; readonly setup: ActorSetup; readonly flags: Int32Array }

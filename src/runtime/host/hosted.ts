@@ -78,6 +78,10 @@ export class Hosted {
     if (!this.#isMuted) for (const port of this.#channels) this.#handOver(port);
   }
 
+  get isEndpoint(): boolean {
+    return this.#endpoint !== undefined;
+  }
+
   channel(port: MessagePort): void {
     this.#channels.add(port);
     port.once('close', () => this.#channels.delete(port));
@@ -181,6 +185,7 @@ export class Hosted {
         servers: () => directory.servers(),
         clusterVersion: () => directory.clusterVersion(),
         notices,
+        guard: (work) => host.guard(endpoint, work),
         openRelay: this.#openRelay,
       }),
     );

@@ -26,6 +26,7 @@ import { MemorySnapshots } from '../storage/memory-snapshots.js';
 import { SegmentedLog } from '../storage/segmented-log.js';
 import type { StoredSnapshots } from '../storage/snapshot-files.js';
 import { TokenSequences } from '../storage/token-sequences.js';
+import { longTask } from '../support/long-task.js';
 import { setImmediate, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
@@ -84,6 +85,21 @@ function loggerOf({ setup, now, onLog }: LocalActorOptions): ActorPorts['logger'
   return {
     log: (level, message, fields) =>
       onLog({ type: 'log', actor: setup.name, at: now(), level, message, fields }),
+  };
+}
+
+/** Recovering a long log can block a shared thread for seconds. */
+function withProgress(records: Iterable<Uint8Array>): Iterable<Uint8Array> {
+  return {
+    [Symbol.iterator]: () => {
+      const iterator = records[Symbol.iterator]();
+      return {
+        next: () => {
+          longTask.progress();
+          return iterator.next();
+        },
+      };
+    },
   };
 }
 
@@ -265,7 +281,7 @@ export class LocalActor implements Mailbox, Resident {
     const { setup, log } = this.#options;
     const { name, incarnation, input } = setup;
     // A recording keeps the records, which are otherwise read lazily.
-    const records = this.#recorder === undefined ? log.records() : [...log.records()];
+    const records = this.#recorder === undefined ? withProgress(log.records()) : [...log.records()];
     this.#recorder?.booted({ name, incarnation, input, records });
     this.#hasStarted = true;
     this.#actor.start({ name, incarnation, input, records });

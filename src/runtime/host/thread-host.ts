@@ -79,6 +79,7 @@ export class ThreadHost {
   add(resident: Resident, start: () => void): void {
     this.#residents.add(resident);
     if (resident.isUrgent) this.#urgentCount++;
+    if (this.#options.isShared) this.#activeAt = this.#options.now();
     this.guard(resident, start);
   }
 

@@ -106,6 +106,7 @@ class ThreadMain {
       onLog: (line) => this.#log(line),
       onFinished: () => this.#finish(),
     };
+    if (isShared) process.on('uncaughtException', (error) => this.#failEndpoints(error));
     for (const setup of boot.setups) this.#hosted.set(setup.name, new Hosted(setup, this.#parts));
   }
 
@@ -256,12 +257,24 @@ class ThreadMain {
     this.#post({ type: 'stopped', reason });
   }
 
+  /**
+   * Actors run under `ThreadHost.guard`, but endpoints run in the callbacks of their sockets. An
+   * uncaught exception therefore crashes the thread's endpoints, and the actors keep running.
+   */
+  #failEndpoints(error: unknown): void {
+    const endpoints = [...this.#hosted.values()].filter(({ isEndpoint }) => isEndpoint);
+    for (const { setup } of endpoints) this.#fail(setup.name, error);
+    if (endpoints.length === 0) this.#exit('', error);
+  }
+
   /** A dedicated thread is one failure domain, so an exception in any of its actors ends it. */
   #fail(actor: string, error: unknown): void {
     if (this.#boot.setups.length === 0) {
       void this.#endTenant(this.#hosted.get(actor) as Hosted, false, describeFailure(error));
-      return;
-    }
+    } else this.#exit(actor, error);
+  }
+
+  #exit(actor: string, error: unknown): never {
     this.#observer.flush();
     this.#post({ type: 'failed', actor, error: describeFailure(error) });
     process.exit(1);

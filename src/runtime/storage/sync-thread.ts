@@ -16,7 +16,11 @@ const SLOW_MS = 5;
 const SLOW_MS_TOTAL = 300;
 /** The thread exits after being idle for this long. */
 const IDLE_MS = 10_000;
+/** A thread with many logs starts at most this many workers. Its other logs stay on the pool. */
+const WORKERS_MAX = 4;
 const ENTRY = new URL('./sync-worker.js', import.meta.url);
+
+let workerCount = 0;
 
 export class SyncThread {
   #worker: Worker | undefined;
@@ -27,7 +31,8 @@ export class SyncThread {
 
   /** Calls `done` once, asynchronously, with the error or null. */
   sync(fd: number, done: Done): void {
-    if (this.#slowMs > SLOW_MS_TOTAL) {
+    const hasWorker = this.#worker !== undefined || workerCount < WORKERS_MAX;
+    if (this.#slowMs > SLOW_MS_TOTAL && hasWorker) {
       clearTimeout(this.#idle);
       this.#worker ??= this.#start();
       this.#waiting.push(done);
@@ -45,6 +50,7 @@ export class SyncThread {
   /** No sync may be in flight. */
   close(): void {
     clearTimeout(this.#idle);
+    if (this.#worker !== undefined) workerCount--;
     void this.#worker?.terminate();
     this.#worker = undefined;
     this.#slowMs = 0;
@@ -52,6 +58,7 @@ export class SyncThread {
 
   #start(): Worker {
     const worker = new Worker(ENTRY, { name: 'sync', stdout: false, stderr: false });
+    workerCount++;
     worker.unref();
     worker.on('message', (synced: SyncedMessage) => {
       const error = synced === null ? null : Object.assign(new Error(synced.message), synced);

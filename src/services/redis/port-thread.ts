@@ -293,6 +293,11 @@ class PortThread implements PortServices {
         this.#post({ type: 'refused', port, code, message: messageOf(error) });
         return;
       }
+      // On a shared thread, a listener that is left open would outlive this incarnation.
+      if (this.#isClosed) {
+        server.close();
+        return;
+      }
       this.#servers.set(gid, server);
     }
     for (const { gid, port } of opened) {

@@ -4,10 +4,23 @@
  * and confirm no round, so they affect only the election timer and CheckQuorum.
  */
 import type { Outgoing } from '../../../../actors/ports.js';
+import type { Wake } from '../../../../actors/raft/inbox.js';
 import { emptyHeartbeatOf, encodeMessage, KIND_OF } from '../../../../actors/raft/wire.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
+import type { PortContext } from '../../../runtime/host/binding.js';
 
-export function keepalivesOf(context: RaftContext): readonly Outgoing[] {
+export function connectKeepalives({ complete, thread }: PortContext): void {
+  thread?.onBlocked((state) => {
+    const { context } = state as { context: RaftContext };
+    // The heartbeat wakes the followers, which then expect more. The leader must wake up too.
+    if (context.isAsleep && context.leader !== null) {
+      complete('hints', { type: 'wake', node: context.id, silentMicros: 0 } satisfies Wake);
+    }
+    return keepalivesOf(context);
+  });
+}
+
+function keepalivesOf(context: RaftContext): readonly Outgoing[] {
   const { leader, leaderId, currentTerm: term, termToken } = context;
   if (leader !== null) {
     const payload = emptyHeartbeatOf(term);

@@ -16,7 +16,7 @@ import { ReplicaStats } from '../../telemetry/replica-stats.js';
 import { WATCH_MEMORY } from '../memory-space.js';
 import { ClockWatch } from './clock-watch.js';
 import { connectFailureHints } from './failure-hints.js';
-import { keepalivesOf } from './keepalives.js';
+import { connectKeepalives } from './keepalives.js';
 import { MemoryGauge } from './memory-gauge.js';
 import { laterIn, SnapshotTaker } from './snapshot-taker.js';
 import { connectWakeUps } from './wake-ups.js';
@@ -82,10 +82,10 @@ export function workingReplicaBinding(
         service.shutDown();
       });
       connectFailureHints(context);
+      connectKeepalives(context);
       connectWakeUps(context);
       const { thread } = context;
       thread?.onTurn(() => gauge.look());
-      thread?.onBlocked((state) => keepalivesOf((state as RaftState).context));
       // A message subscribes to memory reports, lists new addresses, carries a survey of the
       // voters, or requests a check or a snapshot.
       thread?.onChannel((port) => {
