@@ -20,9 +20,9 @@ const IDLE_MS = 10_000;
 const WORKERS_MAX = 4;
 const ENTRY = new URL('./sync-worker.js', import.meta.url);
 
-let workerCount = 0;
-
 export class SyncThread {
+  /** The number of workers that this thread has started and not ended. */
+  static #workerCount = 0;
   #worker: Worker | undefined;
   /** The total duration of the current run of slow syncs. */
   #slowMs = 0;
@@ -31,7 +31,7 @@ export class SyncThread {
 
   /** Calls `done` once, asynchronously, with the error or null. */
   sync(fd: number, done: Done): void {
-    const hasWorker = this.#worker !== undefined || workerCount < WORKERS_MAX;
+    const hasWorker = this.#worker !== undefined || SyncThread.#workerCount < WORKERS_MAX;
     if (this.#slowMs > SLOW_MS_TOTAL && hasWorker) {
       clearTimeout(this.#idle);
       this.#worker ??= this.#start();
@@ -50,7 +50,7 @@ export class SyncThread {
   /** No sync may be in flight. */
   close(): void {
     clearTimeout(this.#idle);
-    if (this.#worker !== undefined) workerCount--;
+    if (this.#worker !== undefined) SyncThread.#workerCount--;
     void this.#worker?.terminate();
     this.#worker = undefined;
     this.#slowMs = 0;
@@ -58,7 +58,7 @@ export class SyncThread {
 
   #start(): Worker {
     const worker = new Worker(ENTRY, { name: 'sync', stdout: false, stderr: false });
-    workerCount++;
+    SyncThread.#workerCount++;
     worker.unref();
     worker.on('message', (synced: SyncedMessage) => {
       const error = synced === null ? null : Object.assign(new Error(synced.message), synced);
