@@ -239,3 +239,16 @@ test('lane: the last messages leave before it ends', (t) => {
   t.same(far.changes, [true], 'an end that was wanted is no news');
   t.end();
 });
+
+test('lane: an idle lane rarely pings while another covers it, and still detects silence', (t) => {
+  const far = new FarEnd('log');
+  far.open();
+  for (let tick = 0; tick < 30; tick++) {
+    far.lane.tick(true);
+    far.take();
+  }
+  t.equal(far.pings, 3);
+  for (let tick = 0; tick < 5; tick++) far.lane.tick(true);
+  t.same(far.changes, [true, 'it stopped responding']);
+  t.end();
+});

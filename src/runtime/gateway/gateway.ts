@@ -233,7 +233,7 @@ export class Gateway implements KnownPeers {
       },
       welcomed: () => {
         accepted.welcomed?.();
-        this.#peers.get(serverAddress(incoming.server ?? ''))?.addIncoming(incoming);
+        this.#peerOf(incoming)?.addIncoming(incoming);
       },
       deliver: (server, message) => this.#deliver(serverAddress(server), message),
       delivered: () => relay.flush(),
@@ -294,7 +294,11 @@ export class Gateway implements KnownPeers {
     this.#incoming.delete(incoming);
     this.#unknownCount += incoming.unknownCount;
     if (wasUnauthenticated) this.#rejectedCount++;
-    else this.#peers.get(serverAddress(incoming.server ?? ''))?.removeIncoming(incoming);
+    else this.#peerOf(incoming)?.removeIncoming(incoming);
+  }
+
+  #peerOf({ server = '' }: IncomingConnection): Peer | undefined {
+    return this.#peers.get(serverAddress(server));
   }
 
   #tick(): void {
@@ -304,7 +308,7 @@ export class Gateway implements KnownPeers {
       if (silentTicks === undefined) continue;
       this.#options.onNotice({ type: 'suspect', node, silentMicros: 1000 * TICK_MS * silentTicks });
     }
-    for (const incoming of this.#incoming) incoming.tick();
+    for (const incoming of this.#incoming) incoming.tick(this.#peerOf(incoming)?.controlBytes);
     this.#compareClocks();
   }
 

@@ -83,6 +83,10 @@ export class IncomingConnection implements ConnectionHandler {
     return this.#hello?.lane;
   }
 
+  get receivedBytes(): number {
+    return this.#receivedBytes;
+  }
+
   /** The number of messages of kinds that this version does not know. */
   get unknownCount(): number {
     return this.#messages.unknownCount;
@@ -105,10 +109,11 @@ export class IncomingConnection implements ConnectionHandler {
     this.#options.closed(this.#hello === undefined && this.#ticksSinceQuestion === undefined);
   }
 
-  tick(): void {
+  /** An idle connection stays open while `Peer.controlBytes` grows. */
+  tick(controlBytes = 0): void {
     if (this.#ticksSinceQuestion !== undefined) {
       if (++this.#ticksSinceQuestion > ANSWER_TICKS_MAX) this.destroy();
-    } else if (this.#watch.isSilent(this.#receivedBytes)) this.#options.connection.destroy();
+    } else if (this.#watch.isSilent(this.#receivedBytes + controlBytes)) this.destroy();
     else if (this.#receivedBytes > this.#acknowledgedBytes) this.#acknowledge();
   }
 

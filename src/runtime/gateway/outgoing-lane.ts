@@ -35,6 +35,8 @@ const PROBE_DELAYS_MS = [0, 5, 40, 80, 160];
 const QUEUE_TIMEOUT_TICKS = 5;
 /** The timeout for connecting and the handshake, about 5 s. */
 const DIAL_TICKS_MAX = 15;
+/** These pings, 3.5 s apart, keep the state of firewalls and detect the loss of a single lane. */
+const COVERED_PING_TICKS = 10;
 /** A ping measures the peer's clock to within half its round trip, so a slower one is imprecise. */
 const SLOW_PING_MICROS = 500_000;
 /** The error of a clock sample grows by this fraction of its age, because clocks drift apart. */
@@ -180,11 +182,12 @@ export class OutgoingLane {
     if (this.#connection === undefined) this.#dial();
   }
 
-  tick(): void {
+  /** `isCovered`: the control lane shows that the peer is alive, so this lane rarely pings. */
+  tick(isCovered = false): void {
     this.#ticksInState++;
     if (this.#options.lane === 'bulk') this.#allowanceBytes = BULK_BYTES_PER_TICK;
     if (this.#isUp) {
-      this.#checkLiveness();
+      this.#checkLiveness(!isCovered || this.#ticksInState % COVERED_PING_TICKS === 1);
       return;
     }
     if (++this.#ticksDown > QUEUE_TIMEOUT_TICKS) this.#dropQueue();
@@ -305,14 +308,14 @@ export class OutgoingLane {
     this.#ping = { at: this.#options.now(), bytes: this.#sentBytes };
   }
 
-  #checkLiveness(): void {
+  #checkLiveness(mayPing: boolean): void {
     const verdict = this.#watch.tick(this.#sentBytes);
     // Measure the round trip and the clock on the control lane. That lane must ping even when it is
     // busy, because it is always busy on an active follower.
     const isMeasuring = this.#options.lane === 'control' && this.#ping === undefined;
     if (verdict === 'silent') {
       this.#end('it stopped responding');
-    } else if (verdict === 'ping' || isMeasuring) this.#sendPing();
+    } else if ((verdict === 'ping' && mayPing) || isMeasuring) this.#sendPing();
     this.#pump();
   }
 

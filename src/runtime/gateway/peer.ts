@@ -1,5 +1,6 @@
 /** The connections to one other server: an outgoing and an incoming one for each lane. */
 
+import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { LANES, type Lane } from '../router/lanes.js';
 import type { Build } from './hello.js';
@@ -103,6 +104,11 @@ export class Peer {
     return this.#isConnected && log.silentTicks === 0 ? undefined : 0;
   }
 
+  /** The bytes received on the peer's control connection, which show that the peer is alive. */
+  get controlBytes(): number {
+    return this.#incoming.get('control')?.receivedBytes ?? 0;
+  }
+
   /** The peer's wall clock, or undefined while it is unknown. */
   get clock(): ClockSample | undefined {
     return this.#lanes.control.clock;
@@ -141,8 +147,14 @@ export class Peer {
   }
 
   tick(): void {
-    for (const lane of Object.values(this.#lanes)) lane.tick();
-    const isOneWay = this.#lanes.control.isUp && this.#incoming.size === 0;
+    const { control, log, bulk } = this.#lanes;
+    control.tick();
+    // An earlier release closes each connection on which it receives nothing.
+    const isCurrent = (this.options.self.protocol ?? CLUSTER_VERSION) > CLUSTER_VERSION_2;
+    const isCovered = isCurrent && this.#isConnected && control.silentTicks === 0;
+    log.tick(isCovered);
+    bulk.tick(isCovered);
+    const isOneWay = control.isUp && this.#incoming.size === 0;
     this.#oneWayTicks = isOneWay ? this.#oneWayTicks + 1 : 0;
     if (this.#oneWayTicks === ONE_WAY_TICKS) this.#changed(ONE_WAY);
     const suspect = this.#suspect;

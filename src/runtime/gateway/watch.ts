@@ -41,7 +41,7 @@ export class SenderWatch {
   }
 }
 
-/** The accepting side, which receives at least a ping for each tick of the dialling side. */
+/** The accepting side, which receives a ping on the control lane at each tick of its peer. */
 export class ReceiverWatch {
   #receivedAtTick = 0;
   #missed = 0;

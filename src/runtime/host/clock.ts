@@ -9,14 +9,8 @@
  */
 import { uptime } from 'node:os';
 import type { ClockPort, Micros } from '../../../actors/ports.js';
-import {
-  clearInterval,
-  hrtimeNanos,
-  performance,
-  queueMicrotask,
-  setInterval,
-  unixMs,
-} from '../support/timers.js';
+import { periodically } from '../support/periodic.js';
+import { hrtimeNanos, performance, queueMicrotask, unixMs } from '../support/timers.js';
 
 /** The runtime's clocks in one thread. */
 export interface ClockSources {
@@ -70,7 +64,7 @@ export class ProcessClock {
   #measuredMicros = 0;
   /** The total that this thread's listeners know of. */
   #reportedMicros = 0;
-  #poll: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
 
   constructor(sources: ClockSources) {
     this.#sources = sources;
@@ -102,12 +96,12 @@ export class ProcessClock {
    */
   onResume(listener: () => void): () => void {
     this.#listeners.add(listener);
-    this.#poll ??= setInterval(() => this.now(), RESUME_CHECK_MS).unref();
+    this.#stopPolling ??= periodically(RESUME_CHECK_MS, () => this.now());
     return () => {
       this.#listeners.delete(listener);
       if (this.#listeners.size > 0) return;
-      clearInterval(this.#poll);
-      this.#poll = undefined;
+      this.#stopPolling?.();
+      this.#stopPolling = undefined;
     };
   }
 

@@ -82,7 +82,7 @@ export class DiskCommits {
     }
     // This thread is about to block. The thread that started the system advances the ticks
     // meanwhile.
-    const ticksBefore = ticks.count();
+    const ticksBefore = ticks.count(1);
     this.#beforeSync(started);
     log.sync();
     this.#turnCount = 0;
@@ -118,7 +118,7 @@ export class DiskCommits {
     const isShared = this.#turnCount > 1;
     this.#turnCount = 0;
     const started = this.#options.now();
-    const ticksBefore = this.#options.ticks.count();
+    const ticksBefore = this.#options.ticks.count(1);
     // The thread that started the system may be busy with the user's code, so this thread advances
     // the ticks too.
     // A gap between its ticks means that this thread was too busy to notice the end of the fsync.
@@ -159,7 +159,7 @@ export class DiskCommits {
     const micros = now - started;
     // Switch to background syncs even if a process pause caused the delay. They cost little.
     if (micros > SLOW_MICROS) this.#slowUntil = Math.max(this.#slowUntil, now + SLOW_FOR * micros);
-    const running = this.#meter.note(micros, (this.#options.ticks.count() - ticksBefore) >>> 0);
+    const running = this.#meter.note(micros, (this.#options.ticks.count(-1) - ticksBefore) >>> 0);
     const waited = running < CPU_WAIT_MICROS ? 0 : this.#readCpuWait(now);
     this.#options.onSync?.(running, Math.min(running, Math.max(waited, gapMicros)));
     return running;

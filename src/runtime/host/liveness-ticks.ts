@@ -10,14 +10,19 @@ import { clearInterval, setInterval } from '../support/timers.js';
 const KEY = 'conclave.livenessTicks';
 
 /** Worker threads inherit the buffer from the thread that starts them. */
-const buffer = (getEnvironmentData(KEY) ?? new SharedArrayBuffer(8)) as SharedArrayBuffer;
+const buffer = (getEnvironmentData(KEY) ?? new SharedArrayBuffer(12)) as SharedArrayBuffer;
 setEnvironmentData(KEY, buffer);
 const words = new Int32Array(buffer);
 const COUNTER = 0;
 /** 1 if a thread has read the counter recently. */
 const WANTED = 1;
-/** `tickOnDemand` stops 5 to 10 s after the last reading. A longer sync is undercounted. */
-const DEMAND_TICKS = 200;
+/** The number of syncs in flight. It stays too high if a thread dies or fails during a sync. */
+const SYNCING = 2;
+/**
+ * After a reading, `tickOnDemand` runs for 0.2 s, or for up to 5 s while a sync is in flight. A
+ * longer sync may be undercounted.
+ */
+const DEMAND_TICKS = { min: 8, max: 200 } as const;
 
 /** `Atomics.waitAsync`, which the compiler's ES2023 library does not declare. */
 const { waitAsync } = Atomics as unknown as {
@@ -25,14 +30,18 @@ const { waitAsync } = Atomics as unknown as {
 };
 
 export interface LivenessTicks {
-  /** The counter. It wraps around like a signed 32-bit integer. */
-  count(): number;
+  /**
+   * The counter. It wraps around like a signed 32-bit integer. `syncs` is 1 at the start of a sync
+   * and -1 at its end.
+   */
+  count(syncs?: number): number;
   /** Makes this thread advance the counter until the returned function is called. */
   start(onTick?: () => void): () => void;
 }
 
 export const livenessTicks: LivenessTicks = {
-  count: () => {
+  count: (syncs = 0) => {
+    Atomics.add(words, SYNCING, syncs);
     if (Atomics.exchange(words, WANTED, 1) === 0) Atomics.notify(words, WANTED);
     return Atomics.load(words, COUNTER);
   },
@@ -68,9 +77,10 @@ async function serveDemand(): Promise<void> {
     await waitAsync(words, WANTED, 0).value;
     Atomics.store(words, WANTED, 0);
     await new Promise<void>((resolve) => {
-      let left = DEMAND_TICKS;
+      let ticks = 0;
       const stop = livenessTicks.start(() => {
-        if (--left > 0 && userCount > 0) return;
+        const { min, max } = DEMAND_TICKS;
+        if (++ticks < (Atomics.load(words, SYNCING) > 0 ? max : min) && userCount > 0) return;
         stop();
         resolve();
       });

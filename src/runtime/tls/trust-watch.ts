@@ -5,7 +5,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
-import { clearInterval, setInterval } from '../support/timers.js';
+import { periodically } from '../support/periodic.js';
 import type { TlsContents, TlsFiles } from './tls-files.js';
 
 const CHECK_MS = 500;
@@ -17,8 +17,8 @@ export class TrustWatch {
   readonly #issuers = new Map<TLSSocket, readonly X509Certificate[]>();
   /** The version of the files against which all open connections have been checked. */
   #checked: TlsContents | undefined;
-  /** Runs only while a connection is open. */
-  #timer: NodeJS.Timeout | undefined;
+  /** The checks run only while a connection is open. */
+  #stopChecks: (() => void) | undefined;
 
   constructor(files: TlsFiles) {
     this.#files = files;
@@ -34,12 +34,12 @@ export class TrustWatch {
     this.#issuers.set(socket, issuers);
     // The files may have changed during the handshake.
     if (contents !== this.#checked) this.#checked = undefined;
-    this.#timer ??= setInterval(() => this.#check(), CHECK_MS).unref();
+    this.#stopChecks ??= periodically(CHECK_MS, () => this.#check());
     socket.once('close', () => {
       this.#issuers.delete(socket);
       if (this.#issuers.size > 0) return;
-      clearInterval(this.#timer);
-      this.#timer = undefined;
+      this.#stopChecks?.();
+      this.#stopChecks = undefined;
     });
   }
 

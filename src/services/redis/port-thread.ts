@@ -15,7 +15,8 @@ import type { EndpointBinding, EndpointContext } from '../../runtime/host/bindin
 import type { Endpoint } from '../../runtime/host/endpoint.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { OnDemandCheck } from '../../runtime/support/on-demand.js';
-import { clearInterval, setInterval, setTimeout, unixMs } from '../../runtime/support/timers.js';
+import { periodically } from '../../runtime/support/periodic.js';
+import { setTimeout, unixMs } from '../../runtime/support/timers.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
 import type { DiskSpace, MemorySpace } from '../../store/replicas/shortage.js';
@@ -117,7 +118,7 @@ class PortThread implements PortServices {
   #known: ShardConfiguration | undefined;
   #changeCount = 0;
   #clientCount = 0;
-  #prober: NodeJS.Timeout | undefined;
+  #stopProbes: (() => void) | undefined;
   readonly #follower = new OnDemandCheck(FOLLOW_MS, () => this.#follow());
   readonly clientCheck = new OnDemandCheck(CLIENT_MEMORY_CHECK_MS, () => this.#checkClients());
   #owner: MessagePort | undefined;
@@ -272,7 +273,7 @@ class PortThread implements PortServices {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearInterval(this.#prober);
+    this.#stopProbes?.();
     this.#follower.close();
     this.#leaderPoller?.close();
     this.clientCheck.close();
@@ -331,7 +332,7 @@ class PortThread implements PortServices {
     }
     if (this.input.server !== undefined && !this.#isClosed) {
       void this.sentinel.check();
-      this.#prober = setInterval(() => this.#probeIfNeeded(), PROBE_MS);
+      this.#stopProbes = periodically(PROBE_MS, () => this.#probeIfNeeded());
     }
     this.#post({ type: 'ready' });
   }

@@ -175,8 +175,8 @@ export class CapacityMonitor {
     // A failed reading leaves the previous state in place.
     if (space === undefined) return;
     const { onDisk, warn, compact, remedy } = this.#options;
+    if (space !== this.disk) onDisk?.(space);
     this.disk = space;
-    onDisk?.(space);
     if (isShort(space) !== (this.#diskMessage !== undefined)) {
       this.#diskMessage = isShort(space) ? adviceOn(space, remedy) : undefined;
       warn(adviceOn(space, remedy), isShort(space));

@@ -10,6 +10,11 @@ import { ConclaveError } from '../../runtime/support/errors.js';
 import { DELETE_KEYS, type DiskSpace, isShort } from './shortage.js';
 
 const RESERVE_BYTES_MIN = 64 * 1024 * 1024;
+/**
+ * Measuring the reserve takes a system call per file. While there is ample space, a reading is
+ * therefore reused until the free space has changed by this much, or it has been reused this often.
+ */
+const REUSE = { bytes: 4 * 1024 * 1024, count: 30 } as const;
 
 /** The message for the operator when disk space runs low or recovers. */
 export function adviceOn(space: DiskSpace, remedy = DELETE_KEYS): string {
@@ -22,18 +27,28 @@ export function adviceOn(space: DiskSpace, remedy = DELETE_KEYS): string {
 /**
  * Returns a function that reads the disk space. That function rejects with the file system's error,
  * or with `STORAGE` if the free space is unknown. While `isDiskFull` reports a recent disk-full
- * error, the free space counts as 0, because the file system does not report quotas.
+ * error, the free space counts as 0, because the file system does not report quotas. An unchanged
+ * reading is the same object as the previous one.
  */
 export function diskSpaceReader(
   dataDir: string,
   isDiskFull: () => boolean = () => false,
 ): () => Promise<DiskSpace> {
   const readFree = freeBytesReader(dataDir);
+  let last: DiskSpace = { freeBytes: 0, reserveBytes: 0 };
+  let reuseCount = 0;
   return async () => {
-    const [found, reserveBytes] = await Promise.all([readFree(), reserveOf(dataDir)]);
+    const found = await readFree();
     const freeBytes = isDiskFull() ? 0 : found;
-    if (freeBytes !== undefined) return { freeBytes, reserveBytes };
-    throw new ConclaveError('STORAGE', `cannot determine the free disk space of ${dataDir}`);
+    if (freeBytes === undefined) {
+      throw new ConclaveError('STORAGE', `cannot determine the free disk space of ${dataDir}`);
+    }
+    const isAmple = last.freeBytes > 2 * last.reserveBytes;
+    const isUnchanged = Math.abs(freeBytes - last.freeBytes) < REUSE.bytes;
+    if (isAmple && isUnchanged && ++reuseCount < REUSE.count) return last;
+    reuseCount = 0;
+    last = { freeBytes, reserveBytes: await reserveOf(dataDir) };
+    return last;
   };
 }
 

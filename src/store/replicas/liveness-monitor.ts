@@ -10,7 +10,7 @@ import type { Address } from '../../../actors/ports.js';
 import { isServerAddress } from '../../runtime/router/server-address.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
-import { THREAD_TICK_MS } from './thread/thread-tick.js';
+import { THREAD_TICK_MS } from './thread/wake-ups.js';
 
 /**
  * A thread counts as stalled after this many checks without a tick. The two timers have the same

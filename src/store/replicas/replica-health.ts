@@ -9,7 +9,8 @@ import type { GroupState } from '../../../machines/topology/lifecycle.js';
 import type { LogLine } from '../../runtime/host/control-protocol.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { packageVersion } from '../../runtime/platform/package-version.js';
-import { clearInterval, performance, setInterval, sleep } from '../../runtime/support/timers.js';
+import { periodically } from '../../runtime/support/periodic.js';
+import { performance, sleep } from '../../runtime/support/timers.js';
 import type { CertificateExpiry, TlsFiles } from '../../runtime/tls/tls-files.js';
 import { FAILURE_CODES } from '../clients/base-client.js';
 import { CertificateWatch, CHECK_MS } from '../telemetry/certificate-watch.js';
@@ -87,7 +88,7 @@ export class ReplicaHealth implements ObservedStore {
   readonly #local = new Map<string, LocalReplica>();
   /** The replicas, on any server, whose last status said that they are the leader. */
   readonly #leaders = new Set<string>();
-  readonly #timers: NodeJS.Timeout[] = [];
+  readonly #stopChecks: (() => void)[] = [];
   readonly #startedMs = performance.now();
   #loggedPhase: ObservedStore['phase'] = 'starting';
   readonly #requests = { read: 0, write: 0 };
@@ -126,7 +127,7 @@ export class ReplicaHealth implements ObservedStore {
     if (files === undefined || this.#telemetry === undefined) return;
     const watch = new CertificateWatch(port, files, (event) => this.report(event));
     this.collectors.push(watch);
-    this.#timers.push(setInterval(() => watch.check(), CHECK_MS).unref());
+    this.#stopChecks.push(periodically(CHECK_MS, () => watch.check()));
   }
 
   /** Returns the statistics of a replica that is about to be spawned, for the first time or not. */
@@ -145,7 +146,7 @@ export class ReplicaHealth implements ObservedStore {
       this.#reportPhase('started', `started in ${durationText(durationMs)}`, { durationMs });
       return;
     }
-    for (const timer of this.#timers) clearInterval(timer);
+    for (const stop of this.#stopChecks) stop();
     this.#reportPhase(phase, phase === 'stopping' ? 'shutting down' : phase);
   }
 

@@ -26,6 +26,7 @@ export class ReplicaThreads {
   readonly count: number;
   /** A user's state machine may leak, block or exit, so each of its replicas has a thread. */
   readonly #isShared: boolean;
+  readonly #limits = sharedLimits();
   readonly #placed = new Map<string, { readonly gid: GroupId; readonly index: number }>();
 
   /** Throws `USAGE`. */
@@ -45,7 +46,7 @@ export class ReplicaThreads {
 
   /** The thread for the sockets of a cluster's server, if they join its replicas. */
   get forSockets(): SharedThreadOptions | undefined {
-    return this.#isShared && this.count === 1 ? sharedThread(0) : undefined;
+    return this.#isShared && this.count === 1 ? { index: 0, limits: this.#limits } : undefined;
   }
 
   /**
@@ -62,7 +63,7 @@ export class ReplicaThreads {
       placed.reduce((sum, it) => sum + (it.index === index ? weightOf(it.gid) : 0), 0);
     const [index = 0] = all.filter((it) => !taken.includes(it)).sort((a, b) => load(a) - load(b));
     this.#placed.set(node, { gid, index });
-    return { sharedThread: sharedThread(index) };
+    return { sharedThread: { index, limits: this.#limits } };
   }
 
   remove(node: string): void {
@@ -76,7 +77,7 @@ function weightOf(gid: GroupId): number {
 }
 
 /** The heap holds the data of many groups, so V8's default limit for one thread is too low. */
-function sharedThread(index: number): SharedThreadOptions {
+function sharedLimits(): SharedThreadOptions['limits'] {
   const heapBytes = Math.max(getHeapStatistics().heap_size_limit, machineBytes());
-  return { index, limits: { ...LIMITS, maxOldGenerationSizeMb: Math.floor(heapBytes / 2 ** 20) } };
+  return { ...LIMITS, maxOldGenerationSizeMb: Math.floor(heapBytes / 2 ** 20) };
 }

@@ -6,10 +6,9 @@ import { createServer, type Server, type Socket } from 'node:net';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import { hostAndPort } from '../../../runtime/support/addresses.js';
 import { listenAt, portOf } from '../../../runtime/support/listening.js';
+import { periodically } from '../../../runtime/support/periodic.js';
 import {
-  clearInterval,
   performance,
-  setInterval,
   setTimeout,
   unixMs,
 } from '../../../runtime/support/timers.js';
@@ -35,7 +34,7 @@ export class RespServer {
   /** One listener for each address of the host. */
   #servers: readonly Server[] = [];
   readonly #gid: GroupId | undefined;
-  #sweeper: NodeJS.Timeout | undefined;
+  #stopSweeps: (() => void) | undefined;
 
   /** `clients` is shared by all ports of the server. */
   constructor(services: PortServices, clients: Map<number, Connection>, gid?: GroupId) {
@@ -58,7 +57,7 @@ export class RespServer {
     const shortest = Math.min(times.partialMs, times.authMs, times.stalledMs);
     const idleMs = times.idleMs === 0 ? SWEEP_MS_MAX : times.idleMs;
     const sweepMs = Math.min(SWEEP_MS_MAX, Math.ceil(Math.min(shortest, idleMs) / 4));
-    this.#sweeper = setInterval(() => this.#sweep(), sweepMs);
+    this.#stopSweeps = periodically(sweepMs, () => this.#sweep());
     return portOf(this.#servers[0] as Server);
   }
 
@@ -76,7 +75,7 @@ export class RespServer {
 
   /** Closes the listeners and all connections. */
   close(): void {
-    clearInterval(this.#sweeper);
+    this.#stopSweeps?.();
     for (const server of this.#servers) server.close();
     this.#services.tls?.abortHandshakes();
     for (const connection of this.#own()) connection.cut();

@@ -6,7 +6,7 @@
 import type { Micros } from '../../../../actors/ports.js';
 import type { ClockReading } from '../../../../actors/rsm/time-keeper.js';
 import type { ClusterClock } from '../../../runtime/router/thread-directory.js';
-import { onThreadTick } from './thread-tick.js';
+import { periodically } from '../../../runtime/support/periodic.js';
 
 export interface ClockWatchOptions {
   /** The monotonic clock. */
@@ -22,6 +22,7 @@ export interface ClockWatchOptions {
 /** Smaller changes are ignored: Unix time has whole milliseconds, and threads are preempted. */
 const CHANGE_MICROS = 10_000;
 const TRIES = 5;
+const POLL_MS = 250;
 
 export class ClockWatch {
   readonly #options: ClockWatchOptions;
@@ -37,7 +38,7 @@ export class ClockWatch {
     this.#epochMicros = this.#measureEpoch();
     this.#cluster = options.clusterClock();
     this.#reading = this.#readingBy(this.#cluster);
-    this.close = onThreadTick(() => {
+    this.close = periodically(POLL_MS, () => {
       const before = this.#reading;
       if (this.read() !== before) options.onChange();
     });

@@ -6,7 +6,10 @@ import { membersOf } from '../../../../machines/raft/configuration.js';
 import { configurationOf, type RaftContext } from '../../../../machines/raft/state.js';
 import type { PortContext } from '../../../runtime/host/binding.js';
 import { splitAddress } from '../../../runtime/router/server-address.js';
-import { onThreadTick } from './thread-tick.js';
+import { periodically } from '../../../runtime/support/periodic.js';
+
+/** The interval at which a replica's thread shows that it is running. */
+export const THREAD_TICK_MS = 250;
 
 /** The part of a replica's input that `LivenessMonitor` provides. */
 interface MonitoredInput {
@@ -18,7 +21,7 @@ interface MonitoredInput {
 export function connectWakeUps({ input, complete, onStop, thread }: PortContext): void {
   if (thread === undefined) return;
   const ticks = (input as MonitoredInput | undefined)?.ticks;
-  if (ticks !== undefined) onStop(onThreadTick(() => Atomics.add(ticks, 0, 1)));
+  if (ticks !== undefined) onStop(periodically(THREAD_TICK_MS, () => Atomics.add(ticks, 0, 1)));
   /** Set while the node is asleep or may soon fall asleep, and has no `wake` in its mailbox. */
   let sleeper: RaftContext | undefined;
   const wake = (node: Address, silentMicros: Micros): void => {
