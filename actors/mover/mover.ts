@@ -9,7 +9,7 @@
 import type { GroupId, Shard } from '../../machines/shards/configuration.js';
 import { type MoverEvent, moverMachine } from '../../machines/shards/mover.js';
 import { createStepper, type Stepped } from '../../machines/step.js';
-import { CLUSTER_VERSION_2 } from '../cluster-version.js';
+import { mustPoll } from '../cluster-version.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
 import type { LeaderWork } from '../rsm/leader-work.js';
 import type { RequestKind } from '../rsm/requests.js';
@@ -189,9 +189,9 @@ export class Mover implements LeaderWork {
       const now = this.#now;
       const found = result === undefined ? undefined : decodeFound(result);
       if (found?.ok !== true || found.newest <= current) {
-        // The controller of an earlier release announces nothing.
-        const mustPoll = this.#machine.clusterVersion <= CLUSTER_VERSION_2;
-        const pollAt = mustPoll ? now + this.#options.pollMicros : null;
+        const pollAt = mustPoll(this.#machine.clusterVersion)
+          ? now + this.#options.pollMicros
+          : null;
         this.#send({ type: 'nothingFound', pollAt });
         return;
       }

@@ -84,6 +84,11 @@ export interface RaftSpawnInput {
    */
   readonly beginTogether?: boolean;
   /**
+   * Set when so many groups start on the same threads that an election takes longer than the
+   * stagger. In a new group, only the first member then campaigns immediately.
+   */
+  readonly isCrowded?: boolean;
+  /**
    * Element 0 is 1 while the disk may be an old copy; see `RaftInput.mayBeOutdated`. The owner
    * clears it in shared memory, so that later incarnations start normally.
    */
@@ -105,7 +110,7 @@ function firstCampaign(
 ): { readonly firstMicros: Micros } | undefined {
   if (input.beginTogether !== true || incarnation > 1) return undefined;
   const place = effectiveConfiguration(log).voters.indexOf(name);
-  if (place < 0) return undefined;
+  if (place < 0 || (place > 0 && input.isCrowded && log.lastIndex === 0)) return undefined;
   const { electionMinMicros } = input.options;
   const replayMicros = MICROS_PER_BYTE * bytesOf(log, log.firstIndex, log.lastIndex);
   const firstMicros = place * FIRST_SHARE * electionMinMicros + replayMicros;

@@ -6,7 +6,7 @@
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MessagePort } from 'node:worker_threads';
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { mustPoll } from '../../../actors/cluster-version.js';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';
 import { decodeStatus, encodeAdminRequest, type Status } from '../../../actors/raft/clients.js';
 import { decodeFound, encodeQuery, NEWEST } from '../../../actors/shards/controller-commands.js';
@@ -173,7 +173,7 @@ class PortThread implements PortServices {
         ...{ endpoint, servers },
         status: (node) => this.status(node),
         configuration: () => this.#known,
-        mustPoll: () => this.#mustPoll,
+        mustPoll: () => mustPoll(this.clusterVersion()),
         address: () => (this.port === 0 || this.#isDraining ? undefined : address()),
       });
     endpoint.onNotice(({ type }) => type === 'elected' && this.#leaderPoller?.changed());
@@ -230,11 +230,6 @@ class PortThread implements PortServices {
 
   get #isServing(): boolean {
     return this.port !== 0 && !this.#isDraining && this.whyCutOff === undefined;
-  }
-
-  /** An earlier release announces neither configurations nor elections. */
-  get #mustPoll(): boolean {
-    return this.clusterVersion() <= CLUSTER_VERSION_2;
   }
 
   async configuration(): Promise<ShardConfiguration | undefined> {
@@ -351,7 +346,7 @@ class PortThread implements PortServices {
   async #follow(): Promise<boolean> {
     const hasAnswered = await this.#fetchConfiguration();
     this.#leaderPoller?.changed();
-    return !hasAnswered || this.#mustPoll;
+    return !hasAnswered || mustPoll(this.clusterVersion());
   }
 
   /** Only a subscriber can receive `+switch-master`, so an idle server sends no probes. */

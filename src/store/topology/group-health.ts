@@ -78,9 +78,9 @@ export async function untilReady(store: StartingStore, quietMs: number): Promise
         const { clusterVersion } = store.replicas.system;
         const isAdopted =
           current.version === LAYOUT_VERSION || clusterVersion === CLUSTER_VERSION_1;
-        const isOwned = isAdopted && !isRepairing(current);
+        // A closed store goes on to the request, which rejects with `CLOSED`.
+        if ((!isAdopted || isRepairing(current)) && !store.placement.isClosed) continue;
         const { newest, complete } = await store.progress.now(REQUEST_MS);
-        if (!isOwned) continue;
         wanted ??= newest;
         if (complete >= wanted && (await askGroups(store))) return;
       } catch (error) {

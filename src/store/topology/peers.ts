@@ -3,7 +3,7 @@
  * reachable, answers servers that want to join or are out of date, and spreads group leaders.
  */
 
-import { CLUSTER_VERSION_1, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION_1, mustPoll } from '../../../actors/cluster-version.js';
 import type { TopologyResult } from '../../../actors/shards/controller-commands.js';
 import { execute, TopologyRefusal } from '../../../machines/topology/commands.js';
 import {
@@ -480,9 +480,7 @@ export class Peers {
       this.#takingOver = replicas.stepDown(next.from, [next.to]).catch(() => {});
       await this.#takingOver;
     }
-    // An earlier release does not report its elections.
-    const mustPoll = replicas.system.clusterVersion <= CLUSTER_VERSION_2;
-    return mustPoll || mayTakeOver(view, replicas.isDead);
+    return mustPoll(replicas.system.clusterVersion) || mayTakeOver(view, replicas.isDead);
   }
 }
 

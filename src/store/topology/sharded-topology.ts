@@ -3,7 +3,7 @@
  * owns the layout, and this class runs the replicas that the layout puts on this server.
  */
 
-import { CLUSTER_VERSION_1, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION_1, mustPoll } from '../../../actors/cluster-version.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../../actors/mover/mover.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { specOf } from '../../../machines/topology/advance.js';
@@ -96,6 +96,8 @@ const CONTROLLER = new URL('../replicas/thread/controller-replica.js', import.me
 /** How long the files of a retired replica are kept. */
 const RETENTION_MS = 60 * 60_000;
 const CLEANUP_MS = 5 * 60_000;
+/** See `RaftSpawnInput.isCrowded`. */
+const CROWDED_GROUPS = 4;
 
 export class ShardedTopology implements Topology {
   #resolveRemoved = (): void => {};
@@ -365,6 +367,7 @@ export class ShardedTopology implements Topology {
       ...content.input,
       // In a cluster, the other replicas may already be running, unless this is the first start.
       beginTogether: this.member === undefined || this.#layout.isNew,
+      isCrowded: this.member === undefined && this.groups.length >= CROWDED_GROUPS,
       mayBeOutdated: this.peers?.mayBeOutdated,
       code: this.code,
       shards: this.#layout.current.shards,
@@ -446,7 +449,7 @@ export class ShardedTopology implements Topology {
       },
       askPeers: () => this.peers?.askPeers(),
       isReachable: (server) => this.peers?.isReachable(server) ?? true,
-      mustPoll: () => replicas.system.clusterVersion <= CLUSTER_VERSION_2,
+      mustPoll: () => mustPoll(replicas.system.clusterVersion),
       whyNotUpgraded: () => {
         const isOld = this.replicas.system.clusterVersion === CLUSTER_VERSION_1;
         return isOld ? this.upgrade?.whyUnfinished : undefined;
