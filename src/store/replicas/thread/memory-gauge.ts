@@ -30,7 +30,9 @@ type Collection = PerformanceEntry & { readonly detail?: { readonly kind?: numbe
 
 /** The heap of this thread, and the gauges of the replicas that use it. */
 class Heap {
-  readonly gauges = new Set<MemoryGauge>();
+  /** The heap that each replica's data used at its last sample. */
+  readonly #gauges = new Map<MemoryGauge, number>();
+  #dataBytes = 0;
   /** The live heap after the last major collection, excluding the state machines' data. */
   #overheadBytes = oldBytes();
   #reportCount = 0;
@@ -39,19 +41,23 @@ class Heap {
     new PerformanceObserver((list) => {
       const collections = list.getEntries() as readonly Collection[];
       if (!collections.some(({ detail }) => detail?.kind === MAJOR)) return;
-      this.#overheadBytes = oldBytes() - this.#dataBytes();
+      for (const gauge of this.#gauges.keys()) this.update(gauge, gauge.use().heapBytes);
+      this.#overheadBytes = oldBytes() - this.#dataBytes;
       // Idle replicas take no turns, so ask them to report the result.
-      for (const gauge of this.gauges) gauge.look();
+      for (const gauge of this.#gauges.keys()) gauge.look();
     }).observe({ entryTypes: ['gc'] });
   }
 
   report(): Pick<ReplicaMemory, 'heapBytes' | 'heap'> {
-    const heapBytes = this.#dataBytes() + Math.max(0, this.#overheadBytes);
+    const heapBytes = this.#dataBytes + Math.max(0, this.#overheadBytes);
     return { heapBytes, heap: { threadId, reportCount: ++this.#reportCount } };
   }
 
-  #dataBytes(): number {
-    return [...this.gauges].reduce((sum, gauge) => sum + gauge.use().heapBytes, 0);
+  /** Records the heap that a replica's data uses. Undefined: the replica has ended. */
+  update(gauge: MemoryGauge, bytes: number | undefined): void {
+    this.#dataBytes += (bytes ?? 0) - (this.#gauges.get(gauge) ?? 0);
+    if (bytes === undefined) this.#gauges.delete(gauge);
+    else this.#gauges.set(gauge, bytes);
   }
 }
 
@@ -75,7 +81,7 @@ export class MemoryGauge {
     this.#syncMicros = syncMicros;
     threadHeap ??= new Heap();
     this.#heap = threadHeap;
-    this.#heap.gauges.add(this);
+    this.#heap.update(this, 0);
   }
 
   /** Subscribes a port. It receives a report at once, and further reports as the replica works. */
@@ -99,7 +105,7 @@ export class MemoryGauge {
   close(): void {
     clearTimeout(this.#timer);
     clearTimeout(this.#reportTimer);
-    this.#heap.gauges.delete(this);
+    this.#heap.update(this, undefined);
     for (const port of this.#watchers) port.close();
     this.#watchers = [];
   }
@@ -109,6 +115,7 @@ export class MemoryGauge {
     this.#timer = undefined;
     this.#sampledMs = nowMs;
     const { keys, heapBytes, bufferBytes } = this.use();
+    this.#heap.update(this, heapBytes);
     const dataBytes = heapBytes + bufferBytes;
     const isChanged = Math.abs(dataBytes - this.#reportedBytes) >= REPORT_BYTES;
     if (!isChanged && nowMs < this.#reportedMs + REPORT_MS) {
