@@ -28,6 +28,8 @@ export interface SnapshotWriter {
   whenWritten(then: () => void): boolean;
   /** Marks the end of the data. Throws `STORAGE`. */
   end(): void;
+  /** Runs the syncs of `finish` in the background, and calls `then`. Writes must be complete. */
+  syncSoon?(then: () => void): void;
   /** Makes the file durable under its final name. Writes must be complete. Throws `STORAGE`. */
   finish(): SnapshotFile;
   /** Abandons the snapshot. */
@@ -159,6 +161,7 @@ export class SnapshotStore {
       append: (bytes) => writer.append(bytes),
       whenWritten: (then) => writer.whenWritten(then),
       end: () => writer.end(),
+      syncSoon: (then) => (writer.syncSoon ? writer.syncSoon(then) : then()),
       finish: () => {
         const file = writer.finish();
         this.#announced.add(file.file);

@@ -1,5 +1,5 @@
-/** A script or an exception on a shared thread must not harm the other replicas there. */
-import { writeFileSync } from 'node:fs';
+/** A long task, a stalled sync or an exception must not harm the rest of a shared thread. */
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { t as file, test } from 'tap';
@@ -95,4 +95,102 @@ test('shared threads: an exception in the Redis server crashes no replica', asyn
   const crashes = server.stderr.split('\n').filter((it) => it.includes('[thread_failed]'));
   t.match(crashes.join('\n'), /redis-port/);
   t.notMatch(crashes.join('\n'), /\] (g1n|c)\d/);
+});
+
+test('shared threads: a long command deposes no neighbour', async (t) => {
+  const server = await startServer({ port: 0, memory: true, groups: 2, shards: 2, threads: 3 });
+  t.teardown(() => server.close());
+  await ask(server.port, 'SET', `{${KEY_OF_1}}${'a'.repeat(60_000)}`, 'v');
+  // The n-th replicas of all groups share a thread.
+  const leader = (await server.leader(1)).replace('g1', 'g2');
+  await ask(server.port, 'CONCLAVE.ADMIN', 'transfer', '2', leader);
+  const { currentTerm } = await server.store.status(leader);
+  const client = new WireClient(server.port);
+  t.teardown(() => client.close());
+  // The time to match this pattern grows with its length.
+  for (let [length, tookMs] = [500, 0]; tookMs < BLOCKED_MS && length <= 32_000; length *= 2) {
+    const started = performance.now();
+    await client.ask('KEYS', `*${'a'.repeat(length)}b`);
+    tookMs = performance.now() - started;
+  }
+  await ask(server.port, 'SET', KEY_OF_2, 'after');
+  t.match(await server.store.status(leader), { currentTerm, isLeader: true });
+});
+
+/**
+ * Holds the directory sync that follows a matching rename, for as long as the file `trigger`
+ * exists. It writes the file `trigger.held` when it starts to hold one.
+ */
+const holdAfterRename = (renamed: RegExp, trigger: string): string => `
+  const fs = require('node:fs');
+  const { fsync, fsyncSync, renameSync } = fs;
+  let directory;
+  fs.renameSync = (from, to) => {
+    if (${renamed}.test(from + ' to ' + to)) directory = require('node:path').dirname(to);
+    renameSync(from, to);
+  };
+  const isHeld = (fd) => {
+    if (fs.readlinkSync('/proc/self/fd/' + fd) !== directory) return false;
+    fs.writeFileSync('${trigger}.held', '');
+    return fs.existsSync('${trigger}');
+  };
+  fs.fsync = (fd, done) => (isHeld(fd) ? setTimeout(fs.fsync, 5, fd, done) : fsync(fd, done));
+  fs.fsyncSync = (fd) => {
+    while (isHeld(fd));
+    fsyncSync(fd);
+  };
+  require('node:module').syncBuiltinESMExports();`;
+
+const RENAMES = { 'a snapshot': /g1n.*\.snapshot$/, 'a deletion': /g1n\S*\.log to / };
+
+for (const [what, renamed] of Object.entries(RENAMES)) {
+  const skip = existsSync('/proc/self/fd') ? false : 'it needs /proc';
+  test(`shared threads: the stalled sync of ${what} blocks no neighbour`, { skip }, async (t) => {
+    const words = ['--groups', '2', '--shards', '2', '--threads', '1'];
+    const fleet = await Fleet.of(t, ['a', 'b', 'c'], ...words);
+    const [preload, trigger] = [join(t.testdirName, 'hold.cjs'), join(t.testdirName, 'trigger')];
+    writeFileSync(preload, holdAfterRename(renamed, trigger));
+    writeFileSync(trigger, '');
+    const server = fleet.start('a', { nodeOptions: `--require ${preload}` });
+    const others = [fleet.start('b'), fleet.start('c')];
+    const [port = 0] = await Promise.all([server, ...others].map((it) => it.ready()));
+    for (let n = 0; n < 8; n++) await ask(port, 'SET', `{${KEY_OF_1}}${n}`, 'v'.repeat(500_000));
+    const snapshot = ask(port, 'CONCLAVE.ADMIN', 'snapshot', '1').catch(() => {});
+    await until(async () => existsSync(`${trigger}.held`));
+    t.equal(await ask(port, 'SET', KEY_OF_2, 'v'), 'OK');
+    rmSync(trigger);
+    await snapshot;
+    t.notMatch(server.stderr, /thread_failed/);
+  });
+}
+
+/** Blocks the thread of a client's socket while the file that the client names exists. */
+const BLOCK = `
+  const { existsSync, writeFileSync } = require('node:fs');
+  const { Socket } = require('node:net');
+  const { emit } = Socket.prototype;
+  Socket.prototype.emit = function (name, data, ...rest) {
+    const [, file] = (name === 'data' && /^BLOCK (.*)/.exec(data)) || [];
+    if (file === undefined) return emit.call(this, name, data, ...rest);
+    writeFileSync(file, '');
+    while (existsSync(file));
+  };`;
+
+test('shared threads: /livez and /metrics answer while the only thread is busy', async (t) => {
+  const fleet = await Fleet.of(t, ['a', 'b', 'c'], '--threads', '1', '--health-port', '0');
+  const [preload, blocked] = [join(t.testdirName, 'block.cjs'), join(t.testdirName, 'blocked')];
+  writeFileSync(preload, BLOCK);
+  const server = fleet.start('a', { nodeOptions: `--require ${preload}` });
+  const others = [fleet.start('b'), fleet.start('c')];
+  const [port = 0] = await Promise.all([server, ...others].map((it) => it.ready()));
+  const get = (path: string) => fetch(`http://${/health=(\S+)/.exec(server.stdout)?.[1]}${path}`);
+  const client = new WireClient(port);
+  t.teardown(() => client.close());
+  client.send(`BLOCK ${blocked}`);
+  await until(async () => existsSync(blocked));
+  t.equal((await get('/livez')).status, 200);
+  const isUp = async () => /replica_up.*g1n.* 1$/m.test(await (await get('/metrics')).text());
+  await until(async () => !(await isUp()));
+  rmSync(blocked);
+  await until(isUp);
 });

@@ -27,6 +27,12 @@ export interface EndpointOptions {
   readonly alarm: (deadline: Micros) => void;
   readonly onClose: (endpoint: Endpoint) => void;
   readonly notices?: NoticeBoard;
+  /**
+   * No request times out while this returns true.
+   *
+   * @internal
+   */
+  readonly isPaused?: () => boolean;
   /** The error of an actor that has crashed and has not been started again. */
   readonly crashOf?: (actor: Address) => Error | undefined;
 }
@@ -207,7 +213,7 @@ export class Endpoint implements Mailbox, Resident {
   }
 
   nextDeadline(): Micros | undefined {
-    return this.#calls.nextDeadline();
+    return this.#options.isPaused?.() ? undefined : this.#calls.nextDeadline();
   }
 
   turn(now: Micros): boolean {

@@ -3,7 +3,8 @@
  * thread it must release them when it ends, because the thread goes on.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { Micros } from '../../../actors/ports.js';
+import type { Envelope, Micros, Outgoing } from '../../../actors/ports.js';
+import { payloadCopy } from '../router/payload.js';
 import type { Directory } from '../router/thread-directory.js';
 import type { GatewayMailbox, ThreadRouter } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
@@ -20,12 +21,15 @@ import {
   type EndpointBinding,
   type EndpointContext,
 } from './binding.js';
-import type { ActorSetup, LogLine, ThreadBoot } from './control-protocol.js';
+import { type ActorSetup, type LogLine, PAUSE_FLAG, type ThreadBoot } from './control-protocol.js';
 import { Endpoint, type EndpointOptions } from './endpoint.js';
 import { LocalActor } from './local-actor.js';
 import { NoticeBoard, type NoticeListener } from './notices.js';
 import type { ThreadHost } from './thread-host.js';
 import type { ThreadObserver } from './thread-observer.js';
+
+/** A paused endpoint holds this many messages. Further ones are dropped. */
+const HELD_MAX = 65_536;
 
 /** The parts of a thread that all its actors use. */
 export interface ThreadParts {
@@ -47,6 +51,8 @@ export class Hosted {
   readonly notices: NoticeBoard;
   /** Undefined for an endpoint, and before `start`. */
   actor: LocalActor | undefined;
+  /** The actor has ended, and its messages are dropped. */
+  isMuted = false;
   readonly #parts: ThreadParts;
   readonly #flags: Int32Array | undefined;
   #endpoint: Endpoint | undefined;
@@ -56,7 +62,8 @@ export class Hosted {
   readonly #channels = new Set<MessagePort>();
   #onChannel: ((port: MessagePort) => void) | undefined;
   #hasStarted = false;
-  #isMuted = false;
+  /** What a paused endpoint has received and sent, in order. */
+  #held: (() => void)[] = [];
 
   /** `flags` holds the pause flag of a tenant. */
   constructor(setup: ActorSetup, parts: ThreadParts, flags?: Int32Array) {
@@ -64,28 +71,56 @@ export class Hosted {
     this.#parts = parts;
     this.#flags = flags;
     this.notices = new NoticeBoard((notice, isLocal) => {
-      if (!this.#isMuted) parts.publish(notice, isLocal);
+      if (!this.isMuted) parts.publish(notice, isLocal);
     });
   }
 
   /** Boots the module's actor or endpoint, and hands it the channels that have been waiting. */
   async start(module: UserModule): Promise<void> {
     const binding = await bindingOf(this.setup, module);
-    if (this.#isMuted) return;
+    if (this.isMuted) return;
     if ('serve' in binding) this.#startEndpoint(binding);
     else this.#startActor(binding);
     this.#hasStarted = true;
-    if (!this.#isMuted) for (const port of this.#channels) this.#handOver(port);
+    if (!this.isMuted) for (const port of this.#channels) this.#handOver(port);
   }
 
   get isEndpoint(): boolean {
     return this.#endpoint !== undefined;
   }
 
+  /** Always false on a dedicated thread, which pauses as a whole. */
+  get isPaused(): boolean {
+    return this.#flags !== undefined && Atomics.load(this.#flags, PAUSE_FLAG) === 1;
+  }
+
+  resume(): void {
+    const resident = this.actor ?? this.#endpoint;
+    if (resident === undefined || this.isPaused || this.isMuted) return;
+    const { host } = this.#parts;
+    host.guard(resident, () => {
+      // A message that is sent meanwhile joins the end of the list.
+      for (const pass of this.#held) pass();
+      this.#held = [];
+    });
+    if (!this.isMuted) host.soon(resident);
+  }
+
+  /** Whether an endpoint's messages must wait for `resume`. */
+  get #isHolding(): boolean {
+    return this.#held.length > 0 || this.isPaused;
+  }
+
+  /** Keeps a copy of a message, because its sender may reuse the payload. */
+  #hold<T extends Pick<Outgoing, 'payload'>>(message: T, pass: (copy: T) => unknown): undefined {
+    const copy = { ...message, payload: payloadCopy(message.payload) };
+    if (this.#held.length < HELD_MAX) this.#held.push(() => pass(copy));
+  }
+
   channel(port: MessagePort): void {
     this.#channels.add(port);
     port.once('close', () => this.#channels.delete(port));
-    if (this.#hasStarted && !this.#isMuted) this.#handOver(port);
+    if (this.#hasStarted && !this.isMuted) this.#handOver(port);
   }
 
   /** Takes no more turns, runs the cleanups, and flushes and closes the log. */
@@ -100,8 +135,7 @@ export class Hosted {
   mute(): void {
     const { host, router } = this.#parts;
     const resident = this.actor ?? this.#endpoint;
-    this.#isMuted = true;
-    this.actor?.mute();
+    this.isMuted = true;
     if (resident !== undefined) host.remove(resident);
     router.detach(this.setup.id);
     if (router.gateway === this.#gateway) router.gateway = undefined;
@@ -146,7 +180,7 @@ export class Hosted {
       clusterClock: () => directory.clusterClock(),
       clusterVersion: () => directory.clusterVersion(),
       notices: this.notices,
-      flags: this.#flags,
+      owner: this,
       onStop: (cleanup) => this.#cleanups.push(cleanup),
     });
     this.actor = actor;
@@ -164,13 +198,18 @@ export class Hosted {
       now,
       alarm: (deadline) => host.alarm(deadline),
       notices,
+      isPaused: () => this.isPaused,
       onClose: (closed) => {
-        if (!this.#isMuted) router.detach(setup.id);
+        if (!this.isMuted) router.detach(setup.id);
         host.remove(closed);
       },
     });
     this.#endpoint = endpoint;
-    router.attach(setup.id, endpoint);
+    const deliver = (envelope: Envelope) => endpoint.deliver(envelope);
+    router.attach(setup.id, {
+      deliver: (it) => (this.#isHolding ? this.#hold(it, deliver) : endpoint.deliver(it)),
+      lost: (correlation) => endpoint.lost(correlation),
+    });
     host.add(endpoint, () =>
       binding.serve(endpoint, {
         ...setup,
@@ -196,7 +235,9 @@ export class Hosted {
     const { router } = this.#parts;
     return {
       send: (from, incarnation, message) => {
-        if (!this.#isMuted) router.send(from, incarnation, message);
+        if (this.isMuted) return;
+        if (this.#isHolding) this.#hold(message, (copy) => router.send(from, incarnation, copy));
+        else router.send(from, incarnation, message);
       },
       flush: () => router.flush(),
       get isReceiving() {
@@ -208,7 +249,7 @@ export class Hosted {
   readonly #openRelay: EndpointContext['openRelay'] = (deliver, blocking) => {
     const { router } = this.#parts;
     this.#gateway = {
-      deliver: (envelope) => void deliver(envelope),
+      deliver: (it) => (this.#isHolding ? this.#hold(it, deliver) : void deliver(it)),
       // Message loss between servers is not reported. The request times out instead.
       lost: () => {},
       flush: () => blocking?.flush(),
@@ -217,7 +258,9 @@ export class Hosted {
     router.gateway = this.#gateway;
     return {
       forward: (server, message) => {
-        if (!this.#isMuted) router.forward(server, message);
+        if (this.isMuted) return;
+        if (this.#isHolding) this.#hold(message, (copy) => router.forward(server, copy));
+        else router.forward(server, message);
       },
       flush: () => router.flush(),
     };

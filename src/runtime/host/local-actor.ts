@@ -31,7 +31,7 @@ import { setImmediate, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding, ThreadContext } from './binding.js';
-import { type ActorSetup, type ActorStats, type LogLine, PAUSE_FLAG } from './control-protocol.js';
+import type { ActorSetup, ActorStats, LogLine } from './control-protocol.js';
 import { DiskCommits } from './disk-commits.js';
 import { livenessTicks } from './liveness-ticks.js';
 import type { NoticeBoard } from './notices.js';
@@ -63,8 +63,8 @@ export interface LocalActorOptions {
   readonly notices: NoticeBoard;
   /** The loop that runs this actor's turns. */
   readonly host: ThreadHost;
-  /** The pause flag of a tenant. Undefined on a dedicated thread, which pauses as a whole. */
-  readonly flags: Int32Array | undefined;
+  /** See `Hosted`. */
+  readonly owner: { readonly isMuted: boolean; readonly isPaused: boolean };
   /** See `PortContext.onStop`. */
   readonly onStop: (cleanup: () => void | Promise<void>) => void;
   readonly observer: ThreadObserver;
@@ -122,7 +122,6 @@ export class LocalActor implements Mailbox, Resident {
   /** Records below this number are being deleted. 0: no deletion is in progress. */
   #obsoleteBefore = 0;
   #hasStarted = false;
-  #isMuted = false;
   #snapshots: StoredSnapshots | undefined;
   #turnCount = 0;
   #inputCount = 0;
@@ -270,7 +269,7 @@ export class LocalActor implements Mailbox, Resident {
 
   /** When this actor needs its next turn if no message arrives. */
   nextDeadline(): Micros | undefined {
-    if (this.#isPaused()) return undefined;
+    if (this.#options.owner.isPaused) return undefined;
     const request = this.#requests.nextDeadline();
     if (request === undefined) return this.#alarm;
     return this.#alarm === undefined ? request : Math.min(this.#alarm, request);
@@ -314,7 +313,7 @@ export class LocalActor implements Mailbox, Resident {
 
   /** Runs one turn with the queued inputs. Returns true if more inputs are queued. */
   turn(now: Micros): boolean {
-    if (this.#isPaused()) return false;
+    if (this.#options.owner.isPaused) return false;
     this.#notifyDurable();
     for (const noReply of this.#requests.expire(now)) this.#put(noReply);
     const inbox = this.#inbox;
@@ -331,33 +330,23 @@ export class LocalActor implements Mailbox, Resident {
 
   keepAlive(): void {
     const { state } = this.#actor;
-    if (state === undefined || this.#isPaused()) return;
+    if (state === undefined || this.#options.owner.isPaused) return;
     for (const message of this.#keepalives?.(state) ?? []) this.#send(message);
   }
 
   /** Flushes and closes the log, unless the actor is killed in the meantime. */
   async stop(): Promise<void> {
     await this.#commits.idle();
-    if (this.#isMuted) return;
+    if (this.#options.owner.isMuted) return;
     this.#commits.takeDurable();
     await this.#commits.idle();
-    if (!this.#isMuted) this.#options.log.close();
-  }
-
-  /** Drops every message that the actor's ports still send. */
-  mute(): void {
-    this.#isMuted = true;
+    if (!this.#options.owner.isMuted) this.#options.log.close();
   }
 
   /** Waits for a background sync, which uses the log's file, and closes the snapshots. */
   async release(): Promise<void> {
     await this.#commits.idle();
     this.#snapshots?.close();
-  }
-
-  #isPaused(): boolean {
-    const { flags } = this.#options;
-    return flags !== undefined && Atomics.load(flags, PAUSE_FLAG) === 1;
   }
 
   /** Notifies the actor if a background fsync has finished. */
@@ -375,11 +364,13 @@ export class LocalActor implements Mailbox, Resident {
     if (!isDeleting) this.#removeSegment();
   }
 
-  /** Deletes one segment at a time between turns, because each deletion blocks on the disk. */
+  /** Deletes one segment at a time between turns, because each deletion waits for the disk. */
   #removeSegment(): void {
     const { log, host } = this.#options;
-    const isMore = log.truncateBefore(this.#obsoleteBefore, 1);
-    if (isMore) setImmediate(() => host.guard(this, () => this.#removeSegment()));
+    const next = (): void => host.guard(this, () => this.#removeSegment());
+    const mustNotBlock = log instanceof SegmentedLog && host.isShared;
+    if (mustNotBlock && log.truncateSoon(this.#obsoleteBefore, next)) return;
+    if (log.truncateBefore(this.#obsoleteBefore, 1)) setImmediate(next);
     else this.#obsoleteBefore = 0;
   }
 
@@ -390,7 +381,7 @@ export class LocalActor implements Mailbox, Resident {
   }
 
   #send(message: Outgoing): void {
-    if (this.#isMuted) return;
+    if (this.#options.owner.isMuted) return;
     const { setup, router, now } = this.#options;
     if (message.rpc === 'request') {
       const { to, kind, correlation = 0, timeoutMicros = Number.POSITIVE_INFINITY } = message;

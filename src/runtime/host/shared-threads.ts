@@ -65,10 +65,15 @@ export class SharedThreads {
     };
     const shared = { thread: this.#start({ setups: [], limits, onTenant }), tenants };
     this.#running.set(index, shared);
-    void shared.thread.dead.then(({ error }) => {
+    void shared.thread.dead.then(async ({ error }) => {
       forget();
+      // A thread that could not even start is a boot failure of its tenants.
+      const hasRun = await shared.thread.ready.then(
+        () => true,
+        () => false,
+      );
       const cause = error ?? new ConclaveError('ACTOR_FAILED', 'its thread was terminated');
-      for (const tenant of tenants.values()) tenant.ended(cause);
+      for (const tenant of tenants.values()) tenant.ended(cause, hasRun);
     });
     return shared;
   }
@@ -109,11 +114,12 @@ class Tenant implements Incarnation {
     return this.#host.thread;
   }
 
-  ended(error: Error | undefined): void {
+  ended(error: Error | undefined, isCollateral = false): void {
     this.#isDead = true;
     const cause = this.#requested ?? 'stopped';
     const hasFailed = error !== undefined && cause !== 'killed';
-    this.#resolveDead(hasFailed ? { cause: 'failed', actor: this.#actor, error } : { cause });
+    const death = { actor: this.#actor, ...(isCollateral && { isCollateral }) };
+    this.#resolveDead(hasFailed ? { cause: 'failed', ...death, error } : { cause });
   }
 
   /** The flag keeps the tenant from taking another turn before its thread reads the command. */

@@ -70,6 +70,10 @@ export class ThreadHost {
     return this.#pausedMicros;
   }
 
+  get isShared(): boolean {
+    return this.#options.isShared === true;
+  }
+
   /** Sets the router after construction, because the router and the host refer to each other. */
   use(router: ThreadRouter): void {
     this.#router = router;

@@ -188,7 +188,7 @@ class ThreadMain {
     const tenant = this.#hosted.get(command.actor);
     if (tenant === undefined) return;
     if (command.type === 'endTenant') void this.#endTenant(tenant, command.isClean);
-    else if (tenant.actor !== undefined) this.#host.soon(tenant.actor);
+    else tenant.resume();
   }
 
   /** Ends one tenant. The main thread learns of it once the tenant's files are closed. */

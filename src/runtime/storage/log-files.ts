@@ -44,6 +44,8 @@ export interface LogFiles {
   publishSoon?(file: SegmentFile, name: string, done: (error: Error | null) => void): void;
   /** Durably deletes a published file. */
   remove(name: string): void;
+  /** Like `remove`, but syncs in the background. Calls `done` once, asynchronously. */
+  removeThen?(name: string, done: (error: Error | null) => void): void;
   /**
    * Deletes a published file in the background, because that takes about 300 ms per gigabyte. The
    * file may still exist after a crash.

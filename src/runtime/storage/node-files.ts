@@ -256,6 +256,15 @@ export class NodeFiles implements LogFiles {
     unlink(unnamed, () => {});
   }
 
+  removeThen(name: string, done: (error: Error | null) => void): void {
+    const unnamed = this.#unnamedPath();
+    renameFile(join(this.path, name), unnamed);
+    syncDirectorySoon(this.path, (error) => {
+      if (error === null) unlink(unnamed, () => {});
+      done(error);
+    });
+  }
+
   removeSoon(name: string): void {
     // If this fails, the next incarnation finds the file and tries again.
     unlink(join(this.path, name), () => {});

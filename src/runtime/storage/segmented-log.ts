@@ -235,7 +235,28 @@ export class SegmentedLog implements ActorLog {
     return this.#settled;
   }
 
-  truncateBefore(sequence: number, segmentsMax = Number.POSITIVE_INFINITY): boolean {
+  /**
+   * Deletes at most one segment, with the sync in the background. Returns true if it has started a
+   * deletion. It then calls `done`, and no other deletion may start before that.
+   */
+  truncateSoon(sequence: number, done: () => void): boolean {
+    const files = this.#files;
+    const { length } = this.#segments;
+    if (files.removeThen === undefined) return false;
+    this.truncateBefore(sequence, 1, (name) => {
+      files.removeThen?.(name, (error) => {
+        if (error !== null) this.#failure ??= this.#errorOf('drop a segment', error);
+        done();
+      });
+    });
+    return this.#segments.length < length;
+  }
+
+  truncateBefore(
+    sequence: number,
+    segmentsMax = Number.POSITIVE_INFINITY,
+    remove = (name: string): void => this.#files.remove(name),
+  ): boolean {
     this.#ready();
     return this.#attempt('drop a segment', () => {
       for (let left = segmentsMax; ; left--) {
@@ -248,7 +269,7 @@ export class SegmentedLog implements ActorLog {
         }
         this.#isLastDeletionDurable = true;
         // Each deletion is durable before the next, so a crash cannot leave a gap between segments.
-        this.#files.remove(oldest.name);
+        remove(oldest.name);
         this.#segments.shift();
       }
     });
@@ -459,9 +480,13 @@ export class SegmentedLog implements ActorLog {
     try {
       return run();
     } catch (error) {
-      const failed = `the log in ${this.#files.path} failed to ${what}`;
-      this.#failure = this.#files.asMissing?.(error) ?? storageError(failed, error);
+      this.#failure = this.#errorOf(what, error);
       throw this.#failure;
     }
+  }
+
+  #errorOf(what: string, error: unknown): Error {
+    const failed = `the log in ${this.#files.path} failed to ${what}`;
+    return this.#files.asMissing?.(error) ?? storageError(failed, error);
   }
 }

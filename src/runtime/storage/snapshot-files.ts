@@ -56,6 +56,12 @@ export interface BlockDisk {
   close?(): void;
 }
 
+/** The result of publishing a file in the background. */
+interface Published {
+  readonly name: string;
+  readonly error: Error | null;
+}
+
 export class StoredSnapshots implements SnapshotFiles {
   readonly #files: LogFiles;
   readonly #crc: Crc32;
@@ -88,6 +94,8 @@ export class StoredSnapshots implements SnapshotFiles {
         : this.#synchronousWriter(file),
     );
     const blocks = new BlockWriter(disk, header, this.#blockBytes, this.#crc);
+    let published: Published | undefined;
+    let isDiscarded = false;
     return {
       get sizeBytes() {
         return blocks.sizeBytes;
@@ -95,14 +103,29 @@ export class StoredSnapshots implements SnapshotFiles {
       append: (bytes) => this.#guard('write', () => blocks.append(bytes)),
       whenWritten: (then) => this.#guard('write', () => disk.whenWritten?.(then) ?? false),
       end: () => this.#guard('write', () => blocks.end()),
+      syncSoon: (then) => {
+        const files = this.#files;
+        if (file.syncSoon === undefined) return then();
+        file.syncSoon((failure) => {
+          const name = this.#nextName();
+          const done = (error: Error | null): void => {
+            published = { name, error };
+            then();
+          };
+          if (failure !== null) done(failure);
+          else if (isDiscarded || files.publishSoon === undefined) then();
+          else files.publishSoon(file, name, done);
+        });
+      },
       finish: () => {
         this.#guard('write', () => blocks.end());
         const isEarly = this.#guard('write', () => disk.whenWritten?.(() => {}) === true);
         if (isEarly) throw new Error('finish() was called before the snapshot was fully written');
         disk.close?.();
-        return this.#publish(file, blocks.sizeBytes);
+        return { file: this.#publish(file, published), sizeBytes: blocks.sizeBytes };
       },
       discard: () => {
+        isDiscarded = true;
         disk.close?.();
         this.#files.discard(file);
       },
@@ -183,15 +206,21 @@ export class StoredSnapshots implements SnapshotFiles {
     for (const name of obsolete) this.#files.removeSoon(name);
   }
 
-  #publish(file: SegmentFile, sizeBytes: number): SnapshotFile {
-    const name = `${String(++this.#number).padStart(8, '0')}.snapshot`;
+  #nextName(): string {
+    return `${String(++this.#number).padStart(8, '0')}.snapshot`;
+  }
+
+  #publish(file: SegmentFile, published: Published | undefined): string {
+    const name = published?.name ?? this.#nextName();
     this.#guard('sync', () => {
-      file.sync();
-      this.#files.publish(file, name);
+      if (published === undefined) {
+        file.sync();
+        this.#files.publish(file, name);
+      } else if (published.error !== null) throw published.error;
       file.close();
     });
     this.#names.push(name);
-    return { file: name, sizeBytes };
+    return name;
   }
 
   #guard<T>(what: string, run: () => T): T {

@@ -33,6 +33,8 @@ export interface CallTimes {
   readonly limits?: SizeLimits | undefined;
   /** Receives the key events that the command causes. */
   readonly events?: KeyEvents | undefined;
+  /** See `RedisMachineOptions.progress`. */
+  readonly progress?: Charge | undefined;
 }
 
 /** The databases that a command can access. */
@@ -64,6 +66,7 @@ export class Call {
    * larger than its arguments and its reply, and before it changes anything.
    */
   readonly charge: Charge | undefined;
+  readonly progress: Charge | undefined;
   readonly #logMs: number;
   readonly #isLogged: boolean;
   readonly #events: KeyEvents;
@@ -81,6 +84,7 @@ export class Call {
     this.#events = times.events ?? NO_LISTENERS;
     this.random = random;
     this.charge = charge;
+    this.progress = times.progress;
     this.limits = times.limits ?? LIMITS;
   }
 
@@ -93,6 +97,8 @@ export class Call {
   }
 
   word(at: number): Uint8Array {
+    // A command can have a million keys. They are at every position, or at every odd one.
+    if (at % 1024 === 1023) this.progress?.(Number.POSITIVE_INFINITY);
     return this.argv[at] as Uint8Array;
   }
 

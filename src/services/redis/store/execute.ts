@@ -205,6 +205,7 @@ export class RequestExecution {
     if (hasChanged.includes(true)) return null;
     let sizeBytes = 0;
     return multi.map((argv, index) => {
+      this.#times.progress?.(Number.POSITIVE_INFINITY);
       const reply = this.run(argv, index);
       sizeBytes += bulkBytes(reply);
       return sizeBytes > BATCH_BYTES_MAX ? VALUES_TOO_LONG : heldReply(reply);

@@ -53,6 +53,8 @@ export interface RedisMachineOptions extends KeyspaceOptions {
   readonly scripts?: Scripts;
   /** Default: `REPLY_BYTES_MAX`. It must be the same on all replicas. */
   readonly replyBytesMax?: number;
+  /** Called during a long command, with the steps since the last call (infinite if unknown). */
+  readonly progress?: (steps: number) => void;
 }
 
 export class RedisMachine implements StateMachine {
@@ -60,6 +62,7 @@ export class RedisMachine implements StateMachine {
   readonly #scripts: Scripts | undefined;
   readonly #events: KeyEvents | undefined;
   readonly #replyBytesMax: number;
+  readonly #progress: CallTimes['progress'];
   /** The shard machines from which `#store` was built, used as a cache key. */
   #whole: Whole | undefined;
   #store: WholeStore | undefined;
@@ -68,6 +71,7 @@ export class RedisMachine implements StateMachine {
     this.databases = new ShardDatabases(options);
     this.#scripts = options.scripts;
     this.#events = options.events;
+    this.#progress = options.progress;
     this.#replyBytesMax = options.replyBytesMax ?? REPLY_BYTES_MAX;
   }
 
@@ -161,6 +165,7 @@ export class RedisMachine implements StateMachine {
       unixMicros,
       isLogged: true,
       events: this.#events,
+      progress: this.#progress,
       limits: limitsOf(request),
     };
     return encodeReply(this.#answer(this.#executionAt(times, request, within), request));
@@ -179,6 +184,7 @@ export class RedisMachine implements StateMachine {
       offsetMs: milliseconds(offsetMicros),
       unixMicros: nowMicros + offsetMicros,
       isLogged: false,
+      progress: this.#progress,
       limits: limitsOf(request),
     };
     const execution = this.#executionAt(times, request, within);

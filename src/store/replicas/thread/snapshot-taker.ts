@@ -174,10 +174,15 @@ export class SnapshotTaker {
     if (taking.writer?.whenWritten(next) !== true) next();
   }
 
-  #finish({ index, writer, pieces }: Taking): void {
-    this.#taking = undefined;
-    const bytes = writer === undefined ? concatenate(pieces) : writer.finish();
-    this.#parts.done({ type: 'snapshotTaken', index, bytes });
+  #finish(taking: Taking): void {
+    const { index, writer, pieces } = taking;
+    const finish = (): void => {
+      this.#taking = undefined;
+      const bytes = writer === undefined ? concatenate(pieces) : writer.finish();
+      this.#parts.done({ type: 'snapshotTaken', index, bytes });
+    };
+    if (writer?.syncSoon === undefined) finish();
+    else writer.syncSoon(() => this.#whenWritten(taking, finish));
   }
 }
 

@@ -6,11 +6,16 @@ import { INVALID_CURSOR, INVALID_SLOT, INVALID_SLOT_OR_COUNT, SYNTAX_ERROR } fro
 import { isEverything, matches } from '../glob.js';
 import { type Item, TYPE_NAMES } from '../keyspace/item.js';
 import type { ErrorReply, Reply } from '../reply.js';
-import { STEPS_OF_KEY } from '../work.js';
+import { type Charge, STEPS_OF_KEY } from '../work.js';
 
 /** The default and the maximum number of keys that one `SCAN` call examines. */
 const SCAN_COUNT = 10;
 const SCAN_COUNT_MAX = 10_000;
+
+/** Outside a script the work is not limited, but a shared thread must send its keepalives. */
+function chargeOf(call: Call): Charge | undefined {
+  return call.charge ?? call.progress;
+}
 
 function keys(call: Call): Reply {
   const pattern = call.word(1);
@@ -18,14 +23,14 @@ function keys(call: Call): Reply {
   return found(
     call,
     call.space.items(),
-    (item) => isAll || matches(pattern, item.key, call.charge),
+    (item) => isAll || matches(pattern, item.key, chargeOf(call)),
   );
 }
 
 function found(call: Call, items: Iterable<Item>, isMeant: (item: Item) => boolean): Reply[] {
   const names: Reply[] = [];
   for (const item of items) {
-    call.charge?.(STEPS_OF_KEY);
+    chargeOf(call)?.(STEPS_OF_KEY);
     if (isMeant(item) && call.isLive(item)) names.push(item.key);
   }
   return names;
@@ -33,7 +38,7 @@ function found(call: Call, items: Iterable<Item>, isMeant: (item: Item) => boole
 
 function randomKey(call: Call): Reply {
   for (const item of call.space.itemsFrom(call.random)) {
-    call.charge?.(STEPS_OF_KEY);
+    chargeOf(call)?.(STEPS_OF_KEY);
     if (call.isLive(item)) return item.key;
   }
   return null;
@@ -61,14 +66,14 @@ function scan(call: Call): Reply {
   for (const item of call.space.scan(cursor)) {
     if (left-- === 0) return [bytesOf(String(call.space.cursorAt(last as Item))), names];
     last = item;
-    call.charge?.(STEPS_OF_KEY);
+    chargeOf(call)?.(STEPS_OF_KEY);
     if (isScanned(call, item, options) && call.isLive(item)) names.push(item.key);
   }
   return [bytesOf('0'), names];
 }
 
 function isScanned(call: Call, { key, type: own }: Item, { pattern, type }: Scan): boolean {
-  if (pattern !== undefined && !matches(pattern, key, call.charge)) return false;
+  if (pattern !== undefined && !matches(pattern, key, chargeOf(call))) return false;
   return type === undefined || type === TYPE_NAMES[own];
 }
 
