@@ -53,7 +53,7 @@ function reportStatus(context: RaftContext, { waiter }: EventOf<'statusRequested
     commitIndex,
     lastIndex: log.lastIndex,
     firstIndex: log.firstIndex,
-    snapshotIndex: log.snapshot.index,
+    snapshotIndex: context.unsyncedSnapshots[0]?.previousIndex ?? log.snapshot.index,
     configuration: configurationOf(context),
     lastTerm: lastTerm(log),
     isOutdated: isOutdated(context),

@@ -63,6 +63,7 @@ function writeSnapshot(
   const token = context.writtenToken + SNAPSHOT_TOKENS;
   const { currentTerm, votedFor } = context;
   const { snapshot } = log;
+  const previousIndex = context.log.snapshot.index;
   const tail = isReset ? undefined : tailThatStays(context, log);
   const kept = isReset ? cutWrites(context.unsynced, context.commitIndex) : context.unsynced;
   const next = changeContext(context, {
@@ -75,7 +76,7 @@ function writeSnapshot(
     placed: tail === undefined ? [[snapshot.index + 1, firstToken]] : context.placed,
     unsyncedSnapshots: [
       ...context.unsyncedSnapshots,
-      { index: snapshot.index, token, before: tail ?? firstToken },
+      { index: snapshot.index, previousIndex, token, before: tail ?? firstToken },
     ],
   });
   const effect: RaftEffect = {

@@ -235,6 +235,8 @@ export interface Write {
 /** A snapshot that is not yet known to be on disk. */
 interface SnapshotWrite {
   readonly index: Index;
+  /** The index of the snapshot that this one replaces. */
+  readonly previousIndex: Index;
   /** The token of the snapshot's last record. */
   readonly token: number;
   /** Once the snapshot is durable, records before this token can be deleted. */

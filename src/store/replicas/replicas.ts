@@ -549,7 +549,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   }
 
   /**
-   * Makes every running member of `nodes` write a snapshot, so that its log can be compacted. Tries
+   * Makes every running member of `nodes` write and sync a snapshot, to compact its log. Tries
    * all of them, and then rejects with the first error. Each snapshot includes the entry `upTo`; by
    * default, the last entry that the replica knows to be committed.
    */

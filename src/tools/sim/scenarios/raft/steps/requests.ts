@@ -59,7 +59,8 @@ export function checkStatus({ is, role, effects }: CheckedStep): string | undefi
   const status = effects.find((it) => it.type === 'answerStatus')?.status;
   // The scenario `raft-old-disk` checks the effects of these two fields.
   const { lastTerm: _, isOutdated: __, ...told } = { ...status };
-  const log = { firstIndex, lastIndex, commitIndex, snapshotIndex: snapshot.index };
+  const snapshotIndex = is.unsyncedSnapshots[0]?.previousIndex ?? snapshot.index;
+  const log = { firstIndex, lastIndex, commitIndex, snapshotIndex };
   const office = { id, currentTerm, leader, isLeader: role === 'leader' };
   const isTrue = isSameData(told, { ...office, ...log, configuration: configurationOf(is) });
   return isTrue ? undefined : `S43: its status is not ${JSON.stringify(told)}`;
