@@ -1,12 +1,11 @@
 /**
  * Counts the JavaScript function calls that one client's write or read causes on three servers.
  *
- * The servers run with `NODE_V8_COVERAGE`, so V8 counts every call in every thread. The result is
- * the difference between a run with the requests and an idle run of the same length. That removes
- * the start, the shutdown and the periodic timers. Some work is done at most once per interval, so
- * a slower machine still counts somewhat more calls per request.
+ * V8 counts every call in every thread, with the counters behind `NODE_V8_COVERAGE`. The counts are
+ * reset before the requests and read after them. Some work is done once per interval, so a slower
+ * machine counts somewhat more calls per request.
  */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import type { Profiler } from 'node:inspector';
 import { SourceMap } from 'node:module';
 import { join } from 'node:path';
@@ -15,17 +14,19 @@ import { fileURLToPath } from 'node:url';
 import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
 import { LoadGenerator } from './load/generator.js';
 import { startCluster } from './systems/deployments.js';
-import { Sandbox, stop } from './systems/sandbox.js';
+import { Sandbox } from './systems/sandbox.js';
 
 const ROOT = new URL('../../', import.meta.url).href;
-/** Every run starts with this many writes and reads, which load and initialize the code. */
+const COUNTER = new URL('call-counter.js', import.meta.url).href;
+/** The time for all threads to write their counts. */
+const REPORT_MS = 1000;
+/** These requests precede the counted ones, to load and initialize the code. */
 const FIRST_REQUESTS = 100;
 /** The breakdown omits functions that are called less often than this per request. */
 const CALLS_MIN = 0.25;
 
 /** The number of calls by function. A key is `FILE:LINE NAME`, or `FILE NAME` without a line. */
 type Calls = Map<string, number>;
-type Send = (isWrite: boolean, operations: number) => Promise<void>;
 
 /** Returns a function that gives the source file and line of an offset in a script. */
 function locatorOf(url: string): (offset: number) => string {
@@ -43,13 +44,13 @@ function locatorOf(url: string): (offset: number) => string {
   };
 }
 
-/** Adds up the coverage files of all processes and threads. */
+/** Adds up the counts of all processes and threads. */
 function readCalls(directory: string): Calls {
   const calls: Calls = new Map();
   const locators = new Map<string, ReturnType<typeof locatorOf>>();
   for (const name of readdirSync(directory)) {
     const text = readFileSync(join(directory, name), 'utf8');
-    for (const { url, functions } of JSON.parse(text).result as Profiler.ScriptCoverage[]) {
+    for (const { url, functions } of JSON.parse(text) as Profiler.ScriptCoverage[]) {
       const locate = locators.get(url) ?? locatorOf(url);
       locators.set(url, locate);
       for (const { functionName, ranges } of functions) {
@@ -63,46 +64,43 @@ function readCalls(directory: string): Calls {
   return calls;
 }
 
-/** Starts three servers, runs `work` on the leader, and returns all calls until the exit. */
-function countCalls(context: RunContext, work: (send: Send) => Promise<void>): Promise<Calls> {
-  return Sandbox.run(context.signal, async (sandbox) => {
-    const directory = sandbox.directory();
-    sandbox.environment['NODE_V8_COVERAGE'] = directory;
-    const { ports, processes, connect, ready } = await startCluster(sandbox, { replicas: 3 });
+/** Starts three servers, and counts the calls of the writes and then of the reads. */
+function run({ signal, seed, option, progress }: RunContext): Promise<Row[]> {
+  return Sandbox.run(signal, async (sandbox) => {
+    const root = sandbox.directory();
+    sandbox.environment['CALLS_DIRECTORY'] = root;
+    sandbox.environment['NODE_OPTIONS'] = `--import ${COUNTER}`;
+    const { ports, connect, ready } = await startCluster(sandbox, { replicas: 3 });
     const port = ports[await ready()] as number;
-    const settings = { name: 'Conclave', keys: 100_000, sizeBytes: 256, seed: context.seed };
+    const settings = { name: 'Conclave', keys: 100_000, sizeBytes: 256, seed };
     const generator = new LoadGenerator({ ...settings, open: () => connect(port) });
-    const send: Send = (isWrite, operations) =>
+    const send = (isWrite: boolean, operations: number) =>
       generator.run({ isWrite, clients: 1 }, { ms: Infinity, operations });
+    const takeCounts = async (mark: string): Promise<string> => {
+      mkdirSync(join(root, mark));
+      await sleep(REPORT_MS, undefined, { signal });
+      return join(root, mark);
+    };
+    const requests = option('requests');
+    const rows: Row[] = [];
     try {
-      await send(true, FIRST_REQUESTS);
-      await send(false, FIRST_REQUESTS);
-      await work(send);
+      for (const request of ['write', 'read'] as const) {
+        progress(`${request}s`);
+        await send(request === 'write', FIRST_REQUESTS);
+        await takeCounts(`before-${request}`);
+        await send(request === 'write', requests);
+        rows.push(...rowsOf(request, readCalls(await takeCounts(request)), requests));
+      }
     } finally {
       generator.close();
     }
-    // A thread writes its coverage file when it exits in an orderly way.
-    await Promise.all(processes.map((server) => stop(server, 'SIGTERM')));
-    return readCalls(directory);
+    return rows;
   });
 }
 
 /** Returns the totals for the table, followed by the calls by file and by function as details. */
-async function measure(request: 'write' | 'read', context: RunContext): Promise<Row[]> {
-  const { option, progress, signal } = context;
-  const requests = option('requests');
-  let elapsedMs = 0;
-  progress(`${request}s`);
-  const calls = await countCalls(context, async (send) => {
-    const startMs = performance.now();
-    await send(request === 'write', requests);
-    elapsedMs = performance.now() - startMs;
-  });
-  progress('idle servers');
-  const baseline = await countCalls(context, () => sleep(elapsedMs, undefined, { signal }));
-  const functions = [...calls].map(([key, count]) => {
-    return [key, (count - (baseline.get(key) ?? 0)) / requests] as const;
-  });
+function rowsOf(request: string, calls: Calls, requests: number): Row[] {
+  const functions = [...calls].map(([key, count]) => [key, count / requests] as const);
   const files = new Map<string, number>();
   for (const [key, count] of functions) {
     const file = key.replace(/(:\d+)? .*/, '');
@@ -116,7 +114,6 @@ async function measure(request: 'write' | 'read', context: RunContext): Promise<
     cellRow(request, 'total', 'calls', sum(/^/)),
     cellRow(request, 'inside Node.js', 'calls', sum(/^node:/)),
     cellRow(request, 'distinct', 'functions', frequent(functions).length),
-    cellRow(request, 'time', 'ms', elapsedMs / requests),
     ...[...frequent(files), ...frequent(functions)].map(([key, value]) => {
       return { name: `${request}: ${key}`, unit: 'calls', value, isDetail: true };
     }),
@@ -138,12 +135,6 @@ export const callsBenchmark: Benchmark = {
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,
-  notes: () => [
-    'Counting turns off the optimizing compiler, so the times are those of a cold server. ' +
-      '--verbose lists the calls by file and by function.',
-  ],
-  run: async (context) => [
-    ...(await measure('write', context)),
-    ...(await measure('read', context)),
-  ],
+  notes: () => ['--verbose lists the calls by file and by function.'],
+  run,
 };
