@@ -32,6 +32,7 @@ export function defineRsmActor(machine: typeof raftMachine): Definition {
     receive: (inputs, turn, ports) => {
       const events: RaftEvent[] = [];
       const rest = ports.service.receive(inputs, turn, ports, events);
+      if (rest.length === 0) return events;
       const others = eventsOf(rest, turn, ports);
       // A leader handles Raft's events first, to learn whether it is still the leader. Any other
       // node handles client requests first, so that it refuses them even if it wins an election in

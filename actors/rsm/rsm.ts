@@ -71,6 +71,11 @@ export interface Pace {
    * state.
    */
   readonly acknowledgesFirst?: boolean;
+  /**
+   * Such a follower collects committed entries for this long, or until they fill a quarter of a
+   * slice. A turn for each entry would take the CPU while the leader needs it for its reply.
+   */
+  readonly collectMicros?: Micros;
 }
 
 /** A slice of small commands takes a few milliseconds. */
@@ -78,6 +83,7 @@ export const DEFAULT_PACE: Pace = {
   sliceBytes: 128 * 1024,
   wholeBytesMax: 512 * 1024,
   acknowledgesFirst: true,
+  collectMicros: 20_000,
 };
 
 /** The fixed cost that each entry adds to a slice, in addition to its size. */
@@ -90,7 +96,7 @@ const SLICE_TIMER = 'slice';
 const BACKUP_TIMER = 'backup';
 const BACKUP_CHECK_MICROS = 100_000;
 
-/** The timer that checks for expiries, and its minimum interval. */
+/** The timer that checks for expiries, and its delay after an entry. */
 const DUE_TIMER = 'due';
 const DUE_CHECK_MICROS = 100_000;
 /** While an expiry is scheduled, the leader writes the time to the log at least this often. */
@@ -171,8 +177,11 @@ export class Rsm implements RaftService {
   readonly #backlog: Backlog;
   /** The bytes that this turn may still apply. The replay at boot has no limit. */
   #budgetBytes = Number.POSITIVE_INFINITY;
-  /** Whether a slice is scheduled: for the next turn, or after a pause. */
-  #nextSlice: 'none' | 'soon' | 'afterPause' = 'none';
+  /** Whether a slice is scheduled: for the next turn, after a pause, or after `collectMicros`. */
+  #nextSlice: 'none' | 'soon' | 'afterPause' | 'collecting' = 'none';
+  #collectedBytes = 0;
+  /** A snapshot was requested while the replica was collecting entries. */
+  #isSnapshotWanted = false;
   /** The time and log index at which pausing ends. Set in the first turn. */
   #pauseLimit: { readonly until: Micros; readonly upTo: number } | undefined;
   /** Confirmed reads that wait until the state has caught up. */
@@ -254,8 +263,9 @@ export class Rsm implements RaftService {
       else if (input.type !== 'completed' || input.port !== 'clock') taken.rest.push(input);
     }
     if (work !== undefined && this.#leads && this.isCurrent) {
-      const entries = work.drive(turn.now, timers);
-      taken.proposals.push(...entries.map((entry) => ({ ...WORK_CALLER, entry })));
+      for (const entry of work.drive(turn.now, timers)) {
+        taken.proposals.push({ ...WORK_CALLER, entry });
+      }
     }
     const proposals = this.#leads ? this.#stampable(taken.proposals, logger) : taken.proposals;
     if (proposals.length > 0) events.push(...proposeEvents(proposals, this.#time.now(), turn.now));
@@ -306,7 +316,7 @@ export class Rsm implements RaftService {
   elected(term: number): void {
     this.#leads = true;
     this.#ledTerm = term;
-    if (this.#nextSlice === 'afterPause') this.#scheduleSlice();
+    if (this.#nextSlice === 'afterPause' || this.#nextSlice === 'collecting') this.#scheduleSlice();
     this.#time.elected();
     this.#host.work?.elected();
     if (this.#host.work !== undefined) this.#wakeWork();
@@ -332,6 +342,7 @@ export class Rsm implements RaftService {
 
   /** Takes a snapshot, unless one is being written or the last one holds the same state. */
   takeSnapshot(): void {
+    this.#isSnapshotWanted = this.#nextSlice === 'collecting';
     if (!this.isCurrent || this.#rule.isIdle) return;
     const take = () => this.replicated.snapshot();
     if (this.#host.snapshot(this.replicated.lastApplied, take)) this.#rule.taken();
@@ -340,13 +351,14 @@ export class Rsm implements RaftService {
   // ---- the apply stream
 
   apply(index: number, term: number, command: Uint8Array | null): void {
-    if (this.#backlog.isEmpty && this.#budgetBytes > 0) {
-      this.#budgetBytes -= ENTRY_BYTES + (command?.length ?? 0);
+    const sizeBytes = ENTRY_BYTES + (command?.length ?? 0);
+    if (this.#budgetBytes > 0 && this.#backlog.isEmpty) {
+      this.#budgetBytes -= sizeBytes;
       this.#execute(index, term, command);
       return;
     }
     this.#backlog.add(index, term);
-    if (this.#nextSlice === 'none') this.#scheduleSlice();
+    this.#collectedBytes += sizeBytes;
   }
 
   #execute(index: number, term: number, command: Uint8Array | null): void {
@@ -387,18 +399,34 @@ export class Rsm implements RaftService {
 
   /** Called after a batch of committed entries has been applied. */
   settle(timers: TimersPort): void {
-    if (!this.isCurrent) return;
+    if (!this.isCurrent) {
+      this.#scheduleBacklog(timers);
+      return;
+    }
     this.#time.settle();
     this.#reads.retry(this.#time.now(), this.#answer);
     this.#host.work?.settled?.();
     this.#wantTimeIfOverdue();
-    this.#snapshotIfDue();
+    if (this.#isSnapshotWanted) this.takeSnapshot();
+    else this.#snapshotIfDue();
     if (!this.#leads) return;
-    this.#armDueTimer(timers);
+    // Finding the next expiry visits every shard, so it waits until the writes pause.
+    timers.set(DUE_TIMER, DUE_CHECK_MICROS);
     if (this.#host.work?.needsDrive() === true) this.#wakeWork();
   }
 
   // ---- internals
+
+  #scheduleBacklog(timers: TimersPort): void {
+    if (this.#nextSlice === 'soon' || this.#nextSlice === 'afterPause') return;
+    const { collectMicros, sliceBytes } = this.#pace;
+    if (collectMicros === undefined || this.#leads || 4 * this.#collectedBytes >= sliceBytes) {
+      this.#scheduleSlice();
+    } else if (this.#nextSlice === 'none') {
+      this.#nextSlice = 'collecting';
+      timers.set(SLICE_TIMER, collectMicros);
+    }
+  }
 
   #scheduleSlice(): void {
     this.#nextSlice = 'soon';
@@ -408,6 +436,7 @@ export class Rsm implements RaftService {
   /** Applies one slice of the backlog, and schedules the next one. */
   #runSlice(now: Micros, timers: TimersPort): void {
     this.#nextSlice = 'none';
+    this.#collectedBytes = 0;
     const { sliceBytes, yieldsAtStartup } = this.#pace;
     const { until = 0, upTo = 0 } = this.#pauseLimit ?? {};
     const isReplay = this.#ledTerm === 0 && now < until && this.replicated.lastApplied < upTo;
@@ -468,21 +497,16 @@ export class Rsm implements RaftService {
   }
 
   /** While a key or a lock has a TTL, the leader sets a timer for the next expiry. */
-  #armDueTimer(timers: TimersPort): void {
-    const due = this.#dueMicros();
-    if (due === undefined) return;
-    const leftMicros = Math.min(Math.ceil(due - this.#time.now()), TIME_ENTRY_INTERVAL_MICROS);
-    timers.set(DUE_TIMER, Math.max(DUE_CHECK_MICROS, leftMicros));
-  }
-
   #checkExpiries(timers: TimersPort, taken: SortedInputs): void {
     if (!this.#leads || !this.isCurrent) return;
     const due = this.#dueMicros();
     if (due === undefined) return;
-    const isWanted =
-      due <= this.#time.now() || this.#time.silentMicros >= TIME_ENTRY_INTERVAL_MICROS;
-    if (isWanted && !this.#time.isPending) this.#proposeTime(taken);
-    this.#armDueTimer(timers);
+    const leftMicros = Math.ceil(
+      Math.min(due - this.#time.now(), TIME_ENTRY_INTERVAL_MICROS - this.#time.silentMicros),
+    );
+    if (leftMicros <= 0 && !this.#time.isPending) this.#proposeTime(taken);
+    // Log time does not advance until the leader can stamp entries.
+    timers.set(DUE_TIMER, leftMicros > 0 && this.#time.canStamp ? leftMicros : DUE_CHECK_MICROS);
   }
 
   #wantTimeIfOverdue(): void {

@@ -45,6 +45,7 @@ async function timersOf(...counts: readonly number[]): Promise<string[]> {
     }
     if (isBooting) service.receive([], turn, ports, []);
     log.forEach(first, log.lastIndex, (index, entry) => service.apply(index, 1, commandOf(entry)));
+    service.settle(timers);
     service.receive([{ type: 'completed', port: 'slice', event: 'next' }], turn, ports, []);
   }
   for (const cleanup of cleanups) await cleanup();

@@ -38,6 +38,7 @@ export class SlicesFuzzer implements Fuzzer {
 
   readonly #timers: TimersPort = {
     set: (timer, delay) => {
+      if (timer !== 'slice') return;
       this.#ground.did('rests', delay);
       this.#mailbox.push({ type: 'timer', timer });
     },
