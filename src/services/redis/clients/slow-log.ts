@@ -13,6 +13,7 @@ import type { ClientState } from './client-state.js';
 /** An entry keeps this much of a command, as in Redis: about 5 KB at most. */
 const WORDS_MAX = 32;
 const WORD_BYTES_MAX = 128;
+const KEPT_BYTES_MAX = WORDS_MAX * WORD_BYTES_MAX;
 /** The highest `slowlog-max-len`. */
 export const SLOW_LOG_ENTRIES_MAX = 4096;
 
@@ -20,8 +21,8 @@ interface Entry {
   readonly id: number;
   readonly unixSeconds: number;
   readonly micros: number;
-  /** Copies of the arguments, as strings with one character per byte. */
-  readonly words: readonly string[];
+  /** The arguments, as strings with one character per byte. */
+  readonly words: () => readonly string[];
   readonly address: string;
   readonly name: string;
 }
@@ -38,16 +39,32 @@ function wordsOf(argv: Argv): readonly string[] {
   return [...kept, `... (${argv.length - kept.length} more arguments)`];
 }
 
+/**
+ * Under overload every command is slow, and nearly every entry is dropped unread. A command is
+ * therefore copied only if it would keep too much memory alive.
+ */
+function lazyWordsOf(argv: Argv): Entry['words'] {
+  const buffer = argv[0]?.buffer;
+  const isSmall = argv.length <= WORDS_MAX && (buffer?.byteLength ?? 0) <= KEPT_BYTES_MAX;
+  if (isSmall && argv.every((it) => it.buffer === buffer)) return () => wordsOf(argv);
+  return constant(wordsOf(argv));
+}
+
+/** A closure in `lazyWordsOf` would keep `argv` alive. */
+function constant(words: readonly string[]): Entry['words'] {
+  return () => words;
+}
+
 export class SlowLog {
   /** `slowlog-log-slower-than`. A negative value turns the log off. */
   thresholdMicros = 10_000;
   #lengthMax = 128;
-  /** The oldest entry is the first. */
+  /** The oldest entry is the first. Entries beyond the limit are removed in batches. */
   readonly #entries: Entry[] = [];
   #nextId = 0;
 
   get length(): number {
-    return this.#entries.length;
+    return Math.min(this.#entries.length, this.#lengthMax);
   }
 
   /** `slowlog-max-len`. */
@@ -56,6 +73,7 @@ export class SlowLog {
   }
 
   set lengthMax(length: number) {
+    this.#trim();
     this.#lengthMax = length;
     this.#trim();
   }
@@ -68,23 +86,25 @@ export class SlowLog {
   ): void {
     if (this.thresholdMicros < 0 || micros < this.thresholdMicros) return;
     const { address } = client;
-    const name = stringOf(bytesOf(client.name.slice(0, WORD_BYTES_MAX)));
+    const name = client.name && stringOf(bytesOf(client.name.slice(0, WORD_BYTES_MAX)));
     const unixSeconds = Math.floor(client.lastUsedMs / 1000);
     for (const argv of commands) {
       const spec = commandOf(argv);
       // Administration is slow by design, and its arguments may hold a credential.
       if (spec === undefined || spec.name === 'conclave.admin') continue;
-      const words = wordsOf(withoutPassword(spec, argv));
+      const words = lazyWordsOf(withoutPassword(spec, argv));
       this.#entries.push({ id: this.#nextId++, unixSeconds, micros, words, address, name });
     }
-    this.#trim();
+    if (this.#entries.length > 2 * this.#lengthMax) this.#trim();
   }
 
   /** The newest entries first, as `SLOWLOG GET` returns them. */
   newest(count: number): Reply {
-    const entries = this.#entries.slice(Math.max(0, this.length - count)).reverse();
+    const entries = this.#entries
+      .slice(this.#entries.length - Math.min(this.length, count))
+      .reverse();
     return entries.map(({ id, unixSeconds, micros, words, address, name }) => {
-      return [id, unixSeconds, micros, words.map(bytesOf), bytesOf(address), bytesOf(name)];
+      return [id, unixSeconds, micros, words().map(bytesOf), bytesOf(address), bytesOf(name)];
     });
   }
 
@@ -93,6 +113,6 @@ export class SlowLog {
   }
 
   #trim(): void {
-    if (this.length > this.#lengthMax) this.#entries.splice(0, this.length - this.#lengthMax);
+    this.#entries.splice(0, this.#entries.length - this.length);
   }
 }
