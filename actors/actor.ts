@@ -197,7 +197,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     for (;;) {
       const wrote = this.#dirty;
       this.#dirty = false;
-      this.#hold();
+      if (this.#waiting.length > 0) this.#hold();
       if (!this.#host.commit(this.#written) || !wrote) break;
       this.#settle(this.#written);
     }
@@ -215,7 +215,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
       if (isDurable) this.#host.ports.router.send(message);
       else this.#held.push({ upTo: this.#written, message });
     }
-    if (this.#waiting.length > 0) this.#waiting = [];
+    this.#waiting = [];
   }
 
   #settle(upTo: number): void {

@@ -78,14 +78,15 @@ export class ByteWriter {
 
   /** Writes a 64-bit float, which represents integers below 2^53 exactly. */
   number(value: number): this {
+    if (this.#at + 8 > this.#bytes.length) this.#grow(8);
     NUMBER.setFloat64(0, value, true);
-    return this.u32(NUMBER.getInt32(0, true)).u32(NUMBER.getInt32(4, true));
+    for (let byte = 0; byte < 8; byte++) this.#bytes[this.#at++] = NUMBER.getUint8(byte);
+    return this;
   }
 
   /** Writes a length prefix and the bytes. */
   bytes(value: Uint8Array): this {
-    this.u32(value.length);
-    return this.raw(value);
+    return this.u32(value.length).raw(value);
   }
 
   text(value: string): this {
@@ -198,7 +199,10 @@ export class ByteReader {
   }
 
   bytes(): Uint8Array {
-    return this.raw(this.u32());
+    const start = this.#at + 4;
+    this.#at = this.u32() + start;
+    if (this.#at > this.#bytes.length) throw this.#cutOff();
+    return this.#bytes.subarray(start, this.#at);
   }
 
   /** Reads `length` bytes that have no length prefix. */

@@ -33,6 +33,7 @@ export class SmallLists {
     for (let at = 0; at < list.length; at++) {
       const item = list[at];
       if (typeof item === 'boolean') this.#scratch[this.#at++] = item ? 0xc3 : 0xc2;
+      else if (typeof item === 'number' && (item & 0x7f) === item) this.#scratch[this.#at++] = item;
       else if (typeof item === 'number' && item >>> 0 === item) this.#writeNumber(item);
       else if (!Array.isArray(item) || !this.#writeList(item, depth + 1)) return false;
     }
@@ -40,13 +41,11 @@ export class SmallLists {
   }
 
   #writeNumber(value: number): void {
-    if (value >= 0x80) {
-      const bytes = value < 0x100 ? 1 : value < 0x10000 ? 2 : 4;
-      this.#scratch[this.#at++] = bytes === 1 ? 0xcc : bytes === 2 ? 0xcd : 0xce;
-      for (let shift = 8 * (bytes - 1); shift > 0; shift -= 8)
-        this.#scratch[this.#at++] = value >>> shift;
+    const bytes = value < 0x100 ? 1 : value < 0x10000 ? 2 : 4;
+    this.#scratch[this.#at++] = bytes === 1 ? 0xcc : bytes === 2 ? 0xcd : 0xce;
+    for (let shift = 8 * (bytes - 1); shift >= 0; shift -= 8) {
+      this.#scratch[this.#at++] = value >>> shift;
     }
-    this.#scratch[this.#at++] = value;
   }
 
   /** Returns undefined unless the range from `start` to `end` is exactly one small list. */

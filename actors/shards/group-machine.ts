@@ -49,7 +49,7 @@ import {
 } from './group-commands.js';
 import { groupRestoring, writeGroupSnapshot } from './group-snapshot.js';
 import { passTime, replay } from './shard-copy.js';
-import { memoryUseOf, resultsOf, ShardSlot } from './shard-slot.js';
+import { resultsOf, ShardSlot } from './shard-slot.js';
 import { ShardTimes, timeIn, unixMicrosAt } from './shard-time.js';
 
 /** Creates the state machine of one shard. `shards` is the total number of shards. */
@@ -194,7 +194,7 @@ export class GroupMachine implements StateMachine {
   }
 
   readonly clockSet = (byMicros: number) => this.times.shift(byMicros);
-  readonly memoryUse = () => memoryUseOf(this.slots);
+  readonly memoryUse = () => ShardSlot.memoryUseOf(this.slots);
   readonly dueMicros = (offsetMicros = 0) => this.times.dueMicros(offsetMicros);
 
   /** Requests one snapshot after all moves finish, to free the disk space of deleted shards. */

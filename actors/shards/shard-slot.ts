@@ -13,13 +13,7 @@ import {
 import type { RestoreSink } from '../raft/backlog.js';
 import { runQueries } from '../rsm/reads.js';
 import type { Replicated } from '../rsm/replicated.js';
-import type {
-  ApplyContext,
-  MemoryUse,
-  ReadContext,
-  StateMachine,
-  Whole,
-} from '../rsm/state-machine.js';
+import type { ApplyContext, MemoryUse, ReadContext, Whole } from '../rsm/state-machine.js';
 import type { Chunk, NextChunk, StepResult, WantedChunk } from './group-commands.js';
 import { type CopyLimits, ShardCopy } from './shard-copy.js';
 
@@ -71,10 +65,24 @@ export class ShardSlot {
     return effects;
   }
 
-  /** The state machines of the installed content and of any incoming content. */
-  get machines(): readonly StateMachine[] {
-    const here = this.content === undefined ? [] : [this.content.machine];
-    return this.#arrival === undefined ? here : [...here, this.#arrival.content.machine];
+  /**
+   * The memory use of all shards. Incoming content counts twice, because it exists both as restored
+   * state and as staged chunks.
+   */
+  static memoryUseOf(slots: readonly ShardSlot[]): MemoryUse {
+    const total = { keys: 0, heapBytes: 0, bufferBytes: 0 };
+    const add = (use: MemoryUse | undefined): void => {
+      total.keys += use?.keys ?? 0;
+      total.heapBytes += use?.heapBytes ?? 0;
+      total.bufferBytes += use?.bufferBytes ?? 0;
+    };
+    for (const slot of slots) {
+      add(slot.content?.machine.memoryUse?.());
+      if (slot.#arrival === undefined) continue;
+      add(slot.#arrival.content.machine.memoryUse?.());
+      for (const { length } of slot.#arrival.chunks) total.bufferBytes += length;
+    }
+    return total;
   }
 
   /** The content, if this group serves the shard. */
@@ -146,24 +154,6 @@ export class ShardSlot {
     this.#arrival = undefined;
     this.dropCopy();
   }
-}
-
-/**
- * The memory use of all shards. Incoming content counts twice, because it exists both as restored
- * state and as staged chunks.
- */
-export function memoryUseOf(slots: readonly ShardSlot[]): MemoryUse {
-  let [keys, heapBytes, bufferBytes] = [0, 0, 0];
-  for (const { machines, staged } of slots) {
-    for (const machine of machines) {
-      const use = machine.memoryUse?.();
-      keys += use?.keys ?? 0;
-      heapBytes += use?.heapBytes ?? 0;
-      bufferBytes += use?.bufferBytes ?? 0;
-    }
-    for (const { length } of staged) bufferBytes += length;
-  }
-  return { keys, heapBytes, bufferBytes };
 }
 
 function beginArrival(content: Replicated): Arrival {

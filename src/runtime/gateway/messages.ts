@@ -30,7 +30,9 @@ export class MessageWriter {
   readonly #names: Address[] = [];
   #nextNumber = 0;
   readonly #chunks: Uint8Array[] = [];
-  #chunk = Buffer.alloc(0);
+  #chunk = new Uint8Array(0);
+  /** Buffer's own methods check their arguments, which costs five calls per field. */
+  #view = new DataView(this.#chunk.buffer);
   /** The end of the data in the current chunk. `#start` is where its unqueued part begins. */
   #end = 0;
   #start = 0;
@@ -46,17 +48,18 @@ export class MessageWriter {
     const { payload, correlation } = message;
     const fromNumber = this.#numberOf(from);
     const toNumber = this.#numberOf(to);
-    const isCopied = payload.byteLength <= COPIED_BYTES_MAX;
-    const at = this.#reserve(LENGTH_BYTES + HEADER_BYTES + (isCopied ? payload.byteLength : 0));
+    const isCopied = payload.length <= COPIED_BYTES_MAX;
+    const at = this.#reserve(LENGTH_BYTES + HEADER_BYTES + (isCopied ? payload.length : 0));
     const chunk = this.#chunk;
-    chunk.writeUInt32LE(HEADER_BYTES + payload.byteLength, at);
+    const view = this.#view;
+    view.setUint32(at, HEADER_BYTES + payload.length, true);
     chunk[at + 4] = MESSAGE + RPCS.indexOf(message.rpc);
     chunk[at + 5] = codeOfKind(message.kind);
-    chunk.writeUInt16LE(message.incarnation & 0xffff, at + 6);
-    chunk.writeUInt16LE(fromNumber, at + 8);
-    chunk.writeUInt16LE(toNumber, at + 10);
-    chunk.writeUInt32LE(correlation % TWO_32, at + 12);
-    chunk.writeUInt32LE(Math.floor(correlation / TWO_32), at + 16);
+    view.setUint16(at + 6, message.incarnation & 0xffff, true);
+    view.setUint16(at + 8, fromNumber, true);
+    view.setUint16(at + 10, toNumber, true);
+    view.setUint32(at + 12, correlation % TWO_32, true);
+    view.setUint32(at + 16, Math.floor(correlation / TWO_32), true);
     if (isCopied) chunk.set(payload, at + LENGTH_BYTES + HEADER_BYTES);
     else this.#addWhole(payload);
   }
@@ -69,11 +72,11 @@ export class MessageWriter {
     while (left > 0) {
       if (this.#chunks.length === 0) this.#closeChunk();
       const first = this.#chunks[0] as Uint8Array;
-      const part = first.subarray(0, left);
-      left -= part.byteLength;
+      const part = first.length <= left ? first : first.subarray(0, left);
+      left -= part.length;
       taken.push(part);
-      if (part.byteLength === first.byteLength) this.#chunks.shift();
-      else this.#chunks[0] = first.subarray(part.byteLength);
+      if (part.length === first.length) this.#chunks.shift();
+      else this.#chunks[0] = first.subarray(part.length);
     }
     return taken;
   }
@@ -81,7 +84,7 @@ export class MessageWriter {
   #addWhole(payload: Uint8Array): void {
     this.#closeChunk();
     this.#chunks.push(payload);
-    this.#sizeBytes += payload.byteLength;
+    this.#sizeBytes += payload.length;
   }
 
   #numberOf(name: Address): number {
@@ -94,19 +97,20 @@ export class MessageWriter {
     this.#names[number] = name;
     this.#numbers.set(name, number);
     const bytes = encoder.encode(name);
-    const at = this.#reserve(LENGTH_BYTES + 3 + bytes.byteLength);
-    this.#chunk.writeUInt32LE(3 + bytes.byteLength, at);
+    const at = this.#reserve(LENGTH_BYTES + 3 + bytes.length);
+    this.#view.setUint32(at, 3 + bytes.length, true);
     this.#chunk[at + 4] = NAME;
-    this.#chunk.writeUInt16LE(number, at + 5);
+    this.#view.setUint16(at + 5, number, true);
     this.#chunk.set(bytes, at + 7);
     return number;
   }
 
   /** Reserves contiguous space in the current chunk and returns its offset. */
   #reserve(sizeBytes: number): number {
-    if (this.#end + sizeBytes > this.#chunk.byteLength) {
+    if (this.#end + sizeBytes > this.#chunk.length) {
       this.#closeChunk();
-      this.#chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
+      this.#chunk = new Uint8Array(Buffer.allocUnsafeSlow(CHUNK_BYTES).buffer);
+      this.#view = new DataView(this.#chunk.buffer);
       this.#start = 0;
       this.#end = 0;
     }
@@ -145,15 +149,17 @@ export class MessageReader {
   }
 
   #readName(body: Buffer): void {
-    const number = body.byteLength > 3 ? body.readUInt16LE(1) : NAMES_MAX;
+    const number = body.length > 3 ? body.readUInt16LE(1) : NAMES_MAX;
     if (number >= NAMES_MAX) throw new BadFrame('invalid name frame');
     this.#names[number] = decoder.decode(body.subarray(3));
   }
 
   #readMessage(body: Buffer, type: number): void {
-    if (body.byteLength < HEADER_BYTES) throw new BadFrame('truncated message');
-    const from = this.#names[body.readUInt16LE(4)];
-    const to = this.#names[body.readUInt16LE(6)];
+    if (body.length < HEADER_BYTES) throw new BadFrame('truncated message');
+    const { buffer, byteOffset, length } = body;
+    const view = new DataView(buffer, byteOffset, HEADER_BYTES);
+    const from = this.#names[view.getUint16(4, true)];
+    const to = this.#names[view.getUint16(6, true)];
     if (from === undefined || to === undefined) throw new BadFrame('unknown name number');
     const kind = knownKind(body[1] as number);
     if (kind === undefined) {
@@ -165,9 +171,9 @@ export class MessageReader {
       to,
       kind,
       rpc: RPCS[type - MESSAGE] as Rpc,
-      incarnation: body.readUInt16LE(2),
-      correlation: body.readUInt32LE(8) + body.readUInt32LE(12) * TWO_32,
-      payload: body.subarray(HEADER_BYTES),
+      incarnation: view.getUint16(2, true),
+      correlation: view.getUint32(8, true) + view.getUint32(12, true) * TWO_32,
+      payload: new Uint8Array(buffer, byteOffset + HEADER_BYTES, length - HEADER_BYTES),
     });
   }
 }

@@ -48,9 +48,9 @@ export class SocketConnection implements Connection {
 
   write(parts: readonly Uint8Array[]): void {
     if (this.#socket.destroyed) return;
-    this.#socket.cork();
+    if (parts.length > 1) this.#socket.cork();
     for (const part of parts) this.#socket.write(part);
-    this.#socket.uncork();
+    if (parts.length > 1) this.#socket.uncork();
   }
 
   end(last: Uint8Array): void {

@@ -72,7 +72,7 @@ export class ProcessClock {
   }
 
   now(): Micros {
-    const steadyMicros = this.#steadyMicros();
+    const steadyMicros = this.#sources.steadyMicros() + this.#offsetMicros;
     return Math.floor(steadyMicros + this.suspendedMicros(steadyMicros));
   }
 
@@ -226,7 +226,5 @@ export class SystemClock implements ClockPort {
     this.#epochMicros = epochMicros;
   }
 
-  now(): Micros {
-    return processClock.now() - this.#epochMicros;
-  }
+  readonly now = (): Micros => processClock.now() - this.#epochMicros;
 }

@@ -377,7 +377,8 @@ export class LocalActor implements Mailbox, Resident {
   #notifyTurn(startedAt: Micros): void {
     if (this.#turnListeners.length === 0) return;
     const now = this.#options.now();
-    for (const listener of this.#turnListeners) listener(this.#actor.state, now, startedAt);
+    const { state } = this.#actor;
+    for (const listener of this.#turnListeners) listener(state, now, startedAt);
   }
 
   #send(message: Outgoing): void {

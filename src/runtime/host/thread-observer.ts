@@ -29,6 +29,8 @@ export interface ThreadObserverOptions {
 }
 
 export class ThreadObserver implements Recorder {
+  /** True between `start` and `stop`. */
+  isOn = false;
   readonly #options: ThreadObserverOptions;
   /** The actors of this thread. */
   readonly #samplers = new Map<Address, StateSampler>();
@@ -39,10 +41,6 @@ export class ThreadObserver implements Recorder {
 
   constructor(options: ThreadObserverOptions) {
     this.#options = options;
-  }
-
-  get isOn(): boolean {
-    return this.#ring !== undefined;
   }
 
   /** Adds an actor whose state is sampled into the trace. */
@@ -65,6 +63,7 @@ export class ThreadObserver implements Recorder {
       this.#ring = new EventRing(RING_EVENTS, interest);
       this.#interest = interest;
     }
+    this.isOn = true;
     this.#options.router.observer = this;
     for (const sampler of this.#samplers.values()) sampler.forget();
     if (this.#samplers.size > 0) this.#arm();
@@ -83,6 +82,7 @@ export class ThreadObserver implements Recorder {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#ring = undefined;
+    this.isOn = false;
     this.#options.router.observer = undefined;
   }
 

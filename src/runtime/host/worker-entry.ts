@@ -59,8 +59,7 @@ class ThreadMain {
     this.#boot = boot;
     this.#load = load;
     joinProcessClock(boot.clock, () => this.#post({ type: 'clockWanted' }));
-    const clock = new SystemClock(boot.epochMicros);
-    const now = (): number => clock.now();
+    const { now } = new SystemClock(boot.epochMicros);
     const directory = new Directory(boot.directory);
     const flags = new Int32Array(boot.flags);
     const links = new LinkTable(boot.links, directory.capacity);

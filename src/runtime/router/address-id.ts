@@ -5,13 +5,14 @@
  * without allocating.
  */
 
-const SLOT_BITS = 12;
+export const SLOT_BITS = 12;
 const GENERATION_BITS = 18;
 /** The maximum number of slots in a directory. */
 export const SLOTS_MAX = 2 ** SLOT_BITS;
 /** Generations wrap around at this value. No message stays in flight for that many reuses. */
 export const GENERATIONS = 2 ** GENERATION_BITS;
-const SLOT_MASK = SLOTS_MAX - 1;
+/** Code that runs for each message applies this mask itself, to save the call of `slotOf`. */
+export const SLOT_MASK = SLOTS_MAX - 1;
 
 export function idOfSlot(slot: number, generation: number): number {
   return generation * SLOTS_MAX + slot;

@@ -27,6 +27,8 @@ export const HELD_FRAMES_MAX = 262_144;
 export type Admission = 'now' | 'held' | 'full';
 
 export class HeldFrames {
+  /** The time at which the next frame is due. Infinity if no frame is held. */
+  dueAt: Micros = Number.POSITIVE_INFINITY;
   readonly #heap = new BinaryHeap<HeldFrame>(isBefore);
   /** The last ordered frame of each link, keyed by slots. Cleared when no frames are held. */
   readonly #lastInOrder = new Map<number, HeldFrame>();
@@ -40,7 +42,7 @@ export class HeldFrames {
   /** Accepts a frame that arrives at `now`. The caller must first take all frames due by then. */
   admit(header: FrameHeader, payload: Uint8Array, now: Micros): Admission {
     const { from, to, delayMicros, inOrder } = header;
-    if (this.#heap.size === 0) {
+    if (this.dueAt === Number.POSITIVE_INFINITY) {
       if (delayMicros === 0) return 'now';
       this.#lastInOrder.clear();
     }
@@ -53,22 +55,25 @@ export class HeldFrames {
     const held = { header, payload, deadline, sequence: this.#sequence++ };
     if (inOrder) this.#lastInOrder.set(link, held);
     this.#heap.push(held);
+    this.dueAt = Math.min(this.dueAt, deadline);
     return 'held';
   }
 
   get isEmpty(): boolean {
-    return this.#heap.size === 0;
+    return this.dueAt === Number.POSITIVE_INFINITY;
   }
 
   /** The time at which the next frame is due, if any. */
   nextDeadline(): Micros | undefined {
-    return this.#heap.peek()?.deadline;
+    return this.dueAt === Number.POSITIVE_INFINITY ? undefined : this.dueAt;
   }
 
   /** Removes and returns the next frame that is due at `now`, if any. */
   takeDue(now: Micros): Frame | undefined {
-    const deadline = this.nextDeadline();
-    return deadline === undefined || deadline > now ? undefined : this.#heap.pop();
+    if (this.dueAt > now) return undefined;
+    const frame = this.#heap.pop();
+    this.dueAt = this.#heap.peek()?.deadline ?? Number.POSITIVE_INFINITY;
+    return frame;
   }
 }
 

@@ -67,7 +67,7 @@ export class LinkPolicy {
   readonly #nameOf: (id: number) => string;
   readonly #random: Prng;
   readonly #wires = new Map<number, Wire>();
-  /** The latest arrival time of any message that this policy has delayed. */
+  /** The latest arrival time of a message that this policy has delayed, or 0 once it has passed. */
   #lastArrival: Micros = 0;
 
   constructor(options: LinkPolicyOptions) {
@@ -75,6 +75,13 @@ export class LinkPolicy {
     this.#seed = options.seed;
     this.#nameOf = options.nameOf;
     this.#random = new Prng([1, 0, 0, 0], options.tap);
+  }
+
+  /** Like `fate`, but needs no time. Counts nothing and returns undefined if the time matters. */
+  plainFate(from: number, to: number, sizeBytes: number, rpc: Rpc): Fate | undefined {
+    if (this.#lastArrival > 0 || !this.#table.isPlain(from, to)) return undefined;
+    this.#table.countSent(from, to, sizeBytes, rpc);
+    return PLAIN;
   }
 
   /**
@@ -92,10 +99,11 @@ export class LinkPolicy {
     kind: MessageKind = 'custom',
   ): Fate {
     const table = this.#table;
-    const isPlain = receiverExists && table.isPlain(from, to) && now >= this.#lastArrival;
-    const n = isPlain ? 0 : table.sentCount(from, to);
+    if (now >= this.#lastArrival) this.#lastArrival = 0;
+    const plain = receiverExists ? this.plainFate(from, to, sizeBytes, rpc) : undefined;
+    if (plain !== undefined) return plain;
+    const n = table.sentCount(from, to);
     table.countSent(from, to, sizeBytes, rpc);
-    if (isPlain) return PLAIN;
     const isUp = receiverExists && table.isUp(from, to);
     const fate = this.#sample(from, to, sizeBytes, rpc, now, n, isUp, kind);
     if (fate.copies === 0) table.countDropped(from, to);

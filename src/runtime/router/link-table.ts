@@ -12,7 +12,7 @@
  * The state word is read and written without `Atomics`. A cut takes effect shortly afterwards, as
  * on a real network, and checking for it costs one load.
  */
-import { GENERATIONS, generationOf, slotOf } from './address-id.js';
+import { GENERATIONS, SLOT_BITS, SLOT_MASK, slotOf } from './address-id.js';
 import { type Delay, type LabSettings, type LinkSettings, PLAIN_LINK } from './link-settings.js';
 
 /** The reasons for which a link can be down. A link is up if neither bit is set. */
@@ -267,7 +267,7 @@ export class LinkTable {
    * Returns a link's counter row, reset if it belonged to other ids. Only its writer may call this.
    */
   #ownRow(counters: Float64Array, mine: number, others: number): number {
-    const row = this.#link(mine, others) * COUNTERS;
+    const row = ((mine & SLOT_MASK) * this.capacity + (others & SLOT_MASK)) * COUNTERS;
     const owner = ownerOf(mine, others);
     if (counters[row + OWNER] !== owner) {
       counters.fill(0, row, row + OWNER);
@@ -277,7 +277,7 @@ export class LinkTable {
   }
 
   #link(from: number, to: number): number {
-    return slotOf(from) * this.capacity + slotOf(to);
+    return (from & SLOT_MASK) * this.capacity + (to & SLOT_MASK);
   }
 
   #checkedLink(from: number, to: number): number {
@@ -309,7 +309,7 @@ function countersOf(
 }
 
 function ownerOf(mine: number, others: number): number {
-  return generationOf(mine) * GENERATIONS + generationOf(others);
+  return (mine >>> SLOT_BITS) * GENERATIONS + (others >>> SLOT_BITS);
 }
 
 function encodeSettings(settings: LinkSettings): Int32Array {

@@ -33,7 +33,7 @@ export function copyPayload(
   let end = at;
   for (const part of payload instanceof Uint8Array ? [payload] : payload) {
     target.set(part, end);
-    end += part.byteLength;
+    end += part.length;
   }
   return end;
 }

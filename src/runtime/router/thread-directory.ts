@@ -8,7 +8,7 @@
  */
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { Address } from '../../../actors/ports.js';
-import { SLOTS_MAX, slotOf } from './address-id.js';
+import { SLOT_MASK, SLOTS_MAX } from './address-id.js';
 import { isServerAddress } from './server-address.js';
 import { PostCounts } from './thread-posts.js';
 
@@ -138,7 +138,7 @@ export class Directory {
 
   /** The name of an id, or undefined if its slot has been reassigned. */
   nameOf(id: number): Address | undefined {
-    const slot = slotOf(id);
+    const slot = id & SLOT_MASK;
     if (this.#ids[slot] !== id) return undefined;
     if (this.#readIds[slot] !== id) this.#read(slot);
     return this.#readIds[slot] === id ? this.#names[slot] : undefined;
@@ -146,7 +146,7 @@ export class Directory {
 
   /** Whether the id is still valid, that is, its slot has not been reassigned. */
   isCurrent(id: number): boolean {
-    return this.#ids[slotOf(id)] === id;
+    return this.#ids[id & SLOT_MASK] === id;
   }
 
   /** All names that have an id, including released ones, in slot order. */
@@ -173,13 +173,13 @@ export class Directory {
 
   /** The thread that hosts an id, or `NOWHERE`. */
   threadOf(id: number): number {
-    const slot = slotOf(id);
+    const slot = id & SLOT_MASK;
     const thread = this.#threads[slot] as number;
     return this.#ids[slot] === id ? thread : NOWHERE;
   }
 
   incarnationOf(id: number): number {
-    return this.#incarnations[slotOf(id)] as number;
+    return this.#incarnations[id & SLOT_MASK] as number;
   }
 
   /** Main thread only. */

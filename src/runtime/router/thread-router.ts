@@ -5,11 +5,12 @@
  * delay, and checks again at delivery that the link is up.
  */
 import type { MessagePort } from 'node:worker_threads';
+import { briefBytes } from '../../../actors/codec/bytes.js';
 import type { Address, DropReason, Envelope, Micros, Outgoing } from '../../../actors/ports.js';
 import { type FrameHeader, unpackFrames } from './frame.js';
 import { type Frame, HeldFrames } from './held-frames.js';
 import type { LinkPolicy } from './link-policy.js';
-import { payloadBytes, payloadCopy } from './payload.js';
+import { copyPayload, payloadBytes } from './payload.js';
 import { fullAddresses, isServerAddress, splitAddress } from './server-address.js';
 import { ThreadChannels } from './thread-channels.js';
 import { type Directory, NOWHERE } from './thread-directory.js';
@@ -186,9 +187,11 @@ export class ThreadRouter {
   ): void {
     const rpc = message.rpc ?? 'none';
     const size = payloadBytes(message.payload);
-    const receiverExists = this.#isAlive(this.#directory.threadOf(to));
-    const now = this.#options.now();
-    const fate = this.#policy.fate(from, to, size, rpc, now, receiverExists, message.kind);
+    const thread = this.#directory.threadOf(to);
+    const receiverExists = thread === this.#thread || this.#isAlive(thread);
+    const fate =
+      (receiverExists ? this.#policy.plainFate(from, to, size, rpc) : undefined) ??
+      this.#policy.fate(from, to, size, rpc, this.#options.now(), receiverExists, message.kind);
     const header = {
       from,
       to,
@@ -206,7 +209,7 @@ export class ThreadRouter {
       this.observer.sent(header, size, message.payload);
       if (fate.copies === 0) this.#observeLoss(header, size, receiverExists);
     }
-    if (fate.copies > 0) this.#enqueue(header, message.payload);
+    if (fate.copies > 0) this.#enqueue(header, message.payload, thread);
     else if (fate.reported) this.#reportLoss(header);
     if (fate.copies > 1) {
       const copy = { ...header, delayMicros: fate.duplicateDelayMicros, inOrder: false };
@@ -253,9 +256,8 @@ export class ThreadRouter {
   /** Delivers the frames that are due. Runs before new frames are admitted, to keep their order. */
   #release(now: Micros): void {
     this.#now = now;
-    for (;;) {
-      const frame = this.#held.takeDue(now);
-      if (frame === undefined) return;
+    while (this.#held.dueAt <= now) {
+      const frame = this.#held.takeDue(now) as Frame;
       this.#deliver(frame.header, frame.payload);
     }
   }
@@ -273,24 +275,29 @@ export class ThreadRouter {
     }
   }
 
-  #enqueue(header: FrameHeader, payload: Outgoing['payload']): void {
-    const thread = this.#directory.threadOf(header.to);
+  #enqueue(
+    header: FrameHeader,
+    payload: Outgoing['payload'],
+    thread = this.#directory.threadOf(header.to),
+  ): void {
     if (thread === this.#thread) {
       const isOutbound = header.elsewhere !== '' && !this.#mailboxes.has(header.to);
       const isPrompt = isOutbound && header.delayMicros === 0 && this.#held.isEmpty;
-      (isPrompt ? this.#outbound : this.#local).push({ header, payload: payloadCopy(payload) });
+      // The sender may reuse its buffers.
+      const copy = briefBytes(payloadBytes(payload));
+      copyPayload(payload, copy, 0);
+      (isPrompt ? this.#outbound : this.#local).push({ header, payload: copy });
       return;
     }
     if (this.#isAlive(thread)) this.#channels.add(thread, header, payload);
   }
 
   /**
-   * Whether a thread is alive, as far as this thread knows. A thread that is not connected yet
-   * counts as alive.
+   * Whether another thread is alive, as far as this thread knows. A thread that is not connected
+   * yet counts as alive.
    */
   #isAlive(thread: number): boolean {
-    if (thread === NOWHERE) return false;
-    return thread === this.#thread || this.#channels.mayBeOpen(thread);
+    return thread !== NOWHERE && this.#channels.mayBeOpen(thread);
   }
 
   /** Drains all channels, so that the next turn sees all messages that arrived during the last. */

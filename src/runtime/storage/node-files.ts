@@ -23,7 +23,7 @@ import {
   write,
   writeSync,
 } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, join, sep } from 'node:path';
 import { codeOf, isDiskFull } from '../support/errors.js';
 import { performance, setTimeout } from '../support/timers.js';
 import { syncDirectory, syncDirectorySoon } from './atomic-file.js';
@@ -275,7 +275,7 @@ export class NodeFiles implements LogFiles {
   }
 
   assertPresent(names: readonly string[]): void {
-    for (const name of names) assertPresent(join(this.path, name));
+    for (const name of names) assertPresent(this.path + sep + name);
   }
 
   asMissing(error: unknown): Error | undefined {

@@ -15,6 +15,7 @@ import type { ReplicaMemory } from '../memory-space.js';
 
 /** The minimum sampling interval. A sample costs microseconds, too much for every turn. */
 const SAMPLE_MS = 10;
+const LAST_SAMPLE_MS = 50;
 const REPORT_MS = 1_000;
 /** A change of this size is reported without waiting for the next periodic report. */
 const REPORT_BYTES = 256 * 1024;
@@ -96,10 +97,14 @@ export class MemoryGauge {
 
   /** Called after each turn. Sampling is throttled, and a timer covers the last turn of a burst. */
   look(): void {
-    if (this.#watchers.length === 0 || this.#timer !== undefined) return;
-    const leftMs = this.#sampledMs + SAMPLE_MS - performance.now();
-    if (leftMs > 0) this.#timer = setTimeout(() => this.#sample(), leftMs);
-    else this.#sample();
+    if (this.#watchers.length === 0) return;
+    if (performance.now() >= this.#sampledMs + SAMPLE_MS) this.#sample();
+    else {
+      this.#timer ??= setTimeout(() => {
+        this.#timer = undefined;
+        this.#sample();
+      }, LAST_SAMPLE_MS);
+    }
   }
 
   close(): void {
@@ -112,7 +117,6 @@ export class MemoryGauge {
 
   #sample(): void {
     const nowMs = performance.now();
-    this.#timer = undefined;
     this.#sampledMs = nowMs;
     const { keys, heapBytes, bufferBytes } = this.use();
     this.#heap.update(this, heapBytes);

@@ -17,7 +17,10 @@ export function hashOf(key: Uint8Array, [low, high]: HashSeed): number {
   let v2 = 0x6c796765 ^ low;
   let v3 = 0x74656462 ^ high;
   for (let round = 0; round < wordCount + FINAL_ROUNDS; round++) {
-    const word = round < wordCount ? wordOf(key, round) : 0;
+    // The last word holds the remaining bytes and the key length.
+    let word = round === wordCount - 1 ? key.length << 24 : 0;
+    const end = Math.min(4 * round + 4, key.length);
+    for (let at = 4 * round; at < end; at++) word |= (key[at] as number) << (8 * (at & 3));
     if (round === wordCount) v2 ^= 0xff;
     v3 ^= word;
     v0 = (v0 + v1) | 0;
@@ -33,19 +36,4 @@ export function hashOf(key: Uint8Array, [low, high]: HashSeed): number {
     v0 ^= word;
   }
   return v1 ^ v3;
-}
-
-/** Returns the nth little-endian word. The last holds the remaining bytes and the key length. */
-function wordOf(key: Uint8Array, number: number): number {
-  const at = 4 * number;
-  const left = key.length - at;
-  if (left >= 4) {
-    const low = (key[at] as number) | ((key[at + 1] as number) << 8);
-    return low | ((key[at + 2] as number) << 16) | ((key[at + 3] as number) << 24);
-  }
-  let word = key.length << 24;
-  if (left > 0) word |= key[at] as number;
-  if (left > 1) word |= (key[at + 1] as number) << 8;
-  if (left > 2) word |= (key[at + 2] as number) << 16;
-  return word;
 }

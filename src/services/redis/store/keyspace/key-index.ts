@@ -68,7 +68,7 @@ export class KeyIndex {
       const held = words[at + 1] as number;
       if (held === EMPTY) return NOWHERE;
       const isFound = words[at] === this.#hash && held !== DELETED;
-      at = nextSlot(at, words);
+      at = (at + SLOT_WORDS) % words.length;
       if (!isFound) continue;
       this.#at = at;
       return (held - PLACE_MIN) >>> 0;
@@ -163,7 +163,7 @@ function newPartition(keys: number): Partition {
 function put(part: Partition, hash: number, held: number): void {
   const { words } = part;
   let at = firstSlotOf(hash, part);
-  while (isTaken(words, at)) at = nextSlot(at, words);
+  while ((words[at + 1] as number) >>> 0 >= PLACE_MIN) at = (at + SLOT_WORDS) % words.length;
   if (words[at + 1] === EMPTY) part.used++;
   words[at] = hash;
   words[at + 1] = held;
@@ -177,8 +177,4 @@ function isTaken(words: Int32Array, at: number): boolean {
 /** Returns the first slot to probe. Uses the high 16 bits, as the low bits pick the partition. */
 function firstSlotOf(hash: number, { words }: Partition): number {
   return SLOT_WORDS * (((hash >>> 16) * (words.length / SLOT_WORDS)) >>> 16);
-}
-
-function nextSlot(at: number, { length }: Int32Array): number {
-  return at + SLOT_WORDS === length ? 0 : at + SLOT_WORDS;
 }
