@@ -61,7 +61,7 @@ export interface Envelope {
   readonly correlation: number;
   /** The sender's incarnation: 1 at first, and one more after each restart. */
   readonly incarnation: number;
-  /** May be a view of a larger buffer. Copy it to keep it beyond the turn. */
+  /** May be a view of a larger buffer. Copy it to keep it beyond the turn, or to transfer it. */
   readonly payload: Uint8Array;
 }
 

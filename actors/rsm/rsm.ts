@@ -72,8 +72,8 @@ export interface Pace {
    */
   readonly acknowledgesFirst?: boolean;
   /**
-   * Such a follower collects committed entries for this long, or until they fill a quarter of a
-   * slice. A turn for each entry would take the CPU while the leader needs it for its reply.
+   * With `acknowledgesFirst`, a follower collects committed entries for this long, or until they
+   * fill a quarter of a slice. One turn per entry would compete with the leader for the CPU.
    */
   readonly collectMicros?: Micros;
 }
@@ -180,8 +180,8 @@ export class Rsm implements RaftService {
   /** Whether a slice is scheduled: for the next turn, after a pause, or after `collectMicros`. */
   #nextSlice: 'none' | 'soon' | 'afterPause' | 'collecting' = 'none';
   #collectedBytes = 0;
-  /** A snapshot was requested while the replica was collecting entries. */
-  #isSnapshotWanted = false;
+  /** The callbacks of `whenCurrent`. */
+  readonly #untilCurrent: (() => void)[] = [];
   /** The time and log index at which pausing ends. Set in the first turn. */
   #pauseLimit: { readonly until: Micros; readonly upTo: number } | undefined;
   /** Confirmed reads that wait until the state has caught up. */
@@ -340,9 +340,14 @@ export class Rsm implements RaftService {
     this.#refuse([...this.#waiters.takeAll(), ...this.#reads.takeAll()], 'shutDown');
   }
 
+  /** Calls `run` as soon as the state includes every entry that is known to be committed. */
+  whenCurrent(run: () => void): void {
+    if (this.isCurrent) run();
+    else this.#untilCurrent.push(run);
+  }
+
   /** Takes a snapshot, unless one is being written or the last one holds the same state. */
   takeSnapshot(): void {
-    this.#isSnapshotWanted = this.#nextSlice === 'collecting';
     if (!this.isCurrent || this.#rule.isIdle) return;
     const take = () => this.replicated.snapshot();
     if (this.#host.snapshot(this.replicated.lastApplied, take)) this.#rule.taken();
@@ -407,10 +412,10 @@ export class Rsm implements RaftService {
     this.#reads.retry(this.#time.now(), this.#answer);
     this.#host.work?.settled?.();
     this.#wantTimeIfOverdue();
-    if (this.#isSnapshotWanted) this.takeSnapshot();
-    else this.#snapshotIfDue();
+    for (const run of this.#untilCurrent.splice(0)) run();
+    this.#snapshotIfDue();
     if (!this.#leads) return;
-    // Finding the next expiry visits every shard, so it waits until the writes pause.
+    // The search for the next expiry visits every shard, so the leader waits for a pause in writes.
     timers.set(DUE_TIMER, DUE_CHECK_MICROS);
     if (this.#host.work?.needsDrive() === true) this.#wakeWork();
   }
@@ -496,7 +501,7 @@ export class Rsm implements RaftService {
     }
   }
 
-  /** While a key or a lock has a TTL, the leader sets a timer for the next expiry. */
+  /** Proposes a time entry if an expiry is due, and sets the timer for the next check. */
   #checkExpiries(timers: TimersPort, taken: SortedInputs): void {
     if (!this.#leads || !this.isCurrent) return;
     const due = this.#dueMicros();

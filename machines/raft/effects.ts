@@ -57,7 +57,7 @@ export interface RaftStatus {
   readonly commitIndex: Index;
   readonly lastIndex: Index;
   readonly firstIndex: Index;
-  /** The latest snapshot that is durable, so that a crash cannot undo what a caller has seen. */
+  /** The index of the latest durable snapshot. `firstIndex` may already reflect a newer one. */
   readonly snapshotIndex: Index;
   readonly configuration: Configuration;
   /** The term of the last entry. Absent if the node runs release 0.2.0 or an earlier one. */

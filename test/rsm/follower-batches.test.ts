@@ -59,7 +59,7 @@ test('replica: a new leader does not wait to apply the entries that it has colle
 test('replica: a follower that is collecting entries takes a requested snapshot once', (t) => {
   const { service, snapshots, commit, afterTimers } = follower();
   commit(10);
-  service.takeSnapshot();
+  service.whenCurrent(() => service.takeSnapshot());
   afterTimers();
   commit(10);
   afterTimers();

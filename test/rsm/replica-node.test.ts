@@ -5,37 +5,46 @@ import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import type { RsmPorts } from '../../actors/rsm/rsm-actor.js';
 import { encodeCommand } from '../../actors/rsm/wire.js';
 import type { PortContext } from '../../src/runtime/host/binding.js';
-import { replicaBinding } from '../../src/store/replicas/thread/replica-node.js';
+import { SELF_CHECK, workingReplicaBinding } from '../../src/store/replicas/thread/replica-node.js';
 
 const NOTHING = new Uint8Array(0);
 
-/** The timers that a follower sets when so many entries of a slice each come in each turn. */
-async function timersOf(...counts: readonly number[]): Promise<string[]> {
+/** A follower whose self-check returns the number of commands that it has applied. */
+function follower() {
   const cleanups: (() => unknown)[] = [];
+  const channels: ((port: unknown) => void)[] = [];
   const ignore = (): void => {};
   const thread = {
     archive: { position: 0, has: () => false, read: () => [] },
-    ...{ openSnapshots: ignore, onShow: ignore, onTurn: ignore, onChannel: ignore },
+    ...{ openSnapshots: ignore, onShow: ignore, onTurn: ignore, onBlocked: ignore },
     ...{ now: () => 0, clusterClock: () => 'alone', notices: { subscribe: ignore } },
-    onBlocked: ignore,
+    onChannel: (listener: (port: unknown) => void) => channels.push(listener),
+    guard: (work: () => void) => work(),
     clusterVersion: () => CLUSTER_VERSION,
   };
   const onStop = (cleanup: () => unknown) => cleanups.push(cleanup);
   const context = { incarnation: 1, complete: ignore, onStop, thread } as unknown as PortContext;
+  let appliedCount = 0;
   const machine = {
-    apply: () => NOTHING,
+    apply: () => Uint8Array.of(++appliedCount),
     read: () => NOTHING,
     snapshot: () => NOTHING,
     restore: ignore,
   };
-  const binding = replicaBinding({ rsm: DEFAULT_RSM_OPTIONS, beginTogether: true }, () => machine);
+  const binding = workingReplicaBinding({ rsm: DEFAULT_RSM_OPTIONS, beginTogether: true }, () => {
+    return { machine, selfCheck: () => appliedCount };
+  });
   const { log, service } = (binding.ports?.(context) ?? {}) as unknown as RsmPorts;
   const set: string[] = [];
   const timers = { set: (timer: string) => void set.push(timer), cancel: ignore };
-  const [turn, ports] = [
-    { now: 0, draw: () => 0 },
-    { timers, logger: { log: ignore } },
-  ];
+  const turn = { now: 0, draw: () => 0 };
+  const ports = { timers, logger: { log: ignore } };
+  return { log, service, set, timers, turn, ports, cleanups, channels };
+}
+
+/** The timers that a follower sets when so many entries of a slice each come in each turn. */
+async function timersOf(...counts: readonly number[]): Promise<string[]> {
+  const { log, service, set, timers, turn, ports, cleanups } = follower();
   for (const count of counts) {
     const [first, isBooting] = [log.lastIndex + 1, log.lastIndex === 0];
     if (!isBooting) service.receive([], turn, ports, []);
@@ -55,4 +64,22 @@ async function timersOf(...counts: readonly number[]): Promise<string[]> {
 test('replica: a follower rests in what it had at first, not in what comes later', async (t) => {
   t.same(await timersOf(3), ['slice']);
   t.same(await timersOf(1, 3), []);
+});
+
+test('replica: the self-check of a follower covers every committed entry', async (t) => {
+  const { log, service, timers, turn, ports, cleanups, channels } = follower();
+  service.receive([], turn, ports, []);
+  const entry = encodeCommand([NOTHING]);
+  log.append(1, 1, packCommands([entry]));
+  service.apply(1, 1, entry);
+  service.settle(timers);
+  const answers: unknown[] = [];
+  channels[0]?.({
+    on: (_: string, listener: (message: string) => void) => listener(SELF_CHECK),
+    postMessage: (answer: unknown) => answers.push(answer),
+    close: () => {},
+  });
+  service.receive([{ type: 'timer', timer: 'slice' }], turn, ports, []);
+  t.same(answers, [1]);
+  for (const cleanup of cleanups) await cleanup();
 });

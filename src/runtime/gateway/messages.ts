@@ -31,7 +31,7 @@ export class MessageWriter {
   #nextNumber = 0;
   readonly #chunks: Uint8Array[] = [];
   #chunk = new Uint8Array(0);
-  /** Buffer's own methods check their arguments, which costs five calls per field. */
+  /** A view of `#chunk`. Buffer's methods check their arguments, with five calls per field. */
   #view = new DataView(this.#chunk.buffer);
   /** The end of the data in the current chunk. `#start` is where its unqueued part begins. */
   #end = 0;

@@ -6,7 +6,7 @@
 
 import type { Address, Envelope } from '../../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
-import { afterTask, clearTimeout, setTimeout, unixMs } from '../support/timers.js';
+import { clearTimeout, setTimeout, unixMs } from '../support/timers.js';
 import { BadFrame, FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
 import type { ClockSample } from './majority-clock.js';
@@ -164,7 +164,8 @@ export class OutgoingLane {
     this.#waitingCount++;
     if (this.#isUp && !this.#isPumpScheduled) {
       this.#isPumpScheduled = true;
-      afterTask(this.#pump);
+      // `queueMicrotask` would create an async resource for each message.
+      void Promise.resolve().then(this.#pump);
     }
   }
 

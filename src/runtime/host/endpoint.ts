@@ -10,7 +10,7 @@ import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
-import { afterTask } from '../support/timers.js';
+import { queueMicrotask } from '../support/timers.js';
 import type { Notice, NoticeBoard } from './notices.js';
 import type { Resident } from './thread-host.js';
 
@@ -113,7 +113,7 @@ export class Endpoint implements Mailbox, Resident {
     router.send(id, incarnation, message);
     if (!this.#isFlushScheduled && !router.isReceiving) {
       this.#isFlushScheduled = true;
-      afterTask(this.#flush);
+      queueMicrotask(this.#flush);
     }
   }
 

@@ -3,9 +3,9 @@
  * Code that uses only this interface can also run in the simulator.
  */
 import {
-  afterTask,
   clearTimeout,
   performance,
+  queueMicrotask,
   setImmediate,
   setInterval,
   setTimeout,
@@ -59,6 +59,6 @@ export const THREAD_LOOP: EventLoop = {
   soon: (run) => void setImmediate(run),
   gather: (run) => {
     gathered.push(run);
-    if (gathered.length === 1) afterTask(runGathered);
+    if (gathered.length === 1) queueMicrotask(runGathered);
   },
 };

@@ -29,16 +29,6 @@ export const performance = {
   eventLoopUtilization: realPerformance?.eventLoopUtilization,
 };
 
-const RESOLVED = Promise.resolve();
-
-/**
- * Like `queueMicrotask`, for callbacks that do not throw. Node's function creates an async resource
- * on each call, which is too slow for every message.
- */
-export function afterTask(run: () => void): void {
-  void RESOLVED.then(run);
-}
-
 /** `Date.now()`. */
 export const unixMs: () => number = Date.now;
 

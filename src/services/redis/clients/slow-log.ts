@@ -10,7 +10,7 @@ import type { Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
 import type { ClientState } from './client-state.js';
 
-/** An entry keeps this much of a command, as in Redis: about 5 KB at most. */
+/** An entry keeps this much of a command, as in Redis: about 5 KB. */
 const WORDS_MAX = 32;
 const WORD_BYTES_MAX = 128;
 const KEPT_BYTES_MAX = WORDS_MAX * WORD_BYTES_MAX;
@@ -50,7 +50,7 @@ function lazyWordsOf(argv: Argv): Entry['words'] {
   return constant(wordsOf(argv));
 }
 
-/** A closure in `lazyWordsOf` would keep `argv` alive. */
+/** A separate function, so that the closure does not capture `argv`. */
 function constant(words: readonly string[]): Entry['words'] {
   return () => words;
 }

@@ -13,8 +13,9 @@ import type { MemoryUse } from '../../../../actors/rsm/state-machine.js';
 import { clearTimeout, performance, setTimeout } from '../../../runtime/support/timers.js';
 import type { ReplicaMemory } from '../memory-space.js';
 
-/** The minimum sampling interval. A sample costs microseconds, too much for every turn. */
+/** The sampling interval. A sample costs microseconds, too much for every turn. */
 const SAMPLE_MS = 10;
+/** The delay of the sample that covers the last turn of a burst. */
 const LAST_SAMPLE_MS = 50;
 const REPORT_MS = 1_000;
 /** A change of this size is reported without waiting for the next periodic report. */

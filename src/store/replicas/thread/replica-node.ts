@@ -28,7 +28,7 @@ export interface ReplicaParts {
   readonly machine: StateMachine;
   /** Background work that the replica does while it is the leader. */
   readonly work?: LeaderWork;
-  /** Answers the message `SELF_CHECK` from the replica's own server, with plain data. */
+  /** Answers `SELF_CHECK` with plain data, once all committed entries have been applied. */
   readonly selfCheck?: (() => unknown) | undefined;
 }
 
@@ -91,11 +91,17 @@ export function workingReplicaBinding(
       thread?.onChannel((port) => {
         port.on('message', (wanted) => {
           if (wanted === WATCH_MEMORY) return gauge.watch(port);
+          if (wanted === SELF_CHECK) {
+            const answer = (): void => {
+              port.postMessage(selfCheck?.());
+              port.close();
+            };
+            return thread.guard(() => service.whenCurrent(answer));
+          }
           thread.guard(() => {
             if (Array.isArray(wanted)) work.work?.readdress?.(wanted);
             else if (wanted?.type === 'votersSurveyed') context.complete('survey', wanted);
-            else if (wanted === SELF_CHECK) port.postMessage(selfCheck?.());
-            else service.takeSnapshot();
+            else service.whenCurrent(() => service.takeSnapshot());
           });
           port.close();
         });
