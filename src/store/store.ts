@@ -32,6 +32,8 @@ export type OpenStoreOptions = Omit<ShardedOptions, 'replicas'> &
   JoinOptions & {
     /** Makes the store sharded, with this many groups if it is new and `groups` is not set. */
     readonly defaultGroups?: number;
+    /** The service has its own use for `certs`, so that option does not need `join`. */
+    readonly serviceUsesCerts?: boolean;
   };
 
 /** A service's part in the shutdown. The store waits for each step. */
@@ -76,7 +78,8 @@ async function openTopology(
   content: Content,
   options: OpenStoreOptions & { readonly lifecycle: Lifecycle },
 ): Promise<Topology> {
-  const { replicas, ...rest } = options;
+  const { replicas, serviceUsesCerts, ...rest } = options;
+  if (serviceUsesCerts && rest.join === undefined) delete rest.certs;
   const { groups, shards, defaultGroups, join, dataDir } = rest;
   if (content.isIndivisible && join === undefined) {
     // This only refuses the other cluster options, and the data directory of a member.

@@ -2,6 +2,7 @@
  * `recover()`, which `conclave recover` calls. It reads a stopped server's replicas, writes their
  * state as a backup, moves the old files aside, and leaves the backup as a pending restore.
  */
+
 import { copyFileSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { syncDirectory } from '../../runtime/storage/atomic-file.js';
@@ -31,8 +32,9 @@ import {
   writePendingRestore,
 } from '../../store/backup/pending-restore.js';
 import { type BackupDestination, saveBackup, saveToFile } from '../../store/backup/save-backup.js';
+import { hasStore } from '../../store/stored-layout.js';
 import { assertOthersStopped } from './old-members.js';
-import { hasStore, type RecoveryReport, readStoppedStore } from './stopped-store.js';
+import { type RecoveryReport, readStoppedStore } from './stopped-store.js';
 
 const KEPT_PREFIX = 'before-recovery-';
 /** The files of the old cluster. Other files, such as certificates, stay where they are. */

@@ -2,6 +2,7 @@
  * Reads the data directory of a stopped server into memory, and reports which data it lacks. The
  * result can be written as a backup.
  */
+
 import { statSync } from 'node:fs';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
@@ -9,11 +10,9 @@ import { newestCopies } from '../../../actors/rsm/backup-protocol.js';
 import { heldShards, watermarksOf } from '../../../actors/rsm/backup-source.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { ApplyContext, StateMachine } from '../../../actors/rsm/state-machine.js';
-import { type CreateContent, GroupMachine } from '../../../actors/shards/group-machine.js';
+import type { CreateContent } from '../../../actors/shards/group-machine.js';
 import { lastTerm } from '../../../machines/raft/log-metadata.js';
-import { dataGroups } from '../../../machines/topology/layout.js';
 import { actorPath } from '../../runtime/storage/data-directory.js';
-import { hasLayout } from '../../runtime/storage/layout-file.js';
 import {
   ConclaveError,
   environmentCodeOf,
@@ -25,15 +24,13 @@ import { unixMs } from '../../runtime/support/timers.js';
 import { moduleUrl } from '../../runtime/support/user-module.js';
 import {
   BackupEncoder,
-  type BackupHeader,
   type BackupStream,
   highestWatermarks,
   USER_CONTENT,
 } from '../../store/backup/backup-file.js';
 import { clockWarnings } from '../../store/backup/pending-restore.js';
-import { readClusterFile } from '../../store/bootstrap/cluster-file.js';
-import { readGroupLayout } from '../../store/topology/group-layout.js';
-import { readStoreLayout } from '../../store/topology/sharded-layout.js';
+import { LastingSessions, StoppedReplica } from '../../store/replicas/stopped-replica.js';
+import { readStoredLayout } from '../../store/stored-layout.js';
 import { scriptEngine } from '../redis/script-engine.js';
 import { RedisMachine } from '../redis/store/redis-machine.js';
 import {
@@ -42,7 +39,6 @@ import {
   wouldReplayWithOtherCode,
 } from '../replicated/code-record.js';
 import { loadStateMachine, PlainMachine } from '../replicated/plain-machine.js';
-import { LastingSessions, StoppedReplica } from './stopped-replica.js';
 
 /**
  * The data that a stopped server has, and the data that it lacks.
@@ -78,25 +74,26 @@ export interface StoppedStore {
   backup(createdMs?: number): BackupStream;
 }
 
-interface StoredLayout extends Pick<BackupHeader, 'content' | 'shards' | 'isSharded' | 'cluster'> {
-  readonly groups: readonly { readonly gid: number; readonly nodes: readonly string[] }[];
-}
-
 /** The caller must hold the directory's lock. Rejects with `USAGE`, `APP` or `DATA_CORRUPT`. */
 export async function readStoppedStore(
   dataDir: string,
   stateMachine: string | URL | undefined,
 ): Promise<StoppedStore> {
   const warnings: string[] = [];
-  const { groups, ...description } = layoutIn(dataDir, stateMachine !== undefined, warnings);
-  const { content, shards, isSharded } = description;
-  const create = await contentFactory(dataDir, description, stateMachine);
+  const { description, groups, hadCode, machineOf } = readStoredLayout(dataDir, () => {
+    if (stateMachine !== undefined || hasCodeRecord(dataDir)) return USER_CONTENT;
+    warnings.push(
+      'This old directory is read as a store. For startReplicated, add --state-machine.',
+    );
+    return 'kv';
+  });
+  const { content, shards } = description;
+  const create = await contentFactory(dataDir, content, stateMachine, hadCode);
   if (stateMachine !== undefined && wouldReplayWithOtherCode(dataDir, moduleUrl(stateMachine))) {
     warnings.push(`${stateMachine} is not the code that wrote the log, so the state may differ.`);
   }
   const found = groups.flatMap(({ gid, nodes }) => {
-    const newMachine = () => (isSharded ? new ReplayedGroup(gid, shards, create) : create(0, 1));
-    const best = replayBest(dataDir, nodes, newMachine, warnings);
+    const best = replayBest(dataDir, nodes, () => machineOf(gid, create), warnings);
     return best === undefined ? [] : [{ gid, ...best }];
   });
   const copies = newestCopies(found.flatMap(({ replicated }) => heldShards(replicated)));
@@ -146,33 +143,11 @@ export async function readStoppedStore(
   return { report, backup };
 }
 
-export function hasStore(dataDir: string): boolean {
-  return hasLayout(dataDir, 'shards') || hasLayout(dataDir, 'group');
-}
-
-function layoutIn(dataDir: string, hasStateMachine: boolean, warnings: string[]): StoredLayout {
-  const sharded = readStoreLayout(dataDir);
-  if (sharded !== undefined) {
-    const { content, shards } = sharded;
-    const cluster = readClusterFile(dataDir)?.cluster;
-    return { content, shards, cluster, isSharded: true, groups: dataGroups(sharded) };
-  }
-  const layout = readGroupLayout(dataDir);
-  // The first release did not record the content of an unsharded store.
-  const isUsers = hasStateMachine || hasCodeRecord(dataDir);
-  const content = layout?.content ?? (isUsers ? USER_CONTENT : 'kv');
-  if (layout?.content === undefined && !isUsers) {
-    warnings.push(
-      'This old directory is read as a store. For startReplicated, add --state-machine.',
-    );
-  }
-  return { content, shards: 1, isSharded: false, groups: [{ gid: 1, nodes: layout?.nodes ?? [] }] };
-}
-
 async function contentFactory(
   dataDir: string,
-  { content, isSharded }: Omit<StoredLayout, 'groups'>,
+  content: string,
   stateMachine: string | URL | undefined,
+  hasCodeTags: boolean,
 ): Promise<CreateContent> {
   if (content === USER_CONTENT) {
     if (stateMachine === undefined) {
@@ -180,7 +155,7 @@ async function contentFactory(
       throw usage(`${dataDir} holds the log of your own state machine: ${remedy}`);
     }
     const create = await loadStateMachine(moduleUrl(stateMachine));
-    return () => new (isSharded ? TaggedMachine : PlainMachine)(create());
+    return () => new (hasCodeTags ? TaggedMachine : PlainMachine)(create());
   }
   if (stateMachine !== undefined) {
     throw usage(`${dataDir} holds '${content}', not your own state machine: leave its module out`);
@@ -195,16 +170,6 @@ async function contentFactory(
 class TaggedMachine extends PlainMachine {
   override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
     return super.apply(command.subarray(CODE_TAG_BYTES), context);
-  }
-}
-
-class ReplayedGroup extends GroupMachine {
-  constructor(gid: number, shards: number, create: CreateContent) {
-    super({ gid, shards, create, sessionTtlMicros: 0 });
-  }
-
-  protected override newSessions(): LastingSessions {
-    return new LastingSessions();
   }
 }
 

@@ -171,12 +171,9 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   announcedAs(options.announce, host, undefined);
   // With one group, multi-key commands are atomic as in Redis.
   const defaultGroups = cluster === true ? (join?.length ?? DEFAULT_SIZE.groups) : 1;
-  // Without `join`, `certs` is only for the clients.
-  const { certs: _, ...withoutCerts } = options;
-  const forStore = join === undefined && tlsFiles !== undefined ? withoutCerts : options;
   return openStore(
     CONTENT,
-    { ...forStore, defaultGroups },
+    { ...options, defaultGroups, serviceUsesCerts: tlsFiles !== undefined },
     async (store: Store<ShardedTopology>) => {
       const server = new RedisServer(store, { ...options, host, sentinelNames, tlsFiles });
       await server.open();
@@ -223,7 +220,7 @@ export class RedisServer extends StoreHandle {
   /** Internal. Call `startServer` instead. */
   constructor(store: Store<ShardedTopology>, options: CheckedOptions) {
     super(store);
-    const { host, password, dataDir, join, certs, tlsFiles } = options;
+    const { host, password, dataDir, tlsFiles } = options;
     const { replicas } = store;
     this.host = host;
     this.store = withDeprecatedMembers(store);
@@ -231,7 +228,7 @@ export class RedisServer extends StoreHandle {
     this.#store = store;
     this.#options = options;
     const warn = (message: string): void => replicas.warn(PORT_THREAD_NAME, message);
-    if (password !== undefined && join !== undefined && certs === undefined) warn(OPEN_PEER_PORT);
+    if (password !== undefined && store.topology.hasUnprotectedPort) warn(OPEN_PEER_PORT);
     if (!isLoopback(host) && tlsFiles === undefined) warn(CLEAR_TEXT);
     const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
     const admin = new ServerAdmin(store, (gid) => this.#openFor(gid));
