@@ -88,6 +88,7 @@ export function parseAdminRequest(words: readonly string[]): AdminRequest {
   const [first = '', second = ''] = rest;
   switch (verb) {
     case 'status':
+    case 'servers':
     case 'stop':
       return { verb };
     case 'join':
@@ -107,8 +108,6 @@ export function parseAdminRequest(words: readonly string[]): AdminRequest {
       return { verb, gid: groupOrController(first) };
     case 'backup':
       return { verb, file: first };
-    case 'servers':
-      return { verb };
     case 'drain':
     case 'undrain':
     case 'remove':

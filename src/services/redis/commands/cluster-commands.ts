@@ -8,7 +8,7 @@ import { addressFor } from '../cluster/announced.js';
 import { clusterNodeId, type SlotRange } from '../cluster/cluster-map.js';
 import type { LocalCall, LocalCommand, LocalCommands } from '../dispatch/local-command.js';
 import { groupReports, type PortServices } from '../port/port-services.js';
-import { bulk, bySubcommand, numberAt, refusal } from '../protocol/arguments.js';
+import { bulk, bySubcommand, mapOf, numberAt, refusal } from '../protocol/arguments.js';
 import type { Reply } from '../store/reply.js';
 
 interface ClusterNode {
@@ -93,24 +93,17 @@ const slots: LocalCommand = (call) => {
 
 const shards: LocalCommand = (call) => {
   return nodesFor(call).map(({ id, host, port, isUnreachable, ranges }): Reply => {
-    const node: Reply = {
-      map: [
-        [bulk('id'), bulk(id)],
-        [bulk('port'), port],
-        ...(call.services.tls === undefined ? [] : [[bulk('tls-port'), port] as const]),
-        [bulk('ip'), bulk(host)],
-        [bulk('endpoint'), bulk(host)],
-        [bulk('role'), bulk('master')],
-        [bulk('replication-offset'), 0],
-        [bulk('health'), bulk(isUnreachable ? 'fail' : 'online')],
-      ],
-    };
-    return {
-      map: [
-        [bulk('slots'), ranges.flat()],
-        [bulk('nodes'), [node]],
-      ],
-    };
+    const node = mapOf({
+      id: bulk(id),
+      port,
+      ...(call.services.tls !== undefined && { 'tls-port': port }),
+      ip: bulk(host),
+      endpoint: bulk(host),
+      role: bulk('master'),
+      'replication-offset': 0,
+      health: bulk(isUnreachable ? 'fail' : 'online'),
+    });
+    return mapOf({ slots: ranges.flat(), nodes: [node] });
   });
 };
 

@@ -2,7 +2,7 @@
 
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import type { LocalCommand } from '../dispatch/local-command.js';
-import { bulk, bySubcommand, refusal, wordAt } from '../protocol/arguments.js';
+import { bulk, bySubcommand, mapOf, refusal, wordAt } from '../protocol/arguments.js';
 import { COMMANDS, type CommandSpec, commandOf, hasArity, keysOf } from '../store/commands.js';
 import { matches } from '../store/glob.js';
 import type { Reply } from '../store/reply.js';
@@ -39,14 +39,8 @@ function infoNamed(word: Uint8Array): Reply {
 }
 
 function docsOf({ name, summary, group }: CommandSpec): readonly [Reply, Reply] {
-  const docs: Reply = {
-    map: [
-      [bulk('summary'), bulk(summary)],
-      [bulk('since'), bulk(group === 'conclave' ? '0.1.0' : '1.0.0')],
-      [bulk('group'), bulk(group)],
-    ],
-  };
-  return [bulk(name), docs];
+  const since = bulk(group === 'conclave' ? '0.1.0' : '1.0.0');
+  return [bulk(name), mapOf({ summary: bulk(summary), since, group: bulk(group) })];
 }
 
 const all = [...COMMANDS.values()];

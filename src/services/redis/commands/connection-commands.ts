@@ -4,7 +4,7 @@ import type { ClientState, ConnectedClient } from '../clients/client-state.js';
 import { stopAllPushes } from '../dispatch/command-observers.js';
 import type { LocalCall, PlainCommand, PlainCommands } from '../dispatch/local-command.js';
 import type { ClientServices } from '../port/port-services.js';
-import { bulk, bySubcommand, numberAt, refusal, wordAt } from '../protocol/arguments.js';
+import { bulk, bySubcommand, mapOf, numberAt, refusal, wordAt } from '../protocol/arguments.js';
 import { databaseIn } from '../store/call.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../store/errors.js';
 import { parseInteger } from '../store/integers.js';
@@ -103,18 +103,16 @@ const hello: PlainCommand = (call) => {
 export const REDIS_VERSION = '7.0.15';
 
 function greeting({ id, version }: ClientState, { input, cluster }: ClientServices): Reply {
-  return {
-    map: [
-      [bulk('server'), bulk('redis')],
-      [bulk('version'), bulk(REDIS_VERSION)],
-      [bulk('proto'), version],
-      [bulk('id'), id],
-      [bulk('mode'), bulk(cluster === undefined ? 'standalone' : 'cluster')],
-      [bulk('role'), bulk('master')],
-      [bulk('modules'), []],
-      [bulk('conclave'), bulk(input.about.version)],
-    ],
-  };
+  return mapOf({
+    server: bulk('redis'),
+    version: bulk(REDIS_VERSION),
+    proto: version,
+    id,
+    mode: bulk(cluster === undefined ? 'standalone' : 'cluster'),
+    role: bulk('master'),
+    modules: [],
+    conclave: bulk(input.about.version),
+  });
 }
 
 const NAME = /^[!-~]*$/;

@@ -3,7 +3,7 @@
 import type { TrackingOptions } from '../clients/client-state.js';
 import type { LocalCall, PlainCommand, PlainCommands } from '../dispatch/local-command.js';
 import type { ClientServices } from '../port/port-services.js';
-import { bulk, numberAt, refusal, wordAt } from '../protocol/arguments.js';
+import { bulk, mapOf, numberAt, refusal, wordAt } from '../protocol/arguments.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../store/errors.js';
 import type { ErrorReply, Reply } from '../store/reply.js';
 
@@ -126,13 +126,11 @@ const info: PlainCommand = ({ client: { tracked } }): Reply => {
     ...(tracked?.caching === undefined ? [] : [`caching-${tracked.caching ? 'yes' : 'no'}`]),
     ...(options?.isNoLoop ? ['noloop'] : []),
   ];
-  return {
-    map: [
-      [bulk('flags'), { set: flags.map(bulk) }],
-      [bulk('redirect'), options?.redirect ?? -1],
-      [bulk('prefixes'), (options?.prefixes ?? []).map(bulk)],
-    ],
-  };
+  return mapOf({
+    flags: { set: flags.map(bulk) },
+    redirect: options?.redirect ?? -1,
+    prefixes: (options?.prefixes ?? []).map(bulk),
+  });
 };
 
 /** Keyed by the subcommand of `CLIENT`. */

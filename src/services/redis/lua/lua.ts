@@ -60,7 +60,6 @@ export class Lua {
   readonly #main: State;
   readonly #bytes: Uint8Array;
   readonly #words: Int32Array;
-  readonly view: DataView;
   readonly #stackEnd: number;
   readonly #heapStart: number;
   /** The index of the memory word that holds the end of the heap. */
@@ -80,7 +79,6 @@ export class Lua {
     const { buffer } = api.memory;
     this.#bytes = new Uint8Array(buffer);
     this.#words = new Int32Array(buffer);
-    this.view = new DataView(buffer);
     api.steps.value = STEPS_UNBOUNDED;
     api.emscripten_stack_init();
     this.#stackEnd = api.emscripten_stack_get_end();

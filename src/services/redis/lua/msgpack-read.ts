@@ -58,39 +58,13 @@ export class MsgpackReader {
 
   #other(tag: number): void {
     const lua = this.#lua;
-    switch (tag) {
-      case 0xc0:
-        lua.api.lua_pushnil(lua.state);
-        break;
-      case 0xc2:
-      case 0xc3:
-        lua.pushBoolean(tag === 0xc3);
-        break;
-      case 0xd9:
-        this.#string(this.#view.getUint8(this.#skip(1)));
-        break;
-      case 0xda:
-        this.#string(this.#view.getUint16(this.#skip(2)));
-        break;
-      case 0xdb:
-        this.#string(this.#view.getUint32(this.#skip(4)));
-        break;
-      case 0xdc:
-        this.#array(this.#view.getUint16(this.#skip(2)));
-        break;
-      case 0xdd:
-        this.#array(this.#view.getUint32(this.#skip(4)));
-        break;
-      case 0xde:
-        this.#map(this.#view.getUint16(this.#skip(2)));
-        break;
-      case 0xdf:
-        this.#map(this.#view.getUint32(this.#skip(4)));
-        break;
-      default:
-        lua.fail('Bad data format in input.');
-        break;
-    }
+    // A length is encoded like an unsigned integer: 0xcc has 8 bits, 0xcd 16, and 0xce 32.
+    if (tag === 0xc0) lua.api.lua_pushnil(lua.state);
+    else if (tag === 0xc2 || tag === 0xc3) lua.pushBoolean(tag === 0xc3);
+    else if (tag < 0xd9) lua.fail('Bad data format in input.');
+    else if (tag < 0xdc) this.#string(this.#number(0xcc + tag - 0xd9));
+    else if (tag < 0xde) this.#array(this.#number(0xcd + tag - 0xdc));
+    else this.#map(this.#number(0xcd + tag - 0xde));
   }
 
   #number(tag: number): number {

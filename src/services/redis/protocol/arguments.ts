@@ -1,7 +1,7 @@
 /** Helpers that read the arguments of a command and build its reply. */
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import type { CommandSpec } from '../store/commands.js';
-import type { ErrorReply } from '../store/reply.js';
+import type { ErrorReply, Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
 
 const encoder = new TextEncoder();
@@ -9,6 +9,11 @@ const encoder = new TextEncoder();
 /** Encodes text as a bulk string, in UTF-8. */
 export function bulk(text: string): Uint8Array {
   return encoder.encode(text);
+}
+
+/** Builds a map reply whose keys are bulk strings, in the order of `fields`. */
+export function mapOf(fields: Readonly<Record<string, Reply>>): Reply {
+  return { map: Object.entries(fields).map(([name, value]) => [bulk(name), value]) };
 }
 
 /** Returns an argument as a string with one character per byte, or '' if it is missing. */
