@@ -1,9 +1,10 @@
 import { test } from 'tap';
+import type { Rect } from '../../src/tools/charts/geometry.js';
 import { BADGE_HEIGHT, badgeAreaOf, layoutBadges } from '../../src/tools/viz/page/badge-layout.js';
 import { layoutChips } from '../../src/tools/viz/page/chip-layout.js';
-import { type Area, areTouching } from '../../src/tools/viz/page/cluster-layout.js';
+import { areTouching } from '../../src/tools/viz/page/cluster-layout.js';
 
-function areApartWithin(boxes: readonly Area[], width: number, height: number): boolean {
+function areApartWithin(boxes: readonly Rect[], width: number, height: number): boolean {
   return boxes.every((box, at) => {
     const isInside = box.x >= 0 && box.x + box.width <= width && box.y + box.height <= height;
     return isInside && !boxes.slice(at + 1).some((other) => areTouching(box, other));

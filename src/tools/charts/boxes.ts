@@ -18,7 +18,7 @@ export const TITLE_SIZE = 14;
 export const TEXT_SIZE = 11;
 export const LINE_HEIGHT = 15;
 const TITLE_HEIGHT = 20;
-const PADDING = 10;
+export const BOX_PADDING = 10;
 /** The height of the divider between a state's description and its actions. */
 const RULE_HEIGHT = 9;
 const STATE_COLUMNS = 44;
@@ -38,8 +38,8 @@ export interface Label {
   readonly height: number;
 }
 
-export function boxOf(state: StateModel, columns = STATE_COLUMNS): Box {
-  const description = wrap(state.description, columns);
+export function boxOf(state: StateModel): Box {
+  const description = wrap(state.description, STATE_COLUMNS);
   const lines = [...behaviourLines(state), ...internalLines(state)];
   const tags = state.tags.length === 0 ? '' : `  #${state.tags.join(' #')}`;
   const title = `${state.key}${tags}`;
@@ -53,8 +53,8 @@ export function boxOf(state: StateModel, columns = STATE_COLUMNS): Box {
     title,
     description,
     lines,
-    width: Math.ceil(Math.max(width, 40) + 2 * PADDING),
-    height: height + 2 * PADDING,
+    width: Math.ceil(Math.max(width, 40) + 2 * BOX_PADDING),
+    height: height + 2 * BOX_PADDING,
   };
 }
 
@@ -75,18 +75,16 @@ export function baselines({ description, lines }: Box): {
   readonly rule: number;
   readonly lines: readonly number[];
 } {
-  const first = PADDING + TITLE_HEIGHT;
+  const first = BOX_PADDING + TITLE_HEIGHT;
   const rule = first + description.length * LINE_HEIGHT + RULE_HEIGHT / 2;
   const body = rule + RULE_HEIGHT / 2;
   return {
-    title: PADDING + TITLE_SIZE - 1,
+    title: BOX_PADDING + TITLE_SIZE - 1,
     description: description.map((_, at) => first + at * LINE_HEIGHT + TEXT_SIZE),
     rule,
     lines: lines.map((_, at) => body + at * LINE_HEIGHT + TEXT_SIZE),
   };
 }
-
-export const BOX_PADDING = PADDING;
 
 function textWidth(lines: readonly string[], size: number): number {
   return Math.max(0, ...lines.map(columnsOf)) * size * ADVANCE;

@@ -2,6 +2,7 @@
  * Lays out a chart with ELK's layered algorithm. We use elkjs because it supports nested states and
  * places edge labels.
  */
+
 import type { ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk.bundled.js';
 import {
   type StateModel,
@@ -13,6 +14,7 @@ import { isInside } from '../../runtime/chart-model/paths.js';
 import { type Box, boxOf, type Label, labelOf } from './boxes.js';
 import { runElk } from './elk.js';
 import type { Point, Size } from './geometry.js';
+import { centreOf, type Rect } from './geometry.js';
 import type { ChartLayout, PlacedEdge } from './placed.js';
 
 /** A set of layout options. No set suits every chart, so `layout.ts` tries several. */
@@ -44,7 +46,7 @@ export const ELK_OPTIONS = {
 /** Lays out a state and all its descendants. */
 export async function placeState(root: StateModel, variant: Variant): Promise<Placed> {
   const graph = new GraphBuilder(root, variant);
-  return new Reader(root, graph, await runElk(graph.root)).read();
+  return readLayout(root, graph, await runElk(graph.root));
 }
 
 export type Placed = Omit<ChartLayout, 'name'>;
@@ -139,65 +141,45 @@ class GraphBuilder {
 }
 
 /** Converts ELK's result to absolute coordinates. */
-class Reader {
-  readonly #root: StateModel;
-  readonly #graph: GraphBuilder;
-  readonly #answer: ElkNode;
-  readonly #nodes = new Map<string, Point & Size>();
+function readLayout(root: StateModel, graph: GraphBuilder, answer: ElkNode): Placed {
+  const nodes = new Map<string, Rect>();
+  const note = ({ id, width = 0, height = 0, ...node }: ElkNode, origin: Point): void => {
+    const [x, y] = [origin.x + (node.x ?? 0), origin.y + (node.y ?? 0)];
+    nodes.set(id, { x, y, width, height });
+    for (const child of node.children ?? []) note(child, { x, y });
+  };
+  note(answer, { x: 0, y: 0 });
+  const at = (id: string) => nodes.get(id) as Rect;
+  const { width = 0, height = 0, edges = [] } = answer;
+  const states = statesOf(root);
+  return {
+    width: Math.ceil(width),
+    height: Math.ceil(height),
+    states: states.map((state) => {
+      const place = at(idOf(state.path));
+      const box = graph.boxes.get(state.path) as Box;
+      const wordsY = graph.isEnteredFromAbove(state) ? place.height - box.height : 0;
+      return { ...place, state, box, wordsY };
+    }),
+    edges: edges.map((edge): PlacedEdge => {
+      const { label, ...rest } = graph.edges.get(edge.id) as Edge;
+      // ELK's edge coordinates are relative to the state that contains both ends.
+      const { x, y } = at((edge as { container?: string }).container ?? ROOT);
+      const moved = (point: Point) => ({ x: point.x + x, y: point.y + y });
+      const [placed] = edge.labels ?? [];
+      const corner = placed && moved({ x: placed.x ?? 0, y: placed.y ?? 0 });
+      const points = pointsOf(edge).map(moved);
+      return { ...rest, points, label: label && corner && { ...label, ...corner } };
+    }),
+    dots: states
+      .filter(({ initial }) => initial !== undefined)
+      .map(({ path }) => centreOf(at(`dot:${path}`))),
+    anyStates: states.filter(leadsInside).map(({ path }) => at(`any:${path}`)),
+  };
+}
 
-  constructor(root: StateModel, graph: GraphBuilder, answer: ElkNode) {
-    this.#root = root;
-    this.#graph = graph;
-    this.#answer = answer;
-    this.#note(answer, { x: 0, y: 0 });
-  }
-
-  read(): Placed {
-    const { width = 0, height = 0, edges = [] } = this.#answer;
-    const states = statesOf(this.#root);
-    return {
-      width: Math.ceil(width),
-      height: Math.ceil(height),
-      states: states.map((state) => {
-        const place = this.#at(idOf(state.path));
-        const box = this.#graph.boxes.get(state.path) as Box;
-        const wordsY = this.#graph.isEnteredFromAbove(state) ? place.height - box.height : 0;
-        return { ...place, state, box, wordsY };
-      }),
-      edges: edges.map((edge) => this.#edge(edge)),
-      dots: states
-        .filter(({ initial }) => initial !== undefined)
-        .map(({ path }) => this.#at(`dot:${path}`))
-        .map(({ x, y }) => ({ x: x + DOT.width / 2, y: y + DOT.height / 2 })),
-      anyStates: states.filter(leadsInside).map(({ path }) => this.#at(`any:${path}`)),
-    };
-  }
-
-  #note(node: ElkNode, origin: Point): void {
-    const { id, width = 0, height = 0 } = node;
-    const x = origin.x + (node.x ?? 0);
-    const y = origin.y + (node.y ?? 0);
-    this.#nodes.set(id, { x, y, width, height });
-    for (const child of node.children ?? []) this.#note(child, { x, y });
-  }
-
-  #at(id: string): Point & Size {
-    return this.#nodes.get(id) as Point & Size;
-  }
-
-  #edge(edge: ElkExtendedEdge): PlacedEdge {
-    const { label, ...rest } = this.#graph.edges.get(edge.id) as Edge;
-    // ELK's edge coordinates are relative to the state that contains both ends.
-    const container = (edge as { container?: string }).container ?? ROOT;
-    const { x, y } = this.#at(container);
-    const moved = (point: Point) => ({ x: point.x + x, y: point.y + y });
-    const points = (edge.sections ?? []).flatMap((section) =>
-      [section.startPoint, ...(section.bendPoints ?? []), section.endPoint].map(moved),
-    );
-    const [placed] = edge.labels ?? [];
-    const at = placed && moved({ x: placed.x ?? 0, y: placed.y ?? 0 });
-    return { ...rest, points, label: label && at && { ...label, ...at } };
-  }
+export function pointsOf({ sections = [] }: ElkExtendedEdge): Point[] {
+  return sections.flatMap((it) => [it.startPoint, ...(it.bendPoints ?? []), it.endPoint]);
 }
 
 /** Returns the node where an edge starts. An edge to a descendant starts at an "any state" node. */

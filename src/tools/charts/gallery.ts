@@ -8,7 +8,7 @@ import { type Overview, overviewOf, stateDetails } from './overview.js';
 import { layoutOverview } from './overview-layout.js';
 import { overviewSvg } from './overview-svg.js';
 import { DARK_STYLE } from './styles.js';
-import { toEmbeddedSvg } from './svg.js';
+import { drawFullView } from './svg.js';
 import { escapeXml } from './xml.js';
 
 /** The size that the layout for phones aims for. */
@@ -136,7 +136,7 @@ async function fullView(model: ChartModel): Promise<string> {
       return [[`edge ${from}>${to}`, { title, description: '', lines }]];
     }),
   ]);
-  const svg = toEmbeddedSvg(layout);
+  const svg = drawFullView(layout, true);
   return `<div class="drawing" style="width:${layout.width}px">${svg}</div>${dataOf(details)}`;
 }
 

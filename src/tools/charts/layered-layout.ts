@@ -2,9 +2,10 @@
  * Lays out an overview from left to right with ELK's layered algorithm. It handles charts of any
  * size without overlaps, so it takes the charts that do not fit on a grid.
  */
+
 import type { ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk.bundled.js';
 import { runElk } from './elk.js';
-import { ELK_OPTIONS } from './elk-graph.js';
+import { ELK_OPTIONS, pointsOf } from './elk-graph.js';
 import { type Point, type Rect, roundedPath } from './geometry.js';
 import type { OverviewArrow } from './overview.js';
 import { type Drawing, FRAME_PADDING, type Node, phraseOf } from './overview-boxes.js';
@@ -79,8 +80,4 @@ export async function layoutInLayers(
 
 function descendantsOf({ children = [] }: ElkNode): ElkNode[] {
   return children.flatMap((child) => [child, ...descendantsOf(child)]);
-}
-
-function pointsOf({ sections = [] }: ElkExtendedEdge): Point[] {
-  return sections.flatMap((it) => [it.startPoint, ...(it.bendPoints ?? []), it.endPoint]);
 }

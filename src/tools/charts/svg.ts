@@ -21,15 +21,11 @@ const RADIUS = 8;
  * writeFileSync('raft.svg', toSvg(await layoutChart(model)));
  */
 export function toSvg(layout: ChartLayout): string {
-  return draw(layout, false);
+  return drawFullView(layout, false);
 }
 
-/** Draws a layout for use inside an HTML page. See `SvgOptions.embedded`. */
-export function toEmbeddedSvg(layout: ChartLayout): string {
-  return draw(layout, true);
-}
-
-function draw(layout: ChartLayout, isEmbedded: boolean): string {
+/** For `isEmbedded`, see `SvgOptions.embedded`. */
+export function drawFullView(layout: ChartLayout, isEmbedded: boolean): string {
   const { name, width, height } = layout;
   const title = `The statechart ${escapeXml(name)}`;
   const role = isEmbedded

@@ -166,7 +166,7 @@ function actorActions(app: App, actor: string): HTMLElement[] {
     actionButton(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', () =>
       toggleIsolation(app, actor),
     ),
-    actionButton('time out', 'T', () => app.act({ type: 'jump', actor, micros: JUMP_MICROS })),
+    actionButton('time out', 'T', () => timeOut(app, actor)),
     ...(isRaft
       ? [
           actionButton('propose', 'C', () => propose(app, actor)),

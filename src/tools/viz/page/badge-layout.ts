@@ -1,13 +1,9 @@
 /** Arranges the badges inside one state of a chart. Sizes are in SVG units. */
+import type { Size } from '../../charts/geometry.js';
 import type { OverviewLayoutOptions } from '../../charts/overview-layout.js';
 
 export const BADGE_HEIGHT = 16;
 const GAP = 2;
-
-export interface Size {
-  readonly width: number;
-  readonly height: number;
-}
 
 export interface Labelled {
   readonly label: string;

@@ -3,6 +3,7 @@
  * nodes of a group form a ring. With several groups, as in a sharded store, each group gets its own
  * frame, called an island.
  */
+import type { Rect, Size } from '../../charts/geometry.js';
 import { groupsOf } from '../model/groups.js';
 
 export interface Place {
@@ -13,7 +14,7 @@ export interface Place {
   readonly lines: 0 | 1 | 2;
 }
 
-export interface Island extends Area {
+export interface Island extends Rect {
   /** The name prefix of the group's nodes. */
   readonly prefix: string;
   readonly names: readonly string[];
@@ -28,18 +29,8 @@ export interface ClusterLayout extends Size {
   readonly bands?: readonly Band[];
 }
 
-export interface Band extends Area {
+export interface Band extends Rect {
   readonly server: string;
-}
-
-export interface Size {
-  readonly width: number;
-  readonly height: number;
-}
-
-export interface Area extends Size {
-  readonly x: number;
-  readonly y: number;
 }
 
 export type Style = Pick<Place, 'radius' | 'lines'>;
@@ -73,7 +64,7 @@ export const ISLAND = { widthMax: 400, heightMax: 250, head: 22, foot: 33 } as c
 const CLIENTS = { width: 74, radius: 14 } as const;
 
 /** Returns the bounding box of a node and its label. */
-export function boxOf({ x, y, radius, lines }: Place): Area {
+export function boxOf({ x, y, radius, lines }: Place): Rect {
   const { width, height } = LABEL[lines];
   const reach = radius + RINGS[lines];
   const wide = Math.max(2 * reach, width);
@@ -96,7 +87,7 @@ export function layoutCluster(
   const smallest = inners[0] ?? area;
   const look = lookFor([...groups.values()], smallest);
   for (const [at, { names }] of islands.entries()) {
-    placeIn(inners[at] as Area, names, look, places);
+    placeIn(inners[at] as Rect, names, look, places);
   }
   for (const [at, name] of clients.entries()) {
     const y = (room.height * (at + 1)) / (clients.length + 1);
@@ -117,12 +108,12 @@ const LOOKS: readonly Look[] = [ringIn, rowIn].flatMap((stand) =>
 );
 
 /** Picks one look for all groups, so that they appear alike. */
-function lookFor(groups: readonly (readonly string[])[], area: Area): Look {
+function lookFor(groups: readonly (readonly string[])[], area: Rect): Look {
   return LOOKS[rankIn(groups, area)] ?? (LOOKS[STYLES.length - 1] as Look);
 }
 
 /** Returns the index of the first look that fits, or `LOOKS.length` if none does. */
-function rankIn(groups: readonly (readonly string[])[], area: Area): number {
+function rankIn(groups: readonly (readonly string[])[], area: Rect): number {
   const fits = ({ stand, style }: Look) =>
     groups.every((names) => areFree(stand(area, names.length, style), area));
   const found = LOOKS.findIndex(fits);
@@ -130,7 +121,7 @@ function rankIn(groups: readonly (readonly string[])[], area: Area): number {
 }
 
 function placeIn(
-  area: Area,
+  area: Rect,
   names: readonly string[],
   { stand, style }: Look,
   places: Map<string, Place>,
@@ -139,14 +130,14 @@ function placeIn(
   for (const [at, name] of names.entries()) places.set(name, found[at] as Place);
 }
 
-export function areFree(places: readonly Place[], area: Area): boolean {
+export function areFree(places: readonly Place[], area: Rect): boolean {
   const boxes = places.map(boxOf);
   return boxes.every((box, at) => {
     return isWithin(box, area) && !boxes.slice(at + 1).some((other) => areTouching(box, other));
   });
 }
 
-function ringIn(area: Area, count: number, style: Style): readonly Place[] {
+function ringIn(area: Rect, count: number, style: Style): readonly Place[] {
   const box = boxOf({ x: 0, y: 0, ...style });
   const angles = Array.from({ length: count }, (_, at) => (2 * Math.PI * at) / count - Math.PI / 2);
   const lowest = Math.max(...angles.map(Math.sin));
@@ -167,7 +158,7 @@ function ringIn(area: Area, count: number, style: Style): readonly Place[] {
   }));
 }
 
-export function rowIn(area: Area, count: number, style: Style): readonly Place[] {
+export function rowIn(area: Rect, count: number, style: Style): readonly Place[] {
   const box = boxOf({ x: 0, y: 0, ...style });
   const step = area.width / count;
   const y = area.y - box.y + Math.max(0, area.height - box.height) / 2;
@@ -179,7 +170,7 @@ export function rowIn(area: Area, count: number, style: Style): readonly Place[]
 }
 
 /** Arranges the islands in a grid, with the column count that allows the largest nodes. */
-function islandsIn(groups: ReadonlyMap<string, readonly string[]>, area: Area): readonly Island[] {
+function islandsIn(groups: ReadonlyMap<string, readonly string[]>, area: Rect): readonly Island[] {
   const all = Array.from({ length: groups.size }, (_, at) => gridOf(groups, area, at + 1));
   const sizeOf = (islands: readonly Island[]): number => {
     const inner = innerOf(islands[0] as Island);
@@ -193,7 +184,7 @@ function islandsIn(groups: ReadonlyMap<string, readonly string[]>, area: Area): 
 
 function gridOf(
   groups: ReadonlyMap<string, readonly string[]>,
-  area: Area,
+  area: Rect,
   columns: number,
 ): readonly Island[] {
   const rows = Math.ceil(groups.size / columns);
@@ -212,17 +203,17 @@ function gridOf(
 }
 
 /** Returns the area for nodes, between the island's title and its shards. */
-function innerOf({ x, y, width, height }: Island): Area {
+function innerOf({ x, y, width, height }: Island): Rect {
   const { head, foot } = ISLAND;
   return { x: x + 3, y: y + head, width: width - 6, height: height - head - foot };
 }
 
-function isWithin(box: Area, area: Area): boolean {
+function isWithin(box: Rect, area: Rect): boolean {
   const isWide = box.x >= area.x - 1 && box.x + box.width <= area.x + area.width + 1;
   return isWide && box.y >= area.y - 1 && box.y + box.height <= area.y + area.height + 1;
 }
 
-export function areTouching(a: Area, b: Area): boolean {
+export function areTouching(a: Rect, b: Rect): boolean {
   const isApartHorizontally = a.x + a.width <= b.x + 0.5 || b.x + b.width <= a.x + 0.5;
   return !isApartHorizontally && a.y + a.height > b.y + 0.5 && b.y + b.height > a.y + 0.5;
 }

@@ -2,10 +2,10 @@
  * Lays out a multi-server store as a table, with a row (band) per server and a column per group.
  * The nodes in a row fail together, and the nodes in a column form one Raft group.
  */
+import type { Rect, Size } from '../../charts/geometry.js';
 import { groupsOf } from '../model/groups.js';
 import type { Servers } from '../model/servers.js';
 import {
-  type Area,
   areFree,
   type Band,
   boxOf,
@@ -15,7 +15,6 @@ import {
   type Island,
   type Place,
   rowIn,
-  type Size,
   STYLES,
   type Style,
 } from './cluster-layout.js';
@@ -28,7 +27,7 @@ const BAND = { heightMax: 130, gap: 4 } as const;
 const PORT = { x: 38, radius: 10 } as const;
 const SWAY_MAX = 45;
 
-interface Cell extends Area {
+interface Cell extends Rect {
   readonly names: readonly string[];
   /** -1 or 1: the side to which a lone node is shifted, so that links do not overlap. */
   readonly side: number;
