@@ -12,8 +12,7 @@ import {
   decodeClientNews,
   decodeNextTask,
   decodeTaskProgress,
-  decodeWorkerConfig,
-  decodeWorkerLost,
+  decodeWorkerId,
   encodeJobStatusResult,
   encodeNextTaskResult,
   encodeTaskProgressResult,
@@ -59,13 +58,13 @@ export function eventsOfRequest(envelope: Envelope, now: number): readonly JobEv
   const { rpc, kind, payload, from, correlation } = envelope;
   // This is the only one-way message, which gets no reply.
   if (rpc === 'none' && kind === 'workerLost') {
-    return [{ type: 'workerLost', now, worker: decodeWorkerLost(payload) }];
+    return [{ type: 'workerLost', now, worker: decodeWorkerId(payload) }];
   }
   if (rpc !== 'request') return [];
   const asked = { now, replyTo: { address: from, correlation } };
   switch (kind) {
     case 'workerConfig':
-      return [{ type: 'configAsked', ...asked, call: decodeWorkerConfig(payload) }];
+      return [{ type: 'configAsked', ...asked, call: decodeWorkerId(payload) }];
     case 'nextTask':
       return [{ type: 'taskAsked', ...asked, call: decodeNextTask(payload) }];
     case 'taskProgress':

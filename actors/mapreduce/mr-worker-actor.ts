@@ -1,16 +1,18 @@
 /** A MapReduce worker: the `mr-worker` chart, with a port that runs attempts (`tasks-port.ts`). */
+
 import type { Call } from '../../machines/mapreduce/effects.js';
+import type { AttemptEvent } from '../../machines/mapreduce/mr-worker.js';
 import { type MrWorkerEvent, mrWorkerMachine } from '../../machines/mapreduce/mr-worker.js';
 import { defineActor } from '../define-actor.js';
 import type { Address, Envelope, Input, LoggerPort } from '../ports.js';
-import { type MrWorkerPorts, TASKS_PORT, type TaskEvent } from './tasks-port.js';
+import { type MrWorkerPorts, TASKS_PORT } from './tasks-port.js';
 import {
   decodeNextTaskResult,
   decodeTaskProgressResult,
   decodeWorkerConfigResult,
   encodeNextTask,
   encodeTaskProgress,
-  encodeWorkerConfig,
+  encodeWorkerId,
   eventsOfMessage,
 } from './wire.js';
 
@@ -56,7 +58,7 @@ export const mrWorkerActor = defineActor<typeof mrWorkerMachine, MrWorkerPorts, 
 function encodeCall(call: Call): Uint8Array {
   switch (call.kind) {
     case 'workerConfig':
-      return encodeWorkerConfig(call.body);
+      return encodeWorkerId(call.body);
     case 'nextTask':
       return encodeNextTask(call.body);
     case 'taskProgress':
@@ -73,7 +75,7 @@ function eventsOf(input: Input, logger: LoggerPort): readonly MrWorkerEvent[] {
     case 'noReply':
       return [{ type: 'callUnanswered', correlation: input.correlation }];
     case 'completed':
-      return input.port === TASKS_PORT ? [input.event as TaskEvent] : [];
+      return input.port === TASKS_PORT ? [input.event as AttemptEvent] : [];
     case 'message':
       return eventsOfMessage(input.envelope, logger, eventsOfAnswer);
     case 'persisted':

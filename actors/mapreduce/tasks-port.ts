@@ -4,17 +4,9 @@
  * harm the actor. In the simulator an attempt runs immediately, and its outcome arrives later in
  * virtual time.
  *
- * The port reports back with `{ type: 'completed', port: TASKS_PORT, event: TaskEvent }`.
+ * The port reports back with `{ type: 'completed', port: TASKS_PORT, event: AttemptEvent }`.
  */
-import type {
-  Assignment,
-  AttemptFailure,
-  AttemptId,
-  Counters,
-  JobSpec,
-  Progress,
-  ResultFile,
-} from '../../machines/mapreduce/job-spec.js';
+import type { Assignment, AttemptId, JobSpec } from '../../machines/mapreduce/job-spec.js';
 import type { ActorPorts } from '../ports.js';
 
 /** The value of `port` in the `completed` inputs that this port produces. */
@@ -37,32 +29,6 @@ export interface TasksPort {
    */
   abort(attempt: AttemptId): void;
 }
-
-export type TaskEvent =
-  | {
-      readonly type: 'attemptFinished';
-      readonly attempt: AttemptId;
-      /**
-       * A map attempt has one file per partition, including empty partitions. A reduce attempt has
-       * one file.
-       */
-      readonly files: readonly ResultFile[];
-      readonly counters: Counters;
-    }
-  | {
-      readonly type: 'attemptFailed';
-      readonly attempt: AttemptId;
-      readonly failure: AttemptFailure;
-    }
-  /**
-   * Sent at least once per tenth of the task timeout while the attempt makes progress. It is also
-   * sent when the attempt is starting and when its thread begins to run.
-   */
-  | {
-      readonly type: 'attemptProgress';
-      readonly attempt: AttemptId;
-      readonly progress: Progress;
-    };
 
 /** The ports of a worker actor. */
 export interface MrWorkerPorts extends ActorPorts {

@@ -9,7 +9,6 @@ import type {
   Counters,
   JobSpec,
   MapTask,
-  Progress,
   RecordId,
   ReduceInput,
   ResultFile,
@@ -22,9 +21,8 @@ import type {
   Report,
   TaskProgress,
   TaskProgressResult,
-  WorkerConfig,
   WorkerConfigResult,
-  WorkerLost,
+  WorkerId,
   WorkerTimings,
 } from '../../machines/mapreduce/messages.js';
 import { array, count, MalformedMessage, text, unpack } from '../codec/fields.js';
@@ -32,6 +30,37 @@ import { type Encodable, encode } from '../codec/positional.js';
 import type { Envelope, LoggerPort } from '../ports.js';
 
 export { MalformedMessage };
+
+/** A flat object as an array, in the order of `checks`. Each function validates one field. */
+function row<T>(checks: { readonly [Name in keyof T]: (value: unknown) => T[Name] }) {
+  const names = Object.keys(checks) as (keyof T)[];
+  return {
+    pack: (value: T) => names.map((name) => value[name] as Encodable),
+    read: (value: unknown): T => {
+      const items = array(value, names.length);
+      return Object.fromEntries(names.map((name, at) => [name, checks[name](items[at])])) as T;
+    },
+  };
+}
+
+const WORKER_ID = row<WorkerId>({ worker: text, incarnation: count });
+const FILE = row<ResultFile>({
+  partition: count,
+  path: text,
+  offset: count,
+  bytes: count,
+  records: count,
+  checksum: count,
+});
+const COUNTERS = row<Counters>({
+  bytesIn: count,
+  recordsIn: count,
+  pairsOut: count,
+  bytesOut: count,
+  spills: count,
+  cpuMicros: count,
+});
+const RECORD = row<RecordId>({ input: count, offset: count });
 
 /**
  * Decodes a message into events. A malformed message is logged and yields no events. Any other
@@ -52,21 +81,13 @@ export function eventsOfMessage<E>(
   }
 }
 
-export function encodeWorkerConfig({ worker, incarnation }: WorkerConfig): Uint8Array {
-  return encode([worker, incarnation]);
+/** The payload of `workerConfig` and of `workerLost`. */
+export function encodeWorkerId(id: WorkerId): Uint8Array {
+  return encode(WORKER_ID.pack(id));
 }
 
-export function decodeWorkerConfig(bytes: Uint8Array): WorkerConfig {
-  const [worker, incarnation] = array(unpack(bytes), 2);
-  return { worker: text(worker), incarnation: count(incarnation) };
-}
-
-export function encodeWorkerLost({ worker, incarnation }: WorkerLost): Uint8Array {
-  return encode([worker, incarnation]);
-}
-
-export function decodeWorkerLost(bytes: Uint8Array): WorkerLost {
-  return decodeWorkerConfig(bytes);
+export function decodeWorkerId(bytes: Uint8Array): WorkerId {
+  return WORKER_ID.read(unpack(bytes));
 }
 
 export function encodeWorkerConfigResult(result: WorkerConfigResult): Uint8Array {
@@ -95,7 +116,7 @@ export function decodeNextTask(bytes: Uint8Array): NextTask {
 
 function fromReport(report: Report): Encodable {
   if (report.type === 'failed') return ['failed', report.attempt, plain(report.failure)];
-  return ['finished', report.attempt, report.files.map(fromFile), fromCounters(report.counters)];
+  return ['finished', report.attempt, report.files.map(FILE.pack), COUNTERS.pack(report.counters)];
 }
 
 function toReport(value: unknown): Report {
@@ -104,8 +125,8 @@ function toReport(value: unknown): Report {
     return { type, attempt: text(attempt), failure: object<AttemptFailure>(third) };
   }
   if (type !== 'finished') throw new MalformedMessage('a report of an unknown type');
-  const files = array(third, 0).map(toFile);
-  return { type, attempt: text(attempt), files, counters: toCounters(counters) };
+  const files = array(third, 0).map(FILE.read);
+  return { type, attempt: text(attempt), files, counters: COUNTERS.read(counters) };
 }
 
 export function encodeNextTaskResult({ sequence, previous, next }: NextTaskResult): Uint8Array {
@@ -141,7 +162,7 @@ function fromAssignment(assignment: Assignment): Encodable {
     return [id, attempt, 'map', plain(task), plain(skip)];
   }
   const { inputs } = assignment as Extract<Assignment, { task: { kind: 'reduce' } }>;
-  const rows = inputs.map((input) => [input.map, input.attempt, fromFile(input.file)]);
+  const rows = inputs.map((input) => [input.map, input.attempt, FILE.pack(input.file)]);
   return [id, attempt, 'reduce', task.index, rows];
 }
 
@@ -161,13 +182,13 @@ function toAssignment(value: unknown): Assignment {
 
 function toInput(value: unknown): ReduceInput {
   const [map, attempt, file] = array(value, 3);
-  return { map: count(map), attempt: text(attempt), file: toFile(file) };
+  return { map: count(map), attempt: text(attempt), file: FILE.read(file) };
 }
 
 export function encodeTaskProgress(call: TaskProgress): Uint8Array {
   const { worker, incarnation, attempt, progress } = call;
   const { bytes, records, pairs, record, isStarting = false } = progress;
-  const current = record === undefined ? null : [record.input, record.offset];
+  const current = record === undefined ? null : RECORD.pack(record);
   return encode([worker, incarnation, attempt, bytes, records, pairs, current, isStarting]);
 }
 
@@ -184,16 +205,10 @@ export function decodeTaskProgress(payload: Uint8Array): TaskProgress {
       bytes: count(bytes),
       records: count(records),
       pairs: count(pairs),
-      ...toCurrentRecord(current),
+      ...(current !== null && { record: RECORD.read(current) }),
       ...(isStarting === true && { isStarting }),
     },
   };
-}
-
-function toCurrentRecord(value: unknown): Pick<Progress, 'record'> {
-  if (value === null) return {};
-  const [input, offset] = array(value, 2);
-  return { record: { input: count(input), offset: count(offset) } };
 }
 
 export function encodeTaskProgressResult(result: TaskProgressResult): Uint8Array {
@@ -223,39 +238,6 @@ export function encodeJobStatusResult(status: JobStatusResult): Uint8Array {
 export function decodeJobStatusResult(bytes: Uint8Array): JobStatusResult {
   const [status] = array(unpack(bytes), 1);
   return object<JobStatusResult>(status);
-}
-
-function fromFile({ partition, path, offset, bytes, records, checksum }: ResultFile): Encodable {
-  return [partition, path, offset, bytes, records, checksum];
-}
-
-function toFile(value: unknown): ResultFile {
-  const [partition, path, offset, bytes, records, checksum] = array(value, 6);
-  return {
-    partition: count(partition),
-    path: text(path),
-    offset: count(offset),
-    bytes: count(bytes),
-    records: count(records),
-    checksum: count(checksum),
-  };
-}
-
-function fromCounters(counters: Counters): Encodable {
-  const { bytesIn, recordsIn, pairsOut, bytesOut, spills, cpuMicros } = counters;
-  return [bytesIn, recordsIn, pairsOut, bytesOut, spills, cpuMicros];
-}
-
-function toCounters(value: unknown): Counters {
-  const [bytesIn, recordsIn, pairsOut, bytesOut, spills, cpuMicros] = array(value, 6);
-  return {
-    bytesIn: count(bytesIn),
-    recordsIn: count(recordsIn),
-    pairsOut: count(pairsOut),
-    bytesOut: count(bytesOut),
-    spills: count(spills),
-    cpuMicros: count(cpuMicros),
-  };
 }
 
 /** Casts plain data to the codec's type, which an interface does not satisfy on its own. */

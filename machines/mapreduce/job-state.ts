@@ -3,6 +3,7 @@
  * event carries the time, and no iteration order depends on a hash, so the same events produce the
  * same state on every replica.
  */
+
 import type { ReplyTo } from './effects.js';
 import type { AttemptId, JobSpec, MapTask } from './job-spec.js';
 import type {
@@ -14,7 +15,7 @@ import type {
   Tally,
   TaskProgress,
   WorkerConfig,
-  WorkerId,
+  WorkerLost,
   WorkerTimings,
 } from './messages.js';
 import { initialTask, type TaskLimits, type TaskState } from './task.js';
@@ -86,7 +87,7 @@ export type JobEvent =
   | { readonly type: 'commitFailed'; readonly now: Micros; readonly message: string }
   | { readonly type: 'jobCancelled'; readonly now: Micros }
   /** An incarnation of a worker has died. This event may arrive late, twice or never. */
-  | { readonly type: 'workerLost'; readonly now: Micros; readonly worker: WorkerId }
+  | { readonly type: 'workerLost'; readonly now: Micros; readonly worker: WorkerLost }
   | { readonly type: 'sweepDue'; readonly now: Micros };
 
 export interface JobInput {

@@ -69,9 +69,17 @@ export type MrWorkerEvent =
   | { readonly type: 'retryDue' }
   | { readonly type: 'askDue' }
   | { readonly type: 'beatDue' }
+  | AttemptEvent;
+
+/** The events with which the tasks port reports on an attempt. */
+export type AttemptEvent =
   | {
       readonly type: 'attemptFinished';
       readonly attempt: AttemptId;
+      /**
+       * A map attempt has one file per partition, including empty partitions. A reduce attempt has
+       * one file.
+       */
       readonly files: readonly ResultFile[];
       readonly counters: Counters;
     }
@@ -80,6 +88,10 @@ export type MrWorkerEvent =
       readonly attempt: AttemptId;
       readonly failure: AttemptFailure;
     }
+  /**
+   * Sent at least once per tenth of the task timeout while the attempt makes progress. It is also
+   * sent when the attempt is starting and when its thread begins to run.
+   */
   | {
       readonly type: 'attemptProgress';
       readonly attempt: AttemptId;

@@ -1,9 +1,9 @@
 import { test } from 'tap';
 import {
   decodeTaskProgress,
-  decodeWorkerLost,
+  decodeWorkerId,
   encodeTaskProgress,
-  encodeWorkerLost,
+  encodeWorkerId,
   MalformedMessage,
 } from '../../actors/mapreduce/wire.js';
 
@@ -18,11 +18,8 @@ test('wire: progress says which record is in hand, if one is', (t) => {
 
 test('wire: the death of a worker names its life, and anything else is refused', (t) => {
   const lost = { worker: 'mr-worker-1', incarnation: 2 };
-  t.same(decodeWorkerLost(encodeWorkerLost(lost)), lost);
-  t.throws(
-    () => decodeWorkerLost(encodeWorkerLost({ ...lost, incarnation: -1 })),
-    MalformedMessage,
-  );
-  t.throws(() => decodeWorkerLost(Uint8Array.of(0xc1)), MalformedMessage);
+  t.same(decodeWorkerId(encodeWorkerId(lost)), lost);
+  t.throws(() => decodeWorkerId(encodeWorkerId({ ...lost, incarnation: -1 })), MalformedMessage);
+  t.throws(() => decodeWorkerId(Uint8Array.of(0xc1)), MalformedMessage);
   t.end();
 });

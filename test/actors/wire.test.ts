@@ -93,8 +93,8 @@ const SAMPLES: readonly Sample[] = [
   sample(
     'workerConfig',
     { worker: 'w', incarnation: 64 },
-    wire.encodeWorkerConfig,
-    wire.decodeWorkerConfig,
+    wire.encodeWorkerId,
+    wire.decodeWorkerId,
   ),
   sample(
     'workerConfigResult',

@@ -1,10 +1,11 @@
 /** Attempts on real threads: how user code can misbehave, and what the worker reports. */
+
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
-import type { TaskAttempt, TaskEvent } from '../../actors/mapreduce/tasks-port.js';
+import type { TaskAttempt } from '../../actors/mapreduce/tasks-port.js';
 import type {
   AttemptFailure,
   JobSpec,
@@ -12,6 +13,7 @@ import type {
   RecordId,
   ResultFile,
 } from '../../machines/mapreduce/job-spec.js';
+import type { AttemptEvent } from '../../machines/mapreduce/mr-worker.js';
 import { PiscinaTasks } from '../../src/services/mapreduce/attempt/piscina-tasks.js';
 import { prepareApp } from '../../src/services/mapreduce/job/job-plan.js';
 import { makeJob, scratchDirectory } from './engine.js';
@@ -25,7 +27,7 @@ const BURST = "'ab '.repeat(1e8).match(/\\w+/g)";
 
 /** A tasks port whose events can be awaited. */
 class Worker {
-  readonly events: TaskEvent[] = [];
+  readonly events: AttemptEvent[] = [];
   readonly tasks: PiscinaTasks;
   #heard: () => void = () => {};
   #stop: () => void | Promise<void> = () => {};
@@ -36,7 +38,7 @@ class Worker {
       incarnation: 1,
       input: undefined,
       complete: (_port, event) => {
-        this.events.push(event as TaskEvent);
+        this.events.push(event as AttemptEvent);
         this.#heard();
       },
       onStop: (cleanup) => {
@@ -46,15 +48,15 @@ class Worker {
     t.teardown(() => this.#stop());
   }
 
-  async heard<T extends TaskEvent['type']>(
+  async heard<T extends AttemptEvent['type']>(
     type: T,
-    isMeant: (event: Extract<TaskEvent, { type: T }>) => boolean = () => true,
-  ): Promise<Extract<TaskEvent, { type: T }>> {
+    isMeant: (event: Extract<AttemptEvent, { type: T }>) => boolean = () => true,
+  ): Promise<Extract<AttemptEvent, { type: T }>> {
     for (;;) {
       const found = this.events.find((event) => {
-        return event.type === type && isMeant(event as Extract<TaskEvent, { type: T }>);
+        return event.type === type && isMeant(event as Extract<AttemptEvent, { type: T }>);
       });
-      if (found !== undefined) return found as Extract<TaskEvent, { type: T }>;
+      if (found !== undefined) return found as Extract<AttemptEvent, { type: T }>;
       await new Promise<void>((resolve) => {
         this.#heard = resolve;
       });

@@ -1,10 +1,15 @@
-/** Reads how long the current thread has been ready to run without getting a CPU. */
+/** Reads the current thread's totals since it started. Only Linux reports them; otherwise NaN. */
 import { readFileSync } from 'node:fs';
 
-/** The total since the thread started, in microseconds. Only Linux reports it; otherwise NaN. */
-export function cpuWaitMicros(): number {
+/** How long the thread has run on a CPU. */
+export const threadCpuMicros = (): number => schedulerMicros(0);
+
+/** How long the thread has been ready to run without getting a CPU. */
+export const cpuWaitMicros = (): number => schedulerMicros(1);
+
+function schedulerMicros(field: number): number {
   try {
-    return Number(readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ')[1]) / 1000;
+    return Number(readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ')[field]) / 1000;
   } catch {
     return Number.NaN;
   }

@@ -1,6 +1,7 @@
 /** Runs one seed on a worker thread, so that the main thread can still handle signals. */
-import { readFileSync } from 'node:fs';
+
 import { crc32 } from 'node:zlib';
+import { threadCpuMicros } from '../../runtime/platform/cpu-wait.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { formatTrace, type Trace } from '../../runtime/trace/trace-file.js';
 import type { Marks } from '../sim/coverage.js';
@@ -80,12 +81,7 @@ export default function runSeed(
  * systems, returns wall-clock time.
  */
 function threadMs(): number {
-  try {
-    const [nanos] = readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ', 1);
-    return Number(nanos) / 1_000_000 || performance.now();
-  } catch {
-    return performance.now();
-  }
+  return threadCpuMicros() / 1000 || performance.now();
 }
 
 function textOf({ header, events }: Trace): string {

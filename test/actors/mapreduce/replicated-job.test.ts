@@ -10,7 +10,7 @@ import {
   decodeNextTaskResult,
   encodeClientNews,
   encodeNextTask,
-  encodeWorkerConfig,
+  encodeWorkerId,
 } from '../../../actors/mapreduce/wire.js';
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { JobSpec } from '../../../machines/mapreduce/job-spec.js';
@@ -57,7 +57,7 @@ const ask = (worker: string, sequence = 1): Uint8Array =>
 
 /** Two workers join, one gets the only map and the other waits; the first one dies. */
 const COMMANDS = [
-  call('w1', 'workerConfig', encodeWorkerConfig({ worker: 'w1', incarnation: 1 })),
+  call('w1', 'workerConfig', encodeWorkerId({ worker: 'w1', incarnation: 1 })),
   ask('w1'),
   ask('w2'),
   encodeJobSweep(),

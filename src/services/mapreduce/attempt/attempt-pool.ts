@@ -52,11 +52,6 @@ export interface RunningAttempt {
 export interface AttemptRunner {
   /** Runs one attempt. The caller must await `ended` before it runs the next. */
   run(attempt: TaskAttempt, progress: SharedArrayBuffer): RunningAttempt;
-  /** Loads an app and returns its traits. */
-  inspect(
-    request: Extract<WorkerRequest, { type: 'inspect' }>,
-    signal: AbortSignal,
-  ): Promise<WorkerReply>;
   /** Terminates the thread or process. */
   close(): Promise<void>;
 }

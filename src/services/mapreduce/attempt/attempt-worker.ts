@@ -5,7 +5,6 @@
  * of memory, or an endless loop.
  */
 
-import { readFileSync } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import type { TaskAttempt } from '../../../../actors/mapreduce/tasks-port.js';
 import type {
@@ -17,6 +16,7 @@ import type {
   JobSpec,
   ResultFile,
 } from '../../../../machines/mapreduce/job-spec.js';
+import { threadCpuMicros } from '../../../runtime/platform/cpu-wait.js';
 import { removeFile, removeTree } from '../../../runtime/storage/held-files.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { performance } from '../../../runtime/support/timers.js';
@@ -116,7 +116,7 @@ async function inspect(request: WorkerRequest & { type: 'inspect' }): Promise<Wo
 
 async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promise<WorkerReply> {
   const { job, id } = attempt;
-  const startMicros = threadCpuMicros();
+  const startMicros = cpuMicros();
   const app = await loadOnce(job);
   const scratch = scratchPath(job.directory, id);
   const path = resultPath(job.directory, id);
@@ -136,7 +136,7 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
       pairsOut: progress.pairs,
       bytesOut: result.files.reduce((sum, file) => sum + file.bytes, 0),
       spills: result.spills,
-      cpuMicros: threadCpuMicros() - startMicros,
+      cpuMicros: cpuMicros() - startMicros,
     };
     return { type: 'finished', files: result.files, counters };
   } finally {
@@ -173,12 +173,9 @@ function failureOf(error: unknown): AttemptFailure {
  * Returns the CPU time of this thread. Linux reports it per thread. On other systems Node.js 20
  * offers only the event loop's active time, which includes waiting for the disk.
  */
-function threadCpuMicros(): number {
-  try {
-    return Math.round(
-      Number(readFileSync('/proc/thread-self/schedstat', 'utf8').split(' ')[0]) / 1000,
-    );
-  } catch {
-    return Math.round(performance.eventLoopUtilization().active * 1000);
-  }
+function cpuMicros(): number {
+  const micros = threadCpuMicros();
+  return Math.round(
+    Number.isNaN(micros) ? performance.eventLoopUtilization().active * 1000 : micros,
+  );
 }

@@ -4,10 +4,10 @@
  * runs in a child process.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import {
   TASKS_PORT,
   type TaskAttempt,
-  type TaskEvent,
   type TasksPort,
 } from '../../../../actors/mapreduce/tasks-port.js';
 import type {
@@ -16,6 +16,7 @@ import type {
   JobSpec,
   Progress,
 } from '../../../../machines/mapreduce/job-spec.js';
+import type { AttemptEvent } from '../../../../machines/mapreduce/mr-worker.js';
 import type { PortContext } from '../../../runtime/host/binding.js';
 import { removeFile, removeTree } from '../../../runtime/storage/held-files.js';
 import { clearInterval, setInterval } from '../../../runtime/support/timers.js';
@@ -127,7 +128,7 @@ export class PiscinaTasks implements TasksPort {
     this.#report({ type: 'attemptProgress', attempt: attempt.id, progress: last });
     return setInterval(() => {
       const progress = reader.read();
-      if (isSame(last, progress)) return;
+      if (isDeepStrictEqual(last, progress)) return;
       last = progress;
       this.#report({ type: 'attemptProgress', attempt: attempt.id, progress });
     }, reportMillis(attempt.job));
@@ -153,20 +154,9 @@ export class PiscinaTasks implements TasksPort {
     await Promise.all(Object.values(this.#pools).map((pool) => pool.close()));
   }
 
-  #report(event: TaskEvent): void {
+  #report(event: AttemptEvent): void {
     this.#context.complete(TASKS_PORT, event);
   }
-}
-
-function isSame(a: Progress, b: Progress): boolean {
-  return (
-    a.bytes === b.bytes &&
-    a.records === b.records &&
-    a.pairs === b.pairs &&
-    a.isStarting === b.isStarting &&
-    a.record?.input === b.record?.input &&
-    a.record?.offset === b.record?.offset
-  );
 }
 
 /** Adds the file, record or key that the attempt was processing to its failure. */

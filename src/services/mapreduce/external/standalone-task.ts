@@ -3,7 +3,6 @@
  * the same `task` chart for retries and the same port for attempts as a local job.
  */
 
-import type { TaskEvent as PortEvent } from '../../../../actors/mapreduce/tasks-port.js';
 import type {
   Assignment,
   AttemptId,
@@ -15,6 +14,7 @@ import type {
 } from '../../../../machines/mapreduce/job-spec.js';
 import { describeFailure } from '../../../../machines/mapreduce/job-tasks.js';
 import type { SkippedRecord } from '../../../../machines/mapreduce/messages.js';
+import type { AttemptEvent } from '../../../../machines/mapreduce/mr-worker.js';
 import {
   initialTask,
   NO_PROGRESS,
@@ -89,7 +89,7 @@ class StandaloneTask {
     const { maxAttempts, taskTimeoutMicros, skipBadRecords } = options.job;
     this.#state = initialTask(kind, index, { maxAttempts, taskTimeoutMicros, skipBadRecords });
     const context = {
-      complete: (_: string, event: unknown) => this.#handle(event as PortEvent),
+      complete: (_: string, event: unknown) => this.#handle(event as AttemptEvent),
       onStop: (cleanup: () => void | Promise<void>) => void this.#cleanups.push(cleanup),
     };
     this.#tasks = new PiscinaTasks(context, (message) => {
@@ -130,7 +130,7 @@ class StandaloneTask {
     this.#tasks.start({ ...assign(attempt.id, attemptsCount, skip), job });
   }
 
-  #handle(event: PortEvent): void {
+  #handle(event: AttemptEvent): void {
     const now = nowMicros();
     if (event.type === 'attemptFinished') this.#step({ ...event, now });
     else if (event.type === 'attemptFailed') this.#step(event);

@@ -5,7 +5,7 @@
 
 import type { CoordinatorInput } from '../../../../actors/mapreduce/coordinator-actor.js';
 import type { MrWorkerSpawn } from '../../../../actors/mapreduce/mr-worker-actor.js';
-import { encodeWorkerLost } from '../../../../actors/mapreduce/wire.js';
+import { encodeWorkerId } from '../../../../actors/mapreduce/wire.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
@@ -159,7 +159,7 @@ export class JobActors implements JobControl {
     this.client.send({
       to: COORDINATOR,
       kind: 'workerLost',
-      payload: encodeWorkerLost({ worker: actor, incarnation }),
+      payload: encodeWorkerId({ worker: actor, incarnation }),
     });
     this.#onEvent({ level: 'warn', message: `worker ${actor} has died: ${why}` });
     if (restartInMs !== undefined || this.#alive.size > 0) return;

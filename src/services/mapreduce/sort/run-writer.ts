@@ -101,11 +101,6 @@ export class RunWriter {
     this.#file = new AtomicFile(path);
   }
 
-  /** Bytes written so far. */
-  get size(): number {
-    return this.#file.size;
-  }
-
   /** Appends a pair. Within a section, keys must be in ascending order. */
   write(
     keyBytes: Uint8Array,

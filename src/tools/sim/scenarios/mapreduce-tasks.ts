@@ -3,10 +3,10 @@
  * time pass, and picks a random outcome for each attempt. A worker crash ends its attempt but
  * leaves the attempt's files.
  */
+
 import {
   TASKS_PORT,
   type TaskAttempt,
-  type TaskEvent,
   type TasksPort,
 } from '../../../../actors/mapreduce/tasks-port.js';
 import type {
@@ -16,6 +16,7 @@ import type {
   ReduceAttempt,
   ResultFile,
 } from '../../../../machines/mapreduce/job-spec.js';
+import type { AttemptEvent } from '../../../../machines/mapreduce/mr-worker.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 import type { SimPortContext } from '../sim-ports.js';
 import { linesOf, mapLine, outputOf, partitionOf, type SimJob } from './mapreduce-app.js';
@@ -122,7 +123,7 @@ class Run {
 
   /** What was under way still comes, when the worker may have begun another attempt. */
   #tellLate(): void {
-    const late: readonly WithoutAttempt<TaskEvent>[] = [
+    const late: readonly WithoutAttempt<AttemptEvent>[] = [
       { type: 'attemptProgress', progress: this.#at(STEPS) },
       { type: 'attemptFailed', failure: { kind: 'exit', message: 'it was ended' } },
       { type: 'attemptFinished', files: [], counters: this.#counters([]) },
@@ -257,12 +258,12 @@ class Run {
   }
 
   /** An event about this attempt. */
-  #tell(event: WithoutAttempt<TaskEvent>): void {
+  #tell(event: WithoutAttempt<AttemptEvent>): void {
     this.#context.complete(TASKS_PORT, { ...event, attempt: this.#attempt.id });
   }
 }
 
-type WithoutAttempt<E> = E extends TaskEvent ? Omit<E, 'attempt'> : never;
+type WithoutAttempt<E> = E extends AttemptEvent ? Omit<E, 'attempt'> : never;
 
 function isMap(attempt: TaskAttempt): attempt is TaskAttempt & MapAttempt {
   return attempt.task.kind === 'map';

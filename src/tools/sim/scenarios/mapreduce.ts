@@ -9,7 +9,7 @@ import type { Observation } from '../../../../actors/actor.js';
 import {
   decodeJobStatusResult,
   encodeClientNews,
-  encodeWorkerLost,
+  encodeWorkerId,
 } from '../../../../actors/mapreduce/wire.js';
 import type { Input } from '../../../../actors/ports.js';
 import {
@@ -256,7 +256,7 @@ class MapReduceRun {
       const { isAlive, incarnation } = sim.actor(worker);
       if (isAlive || this.#told.get(worker) === incarnation) continue;
       this.#told.set(worker, incarnation);
-      const payload = encodeWorkerLost({ worker, incarnation });
+      const payload = encodeWorkerId({ worker, incarnation });
       this.#client.send({ to: COORDINATOR, kind: 'workerLost', payload });
     }
     sim.after(periodMicros, () => this.#watchWorkers(periodMicros));
