@@ -31,6 +31,10 @@ export function listenError(
   return new ConclaveError('LISTEN', `${hostAndPort(host, port)} cannot be opened: ${why}`);
 }
 
+export function listenFailure(port: number, error: unknown): ListenFailure {
+  return { port, code: codeOf(error) ?? 'UNKNOWN', message: messageOf(error) };
+}
+
 const BACKLOG = 511;
 /** `localhost` listens on both addresses, because some clients try only one of them. */
 const LOCALHOST = ['127.0.0.1', '::1'];
@@ -85,9 +89,13 @@ function listening(server: Server, host: string, port: number): Promise<Server> 
  * Rejects with `LISTEN` if the port cannot be opened. Called before the replicas start, so that the
  * server fails fast.
  */
-export async function assertFree(host: string, port: number): Promise<void> {
+export async function assertFree(
+  host: string,
+  port: number,
+  errorOf = (failure: ListenFailure) => listenError(host, failure),
+): Promise<void> {
   const servers = await listenAt(host, port, createServer).catch((error: unknown) => {
-    throw listenError(host, { port, code: codeOf(error) ?? 'UNKNOWN', message: messageOf(error) });
+    throw errorOf(listenFailure(port, error));
   });
   for (const server of servers) await new Promise((resolve) => server.close(resolve));
 }

@@ -3,11 +3,12 @@
  * values, so it may listen beyond loopback. A server that is waiting for its peers counts as alive,
  * because a restart would not help it.
  */
+
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { ConnectionLimit } from '../../runtime/platform/connection-limit.js';
 import { hostAndPort } from '../../runtime/support/addresses.js';
-import { codeOf, messageOf } from '../../runtime/support/errors.js';
-import { listenAt, listenError, portOf } from '../../runtime/support/listening.js';
+import { messageOf } from '../../runtime/support/errors.js';
+import { listenAt, listenError, listenFailure, portOf } from '../../runtime/support/listening.js';
 import { describeForLog, type LogEvent } from './events.js';
 
 const TIMES = { headersTimeout: 5_000, requestTimeout: 5_000, connectionsCheckingInterval: 1_000 };
@@ -61,8 +62,7 @@ export async function openHealthPort(
     return server.on('error', () => {});
   };
   const servers = (await listenAt(host, port, make).catch((error: unknown) => {
-    const failure = { port, code: codeOf(error) ?? 'UNKNOWN', message: messageOf(error) };
-    throw listenError(host, failure, option);
+    throw listenError(host, listenFailure(port, error), option);
   })) as readonly Server[];
   return {
     address: hostAndPort(host, portOf(servers[0] as Server)),

@@ -84,15 +84,12 @@ interface Status {
   readonly configuration: number | null;
   readonly groups: readonly {
     readonly group: number;
-    readonly port?: number | null;
     readonly shards: readonly number[];
-    readonly term: number | null;
     readonly replicas: readonly {
       readonly node: string;
       readonly isAlive: boolean;
       readonly isLeader: boolean;
       readonly commitIndex: number | null;
-      readonly logBytes: number | null;
     }[];
   }[];
 }

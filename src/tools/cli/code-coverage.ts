@@ -2,24 +2,13 @@
  * Collects V8 block coverage for the current thread. V8 instruments only functions compiled after
  * coverage starts, so create a `CodeCoverage` before importing the code to measure.
  */
-import { Session } from 'node:inspector';
+import { type Profiler, Session } from 'node:inspector';
 
 /** Maps a file URL to its executed ranges, as a flat list of offsets: start, end, start, end, … */
 export type RunCode = Readonly<Record<string, readonly number[]>>;
 
 /** The result of `Profiler.takePreciseCoverage`. Outer ranges precede the ranges nested in them. */
-interface Coverage {
-  readonly result: readonly {
-    readonly url: string;
-    readonly functions: readonly {
-      readonly ranges: readonly {
-        readonly startOffset: number;
-        readonly endOffset: number;
-        readonly count: number;
-      }[];
-    }[];
-  }[];
-}
+type Coverage = Pick<Profiler.TakePreciseCoverageReturnType, 'result'>;
 
 export class CodeCoverage {
   readonly #session = new Session();

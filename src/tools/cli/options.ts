@@ -74,6 +74,14 @@ export function integer<T extends number | undefined = undefined>(
   return numeric(flags, options, wanted, (text) => Number(/^[+-]?\d+$/.exec(text)?.[0]));
 }
 
+/** A TCP port. By default it may be 0, which picks a free port. */
+export function port<T extends number | undefined = undefined>(
+  flags: string,
+  options: ValueOptions<T> & { readonly min?: number },
+): OptionSpec<number | T> {
+  return integer(flags, { min: 0, max: 65_535, ...options });
+}
+
 /** A decimal number from `min` to `max`, inclusive. */
 export function decimal<T extends number | undefined = undefined>(
   flags: string,

@@ -1,4 +1,5 @@
 /** The options of `conclave serve`, for both the command line and the `--config` file. */
+
 import type { Invocation } from './command.js';
 import {
   bytes,
@@ -6,12 +7,11 @@ import {
   integer,
   type OptionSpec,
   oneOf,
+  port,
   text,
   toggle,
   type ValuesOf,
 } from './options.js';
-
-const PORT_MAX = 65_535;
 
 /** On unless `--no-http` is given. */
 const http: OptionSpec<boolean> = {
@@ -44,10 +44,8 @@ export const serveOptions = {
     text: 'the address to listen on; a non-loopback one needs a password or --tls-client-ca',
     shown: '127.0.0.1',
   }),
-  port: integer('--port <port>', {
+  port: port('--port <port>', {
     text: 'the Redis port, 0 to 65535; 0 picks a free port',
-    min: 0,
-    max: PORT_MAX,
     shown: '6380',
   }),
   data: text('--data <dir>', {
@@ -87,10 +85,8 @@ export const serveOptions = {
     '--admin-trust-loopback',
     'let any loopback client, including a proxy, run admin commands without the password',
   ),
-  httpPort: integer('--http-port <port>', {
+  httpPort: port('--http-port <port>', {
     text: 'the port of the visualizer, on 127.0.0.1 only; 0 picks a free port',
-    min: 0,
-    max: PORT_MAX,
     shown: '8080',
   }),
   httpSocket: text('--http-socket <file>', {
@@ -98,10 +94,8 @@ export const serveOptions = {
     shown: 'none',
   }),
   http,
-  healthPort: integer('--health-port <port>', {
+  healthPort: port('--health-port <port>', {
     text: 'a port on --host for /metrics, /livez and /readyz; 0 picks a free port',
-    min: 0,
-    max: PORT_MAX,
     shown: 'none',
   }),
   logLevel: oneOf('--log-level <level>', {
@@ -147,10 +141,9 @@ export const serveOptions = {
     text: "this server's folder from 'conclave cert'; required for non-loopback peers",
     shown: 'none',
   }),
-  peerPort: integer('--peer-port <port>', {
+  peerPort: port('--peer-port <port>', {
     text: 'the port for connections from other servers, 1 to 65535',
     min: 1,
-    max: PORT_MAX,
     shown: '6370',
   }),
   name: text('--name <name>', {

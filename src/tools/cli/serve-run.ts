@@ -107,42 +107,30 @@ function serverOptions(values: Values): RedisServerOptions {
   if (heartbeat !== undefined && heartbeat >= electionMs) {
     throw usage(`--heartbeat must be shorter than --election (${electionMs}); use a third or less`);
   }
-  const options = {
-    ...(heartbeat !== undefined && { heartbeatMicros: 1000 * heartbeat }),
-    ...(values.leaseReads !== undefined && { leaseReads: values.leaseReads }),
-  };
+  const options = defined({
+    heartbeatMicros: heartbeat && 1000 * heartbeat,
+    leaseReads: values.leaseReads,
+  });
   const password = passwordIn(values.passwordFile);
-  const tls = {
-    ...(values.tlsCert !== undefined && { certFile: values.tlsCert }),
-    ...(values.tlsKey !== undefined && { keyFile: values.tlsKey }),
-    ...(values.tlsClientCa !== undefined && { clientCaFile: values.tlsClientCa }),
-  };
-  const dataDir = memory ? undefined : (data ?? DATA);
+  const { tlsCert: certFile, tlsKey: keyFile, tlsClientCa: clientCaFile } = values;
+  const tls = defined({ certFile, keyFile, clientCaFile });
   return {
     cluster,
     ...(values.adminTrustLoopback && { adminTrustLoopback: true }),
-    ...(groups !== undefined && { groups }),
-    ...(replicas !== undefined && { replicas }),
-    ...(shards !== undefined && { shards }),
-    ...(balanceMs !== undefined && { balanceMs }),
-    ...(values.threads !== undefined && { threads: values.threads }),
-    ...(maxMemory !== undefined && { maxMemory }),
-    ...(host !== undefined && { host }),
-    ...(port !== undefined && { port }),
-    ...(password !== undefined && { password }),
+    ...defined({ groups, replicas, shards, balanceMs, threads: values.threads, maxMemory }),
+    ...defined({ host, port, password, announce, sentinelNames: values.sentinelNames?.split(',') }),
     ...((values.tls || Object.keys(tls).length > 0) && { tls }),
-    ...(join !== undefined && { join: join.split(',') }),
-    ...(certs !== undefined && { certs }),
-    ...(peerPort !== undefined && { peerPort }),
-    ...(name !== undefined && { name }),
-    ...(announce !== undefined && { announce }),
-    ...(values.sentinelNames !== undefined && { sentinelNames: values.sentinelNames.split(',') }),
-    ...(advertise !== undefined && { advertise }),
+    ...defined({ join: join?.split(','), certs, peerPort, name, advertise }),
     ...(election !== undefined && { electionMs: [election, 2 * election] }),
     ...(Object.keys(options).length > 0 && { options }),
-    ...(dataDir === undefined ? { memory: true } : { dataDir }),
+    ...(memory ? { memory: true } : { dataDir: data ?? DATA }),
     fsync: fsync === 'always',
   };
+}
+
+/** Returns the fields that are not undefined. */
+function defined<T extends object>(fields: T): { [Name in keyof T]?: Exclude<T[Name], undefined> } {
+  return Object.fromEntries(Object.entries(fields).filter(([, it]) => it !== undefined)) as never;
 }
 
 /**

@@ -54,17 +54,13 @@ export class UncoveredCode {
   /** The idle files of the reports passed to `addReport`. Undefined if no report was added. */
   #reportedIdle: Set<string> | undefined;
 
-  /** Adds code that ran at module load. It counts as covered, but does not mark a file active. */
-  addLoaded(code: RunCode): void {
-    this.#add(code);
-  }
-
   add(code: RunCode): void {
     for (const url of Object.keys(code)) this.#active.add(url);
-    this.#add(code);
+    this.addLoaded(code);
   }
 
-  #add(code: RunCode): void {
+  /** Adds code that ran at module load. It counts as covered, but does not mark a file active. */
+  addLoaded(code: RunCode): void {
     for (const [url, pieces] of Object.entries(code)) {
       let known = this.#known.get(url);
       if (known === undefined) {

@@ -5,14 +5,13 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { createServer } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { processClock } from '../../runtime/host/clock.js';
 import { startFailure } from '../../runtime/host/start-failure.js';
 import { bundle } from '../../runtime/platform/bundle.js';
 import { HAS_SOCKET_FILES } from '../../runtime/platform/system.js';
-import { ConclaveError, codeOf, messageOf, usage } from '../../runtime/support/errors.js';
-import { listenAt } from '../../runtime/support/listening.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { assertFree } from '../../runtime/support/listening.js';
 import { setTimeout } from '../../runtime/support/timers.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import { threadsHeader } from '../../runtime/system/trace-writer.js';
@@ -71,18 +70,8 @@ const RETRY_MS = 500;
 const CLOSE_MS_MAX = 1_000;
 
 /** Rejects with `LISTEN` if the visualizer could not listen on this port right now. */
-export async function assertPortFree(port: number, advice?: string): Promise<void> {
-  try {
-    for (const server of await listenAt(LOOPBACK, port, createServer)) {
-      await new Promise((resolve) => server.close(resolve));
-    }
-  } catch (error) {
-    throw listenError(
-      port,
-      { code: codeOf(error) ?? 'UNKNOWN', message: messageOf(error) },
-      advice,
-    );
-  }
+export function assertPortFree(port: number, advice?: string): Promise<void> {
+  return assertFree(LOOPBACK, port, (failure) => listenError(port, failure, advice));
 }
 
 export class LivePage {

@@ -1,14 +1,14 @@
 /** `conclave admin`: inspects or changes a running store. */
+
 import { ADMIN_VERBS } from '../../../services/redis/admin/admin-request.js';
 import type { CommandHelp, Invocation } from '../command.js';
-import { integer, text, toggle, type ValuesOf } from '../options.js';
+import { port, text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
   host: text('--host <host>', { text: "the server's host name or address", initial: '127.0.0.1' }),
-  port: integer('--port <port>', {
+  port: port('--port <port>', {
     text: "the server's Redis port, 1 to 65535; with --cluster, any of its ports",
     min: 1,
-    max: 65_535,
     initial: 6380,
   }),
   passwordFile: text('--password-file <file>', {

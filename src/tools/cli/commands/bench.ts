@@ -40,7 +40,7 @@ interface BenchModule {
 
 /** A flag that sets a benchmark's option. The benchmark parses it, because it knows the unit. */
 function setting(flags: string, help: string) {
-  return text(flags, { text: help, initial: undefined, shown: 'see --list' });
+  return text(flags, { text: help, shown: 'see --list' });
 }
 
 export const bench = defineCommand({
@@ -63,20 +63,17 @@ export const bench = defineCommand({
     duration: setting('--duration <time>', 'time budget of a run, such as 30s or 2m'),
     compare: text('--compare <file>', {
       text: 'report the changes beyond noise since this output of --json',
-      initial: undefined,
       shown: 'none',
     }),
     check: toggle('--check', "show the project's performance goals; exit with 1 if one is missed"),
     html: text('--html <file>', {
       text: 'also write a self-contained HTML report with plots',
-      initial: undefined,
       shown: 'none',
     }),
     runs: integer('--runs <n>', {
       text: 'measured runs per benchmark, 1 to 1000',
       min: 1,
       max: 1000,
-      initial: undefined,
       shown: 'depends on the benchmark',
     }),
     seed: integer('--seed <n>', {
@@ -87,7 +84,6 @@ export const bench = defineCommand({
     }),
     against: text('--against <peers>', {
       text: 'run the same workload on etcd, redis, both (etcd,redis) or none',
-      initial: undefined,
       shown: 'those installed for failover and --overview, else none',
     }),
     option: assignments('--option <name=value>', {

@@ -1,8 +1,7 @@
 /** `conclave demo`: runs every part of the system once on real input. `npm start` runs this. */
-import type { CommandHelp } from '../command.js';
-import { integer, toggle } from '../options.js';
 
-const PORT_MAX = 65_535;
+import type { CommandHelp } from '../command.js';
+import { port, toggle } from '../options.js';
 
 export const demo = {
   name: 'demo',
@@ -14,16 +13,12 @@ export const demo = {
       '--keep',
       'keep the Redis server and the visualizer running afterwards, until Ctrl-C',
     ),
-    port: integer('--port <port>', {
+    port: port('--port <port>', {
       text: 'with --keep: the Redis server port, 0 to 65535; 0 picks a free port',
-      min: 0,
-      max: PORT_MAX,
       shown: '6380, or a free port',
     }),
-    httpPort: integer('--http-port <port>', {
+    httpPort: port('--http-port <port>', {
       text: 'with --keep: the visualizer port, on 127.0.0.1 only; 0 picks a free port',
-      min: 0,
-      max: PORT_MAX,
       shown: '8080, or a free port',
     }),
   },

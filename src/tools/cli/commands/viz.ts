@@ -1,6 +1,7 @@
 /** `conclave viz`: serves or exports the visualizer. */
+
 import type { CommandHelp, Invocation } from '../command.js';
-import { choiceOfTwo, integer, text, type ValuesOf } from '../options.js';
+import { choiceOfTwo, integer, port, text, type ValuesOf } from '../options.js';
 
 const options = {
   scenario: text('--scenario <name>', {
@@ -25,10 +26,8 @@ const options = {
     text: 'write the visualizer to a self-contained HTML file and exit',
     shown: 'none',
   }),
-  port: integer('--port <p>', {
+  port: port('--port <p>', {
     text: 'the port to listen on, on 127.0.0.1 only; 0 picks a free port',
-    min: 0,
-    max: 65_535,
     initial: 8090,
   }),
   open: choiceOfTwo('open', {
