@@ -7,13 +7,13 @@ import {
   lab,
   leads,
   log,
+  MILLI,
+  reaching,
   read,
   timeOut,
   transfer,
 } from './phrases.js';
 import type { Story } from './story.js';
-
-const MILLI = 1000;
 
 export const election: Story = {
   id: 'election',
@@ -141,8 +141,7 @@ export const splitVote: Story = {
       say:
         'With equal timeouts, this could repeat forever. Each node picks a random timeout ' +
         'instead, so one node soon campaigns alone and wins a later term.',
-      steps: [{ until: [{ type: 'anyLeader', termMin: 2 }] }],
-      claims: [{ type: 'anyLeader', termMin: 2 }],
+      ...reaching({ until: [{ type: 'anyLeader', termMin: 2 }] }),
     },
   ],
 };
@@ -203,13 +202,10 @@ export const transferred: Story = {
       say:
         'An operator asks n1 to transfer leadership to n2. n1 stops accepting proposals, ' +
         'brings n2 up to date, and tells it to start an election immediately.',
-      steps: [
-        {
-          act: [transfer('n1', 'n2')],
-          until: [{ type: 'sent', kind: 'raftTimeoutNow', from: 'n1', to: 'n2' }],
-        },
-      ],
-      claims: [{ type: 'sent', kind: 'raftTimeoutNow', from: 'n1', to: 'n2' }],
+      ...reaching({
+        act: [transfer('n1', 'n2')],
+        until: [{ type: 'sent', kind: 'raftTimeoutNow', from: 'n1', to: 'n2' }],
+      }),
     },
     {
       say:
@@ -255,12 +251,9 @@ export const staleRead: Story = {
       say:
         'The majority times out and elects a new leader. For a while, two nodes can believe ' +
         'they are the leader, in different terms. Only the new one can commit entries.',
-      steps: [
-        {
-          until: [{ type: 'anyLeader', termMin: 2 }],
-        },
-      ],
-      claims: [{ type: 'anyLeader', termMin: 2 }],
+      ...reaching({
+        until: [{ type: 'anyLeader', termMin: 2 }],
+      }),
     },
     {
       say:
@@ -314,8 +307,7 @@ export const oneWayPartition: Story = {
       say:
         'The safeguard is CheckQuorum: a leader steps down if no majority replies within an ' +
         'election timeout. n1’s heartbeats stop, and another node is elected.',
-      steps: [{ until: [{ type: 'anyLeader', termMin: 2 }] }],
-      claims: [{ type: 'anyLeader', termMin: 2 }],
+      ...reaching({ until: [{ type: 'anyLeader', termMin: 2 }] }),
     },
   ],
 };

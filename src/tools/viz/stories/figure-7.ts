@@ -1,5 +1,6 @@
 /** Figure 7 of the Raft paper: how logs diverge, and how a leader repairs them. */
 import {
+  A_ROUND,
   alone,
   apart,
   committed,
@@ -7,17 +8,15 @@ import {
   lab,
   leads,
   log,
+  MILLI,
   names1to,
   PLAIN,
   propose,
+  reaching,
   reboot,
   timeOut,
 } from './phrases.js';
 import type { Story } from './story.js';
-
-const MILLI = 1000;
-/** Enough time for one round trip and its disk writes. */
-const A_ROUND = 120 * MILLI;
 
 const F7 = { l: 'n1', a: 'n2', b: 'n3', c: 'n4', d: 'n5', e: 'n6', f: 'n7' } as const;
 const L10 = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6] as const;
@@ -148,8 +147,7 @@ export const figure7: Story = {
       say:
         'All links are restored, and n1 campaigns. (c) and (d) have newer logs and refuse, ' +
         'but the other four vote for it. n1 leads term 8.',
-      steps: [{ act: [HEAL, timeOut(F7.l)], until: [leads(F7.l, 8)] }],
-      claims: [leads(F7.l, 8)],
+      ...reaching({ act: [HEAL, timeOut(F7.l)], until: [leads(F7.l, 8)] }),
     },
     {
       say:

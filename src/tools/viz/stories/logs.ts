@@ -1,5 +1,6 @@
 /** Stories about log replication, snapshots and membership: Raft §5.3, §5.4, §6 and §7. */
 import {
+  A_ROUND,
   alone,
   apart,
   change,
@@ -9,18 +10,15 @@ import {
   lab,
   leads,
   log,
+  MILLI,
   names1to,
   PLAIN,
   propose,
+  reaching,
   restart,
   timeOut,
 } from './phrases.js';
 import type { Claim, Story, StoryPart } from './story.js';
-
-const MILLI = 1000;
-
-/** Enough time for one round trip and its disk writes. */
-const A_ROUND = 120 * MILLI;
 
 const F8 = { ...PLAIN, oneEntryAMessage: true } as const;
 
@@ -185,20 +183,16 @@ export const snapshot: Story = {
       say:
         'n3 restarts. n1 finds that its log no longer reaches back to where n3’s ends, so it ' +
         'sends the snapshot (orange squares).',
-      steps: [
-        {
-          act: [restart('n3')],
-          until: [{ type: 'sent', kind: 'raftSnapshot', from: 'n1', to: 'n3' }],
-        },
-      ],
-      claims: [{ type: 'sent', kind: 'raftSnapshot', from: 'n1', to: 'n3' }],
+      ...reaching({
+        act: [restart('n3')],
+        until: [{ type: 'sent', kind: 'raftSnapshot', from: 'n1', to: 'n3' }],
+      }),
     },
     {
       say:
         'n3 writes the snapshot to disk and restores its state from it. It then receives the ' +
         'later entries as usual.',
-      steps: [{ until: [{ type: 'snapshot', node: 'n3', indexMin: 12 }, committed('n3', 14)] }],
-      claims: [{ type: 'snapshot', node: 'n3', indexMin: 12 }, committed('n3', 14)],
+      ...reaching({ until: [{ type: 'snapshot', node: 'n3', indexMin: 12 }, committed('n3', 14)] }),
     },
   ],
 };
@@ -226,38 +220,28 @@ export const joint: Story = {
       say:
         'An operator changes the members to n3, n4 and n5. The new nodes first catch up as ' +
         'non-voting learners, so that a lagging node cannot delay commits.',
-      steps: [
-        {
-          act: [propose('n1', 'x=1'), change('n1', NEW)],
-          until: [has('n4', 2), has('n5', 2)],
-        },
-      ],
-      claims: [has('n4', 2), has('n5', 2)],
+      ...reaching({
+        act: [propose('n1', 'x=1'), change('n1', NEW)],
+        until: [has('n4', 2), has('n5', 2)],
+      }),
     },
     {
       say:
         'In the joint configuration, every decision needs a majority of the old three and a ' +
         'majority of the new three. A node uses the latest configuration in its log, ' +
         'committed or not.',
-      steps: [{ until: [{ type: 'members', node: 'n1', voters: NEW, outgoing: OLD }] }],
-      claims: [{ type: 'members', node: 'n1', voters: NEW, outgoing: OLD }],
+      ...reaching({ until: [{ type: 'members', node: 'n1', voters: NEW, outgoing: OLD }] }),
     },
     {
       say:
         'Once the joint configuration is committed, the new one takes over. n1 is no longer a ' +
         'member. It leads until the new configuration is committed, then steps down.',
-      steps: [
-        {
-          until: [
-            { type: 'answered', text: 'done' },
-            { type: 'members', node: 'n4', voters: NEW },
-          ],
-        },
-      ],
-      claims: [
-        { type: 'answered', text: 'done' },
-        { type: 'members', node: 'n4', voters: NEW },
-      ],
+      ...reaching({
+        until: [
+          { type: 'answered', text: 'done' },
+          { type: 'members', node: 'n4', voters: NEW },
+        ],
+      }),
     },
     {
       say: 'n1 and n2 are shut down. The new members elect a leader.',

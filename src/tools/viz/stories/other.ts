@@ -1,7 +1,6 @@
 /** Stories about exactly-once requests and MapReduce. */
+import { MILLI, reaching } from './phrases.js';
 import type { Story } from './story.js';
-
-const MILLI = 1000;
 
 export const exactlyOnce: Story = {
   id: 'exactly-once',
@@ -14,41 +13,27 @@ export const exactlyOnce: Story = {
       say:
         'Two clients send additions to a server, which writes each one to disk before it ' +
         'replies.',
-      steps: [
-        {
-          until: [
-            {
-              type: 'counts',
-              node: 'client-1',
-              path: ['acknowledged'],
-              min: 2,
-              what: 'client-1 has replies for two additions',
-            },
-          ],
-        },
-      ],
-      claims: [
-        {
-          type: 'counts',
-          node: 'client-1',
-          path: ['acknowledged'],
-          min: 2,
-          what: 'client-1 has replies for two additions',
-        },
-      ],
+      ...reaching({
+        until: [
+          {
+            type: 'counts',
+            node: 'client-1',
+            path: ['acknowledged'],
+            min: 2,
+            what: 'client-1 has replies for two additions',
+          },
+        ],
+      }),
     },
     {
       say:
         'Now the link back to client-1 is cut. The server has applied the addition and ' +
         'written it to disk, but the client cannot know that, so it keeps retrying.',
-      steps: [
-        {
-          act: [{ type: 'cut', from: 'server', to: 'client-1' }],
-          until: [{ type: 'sent', kind: 'custom', from: 'server', to: 'client-1', end: 'cut' }],
-          forMicros: 1500 * MILLI,
-        },
-      ],
-      claims: [{ type: 'sent', kind: 'custom', from: 'server', to: 'client-1', end: 'cut' }],
+      ...reaching({
+        act: [{ type: 'cut', from: 'server', to: 'client-1' }],
+        until: [{ type: 'sent', kind: 'custom', from: 'server', to: 'client-1', end: 'cut' }],
+        forMicros: 1500 * MILLI,
+      }),
     },
     {
       say:
@@ -78,29 +63,18 @@ export const exactlyOnce: Story = {
         'The link is restored and the reply arrives with the new total. The addition was ' +
         'applied exactly once. The invariants, which check the disk after every event, all ' +
         'hold.',
-      steps: [
-        {
-          act: [{ type: 'mend', from: 'server', to: 'client-1' }],
-          until: [
-            {
-              type: 'counts',
-              node: 'client-1',
-              path: ['acknowledged'],
-              min: 3,
-              what: 'client-1 has the reply for its third addition',
-            },
-          ],
-        },
-      ],
-      claims: [
-        {
-          type: 'counts',
-          node: 'client-1',
-          path: ['acknowledged'],
-          min: 3,
-          what: 'client-1 has the reply for its third addition',
-        },
-      ],
+      ...reaching({
+        act: [{ type: 'mend', from: 'server', to: 'client-1' }],
+        until: [
+          {
+            type: 'counts',
+            node: 'client-1',
+            path: ['acknowledged'],
+            min: 3,
+            what: 'client-1 has the reply for its third addition',
+          },
+        ],
+      }),
     },
   ],
 };
@@ -131,42 +105,29 @@ export const straggler: Story = {
       say:
         'The coordinator assigns map tasks, then reduce tasks, to workers that ask for them. ' +
         'The statechart shows the job. Select a worker to see its statechart.',
-      steps: [
-        {
-          until: [
-            {
-              type: 'counts',
-              node: 'coordinator',
-              path: ['mapsDone'],
-              min: 1,
-              what: 'a map task is done',
-            },
-          ],
-        },
-      ],
-      claims: [
-        {
-          type: 'counts',
-          node: 'coordinator',
-          path: ['mapsDone'],
-          min: 1,
-          what: 'a map task is done',
-        },
-      ],
+      ...reaching({
+        until: [
+          {
+            type: 'counts',
+            node: 'coordinator',
+            path: ['mapsDone'],
+            min: 1,
+            what: 'a map task is done',
+          },
+        ],
+      }),
     },
     {
       say:
         'Near the end of a phase, one worker is slow and would delay the whole job. The ' +
         'coordinator gives the same task to an idle worker as a backup.',
-      steps: [{ until: [BACKUP] }],
-      claims: [BACKUP],
+      ...reaching({ until: [BACKUP] }),
     },
     {
       say:
         'The backup finishes first, and its output is used. The slow attempt is cancelled, ' +
         'and its output is discarded.',
-      steps: [{ until: [WON] }],
-      claims: [WON],
+      ...reaching({ until: [WON] }),
     },
   ],
 };

@@ -1,12 +1,21 @@
 /** Shorthand for the actions and claims that many stories use. */
 import type { SimAction } from '../../sim/index.js';
 import type { Setup } from '../model/player.js';
-import type { Claim } from './story.js';
+import type { Claim, Step, StoryPart } from './story.js';
 
 type Settings = NonNullable<Setup['settings']>;
 
 /** Longer than any timeout in a story. */
 const JUMP_MICROS = 60_000_000;
+
+export const MILLI = 1000;
+/** Enough time for one round trip and its disk writes. */
+export const A_ROUND = 120 * MILLI;
+
+/** The steps of a part whose claims are the conditions that its last step waits for. */
+export function reaching(...steps: readonly Step[]): Pick<StoryPart, 'steps' | 'claims'> {
+  return { steps, claims: steps.at(-1)?.until ?? [] };
+}
 
 export function lab(nodes: number, settings: Settings = {}): Setup {
   const quiet = { operationsPerMinute: 0, ...settings };

@@ -1,6 +1,7 @@
 /** A story about the sharded store: the receiving group's leader crashes while a shard moves. */
+
 import type { ShardValue } from '../../../../machines/shards/shard.js';
-import { kill } from './phrases.js';
+import { kill, reaching } from './phrases.js';
 import type { Claim, Story } from './story.js';
 
 const SHARD = 2;
@@ -69,13 +70,10 @@ export const movingShard: Story = {
     },
     {
       say: 'You read the key again. The value has moved with its shard.',
-      steps: [
-        {
-          act: [asks('get', { shard: SHARD })],
-          until: [{ type: 'answered', text: 'in shard 2: "you.1;"' }],
-        },
-      ],
-      claims: [{ type: 'answered', text: 'in shard 2: "you.1;"' }],
+      ...reaching({
+        act: [asks('get', { shard: SHARD })],
+        until: [{ type: 'answered', text: 'in shard 2: "you.1;"' }],
+      }),
     },
   ],
 };
