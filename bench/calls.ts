@@ -1,7 +1,7 @@
 /**
  * Counts the JavaScript function calls that one client's write or read causes on three servers.
  *
- * V8 counts every call in every thread, with the counters behind `NODE_V8_COVERAGE`. The counts are
+ * V8 counts every call in every thread, with the counters of its code coverage. The counts are
  * reset before the requests and read after them. Some work is done once per interval, so a slower
  * machine counts somewhat more calls per request.
  */
