@@ -39,12 +39,6 @@ export interface ThreadDeath {
   /** The actor that threw the exception, if any. */
   readonly actor?: Address;
   readonly error?: Error;
-  /**
-   * The actor has crashed with its shared thread, perhaps through the fault of another actor.
-   *
-   * @internal
-   */
-  readonly isCollateral?: boolean;
 }
 
 /** One incarnation of a cell: a thread of its own, or a tenant of a shared thread. */

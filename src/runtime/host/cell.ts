@@ -5,7 +5,7 @@
  */
 
 import { ConclaveError } from '../support/errors.js';
-import { performance, sleep } from '../support/timers.js';
+import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 import { moduleUrl } from '../support/user-module.js';
 import type { Incarnation, ThreadDeath } from './actor-thread.js';
 import { Supervisor } from './supervision.js';
@@ -31,9 +31,8 @@ export class Cell {
   readonly #owner: CellOwner;
   #supervisor: Supervisor;
   #thread!: Incarnation;
-  /** Resolves when the supervisor has restarted the cell, or `#backoff` has cancelled that. */
-  #restarted: Promise<void> | undefined;
-  #backoff: AbortController | undefined;
+  /** The backoff timer of the supervisor's restart. */
+  #restartTimer: NodeJS.Timeout | undefined;
   /**
    * Counts operator commands. The supervisor does not restart a thread if an operator command has
    * arrived since that thread started.
@@ -54,8 +53,7 @@ export class Cell {
   }
 
   /**
-   * Starts the first incarnation. If it fails to boot, the names are freed and there is no retry,
-   * unless its shared thread has died.
+   * Starts the first incarnation. If it fails to boot, the names are freed and there is no retry.
    */
   async spawn(): Promise<void> {
     await this.#boot();
@@ -93,19 +91,17 @@ export class Cell {
 
   /** Cancels any restart by the supervisor. Returns the number of this operator command. */
   hold(): number {
-    this.#backoff?.abort();
+    clearTimeout(this.#restartTimer);
     return ++this.#commandCount;
   }
 
   async #boot(): Promise<void> {
-    for (let thread = this.#startIncarnation(); ; thread = this.#thread) {
-      try {
-        return await thread.ready;
-      } catch (error) {
-        if ((await thread.dead).isCollateral !== true) throw error;
-        await this.#restarted;
-        if (this.#thread === thread) throw error;
-      }
+    const thread = this.#startIncarnation();
+    try {
+      await thread.ready;
+    } catch (error) {
+      await thread.dead;
+      throw error;
     }
   }
 
@@ -127,21 +123,20 @@ export class Cell {
     const death = await thread.dead;
     this.#owner.leave(this);
     const isOurs = command === this.#commandCount;
-    const mayRestart =
-      isOurs && death.cause === 'failed' && (this.#hasBooted || death.isCollateral);
+    const mayRestart = isOurs && death.cause === 'failed' && this.#hasBooted;
     const { error } = death;
     const restartInMs = mayRestart ? this.#supervisor.onDeath(performance.now(), error) : undefined;
-    if (restartInMs !== undefined) this.#restarted = this.#restartAfter(restartInMs);
-    else if (death.cause === 'finished' || (isOurs && !this.#hasBooted)) this.#owner.forget(this);
+    const isOver = death.cause === 'finished' || (isOurs && !this.#hasBooted);
+    if (isOver) this.#owner.forget(this);
+    if (restartInMs !== undefined) {
+      this.#restartTimer = setTimeout(() => this.#restartAfterCrash(), restartInMs);
+    }
     this.#owner.ended(this, death, restartInMs);
   }
 
-  async #restartAfter(delayMs: number): Promise<void> {
-    this.#backoff = new AbortController();
-    const { signal } = this.#backoff;
-    await sleep(delayMs, { signal });
+  #restartAfterCrash(): void {
     try {
-      if (!signal.aborted) this.#startIncarnation();
+      this.#startIncarnation();
     } catch (error) {
       this.#owner.ended(this, { cause: 'failed', error: error as Error }, undefined);
     }

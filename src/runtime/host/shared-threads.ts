@@ -65,15 +65,10 @@ export class SharedThreads {
     };
     const shared = { thread: this.#start({ setups: [], limits, onTenant }), tenants };
     this.#running.set(index, shared);
-    void shared.thread.dead.then(async ({ error }) => {
+    void shared.thread.dead.then(({ error }) => {
       forget();
-      // A thread that could not even start is a boot failure of its tenants.
-      const hasRun = await shared.thread.ready.then(
-        () => true,
-        () => false,
-      );
       const cause = error ?? new ConclaveError('ACTOR_FAILED', 'its thread was terminated');
-      for (const tenant of tenants.values()) tenant.ended(cause, hasRun);
+      for (const tenant of tenants.values()) tenant.ended(cause);
     });
     return shared;
   }
@@ -114,12 +109,11 @@ class Tenant implements Incarnation {
     return this.#host.thread;
   }
 
-  ended(error: Error | undefined, isCollateral = false): void {
+  ended(error: Error | undefined): void {
     this.#isDead = true;
     const cause = this.#requested ?? 'stopped';
     const hasFailed = error !== undefined && cause !== 'killed';
-    const death = { actor: this.#actor, ...(isCollateral && { isCollateral }) };
-    this.#resolveDead(hasFailed ? { cause: 'failed', ...death, error } : { cause });
+    this.#resolveDead(hasFailed ? { cause: 'failed', actor: this.#actor, error } : { cause });
   }
 
   /** The flag keeps the tenant from taking another turn before its thread reads the command. */

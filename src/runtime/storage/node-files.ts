@@ -75,6 +75,7 @@ class NodeFile implements SegmentFile {
   readonly #owner: Owner;
   /** The device and inode, which do not change while the file is open. */
   #stats: Stats | undefined;
+  #isSyncing = false;
 
   constructor(path: string, fd: number, owner: Owner) {
     this.path = path;
@@ -107,7 +108,14 @@ class NodeFile implements SegmentFile {
   }
 
   syncSoon(done: (error: Error | null) => void): void {
-    this.#owner.syncs.sync(this.#fd, done);
+    const fd = this.#fd;
+    this.#isSyncing = true;
+    this.#owner.syncs.sync(fd, (error) => {
+      this.#isSyncing = false;
+      if (this.#fd === fd) return done(error);
+      close(fd, () => {});
+      done(new Error(`${this.path} was closed during a sync`));
+    });
   }
 
   shorten(sizeBytes: number): void {
@@ -124,7 +132,8 @@ class NodeFile implements SegmentFile {
     const fd = this.#fd;
     // The descriptor's number is reused. A late write must fail, and not reach another file.
     this.#fd = -1;
-    closeSync(fd);
+    // A queued sync must not reach another file either, so its callback closes the descriptor.
+    if (!this.#isSyncing) closeSync(fd);
   }
 }
 
@@ -305,7 +314,7 @@ export class NodeFiles implements LogFiles {
     this.#fill(this.#spare, 0);
   }
 
-  /** Also closes the files that are still open. No background sync may be in flight. */
+  /** Also closes the files that are still open. */
   close(): void {
     for (const file of this.#owner.open) file.close();
     this.#owner.syncs.close();

@@ -95,7 +95,12 @@ export class StoredSnapshots implements SnapshotFiles {
     );
     const blocks = new BlockWriter(disk, header, this.#blockBytes, this.#crc);
     let published: Published | undefined;
-    let isDiscarded = false;
+    /** Throws if a write has failed, so that an incomplete file is never published. */
+    const endWrites = (): void => {
+      this.#guard('write', () => blocks.end());
+      const isEarly = this.#guard('write', () => disk.whenWritten?.(() => {}) === true);
+      if (isEarly) throw new Error('finish() was called before the snapshot was fully written');
+    };
     return {
       get sizeBytes() {
         return blocks.sizeBytes;
@@ -104,6 +109,7 @@ export class StoredSnapshots implements SnapshotFiles {
       whenWritten: (then) => this.#guard('write', () => disk.whenWritten?.(then) ?? false),
       end: () => this.#guard('write', () => blocks.end()),
       syncSoon: (then) => {
+        endWrites();
         const files = this.#files;
         if (file.syncSoon === undefined) return then();
         file.syncSoon((failure) => {
@@ -113,19 +119,16 @@ export class StoredSnapshots implements SnapshotFiles {
             then();
           };
           if (failure !== null) done(failure);
-          else if (isDiscarded || files.publishSoon === undefined) then();
+          else if (files.publishSoon === undefined) then();
           else files.publishSoon(file, name, done);
         });
       },
       finish: () => {
-        this.#guard('write', () => blocks.end());
-        const isEarly = this.#guard('write', () => disk.whenWritten?.(() => {}) === true);
-        if (isEarly) throw new Error('finish() was called before the snapshot was fully written');
+        endWrites();
         disk.close?.();
         return { file: this.#publish(file, published), sizeBytes: blocks.sizeBytes };
       },
       discard: () => {
-        isDiscarded = true;
         disk.close?.();
         this.#files.discard(file);
       },

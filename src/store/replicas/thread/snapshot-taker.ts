@@ -166,12 +166,14 @@ export class SnapshotTaker {
 
   /** Runs `then` between turns once pending writes finish, unless the snapshot was abandoned. */
   #whenWritten(taking: Taking, then: () => void): void {
-    const next = (): void => {
-      this.#parts.later(() => {
-        if (this.#taking === taking) then();
-      });
-    };
+    const next = (): void => this.#later(taking, then);
     if (taking.writer?.whenWritten(next) !== true) next();
+  }
+
+  #later(taking: Taking, then: () => void): void {
+    this.#parts.later(() => {
+      if (this.#taking === taking) then();
+    });
   }
 
   #finish(taking: Taking): void {
@@ -182,7 +184,7 @@ export class SnapshotTaker {
       this.#parts.done({ type: 'snapshotTaken', index, bytes });
     };
     if (writer?.syncSoon === undefined) finish();
-    else writer.syncSoon(() => this.#whenWritten(taking, finish));
+    else writer.syncSoon(() => this.#later(taking, finish));
   }
 }
 
