@@ -175,8 +175,10 @@ export class CapacityMonitor {
     // A failed reading leaves the previous state in place.
     if (space === undefined) return;
     const { onDisk, warn, compact, remedy } = this.#options;
-    if (space !== this.disk) onDisk?.(space);
-    this.disk = space;
+    const { freeBytes, reserveBytes } = this.disk ?? {};
+    // A user's `diskSpace` callback may return the same object with other values.
+    this.disk = { ...space };
+    if (space.freeBytes !== freeBytes || space.reserveBytes !== reserveBytes) onDisk?.(space);
     if (isShort(space) !== (this.#diskMessage !== undefined)) {
       this.#diskMessage = isShort(space) ? adviceOn(space, remedy) : undefined;
       warn(adviceOn(space, remedy), isShort(space));
