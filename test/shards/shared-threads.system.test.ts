@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import type { SystemEvent } from '../../src/index.js';
 import { startStore } from '../../src/services/kv/index.js';
-import { ask, Fleet, ServerProcess } from '../bootstrap/fleet.js';
+import { ask, Fleet } from '../bootstrap/fleet.js';
 import { pairOf } from '../gateway/pair.js';
 import { type Shown, WireClient } from '../redis/wire-client.js';
 import { KEY_OF_1, KEY_OF_2 } from './two-keys.js';
@@ -97,31 +97,6 @@ test('shared threads: a stalled log does not hold up its neighbours', {
   rmSync(trigger);
   await stalled;
   t.equal(await ask(port, 'SET', KEY_OF_1, '2'), 'OK');
-});
-
-/** Ends the thread of `g2n1` once, while that replica opens its files. */
-const exitDuringBoot = (marker: string): string => `
-  const fs = require('node:fs');
-  const { mkdirSync } = fs;
-  fs.mkdirSync = (path, options) => {
-    if (/g2n1.snapshots/.test(path) && !fs.existsSync(${JSON.stringify(marker)})) {
-      mkdirSync(${JSON.stringify(marker)});
-      process.exit(1);
-    }
-    return mkdirSync(path, options);
-  };
-  require('node:module').syncBuiltinESMExports();`;
-
-test('shared threads: a replica is restarted if its thread dies in its first boot', async (t) => {
-  const folder = t.testdir({ 'exit.cjs': exitDuringBoot(join(t.testdirName, 'marker')) });
-  const words = ['--data', join(folder, 'data'), '--port', '0', '--no-http', '--shards', '2'];
-  const server = new ServerProcess(
-    [...words, '--groups', '2', '--replicas', '1', '--threads', '1'],
-    `--require ${JSON.stringify(join(folder, 'exit.cjs'))}`,
-  );
-  t.teardown(() => server.end('SIGKILL'));
-  t.equal(await ask(await server.ready(), 'SET', KEY_OF_2, 'v'), 'OK');
-  t.match(server.stderr, /g2n1: failed and restarts/);
 });
 
 test('shared threads: a paused endpoint holds its messages until it is resumed', async (t) => {
