@@ -42,7 +42,7 @@ export const STEPS: readonly Step[] = [
   sized('mapreduce', 120, '--size 50 --runs 1', '--size 5 --runs 1'),
   timed('scaling', 'scaling', 45, 10),
   timed('server', 'throughput --against redis', 75, 20),
-  sized('durable', 240, '--runs 1', '--quick'),
+  sized('durable', 240, '--runs 1 --option idle=250000', '--quick'),
   timed('election-latency', 'election --latency 7ms', 40, 20),
   sized('slurm', 60, '--size 20 --runs 1', '--size 2 --runs 1'),
   sized('step', 30, '--quick'),
