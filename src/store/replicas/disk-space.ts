@@ -27,8 +27,7 @@ export function adviceOn(space: DiskSpace, remedy = DELETE_KEYS): string {
 /**
  * Returns a function that reads the disk space. That function rejects with the file system's error,
  * or with `STORAGE` if the free space is unknown. While `isDiskFull` reports a recent disk-full
- * error, the free space counts as 0, because the file system does not report quotas. An unchanged
- * reading is the same object as the previous one.
+ * error, the free space counts as 0, because the file system does not report quotas.
  */
 export function diskSpaceReader(
   dataDir: string,
