@@ -93,6 +93,11 @@ export class ControllerMachine implements StateMachine {
   readonly #loads = new LoadReports();
   /** New addresses of groups that have left but may still have shards to hand over. */
   #left = new Map<GroupId, readonly string[]>();
+  /**
+   * Addresses that were refused as `busy`. They get announcements too, because the pending
+   * configurations may be waiting for that group. Snapshots omit them, since the caller retries.
+   */
+  readonly #refusedAddresses = new Map<GroupId, readonly string[]>();
   #complete = 0;
   #placement = AS_MADE;
   /** The parsed placement. Undefined until the `adopt` command has been applied. */
@@ -130,7 +135,8 @@ export class ControllerMachine implements StateMachine {
     if (this.#complete === number) return [];
     const gids = new Set(this.#live.flatMap(({ groups }) => groups.map(({ gid }) => gid)));
     const unsettled = [...gids].filter((gid) => (this.#settled.get(gid) ?? 0) < number);
-    return unsettled.flatMap((gid) => this.#serversOf(gid));
+    const refused = unsettled.flatMap((gid) => this.#refusedAddresses.get(gid) ?? []);
+    return [...new Set([...unsettled.flatMap((gid) => this.#serversOf(gid)), ...refused])];
   }
 
   /** The configuration with this number, if it is still in the history. */
@@ -278,6 +284,7 @@ export class ControllerMachine implements StateMachine {
     const { configuration } = result;
     const isNew = configuration.number !== newest.number;
     if (isNew && newest.number - this.#complete >= this.#pendingMax) {
+      if (change.type === 'readdress') this.#refusedAddresses.set(change.gid, change.servers);
       const waiting = `configuration ${this.#complete + 1} is not complete`;
       return encodeControllerError('busy', waiting);
     }
@@ -362,6 +369,7 @@ export class ControllerMachine implements StateMachine {
       });
       if (!takesPart) this.#settled.delete(gid);
     }
+    if (this.#complete === this.newest.number) this.#refusedAddresses.clear();
     for (const gid of this.#left.keys()) {
       const isBack = groupIn(this.newest, gid) !== undefined;
       if (isBack || this.#complete === this.newest.number) this.#left.delete(gid);

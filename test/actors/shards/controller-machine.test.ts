@@ -230,3 +230,15 @@ test('controller: of two placements that follow the same one, the first is taken
   t.equal(newerThan(2, restored).text, '', 'who has it is not told again');
   t.end();
 });
+
+test('controller: announcements reach a group whose new addresses were refused as busy', (t) => {
+  const machine = new ControllerMachine({ shards: SHARDS, pendingMax: 1 });
+  apply(machine, join(1));
+  const readdress = { type: 'readdress', gid: 1, servers: ['1b', 'new-leader'] } as const;
+  t.match(apply(machine, readdress), { ok: false, error: 'busy' });
+  t.same(machine.unsettledReplicas, ['1a', '1b', 'new-leader']);
+  machine.apply(encodeSettled(1, 1));
+  t.same(machine.unsettledReplicas, []);
+  t.match(apply(machine, readdress), { ok: true });
+  t.end();
+});
