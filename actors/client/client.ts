@@ -21,6 +21,7 @@ import type { ClientHost, ClientSettings } from './host.js';
 import { Request, type TimeLimit, UNSHARDED } from './request.js';
 import { Routes } from './routes.js';
 import type { Batch, ShardQueue } from './shard-queue.js';
+import { WriteRounds } from './write-rounds.js';
 
 /** The number and total size of the requests that have not ended, for backpressure. */
 export interface PendingLoad {
@@ -45,6 +46,9 @@ export class Client {
     const owner: GroupOwner = {
       settings,
       host,
+      rounds: new WriteRounds(host, () => {
+        for (const group of this.#routes.groups.values()) group.scheduleQueues();
+      }),
       schedule: (queue) => this.#schedule(queue),
       settle: (batch, answer) => this.#settle(batch, answer),
       unreachable: (group) => this.#routes.unreachable(group),

@@ -19,11 +19,13 @@ import type { Call, ClientHost, ClientSettings } from './host.js';
 import { encodeMessage, takeMessage } from './message.js';
 import { UNSHARDED } from './request.js';
 import type { Batch, ShardQueue } from './shard-queue.js';
+import type { WriteMessage, WriteRounds } from './write-rounds.js';
 
 /** The part of the client that its groups use. */
 export interface GroupOwner {
   readonly settings: ClientSettings;
   readonly host: ClientHost;
+  readonly rounds: WriteRounds;
   /** Schedules the queue for the next flush. */
   schedule(queue: ShardQueue): void;
   /** Handles the outcome of a batch. Without an answer, the batch must be retried. */
@@ -42,12 +44,9 @@ interface Lane {
 }
 
 /** A message in flight. */
-interface Message extends Call {
+interface Message extends Call, WriteMessage {
   readonly lane: Lane;
   readonly batches: readonly Batch[];
-  readonly sentAt: Micros;
-  /** The number of the callers' requests in it. */
-  readonly count: number;
   abandonRequest(): void;
 }
 
@@ -106,7 +105,7 @@ export class Group {
   /** Hands back the requests in flight, except for those that were sent to `leader`. */
   recall(leader?: Address): void {
     for (const message of this.#inFlight) if (message.to !== leader) this.#takeBack(message);
-    this.#scheduleQueues();
+    this.scheduleQueues();
   }
 
   #perform(effect: RsmClientEffect): void {
@@ -145,8 +144,9 @@ export class Group {
 
   /** Sends the lane's queued requests, if its batch policy allows it. */
   #send(lane: Lane, to: Address): void {
-    const { host, settings } = this.#owner;
+    const { host, rounds, settings } = this.#owner;
     const isRead = lane === this.#reads;
+    if (!isRead && rounds.isHolding) return;
     if (!lane.policy.mayLeave(this.#queued(isRead))) return;
     const now = host.now();
     const batches: Batch[] = [];
@@ -158,13 +158,18 @@ export class Group {
       const message = this.#createMessage(lane, to, takeMessage(batches), now);
       this.#inFlight = [...this.#inFlight, message];
       lane.policy.sent(message.count);
+      if (!isRead) rounds.sent(message);
       host.send(message);
     }
   }
 
   #createMessage(lane: Lane, to: Address, batches: readonly Batch[], sentAt: Micros): Message {
     let count = 0;
-    for (const { kind, requests } of batches) if (kind !== 'open') count += requests.length;
+    let sizeBytes = 0;
+    for (const batch of batches) {
+      if (batch.kind !== 'open') count += batch.requests.length;
+      sizeBytes += batch.sizeBytes;
+    }
     let waiterCount = 0;
     const message: Message = {
       to,
@@ -174,6 +179,7 @@ export class Group {
       batches,
       sentAt,
       count,
+      sizeBytes,
       encode: () => encodeMessage(batches),
       answered: (from, payload) => this.#answered(message, from, payload),
       noReply: () => {
@@ -238,14 +244,18 @@ export class Group {
     } else if (this.#remove(message)) this.#executed(message, answer);
   }
 
-  #executed({ lane, batches, count, sentAt, to }: Message, answer: BatchAnswer): void {
-    const { host } = this.#owner;
+  #executed(message: Message, answer: BatchAnswer): void {
+    const { lane, batches, count, sentAt, to } = message;
+    const { host, rounds } = this.#owner;
+    const now = host.now();
     this.#hasProgress = true;
     this.dispatch({ type: 'answered', node: to });
     const queued = this.#queued(lane === this.#reads);
-    const waitMicros = lane.policy.answered(count, queued, host.now() - sentAt);
-    if (waitMicros > 0) host.setTimer(waitMicros, lane.stopWaiting);
-    this.#scheduleQueues();
+    const waitMicros = lane.policy.answered(count, queued, now - sentAt);
+    if (lane === this.#writes) rounds.answered(message, now);
+    // A round already waits for the callers that have just been answered.
+    if (rounds.isHolding) lane.policy.waited();
+    else if (waitMicros > 0) host.setTimer(waitMicros, lane.stopWaiting);
     let at = 0;
     for (const batch of batches) {
       // The reply of a sharded group has one result per batch, which is that shard's answer.
@@ -253,6 +263,8 @@ export class Group {
       const isNested = batch.queue.shard !== UNSHARDED;
       this.#owner.settle(batch, isNested ? result && answerIn(result) : answer);
     }
+    rounds.ended(message);
+    this.scheduleQueues();
   }
 
   /**
@@ -268,8 +280,9 @@ export class Group {
   #takeBack(message: Message): void {
     if (!this.#remove(message)) return;
     message.lane.policy.unanswered(message.count);
+    this.#owner.rounds.ended(message);
     for (const batch of message.batches) this.#owner.settle(batch, undefined);
-    this.#scheduleQueues();
+    this.scheduleQueues();
   }
 
   /** Removes a message from those in flight. Returns false if it was already removed. */
@@ -292,7 +305,7 @@ export class Group {
     return count;
   }
 
-  #scheduleQueues(): void {
+  scheduleQueues(): void {
     for (const queue of this.queues) this.#owner.schedule(queue);
   }
 
@@ -301,7 +314,7 @@ export class Group {
     const { callTimeoutMicros = CALL_TIMEOUT_MICROS } = this.#owner.settings;
     const stopWaiting = (): void => {
       policy.waited();
-      this.#scheduleQueues();
+      this.scheduleQueues();
     };
     return { kind, policy, timeout: new AdaptiveTimeout(callTimeoutMicros), stopWaiting };
   }
