@@ -10,7 +10,6 @@ import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
-import { queueMicrotask } from '../support/timers.js';
 import type { Notice, NoticeBoard } from './notices.js';
 import type { Resident } from './thread-host.js';
 
@@ -113,7 +112,7 @@ export class Endpoint implements Mailbox, Resident {
     router.send(id, incarnation, message);
     if (!this.#isFlushScheduled && !router.isReceiving) {
       this.#isFlushScheduled = true;
-      queueMicrotask(this.#flush);
+      void Promise.resolve().then(this.#flush);
     }
   }
 

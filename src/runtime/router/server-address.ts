@@ -8,9 +8,24 @@ import type { Address } from '../../../actors/ports.js';
 
 const AT = '@';
 
+/**
+ * Every message between servers has its addresses split and joined. A new string must be hashed
+ * before each lookup, so the results are cached. A full cache is emptied.
+ */
+const CACHED_MAX = 4096;
+const SPLIT = new Map<Address, ServerAddress>();
+/** By name, and then by server. */
+const JOINED = new Map<Address, Map<Address, Address>>();
+
+function cache<T>(map: Map<Address, T>, key: Address, value: T): T {
+  if (map.size >= CACHED_MAX) map.clear();
+  map.set(key, value);
+  return value;
+}
+
 /** Returns the name under which the directory lists a server. */
 export function serverAddress(server: string): Address {
-  return AT + server;
+  return joinAddress(AT, server);
 }
 
 export function isServerAddress(address: Address): boolean {
@@ -27,9 +42,18 @@ export interface ServerAddress {
 
 /** Splits an address such as `counter@b`. Returns undefined if it has no server part. */
 export function splitAddress(address: Address): ServerAddress | undefined {
+  const known = SPLIT.get(address);
+  if (known !== undefined) return known;
   const at = address.lastIndexOf(AT);
   if (at < 1 || at === address.length - 1) return undefined;
-  return { name: address.slice(0, at), server: address.slice(at) };
+  return cache(SPLIT, address, { name: address.slice(0, at), server: address.slice(at) });
+}
+
+/** The reverse of `splitAddress`. */
+export function joinAddress(name: Address, server: Address): Address {
+  const known = JOINED.get(name) ?? cache(JOINED, name, new Map<Address, Address>());
+  // Unlike `+`, `join` returns a flat string, which V8 compares without a call into its runtime.
+  return known.get(server) ?? cache(known, server, [name, server].join(''));
 }
 
 /**
@@ -42,5 +66,6 @@ export function fullAddresses(
   elsewhere: Address,
 ): { from: Address; to: Address } {
   if (elsewhere === '') return { from, to };
-  return to.startsWith(AT) ? { from, to: elsewhere + to } : { from: elsewhere + from, to };
+  if (to.startsWith(AT)) return { from, to: joinAddress(elsewhere, to) };
+  return { from: joinAddress(elsewhere, from), to };
 }

@@ -9,7 +9,7 @@
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { Address } from '../../../actors/ports.js';
 import { SLOT_MASK, SLOTS_MAX } from './address-id.js';
-import { isServerAddress } from './server-address.js';
+import { isServerAddress, joinAddress } from './server-address.js';
 import { PostCounts } from './thread-posts.js';
 
 /** The default of the `namesMax` option. */
@@ -133,7 +133,9 @@ export class Directory {
   /** The id of a name on this server, whether it is registered as `counter` or as `counter@b`. */
   idAtHome(name: Address): number | undefined {
     const { home } = this;
-    return this.idOf(name) ?? (home === undefined ? home : this.idOf(name + this.nameOf(home)));
+    const id = this.idOf(name);
+    if (id !== undefined || home === undefined) return id;
+    return this.idOf(joinAddress(name, this.nameOf(home) ?? ''));
   }
 
   /** The name of an id, or undefined if its slot has been reassigned. */
