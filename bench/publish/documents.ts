@@ -8,6 +8,7 @@ import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
 import { formatNumber } from '../framework/statistics.js';
 import { plainTable, type Table, tablesOf } from '../framework/table.js';
+import { relativeTo } from './relative.js';
 import { STEPS } from './steps.js';
 
 /** The results of one step. */
@@ -22,8 +23,12 @@ export interface StepResult extends BenchmarkDocument {
 export type Results = ReadonlyMap<string, StepResult>;
 
 const wrap = (text: string): string => hanging('', text, 100);
-const reportOf = (results: Results, step: string): BenchmarkReport | undefined =>
-  results.get(step)?.benchmarks[0];
+
+function reportOf(results: Results, step: string): BenchmarkReport | undefined {
+  const report = results.get(step)?.benchmarks[0];
+  // The step `server` has the rate of the default configuration, after a full warm-up.
+  return report && step === 'scaling' ? relativeTo(report, '3 replicas') : report;
+}
 
 function valueIn(results: Results, step: string, row: string): number | undefined {
   return reportOf(results, step)?.rows.find(({ name }) => name === row)?.median;
