@@ -109,3 +109,7 @@ export function wrap(text: string, columns: number): string[] {
   }
   return lines;
 }
+
+export function indented(lines: readonly string[]): string[] {
+  return lines.map((line) => `  ${line}`);
+}

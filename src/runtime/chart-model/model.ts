@@ -144,6 +144,11 @@ export function targetsOf({ target, targets }: TransitionModel): readonly string
   return targets ?? (target === undefined ? [] : [target]);
 }
 
+/** Returns the targets of all transitions that the states declare. */
+export function allTargets(states: readonly StateModel[]): string[] {
+  return states.flatMap(({ transitions }) => transitions.flatMap(targetsOf));
+}
+
 /** Returns actions in detail, whether or not the model has more than their names. */
 export function callsOf(names: readonly string[], calls?: readonly Call[]): readonly Call[] {
   return calls ?? names.map((name) => ({ name }));

@@ -2,6 +2,7 @@
 import {
   behaviourLines,
   describedLines,
+  indented,
   internalLines,
   wrap,
 } from '../../runtime/chart-model/labels.js';
@@ -11,6 +12,7 @@ import {
   statesOf,
   targetsOf,
 } from '../../runtime/chart-model/model.js';
+import { isWithin } from '../../runtime/chart-model/paths.js';
 import { exportNotes } from './notes.js';
 
 const COLUMNS = 48;
@@ -33,9 +35,7 @@ export function toDot({ name, root }: ChartModel): string {
   ];
   const arrows = arrowsOf(root);
   const used = new Set(arrows.flatMap(({ tail, head }) => [tail.node, head.node]));
-  body(root, used, 1, lines);
-  for (const arrow of arrows) lines.push(`  ${drawn(arrow)};`);
-  lines.push('}');
+  lines.push(...bodyLines(root, used), ...arrows.map((arrow) => `  ${drawn(arrow)};`), '}');
   return `${lines.join('\n')}\n`;
 }
 
@@ -54,35 +54,22 @@ interface Arrow {
   readonly label?: string;
 }
 
-function body(state: StateModel, used: ReadonlySet<string>, depth: number, lines: string[]): void {
-  const indent = '  '.repeat(depth);
+function bodyLines(state: StateModel, used: ReadonlySet<string>): string[] {
+  const lines: string[] = [];
   const [begin, any] = [beginOf(state.path), anyOf(state.path)];
-  if (used.has(begin)) lines.push(`${indent}${quote(begin)} [shape=point, label=""];`);
+  if (used.has(begin)) lines.push(`${quote(begin)} [shape=point, label=""];`);
   if (used.has(any)) {
-    lines.push(`${indent}${quote(any)} [label="any state", style="rounded,dashed", fontsize=10];`);
+    lines.push(`${quote(any)} [label="any state", style="rounded,dashed", fontsize=10];`);
   }
-  for (const child of state.states) {
-    if (child.states.length > 0) cluster(child, used, depth, lines);
-    else lines.push(`${indent}${quote(child.path)} [${attributes(child)}];`);
-  }
+  return indented([...lines, ...state.states.flatMap((child) => stateLines(child, used))]);
 }
 
-function cluster(
-  state: StateModel,
-  used: ReadonlySet<string>,
-  depth: number,
-  lines: string[],
-): void {
-  const indent = '  '.repeat(depth);
-  lines.push(`${indent}subgraph ${quote(clusterOf(state.path))} {`);
-  lines.push(`${indent}  label=${label(textOf(state))}; labeljust=l; style=rounded;`);
-  body(state, used, depth + 1, lines);
-  lines.push(`${indent}}`);
-}
-
-function attributes(state: StateModel): string {
+function stateLines(state: StateModel, used: ReadonlySet<string>): string[] {
+  const text = `label=${label(textOf(state))}`;
   const peripheries = state.type === 'final' ? ', peripheries=2' : '';
-  return `label=${label(textOf(state))}${peripheries}`;
+  if (state.states.length === 0) return [`${quote(state.path)} [${text}${peripheries}];`];
+  const open = `subgraph ${quote(clusterOf(state.path))} {`;
+  return [open, `  ${text}; labeljust=l; style=rounded;`, ...bodyLines(state, used), '}'];
 }
 
 function textOf(state: StateModel): string {
@@ -117,8 +104,7 @@ function arrowsOf(root: StateModel): Arrow[] {
 
 /** Checks that `path` has children and that `other` is `path` itself or one of its descendants. */
 function holds(all: ReadonlyMap<string, StateModel>, path: string, other: string): boolean {
-  if (all.get(path)?.states.length === 0) return false;
-  return path === '' || other === path || other.startsWith(`${path}.`);
+  return all.get(path)?.states.length !== 0 && isWithin(other, path);
 }
 
 function endOf(all: ReadonlyMap<string, StateModel>, path: string): End {

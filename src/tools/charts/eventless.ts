@@ -22,15 +22,13 @@ function freeTransitions({ transitions }: StateModel): TransitionModel[] {
 }
 
 function leadsBack(start: TransitionModel, all: ReadonlyMap<string, StateModel>): boolean {
-  const seen = new Set<TransitionModel>();
-  const next = [start];
-  for (let at = next.pop(); at !== undefined; at = next.pop()) {
-    if (at.target === undefined && at === start) return true;
-    if (at.target === undefined) continue;
-    const following = activeAfter(at.target, all).flatMap(freeTransitions);
+  if (start.target === undefined) return true;
+  // The loop also visits the transitions that it adds to the set.
+  const reached = new Set([start]);
+  for (const { target } of reached) {
+    const following = target === undefined ? [] : activeAfter(target, all).flatMap(freeTransitions);
     if (following.includes(start)) return true;
-    next.push(...following.filter((it) => !seen.has(it)));
-    for (const it of following) seen.add(it);
+    for (const it of following) reached.add(it);
   }
   return false;
 }

@@ -111,31 +111,26 @@ export function n(value: number): string {
   return String(Math.round(value * 10) / 10);
 }
 
+export function pair({ x, y }: Point): string {
+  return `${n(x)} ${n(y)}`;
+}
+
 /** The radius of a path's rounded corners. */
 const BEND = 7;
 
 /** Returns the SVG path through the points, with rounded corners. */
 export function roundedPath(points: readonly Point[]): string {
-  const [first, ...rest] = points;
-  if (first === undefined) return '';
-  let path = `M${n(first.x)} ${n(first.y)}`;
-  for (const [i, point] of rest.entries()) {
-    const next = rest[i + 1];
-    const before = points[i] as Point;
-    if (next === undefined) {
-      path += `L${n(point.x)} ${n(point.y)}`;
-      continue;
-    }
-    const into = towards(point, before);
-    const out = towards(point, next);
-    path += `L${n(into.x)} ${n(into.y)}Q${n(point.x)} ${n(point.y)} ${n(out.x)} ${n(out.y)}`;
-  }
-  return path;
+  const commands = points.map((point, at) => {
+    const [before, next] = [points[at - 1], points[at + 1]];
+    if (before === undefined) return `M${pair(point)}`;
+    if (next === undefined) return `L${pair(point)}`;
+    return `L${pair(towards(point, before))}Q${pair(point)} ${pair(towards(point, next))}`;
+  });
+  return commands.join('');
 }
 
 function towards(from: Point, to: Point): Point {
   const length = Math.abs(to.x - from.x) + Math.abs(to.y - from.y);
   if (length === 0) return from;
-  const share = Math.min(BEND, length / 2) / length;
-  return { x: from.x + (to.x - from.x) * share, y: from.y + (to.y - from.y) * share };
+  return between(from, to, Math.min(BEND, length / 2) / length);
 }

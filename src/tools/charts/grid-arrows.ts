@@ -15,9 +15,9 @@ import {
   distance,
   encloses,
   inflated,
-  n,
   overlaps,
   type Point,
+  pair,
   partOf,
   passesThrough,
   pointOn,
@@ -120,7 +120,7 @@ export function routeArrows(
   }
   if (cost === Infinity) return { arrows: [], cost };
   const placed = (routes as Route[]).map(({ line, label }, at): PlacedArrow => {
-    const [start, ...rest] = line.curve.map(({ x, y }) => `${n(x)} ${n(y)}`);
+    const [start, ...rest] = line.curve.map(pair);
     const { cost: _, ...box } = label;
     const { id } = arrows[at] as OverviewArrow;
     return { id, path: `M${start}C${rest.join(' ')}`, points: line.points, label: box };

@@ -120,16 +120,8 @@ function placeNodes(nodes: readonly Node[], cells: Cells, gap: Point): PlacedNod
   };
   const slots = leaves.map((leaf) => {
     const { x, y } = cellOf(leaf);
-    const slot = {
-      x,
-      y,
-      width: leaf.width,
-      height: leaf.height,
-      left: 0,
-      top: 0,
-      right: 0,
-      end: 0,
-    };
+    const { width, height } = leaf;
+    const slot = { x, y, width, height, left: 0, top: 0, right: 0, end: 0 };
     for (const frame of nodes.filter((it) => inside(it).includes(leaf))) {
       const span = boundsOf(inside(frame).map(cellOf));
       const { left, top } = paddingOf(frame);

@@ -1,10 +1,10 @@
 /** Lays out the full view of a chart. It tries several variants and picks the most compact. */
 
 import {
+  allTargets,
   type ChartModel,
   type StateModel,
   statesOf,
-  targetsOf,
 } from '../../runtime/chart-model/model.js';
 import { isInside } from '../../runtime/chart-model/paths.js';
 import { boxOf } from './boxes.js';
@@ -70,12 +70,10 @@ function hasInitialBelowSibling(
  * True if the root is parallel and no edge leaves a region. The regions can then be laid out
  * separately.
  */
-function hasIndependentRegions({ type, states, transitions }: StateModel): boolean {
+export function hasIndependentRegions({ type, states, transitions }: StateModel): boolean {
   if (type !== 'parallel' || transitions.some(({ target }) => target !== undefined)) return false;
   return states.every((region) =>
-    statesOf(region).every((state) =>
-      state.transitions.flatMap(targetsOf).every((target) => isInside(target, region.path)),
-    ),
+    allTargets(statesOf(region)).every((target) => isInside(target, region.path)),
   );
 }
 

@@ -1,13 +1,19 @@
 /** Exports a chart as a Mermaid `stateDiagram-v2`, which GitHub renders inline in Markdown. */
-import { behaviourLines, describedLines, internalLines } from '../../runtime/chart-model/labels.js';
 import {
+  behaviourLines,
+  describedLines,
+  indented,
+  internalLines,
+} from '../../runtime/chart-model/labels.js';
+import {
+  allTargets,
   type ChartModel,
   type StateModel,
   statesOf,
   targetsOf,
 } from '../../runtime/chart-model/model.js';
 import { isInside } from '../../runtime/chart-model/paths.js';
-import { distinctNames } from './names.js';
+import { namesByKey } from './names.js';
 import { exportNotes } from './notes.js';
 
 /**
@@ -17,92 +23,68 @@ import { exportNotes } from './notes.js';
  * writeFileSync('raft.mmd', toMermaid(model));
  */
 export function toMermaid({ name, root }: ChartModel): string {
-  return new Diagram(name, root).text();
-}
-
-class Diagram {
-  readonly #title: string;
-  readonly #root: StateModel;
-  /** Maps each state's path to its Mermaid identifier. */
-  readonly #ids: ReadonlyMap<string, string>;
-  readonly #lines: string[] = [];
-
-  constructor(title: string, root: StateModel) {
-    this.#title = title;
-    this.#root = root;
-    const paths = statesOf(root).map(({ path }) => path);
-    const names = distinctNames(
-      paths.map((path) => (path === '' ? 'root' : path)),
-      toIdentifier,
-    );
-    this.#ids = new Map(paths.map((path, at) => [path, names[at] as string]));
-  }
-
-  text(): string {
-    // The front matter is YAML, and a JSON string is a valid YAML string.
-    this.#lines.push('---', `title: ${JSON.stringify(this.#title)}`, '---', 'stateDiagram-v2');
-    const notes = exportNotes({ name: this.#title, root: this.#root }, 'mermaid');
-    for (const note of notes) this.#lines.push(`  %% ${escaped(note)}`);
-    if (isState(this.#root)) this.#state(this.#root, 1);
-    else this.#body(this.#root, 1);
+  const states = statesOf(root);
+  const paths = states.map(({ path }) => path);
+  const ids = namesByKey(paths, toIdentifier, 'root');
+  const lines = [
+    ...exportNotes({ name, root }, 'mermaid').map((note) => `%% ${escaped(note)}`),
+    ...(isState(root) ? stateLines(root, ids) : bodyLines(root, ids)),
     // Emit the arrows after all states. Mermaid cannot draw an arrow that is declared inside a
     // region and points out of that region.
-    for (const state of statesOf(this.#root)) this.#arrows(state);
-    return `${this.#lines.join('\n')}\n`;
-  }
+    ...states.flatMap((state) => arrowLines(state, states, ids)),
+  ];
+  // The front matter is YAML, and a JSON string is a valid YAML string.
+  const head = ['---', `title: ${JSON.stringify(name)}`, '---', 'stateDiagram-v2'];
+  return `${[...head, ...indented(lines)].join('\n')}\n`;
+}
 
-  #body({ type, path, initial, states, transitions }: StateModel, depth: number): void {
-    const indent = '  '.repeat(depth);
-    if (transitions.flatMap(targetsOf).some((target) => isInside(target, path))) {
-      this.#lines.push(`${indent}state "any state" as ${this.#idOf(path)}any`);
-    }
-    if (initial !== undefined) {
-      const first = this.#firstIn(path);
-      this.#lines.push(`${indent}[*] --> ${this.#idOf(first)}`);
-    }
-    for (const [at, child] of states.entries()) {
-      if (type === 'parallel' && at > 0) this.#lines.push(`${indent}--`);
-      this.#state(child, depth);
-    }
-  }
+/** Maps each state's path to its Mermaid identifier. */
+type Ids = ReadonlyMap<string, string>;
 
-  #state(state: StateModel, depth: number): void {
-    const indent = '  '.repeat(depth);
-    const id = this.#idOf(state.path);
-    this.#lines.push(`${indent}state "${escaped(state.key)}" as ${id}`);
-    const words = [state.description, ...behaviourLines(state), ...internalLines(state)];
-    const said = words.map(escaped).filter((line) => line !== '');
-    if (state.states.length === 0) {
-      for (const line of said) this.#lines.push(`${indent}${id} : ${line}`);
-      if (state.type === 'final') this.#lines.push(`${indent}${id} --> [*]`);
-      return;
-    }
-    this.#lines.push(`${indent}state ${id} {`);
-    this.#body(state, depth + 1);
-    this.#lines.push(`${indent}}`);
-    if (said.length > 0) this.#lines.push(`${indent}note left of ${id} : ${said.join('<br>')}`);
+function bodyLines(state: StateModel, ids: Ids): string[] {
+  const lines: string[] = [];
+  if (allTargets([state]).some((target) => isInside(target, state.path))) {
+    lines.push(`state "any state" as ${ids.get(state.path)}any`);
   }
+  if (state.initial !== undefined) lines.push(`[*] --> ${ids.get(firstIn(state))}`);
+  for (const [at, child] of state.states.entries()) {
+    if (state.type === 'parallel' && at > 0) lines.push('--');
+    lines.push(...stateLines(child, ids));
+  }
+  return lines;
+}
 
-  #arrows(state: StateModel): void {
-    const ways = state.transitions.flatMap((it) => targetsOf(it).map((to) => [it, to] as const));
-    for (const [transition, target] of ways) {
+function stateLines(state: StateModel, ids: Ids): string[] {
+  const id = ids.get(state.path);
+  const lines = [`state "${escaped(state.key)}" as ${id}`];
+  const texts = [state.description, ...behaviourLines(state), ...internalLines(state)];
+  const notes = texts.map(escaped).filter((line) => line !== '');
+  if (state.states.length === 0) {
+    lines.push(...notes.map((line) => `${id} : ${line}`));
+    if (state.type === 'final') lines.push(`${id} --> [*]`);
+  } else {
+    lines.push(`state ${id} {`, ...indented(bodyLines(state, ids)), '}');
+    if (notes.length > 0) lines.push(`note left of ${id} : ${notes.join('<br>')}`);
+  }
+  return lines;
+}
+
+function arrowLines(state: StateModel, all: readonly StateModel[], ids: Ids): string[] {
+  return state.transitions.flatMap((transition) =>
+    targetsOf(transition).map((target) => {
       // Mermaid cannot draw an arrow between a state and its own descendant.
       const any = isInside(target, state.path) ? 'any' : '';
-      const to = isInside(state.path, target) ? this.#firstIn(target) : target;
+      const ancestor = all.find(({ path }) => path === target && isInside(state.path, path));
+      const to = ancestor === undefined ? target : firstIn(ancestor);
       const label = describedLines(transition).map(escaped).join('<br>');
-      this.#lines.push(`  ${this.#idOf(state.path)}${any} --> ${this.#idOf(to)} : ${label}`);
-    }
-  }
+      return `${ids.get(state.path)}${any} --> ${ids.get(to)} : ${label}`;
+    }),
+  );
+}
 
-  /** Returns the path of a state's initial child, or its own path if it has none. */
-  #firstIn(path: string): string {
-    const { initial, states } = statesOf(this.#root).find((it) => it.path === path) as StateModel;
-    return states.find(({ key }) => key === initial)?.path ?? path;
-  }
-
-  #idOf(path: string): string {
-    return this.#ids.get(path) as string;
-  }
+/** Returns the path of a state's initial child, or its own path if it has none. */
+function firstIn({ path, initial, states }: StateModel): string {
+  return states.find(({ key }) => key === initial)?.path ?? path;
 }
 
 /** True if the root must be drawn as a state: it has regions or behaviour of its own. */

@@ -20,3 +20,13 @@ export function distinctNames(
     return name;
   });
 }
+
+/** Maps each key to a unique name. `rootName` stands for the root's path, which is empty. */
+export function namesByKey(
+  keys: readonly string[],
+  spell: (text: string) => string,
+  rootName = '',
+): ReadonlyMap<string, string> {
+  const texts = keys.map((key) => key || rootName);
+  return new Map(distinctNames(texts, spell).map((name, at) => [keys[at] as string, name]));
+}

@@ -4,12 +4,8 @@
  */
 import type { Chart } from '../../../machines/chart.js';
 import { chartModel } from '../../runtime/chart-model/extract.js';
-import {
-  type StateModel,
-  statesOf,
-  type TransitionModel,
-} from '../../runtime/chart-model/model.js';
-import { layoutChart } from './layout.js';
+import type { StateModel, TransitionModel } from '../../runtime/chart-model/model.js';
+import { hasIndependentRegions, layoutChart } from './layout.js';
 import type { ChartLayout } from './placed.js';
 
 /** A blank line that reserves space in each state for the visualizer's actor badges. */
@@ -25,7 +21,8 @@ const BADGE_SPACE = '\u00a0'.repeat(19);
 export async function layoutOutline(chart: Chart): Promise<readonly ChartLayout[]> {
   const { name, root } = chartModel(chart);
   const outline = outlineOf(root);
-  const isApart = outline.type === 'parallel' && outline.states.every(staysWithin);
+  // The root's own transitions are not drawn, so they do not join its regions.
+  const isApart = hasIndependentRegions({ ...outline, transitions: [] });
   const roots = isApart ? outline.states : [outline];
   return Promise.all(roots.map((part) => layoutChart({ name, root: part })));
 }
@@ -52,10 +49,4 @@ function mergedTransitions({ transitions }: StateModel): TransitionModel[] {
     const event = [...new Set(names)].join(', ');
     return { event, guard: undefined, actions: [], target, reenter: false };
   });
-}
-
-function staysWithin(region: StateModel): boolean {
-  return statesOf(region).every(({ transitions }) =>
-    transitions.every(({ target }) => target?.startsWith(`${region.path}.`)),
-  );
 }

@@ -1,6 +1,6 @@
 /** The parts of an overview's drawing, and their sizes in pixels. */
 import type { Point, Rect, Size } from './geometry.js';
-import type { OverviewState } from './overview.js';
+import type { Overview, OverviewState } from './overview.js';
 import { sansWidth, wrapSans } from './text-width.js';
 
 export const NAME_SIZE = 14;
@@ -76,4 +76,10 @@ export function phraseOf(text: string, width: number): Phrase {
   const lines = wrapSans(text, PHRASE_SIZE, width);
   const widest = Math.max(...lines.map((line) => sansWidth(line, PHRASE_SIZE)));
   return { lines, width: Math.ceil(widest) + 8, height: lines.length * PHRASE_HEIGHT + 4 };
+}
+
+/** Returns the state that stands for the root of a machine without states. */
+export function loneRootOf({ name: key, description, details }: Overview): OverviewState {
+  const flags = { isCollapsed: false, isInitial: false, isRegion: false };
+  return { path: '', key, parent: '', type: 'atomic', description, details, notes: [], ...flags };
 }

@@ -7,6 +7,7 @@ import {
   BADGES,
   type Drawing,
   headingOf,
+  loneRootOf,
   nodeOf,
   type PlacedNode,
   phraseOf,
@@ -76,12 +77,8 @@ export async function layoutOverview(
 
 /** Separates the collapsed regions from the rest. A single remaining region needs no frame. */
 function partsOf(overview: Overview): Record<'drawn' | 'chips', readonly OverviewState[]> {
-  const { name, description, details, states, arrows } = overview;
-  if (states.length === 0) {
-    const flags = { isCollapsed: false, isInitial: false, isRegion: false };
-    const root = { path: '', key: name, parent: '', description, details, notes: [], ...flags };
-    return { drawn: [{ ...root, type: 'atomic' }], chips: [] };
-  }
+  const { states, arrows } = overview;
+  if (states.length === 0) return { drawn: [loneRootOf(overview)], chips: [] };
   const regions = states.filter(({ parent, isRegion }) => parent === '' && isRegion);
   const unlinked = regions.filter(({ path }) => {
     return !arrows.some(({ from, to }) => from === path || to === path);

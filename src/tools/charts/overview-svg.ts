@@ -2,11 +2,12 @@
  * Renders an overview as SVG. States carry `data-state` and arrows carry `data-arrow`, so that the
  * gallery and the visualizer can highlight them and show their details.
  */
-import { n, type Point, type Rect } from './geometry.js';
+import { n, type Point, pair, type Rect } from './geometry.js';
 import type { OverviewArrow, OverviewState } from './overview.js';
 import {
   BOLD,
   headingOf,
+  loneRootOf,
   NAME_SIZE,
   PHRASE_HEIGHT,
   PHRASE_SIZE,
@@ -15,8 +16,8 @@ import {
   type Start,
 } from './overview-boxes.js';
 import type { OverviewLayout } from './overview-layout.js';
-import { DARK_STYLE, look } from './styles.js';
-import { buttonAttributes, drawTip, pair } from './svg-parts.js';
+import { look } from './styles.js';
+import { buttonAttributes, drawTip, headOf } from './svg-parts.js';
 import { SANS_FONTS, sansWidth } from './text-width.js';
 import { escapeXml } from './xml.js';
 
@@ -42,23 +43,15 @@ export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOpt
     return `${keyOf(from)} to ${keyOf(to)}: ${phrase}`;
   };
   const button = (label: string): string => (embedded ? buttonAttributes(label) : '');
-  const title = `The statechart ${escapeXml(overview.name)}`;
-  const role = embedded
-    ? `role="group" aria-label="${title}"`
-    : 'role="img" aria-labelledby="title desc"';
-  const head = [
-    `<title id="title">${title}</title>`,
-    `<desc id="desc">${escapeXml(overview.arrows.map(sentence).join('. '))}</desc>`,
-    DARK_STYLE,
-  ];
+  const [role, head] = headOf(overview.name, overview.arrows.map(sentence).join('. '), embedded);
   const lines = [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="${origin.x} ${origin.y} ${width} ${height}"`,
     `  width="${width}" height="${height}" ${role} class="chart overview"`,
     `  font-family="${SANS_FONTS}" font-size="${PHRASE_SIZE}">`,
-    ...(embedded ? [] : head),
+    ...head,
     `<rect class="page"${look('page')}${box({ ...origin, width, height })} rx="8"/>`,
     ...layout.states.map((node) => {
-      const state = states.get(node.path) ?? { ...LONE_ROOT, key: overview.name };
+      const state = states.get(node.path) ?? loneRootOf(overview);
       return drawState(node, state, button(state.key));
     }),
     ...layout.chips.map((node) => {
@@ -73,20 +66,6 @@ export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOpt
   ];
   return `${lines.join('\n')}\n`;
 }
-
-/** Stands for the root of a machine that has no states. */
-const LONE_ROOT: OverviewState = {
-  path: '',
-  key: '',
-  parent: '',
-  type: 'atomic',
-  description: '',
-  isCollapsed: false,
-  isInitial: false,
-  isRegion: false,
-  notes: [],
-  details: [],
-};
 
 function drawState(node: PlacedNode, state: OverviewState, attributes: string): string {
   const { x, y, width, height, isFrame, badges } = node;

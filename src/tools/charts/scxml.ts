@@ -20,7 +20,7 @@ import {
 } from '../../runtime/chart-model/model.js';
 import { isInside } from '../../runtime/chart-model/paths.js';
 import { endlessTransitions } from './eventless.js';
-import { distinctNames } from './names.js';
+import { namesByKey } from './names.js';
 import { exportNotes, guardsIn } from './notes.js';
 import { escapeXml } from './xml.js';
 
@@ -50,11 +50,7 @@ export function scxmlIds(model: ChartModel): string[] {
 function idsOf({ name, root }: ChartModel): ReadonlyMap<string, string> {
   const states = isState(root) ? statesOf(root) : statesOf(root).slice(1);
   const paths = states.map(({ path }) => path);
-  const names = distinctNames(
-    paths.map((path) => (path === '' ? name : path)),
-    toIdentifier,
-  );
-  return new Map(paths.map((path, at) => [path, names[at] as string]));
+  return namesByKey(paths, toIdentifier, name);
 }
 
 /** True if the root needs its own element: `<scxml>` has no regions or behaviour. */
@@ -65,14 +61,6 @@ function isState(root: StateModel): boolean {
   if (states.some((it) => it.type === 'history')) return true;
   return statesOf(root).some(({ transitions }) => transitions.some(({ target }) => target === ''));
 }
-
-const TAGS = {
-  atomic: 'state',
-  compound: 'state',
-  parallel: 'parallel',
-  final: 'final',
-  history: 'history',
-} as const;
 
 class Document {
   readonly #model: ChartModel;
@@ -88,9 +76,7 @@ class Document {
     const guards = statesOf(model.root).flatMap(({ transitions }) =>
       transitions.flatMap((it) => guardsIn(conditionOf(it)).map(({ name }) => name)),
     );
-    const distinct = [...new Set(guards)];
-    const names = distinctNames(distinct, functionName);
-    this.#guards = new Map(distinct.map((guard, at) => [guard, names[at] as string]));
+    this.#guards = namesByKey([...new Set(guards)], functionName);
     this.#endless = endlessTransitions(model.root);
   }
 
@@ -136,7 +122,7 @@ class Document {
 
   #state(state: StateModel, indent: string, parent: StateModel): void {
     const { path, history, initialCalls, tags } = state;
-    const tag = TAGS[state.type];
+    const tag = state.type === 'atomic' || state.type === 'compound' ? 'state' : state.type;
     const inner = `${indent}  `;
     const attributes = [
       ` id="${this.#ids.get(path)}"`,

@@ -1,6 +1,6 @@
 /** SVG fragments that the overview and the full view share. */
-import { between, distance, n, type Point } from './geometry.js';
-import { look } from './styles.js';
+import { between, distance, type Point, pair } from './geometry.js';
+import { DARK_STYLE, look } from './styles.js';
 import { escapeXml } from './xml.js';
 
 const TIP = { length: 9, halfWidth: 4 };
@@ -19,6 +19,11 @@ export function buttonAttributes(label: string): string {
   return ` tabindex="0" role="button" aria-label="${escapeXml(label)}"`;
 }
 
-export function pair({ x, y }: Point): string {
-  return `${n(x)} ${n(y)}`;
+/** Returns a drawing's role attributes, and the elements that a standalone document starts with. */
+export function headOf(name: string, description: string, isEmbedded: boolean): [string, string[]] {
+  const title = `The statechart ${escapeXml(name)}`;
+  if (isEmbedded) return [`role="group" aria-label="${title}"`, []];
+  const desc = `<desc id="desc">${escapeXml(description)}</desc>`;
+  const head = [`<title id="title">${title}</title>`, desc, DARK_STYLE];
+  return ['role="img" aria-labelledby="title desc"', head];
 }

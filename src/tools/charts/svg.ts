@@ -8,8 +8,8 @@ import type { StateModel } from '../../runtime/chart-model/model.js';
 import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
 import { n, type Point, roundedPath, type Size } from './geometry.js';
 import type { ChartLayout, PlacedEdge, PlacedState } from './placed.js';
-import { DARK_STYLE, look } from './styles.js';
-import { buttonAttributes, drawTip } from './svg-parts.js';
+import { look } from './styles.js';
+import { buttonAttributes, drawTip, headOf } from './svg-parts.js';
 import { escapeXml } from './xml.js';
 
 const RADIUS = 8;
@@ -27,15 +27,7 @@ export function toSvg(layout: ChartLayout): string {
 /** For `isEmbedded`, see `SvgOptions.embedded`. */
 export function drawFullView(layout: ChartLayout, isEmbedded: boolean): string {
   const { name, width, height } = layout;
-  const title = `The statechart ${escapeXml(name)}`;
-  const role = isEmbedded
-    ? `role="group" aria-label="${title}"`
-    : 'role="img" aria-labelledby="title desc"';
-  const head = [
-    `<title id="title">${title}</title>`,
-    `<desc id="desc">${escapeXml(describe(layout))}</desc>`,
-    DARK_STYLE,
-  ];
+  const [role, head] = headOf(name, describe(layout), isEmbedded);
   // The root is invisible, unless an arrow ends at it.
   const isFramed = layout.edges.some(({ to }) => to === '');
   const button = (label: string): string => (isEmbedded ? buttonAttributes(label) : '');
@@ -43,7 +35,7 @@ export function drawFullView(layout: ChartLayout, isEmbedded: boolean): string {
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}"`,
     `  height="${height}" ${role} class="chart"`,
     `  font-family="${FONTS}" font-size="${TEXT_SIZE}" xml:space="preserve">`,
-    ...(isEmbedded ? [] : head),
+    ...head,
     `<rect class="page"${look('page')} width="${width}" height="${height}" rx="${RADIUS}"/>`,
     ...layout.states.map((it) => drawState(it, isFramed, button(it.state.key))),
     ...layout.edges.map(drawEdge),
