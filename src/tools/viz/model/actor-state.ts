@@ -14,16 +14,8 @@ export interface ActorState {
   readonly snapshot: unknown;
   /** The last snapshot of the previous incarnation, used to show what is still on its disk. */
   readonly remains: unknown;
-  /** The transition that produced this state. */
-  readonly last: LastStep | undefined;
   /** How far the actor's clock is ahead of the system clock. */
   readonly clockAheadMicros: Micros;
-}
-
-interface LastStep {
-  readonly event: string;
-  readonly from: StateValue | null;
-  readonly at: Micros;
 }
 
 export const NOT_STARTED: ActorState = {
@@ -33,6 +25,5 @@ export const NOT_STARTED: ActorState = {
   value: null,
   snapshot: undefined,
   remains: undefined,
-  last: undefined,
   clockAheadMicros: 0,
 };

@@ -29,7 +29,7 @@ export function messageOf({ kind, from, payload }: Flight): RaftMessage | undefi
 /** Returns the refusals that the candidate received in its current election, one per voter. */
 export function refusersOf(moment: Moment, candidate: Address): readonly Flight[] {
   const refusals = new Map<Address, Flight>();
-  for (const flight of latest(moment)) {
+  for (const flight of moment.recording.flights.sentBefore(moment.position, SEARCH_MAX)) {
     const isOwn = flight.from === candidate && /^raft(Pre)?Vote$/.test(flight.kind);
     // Stop at the candidate's latest request: all requests of one round are sent together.
     if (isOwn) break;
@@ -42,7 +42,7 @@ export function refusersOf(moment: Moment, candidate: Address): readonly Flight[
 
 /** Returns the node's most recent vote reply if that reply was a refusal. */
 export function lastRefusal(moment: Moment, voter: Address): Flight | undefined {
-  for (const flight of latest(moment)) {
+  for (const flight of moment.recording.flights.sentBefore(moment.position, SEARCH_MAX)) {
     if (flight.from === voter && /^raft(Pre)?VoteResult$/.test(flight.kind)) {
       return isRefusal(flight) ? flight : undefined;
     }
@@ -54,8 +54,7 @@ export function lastRefusal(moment: Moment, voter: Address): Flight | undefined 
 export function refusalReason(moment: Moment, answer: Flight): string | undefined {
   const { recording } = moment;
   const kind = answer.kind === 'raftVoteResult' ? 'raftVote' : 'raftPreVote';
-  const before = { recording, position: answer.sentPosition };
-  for (const question of latest(before)) {
+  for (const question of recording.flights.sentBefore(answer.sentPosition, SEARCH_MAX)) {
     if (question.kind !== kind || question.from !== answer.to || question.to !== answer.from) {
       continue;
     }
@@ -93,13 +92,4 @@ function ruleAgainst(request: Request, snapshot: unknown, now: number): string |
 function isRefusal(flight: Flight): boolean {
   const message = messageOf(flight);
   return message !== undefined && 'isGranted' in message && !message.isGranted;
-}
-
-/** Yields up to `SEARCH_MAX` messages sent before the moment, newest first. */
-function* latest({ recording, position }: Moment): Generator<Flight> {
-  const { flights } = recording;
-  const count = flights.countSent(position);
-  for (let at = count - 1; at >= Math.max(0, count - SEARCH_MAX); at--) {
-    yield flights.all[at] as Flight;
-  }
 }

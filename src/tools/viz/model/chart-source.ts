@@ -3,6 +3,7 @@ import type { AnyStateMachine } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import { CHARTS } from '../../../../machines/charts.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
+import { getOrAdd } from './cache.js';
 import { isRaftValue } from './raft-node.js';
 import type { Moment } from './reach.js';
 import type { ChartSource } from './recording.js';
@@ -36,9 +37,7 @@ export function chartOfActor(
 function chartOfMachine(machine: Partial<AnyStateMachine>): ChartSource | undefined {
   const { id = '', config } = machine;
   if (config === undefined) return undefined;
-  const known = simulated.get(config);
-  if (known !== undefined) return known;
-  const source = { id, text: JSON.stringify(chartModel(machine as AnyStateMachine)) };
-  simulated.set(config, source);
-  return source;
+  return getOrAdd(simulated, config, () => {
+    return { id, text: JSON.stringify(chartModel(machine as AnyStateMachine)) };
+  });
 }

@@ -6,14 +6,16 @@ import { faultText } from './fault-text.js';
 import { answerText } from './words.js';
 
 /** The categories by which the user can filter events. */
-export type EventGroup =
-  | 'messages'
-  | 'steps'
-  | 'every step'
-  | 'timers'
-  | 'disk'
-  | 'faults'
-  | 'remarks';
+export const EVENT_GROUPS = [
+  'steps',
+  'messages',
+  'every step',
+  'timers',
+  'disk',
+  'faults',
+  'remarks',
+] as const;
+export type EventGroup = (typeof EVENT_GROUPS)[number];
 
 const GROUPS: Readonly<Record<TraceEvent['type'], EventGroup>> = {
   send: 'messages',
@@ -38,16 +40,6 @@ const GROUPS: Readonly<Record<TraceEvent['type'], EventGroup>> = {
   gap: 'remarks',
   mark: 'remarks',
 };
-
-export const EVENT_GROUPS: readonly EventGroup[] = [
-  'steps',
-  'messages',
-  'every step',
-  'timers',
-  'disk',
-  'faults',
-  'remarks',
-];
 
 export function groupOf(event: TraceEvent): EventGroup {
   const isSmall =
@@ -106,11 +98,8 @@ export function eventText(event: TraceEvent): string {
 }
 
 /** The invariant's name followed by the details: `prompt commits: it committed 2, …`. */
-export function violationText({
-  invariant,
-  detail,
-}: Extract<TraceEvent, { type: 'violation' }>): string {
-  return `${invariantName(invariant)}: ${detail}`;
+export function violationText(event: Extract<TraceEvent, { type: 'violation' }>): string {
+  return `${invariantName(event.invariant)}: ${event.detail}`;
 }
 
 function stepText(event: string, from: StateValue | null, to: StateValue): string {

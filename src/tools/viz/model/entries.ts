@@ -5,6 +5,7 @@
 import { forEachPacked } from '../../../../actors/log-cache.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import { decodeMessage } from '../../../../actors/raft/wire.js';
+import { getOrAdd } from './cache.js';
 import { groupPrefix } from './groups.js';
 import { commandText, entryText } from './message-text.js';
 
@@ -14,7 +15,7 @@ const TEXTS_MAX = 100_000;
 export class Entries {
   readonly #texts = new Map<string, string>();
   /** For each node, the proposals that it has received but not yet handled. */
-  readonly #asked = new Map<Address, string[]>();
+  readonly #proposals = new Map<Address, string[]>();
 
   /** Records the entries in an AppendEntries message. */
   learn({ kind, from, payload }: Pick<Envelope, 'kind' | 'from' | 'payload'>): void {
@@ -39,17 +40,15 @@ export class Entries {
    */
   arrived({ kind, to, payload }: Pick<Envelope, 'kind' | 'to' | 'payload'>): void {
     if (kind !== 'raftPropose') return;
-    const asked = this.#asked.get(to) ?? [];
-    asked.push(commandText(payload, to));
-    this.#asked.set(to, asked);
+    getOrAdd(this.#proposals, to, () => []).push(commandText(payload, to));
   }
 
   /** Assigns the pending proposals to the entries `from + 1 … to`, which the node just appended. */
   taken(node: Address, from: number, to: number, term: number): void {
-    const asked = this.#asked.get(node) ?? [];
-    this.#asked.delete(node);
-    if (asked.length !== to - from) return;
-    for (const [at, text] of asked.entries()) {
+    const proposals = this.#proposals.get(node) ?? [];
+    this.#proposals.delete(node);
+    if (proposals.length !== to - from) return;
+    for (const [at, text] of proposals.entries()) {
       this.#texts.set(keyOf(node, from + 1 + at, term), text);
     }
   }

@@ -3,6 +3,7 @@
  * heartbeats and their replies collapse into one row.
  */
 import type { TraceEvent } from '../../../runtime/trace/record.js';
+import { getOrAdd } from './cache.js';
 import { type EventGroup, eventText, groupOf } from './describe.js';
 import type { Flight } from './flights.js';
 import { shortName } from './groups.js';
@@ -110,11 +111,7 @@ function isLostAtOnce({ events }: Recording, event: TraceEvent, at: number): boo
 
 /** Describes an event, including the content of its message if it has one. */
 function sentenceOf(recording: Recording, event: TraceEvent, at: number): string {
-  const known = SENTENCES.get(event);
-  if (known !== undefined) return known;
-  const text = read(recording, event, at);
-  SENTENCES.set(event, text);
-  return text;
+  return getOrAdd(SENTENCES, event, () => read(recording, event, at));
 }
 
 function read(recording: Recording, event: TraceEvent, at: number): string {

@@ -4,16 +4,17 @@
  */
 import type { Address } from '../../../../actors/ports.js';
 import type { LinkView } from './links.js';
+import { linksWithFaults } from './links.js';
 
-type Wrong = Pick<LinkView, 'dropPpm' | 'delayMicros'>;
+type Impairment = Pick<LinkView, 'dropPpm' | 'delayMicros'>;
 
-const FINE: Wrong = { dropPpm: 0, delayMicros: 0 };
+const FINE: Impairment = { dropPpm: 0, delayMicros: 0 };
 
 export class FaultLinks {
   readonly #cuts = new Set<string>();
   readonly #offline = new Set<Address>();
-  readonly #settings = new Map<string, Wrong>();
-  #defaults: Wrong = FINE;
+  readonly #settings = new Map<string, Impairment>();
+  #defaults: Impairment = FINE;
 
   /** Applies a fault event. Returns true if a link may have changed. */
   note(fault: string, actor: Address, detail: unknown): boolean {
@@ -38,12 +39,12 @@ export class FaultLinks {
       case 'link': {
         const link = `${String(from)} ${String(to)}`;
         const before = this.#settings.get(link) ?? this.#defaults;
-        this.#settings.set(link, { ...before, ...wrongIn(settings) });
+        this.#settings.set(link, { ...before, ...impairmentIn(settings) });
         return true;
       }
       case 'links':
         this.#settings.clear();
-        this.#defaults = { ...FINE, ...wrongIn(settings) };
+        this.#defaults = { ...FINE, ...impairmentIn(settings) };
         return true;
       default:
         return false;
@@ -51,14 +52,10 @@ export class FaultLinks {
   }
 
   views(names: readonly Address[]): readonly LinkView[] {
-    return names.flatMap((from) => {
-      return names.flatMap((to): LinkView[] => {
-        const link = `${from} ${to}`;
-        const wrong = this.#settings.get(link) ?? this.#defaults;
-        const isCut = this.#cuts.has(link) || this.#offline.has(from) || this.#offline.has(to);
-        const isFine = !isCut && wrong.dropPpm === 0 && wrong.delayMicros === 0;
-        return from === to || isFine ? [] : [{ from, to, isCut, ...wrong }];
-      });
+    return linksWithFaults(names, (from, to) => {
+      const link = `${from} ${to}`;
+      const isCut = this.#cuts.has(link) || this.#offline.has(from) || this.#offline.has(to);
+      return { from, to, isCut, ...(this.#settings.get(link) ?? this.#defaults) };
     });
   }
 
@@ -79,7 +76,7 @@ export class FaultLinks {
   }
 }
 
-function wrongIn(settings: unknown): Partial<Wrong> {
+function impairmentIn(settings: unknown): Partial<Impairment> {
   const { dropPpm, delay } = recordOf(settings);
   const delayMicros = delay === undefined ? undefined : delayOf(recordOf(delay));
   return {

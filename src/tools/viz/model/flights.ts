@@ -5,6 +5,7 @@
 import type { MessageKind } from '../../../../actors/message-kinds.js';
 import type { Address, DropReason, Micros, Rpc } from '../../../../actors/ports.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
+import { getOrAdd } from './cache.js';
 import { countWhile } from './search.js';
 
 export interface Flight {
@@ -55,21 +56,24 @@ export class Flights {
     return this.#all;
   }
 
-  /** Returns the number of messages sent up to the position. */
-  countSent(position: number): number {
-    return countWhile(this.#all.length, (at) => this.#flight(at).sentPosition <= position);
+  /** Yields at most `limit` of the messages sent up to the position, newest first. */
+  *sentBefore(position: number, limit: number = SEARCH_MAX): Generator<Flight> {
+    const count = countWhile(this.#all.length, (at) => this.#flight(at).sentPosition <= position);
+    for (let at = count - 1; at >= Math.max(0, count - limit); at--) yield this.#flight(at);
   }
 
   /** Finds a message by number among the most recent ones sent up to the position. */
   find(message: number, position: number): Flight | undefined {
-    return this.#latest(position, (flight) => flight.message === message);
+    for (const flight of this.sentBefore(position)) if (flight.message === message) return flight;
+    return undefined;
   }
 
   /** Finds the latest message from `from` to `to` that was delivered or dropped by the position. */
   lastBetween(from: Address, to: Address, position: number): Flight | undefined {
-    return this.#latest(position, (flight) => {
-      return flight.from === from && flight.to === to && flight.endPosition <= position;
-    });
+    for (const flight of this.sentBefore(position)) {
+      if (flight.from === from && flight.to === to && flight.endPosition <= position) return flight;
+    }
+    return undefined;
   }
 
   /** Records a send, deliver or drop event. Returns the new flight if it is a send. */
@@ -109,11 +113,8 @@ export class Flights {
   /** Returns the messages in flight at the position and those just lost, newest first. */
   inFlightAt(position: number, time: Micros, limit: number): Flight[] {
     const found: Flight[] = [];
-    const last = this.countSent(position);
-    const oldest = time - this.#longestMicros;
-    for (let at = last - 1; at >= 0 && found.length < limit; at--) {
-      const flight = this.#flight(at);
-      if (flight.sentAt < oldest) break;
+    for (const flight of this.sentBefore(position, Infinity)) {
+      if (found.length >= limit || flight.sentAt < time - this.#longestMicros) break;
       const isLost = flight.end === 'loss' || flight.end === 'cut';
       const isShown = isLost && isLostAtOnce(flight) && time < flight.sentAt + LOSS_SHOWN_MICROS;
       if (flight.endPosition > position || isShown) found.push(flight);
@@ -156,16 +157,8 @@ export class Flights {
       if (flight.endPosition <= length) continue;
       flight.endPosition = Number.POSITIVE_INFINITY;
       flight.end = undefined;
-      this.#openOf(flight.message).push(flight);
+      getOrAdd(this.#open, flight.message, () => []).push(flight);
     }
-  }
-
-  #latest(position: number, isMeant: (flight: Flight) => boolean): Flight | undefined {
-    const last = this.countSent(position) - 1;
-    for (let at = last; at >= Math.max(0, last - SEARCH_MAX); at--) {
-      if (isMeant(this.#flight(at))) return this.#flight(at);
-    }
-    return undefined;
   }
 
   #close(
@@ -196,7 +189,7 @@ export class Flights {
       payload: payload === undefined ? undefined : bytesOf(payload),
     };
     this.#all.push(flight);
-    this.#openOf(flight.message).push(flight);
+    getOrAdd(this.#open, flight.message, () => []).push(flight);
     const end = this.#early.get(flight.message);
     if (end !== undefined) this.#ended({ ...end, at }, position);
     return flight;
@@ -216,15 +209,6 @@ export class Flights {
     flight.end = event.type === 'drop' ? event.reason : 'delivered';
     flight.arrivesAt ??= event.at;
     this.#longestMicros = Math.max(this.#longestMicros, event.at - flight.sentAt);
-  }
-
-  #openOf(message: number): Flight[] {
-    let copies = this.#open.get(message);
-    if (copies === undefined) {
-      copies = [];
-      this.#open.set(message, copies);
-    }
-    return copies;
   }
 
   #flight(at: number): Flight {

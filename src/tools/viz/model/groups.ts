@@ -1,5 +1,6 @@
 /** Groups actors by name: `g1n1` and `g1n2` are replicas of one group, and `c1` is a controller. */
 import type { Address } from '../../../../actors/ports.js';
+import { getOrAdd } from './cache.js';
 
 /** Returns the prefix that all names in the actor's group share. */
 export function groupPrefix(name: Address): string {
@@ -18,12 +19,7 @@ export function isJobActor(name: Address): boolean {
 /** Groups the names by prefix, in order of first appearance. */
 export function groupsOf(names: readonly Address[]): ReadonlyMap<string, readonly Address[]> {
   const groups = new Map<string, Address[]>();
-  for (const name of names) {
-    const prefix = groupPrefix(name);
-    const group = groups.get(prefix);
-    if (group === undefined) groups.set(prefix, [name]);
-    else group.push(name);
-  }
+  for (const name of names) getOrAdd(groups, groupPrefix(name), () => []).push(name);
   return groups;
 }
 

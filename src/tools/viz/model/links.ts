@@ -1,7 +1,6 @@
-/** Tracks the faults of the network's links at each position of a run. */
+/** Reads the faults of the simulated network's links. */
 import type { Address } from '../../../../actors/ports.js';
 import type { Network } from '../../../runtime/router/network.js';
-import { Track } from './track.js';
 
 /** One direction of a link that has a fault. */
 export interface LinkView {
@@ -14,49 +13,20 @@ export interface LinkView {
   readonly delayMicros: number;
 }
 
-export class Links {
-  readonly #track = new Track<readonly LinkView[]>();
-  #changes = -1;
-
-  /** Records the network's link faults if they have changed since the last call. */
-  look(network: Network, names: readonly Address[], position: number): void {
-    if (network.changes === this.#changes) return;
-    this.#changes = network.changes;
-    const views: LinkView[] = [];
-    for (const from of names) {
-      for (const to of names) if (from !== to) push(views, viewOf(network, from, to));
-    }
-    this.#track.set(position, views);
-  }
-
-  /** Records link faults that were computed elsewhere, effective from `position`. */
-  note(views: readonly LinkView[], position: number): void {
-    this.#track.set(position, views);
-  }
-
-  /** Discards the first `count` positions. */
-  drop(count: number): void {
-    this.#track.drop(count);
-  }
-
-  at(position: number): readonly LinkView[] {
-    return this.#track.at(position) ?? [];
-  }
-
-  truncate(length: number): void {
-    this.#track.truncate(length);
-    this.#changes = -1;
-  }
+export function simulatedLinkFaults(network: Network, names: readonly Address[]): LinkView[] {
+  return linksWithFaults(names, (from, to) => {
+    const { dropPpm, delay } = network.link(from, to);
+    const delayMicros = delay.kind === 'constant' ? delay.micros : 0;
+    return { from, to, isCut: !network.isUp(from, to), dropPpm, delayMicros };
+  });
 }
 
-function push(views: LinkView[], view: LinkView | undefined): void {
-  if (view !== undefined) views.push(view);
-}
-
-function viewOf(network: Network, from: Address, to: Address): LinkView | undefined {
-  const isCut = !network.isUp(from, to);
-  const { dropPpm, delay } = network.link(from, to);
-  const delayMicros = delay.kind === 'constant' ? delay.micros : 0;
-  if (!isCut && dropPpm === 0 && delayMicros === 0) return undefined;
-  return { from, to, isCut, dropPpm, delayMicros };
+/** Describes every link between the names, and returns those that have a fault. */
+export function linksWithFaults(
+  names: readonly Address[],
+  viewOf: (from: Address, to: Address) => LinkView,
+): LinkView[] {
+  return names
+    .flatMap((from) => names.filter((to) => to !== from).map((to) => viewOf(from, to)))
+    .filter(({ isCut, dropPpm, delayMicros }) => isCut || dropPpm !== 0 || delayMicros !== 0);
 }

@@ -7,6 +7,7 @@ import {
 } from '../../../../actors/raft/clients.js';
 import { decodeMessage } from '../../../../actors/raft/wire.js';
 import type { RaftMessage } from '../../../../machines/raft/messages.js';
+import { getOrAdd } from './cache.js';
 import { batchText, executorOf, queriesText, answerText as resultText } from './command-text.js';
 import type { Flight } from './flights.js';
 import { isReplicaOfStore } from './groups.js';
@@ -46,11 +47,7 @@ const KNOWN = new WeakMap<Uint8Array, MessageText>();
 /** Describes a message. If its payload was not recorded, the title is the message kind. */
 export function textOf(flight: Flight): MessageText {
   const { payload } = flight;
-  const known = payload && KNOWN.get(payload);
-  if (known !== undefined) return known;
-  const text = read(flight);
-  if (payload !== undefined) KNOWN.set(payload, text);
-  return text;
+  return payload === undefined ? read(flight) : getOrAdd(KNOWN, payload, () => read(flight));
 }
 
 function read(flight: Flight): MessageText {
@@ -59,36 +56,31 @@ function read(flight: Flight): MessageText {
   if (payload === undefined) return plain;
   try {
     const message = decodeMessage({ kind, from, payload }, 0);
-    if (message !== undefined) return raftText(message);
+    if (message !== undefined) return raftText(message, plain.family);
     return { ...plain, ...answerText(flight, payload) };
   } catch {
     return { ...plain, fields: [['bytes', `${payload.length}, not readable`]] };
   }
 }
 
+const RAFT_FAMILIES: Readonly<Partial<Record<Flight['kind'], Family>>> = {
+  raftVote: 'vote',
+  raftPreVote: 'vote',
+  raftTimeoutNow: 'vote',
+  raftVoteResult: 'yes',
+  raftPreVoteResult: 'yes',
+  raftSleep: 'heartbeat',
+  raftAppendResult: 'ack',
+  raftSnapshotResult: 'ack',
+  raftSnapshot: 'snapshot',
+};
+
 function plainFamily({ kind, sizeBytes, from, to }: Flight): Family {
-  switch (kind) {
-    case 'raftVote':
-    case 'raftPreVote':
-    case 'raftTimeoutNow':
-      return 'vote';
-    case 'raftVoteResult':
-    case 'raftPreVoteResult':
-      return 'yes';
-    case 'raftSleep':
-      return 'heartbeat';
-    case 'raftAppend':
-      // Without the payload, guess from the size: the header alone is about 16 bytes.
-      return sizeBytes > 16 ? 'append' : 'heartbeat';
-    case 'raftAppendResult':
-    case 'raftSnapshotResult':
-      return 'ack';
-    case 'raftSnapshot':
-      return 'snapshot';
-    default:
-      if (isReplicaOfStore(from) && isReplicaOfStore(to)) return 'move';
-      return CLIENT_KINDS.test(kind) ? 'client' : 'other';
-  }
+  // Without the payload, guess from the size: the header alone is about 16 bytes.
+  if (kind === 'raftAppend') return sizeBytes > 16 ? 'append' : 'heartbeat';
+  if (Object.hasOwn(RAFT_FAMILIES, kind)) return RAFT_FAMILIES[kind] as Family;
+  if (isReplicaOfStore(from) && isReplicaOfStore(to)) return 'move';
+  return CLIENT_KINDS.test(kind) ? 'client' : 'other';
 }
 
 /** The field names in Figures 2 and 13 of the Raft paper, where they differ from ours. */
@@ -106,38 +98,20 @@ const PAPER_NAMES: Readonly<Partial<Record<RaftMessage['type'], Record<string, s
   installSnapshot: { lastIndex: 'lastIncludedIndex', lastTerm: 'lastIncludedTerm' },
 };
 
-function raftText(message: RaftMessage): MessageText {
+function raftText(message: RaftMessage, usual: Family): MessageText {
   const { type, from: _, now: _now, ...fields } = message;
   const names = PAPER_NAMES[type] ?? {};
   const shown = Object.entries(fields)
     .filter(([, value]) => !Array.isArray(value) || value.length > 0)
-    .map(([name, value]): [string, string] => [
-      names[name] ?? name,
-      show(name, value, message.from),
-    ]);
-  return { family: raftFamily(message), title: titleOf(message), fields: shown };
+    .map(([name, value]) => [names[name] ?? name, show(name, value, message.from)] as const);
+  return { family: raftFamily(message) ?? usual, title: titleOf(message), fields: shown };
 }
 
-function raftFamily(message: RaftMessage): Family {
-  switch (message.type) {
-    case 'preVote':
-    case 'requestVote':
-    case 'timeoutNow':
-      return 'vote';
-    case 'preVoteResult':
-    case 'voteResult':
-      return message.isGranted ? 'yes' : 'no';
-    case 'appendEntries':
-      return message.count > 0 ? 'append' : 'heartbeat';
-    case 'appendResult':
-      return message.isSuccess ? 'ack' : 'no';
-    case 'installSnapshot':
-      return 'snapshot';
-    case 'snapshotResult':
-      return 'ack';
-    case 'sleep':
-      return 'heartbeat';
-  }
+/** Returns the family if it depends on the message's content, and not only on its kind. */
+function raftFamily(message: RaftMessage): Family | undefined {
+  if (message.type === 'appendEntries') return message.count > 0 ? 'append' : 'heartbeat';
+  if (message.type === 'appendResult' && !message.isSuccess) return 'no';
+  return 'isGranted' in message && !message.isGranted ? 'no' : undefined;
 }
 
 function titleOf(message: RaftMessage): string {
@@ -146,9 +120,7 @@ function titleOf(message: RaftMessage): string {
     case 'preVote':
       return `pre-vote request, term ${term}`;
     case 'preVoteResult':
-      return message.isGranted
-        ? `pre-vote granted, term ${term}`
-        : `pre-vote refused, term ${term}`;
+      return `pre-vote ${message.isGranted ? 'granted' : 'refused'}, term ${term}`;
     case 'requestVote':
       return `vote request, term ${term}`;
     case 'voteResult':
@@ -248,9 +220,6 @@ function answerText({ kind, to }: Flight, payload: Uint8Array): Partial<MessageT
 
 function outcome(result: Readonly<Record<string, unknown>>): Partial<MessageText> {
   const isGood = result['ok'] === true || result['isLeader'] === true;
-  const fields = Object.entries(result).map(([name, value]): [string, string] => [
-    name,
-    String(value),
-  ]);
+  const fields = Object.entries(result).map(([name, value]) => [name, String(value)] as const);
   return { title: isGood ? 'done' : 'refused', fields };
 }

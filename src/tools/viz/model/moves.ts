@@ -5,6 +5,7 @@
 import type { Address } from '../../../../actors/ports.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
+import { getOrAdd } from './cache.js';
 import { isCoordinator, type Task, tasksOf } from './tasks.js';
 import { Track } from './track.js';
 
@@ -55,12 +56,8 @@ export class Moves {
         // A sample may skip states. A shard with a peer came from that group, so it is not new.
         const arrival = context?.peer === 0 ? 'gained' : 'sourceDeleted';
         const departure = value === 'absent' ? 'configurationEnded' : undefined;
-        this.#note(
-          copyName(shard, gid),
-          position,
-          value,
-          value === 'serving' ? arrival : departure,
-        );
+        const event = value === 'serving' ? arrival : departure;
+        this.#note(copyName(shard, gid), position, value, event);
       }
     }
   }
@@ -85,9 +82,7 @@ export class Moves {
   }
 
   #trackOf(name: string): Track<Move> {
-    const track = this.#tracks.get(name) ?? new Track<Move>();
-    this.#tracks.set(name, track);
-    return track;
+    return getOrAdd(this.#tracks, name, () => new Track());
   }
 }
 

@@ -85,11 +85,7 @@ export class Player extends Playback {
    * Advances playback by `micros`. Stops early, between two events, if `isLate` (called
    * periodically) or `shouldStop` (called after each simulator step) returns true.
    */
-  override advance(
-    micros: Micros,
-    isLate: () => boolean = never,
-    shouldStop: () => boolean = never,
-  ): void {
+  override advance(micros: Micros, isLate?: () => boolean, shouldStop?: () => boolean): void {
     const until = Math.round(this.time + micros);
     if (until <= this.#session.now) {
       this.seek(until);
@@ -101,25 +97,18 @@ export class Player extends Playback {
   }
 
   override stepForward(): boolean {
-    if (super.stepForward()) return true;
-    const before = this.recording.length;
-    while (this.recording.length === before) if (this.isOver || !this.#step()) break;
-    if (this.recording.length === before) return false;
-    this.seekPosition(before + 1);
-    return true;
+    while (this.position >= this.recording.length) if (this.isOver || !this.#step()) break;
+    return super.stepForward();
   }
 
   /** Jumps to the next mark of this kind, running the simulation further if necessary. */
   override jumpForward(kind: MarkKind): Mark | undefined {
     const limit = this.#session.now + JUMP_MICROS;
     const { marks } = this.recording;
-    let found = marks.after(this.position, kind);
-    while (found === undefined && this.#session.now < limit) {
+    while (marks.after(this.position, kind) === undefined && this.#session.now < limit) {
       if (this.isOver || !this.#step()) break;
-      found = marks.after(this.position, kind);
     }
-    if (found !== undefined) this.seekPosition(found.position);
-    return found;
+    return super.jumpForward(kind);
   }
 
   /** Applies an action at the moment shown, which becomes the end of the run. */
@@ -195,9 +184,9 @@ export class Player extends Playback {
     if (shards !== undefined) this.recording.noteShards(shards);
   }
 
-  #runUntil(until: Micros, isLate: () => boolean, shouldStop: () => boolean): void {
+  #runUntil(until: Micros, isLate?: () => boolean, shouldStop?: () => boolean): void {
     const session = this.#session;
-    if (shouldStop()) return;
+    if (shouldStop?.()) return;
     for (let left = SLICE_EVENTS; !this.isOver; left--) {
       const next = session.nextAt();
       if (next === undefined || next > until) {
@@ -206,14 +195,10 @@ export class Player extends Playback {
       }
       this.#step();
       this.show(this.recording.length, this.time);
-      if (shouldStop()) return;
+      if (shouldStop?.()) return;
       if (left > 0) continue;
-      if (isLate()) return;
+      if (isLate?.()) return;
       left = SLICE_EVENTS;
     }
   }
-}
-
-function never(): boolean {
-  return false;
 }

@@ -1,5 +1,5 @@
 /**
- * Queries that the explanations use: which nodes can reach each other at a moment, and which
+ * Queries about one moment of a run: which node leads, which nodes can reach each other, and which
  * entries each node has on disk.
  */
 import type { Address } from '../../../../actors/ports.js';
@@ -31,13 +31,21 @@ export function peersOf({ recording }: Moment, name: Address): readonly Address[
   return recording.actors.filter((other) => groupPrefix(other) === prefix);
 }
 
-/** Returns the live leader with the highest term in the node's group. */
-export function latestLeader(moment: Moment, name: Address): RaftNode | undefined {
-  const leaders = peersOf(moment, name).flatMap((peer) => {
-    const node = nodeAt(moment, peer);
-    return node?.role === 'leader' ? [node] : [];
-  });
-  return leaders.sort((a, b) => b.term - a.term)[0];
+/** Returns the live leader with the highest term among the given actors. */
+export function latestLeader(
+  moment: Moment,
+  names: readonly Address[] = moment.recording.actors,
+): RaftNode | undefined {
+  const nodes = names.flatMap((name) => nodeAt(moment, name) ?? []);
+  return nodes.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0];
+}
+
+/**
+ * Returns the membership of the actor's group. The leader's view is preferred, because a removed
+ * node may not know that it was removed.
+ */
+export function configurationAround(moment: Moment, actor: Address): Configuration | undefined {
+  return (latestLeader(moment, peersOf(moment, actor)) ?? nodeAt(moment, actor))?.configuration;
 }
 
 /** Checks whether the node's disk holds this exact entry, or a snapshot that covers it. */
@@ -49,24 +57,17 @@ export function hasOnDisk(node: RaftNode | undefined, index: number, term: numbe
 /** Explains which of `others` the node cannot reach and why. Returns '' if it can reach all. */
 export function obstaclesText(moment: Moment, from: Address, others: readonly Address[]): string {
   const { recording, position } = moment;
-  const cuts = new Set(
-    recording
-      .linksAt(position)
-      .filter(({ isCut }) => isCut)
-      .map((link) => `${link.from} ${link.to}`),
-  );
+  const cuts = recording.linksAt(position).filter(({ isCut }) => isCut);
+  const isCut = (a: Address, b: Address) => cuts.some((it) => it.from === a && it.to === b);
   const inState = (status: string) =>
     others.filter((name) => recording.stateOf(name, position).status === status);
-  const [down, frozen] = [inState('down'), inState('paused')];
-  const apart = others.filter((name) => {
-    const isCut = cuts.has(`${from} ${name}`) || cuts.has(`${name} ${from}`);
-    return isCut && !down.includes(name) && !frozen.includes(name);
-  });
+  const [down, paused] = [inState('down'), inState('paused')];
+  const apart = inState('up').filter((name) => isCut(from, name) || isCut(name, from));
   const be = (names: readonly Address[]) => (names.length === 1 ? 'is' : 'are');
   return [
     apart.length > 0 && `${from} cannot reach ${listText(apart)}`,
     down.length > 0 && `${listText(down)} ${be(down)} down`,
-    frozen.length > 0 && `${listText(frozen)} ${be(frozen)} paused`,
+    paused.length > 0 && `${listText(paused)} ${be(paused)} paused`,
   ]
     .filter((text) => text !== false)
     .join(', and ');

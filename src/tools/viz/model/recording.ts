@@ -16,8 +16,8 @@ import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
 import { Flights } from './flights.js';
 import { groupPrefix } from './groups.js';
-import { Links, type LinkView } from './links.js';
-import { Marks } from './marks.js';
+import { type LinkView, simulatedLinkFaults } from './links.js';
+import { type MarkKind, Marks } from './marks.js';
 import { Moves } from './moves.js';
 import { raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
@@ -26,7 +26,7 @@ import { type ServerEvent, Servers } from './servers.js';
 import { ThreadShards } from './thread-shards.js';
 import { Track } from './track.js';
 
-export type { ActorState };
+type Transition = Extract<TraceEvent, { type: 'transition' }>;
 
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
@@ -38,9 +38,11 @@ export class Recording implements Recorder {
   readonly moves = new Moves();
   /** The charts that actors on threads have reported. */
   readonly #charts = new Map<Address, ChartSource>();
-  readonly #links = new Links();
+  readonly #links = new Track<readonly LinkView[]>();
+  /** The network's change count when its links were last recorded. */
+  #linkChanges = -1;
   readonly #shards = new Track<ShardsOverview>();
-  readonly #tracks = new Map<Address, Track<ActorState>>();
+  #tracks = new Map<Address, Track<ActorState>>();
   /** The names of all actors and clients seen so far, sorted. */
   #names: Address[] = [];
   #events: TraceEvent[] = [];
@@ -118,9 +120,9 @@ export class Recording implements Recorder {
   /** Records the simulator's link faults if they have changed. */
   recordLinks(): void {
     const { network } = this.#sim ?? {};
-    if (network === undefined || this.isMuted) return;
-    const names = [...this.#tracks.keys(), ...this.endpoints];
-    this.#links.look(network, names, this.length);
+    if (network === undefined || this.isMuted || network.changes === this.#linkChanges) return;
+    this.#linkChanges = network.changes;
+    this.#links.set(this.length, simulatedLinkFaults(network, [...this.actors, ...this.endpoints]));
   }
 
   /** Records the shard placement, effective from the current position. */
@@ -153,7 +155,7 @@ export class Recording implements Recorder {
   }
 
   linksAt(position: number): readonly LinkView[] {
-    return this.#links.at(position);
+    return this.#links.at(position) ?? [];
   }
 
   /** Returns the position after all events at or before the given time. */
@@ -180,30 +182,26 @@ export class Recording implements Recorder {
   drop(count: number): void {
     this.#events = this.#events.slice(count);
     this.#steps = this.#events.map((_, at) => at + 1);
-    this.flights.drop(count);
-    this.marks.drop(count);
-    this.servers.drop(count);
-    this.#links.drop(count);
-    this.#shards.drop(count);
-    this.moves.drop(count);
-    for (const track of this.#tracks.values()) track.drop(count);
+    for (const history of [this.servers, ...this.#histories]) history.drop(count);
   }
 
   /** Discards everything after the first `length` events. */
   truncate(length: number): void {
     this.#events = this.#events.slice(0, length);
     this.#steps = this.#steps.slice(0, length);
-    this.flights.truncate(length);
-    this.marks.truncate(length);
-    this.#links.truncate(length);
-    this.#shards.truncate(length);
-    this.moves.truncate(length);
-    for (const track of this.#tracks.values()) track.truncate(length);
+    for (const history of this.#histories) history.truncate(length);
+    this.#linkChanges = -1;
     this.#committed.clear();
     for (const actor of this.actors) {
       const node = raftNodeOf(this.stateOf(actor, length).snapshot);
       this.#newlyCommitted(actor, node?.commitIndex ?? 0);
     }
+  }
+
+  /** The data that is indexed by position. */
+  get #histories(): readonly Pick<Track<unknown>, 'drop' | 'truncate'>[] {
+    const { flights, marks, moves } = this;
+    return [flights, marks, moves, this.#links, this.#shards, ...this.#tracks.values()];
   }
 
   /** Extracts log entries from a payload that a live system recorded. */
@@ -249,7 +247,8 @@ export class Recording implements Recorder {
         this.#set(actor, position, { status: 'up' });
         break;
       case 'transition':
-        this.#stepped(event, position);
+        if (this.#sim === undefined) this.#steppedOnThread(event, position);
+        else this.#stepped(this.#sim, event, position);
         break;
       case 'state':
         if (event.chart !== undefined) this.#noteChart(actor, event.machine, event.chart);
@@ -261,7 +260,7 @@ export class Recording implements Recorder {
       case 'fault':
         this.#mark('fault', event, position, `${event.fault} ${actor}`.trim());
         if (this.#sim === undefined && this.#faultLinks.note(event.fault, actor, event.detail)) {
-          this.#links.note(this.#faultLinks.views([...this.actors, ...this.endpoints]), position);
+          this.#links.set(position, this.#faultLinks.views([...this.actors, ...this.endpoints]));
         }
         break;
       case 'log':
@@ -295,23 +294,14 @@ export class Recording implements Recorder {
     this.#set(actor, position, { status: 'down', hasStopped, value: null, snapshot, remains });
   }
 
-  #stepped(event: Extract<TraceEvent, { type: 'transition' }>, position: number): void {
+  #stepped(sim: Simulation, event: Transition, position: number): void {
     const { actor, at, from, to } = event;
-    if (this.#sim === undefined) {
-      this.#steppedOnThread(event, position);
-      return;
-    }
-    const snapshot = this.#sim.state(actor) as { readonly value: StateValue };
-    const clock = this.#sim.actor(actor).clock.now();
+    const snapshot = sim.state(actor) as { readonly value: StateValue };
+    const clock = sim.actor(actor).clock.now();
     this.moves.noteStep(actor, position, event);
     this.moves.noteSnapshot(actor, position, snapshot);
     if (event.event === 'propose') this.#proposed(actor, snapshot);
-    this.#set(actor, position, {
-      value: to,
-      snapshot,
-      last: { event: event.event, from, at },
-      clockAheadMicros: clock - at,
-    });
+    this.#set(actor, position, { value: to, snapshot, clockAheadMicros: clock - at });
     this.#markElectionOrCommit(event, position, from, snapshot);
   }
 
@@ -322,14 +312,13 @@ export class Recording implements Recorder {
   }
 
   /** Handles a transition on threads, where the snapshot arrives later in a `state` event. */
-  #steppedOnThread(event: Extract<TraceEvent, { type: 'transition' }>, position: number): void {
-    const { actor, at, from, to } = event;
+  #steppedOnThread(event: Transition, position: number): void {
+    const { actor, from, to } = event;
     const state = this.#tracks.get(actor)?.last;
     // Ignore a late event from an incarnation that has already exited.
     if (state !== undefined && state.status === 'down' && from !== null) return;
     this.moves.noteStep(actor, position, event);
-    const last = { event: event.event, from, at };
-    this.#set(actor, position, from === null ? { value: to, last, status: 'up' } : { last });
+    this.#set(actor, position, from === null ? { value: to, status: 'up' } : {});
   }
 
   #sampled(event: Extract<TraceEvent, { type: 'state' }>, position: number): void {
@@ -381,15 +370,8 @@ export class Recording implements Recorder {
     return Math.max(0, index - before);
   }
 
-  #mark(kind: MarkKindOf, event: TraceEvent, position: number, text: string): void {
+  #mark(kind: MarkKind, event: TraceEvent, position: number, text: string): void {
     this.marks.add({ kind, position, at: event.at, actor: event.actor, text });
-  }
-
-  /** On threads, actors appear in arbitrary order, so sort them by name. */
-  #sortTracks(): void {
-    const sorted = [...this.#tracks].sort(([a], [b]) => byName(a, b));
-    this.#tracks.clear();
-    for (const [name, track] of sorted) this.#tracks.set(name, track);
   }
 
   #set(actor: Address, position: number, change: Partial<ActorState>): void {
@@ -397,7 +379,8 @@ export class Recording implements Recorder {
     if (track === undefined) {
       track = new Track();
       this.#tracks.set(actor, track);
-      if (this.#sim === undefined) this.#sortTracks();
+      // On threads, actors appear in arbitrary order, so sort them by name.
+      if (!this.#sim) this.#tracks = new Map([...this.#tracks].sort(([a], [b]) => byName(a, b)));
     }
     track.set(position, { ...(track.last ?? NOT_STARTED), ...change });
   }
@@ -412,8 +395,6 @@ export class Recording implements Recorder {
     this.moves.noteShards(position, overview);
   }
 }
-
-type MarkKindOf = Parameters<Marks['add']>[0]['kind'];
 
 /** Identifies a chart. Two sources of the same chart are the same object. */
 export interface ChartSource {

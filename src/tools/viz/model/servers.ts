@@ -2,6 +2,7 @@
 import type { Address } from '../../../../actors/ports.js';
 import { splitAddress } from '../../../runtime/router/server-address.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
+import { getOrAdd } from './cache.js';
 import { Track } from './track.js';
 
 export type ServerEvent = Extract<TraceEvent, { type: 'server' }>;
@@ -19,8 +20,7 @@ export class Servers {
   note({ actor, isReached, actors }: ServerEvent, position: number): string | undefined {
     const server = actor.slice(1);
     for (const name of actors) this.#serverByActor.set(name, server);
-    const track = this.#reach.get(server) ?? new Track<boolean>();
-    this.#reach.set(server, track);
+    const track = getOrAdd(this.#reach, server, () => new Track());
     const isNews = track.last === !isReached;
     track.set(position, isReached);
     return isNews ? `server ${server} is ${isReached ? 'back' : 'unreachable'}` : undefined;

@@ -6,9 +6,11 @@ import type { Micros } from '../../../../actors/ports.js';
 
 export type Chosen =
   | { readonly type: 'none' }
+  /** `index` also selects an entry in the actor's log. */
   | { readonly type: 'actor'; readonly actor: string; readonly index?: number }
   | { readonly type: 'link'; readonly from: string; readonly to: string }
   | { readonly type: 'shard'; readonly shard: number }
+  /** `task` is a MapReduce task, such as `map 3`. */
   | { readonly type: 'task'; readonly task: string }
   | { readonly type: 'message'; readonly message: number };
 

@@ -6,6 +6,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { isUpToDate, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
 import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
+import { getOrAdd } from './cache.js';
 import type { RaftNode } from './raft-node.js';
 import { logAt, type Moment, nodeAt, peersOf } from './reach.js';
 import { sentence } from './words.js';
@@ -43,32 +44,23 @@ export function brokenAt({ recording, position }: Moment): Broken | undefined {
   const mark = recording.marks.before(position + 1, 'violation');
   const event = mark && recording.events[mark.position - 1];
   if (mark === undefined || event?.type !== 'violation') return undefined;
-  const known = KNOWN.get(event);
-  if (known !== undefined) return known;
-  const broken = read(event, { recording, position: mark.position });
-  KNOWN.set(event, broken);
-  return broken;
+  return getOrAdd(KNOWN, event, () => read(event, { recording, position: mark.position }));
 }
 
 function read(event: Violation, moment: Moment): Broken {
   const { recording, position } = moment;
   const named = namesIn(event.detail, recording.actors);
   const clash = named.map((name) => clashOf(moment, name)).find((it) => it !== undefined);
-  const { name, rule } = invariantText(event);
+  const known = INVARIANTS.get(invariantIdOf(event.invariant) ?? '');
   const entries = clash?.entries ?? [];
   return {
     position,
-    name,
-    rule,
+    name: known?.name ?? event.invariant,
+    rule: known?.says ?? '',
     happened: clash?.text ?? sentence(event.detail),
     nodes: [...new Set([...entries.map(({ actor }) => actor), ...named])],
     entries,
   };
-}
-
-function invariantText({ invariant }: Pick<Violation, 'invariant'>) {
-  const known = INVARIANTS.get(invariantIdOf(invariant) ?? '');
-  return { name: known?.name ?? invariant, rule: known?.says ?? '' };
 }
 
 function namesIn(detail: string, actors: readonly Address[]): readonly Address[] {

@@ -85,7 +85,7 @@ function fate(moment: Moment, { owner, index, term, name }: Entry): string[] | u
 
 function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
   const { owner, index, term, name } = entry;
-  const latest = latestLeader(moment, owner);
+  const latest = latestLeader(moment, peersOf(moment, owner));
   const own = nodeAt(moment, owner);
   const leader = own?.role === 'leader' ? own : latest;
   const { yes, no, isEnough } = countVoters((leader ?? log).configuration, (peer) =>

@@ -1,5 +1,5 @@
 /** Explains a message in one sentence, using the field names of the Raft paper's Figure 2. */
-import type { RaftMessage } from '../../../../machines/raft/messages.js';
+import type { EventOf, RaftMessage } from '../../../../machines/raft/messages.js';
 import { messageOf, refusalReason } from './ballots.js';
 import type { Flight } from './flights.js';
 import { textOf } from './message-text.js';
@@ -66,16 +66,8 @@ function says(moment: Moment, flight: Flight, message: RaftMessage): string {
   }
 }
 
-function appendText(
-  to: string,
-  {
-    count,
-    prevIndex,
-    prevTerm,
-    commitIndex,
-    term,
-  }: Extract<RaftMessage, { type: 'appendEntries' }>,
-): string {
+function appendText(to: string, message: EventOf<'appendEntries'>): string {
+  const { count, prevIndex, prevTerm, commitIndex, term } = message;
   const behind = `prevLogIndex ${prevIndex}, prevLogTerm ${prevTerm}`;
   const committed = `leaderCommit ${commitIndex}`;
   if (count === 0) {

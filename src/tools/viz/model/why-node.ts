@@ -12,6 +12,7 @@ import {
   type Moment,
   nodeAt,
   obstaclesText,
+  peersOf,
   quorumText,
 } from './reach.js';
 import { countText, listText, sentence, timeText } from './words.js';
@@ -82,7 +83,7 @@ function leaderText(moment: Moment, node: RaftNode): string {
     const but = obstacles.replace(`${id} cannot`, 'cannot');
     return sentence(`${id} leads term ${term}, but ${but}: ${consequence}`);
   }
-  const latest = latestLeader(moment, id);
+  const latest = latestLeader(moment, peersOf(moment, id));
   if (latest !== undefined && latest.term > term) {
     const newer = `${latest.context.id} now leads term ${latest.term}`;
     return sentence(`${id} believes it is the leader of term ${term}, but ${newer}`);

@@ -1,17 +1,18 @@
 /** The toolbar of actions for the current selection, with their keyboard shortcuts. */
 
 import type { SimAction } from '../../sim/index.js';
+import type { ActorState } from '../model/actor-state.js';
 import { groupTitle } from '../model/groups.js';
 import { LivePlayer } from '../model/live-player.js';
-import { configurationAround } from '../model/membership.js';
-import { keptLogOf, raftNodeOf } from '../model/raft-node.js';
+import { keptLogOf } from '../model/raft-node.js';
+import { configurationAround, latestLeader, nodeAt } from '../model/reach.js';
 import { isWorker } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { h, set } from './dom.js';
 import { focusedGroup, isAboutJob } from './focus.js';
 import { isJobRunning, jobActions } from './job-actions.js';
-import { linkActions, lossOfAll } from './link-actions.js';
+import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
 import {
   ask,
   gidOf,
@@ -144,43 +145,36 @@ function contentOf(app: App): (HTMLElement | string)[] {
 
 function actorActions(app: App, actor: string): HTMLElement[] {
   const others = app.player.recording.actors.filter((name) => name !== actor);
+  const onchange = (): void => {
+    if (toLink.value !== '') app.select({ type: 'link', from: actor, to: toLink.value });
+  };
   const toLink = h(
     'select',
-    {
-      'aria-label': `Links of ${actor}`,
-      'data-do': 'link',
-      onchange: (event: Event) => {
-        const { value } = event.currentTarget as HTMLSelectElement;
-        if (value !== '') app.select({ type: 'link', from: actor, to: value });
-      },
-    },
+    { 'aria-label': `Links of ${actor}`, 'data-do': 'link', onchange },
     h('option', { value: '' }, 'link to …'),
     ...others.map((name) => h('option', { value: name }, name)),
   );
-  const isRaft = canPropose(app);
+  const status = statusOf(app, actor);
+  const action = (label: string, key: string, run: typeof timeOut): HTMLElement =>
+    actionButton(label, key, () => run(app, actor));
   const gid = gidOf(app, actor);
   return [
     h('b', { class: 'subject' }, actor),
-    actionButton(isDown(app, actor) ? 'restart' : 'kill', 'K', () => toggleKilled(app, actor)),
-    actionButton(isPaused(app, actor) ? 'resume' : 'pause', 'P', () => togglePause(app, actor)),
-    actionButton(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', () =>
-      toggleIsolation(app, actor),
-    ),
-    actionButton('time out', 'T', () => timeOut(app, actor)),
-    ...(isRaft
+    action(status === 'down' ? 'restart' : 'kill', 'K', toggleKilled),
+    action(status === 'paused' ? 'resume' : 'pause', 'P', togglePause),
+    action(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', toggleIsolation),
+    action('time out', 'T', timeOut),
+    ...(canPropose(app)
       ? [
-          actionButton('propose', 'C', () => propose(app, actor)),
-          actionButton('read', 'R', () => ask(app, { type: 'read', to: actor })),
-          actionButton('make leader', 'L', () => makeLeader(app, actor)),
-          actionButton(isVoter(app, actor) ? 'remove' : 'add', 'A', () => toggleMember(app, actor)),
+          action('propose', 'C', propose),
+          action('read', 'R', read),
+          action('make leader', 'L', makeLeader),
+          action(isVoter(app, actor) ? 'remove' : 'add', 'A', toggleMember),
         ]
       : []),
     ...(gid === undefined
       ? []
-      : [
-          actionButton('make leader', 'L', () => makeLeader(app, actor)),
-          ...replicaActions(app, gid, actor),
-        ]),
+      : [action('make leader', 'L', makeLeader), ...replicaActions(app, gid, actor)]),
     toLink,
   ];
 }
@@ -229,23 +223,13 @@ function killLeader(app: App): HTMLElement {
 }
 
 function hasRaftNodes({ player }: App): boolean {
-  const { recording, position } = player;
-  return recording.actors.some((name) => {
-    return raftNodeOf(recording.stateOf(name, position).snapshot) !== undefined;
-  });
+  return player.recording.actors.some((name) => nodeAt(player, name) !== undefined);
 }
 
 /** Returns the live leader with the highest term. */
-export function leaderOf(
-  { player }: App,
-  names: readonly string[] = player.recording.actors,
-): string | undefined {
-  const { recording, position } = player;
-  const leaders = names.flatMap((name) => {
-    const node = raftNodeOf(recording.stateOf(name, position).snapshot);
-    return node?.role === 'leader' ? [{ name, term: node.term }] : [];
-  });
-  return leaders.sort((a, b) => b.term - a.term)[0]?.name;
+export function leaderOf({ player }: App, names = player.recording.actors): string | undefined {
+  const leader = latestLeader(player, names);
+  return leader && names.find((name) => nodeAt(player, name)?.context === leader.context);
 }
 
 function canAsk({ player }: App): boolean {
@@ -256,12 +240,8 @@ function canPropose(app: App): boolean {
   return canAsk(app) && shardsOf(app) === undefined;
 }
 
-function isDown({ player }: App, actor: string): boolean {
-  return player.recording.stateOf(actor, player.position).status === 'down';
-}
-
-function isPaused({ player }: App, actor: string): boolean {
-  return player.recording.stateOf(actor, player.position).status === 'paused';
+function statusOf({ player }: App, actor: string): ActorState['status'] {
+  return player.recording.stateOf(actor, player.position).status;
 }
 
 function isIsolated({ player }: App, actor: string): boolean {
@@ -272,17 +252,15 @@ function isIsolated({ player }: App, actor: string): boolean {
 }
 
 export function toggleKilled(app: App, actor: string): void {
-  app.act({ type: isDown(app, actor) ? 'restart' : 'kill', actor });
+  app.act({ type: statusOf(app, actor) === 'down' ? 'restart' : 'kill', actor });
 }
 
 export function togglePause(app: App, actor: string): void {
-  app.act({ type: isPaused(app, actor) ? 'resume' : 'pause', actor });
+  app.act({ type: statusOf(app, actor) === 'paused' ? 'resume' : 'pause', actor });
 }
 
 export function toggleIsolation(app: App, actor: string): void {
-  const type = isIsolated(app, actor) ? 'mend' : 'cut';
-  app.act({ type, from: actor, to: '*' });
-  app.act({ type, from: '*', to: actor });
+  actBothWays(app, { type: isIsolated(app, actor) ? 'mend' : 'cut', from: actor, to: '*' });
 }
 
 /** Restores all links, resumes paused actors, and restarts killed workers and Raft nodes. */
@@ -327,7 +305,7 @@ export function read(app: App, actor: string): void {
 }
 
 function votersOf({ player }: App, actor: string): readonly string[] {
-  return configurationAround(player.recording, player.position, actor)?.voters ?? [];
+  return configurationAround(player, actor)?.voters ?? [];
 }
 
 function isVoter(app: App, actor: string): boolean {
@@ -361,9 +339,4 @@ export function makeLeader(app: App, target: string): void {
 
 export function timeOut(app: App, actor: string): void {
   app.act({ type: 'jump', actor, micros: JUMP_MICROS });
-}
-
-export function cutLink(app: App, from: string, to: string): void {
-  app.act({ type: 'cut', from, to });
-  app.act({ type: 'cut', from: to, to: from });
 }

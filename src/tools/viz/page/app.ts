@@ -9,18 +9,13 @@ import type { Flight } from '../model/flights.js';
 import type { MarkKind } from '../model/marks.js';
 import type { Playback } from '../model/playback.js';
 import { Player, type Setup } from '../model/player.js';
+import type { Chosen } from '../model/shared-moment.js';
 import { checkHistories, type Verdict } from '../model/verdict.js';
 import { type Broken, brokenAt } from '../model/violation.js';
 import type { Going, StoryRun } from '../stories/story-run.js';
 
 export type Selection =
-  | { readonly type: 'none' }
-  /** `index` also selects an entry in the actor's log. */
-  | { readonly type: 'actor'; readonly actor: string; readonly index?: number }
-  | { readonly type: 'link'; readonly from: string; readonly to: string }
-  | { readonly type: 'shard'; readonly shard: number }
-  /** `task` is a MapReduce task, such as `map 3`. */
-  | { readonly type: 'task'; readonly task: string }
+  | Exclude<Chosen, { type: 'message' }>
   | { readonly type: 'message'; readonly flight: Flight };
 
 export interface View {
@@ -96,28 +91,8 @@ export class App {
     this.attempt(() => this.show(new Player(setup, driven)));
   }
 
-  /** Shows an existing playback, such as a live system or a trace. */
-  show(player: Playback): void {
-    this.#put(player, undefined);
-  }
-
-  openStory(story: StoryRun): void {
-    this.#put(story.player, story);
-    const { shard } = story.story;
-    if (shard !== undefined) this.select({ type: 'shard', shard });
-  }
-
-  /** Handles the outcome of advancing the story. */
-  onStoryProgress(how: Going | undefined): void {
-    if (how === 'there') this.isPlaying = false;
-    if (how === 'lost') {
-      this.isPlaying = false;
-      this.notify('The run no longer matches the story. Restart the story.');
-    }
-    this.changed();
-  }
-
-  #put(player: Playback, story: StoryRun | undefined): void {
+  /** Shows an existing playback, such as a live system, a trace or the run of a story. */
+  show(player: Playback, story?: StoryRun): void {
     this.player = player;
     this.story = story;
     this.#before = undefined;
@@ -125,6 +100,19 @@ export class App {
     this.verdict = undefined;
     this.isPlaying = false;
     for (const view of this.#views) view.reset?.(this);
+    this.changed();
+  }
+
+  openStory(story: StoryRun): void {
+    this.show(story.player, story);
+    const { shard } = story.story;
+    if (shard !== undefined) this.select({ type: 'shard', shard });
+  }
+
+  /** Handles the outcome of advancing the story. */
+  onStoryProgress(how: Going | undefined): void {
+    if (how === 'there' || how === 'lost') this.isPlaying = false;
+    if (how === 'lost') this.notify('The run no longer matches the story. Restart the story.');
     this.changed();
   }
 
@@ -146,6 +134,18 @@ export class App {
     this.isPlaying = isPlaying;
     this.#lastFrameMs = 0;
     this.changed();
+  }
+
+  /** Pauses playback at the given time. */
+  seek(time: number): void {
+    this.player.seek(time);
+    this.play(false);
+  }
+
+  /** Pauses playback at the given position. */
+  seekPosition(position: number): void {
+    this.player.seekPosition(position);
+    this.play(false);
   }
 
   /** Seeks to the end of the run. For a live system, resumes following the present. */
@@ -215,10 +215,7 @@ export class App {
     this.verdict = checkHistories(histories);
     const { text, first } = this.verdict;
     this.notify(text);
-    if (first?.return != null) {
-      this.isPlaying = false;
-      this.player.seek(first.return / 1000);
-    }
+    if (first?.return != null) this.seek(first.return / 1000);
     this.changed();
   }
 

@@ -1,6 +1,8 @@
 /** Canvas drawing primitives for the space–time diagram. */
+
+import type { ActorState } from '../model/actor-state.js';
+import { getOrAdd } from '../model/cache.js';
 import { type Role, raftNodeOf } from '../model/raft-node.js';
-import { FAMILIES } from './colours.js';
 
 export interface Ends {
   readonly x1: number;
@@ -10,26 +12,6 @@ export interface Ends {
   readonly isLost: boolean;
 }
 
-export interface Pen {
-  readonly context: CanvasRenderingContext2D;
-  readonly width: number;
-  readonly height: number;
-  readonly colours: ReadonlyMap<string, string>;
-}
-
-export const COLOURS = [
-  '--ink',
-  '--soft',
-  '--line',
-  '--line-strong',
-  '--accent',
-  '--good',
-  '--bad',
-  ...FAMILIES.map(([family]) => `--msg-${family}`),
-  '--msg-other',
-  ...Array.from({ length: 8 }, (_, at) => `--term-${at}`),
-];
-
 const ROLE_WIDTH: Readonly<Record<Role, number>> = {
   follower: 3,
   preCandidate: 5,
@@ -37,104 +19,88 @@ const ROLE_WIDTH: Readonly<Record<Role, number>> = {
   leader: 9,
 };
 
-/** The style of an actor's line. Instances are interned, so they can be compared by identity. */
+/** The style of an actor's line. */
 interface Look {
   readonly colour: string;
   readonly width: number;
 }
 
 const PLAIN: Look = { colour: '--line-strong', width: 3 };
-const LOOKS = new Map<string, Look>();
 /** A cache by snapshot. Snapshots are immutable and are looked up in every frame. */
 const KNOWN = new WeakMap<object, Look>();
 
 function lookOf(snapshot: unknown): Look {
   if (typeof snapshot !== 'object' || snapshot === null) return PLAIN;
-  const known = KNOWN.get(snapshot);
-  if (known !== undefined) return known;
-  const node = raftNodeOf(snapshot);
-  let look = PLAIN;
-  if (node !== undefined) {
+  return getOrAdd(KNOWN, snapshot, () => {
+    const node = raftNodeOf(snapshot);
+    if (node === undefined) return PLAIN;
     const colour = node.term === 0 ? PLAIN.colour : `--term-${(node.term - 1) % 8}`;
-    const key = `${colour} ${node.role}`;
-    look = LOOKS.get(key) ?? { colour, width: ROLE_WIDTH[node.role] };
-    LOOKS.set(key, look);
-  }
-  KNOWN.set(snapshot, look);
-  return look;
-}
-
-interface Banded {
-  readonly status: string;
-  readonly snapshot: unknown;
+    return { colour, width: ROLE_WIDTH[node.role] };
+  });
 }
 
 /** True if two states look the same, so that their line segments can be merged. */
-export function areAlike(a: Banded, b: Banded): boolean {
-  return a.status === b.status && lookOf(a.snapshot) === lookOf(b.snapshot);
+export function areAlike(a: ActorState, b: ActorState): boolean {
+  const [first, second] = [lookOf(a.snapshot), lookOf(b.snapshot)];
+  return a.status === b.status && first.colour === second.colour && first.width === second.width;
 }
 
-/** Draws a segment of an actor's line: coloured by term, thicker for a leader, omitted if down. */
-export function band(
-  { context, colours }: Pen,
-  state: Banded,
-  x1: number,
-  x2: number,
-  y: number,
-  widthMax: number,
-): void {
-  if (x2 <= x1 || state.status === 'down') return;
-  const { colour, width } = lookOf(state.snapshot);
-  context.globalAlpha = state.status === 'paused' ? 0.3 : 0.85;
-  line(context, colours.get(colour) ?? '', Math.min(widthMax, width), x1, y, x2, y);
-  context.globalAlpha = 1;
-}
+const DARK = matchMedia('(prefers-color-scheme: dark)');
+/** The values of CSS variables for each theme. They are cached because the lookup is slow. */
+const PALETTES = new Map<string, Map<string, string>>();
 
-export function line(
-  context: CanvasRenderingContext2D,
-  colour: string,
-  width: number,
-  x1: number,
-  y1: number,
-  x2: number,
-  y2: number,
-): void {
-  context.strokeStyle = colour;
-  context.lineWidth = width;
-  context.beginPath();
-  context.moveTo(x1, y1);
-  context.lineTo(x2, y2);
-  context.stroke();
-}
+/** Draws one frame on a canvas. Colours are given as the names of CSS variables. */
+export class Pen {
+  readonly context: CanvasRenderingContext2D;
+  readonly #palette: Map<string, string>;
 
-export function tip(
-  context: CanvasRenderingContext2D,
-  colour: string,
-  { x1, y1, x2, y2 }: Ends,
-): void {
-  const angle = Math.atan2(y2 - y1, x2 - x1);
-  context.fillStyle = colour;
-  context.beginPath();
-  context.moveTo(x2, y2);
-  for (const turn of [2.7, -2.7]) {
-    context.lineTo(x2 + Math.cos(angle + turn) * 7, y2 + Math.sin(angle + turn) * 7);
+  constructor(context: CanvasRenderingContext2D) {
+    const theme = `${document.documentElement.dataset['theme']} ${DARK.matches}`;
+    this.context = context;
+    this.#palette = getOrAdd(PALETTES, theme, () => new Map());
   }
-  context.fill();
-}
 
-export function cross(
-  context: CanvasRenderingContext2D,
-  colour: string,
-  x: number,
-  y: number,
-): void {
-  line(context, colour, 1.6, x - 4, y - 4, x + 4, y + 4);
-  line(context, colour, 1.6, x - 4, y + 4, x + 4, y - 4);
-}
+  colour(name: string): string {
+    const lookUp = () => getComputedStyle(this.context.canvas).getPropertyValue(name).trim();
+    return getOrAdd(this.#palette, name, lookUp);
+  }
 
-export function niceStep(least: number): number {
-  const power = 10 ** Math.floor(Math.log10(least));
-  return [1, 2, 5, 10].map((it) => it * power).find((it) => it >= least) ?? 10 * power;
+  line(colour: string, width: number, x1: number, y1: number, x2: number, y2: number): void {
+    const { context } = this;
+    context.strokeStyle = this.colour(colour);
+    context.lineWidth = width;
+    context.beginPath();
+    context.moveTo(x1, y1);
+    context.lineTo(x2, y2);
+    context.stroke();
+  }
+
+  /** Draws part of an actor's line: coloured by term, thicker for a leader, omitted if down. */
+  band(state: ActorState, x1: number, x2: number, y: number, widthMax: number): void {
+    if (x2 <= x1 || state.status === 'down') return;
+    const { colour, width } = lookOf(state.snapshot);
+    this.context.globalAlpha = state.status === 'paused' ? 0.3 : 0.85;
+    this.line(colour, Math.min(widthMax, width), x1, y, x2, y);
+    this.context.globalAlpha = 1;
+  }
+
+  /** Draws a message. A lost message ends in a cross instead of an arrowhead. */
+  arrow(colour: string, width: number, { x1, y1, x2, y2, isLost }: Ends): void {
+    this.line(colour, width, x1, y1, x2, y2);
+    if (isLost) {
+      for (const dy of [4, -4]) this.line(colour, 1.6, x2 - 4, y2 - dy, x2 + 4, y2 + dy);
+      return;
+    }
+    const { context } = this;
+    const angle = Math.atan2(y2 - y1, x2 - x1);
+    context.fillStyle = this.colour(colour);
+    context.beginPath();
+    context.moveTo(x2, y2);
+    for (const turn of [2.7, -2.7]) {
+      context.lineTo(x2 + Math.cos(angle + turn) * 7, y2 + Math.sin(angle + turn) * 7);
+    }
+    context.fill();
+  }
 }
 
 export function distanceTo({ x1, y1, x2, y2 }: Ends, x: number, y: number): number {

@@ -126,11 +126,7 @@ export class ChartSheet {
     const coordinator = recording.actors.find(isCoordinator) ?? '';
     const attempts = actor === undefined ? [] : this.#attempts.at(recording, coordinator, position);
     const latest = attempts.findLast(({ worker }) => worker === actor);
-    return sceneOf(
-      { recording, position },
-      this.#subject,
-      latest === undefined ? [] : [latest.task],
-    );
+    return sceneOf(this.#app.player, this.#subject, latest === undefined ? [] : [latest.task]);
   }
 
   /** Replaces the drawing. Laying out a chart in the browser can take a moment. */
@@ -243,11 +239,8 @@ function isDrawnBy(arrow: OverviewArrow, { dataset }: SVGElement): boolean {
 /** Marks the active states and the last arrow taken. Returns a description of that transition. */
 function highlight({ svg, overview }: Drawing, { instances, changes }: Scene): string {
   const selected = instances.filter(({ isSelected }) => isSelected);
-  const active = new Set(
-    (selected.length > 0 ? selected : instances).flatMap(({ value }) => {
-      return value === null ? [] : [...activePaths(value)];
-    }),
-  );
+  const shown = selected.length > 0 ? selected : instances;
+  const active = new Set(shown.flatMap(({ value }) => activePaths(value)));
   for (const state of svg.querySelectorAll<SVGElement>('g.state')) {
     state.classList.toggle('active', active.has(state.dataset['state'] ?? ''));
   }

@@ -2,7 +2,7 @@
 import type { Subject } from '../model/chart-scene.js';
 import { isJobActor } from '../model/groups.js';
 import { copyName } from '../model/moves.js';
-import { raftNodeOf } from '../model/raft-node.js';
+import { nodeAt } from '../model/reach.js';
 import type { App } from './app.js';
 import { focusedGroup, isAboutJob } from './focus.js';
 
@@ -28,13 +28,9 @@ export function subjectOf(app: App): Subject {
 /** Returns the selected actor, or else the focused group's leader, or else its first actor. */
 export function chosenActor(app: App): string {
   const { selection, player } = app;
-  const { recording, position } = player;
   if (selection.type === 'actor') return selection.actor;
   const { names } = focusedGroup(app);
-  const leader = names.find((name) => {
-    return raftNodeOf(recording.stateOf(name, position).snapshot)?.role === 'leader';
-  });
-  return leader ?? names[0] ?? '';
+  return names.find((name) => nodeAt(player, name)?.role === 'leader') ?? names[0] ?? '';
 }
 
 /** Returns the shard whose migration started last, or shard 0 if none has migrated. */

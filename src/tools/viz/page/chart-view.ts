@@ -8,15 +8,10 @@ import { button, h } from './dom.js';
 /** The pane has no space for more pinned charts. */
 const PINNED_MAX = 3;
 
-interface Pinned {
-  readonly sheet: ChartSheet;
-  readonly subject: Subject;
-}
-
 export class ChartView implements View {
   readonly #element = h('div', { class: 'charts' });
   readonly #sheet: ChartSheet;
-  #pinned: Pinned[] = [];
+  readonly #pinned = new Map<ChartSheet, Subject>();
 
   constructor(app: App, parent: HTMLElement) {
     const keep = button('compare', () => this.#pin(app), {
@@ -29,32 +24,29 @@ export class ChartView implements View {
 
   reset(): void {
     this.#sheet.reset();
-    for (const { sheet } of this.#pinned) sheet.element.remove();
-    this.#pinned = [];
+    for (const sheet of this.#pinned.keys()) this.#unpin(sheet);
   }
 
   drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
     this.#sheet.draw(subjectOf(app));
-    for (const { sheet, subject } of this.#pinned) sheet.draw(subject);
+    for (const [sheet, subject] of this.#pinned) sheet.draw(subject);
   }
 
   #pin(app: App): void {
-    if (this.#pinned.length >= PINNED_MAX) {
+    if (this.#pinned.size >= PINNED_MAX) {
       app.notify(`At most ${PINNED_MAX + 1} charts fit. Close one first.`);
       return;
     }
-    const close = button(
-      '×',
-      () => {
-        pinned.sheet.element.remove();
-        this.#pinned = this.#pinned.filter((it) => it !== pinned);
-      },
-      { 'aria-label': 'Close this chart' },
-    );
-    const pinned = { sheet: new ChartSheet(app, close), subject: subjectOf(app) };
-    this.#pinned.push(pinned);
-    this.#element.append(pinned.sheet.element);
+    const close = button('×', () => this.#unpin(sheet), { 'aria-label': 'Close this chart' });
+    const sheet = new ChartSheet(app, close);
+    this.#pinned.set(sheet, subjectOf(app));
+    this.#element.append(sheet.element);
     app.changed();
+  }
+
+  #unpin(sheet: ChartSheet): void {
+    sheet.element.remove();
+    this.#pinned.delete(sheet);
   }
 }

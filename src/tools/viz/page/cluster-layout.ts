@@ -74,37 +74,38 @@ export function boxOf({ x, y, radius, lines }: Place): Rect {
 export function layoutCluster(
   actors: readonly string[],
   clients: readonly string[],
-  room: Size,
+  size: Size,
 ): ClusterLayout {
   const left = clients.length === 0 ? GAP : CLIENTS.width;
   const groups = groupsOf(actors);
   const isIslands = [...groups.values()].filter((names) => names.length > 1).length > 1;
-  const area = { x: left, y: 2, width: room.width - left - GAP, height: room.height - 2 };
+  const area = { x: left, y: 2, width: size.width - left - GAP, height: size.height - 2 };
   const islands = isIslands ? islandsIn(groups, area) : [];
   const places = new Map<string, Place>();
-  if (!isIslands) placeIn(area, actors, lookFor([actors], area), places);
-  const inners = islands.map(innerOf);
-  const smallest = inners[0] ?? area;
-  const look = lookFor([...groups.values()], smallest);
-  for (const [at, { names }] of islands.entries()) {
-    placeIn(inners[at] as Rect, names, look, places);
+  const rings = isIslands
+    ? islands.map((it) => ({ ...it, ...innerOf(it) }))
+    : [{ ...area, names: actors }];
+  const { arrange, style } = lookFor(isIslands ? [...groups.values()] : [actors], rings[0] ?? area);
+  for (const ring of rings) {
+    const found = arrange(ring, ring.names.length, style);
+    for (const [at, name] of ring.names.entries()) places.set(name, found[at] as Place);
   }
   for (const [at, name] of clients.entries()) {
-    const y = (room.height * (at + 1)) / (clients.length + 1);
+    const y = (size.height * (at + 1)) / (clients.length + 1);
     places.set(name, { x: CLIENTS.width / 2, y, radius: CLIENTS.radius, lines: 1 });
   }
-  return { width: room.width, height: room.height, places, islands };
+  return { width: size.width, height: size.height, places, islands };
 }
 
 /** A node style together with an arrangement (ring or row). */
 interface Look {
   readonly style: Style;
-  readonly stand: typeof ringIn;
+  readonly arrange: typeof ringIn;
 }
 
 /** Rings come first. A row makes links overlap, so it is used only if no ring fits. */
-const LOOKS: readonly Look[] = [ringIn, rowIn].flatMap((stand) =>
-  STYLES.map((style) => ({ style, stand })),
+const LOOKS: readonly Look[] = [ringIn, rowIn].flatMap((arrange) =>
+  STYLES.map((style) => ({ style, arrange })),
 );
 
 /** Picks one look for all groups, so that they appear alike. */
@@ -114,20 +115,10 @@ function lookFor(groups: readonly (readonly string[])[], area: Rect): Look {
 
 /** Returns the index of the first look that fits, or `LOOKS.length` if none does. */
 function rankIn(groups: readonly (readonly string[])[], area: Rect): number {
-  const fits = ({ stand, style }: Look) =>
-    groups.every((names) => areFree(stand(area, names.length, style), area));
+  const fits = ({ arrange, style }: Look) =>
+    groups.every((names) => areFree(arrange(area, names.length, style), area));
   const found = LOOKS.findIndex(fits);
   return found < 0 ? LOOKS.length : found;
-}
-
-function placeIn(
-  area: Rect,
-  names: readonly string[],
-  { stand, style }: Look,
-  places: Map<string, Place>,
-): void {
-  const found = stand(area, names.length, style);
-  for (const [at, name] of names.entries()) places.set(name, found[at] as Place);
 }
 
 export function areFree(places: readonly Place[], area: Rect): boolean {

@@ -82,11 +82,8 @@ export class ClusterView implements View {
     this.#islands.draw(app);
     this.#bands.draw(app);
     for (const [name, figure] of this.#clients) {
-      set(
-        figure,
-        'display',
-        servers.isUnreachable(servers.serverOf(name), position) ? 'none' : 'inline',
-      );
+      const isAway = servers.isUnreachable(servers.serverOf(name), position);
+      set(figure, 'display', isAway ? 'none' : 'inline');
     }
     this.#drawLinks(app, links);
     for (const [actor, figure] of this.#figures)
@@ -161,24 +158,14 @@ export class ClusterView implements View {
       const cuts = [there, back].filter((it) => it?.isCut === true).length;
       const kind = cuts === 2 ? 'cut' : cuts === 1 ? 'half' : there || back ? 'poor' : 'fine';
       set(line, 'class', `link ${kind}${isSelected ? ' selected' : ''}`);
-      const sign = line.lastElementChild as SVGPathElement;
-      set(
-        sign,
-        'd',
-        kind === 'cut'
-          ? 'M-6 -6L6 6M6 -6L-6 6'
-          : kind === 'half'
-            ? this.#arrow(a, b, back === undefined || !back.isCut)
-            : '',
-      );
+      const arrow = kind === 'half' ? this.#arrow(back?.isCut ? [a, b] : [b, a]) : '';
+      set(line.lastElementChild as SVGPathElement, 'd', kind === 'cut' ? SHAPES.no : arrow);
     }
   }
 
   /** Returns an arrow that points in the direction that still works. */
-  #arrow(a: string, b: string, isBackOpen: boolean): string {
-    const [from, to] = isBackOpen
-      ? [this.#place(b), this.#place(a)]
-      : [this.#place(a), this.#place(b)];
+  #arrow([sender, receiver]: readonly [string, string]): string {
+    const [from, to] = [this.#place(sender), this.#place(receiver)];
     const angle = Math.atan2(to.y - from.y, to.x - from.x);
     const at = (turn: number, length: number) => {
       const [dx, dy] = [Math.cos(angle + turn) * length, Math.sin(angle + turn) * length];
@@ -272,21 +259,11 @@ function placeOf(element: Element | null): string | undefined {
 }
 
 function legend(): HTMLElement {
-  const items = FAMILIES.map(([family, words]) =>
-    h(
-      'span',
-      { class: 'item', 'data-family': family },
-      s(
-        'svg',
-        { viewBox: '-9 -9 18 18', width: 13, height: 13, 'aria-hidden': 'true' },
-        s(
-          'g',
-          { class: `message ${HOLLOW.has(family) ? 'hollow' : ''}` },
-          s('path', { d: SHAPES[family], style: `--c: ${familyColour(family)}` }),
-        ),
-      ),
-      words,
-    ),
-  );
+  const box = { viewBox: '-9 -9 18 18', width: 13, height: 13, 'aria-hidden': 'true' };
+  const items = FAMILIES.map(([family, words]) => {
+    const shape = s('path', { d: SHAPES[family], style: `--c: ${familyColour(family)}` });
+    const message = s('g', { class: `message ${HOLLOW.has(family) ? 'hollow' : ''}` }, shape);
+    return h('span', { class: 'item', 'data-family': family }, s('svg', box, message), words);
+  });
   return h('p', { class: 'legend', 'aria-label': 'Kinds of messages' }, ...items);
 }

@@ -12,19 +12,6 @@ export function familyColour(family: Family): string {
   return `var(--msg-${family})`;
 }
 
-const DARK = globalThis.matchMedia?.('(prefers-color-scheme: dark)');
-let known: { readonly theme: string; readonly colours: Map<string, string> } | undefined;
-
-/** Resolves CSS variables for the canvas. Cached per theme, because the lookup is slow. */
-export function resolved(element: Element, names: readonly string[]): Map<string, string> {
-  const theme = `${document.documentElement.dataset['theme']} ${DARK?.matches}`;
-  if (known?.theme === theme) return known.colours;
-  const style = getComputedStyle(element);
-  const colours = new Map(names.map((name) => [name, style.getPropertyValue(name).trim()]));
-  known = { theme, colours };
-  return colours;
-}
-
 export const FAMILIES: readonly (readonly [Family, string])[] = [
   ['vote', 'vote request'],
   ['yes', 'vote'],

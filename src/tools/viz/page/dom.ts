@@ -66,3 +66,29 @@ export function byId<E extends HTMLElement = HTMLElement>(id: string): E {
   if (element === null) throw new Error(`the page has no #${id}`);
   return element as E;
 }
+
+/** Creates a table row with a heading and a value. */
+export function factRow(name: string, value: string): HTMLElement {
+  return h('tr', {}, h('th', { scope: 'row' }, name), h('td', {}, value));
+}
+
+/** Creates the row of buttons at the bottom of a dialog. */
+export function dialogButtons(...buttons: readonly HTMLElement[]): HTMLElement {
+  return h('p', { class: 'row end' }, ...buttons);
+}
+
+/** Returns the attributes that make an SVG element a button for the mouse and the keyboard. */
+export function asButton(run: () => void): Attributes {
+  const onclick = (event: Event): void => {
+    event.stopPropagation();
+    run();
+  };
+  const onkeydown = (event: KeyboardEvent): void => {
+    if (event.key === 'Enter') onclick(event);
+  };
+  return { tabindex: 0, role: 'button', onclick, onkeydown };
+}
+
+export function checkbox(checked: boolean): HTMLInputElement {
+  return h('input', { type: 'checkbox', checked });
+}

@@ -3,50 +3,39 @@ import { EVENT_GROUPS, type EventGroup } from '../model/describe.js';
 import { type EventRow, type RowFilter, rowsAround } from '../model/event-rows.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
-import { h } from './dom.js';
+import { checkbox, h } from './dom.js';
 
 const ROWS = { before: 70, after: 30 };
+const DEFAULT_GROUPS: readonly EventGroup[] = ['steps', 'messages', 'faults', 'remarks'];
 
 export class EventsView implements View {
-  readonly #search: HTMLInputElement;
-  readonly #shown = new Set<EventGroup>(['steps', 'messages', 'faults', 'remarks']);
+  readonly #search = h('input', {
+    type: 'search',
+    placeholder: 'search: n3, leader, vote, lost …',
+    'aria-label': 'Search the events',
+  });
+  readonly #groups = new Map(EVENT_GROUPS.map((it) => [it, checkbox(DEFAULT_GROUPS.includes(it))]));
   readonly #list = h('ol', {
     class: 'events',
     tabindex: 0,
     'aria-label': 'Events; the current one is marked',
   });
-  readonly #onlySelected: HTMLInputElement;
-  readonly #heartbeats: HTMLInputElement;
+  readonly #onlySelected = checkbox(false);
+  readonly #heartbeats = checkbox(false);
   #drawn = '';
 
   constructor(app: App, parent: HTMLElement) {
-    const redraw = () => {
+    const oninput = () => {
       this.#drawn = '';
       app.changed();
     };
-    this.#search = h('input', {
-      type: 'search',
-      placeholder: 'search: n3, leader, vote, lost …',
-      'aria-label': 'Search the events',
-      oninput: redraw,
-    });
-    this.#onlySelected = h('input', { type: 'checkbox', onchange: redraw });
-    this.#heartbeats = h('input', { type: 'checkbox', onchange: redraw });
-    const groups = EVENT_GROUPS.map((group) => {
-      const box = h('input', {
-        type: 'checkbox',
-        checked: this.#shown.has(group),
-        onchange: () => {
-          if (box.checked) this.#shown.add(group);
-          else this.#shown.delete(group);
-          redraw();
-        },
-      });
-      return h('label', {}, box, group);
-    });
-    const beats = h('label', {}, this.#heartbeats, 'heartbeats');
-    const only = h('label', {}, this.#onlySelected, 'selected node only');
-    parent.append(h('div', { class: 'filter' }, this.#search, ...groups, beats, only), this.#list);
+    const boxes = [
+      ...this.#groups,
+      ['heartbeats', this.#heartbeats],
+      ['selected node only', this.#onlySelected],
+    ] as const;
+    const labels = boxes.map(([text, box]) => h('label', {}, box, text));
+    parent.append(h('div', { class: 'filter', oninput }, this.#search, ...labels), this.#list);
   }
 
   reset(): void {
@@ -75,7 +64,7 @@ export class EventsView implements View {
   #filter(actor: string): RowFilter {
     const words = this.#search.value.toLowerCase().split(/\s+/);
     return {
-      groups: this.#shown,
+      groups: new Set(EVENT_GROUPS.filter((it) => this.#groups.get(it)?.checked)),
       actor: this.#onlySelected.checked && actor !== '' ? actor : undefined,
       words: words.filter((word) => word !== ''),
       areHeartbeatsShown: this.#heartbeats.checked,
@@ -91,11 +80,7 @@ export class EventsView implements View {
       {
         class: `${group.replace(' ', '-')}${mood}${count > 1 ? ' fold' : ''}`,
         'aria-current': ahead === 0 ? 'true' : undefined,
-        onclick: () => {
-          app.isPlaying = false;
-          app.player.seekPosition(at + 1);
-          app.changed();
-        },
+        onclick: () => app.seekPosition(at + 1),
       },
       h('span', { class: 'at' }, timeText(event?.at ?? 0)),
       h('b', {}, actorName),

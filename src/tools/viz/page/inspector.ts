@@ -6,9 +6,7 @@ import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { chosenActor } from './chart-subject.js';
-import { button, h } from './dom.js';
-
-const STATUS = { up: 'up', paused: 'paused', down: 'down' } as const;
+import { button, factRow, h } from './dom.js';
 
 /** The label for each replication mode of a follower. The normal mode has none. */
 const MODES = {
@@ -56,11 +54,7 @@ export class Inspector implements View {
       ['size', `${flight.sizeBytes} bytes`],
       ...fields,
     ];
-    const goTo = (position: number) => () => {
-      app.isPlaying = false;
-      app.player.seekPosition(position);
-      app.changed();
-    };
+    const goTo = (position: number) => () => app.seekPosition(position);
     this.#element.replaceChildren(
       h('h3', {}, `“${title}”`),
       table(facts),
@@ -80,7 +74,7 @@ export class Inspector implements View {
     const node = raftNodeOf(state.snapshot);
     const context = (state.snapshot as { context?: unknown } | undefined)?.context;
     const facts = [
-      ['status', STATUS[state.status]],
+      ['status', state.status],
       ['started', countText(state.incarnation, 'time')],
       ['state', state.value === null ? '' : stateText(state.value)],
       ...(node === undefined ? [] : raftFacts(node)),
@@ -127,10 +121,7 @@ function raftFacts(node: RaftNode): Fact[] {
 }
 
 function table(facts: readonly Fact[]): HTMLElement {
-  const rows = facts.map(([name, value]) =>
-    h('tr', {}, h('th', { scope: 'row' }, name), h('td', {}, value)),
-  );
-  return h('table', {}, h('tbody', {}, ...rows));
+  return h('table', {}, h('tbody', {}, ...facts.map((fact) => factRow(...fact))));
 }
 
 function replacer(_: string, value: unknown): unknown {

@@ -4,11 +4,12 @@ import type {
   ShardHolder,
   ShardsOverview,
 } from '../../../../machines/shards/overview.js';
+import { getOrAdd } from '../model/cache.js';
 import { groupTitle } from '../model/groups.js';
 import type { App } from './app.js';
 import { type ChipPlace, layoutChips } from './chip-layout.js';
 import { type ClusterLayout, ISLAND, type Island } from './cluster-layout.js';
-import { s, set, setText } from './dom.js';
+import { asButton, s, set, setText } from './dom.js';
 
 /** The width that the enlarge button covers in the pane's corner. */
 const CORNER = 40;
@@ -22,19 +23,13 @@ interface Frame {
   readonly more: SVGTextElement;
 }
 
-interface Chip {
-  readonly element: SVGGElement;
-  readonly shard: number;
-  readonly gid: number;
-}
-
 export class Islands {
   readonly element = s('g', { class: 'islands' });
   /** The group titles, in a separate layer above the messages. */
   readonly titles = s('g', { class: 'islands titles' });
   readonly #moves = s('g', { class: 'moves', 'aria-hidden': 'true' });
   readonly #frames = new Map<string, Frame>();
-  readonly #chips = new Map<string, Chip>();
+  readonly #chips = new Map<string, SVGGElement>();
   #islands: readonly Island[] = [];
   #drawn: ShardsOverview | undefined;
   #selected = -1;
@@ -86,11 +81,11 @@ export class Islands {
     }
     for (const [key, chip] of this.#chips) {
       if (used.has(key)) continue;
-      chip.element.remove();
+      chip.remove();
       this.#chips.delete(key);
     }
     for (const { shard, holders } of overview.shards) {
-      const path = moveOf(holders, (gid) => this.#chips.get(`${gid}.${shard}`)?.element);
+      const path = moveOf(holders, (gid) => this.#chips.get(`${gid}.${shard}`));
       if (path !== undefined) moves.push(`<path d="${path}"/>`);
     }
     this.#moves.innerHTML = moves.join('');
@@ -136,50 +131,27 @@ export class Islands {
     kept.sort((a, b) => a.shard - b.shard);
     return kept.map(({ shard, holder }, at) => {
       const key = `${gid}.${shard}`;
-      const chip = this.#chips.get(key) ?? this.#newChip(app, gid, shard);
+      const chip = getOrAdd(this.#chips, key, () => this.#newChip(app, gid, shard));
       const place = places[at] as ChipPlace;
       const corner = `${(x + place.x).toFixed(1)} ${(top + place.y).toFixed(1)}`;
-      set(chip.element, 'transform', `translate(${corner})`);
-      const [rect, text] = chip.element.children as unknown as [Element, Element];
+      set(chip, 'transform', `translate(${corner})`);
+      const [rect, text] = chip.children as unknown as [Element, Element];
       set(rect, 'width', place.width.toFixed(1));
       set(rect, 'height', place.height);
       set(text, 'x', (place.width / 2).toFixed(1));
       set(text, 'y', place.height / 2 + 4);
-      set(chip.element, 'font-size', place.width < 18 ? 9.5 : 11.5);
-      set(
-        chip.element,
-        'class',
-        `shard ${holder.value}${shard === this.#selected ? ' selected' : ''}`,
-      );
-      set(chip.element, 'aria-label', `Shard ${shard} in group ${gid}: ${holder.value}`);
+      set(chip, 'font-size', place.width < 18 ? 9.5 : 11.5);
+      set(chip, 'class', `shard ${holder.value}${shard === this.#selected ? ' selected' : ''}`);
+      set(chip, 'aria-label', `Shard ${shard} in group ${gid}: ${holder.value}`);
       return key;
     });
   }
 
-  #newChip(app: App, gid: number, shard: number): Chip {
-    const choose = (event: Event) => {
-      event.stopPropagation();
-      app.select({ type: 'shard', shard });
-    };
-    const element = s(
-      'g',
-      {
-        role: 'button',
-        tabindex: 0,
-        'data-shard': shard,
-        'data-gid': gid,
-        onclick: choose,
-        onkeydown: (event: KeyboardEvent) => {
-          if (event.key === 'Enter') choose(event);
-        },
-      },
-      s('rect', { rx: 4 }),
-      s('text', {}, String(shard)),
-    );
-    const chip = { element, shard, gid };
-    this.#chips.set(`${gid}.${shard}`, chip);
-    this.element.append(element);
-    return chip;
+  #newChip(app: App, gid: number, shard: number): SVGGElement {
+    const button = asButton(() => app.select({ type: 'shard', shard }));
+    const attributes = { ...button, 'data-shard': shard, 'data-gid': gid };
+    const chip = s('g', attributes, s('rect', { rx: 4 }), s('text', {}, `${shard}`));
+    return this.element.appendChild(chip);
   }
 }
 

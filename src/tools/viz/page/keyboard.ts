@@ -1,8 +1,7 @@
 /** Keyboard shortcuts. */
 
-import { keptLogOf } from '../model/raft-node.js';
+import { logAt } from '../model/reach.js';
 import {
-  cutLink,
   healAll,
   makeLeader,
   propose,
@@ -14,6 +13,7 @@ import {
   togglePause,
 } from './actions-bar.js';
 import type { App } from './app.js';
+import { actBothWays } from './link-actions.js';
 import { share } from './moment.js';
 import { readShard } from './shard-actions.js';
 
@@ -38,7 +38,7 @@ const KEYS: Readonly<Record<string, Key>> = {
   M: (app) => app.jump('commit', -1),
   v: (app) => app.jump('violation', 1),
   V: (app) => app.jump('violation', -1),
-  Home: (app) => seek(app, 0),
+  Home: (app) => app.seek(0),
   End: (app) => app.toEnd(),
   k: onActor(toggleKilled),
   p: onActor(togglePause),
@@ -55,11 +55,11 @@ const KEYS: Readonly<Record<string, Key>> = {
   u: (app) => app.undo(),
   s: (app) => void share(app),
   x: (app) => {
-    if (app.selection.type === 'link') cutLink(app, app.selection.from, app.selection.to);
+    if (app.selection.type === 'link') actBothWays(app, { ...app.selection, type: 'cut' });
     else app.notify('Select a link first.');
   },
-  ',': (app) => chooseEntry(app, -1),
-  '.': (app) => chooseEntry(app, 1),
+  ',': onActor((app, actor) => chooseEntry(app, actor, -1)),
+  '.': onActor((app, actor) => chooseEntry(app, actor, 1)),
   Escape: (app) => app.select({ type: 'none' }),
 };
 
@@ -88,12 +88,6 @@ export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['?', 'show this list'],
 ];
 
-function seek(app: App, time: number): void {
-  app.isPlaying = false;
-  app.player.seek(time);
-  app.changed();
-}
-
 export function listen(app: App, showHelp: () => void): void {
   document.addEventListener('keydown', (event) => {
     const target = event.target as HTMLElement;
@@ -117,14 +111,9 @@ function chooseNode(app: App, digit: number): void {
 }
 
 /** Moves the selection through the node's log, starting at the last entry. */
-function chooseEntry(app: App, step: 1 | -1): void {
-  const { selection, player } = app;
-  if (selection.type !== 'actor') {
-    app.notify('Select a node first: press its number.');
-    return;
-  }
-  const { actor, index } = selection;
-  const log = keptLogOf(player.recording.stateOf(actor, player.position));
+function chooseEntry(app: App, actor: string, step: 1 | -1): void {
+  const index = app.selection.type === 'actor' ? app.selection.index : undefined;
+  const log = logAt(app.player, actor);
   if (log === undefined || log.lastIndex < log.firstIndex) {
     app.notify(`${actor} has no entries.`);
     return;

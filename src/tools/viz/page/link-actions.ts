@@ -12,25 +12,25 @@ const LOSSES_PERCENT = [0, 10, 30, 60, 90];
 export function linkActions(app: App, { from, to }: LinkSelection): HTMLElement[] {
   const links = app.player.recording.linksAt(app.player.position);
   const now = links.find((link) => link.from === from && link.to === to);
-  const both = (make: (from: string, to: string) => SimAction): void => {
-    app.act(make(from, to));
-    app.act(make(to, from));
-  };
+  const cutButton = (from: string, to: string): HTMLElement =>
+    actionButton(`cut ${from} → ${to}`, undefined, () => app.act({ type: 'cut', from, to }));
   return [
     h('b', { class: 'subject' }, `${from} – ${to}`),
-    actionButton('cut', 'X', () => both((a, b) => ({ type: 'cut', from: a, to: b }))),
-    actionButton(`cut ${from} → ${to}`, undefined, () => app.act({ type: 'cut', from, to })),
-    actionButton(`cut ${to} → ${from}`, undefined, () =>
-      app.act({ type: 'cut', from: to, to: from }),
-    ),
+    actionButton('cut', 'X', () => actBothWays(app, { type: 'cut', from, to })),
+    cutButton(from, to),
+    cutButton(to, from),
     choice('delay', DELAYS_MILLIS, ' ms', (now?.delayMicros ?? 0) / 1000, (millis) =>
-      both((a, b) => ({ type: 'slow', from: a, to: b, micros: millis * 1000 })),
+      actBothWays(app, { type: 'slow', from, to, micros: millis * 1000 }),
     ),
-    lossChoice((now?.dropPpm ?? 0) / 10_000, (ppm) =>
-      both((a, b) => ({ type: 'lose', from: a, to: b, ppm })),
-    ),
-    actionButton('restore', undefined, () => both((a, b) => ({ type: 'mend', from: a, to: b }))),
+    lossChoice(now?.dropPpm ?? 0, (ppm) => actBothWays(app, { type: 'lose', from, to, ppm })),
+    actionButton('restore', undefined, () => actBothWays(app, { type: 'mend', from, to })),
   ];
+}
+
+/** Applies an action to both directions of a link. */
+export function actBothWays(app: App, action: Extract<SimAction, { from: string }>): void {
+  app.act(action);
+  app.act({ ...action, from: action.to, to: action.from });
 }
 
 /** Creates the control that sets packet loss on every link. */
@@ -38,11 +38,11 @@ export function lossOfAll(app: App): HTMLElement {
   const { recording, position } = app.player;
   const losses = new Set(recording.linksAt(position).map(({ dropPpm }) => dropPpm));
   const [one = 0] = losses.size === 1 ? losses : [];
-  return lossChoice(one / 10_000, (ppm) => app.act({ type: 'lose', from: '*', to: '*', ppm }));
+  return lossChoice(one, (ppm) => app.act({ type: 'lose', from: '*', to: '*', ppm }));
 }
 
-function lossChoice(percent: number, choose: (ppm: number) => void): HTMLElement {
-  return choice('loss', LOSSES_PERCENT, '%', percent, (chosen) => choose(chosen * 10_000));
+function lossChoice(ppm: number, choose: (ppm: number) => void): HTMLElement {
+  return choice('loss', LOSSES_PERCENT, '%', ppm / 10_000, (chosen) => choose(chosen * 10_000));
 }
 
 function choice(

@@ -14,14 +14,12 @@ const RECONNECT_MS = 1_000;
 /** The close code for a wrong token; see `CLOSED_FOR`. */
 const WRONG_TOKEN = 4401;
 
-type Answer = Extract<ToPage, { type: 'answer' }>;
-
 export class LiveSource implements LiveConnection {
   refusal: string | undefined = 'Not connected to the system.';
   hasJob = false;
   readonly #app: App;
   readonly #token: string;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (answer: CommandReply) => void>();
   #socket: WebSocket | undefined;
   #player: LivePlayer | undefined;
   #isShown = false;
@@ -108,12 +106,7 @@ export class LiveSource implements LiveConnection {
   #closed(code: number): void {
     this.refusal = 'Not connected to the system.';
     for (const answer of this.#waiting.values()) {
-      answer({
-        type: 'answer',
-        id: 0,
-        isError: true,
-        text: 'Connection lost. The outcome is unknown.',
-      });
+      answer({ isError: true, text: 'Connection lost. The outcome is unknown.' });
     }
     this.#waiting.clear();
     if (code === WRONG_TOKEN) {
@@ -124,7 +117,7 @@ export class LiveSource implements LiveConnection {
     setTimeout(() => this.#connect(), RECONNECT_MS);
   }
 
-  #do(deed: BrowserRequest, onAnswer: (answer: Answer) => void): void {
+  #do(deed: BrowserRequest, onAnswer: (answer: CommandReply) => void): void {
     const id = ++this.#count;
     this.#waiting.set(id, onAnswer);
     this.#send({ type: 'do', id, deed });

@@ -1,6 +1,7 @@
 /** Shows each replica's log: entries by term, commit index, what is on disk, and snapshots. */
 import { groupTitle, shortName } from '../model/groups.js';
-import { keptLogOf, type RaftNode } from '../model/raft-node.js';
+import { keptLogOf } from '../model/raft-node.js';
+import { latestLeader } from '../model/reach.js';
 import { countText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { termColour } from './colours.js';
@@ -32,6 +33,10 @@ export class LogsView implements View {
       if (actor !== undefined) app.select({ type: 'actor', actor, index: Number(index) });
     };
     this.#drawing = s('svg', { class: 'log-cells', role: 'img', onclick }, ...this.#parts.layers);
+    this.#names.addEventListener('click', ({ target }) => {
+      const { actor } = (target as HTMLElement).dataset;
+      if (actor !== undefined) app.select({ type: 'actor', actor });
+    });
     this.#space.append(this.#drawing);
     this.#scroller = h(
       'div',
@@ -101,8 +106,9 @@ export class LogsView implements View {
     const from = Math.max(1, Math.floor(scrollLeft / cell));
     const to = Math.min(end, Math.ceil((scrollLeft + clientWidth) / cell));
     const chosen = selection.type === 'actor' ? selection : undefined;
+    const names = rows.map(({ actor }) => actor);
     const own = rows.find(({ actor, isDown }) => actor === chosen?.actor && !isDown)?.node;
-    const leader = own?.role === 'leader' ? own : leaderOf(rows);
+    const leader = own?.role === 'leader' ? own : latestLeader(player, names);
     const shown = { recording, leader, chosen, broken: app.broken };
     const grid = { ...this.#sizes, from, to };
     // Update only the parts that changed. Redrawing a whole log would take a full frame.
@@ -111,23 +117,13 @@ export class LogsView implements View {
       ...rows.flatMap((row, at) => partsOf(shown, row, at, grid)),
     ]);
     set(this.#drawing, 'aria-label', rows.map(textOf).join('; '));
-    this.#drawNames(app, rows, chosen?.actor ?? '');
+    this.#drawNames(rows, chosen?.actor ?? '');
   }
 
-  #drawNames(app: App, rows: readonly LogRow[], selected: string): void {
+  #drawNames(rows: readonly LogRow[], selected: string): void {
     if (this.#names.childElementCount !== rows.length) {
-      this.#names.replaceChildren(
-        ...rows.map((_, at) =>
-          h('button', {
-            type: 'button',
-            class: 'log-name',
-            onclick: () => {
-              const actor = this.#names.children[at]?.getAttribute('data-actor');
-              if (actor != null) app.select({ type: 'actor', actor });
-            },
-          }),
-        ),
-      );
+      const buttons = rows.map(() => h('button', { type: 'button' }));
+      this.#names.replaceChildren(...buttons);
     }
     for (const [at, { actor, node, isDown }] of rows.entries()) {
       const label = this.#names.children[at] as HTMLElement;
@@ -139,11 +135,6 @@ export class LogsView implements View {
       set(label, 'style', `--c: ${termColour(node?.term ?? 0)}; height: ${this.#sizes.row}px`);
     }
   }
-}
-
-function leaderOf(rows: readonly LogRow[]): RaftNode | undefined {
-  const leaders = rows.flatMap(({ node }) => (node?.role === 'leader' ? [node] : []));
-  return leaders.sort((a, b) => b.term - a.term)[0];
 }
 
 function textOf({ actor, node, isDown }: LogRow): string {

@@ -8,7 +8,7 @@ import { App } from './app.js';
 import { ChartView } from './chart-view.js';
 import { ClusterView } from './cluster-view.js';
 import { CommandLine } from './command-line.js';
-import { button, byId, h } from './dom.js';
+import { button, byId, dialogButtons, h } from './dom.js';
 import { DurableView } from './durable-view.js';
 import { EventsView } from './events-view.js';
 import { GanttView } from './gantt-view.js';
@@ -29,7 +29,7 @@ import { installTheme } from './theme.js';
 import { TopicsView } from './topics-view.js';
 import { Transport } from './transport.js';
 import { BrokenView } from './violation-view.js';
-import { WhyView } from './why-view.js';
+import { whyView } from './why-view.js';
 
 function openRun(status: HTMLElement): Player {
   try {
@@ -51,11 +51,7 @@ function installHelp(): () => void {
     { class: 'help', 'aria-label': 'Keyboard shortcuts' },
     h('h2', {}, 'Keyboard shortcuts'),
     h('table', {}, h('tbody', {}, ...rows)),
-    h(
-      'p',
-      { class: 'row end' },
-      button('Close', () => dialog.close(), { class: 'primary' }),
-    ),
+    dialogButtons(button('Close', () => dialog.close(), { class: 'primary' })),
   );
   document.body.append(dialog);
   return () => {
@@ -79,7 +75,7 @@ function start(): void {
     new SetupView(app, byId('run')),
     new BrokenView(byId('broken')),
     new ClusterView(app, byId('cluster')),
-    new WhyView(byId('cluster'), byId('logs')),
+    whyView(byId('cluster'), byId('logs')),
     new ActionsBar(byId('cluster')),
     new CommandLine(app, byId('cluster')),
     new LogsView(app, byId('logs')),

@@ -1,17 +1,16 @@
 /** Draws one node of the cluster: its role, term, log summary and election timer. */
 
-import type { Configuration } from '../../../../machines/raft/configuration.js';
+import type { ActorState } from '../model/actor-state.js';
 import { stateText } from '../model/describe.js';
 import { shortName } from '../model/groups.js';
-import { configurationAround } from '../model/membership.js';
 import { isRaftValue, type RaftNode, type Role, raftNodeOf, roleOf } from '../model/raft-node.js';
-import type { ActorState } from '../model/recording.js';
+import { configurationAround, type Moment } from '../model/reach.js';
 import { isWorker } from '../model/tasks.js';
 import { countText } from '../model/words.js';
 import type { App } from './app.js';
 import type { Place } from './cluster-layout.js';
 import { termColour } from './colours.js';
-import { s, set, setText } from './dom.js';
+import { asButton, s, set, setText } from './dom.js';
 
 /** The distances from the node's circle to the timer arc and to the selection ring. */
 const GAP = { arc: 5, halo: 9.5 } as const;
@@ -21,13 +20,6 @@ const TERM_RADIUS = 25;
 const LETTERS_MAX = 14;
 /** A node with a smaller radius omits the group prefix from its name. */
 const NAME_RADIUS = 18;
-
-const ROLE_WORDS: Readonly<Record<Role, string>> = {
-  follower: 'follower',
-  preCandidate: 'pre-vote',
-  candidate: 'candidate',
-  leader: 'leader',
-};
 
 export class NodeFigure {
   readonly element: SVGGElement;
@@ -47,10 +39,6 @@ export class NodeFigure {
     this.#role = s('text', { y: below, class: 'role' });
     this.#log = s('text', { y: lines === 2 ? below + 14 : below, class: 'log' });
     this.#badge = s('text', { x: radius - 6, y: -radius + 12, class: 'badge' });
-    const choose = (event: Event) => {
-      event.stopPropagation();
-      app.select({ type: 'actor', actor });
-    };
     const name = nameOn(actor, radius);
     const isLarge = radius >= TERM_RADIUS && lines > 0;
     this.element = s(
@@ -58,14 +46,9 @@ export class NodeFigure {
       {
         class: 'node',
         transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})`,
-        tabindex: 0,
-        role: 'button',
+        ...asButton(() => app.select({ type: 'actor', actor })),
         'data-actor': actor,
         'aria-keyshortcuts': digit <= 9 ? digit : undefined,
-        onclick: choose,
-        onkeydown: (event: KeyboardEvent) => {
-          if (event.key === 'Enter') choose(event);
-        },
       },
       s('circle', { r: radius + GAP.halo, class: 'halo' }),
       this.#arc,
@@ -87,68 +70,40 @@ export class NodeFigure {
     const isBroken = app.broken?.nodes.includes(this.#actor) === true;
     const kind = state.status === 'up' ? (role ?? 'plain') : state.status;
     const mood = state.status === 'paused' && role === 'leader' ? 'paused leader' : kind;
-    set(
-      this.element,
-      'class',
-      ['node', mood, isSelected && 'selected', isSmall && 'small', isBroken && 'broken']
-        .filter((it) => it !== false)
-        .join(' '),
-    );
+    const classes = [mood, isSelected && 'selected', isSmall && 'small', isBroken && 'broken'];
+    set(this.element, 'class', ['node', ...classes.filter(Boolean)].join(' '));
     set(this.element, 'aria-pressed', String(isSelected));
     set(this.element, 'style', `--c: ${termColour(node?.term ?? 0)}`);
-    const members = configurationAround(player.recording, player.position, this.#actor);
-    const words = this.#words(state, node, role, members);
-    setText(this.#role, words.role);
-    setText(this.#term, words.term);
+    const roleText = this.#roleText(player, state, node, role);
+    const term = node === undefined ? '' : `term ${node.term}`;
+    const log = node === undefined ? '' : `${node.commitIndex} of ${node.lastIndex} committed`;
+    setText(this.#role, roleText);
+    setText(this.#term, term);
     const hasTerm = this.#place.radius >= TERM_RADIUS;
-    setText(this.#log, isSmall ? shortLog(node, words.role, hasTerm) : words.log);
+    setText(this.#log, isSmall ? shortLog(node, roleText, hasTerm) : log);
     const isLost = state.status === 'down' && !state.hasStopped;
     setText(this.#badge, state.status === 'paused' ? '❚❚' : isLost ? '✕' : '');
-    set(this.element, 'aria-label', `${this.#actor}: ${words.role}, ${words.term} ${words.log}`);
-    set(
-      this.#arc,
-      'd',
-      node === undefined || state.status !== 'up'
-        ? ''
-        : countdown(node, player.time + state.clockAheadMicros, this.#place.radius + GAP.arc),
-    );
+    set(this.element, 'aria-label', `${this.#actor}: ${roleText}, ${term} ${log}`);
+    const now = player.time + state.clockAheadMicros;
+    const isRunning = node !== undefined && state.status === 'up';
+    set(this.#arc, 'd', isRunning ? countdown(node, now, this.#place.radius + GAP.arc) : '');
   }
 
-  #words(
-    state: ActorState,
-    node: RaftNode | undefined,
-    role: Role | undefined,
-    members: Configuration | undefined,
-  ) {
-    if (state.status === 'down') {
-      return { role: state.hasStopped ? 'stopped' : 'down', term: '', log: '' };
-    }
-    if (state.status === 'paused' && role === undefined) {
+  #roleText(moment: Moment, state: ActorState, node?: RaftNode, role?: Role): string {
+    if (state.status === 'down') return state.hasStopped ? 'stopped' : 'down';
+    if (role === undefined) {
       // The actor's last state, such as `running`, would contradict the pause.
-      return { role: isWorker(this.#actor) ? 'stalled' : 'paused', term: '', log: '' };
+      if (state.status === 'paused') return isWorker(this.#actor) ? 'stalled' : 'paused';
+      return stateText(state.value ?? '').slice(0, 26);
     }
     const paused = state.status === 'paused' ? 'paused ' : '';
-    if (node === undefined || role === undefined) {
-      const text = state.value === null ? '' : stateText(state.value);
-      return {
-        role: `${paused}${role === undefined ? text.slice(0, 26) : ROLE_WORDS[role]}`,
-        term: '',
-        log: '',
-      };
-    }
-    const { voters, outgoing, learners } = members ?? node.configuration;
-    const isMember = voters.includes(this.#actor) || outgoing.includes(this.#actor);
-    const isLearner = learners.includes(this.#actor);
-    const roleLabel = isMember ? ROLE_WORDS[role] : isLearner ? 'learner' : 'non-member';
-    const votes =
-      role === 'candidate' || role === 'preCandidate'
-        ? `: ${countText(node.votes.length, 'vote')}`
-        : '';
-    return {
-      role: `${paused}${roleLabel}${votes}`,
-      term: `term ${node.term}`,
-      log: `${node.commitIndex} of ${node.lastIndex} committed`,
-    };
+    const name = role === 'preCandidate' ? 'pre-vote' : role;
+    if (node === undefined) return `${paused}${name}`;
+    const group = configurationAround(moment, this.#actor) ?? node.configuration;
+    const isVoter = group.voters.includes(this.#actor) || group.outgoing.includes(this.#actor);
+    const label = isVoter ? name : group.learners.includes(this.#actor) ? 'learner' : 'non-member';
+    const isCampaigning = role === 'candidate' || role === 'preCandidate';
+    return `${paused}${label}${isCampaigning ? `: ${countText(node.votes.length, 'vote')}` : ''}`;
   }
 }
 

@@ -1,7 +1,7 @@
 /** Draws client operations in the space–time diagram, as bars from call to return. */
-import type { Histories, HistoryOperation } from '../../sim/index.js';
+import type { HistoryOperation } from '../../sim/index.js';
 import { operationKey } from '../live/operation-log.js';
-import type { Verdict } from '../model/verdict.js';
+import type { App } from './app.js';
 import type { Pen } from './canvas.js';
 import type { TimeAxis } from './time-axis.js';
 
@@ -27,20 +27,8 @@ export interface Rows {
 export class OperationsLayer {
   #bars: Bar[] = [];
 
-  draw(
-    pen: Pen,
-    axis: TimeAxis,
-    now: number,
-    {
-      histories,
-      verdict,
-      rows,
-    }: {
-      readonly histories: Histories;
-      readonly verdict: Verdict | undefined;
-      readonly rows: Rows;
-    },
-  ): void {
+  draw(pen: Pen, axis: TimeAxis, rows: Rows, { player, verdict }: App): void {
+    const { histories = {}, time: now } = player;
     this.#bars = [];
     const height = Math.min(20, rows.height * 0.72);
     for (const operation of Object.values(histories).flat()) {
@@ -66,11 +54,12 @@ export class OperationsLayer {
   }
 }
 
-function drawBar({ context, colours }: Pen, bar: Bar, isFailing: boolean): void {
+function drawBar(pen: Pen, bar: Bar, isFailing: boolean): void {
+  const { context } = pen;
   const { operation, x1, x2, y, height } = bar;
   const { op, key, result } = operation;
   const isRead = op === 'get';
-  const colour = colours.get(isFailing ? '--bad' : isRead ? '--term-0' : '--term-4') ?? '';
+  const colour = pen.colour(isFailing ? '--bad' : isRead ? '--term-0' : '--term-4');
   context.fillStyle = colour;
   context.strokeStyle = colour;
   context.lineWidth = isFailing ? 2.5 : 1;
@@ -88,19 +77,13 @@ function drawBar({ context, colours }: Pen, bar: Bar, isFailing: boolean): void 
   context.clip();
   context.font = '11px system-ui, sans-serif';
   context.textAlign = 'left';
-  context.fillStyle = colours.get('--ink') ?? '';
+  context.fillStyle = pen.colour('--ink');
   context.fillText(`${op} ${key}`, x1 + 4, y + height / 2 + 4);
   context.restore();
 }
 
-export function operationText({
-  client,
-  op,
-  key,
-  value,
-  result,
-  ...times
-}: HistoryOperation): string {
+export function operationText(operation: HistoryOperation): string {
+  const { client, op, key, value, result, ...times } = operation;
   const written = value === undefined || value === null ? '' : ` ${JSON.stringify(value)}`;
   const asked = `${client}: ${op} ${key}${written}`;
   if (result === null || times.return === null) return `${asked} → outcome unknown`;

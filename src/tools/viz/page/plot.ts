@@ -1,6 +1,7 @@
 /** A small time-series plot of one quantity, with vertical lines for elections and faults. */
 import type { Micros } from '../../../../actors/ports.js';
 import type { Mark } from '../model/marks.js';
+import { SLOT_MICROS } from '../model/stats.js';
 import { s } from './dom.js';
 
 const WIDTH = 560;
@@ -10,28 +11,18 @@ const HEAD = 15;
 export interface Series {
   readonly name: string;
   readonly unit: string;
-  /** One value per interval of `stepMicros`. Undefined where there is no data. */
+  /** One value per interval of `SLOT_MICROS`. Undefined where there is no data. */
   readonly values: readonly (number | undefined)[];
 }
 
-export function plot(
-  { name, unit, values }: Series,
-  {
-    stepMicros,
-    endAt,
-    marks,
-  }: {
-    readonly stepMicros: Micros;
-    readonly endAt: Micros;
-    readonly marks: readonly Mark[];
-  },
-): SVGSVGElement {
+export function plot(series: Series, endAt: Micros, marks: readonly Mark[]): SVGSVGElement {
+  const { name, unit, values } = series;
   const known = values.flatMap((value) => value ?? []);
   const max = Math.max(1e-9, ...known);
   const x = (at: Micros) => ((at / Math.max(1, endAt)) * WIDTH).toFixed(1);
   const y = (value: number) => (HEAD + HEIGHT * (1 - value / max)).toFixed(1);
   const points = values.flatMap((value, at) => {
-    const middle = Math.min(endAt, (at + 0.5) * stepMicros);
+    const middle = Math.min(endAt, (at + 0.5) * SLOT_MICROS);
     return value === undefined ? [] : [`${x(middle)} ${y(value)}`];
   });
   const last = known.at(-1);

@@ -6,20 +6,11 @@ const CONTROLS = 'button, summary, select, input[type="range"], input[type="chec
 
 export function installPointerFocus(): void {
   let isByPointer = false;
-  document.addEventListener(
-    'pointerdown',
-    () => {
-      isByPointer = true;
-    },
-    true,
-  );
-  document.addEventListener(
-    'keydown',
-    () => {
-      isByPointer = false;
-    },
-    true,
-  );
+  const noteInput = ({ type }: Event): void => {
+    isByPointer = type === 'pointerdown';
+  };
+  document.addEventListener('pointerdown', noteInput, true);
+  document.addEventListener('keydown', noteInput, true);
   const release = ({ target }: Event): void => {
     if (!isByPointer || !(target instanceof Element)) return;
     const { activeElement } = document;

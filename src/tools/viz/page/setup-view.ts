@@ -8,7 +8,7 @@ import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../s
 import { LivePlayer } from '../model/live-player.js';
 import { DEFAULT_SETUP, type Setup } from '../model/player.js';
 import type { App, View } from './app.js';
-import { button, h, setText } from './dom.js';
+import { button, checkbox, dialogButtons, h, setText } from './dom.js';
 import { share } from './moment.js';
 import { wordsOf } from './setting-labels.js';
 
@@ -63,7 +63,7 @@ export class SetupView implements View {
   }
 
   #fill(app: App, setup: Setup): void {
-    const { name, description, settings = {} } = findScenario(setup.scenario);
+    const { name, description } = findScenario(setup.scenario);
     const named = (it: { readonly name: string }) => choice(it.name, it.name, it.name === name);
     const scenario = h(
       'select',
@@ -76,12 +76,9 @@ export class SetupView implements View {
       h('optgroup', { label: 'no faults, for exploring' }, ...LABS.map(named)),
       h('optgroup', { label: 'with faults, for finding bugs' }, ...SCENARIOS.map(named)),
     );
-    const fields = fieldsOf(setup);
-    const rows = [...fields].map(([key, { label, control }]) =>
-      row(label ?? wordsOf(key).label, control, wordsOf(key).help),
-    );
+    const { rows, read } = formOf(setup);
     const onsubmit = () => {
-      app.open(setupFrom(scenario.value, fields, settings));
+      app.open(read());
       app.play(true);
     };
     this.#dialog.replaceChildren(
@@ -92,9 +89,7 @@ export class SetupView implements View {
         h('p', { class: 'about' }, description),
         row('scenario', scenario),
         ...rows,
-        h(
-          'p',
-          { class: 'row end' },
+        dialogButtons(
           button('Cancel', () => this.#dialog.close()),
           h('button', { type: 'submit', class: 'primary' }, 'Start'),
         ),
@@ -103,72 +98,51 @@ export class SetupView implements View {
   }
 }
 
-interface Field {
-  /** Defaults to the label that `wordsOf` gives for the key. */
-  readonly label?: string;
-  readonly control: HTMLInputElement | HTMLSelectElement;
-}
-
-type Fields = ReadonlyMap<string, Field>;
-
-function fieldsOf(setup: Setup): Fields {
-  const { bugs, settings = {}, defaultNodes } = findScenario(setup.scenario);
-  const { seed, nodes = defaultNodes, isCalm = false, bug } = setup;
+/** Creates the rows of the form, and a function that reads the setup that the user has entered. */
+function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: () => Setup } {
+  const { name, bugs, settings = {}, defaultNodes } = findScenario(setup.scenario);
   const digits = { inputmode: 'numeric', pattern: '[0-9]{1,19}', required: true };
   const whole = { type: 'number', min: 1, max: NODES_MAX, required: true };
   const known = Object.entries(bugs).map(([key, what]) => {
-    return choice(key, `${key}: ${what}`, key === bug);
+    return choice(key, `${key}: ${what}`, key === setup.bug);
   });
-  const own = Object.entries(settings).map(([key, usual]): [string, Field] => {
-    return [key, { control: settingInput(setup.settings?.[key] ?? usual) }];
+  const seed = h('input', { value: String(setup.seed), ...digits });
+  const nodes = h('input', { value: setup.nodes ?? defaultNodes, ...whole });
+  const faults = checkbox(!setup.isCalm);
+  const bug = h('select', {}, choice('', 'none', false), ...known);
+  const own = Object.entries(settings).map(([key, usual]) => {
+    return { key, usual, input: settingInput(setup.settings?.[key] ?? usual), ...wordsOf(key) };
   });
-  return new Map<string, Field>([
-    ['#seed', { label: 'seed', control: h('input', { value: String(seed), ...digits }) }],
-    ['#nodes', { label: 'nodes', control: h('input', { value: nodes, ...whole }) }],
-    [
-      '#faults',
-      {
-        label: 'random faults',
-        control: h('input', { type: 'checkbox', checked: !isCalm }),
-      },
-    ],
-    [
-      '#bug',
-      { label: 'injected bug', control: h('select', {}, choice('', 'none', false), ...known) },
-    ],
-    ...own,
-  ]);
+  const rows = [
+    row('seed', seed),
+    row('nodes', nodes),
+    row('random faults', faults),
+    row('injected bug', bug),
+    ...own.map(({ label, input, help }) => row(label, input, help)),
+  ];
+  const read = (): Setup => {
+    const changed = own.flatMap(({ key, usual, input }): [string, Setting][] => {
+      const value = typeof usual === 'boolean' ? input.checked : Number(input.value);
+      return value === usual ? [] : [[key, value]];
+    });
+    return {
+      scenario: name,
+      seed: seed.value.trim(),
+      nodes: Number(nodes.value),
+      isCalm: !faults.checked,
+      ...(bug.value !== '' && { bug: bug.value }),
+      ...(changed.length > 0 && { settings: Object.fromEntries(changed) }),
+    };
+  };
+  return { rows, read };
 }
 
 function choice(value: string, text: string, selected: boolean): HTMLOptionElement {
   return h('option', { value, selected }, text);
 }
 
-function setupFrom(
-  scenario: string,
-  fields: Fields,
-  usual: Readonly<Record<string, Setting>>,
-): Setup {
-  const textOf = (key: string): string => fields.get(key)?.control.value ?? '';
-  const isOn = (key: string): boolean =>
-    (fields.get(key)?.control as HTMLInputElement | undefined)?.checked === true;
-  const changed = Object.entries(usual).flatMap(([key, value]): [string, Setting][] => {
-    const now = typeof value === 'boolean' ? isOn(key) : Number(textOf(key));
-    return now === value ? [] : [[key, now]];
-  });
-  const bug = textOf('#bug');
-  return {
-    scenario,
-    seed: textOf('#seed').trim(),
-    nodes: Number(textOf('#nodes')),
-    isCalm: !isOn('#faults'),
-    ...(bug !== '' && { bug }),
-    ...(changed.length > 0 && { settings: Object.fromEntries(changed) }),
-  };
-}
-
 function settingInput(value: Setting): HTMLInputElement {
-  if (typeof value === 'boolean') return h('input', { type: 'checkbox', checked: value });
+  if (typeof value === 'boolean') return checkbox(value);
   return h('input', { type: 'number', min: 0, value, required: true });
 }
 

@@ -3,30 +3,18 @@
  * to the right. The wheel zooms around the pointer, dragging pans, and a click seeks.
  */
 import type { Micros } from '../../../../actors/ports.js';
+import type { ActorState } from '../model/actor-state.js';
 import { type Flight, isLost } from '../model/flights.js';
 import { groupPrefix, groupsOf, groupTitle } from '../model/groups.js';
 import { familyOf } from '../model/message-text.js';
-import type { ActorState } from '../model/recording.js';
 import { rowLabels } from '../model/row-labels.js';
 import { whyMessage } from '../model/why-message.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
-import {
-  areAlike,
-  band,
-  COLOURS,
-  cross,
-  distanceTo,
-  type Ends,
-  line,
-  niceStep,
-  type Pen,
-  tip,
-} from './canvas.js';
-import { resolved } from './colours.js';
+import { areAlike, distanceTo, type Ends, Pen } from './canvas.js';
 import { button, h } from './dom.js';
 import { OperationsLayer, operationText } from './operations-layer.js';
-import { GUTTER, lostAfter, TimeAxis } from './time-axis.js';
+import { GUTTER, lostAfter, niceStep, TimeAxis } from './time-axis.js';
 
 const AXIS = 20;
 /** Maximum number of arrows drawn. Heartbeats and acknowledgements are omitted first. */
@@ -110,7 +98,7 @@ export class SpaceTimeView implements View {
     if (pen === undefined) return;
     const { recording, position, time } = app.player;
     this.#rows = this.#rowsOf(app);
-    this.#axis.set(time, pen.width);
+    this.#axis.set(time, this.#size.width);
     this.#drawAxis(pen);
     this.#drawLabels(pen, app);
     for (const [at, name] of this.#rows.entries()) this.#drawRow(pen, app, name, at);
@@ -118,14 +106,14 @@ export class SpaceTimeView implements View {
     this.#arrows = this.#choose(flights);
     pen.context.save();
     pen.context.beginPath();
-    pen.context.rect(GUTTER, 0, pen.width, pen.height);
+    pen.context.rect(GUTTER, 0, this.#size.width, this.#size.height);
     pen.context.clip();
     this.#drawOperations(pen, app);
     for (const arrow of this.#arrows) this.#drawArrow(pen, app, arrow);
     pen.context.restore();
     this.#drawMarks(pen, app);
     const x = this.#axis.x(time);
-    line(pen.context, pen.colours.get('--accent') ?? '', 1.5, x, 0, x, pen.height);
+    pen.line('--accent', 1.5, x, 0, x, this.#size.height);
   }
 
   #pen(): Pen | undefined {
@@ -142,7 +130,7 @@ export class SpaceTimeView implements View {
     }
     context.setTransform(scale, 0, 0, scale, 0, 0);
     context.clearRect(0, 0, width, height);
-    return { context, width, height, colours: resolved(this.#canvas, COLOURS) };
+    return new Pen(context);
   }
 
   #y(row: number): number {
@@ -151,57 +139,46 @@ export class SpaceTimeView implements View {
   }
 
   #drawAxis(pen: Pen): void {
-    const { context, width, height, colours } = pen;
+    const { width, height } = this.#size;
     const step = niceStep(this.#axis.windowMicros / Math.max(2, (width - GUTTER) / 110));
     const digits = Math.max(0, Math.min(6, Math.ceil(-Math.log10(step / 1_000_000))));
-    context.font = '11px system-ui, sans-serif';
-    context.textAlign = 'center';
-    context.fillStyle = colours.get('--soft') ?? '';
+    pen.context.font = '11px system-ui, sans-serif';
+    pen.context.textAlign = 'center';
+    pen.context.fillStyle = pen.colour('--soft');
     const first = Math.ceil(this.#axis.left / step) * step;
     for (let at = first; at <= this.#axis.right; at += step) {
       const x = this.#axis.x(at);
-      line(context, colours.get('--line') ?? '', 1, x, 0, x, height - AXIS);
-      context.fillText(timeText(at, digits), x, height - 6);
+      pen.line('--line', 1, x, 0, x, height - AXIS);
+      pen.context.fillText(timeText(at, digits), x, height - 6);
     }
   }
 
-  #drawLabels({ context, colours }: Pen, { player, selection }: App): void {
+  #drawLabels(pen: Pen, { player, selection }: App): void {
     const rowPixels = this.#y(1) - this.#y(0);
     const selected = selection.type === 'actor' ? this.#rows.indexOf(selection.actor) : -1;
-    context.textAlign = 'right';
-    context.font = `600 ${rowPixels >= 11 ? 12 : 10.5}px system-ui, sans-serif`;
+    pen.context.textAlign = 'right';
+    pen.context.font = `600 ${rowPixels >= 11 ? 12 : 10.5}px system-ui, sans-serif`;
     for (const { text, first, last } of rowLabels(this.#rows, new Set(player.clients), rowPixels)) {
-      const colour =
-        colours.get(selected >= first && selected <= last ? '--accent' : '--ink') ?? '';
-      context.fillStyle = colour;
-      context.fillText(text, GUTTER - 10, this.#y((first + last) / 2) + 4, GUTTER - 14);
+      const colour = selected >= first && selected <= last ? '--accent' : '--ink';
+      pen.context.fillStyle = pen.colour(colour);
+      pen.context.fillText(text, GUTTER - 10, this.#y((first + last) / 2) + 4, GUTTER - 14);
       // A vertical line shows the rows that share the label.
-      if (last > first)
-        line(context, colour, 1, GUTTER - 5, this.#y(first), GUTTER - 5, this.#y(last));
+      if (last > first) pen.line(colour, 1, GUTTER - 5, this.#y(first), GUTTER - 5, this.#y(last));
     }
   }
 
   #drawRow(pen: Pen, app: App, name: string, at: number): void {
-    const { context, colours } = pen;
     const { recording, position, time } = app.player;
     const y = this.#y(at);
     const size = Math.min(12, Math.floor(this.#y(1) - this.#y(0)) + 1);
     const [left, right] = [this.#axis.left, Math.min(this.#axis.right, app.player.endTime)];
     if (!recording.actors.includes(name)) {
-      line(
-        context,
-        colours.get('--line-strong') ?? '',
-        1,
-        this.#axis.x(left),
-        y,
-        this.#axis.x(right),
-        y,
-      );
+      pen.line('--line-strong', 1, this.#axis.x(left), y, this.#axis.x(right), y);
       return;
     }
     const from = recording.positionAt(left);
     const draw = (state: ActorState, start: Micros, end: Micros): void =>
-      band(pen, state, this.#axis.x(start), this.#axis.x(end), y, size * 0.75);
+      pen.band(state, this.#axis.x(start), this.#axis.x(end), y, size * 0.75);
     let start = left;
     let state = recording.stateOf(name, from);
     for (const [place, next] of recording.changesOf(name, from, position)) {
@@ -218,13 +195,12 @@ export class SpaceTimeView implements View {
   }
 
   #drawOperations(pen: Pen, app: App): void {
-    const { histories = {}, time } = app.player;
     const yOf = (endpoint: string) => {
       const row = this.#rows.indexOf(endpoint);
       return row < 0 ? undefined : this.#y(row);
     };
     const rows = { yOf, height: this.#y(1) - this.#y(0) };
-    this.#operations.draw(pen, this.#axis, time, { histories, verdict: app.verdict, rows });
+    this.#operations.draw(pen, this.#axis, rows, app);
   }
 
   #choose(flights: readonly Flight[]): readonly Arrow[] {
@@ -240,12 +216,10 @@ export class SpaceTimeView implements View {
   }
 
   #ends({ flight }: Arrow, time: number): Ends {
-    const end = Math.min(
-      flight.arrivesAt ?? time,
-      flight.end === undefined ? time : Number.POSITIVE_INFINITY,
-    );
+    const { arrivesAt = time } = flight;
+    const end = flight.end === undefined ? Math.min(arrivesAt, time) : arrivesAt;
     const [from, to] = [this.#rows.indexOf(flight.from), this.#rows.indexOf(flight.to)];
-    const takes = (flight.arrivesAt ?? time) - flight.sentAt;
+    const takes = arrivesAt - flight.sentAt;
     const share = Math.min(1, (end - flight.sentAt) / takes);
     const rows = takes <= 0 ? lostAfter(to - from) : share * (to - from);
     return {
@@ -257,32 +231,30 @@ export class SpaceTimeView implements View {
     };
   }
 
-  #drawArrow({ context, colours }: Pen, app: App, arrow: Arrow): void {
+  #drawArrow(pen: Pen, app: App, arrow: Arrow): void {
     const ends = this.#ends(arrow, app.player.time);
     const { selection } = app;
     const isSelected = selection.type === 'message' && selection.flight === arrow.flight;
     const isOther =
       selection.type === 'actor' && ![arrow.flight.from, arrow.flight.to].includes(selection.actor);
-    const colour = colours.get(ends.isLost ? '--bad' : `--msg-${arrow.family}`) ?? '';
+    const colour = ends.isLost ? '--bad' : `--msg-${arrow.family}`;
     const isQuiet = arrow.family === 'heartbeat' || arrow.family === 'ack';
-    context.globalAlpha = isOther ? 0.18 : isQuiet && !isSelected ? 0.55 : 1;
-    line(context, colour, isSelected ? 2.5 : 1.2, ends.x1, ends.y1, ends.x2, ends.y2);
-    if (ends.isLost) cross(context, colour, ends.x2, ends.y2);
-    else tip(context, colour, ends);
-    context.globalAlpha = 1;
+    pen.context.globalAlpha = isOther ? 0.18 : isQuiet && !isSelected ? 0.55 : 1;
+    pen.arrow(colour, isSelected ? 2.5 : 1.2, ends);
+    pen.context.globalAlpha = 1;
   }
 
-  #drawMarks({ context, colours, height }: Pen, app: App): void {
+  #drawMarks(pen: Pen, app: App): void {
     const { recording, position } = app.player;
     const [left, right] = [this.#axis.left, this.#axis.right];
     for (const mark of recording.marks.all) {
       if (mark.position > position || mark.at > right) break;
       if (mark.at < left || mark.kind === 'commit' || mark.kind === 'answer') continue;
       const x = this.#axis.x(mark.at);
-      const colour = colours.get(mark.kind === 'election' ? '--good' : '--bad') ?? '';
-      context.setLineDash([3, 3]);
-      line(context, colour, 1, x, 0, x, height - AXIS);
-      context.setLineDash([]);
+      const colour = mark.kind === 'election' ? '--good' : '--bad';
+      pen.context.setLineDash([3, 3]);
+      pen.line(colour, 1, x, 0, x, this.#size.height - AXIS);
+      pen.context.setLineDash([]);
     }
   }
 
@@ -341,10 +313,8 @@ export class SpaceTimeView implements View {
       }
       return;
     }
-    app.isPlaying = false;
     this.#axis.hold();
-    app.player.seek(this.#axis.timeAt(event.offsetX));
-    app.changed();
+    app.seek(this.#axis.timeAt(event.offsetX));
   }
 
   #hover(app: App, event: PointerEvent): void {

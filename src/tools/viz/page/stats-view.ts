@@ -1,8 +1,8 @@
 /** The statistics tab: plots, totals and the result of the linearizability check. */
 import type { Histories } from '../../sim/index.js';
-import { SLOT_MICROS, type Stats, StatsCounter } from '../model/stats.js';
+import { SLOT_MICROS, Stats } from '../model/stats.js';
 import type { App, View } from './app.js';
-import { button, h, setText } from './dom.js';
+import { button, factRow, h, setText } from './dom.js';
 import { plot, type Series } from './plot.js';
 
 const SECOND = 1_000_000;
@@ -11,7 +11,7 @@ const NANOS = 1000;
 const MARKS_MAX = 60;
 
 export class StatsView implements View {
-  readonly #counter = new StatsCounter();
+  #stats: Stats;
   readonly #plots = h('div', { class: 'plots' });
   readonly #table = h('tbody');
   readonly #kinds = h('tbody');
@@ -21,6 +21,7 @@ export class StatsView implements View {
   #drawn = -1;
 
   constructor(app: App, parent: HTMLElement) {
+    this.#stats = new Stats(app.player.recording);
     this.#check = button('Check linearizability', () => app.checkHistories());
     this.#element = h(
       'div',
@@ -47,17 +48,17 @@ export class StatsView implements View {
     const time = app.player.time - startTime;
     if (position === this.#drawn) return;
     this.#drawn = position;
-    const it = this.#counter.at(recording, position, startTime);
+    this.#stats = this.#stats.at(recording, position, startTime);
     const marks = recording.marks.all.filter(({ kind, position: at }) => {
       return at <= position && (kind === 'election' || kind === 'fault' || kind === 'violation');
     });
     const shown = marks.slice(-MARKS_MAX).map((mark) => ({ ...mark, at: mark.at - startTime }));
-    const on = { stepMicros: SLOT_MICROS, endAt: time, marks: shown };
-    const series = seriesOf(it, time);
+    const series = seriesOf(this.#stats, time);
     if (histories !== undefined) series.push(latencyOf(histories, startTime, app.player.time));
-    this.#plots.replaceChildren(...series.map((one) => plot(one, on)));
-    this.#table.replaceChildren(...rowsOf(it, time));
-    this.#kinds.replaceChildren(...it.kinds.map(([kind, count]) => row(kind, String(count))));
+    this.#plots.replaceChildren(...series.map((one) => plot(one, time, shown)));
+    this.#table.replaceChildren(...rowsOf(this.#stats, time));
+    const kinds = [...this.#stats.kinds].sort(([, a], [, b]) => b - a);
+    this.#kinds.replaceChildren(...kinds.map(([kind, count]) => factRow(kind, String(count))));
   }
 }
 
@@ -90,19 +91,15 @@ function rowsOf(it: Stats, time: number): HTMLElement[] {
   const seconds = Math.max(0.001, time / SECOND);
   const rate = (count: number) => `${count} (${(count / seconds).toFixed(1)}/s)`;
   return [
-    row('events', rate(it.events)),
-    row('messages sent', rate(it.sent)),
-    row('delivered', String(it.delivered)),
-    row('dropped', String(it.dropped)),
-    row('bytes sent', String(it.sentBytes)),
-    row('median message latency', `${(it.flightMedianMicros / 1000).toFixed(1)} ms`),
-    row('elections', String(it.elections)),
-    row('commits', rate(it.commits)),
-    row('invariant violations', String(it.violations)),
-    ...(it.missing > 0 ? [row('omitted under load', `${it.missing} events`)] : []),
+    factRow('events', rate(it.events)),
+    factRow('messages sent', rate(it.sent)),
+    factRow('delivered', String(it.delivered)),
+    factRow('dropped', String(it.dropped)),
+    factRow('bytes sent', String(it.sentBytes)),
+    factRow('median message latency', `${(it.flightMedianMicros / 1000).toFixed(1)} ms`),
+    factRow('elections', String(it.elections)),
+    factRow('commits', rate(it.commits)),
+    factRow('invariant violations', String(it.violations)),
+    ...(it.missing > 0 ? [factRow('omitted under load', `${it.missing} events`)] : []),
   ];
-}
-
-function row(name: string, value: string): HTMLElement {
-  return h('tr', {}, h('th', { scope: 'row' }, name), h('td', {}, value));
 }

@@ -4,7 +4,7 @@ import { STORIES } from '../stories/index.js';
 import type { Story } from '../stories/story.js';
 import { StoryRun } from '../stories/story-run.js';
 import type { App, View } from './app.js';
-import { button, h } from './dom.js';
+import { button, dialogButtons, h } from './dom.js';
 import { showMoment } from './moment.js';
 
 const DEFAULT_SPEED = 0.1;
@@ -20,28 +20,17 @@ export class StoryView implements View {
   constructor(app: App, pane: HTMLElement, opener: HTMLElement) {
     this.#pane = pane;
     opener.addEventListener('click', () => this.#list.showModal());
-    const items = STORIES.map((story) =>
-      h(
-        'li',
-        {},
-        h(
-          'button',
-          { type: 'button', class: 'story-choice', onclick: () => this.open(app, story) },
-          h('b', {}, story.title),
-          h('span', {}, story.about),
-          h('small', {}, story.source),
-        ),
-      ),
-    );
+    const items = STORIES.map((story) => {
+      const { title, about, source } = story;
+      const choice = button('', () => this.open(app, story), { class: 'story-choice' });
+      choice.append(h('b', {}, title), h('span', {}, about), h('small', {}, source));
+      return h('li', {}, choice);
+    });
     this.#list.append(
       h('h2', {}, 'Stories'),
       h('p', { class: 'about' }, 'Each story runs the real code and checks its own claims.'),
       h('ul', {}, ...items),
-      h(
-        'p',
-        { class: 'row end' },
-        button('Close', () => this.#list.close()),
-      ),
+      dialogButtons(button('Close', () => this.#list.close())),
     );
     document.body.append(this.#list);
     new ResizeObserver(() => this.#reveal()).observe(pane);
@@ -121,7 +110,7 @@ export class StoryView implements View {
       history.replaceState(null, '', '#');
       app.open(run.story.setup);
     };
-    const isOver = !run.hasNext && !run.isGoing;
+    const back = button('Back', () => this.#back(app), { disabled: run.at <= 0 });
     return [
       h(
         'div',
@@ -131,20 +120,15 @@ export class StoryView implements View {
       ),
       h('p', { class: 'source' }, `${story.source} · part ${run.at + 1} of ${story.parts.length}`),
       h('ol', { class: 'beats', 'aria-live': 'polite' }, ...parts),
-      h(
-        'div',
-        { class: 'story-buttons' },
-        button('Back', () => this.#back(app), { disabled: run.at <= 0 }),
-        run.isGoing
-          ? button('Skip ahead', () => this.#skip(app), { class: 'primary', id: 'story-next' })
-          : isOver
-            ? button('Restart story', () => this.open(app, story), {
-                class: 'primary',
-                id: 'story-next',
-              })
-            : button('Next', () => this.#next(app), { class: 'primary', id: 'story-next' }),
-      ),
+      h('div', { class: 'story-buttons' }, back, this.#forwardButton(app, run)),
     ];
+  }
+
+  #forwardButton(app: App, run: StoryRun): HTMLElement {
+    const attributes = { class: 'primary', id: 'story-next' };
+    if (run.isGoing) return button('Skip ahead', () => this.#skip(app), attributes);
+    if (run.hasNext) return button('Next', () => this.#next(app), attributes);
+    return button('Restart story', () => this.open(app, run.story), attributes);
   }
 
   #next(app: App): void {
@@ -173,17 +157,9 @@ export class StoryView implements View {
 }
 
 function claimList(claims: ReturnType<StoryRun['claims']>): HTMLElement {
-  const items = claims.map(({ text, isTrue }) =>
-    h(
-      'li',
-      { class: isTrue ? 'true' : 'open' },
-      h(
-        'span',
-        { class: 'sign', role: 'img', 'aria-label': isTrue ? 'true:' : 'not yet:' },
-        isTrue ? '✓' : '·',
-      ),
-      text,
-    ),
-  );
+  const items = claims.map(({ text, isTrue }) => {
+    const sign = { class: 'sign', role: 'img', 'aria-label': isTrue ? 'true:' : 'not yet:' };
+    return h('li', { class: isTrue ? 'true' : 'open' }, h('span', sign, isTrue ? '✓' : '·'), text);
+  });
   return h('ul', { class: 'claims' }, ...items);
 }

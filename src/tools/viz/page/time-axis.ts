@@ -81,9 +81,14 @@ export function lostAfter(rows: number): number {
   return rows === 0 ? 0 : Math.sign(rows) * (0.75 - 0.5 / Math.abs(rows));
 }
 
-/** Returns at most `count + 1` evenly spaced times from 0, in steps of 1, 2 or 5 × 10ⁿ. */
+/** Returns at most `count + 1` evenly spaced times from 0. */
 export function ticksUpTo(span: Micros, count: number): readonly Micros[] {
-  const power = 10 ** Math.floor(Math.log10(span / count));
-  const step = power * ([1, 2, 5].find((it) => it * power * count >= span) ?? 10);
+  const step = niceStep(span / count);
   return Array.from({ length: Math.floor(span / step) + 1 }, (_, at) => at * step);
+}
+
+/** Rounds up to 1, 2 or 5 × 10ⁿ. */
+export function niceStep(least: number): number {
+  const power = 10 ** Math.floor(Math.log10(least));
+  return power * ([1, 2, 5].find((it) => it * power >= least) ?? 10);
 }

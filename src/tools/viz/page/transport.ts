@@ -35,48 +35,31 @@ export class Transport implements View {
       class: 'scrub',
       'aria-label': 'Position in the run',
       oninput: () => {
-        app.isPlaying = false;
         const { startTime, endTime } = app.player;
         const share = Number(this.#scrub.value) / SCRUB_STEPS;
-        app.player.seek(startTime + share * (endTime - startTime));
-        app.changed();
+        app.seek(startTime + share * (endTime - startTime));
       },
     });
-    const logMin = Math.log10(SPEEDS.min);
-    const logMax = Math.log10(SPEEDS.max);
     this.#speed = h('input', {
       type: 'range',
-      min: logMin,
-      max: logMax,
+      min: Math.log10(SPEEDS.min),
+      max: Math.log10(SPEEDS.max),
       step: 0.05,
       class: 'speed',
       'aria-label': 'Speed',
       oninput: () => app.setSpeed(10 ** Number(this.#speed.value)),
     });
-    const step = (direction: 1 | -1) => () => app.step(direction);
+    const control = (sign: string, label: string, key: string, run: () => void, id?: string) =>
+      button(sign, run, { 'aria-label': label, title: `${label} (${key})`, id });
     parent.append(
       h(
         'div',
         { class: 'group main' },
-        button('|◀', () => this.#seekTo(app, 0), {
-          'aria-label': 'To the beginning',
-          title: 'To the beginning (Home)',
-        }),
-        button('‹', step(-1), {
-          'aria-label': 'One event back',
-          title: 'One event back (←)',
-          id: 'step-back',
-        }),
+        control('|◀', 'To the beginning', 'Home', () => app.seek(0)),
+        control('‹', 'One event back', '←', () => app.step(-1), 'step-back'),
         this.#play,
-        button('›', step(1), {
-          'aria-label': 'One event forward',
-          title: 'One event forward (→)',
-          id: 'step',
-        }),
-        button('▶|', () => app.toEnd(), {
-          'aria-label': 'To the end',
-          title: 'To the end (End)',
-        }),
+        control('›', 'One event forward', '→', () => app.step(1), 'step'),
+        control('▶|', 'To the end', 'End', () => app.toEnd()),
       ),
       h('div', { class: 'scrubber' }, this.#strip, this.#scrub),
       this.#time,
@@ -128,12 +111,6 @@ export class Transport implements View {
       return s('rect', { x: x - 1.2, y: 0, width: 2.4, height: 12, class: kind });
     });
     this.#strip.replaceChildren(...lines);
-  }
-
-  #seekTo(app: App, time: number): void {
-    app.isPlaying = false;
-    app.player.seek(time);
-    app.changed();
   }
 }
 

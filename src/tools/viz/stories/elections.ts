@@ -1,18 +1,18 @@
 /** Stories about leader election: Raft §5.2 and the extensions in the Raft thesis. */
+
 import {
-  alone,
+  answered,
+  anyLeader,
   committed,
-  HEAL,
-  kill,
-  lab,
+  down,
+  follows,
+  hasRole,
   leads,
   log,
-  MILLI,
-  reaching,
-  read,
-  timeOut,
-  transfer,
-} from './phrases.js';
+  NO_LEADER,
+  sent,
+} from './claims.js';
+import { alone, apart, HEAL, kill, lab, MILLI, read, timeOut, transfer } from './phrases.js';
 import type { Story } from './story.js';
 
 export const election: Story = {
@@ -27,61 +27,45 @@ export const election: Story = {
         'All five nodes start as followers, and there is no leader. Each node waits for a ' +
         'heartbeat until its randomized election timeout expires. The ring around a node ' +
         'shows the time left.',
-      steps: [{ forMicros: 150 * MILLI }],
-      claims: [{ type: 'noLeader' }],
+      forMicros: 150 * MILLI,
+      claims: [NO_LEADER],
     },
     {
       say:
         'n3 times out first. Before it starts a new term, it asks the others whether it could ' +
         'win. This is the pre-vote (violet diamonds); no node changes its term yet.',
-      steps: [
-        {
-          act: [timeOut('n3')],
-          until: [{ type: 'role', node: 'n3', role: 'preCandidate', term: 0 }],
-        },
-      ],
-      claims: [
-        { type: 'role', node: 'n3', role: 'preCandidate', term: 0 },
-        { type: 'sent', kind: 'raftPreVote', from: 'n3', to: 'n1' },
-      ],
+      act: [timeOut('n3')],
+      until: [hasRole('n3', 'preCandidate', 0)],
+      claims: [hasRole('n3', 'preCandidate', 0), sent('raftPreVote', 'n3', 'n1')],
     },
     {
       say:
         'Two other nodes would vote for n3. With its own vote, that is a majority of five. So ' +
         'n3 starts term 1, votes for itself and requests real votes.',
-      claims: [
-        { type: 'role', node: 'n3', role: 'candidate', term: 1 },
-        { type: 'sent', kind: 'raftVote', from: 'n3', to: 'n1' },
-      ],
+      until: [hasRole('n3', 'candidate', 1), sent('raftVote', 'n3', 'n1')],
     },
     {
       say:
         'Each node casts one vote per term and writes it to disk before replying. With three ' +
         'votes, n3 becomes the leader. There cannot be two majorities in one term.',
-      claims: [leads('n3', 1)],
+      until: [leads('n3', 1)],
     },
     {
       say:
         'n3 now sends a heartbeat every 80 ms, which resets the followers’ timers before they ' +
         'expire. Its first entry lists the members. A majority has that entry on disk, so it ' +
         'is committed.',
-      steps: [{ until: [committed('n1', 1), committed('n5', 1)], forMicros: 300 * MILLI }],
-      claims: [
-        leads('n3', 1),
-        { type: 'follows', node: 'n5', leader: 'n3' },
-        log('n1', 1),
-        committed('n1', 1),
-      ],
+      until: [committed('n1', 1), committed('n5', 1)],
+      forMicros: 300 * MILLI,
+      claims: [leads('n3', 1), follows('n5', 'n3'), log('n1', 1), committed('n1', 1)],
     },
     {
       say:
         'n3 crashes and its heartbeats stop. One of the followers times out first and is ' +
         'elected in a later term.',
-      steps: [{ act: [kill('n3')], until: [{ type: 'anyLeader', termMin: 2 }] }],
-      claims: [
-        { type: 'down', node: 'n3' },
-        { type: 'anyLeader', termMin: 2 },
-      ],
+      act: [kill('n3')],
+      until: [anyLeader(2)],
+      claims: [down('n3'), anyLeader(2)],
     },
   ],
 };
@@ -107,41 +91,24 @@ export const splitVote: Story = {
           ],
         },
         {
-          until: [
-            { type: 'role', node: 'n2', role: 'candidate', term: 1 },
-            { type: 'role', node: 'n1', role: 'candidate', term: 1 },
-          ],
+          until: [hasRole('n2', 'candidate', 1), hasRole('n1', 'candidate', 1)],
         },
       ],
-      claims: [
-        { type: 'role', node: 'n1', role: 'candidate', term: 1 },
-        { type: 'role', node: 'n2', role: 'candidate', term: 1 },
-      ],
+      claims: [hasRole('n1', 'candidate', 1), hasRole('n2', 'candidate', 1)],
     },
     {
       say:
         'Each node votes for the first candidate that asks: n3 for n1, and n4 for n2. Two ' +
         'votes are not a majority of four, so term 1 has no leader.',
-      steps: [
-        {
-          until: [
-            { type: 'sent', kind: 'raftVoteResult', from: 'n3', to: 'n2' },
-            { type: 'sent', kind: 'raftVoteResult', from: 'n4', to: 'n1' },
-          ],
-          forMicros: 40 * MILLI,
-        },
-      ],
-      claims: [
-        { type: 'noLeader' },
-        { type: 'role', node: 'n1', role: 'candidate', term: 1 },
-        { type: 'role', node: 'n2', role: 'candidate', term: 1 },
-      ],
+      until: [sent('raftVoteResult', 'n3', 'n2'), sent('raftVoteResult', 'n4', 'n1')],
+      forMicros: 40 * MILLI,
+      claims: [NO_LEADER, hasRole('n1', 'candidate', 1), hasRole('n2', 'candidate', 1)],
     },
     {
       say:
         'With equal timeouts, this could repeat forever. Each node picks a random timeout ' +
         'instead, so one node soon campaigns alone and wins a later term.',
-      ...reaching({ until: [{ type: 'anyLeader', termMin: 2 }] }),
+      until: [anyLeader(2)],
     },
   ],
 };
@@ -149,7 +116,8 @@ export const splitVote: Story = {
 const DISRUPTED = [
   {
     say: 'n1 is the leader of term 1, and the cluster is healthy.',
-    steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n5', 1)] }],
+    act: [timeOut('n1')],
+    until: [leads('n1', 1), committed('n5', 1)],
     claims: [leads('n1', 1)],
   },
 ] as const;
@@ -166,26 +134,20 @@ export const disruptive: Story = {
       say:
         'n5 is isolated and times out again and again. It needs to win a pre-vote before it ' +
         'starts a new term. No node answers, so its term stays at 1.',
-      steps: [{ act: [alone(['n5'], 5)], forMicros: 4000 * MILLI }],
+      act: [alone(['n5'], 5)],
+      forMicros: 4000 * MILLI,
       speed: 1,
-      claims: [
-        { type: 'role', node: 'n5', role: 'preCandidate', term: 1 },
-        { type: 'sent', kind: 'raftPreVote', from: 'n5', to: 'n2', end: 'cut' },
-      ],
+      claims: [hasRole('n5', 'preCandidate', 1), sent('raftPreVote', 'n5', 'n2', 'cut')],
     },
     {
       say:
         'The network heals. n5 has no higher term that would force the leader to step down, ' +
         'and followers with a live leader would not vote for it anyway. n1 remains the leader ' +
         'of term 1.',
-      steps: [
-        {
-          act: [HEAL],
-          until: [{ type: 'follows', node: 'n5', leader: 'n1' }],
-          forMicros: 1000 * MILLI,
-        },
-      ],
-      claims: [leads('n1', 1), { type: 'role', node: 'n5', role: 'follower', term: 1 }],
+      act: [HEAL],
+      until: [follows('n5', 'n1')],
+      forMicros: 1000 * MILLI,
+      claims: [leads('n1', 1), hasRole('n5', 'follower', 1)],
     },
   ],
 };
@@ -202,19 +164,16 @@ export const transferred: Story = {
       say:
         'An operator asks n1 to transfer leadership to n2. n1 stops accepting proposals, ' +
         'brings n2 up to date, and tells it to start an election immediately.',
-      ...reaching({
-        act: [transfer('n1', 'n2')],
-        until: [{ type: 'sent', kind: 'raftTimeoutNow', from: 'n1', to: 'n2' }],
-      }),
+      act: [transfer('n1', 'n2')],
+      until: [sent('raftTimeoutNow', 'n1', 'n2')],
     },
     {
       say:
         'n2 skips the timeout and the pre-vote, and marks its vote requests as a transfer. A ' +
         'moment later it leads term 2, and the operator gets a reply.',
-      steps: [
-        { until: [leads('n2', 2), { type: 'answered', text: 'done' }], forMicros: 60 * MILLI },
-      ],
-      claims: [leads('n2', 2), { type: 'follows', node: 'n1', leader: 'n2' }],
+      until: [leads('n2', 2), answered('done')],
+      forMicros: 60 * MILLI,
+      claims: [leads('n2', 2), follows('n1', 'n2')],
     },
   ],
 };
@@ -231,46 +190,31 @@ export const staleRead: Story = {
       say:
         'The network splits, with n1 and n2 on one side and the other three nodes on the ' +
         'other. n1 has not noticed yet and still believes it is the leader.',
-      steps: [
-        {
-          act: [
-            {
-              type: 'partition',
-              groups: [
-                ['n1', 'n2'],
-                ['n3', 'n4', 'n5'],
-              ],
-            },
-          ],
-          forMicros: 30 * MILLI,
-        },
-      ],
+      act: [apart(['n1', 'n2'], ['n3', 'n4', 'n5'])],
+      forMicros: 30 * MILLI,
       claims: [leads('n1', 1)],
     },
     {
       say:
         'The majority times out and elects a new leader. For a while, two nodes can believe ' +
         'they are the leader, in different terms. Only the new one can commit entries.',
-      ...reaching({
-        until: [{ type: 'anyLeader', termMin: 2 }],
-      }),
+      until: [anyLeader(2)],
     },
     {
       say:
         'A client reads from n1. Before n1 may answer, a majority must confirm that it is ' +
         'still the leader. It can reach only n2, so it steps down and refuses the read.',
-      steps: [{ act: [read('n1')], until: [{ type: 'answered', text: 'read: ' }] }],
-      claims: [{ type: 'answered', text: 'read: refused' }],
+      act: [read('n1')],
+      until: [answered('read: ')],
+      claims: [answered('read: refused')],
     },
     {
       say:
         'The partition heals. n1 learns of the later term and becomes a follower. No client ' +
         'saw stale data.',
-      steps: [{ act: [HEAL], until: [{ type: 'role', node: 'n1', role: 'follower' }] }],
-      claims: [
-        { type: 'role', node: 'n1', role: 'follower' },
-        { type: 'anyLeader', termMin: 2 },
-      ],
+      act: [HEAL],
+      until: [hasRole('n1', 'follower')],
+      claims: [hasRole('n1', 'follower'), anyLeader(2)],
     },
   ],
 };
@@ -284,7 +228,8 @@ export const oneWayPartition: Story = {
   parts: [
     {
       say: 'n1 is the leader of three nodes.',
-      steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n3', 1)] }],
+      act: [timeOut('n1')],
+      until: [leads('n1', 1), committed('n3', 1)],
       claims: [leads('n1', 1)],
     },
     {
@@ -292,22 +237,18 @@ export const oneWayPartition: Story = {
         'Now no messages reach n1, but its own messages still arrive. Its heartbeats prevent ' +
         'an election, yet it cannot commit anything. Without a safeguard, the cluster would ' +
         'stall forever.',
-      steps: [
-        {
-          act: [
-            { type: 'cut', from: 'n2', to: 'n1' },
-            { type: 'cut', from: 'n3', to: 'n1' },
-          ],
-          until: [{ type: 'sent', kind: 'raftAppendResult', from: 'n2', to: 'n1', end: 'cut' }],
-        },
+      act: [
+        { type: 'cut', from: 'n2', to: 'n1' },
+        { type: 'cut', from: 'n3', to: 'n1' },
       ],
+      until: [sent('raftAppendResult', 'n2', 'n1', 'cut')],
       claims: [leads('n1', 1)],
     },
     {
       say:
         'The safeguard is CheckQuorum: a leader steps down if no majority replies within an ' +
         'election timeout. n1’s heartbeats stop, and another node is elected.',
-      ...reaching({ until: [{ type: 'anyLeader', termMin: 2 }] }),
+      until: [anyLeader(2)],
     },
   ],
 };

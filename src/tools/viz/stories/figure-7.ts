@@ -1,18 +1,16 @@
 /** Figure 7 of the Raft paper: how logs diverge, and how a leader repairs them. */
+
+import { committed, leads, log } from './claims.js';
 import {
   A_ROUND,
   alone,
   apart,
-  committed,
   HEAL,
   lab,
-  leads,
-  log,
   MILLI,
   names1to,
   PLAIN,
   propose,
-  reaching,
   reboot,
   timeOut,
 } from './phrases.js';
@@ -147,14 +145,16 @@ export const figure7: Story = {
       say:
         'All links are restored, and n1 campaigns. (c) and (d) have newer logs and refuse, ' +
         'but the other four vote for it. n1 leads term 8.',
-      ...reaching({ act: [HEAL, timeOut(F7.l)], until: [leads(F7.l, 8)] }),
+      act: [HEAL, timeOut(F7.l)],
+      until: [leads(F7.l, 8)],
     },
     {
       say:
         'For each follower, n1 finds the last index at which their logs match. The follower ' +
         'deletes its conflicting entries after that index and receives the missing ones. None ' +
         'of the deleted entries was committed.',
-      steps: [{ until: names1to(7).map((it) => log(it, ...L10, 8)), forMicros: 300 * MILLI }],
+      until: names1to(7).map((it) => log(it, ...L10, 8)),
+      forMicros: 300 * MILLI,
       claims: [...names1to(7).map((it) => log(it, ...L10, 8)), committed(F7.l, 11)],
     },
   ],

@@ -1,24 +1,36 @@
 /** Stories about log replication, snapshots and membership: Raft §5.3, §5.4, §6 and §7. */
+
+import {
+  answered,
+  anyLeader,
+  committed,
+  down,
+  hasEntries,
+  hasRole,
+  hasSnapshot,
+  leads,
+  log,
+  members,
+  sent,
+  uncommitted,
+  violation,
+} from './claims.js';
 import {
   A_ROUND,
   alone,
   apart,
   change,
-  committed,
   HEAL,
   kill,
   lab,
-  leads,
-  log,
   MILLI,
   names1to,
   PLAIN,
   propose,
-  reaching,
   restart,
   timeOut,
 } from './phrases.js';
-import type { Claim, Story, StoryPart } from './story.js';
+import type { Story, StoryPart } from './story.js';
 
 const F8 = { ...PLAIN, oneEntryAMessage: true } as const;
 
@@ -54,7 +66,7 @@ const UP_TO_B: readonly StoryPart[] = [
       { act: [kill('n1'), timeOut('n5')], until: [leads('n5', 3)] },
       { act: [alone(['n5'], 5)], until: [log('n5', 1, 3)], forMicros: A_ROUND },
     ],
-    claims: [log('n5', 1, 3), log('n3', 1), { type: 'down', node: 'n1' }],
+    claims: [log('n5', 1, 3), log('n3', 1), down('n1')],
   },
 ];
 
@@ -62,7 +74,7 @@ const UP_TO_B: readonly StoryPart[] = [
 const C_BEGINS = [
   {
     act: [kill('n5'), HEAL, restart('n1'), alone(['n4'], 5), timeOut('n1')],
-    until: [{ type: 'role', node: 'n1', role: 'candidate', term: 3 }],
+    until: [hasRole('n1', 'candidate', 3)],
     forMicros: A_ROUND,
   },
   { act: [timeOut('n1')], until: [leads('n1', 4)] },
@@ -77,7 +89,7 @@ const C_SAYS =
 const D_BEGINS = [
   {
     act: [kill('n1'), { type: 'mend', from: '*', to: '*' }, restart('n5'), timeOut('n5')],
-    until: [{ type: 'role', node: 'n5', role: 'candidate', term: 4 }],
+    until: [hasRole('n5', 'candidate', 4)],
     forMicros: A_ROUND,
   },
   { act: [timeOut('n5')], until: [leads('n5', 5)] },
@@ -100,8 +112,8 @@ export const figure8: Story = {
       say:
         'Three of five nodes have the entry from term 2 at index 2. Even so, n1 does not ' +
         'commit it: a leader counts replicas only for entries of its own term.',
-      steps: [{ forMicros: 30 * MILLI }],
-      claims: [{ type: 'uncommitted', node: 'n1', index: 2 }, log('n1', 1, 2, 4), log('n3', 1, 2)],
+      forMicros: 30 * MILLI,
+      claims: [uncommitted('n1', 2), log('n1', 1, 2, 4), log('n3', 1, 2)],
     },
     {
       say:
@@ -114,7 +126,8 @@ export const figure8: Story = {
       say:
         'n5 overwrites the other logs with its own. The entry from term 2 is gone, although a ' +
         'majority had it. That is safe, because it was never reported as committed.',
-      steps: [{ until: ['n2', 'n3', 'n4'].map((it) => log(it, 1, 3, 5)), forMicros: 200 * MILLI }],
+      until: ['n2', 'n3', 'n4'].map((it) => log(it, 1, 3, 5)),
+      forMicros: 200 * MILLI,
       claims: [log('n2', 1, 3, 5), log('n3', 1, 3, 5), committed('n5', 3)],
     },
   ],
@@ -139,13 +152,9 @@ export const figure8Broken: Story = {
         'of five have the entry from term 2, so n1 commits it. The invariant checker reports ' +
         'a violation at once, because the entry is not from term 4: n5 could still be elected ' +
         'and overwrite it.',
-      steps: [
-        {
-          act: [{ type: 'cut', from: 'n1', to: 'n3' }],
-          until: [{ type: 'violation', invariants: ['S37'] }],
-        },
-      ],
-      claims: [committed('n1', 2), { type: 'violation', invariants: ['S37'] }],
+      act: [{ type: 'cut', from: 'n1', to: 'n3' }],
+      until: [violation('S37')],
+      claims: [committed('n1', 2), violation('S37')],
     },
   ],
 };
@@ -161,45 +170,33 @@ export const snapshot: Story = {
       say:
         'n1 is the leader. Every six entries, each node takes a snapshot of its state and ' +
         'discards the entries that the snapshot covers.',
-      steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n3', 1)] }],
+      act: [timeOut('n1')],
+      until: [leads('n1', 1), committed('n3', 1)],
       claims: [leads('n1', 1)],
     },
     {
       say:
         'n3 crashes while the others continue. After a dozen commands, n1 has a snapshot, and ' +
         'the next entries that n3 needs are no longer in its log.',
-      steps: [
-        {
-          act: [kill('n3'), ...Array.from({ length: 13 }, (_, at) => propose('n1', `x=${at + 1}`))],
-          until: [{ type: 'snapshot', node: 'n1', indexMin: 12 }],
-        },
-      ],
-      claims: [
-        { type: 'down', node: 'n3' },
-        { type: 'snapshot', node: 'n1', indexMin: 12 },
-      ],
+      act: [kill('n3'), ...Array.from({ length: 13 }, (_, at) => propose('n1', `x=${at + 1}`))],
+      until: [hasSnapshot('n1', 12)],
+      claims: [down('n3'), hasSnapshot('n1', 12)],
     },
     {
       say:
         'n3 restarts. n1 finds that its log no longer reaches back to where n3’s ends, so it ' +
         'sends the snapshot (orange squares).',
-      ...reaching({
-        act: [restart('n3')],
-        until: [{ type: 'sent', kind: 'raftSnapshot', from: 'n1', to: 'n3' }],
-      }),
+      act: [restart('n3')],
+      until: [sent('raftSnapshot', 'n1', 'n3')],
     },
     {
       say:
         'n3 writes the snapshot to disk and restores its state from it. It then receives the ' +
         'later entries as usual.',
-      ...reaching({ until: [{ type: 'snapshot', node: 'n3', indexMin: 12 }, committed('n3', 14)] }),
+      until: [hasSnapshot('n3', 12), committed('n3', 14)],
     },
   ],
 };
-
-function has(node: string, indexMin: number): Claim {
-  return { type: 'hasEntries', node, indexMin };
-}
 
 const OLD = ['n1', 'n2', 'n3'] as const;
 const NEW = ['n3', 'n4', 'n5'] as const;
@@ -213,43 +210,35 @@ export const joint: Story = {
   parts: [
     {
       say: 'The members are n1, n2 and n3, and n1 is the leader. n4 and n5 are spares.',
-      steps: [{ act: [timeOut('n1')], until: [leads('n1', 1), committed('n3', 1)] }],
-      claims: [leads('n1', 1), { type: 'members', node: 'n1', voters: OLD }],
+      act: [timeOut('n1')],
+      until: [leads('n1', 1), committed('n3', 1)],
+      claims: [leads('n1', 1), members('n1', OLD)],
     },
     {
       say:
         'An operator changes the members to n3, n4 and n5. The new nodes first catch up as ' +
         'non-voting learners, so that a lagging node cannot delay commits.',
-      ...reaching({
-        act: [propose('n1', 'x=1'), change('n1', NEW)],
-        until: [has('n4', 2), has('n5', 2)],
-      }),
+      act: [propose('n1', 'x=1'), change('n1', NEW)],
+      until: [hasEntries('n4', 2), hasEntries('n5', 2)],
     },
     {
       say:
         'In the joint configuration, every decision needs a majority of the old three and a ' +
         'majority of the new three. A node uses the latest configuration in its log, ' +
         'committed or not.',
-      ...reaching({ until: [{ type: 'members', node: 'n1', voters: NEW, outgoing: OLD }] }),
+      until: [members('n1', NEW, OLD)],
     },
     {
       say:
         'Once the joint configuration is committed, the new one takes over. n1 is no longer a ' +
         'member. It leads until the new configuration is committed, then steps down.',
-      ...reaching({
-        until: [
-          { type: 'answered', text: 'done' },
-          { type: 'members', node: 'n4', voters: NEW },
-        ],
-      }),
+      until: [answered('done'), members('n4', NEW)],
     },
     {
       say: 'n1 and n2 are shut down. The new members elect a leader.',
-      steps: [{ act: [kill('n1'), kill('n2')], until: [{ type: 'anyLeader', termMin: 2 }] }],
-      claims: [
-        { type: 'anyLeader', termMin: 2 },
-        { type: 'down', node: 'n1' },
-      ],
+      act: [kill('n1'), kill('n2')],
+      until: [anyLeader(2)],
+      claims: [anyLeader(2), down('n1')],
     },
   ],
 };

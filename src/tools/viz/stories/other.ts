@@ -1,5 +1,7 @@
 /** Stories about exactly-once requests and MapReduce. */
-import { MILLI, reaching } from './phrases.js';
+
+import { counts, sent } from './claims.js';
+import { kill, MILLI, restart } from './phrases.js';
 import type { Story } from './story.js';
 
 export const exactlyOnce: Story = {
@@ -13,49 +15,24 @@ export const exactlyOnce: Story = {
       say:
         'Two clients send additions to a server, which writes each one to disk before it ' +
         'replies.',
-      ...reaching({
-        until: [
-          {
-            type: 'counts',
-            node: 'client-1',
-            path: ['acknowledged'],
-            min: 2,
-            what: 'client-1 has replies for two additions',
-          },
-        ],
-      }),
+      until: [counts('client-1', 'acknowledged', 2, 'client-1 has replies for two additions')],
     },
     {
       say:
         'Now the link back to client-1 is cut. The server has applied the addition and ' +
         'written it to disk, but the client cannot know that, so it keeps retrying.',
-      ...reaching({
-        act: [{ type: 'cut', from: 'server', to: 'client-1' }],
-        until: [{ type: 'sent', kind: 'custom', from: 'server', to: 'client-1', end: 'cut' }],
-        forMicros: 1500 * MILLI,
-      }),
+      act: [{ type: 'cut', from: 'server', to: 'client-1' }],
+      until: [sent('custom', 'server', 'client-1', 'cut')],
+      forMicros: 1500 * MILLI,
     },
     {
       say:
         'The server crashes and recovers from its disk, which records the last addition of ' +
         'each client.',
-      steps: [
-        {
-          act: [
-            { type: 'kill', actor: 'server' },
-            { type: 'restart', actor: 'server' },
-          ],
-          forMicros: 500 * MILLI,
-        },
-      ],
+      act: [kill('server'), restart('server')],
+      forMicros: 500 * MILLI,
       claims: [
-        {
-          type: 'counts',
-          node: 'server',
-          path: ['last', 'client-1', 'seq'],
-          min: 3,
-          what: 'the server has the third addition of client-1',
-        },
+        counts('server', 'last.client-1.seq', 3, 'the server has the third addition of client-1'),
       ],
     },
     {
@@ -63,36 +40,13 @@ export const exactlyOnce: Story = {
         'The link is restored and the reply arrives with the new total. The addition was ' +
         'applied exactly once. The invariants, which check the disk after every event, all ' +
         'hold.',
-      ...reaching({
-        act: [{ type: 'mend', from: 'server', to: 'client-1' }],
-        until: [
-          {
-            type: 'counts',
-            node: 'client-1',
-            path: ['acknowledged'],
-            min: 3,
-            what: 'client-1 has the reply for its third addition',
-          },
-        ],
-      }),
+      act: [{ type: 'mend', from: 'server', to: 'client-1' }],
+      until: [
+        counts('client-1', 'acknowledged', 3, 'client-1 has the reply for its third addition'),
+      ],
     },
   ],
 };
-
-const BACKUP = {
-  type: 'counts',
-  node: 'coordinator',
-  path: ['tally', 'backups'],
-  min: 1,
-  what: 'the coordinator has assigned a backup task',
-} as const;
-const WON = {
-  type: 'counts',
-  node: 'coordinator',
-  path: ['tally', 'backupsWon'],
-  min: 1,
-  what: 'a backup task has finished before the first attempt',
-} as const;
 
 export const straggler: Story = {
   id: 'straggler',
@@ -105,29 +59,28 @@ export const straggler: Story = {
       say:
         'The coordinator assigns map tasks, then reduce tasks, to workers that ask for them. ' +
         'The statechart shows the job. Select a worker to see its statechart.',
-      ...reaching({
-        until: [
-          {
-            type: 'counts',
-            node: 'coordinator',
-            path: ['mapsDone'],
-            min: 1,
-            what: 'a map task is done',
-          },
-        ],
-      }),
+      until: [counts('coordinator', 'mapsDone', 1, 'a map task is done')],
     },
     {
       say:
         'Near the end of a phase, one worker is slow and would delay the whole job. The ' +
         'coordinator gives the same task to an idle worker as a backup.',
-      ...reaching({ until: [BACKUP] }),
+      until: [
+        counts('coordinator', 'tally.backups', 1, 'the coordinator has assigned a backup task'),
+      ],
     },
     {
       say:
         'The backup finishes first, and its output is used. The slow attempt is cancelled, ' +
         'and its output is discarded.',
-      ...reaching({ until: [WON] }),
+      until: [
+        counts(
+          'coordinator',
+          'tally.backupsWon',
+          1,
+          'a backup task has finished before the first attempt',
+        ),
+      ],
     },
   ],
 };

@@ -1,7 +1,6 @@
-/** Shorthand for the actions and claims that many stories use. */
+/** Shorthand for the actions and setups that many stories use. */
 import type { SimAction } from '../../sim/index.js';
 import type { Setup } from '../model/player.js';
-import type { Claim, Step, StoryPart } from './story.js';
 
 type Settings = NonNullable<Setup['settings']>;
 
@@ -11,11 +10,6 @@ const JUMP_MICROS = 60_000_000;
 export const MILLI = 1000;
 /** Enough time for one round trip and its disk writes. */
 export const A_ROUND = 120 * MILLI;
-
-/** The steps of a part whose claims are the conditions that its last step waits for. */
-export function reaching(...steps: readonly Step[]): Pick<StoryPart, 'steps' | 'claims'> {
-  return { steps, claims: steps.at(-1)?.until ?? [] };
-}
 
 export function lab(nodes: number, settings: Settings = {}): Setup {
   const quiet = { operationsPerMinute: 0, ...settings };
@@ -69,18 +63,6 @@ export function change(to: string, voters: readonly string[]): SimAction {
 
 export function transfer(to: string, target: string): SimAction {
   return { type: 'ask', request: { type: 'transfer', to, target } };
-}
-
-export function leads(node: string, term: number): Claim {
-  return { type: 'leads', node, term };
-}
-
-export function log(node: string, ...terms: readonly number[]): Claim {
-  return { type: 'log', node, terms };
-}
-
-export function committed(node: string, index: number): Claim {
-  return { type: 'committed', node, index };
 }
 
 export function names1to(count: number): string[] {

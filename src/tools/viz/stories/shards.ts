@@ -1,13 +1,18 @@
 /** A story about the sharded store: the receiving group's leader crashes while a shard moves. */
 
 import type { ShardValue } from '../../../../machines/shards/shard.js';
-import { kill, reaching } from './phrases.js';
-import type { Claim, Story } from './story.js';
+import { answered, type Claim, down } from './claims.js';
+import { kill } from './phrases.js';
+import type { Story } from './story.js';
 
 const SHARD = 2;
 
 function inGroup(gid: number, value: ShardValue): Claim {
-  return { type: 'shard', shard: SHARD, gid, value };
+  const holds: Claim['holds'] = ({ recording, position }) => {
+    const holders = recording.shardsAt(position)?.shards[SHARD]?.holders;
+    return holders?.find((it) => it.gid === gid)?.value === value;
+  };
+  return { text: `shard ${SHARD} in group ${gid}: ${value}`, holds };
 }
 
 function asks(type: string, more: Readonly<Record<string, unknown>>) {
@@ -37,11 +42,11 @@ export const movingShard: Story = {
         { until: [inGroup(1, 'serving')] },
         {
           act: [asks('put', { shard: SHARD })],
-          until: [{ type: 'answered', text: 'in shard 2: done' }],
+          until: [answered('in shard 2: done')],
         },
       ],
       speed: 0.25,
-      claims: [inGroup(1, 'serving'), { type: 'answered', text: 'in shard 2: done' }],
+      claims: [inGroup(1, 'serving'), answered('in shard 2: done')],
     },
     {
       say:
@@ -56,24 +61,23 @@ export const movingShard: Story = {
       say:
         'Now the leader of group 3 crashes, and shard 2 is unavailable for a while. The four ' +
         'shards that are not moving are unaffected.',
-      steps: [{ act: [kill('g3n1')], forMicros: 150_000 }],
-      claims: [{ type: 'down', node: 'g3n1' }, inGroup(1, 'frozen'), inGroup(3, 'installing')],
+      act: [kill('g3n1')],
+      forMicros: 150_000,
+      claims: [down('g3n1'), inGroup(1, 'frozen'), inGroup(3, 'installing')],
     },
     {
       say:
         'Every step of a migration is a log entry. The next leader of group 3 reads the ' +
         'progress from its log, fetches what is missing, and serves the shard once it is ' +
         'complete. Only then does group 1 delete its copy.',
-      steps: [{ until: [inGroup(3, 'serving')] }],
+      until: [inGroup(3, 'serving')],
       speed: 0.25,
       claims: [inGroup(3, 'serving'), inGroup(1, 'deleting')],
     },
     {
       say: 'You read the key again. The value has moved with its shard.',
-      ...reaching({
-        act: [asks('get', { shard: SHARD })],
-        until: [{ type: 'answered', text: 'in shard 2: "you.1;"' }],
-      }),
+      act: [asks('get', { shard: SHARD })],
+      until: [answered('in shard 2: "you.1;"')],
     },
   ],
 };

@@ -5,8 +5,8 @@
 import type { Micros } from '../../../../actors/ports.js';
 import type { SimAction } from '../../sim/index.js';
 import { Player } from '../model/player.js';
-import { claimText, holds } from './claims.js';
-import { type Claim, STEP_MICROS_MAX, type Step, type Story, type StoryPart } from './story.js';
+import type { Claim } from './claims.js';
+import { claimsOf, STEP_MICROS_MAX, type Step, type Story, type StoryPart } from './story.js';
 
 export type Going = 'going' | 'there' | 'lost';
 
@@ -71,13 +71,11 @@ export class StoryRun {
 
   /** Returns the claims of the current part, and whether each holds. */
   claims(): readonly { readonly text: string; readonly isTrue: boolean }[] {
-    const told = this.#played[this.#at];
-    const { part } = this;
-    if (part === undefined) return [];
-    return part.claims.map((claim) => ({
-      text: claimText(claim),
+    const played = this.#played[this.#at];
+    return claimsOf(this.part).map((claim) => ({
+      text: claim.text,
       // The claims of a finished part stay true while the user looks at an earlier moment.
-      isTrue: told !== undefined || this.#holds(claim),
+      isTrue: played !== undefined || this.#holds(claim),
     }));
   }
 
@@ -85,9 +83,9 @@ export class StoryRun {
   next(): void {
     if (this.isGoing || !this.hasNext) return;
     this.#at++;
-    const told = this.#played[this.#at];
-    if (told !== undefined) {
-      this.#show(told);
+    const played = this.#played[this.#at];
+    if (played !== undefined) {
+      this.#show(played);
       return;
     }
     const { player } = this;
@@ -101,9 +99,9 @@ export class StoryRun {
     if (this.isGoing) this.skip();
     if (this.#at < 0) return;
     this.#at--;
-    const told = this.#played[this.#at];
-    if (told === undefined) this.player.seekPosition(0);
-    else this.#show(told);
+    const played = this.#played[this.#at];
+    if (played === undefined) this.player.seekPosition(0);
+    else this.#show(played);
   }
 
   /** Advances by `micros` of simulated time, stopping at the end of the part. */
@@ -136,8 +134,7 @@ export class StoryRun {
   }
 
   get #steps(): readonly Step[] {
-    const { part } = this;
-    return part?.steps ?? [{ until: part?.claims ?? [] }];
+    return this.part?.steps ?? [this.part ?? {}];
   }
 
   get #now(): Step | undefined {
@@ -162,7 +159,7 @@ export class StoryRun {
     const { player } = this;
     const isOver = this.#step === this.#steps.length - 1 && this.#endsAt !== undefined;
     this.#step = undefined;
-    const isTrue = this.part?.claims.every((claim) => this.#holds(claim)) === true;
+    const isTrue = claimsOf(this.part).every((claim) => this.#holds(claim));
     if (!isOver || !isTrue) return 'lost';
     this.#played[this.#at] = { since: this.#since, end: player.position, time: player.time };
     return 'there';
@@ -173,7 +170,7 @@ export class StoryRun {
   }
 
   #holds(claim: Claim): boolean {
-    return holds(claim, this.player, this.#since);
+    return claim.holds(this.player, this.#since);
   }
 
   #show({ since, end, time }: PlayedPart): void {
