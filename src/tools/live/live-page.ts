@@ -15,12 +15,7 @@ import { assertFree } from '../../runtime/support/listening.js';
 import { setTimeout } from '../../runtime/support/timers.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import { threadsHeader } from '../../runtime/system/trace-writer.js';
-import {
-  type EventBatch,
-  firstMessageOf,
-  type Interest,
-  renumberMessages,
-} from '../../runtime/trace/event-ring.js';
+import { firstMessageOf, renumberMessages } from '../../runtime/trace/event-ring.js';
 import type { SimAction } from '../sim/actions.js';
 import { type AllServers, LATE_MICROS } from './all-servers.js';
 import { interestIn } from './interest.js';
@@ -252,14 +247,12 @@ export class LivePage {
 
   #watch(watched: Watched): void {
     const { system, servers, firstMessage } = watched;
+    const interest = interestIn({ ...this.#options, password: this.#shown?.commands?.password });
     watched.stop ??= (servers ?? system).tap((batch) => {
       if (firstMessage > 0) renumberMessages(batch, firstMessage);
-      this.#take(batch);
-    }, this.#interest);
-  }
-
-  get #interest(): Interest {
-    return interestIn({ ...this.#options, password: this.#shown?.commands?.password });
+      this.#outbox.add(batch);
+      this.#passSoon();
+    }, interest);
   }
 
   async #stopObserving(): Promise<void> {
@@ -270,11 +263,6 @@ export class LivePage {
       return stop?.();
     });
     await Promise.all(stops);
-  }
-
-  #take(batch: EventBatch): void {
-    this.#outbox.add(batch);
-    this.#passSoon();
   }
 
   #passSoon(): void {

@@ -187,17 +187,27 @@ class LiveThread {
   }
 
   #do(browser: number, id: number, deed: BrowserRequest): void {
+    const answer = (result: Promise<string>): Promise<void> =>
+      result.then(
+        (text) => this.#answer(browser, id, undefined, text),
+        (error) => this.#answer(browser, id, messageOf(error)),
+      );
     if (!this.#boot.allowFaults) this.#answer(browser, id, NO_FAULTS);
-    else if (deed.type === 'command') this.#command(browser, id, (it) => it.line(deed.line));
-    else if (deed.type === 'ask' && deed.request.type === 'clients') {
-      this.#answer(browser, id, undefined, this.#toggleTestClients(deed.request['isOn'] === true));
-    } else if (deed.type === 'ask' && deed.request.type !== 'job') {
-      const shards = this.#exhibit?.commands?.shards ?? 1;
-      const words = commandFor(deed.request, shards);
-      if (words === undefined)
-        this.#answer(browser, id, `the store does not support '${deed.request.type}'`);
-      else this.#command(browser, id, (it) => it.words(words), words.join(' '));
-    } else this.#send({ type: 'do', browser, id, action: deed });
+    else if (deed.type === 'command') void answer(this.#command(deed.line));
+    else if (deed.type === 'ask' && deed.request.type !== 'job') void answer(this.#ask(deed));
+    else this.#send({ type: 'do', browser, id, action: deed });
+  }
+
+  async #ask({ request }: Extract<BrowserRequest, { type: 'ask' }>): Promise<string> {
+    if (request.type === 'clients') return this.#toggleTestClients(request['isOn'] === true);
+    const words = commandFor(request, this.#exhibit?.commands?.shards ?? 1);
+    if (words === undefined) throw new RangeError(`the store does not support '${request.type}'`);
+    return `${words.join(' ')}: ${await this.#command(words)}`;
+  }
+
+  async #command(given: string | readonly (string | number)[]): Promise<string> {
+    if (this.#commands === undefined) throw new RangeError(NO_COMMANDS);
+    return typeof given === 'string' ? this.#commands.line(given) : this.#commands.words(given);
   }
 
   /** Starts or stops the test clients. Returns a status message. */
@@ -214,22 +224,6 @@ class LiveThread {
     };
     this.#testClients = new TestClients({ port, now: () => clock.now(), onOperation });
     return `started ${TEST_CLIENTS} test clients`;
-  }
-
-  #command(
-    browser: number,
-    id: number,
-    run: (client: CommandClient) => Promise<string>,
-    said = '',
-  ): void {
-    if (this.#commands === undefined) {
-      this.#answer(browser, id, NO_COMMANDS);
-      return;
-    }
-    run(this.#commands).then(
-      (reply) => this.#answer(browser, id, undefined, said === '' ? reply : `${said}: ${reply}`),
-      (error) => this.#answer(browser, id, messageOf(error)),
-    );
   }
 
   #answer(browser: number, id: number, error: string | undefined, text = ''): void {

@@ -5,7 +5,7 @@
 import { SLOTS, slotOf } from '../../../actors/shards/slots.js';
 import type { ScenarioRequest } from '../sim/scenario.js';
 
-type Words = readonly (string | number)[];
+export type Words = readonly (string | number)[];
 
 const KEY = 'x';
 /** Enough candidate keys to find one in every shard, with near certainty. */

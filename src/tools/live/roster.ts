@@ -1,14 +1,9 @@
 /** Keeps the latest known state of each actor, for browsers that connect later. */
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { TraceBody, TraceEvent } from '../../runtime/trace/record.js';
+import { getOrAdd } from '../viz/model/cache.js';
 
-const KEPT: ReadonlySet<TraceBody['type']> = new Set<TraceBody['type']>([
-  'state',
-  'exit',
-  'server',
-  'pause',
-  'resume',
-]);
+const KEPT = new Set<TraceBody['type']>(['state', 'exit', 'server', 'pause', 'resume']);
 
 export class Roster {
   readonly #last = new Map<Address, Map<TraceBody['type'], TraceEvent>>();
@@ -39,11 +34,7 @@ export class Roster {
   }
 
   #keep(event: TraceEvent): void {
-    let events = this.#last.get(event.actor);
-    if (events === undefined) {
-      events = new Map();
-      this.#last.set(event.actor, events);
-    }
+    const events = getOrAdd(this.#last, event.actor, () => new Map());
     if (event.type === 'exit') events.clear();
     if (event.type === 'resume') events.delete('pause');
     else events.set(event.type, withChart(event, events.get('state')));

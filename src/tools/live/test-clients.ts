@@ -9,6 +9,7 @@ import { sleep, unixMs } from '../../runtime/support/timers.js';
 import type { HistoryOperation } from '../sim/history.js';
 import { CommandClient } from './command-client.js';
 import type { CommandPort } from './live-protocol.js';
+import type { Words } from './requests.js';
 
 export const TEST_CLIENTS = 3;
 /**
@@ -66,32 +67,19 @@ export class TestClients {
     }
   }
 
-  async #perform(
-    client: CommandClient,
-    asked: Asked,
-    words: readonly (string | number)[],
-  ): Promise<void> {
+  /** Retries until there is a reply, or until the clients are stopped. */
+  async #perform(client: CommandClient, asked: Asked, words: Words): Promise<void> {
     const { now, onOperation } = this.#options;
     const call = now() * NANOS;
     onOperation({ ...asked, result: null, call, return: null });
-    const reply = await this.#answer(client, words);
-    if (reply === undefined) return;
-    const read = asked.op === 'get' ? { value: reply === '(nil)' ? null : reply } : {};
-    onOperation({ ...asked, result: { ok: true, ...read }, call, return: now() * NANOS });
-  }
-
-  /** Retries until there is a reply. Returns undefined if the clients were stopped first. */
-  async #answer(
-    client: CommandClient,
-    words: readonly (string | number)[],
-  ): Promise<string | undefined> {
     while (!this.#isOver) {
-      try {
-        return await client.words(words);
-      } catch {
-        await sleep(RETRY_MS);
+      const reply = await client.words(words).catch(() => undefined);
+      if (reply !== undefined) {
+        const read = asked.op === 'get' ? { value: reply === '(nil)' ? null : reply } : {};
+        onOperation({ ...asked, result: { ok: true, ...read }, call, return: now() * NANOS });
+        return;
       }
+      await sleep(RETRY_MS);
     }
-    return undefined;
   }
 }
