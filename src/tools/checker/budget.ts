@@ -50,22 +50,8 @@ export class Budget {
   }
 
   /** Returns a sub-budget of at most `steps`. Its steps also count against this budget. */
-  share(steps: number): Share {
-    return new Share(this, steps);
-  }
-}
-
-/** A limited number of steps taken from a parent budget. */
-export class Share {
-  readonly #budget: Budget;
-  #left: number;
-
-  constructor(budget: Budget, steps: number) {
-    this.#budget = budget;
-    this.#left = steps;
-  }
-
-  spend(): boolean {
-    return this.#left-- > 0 && this.#budget.spend();
+  share(steps: number): Pick<Budget, 'spend'> {
+    let left = steps;
+    return { spend: () => left-- > 0 && this.spend() };
   }
 }

@@ -23,12 +23,6 @@ export interface HistoryPart {
   readonly spans: Spans;
 }
 
-/** A part whose search is paused between turns. */
-interface Pending {
-  readonly part: HistoryPart;
-  readonly search: JitSearch;
-}
-
 export interface PartOutcome {
   readonly part: HistoryPart;
   readonly outcome: SearchOutcome;
@@ -92,30 +86,22 @@ export function decideParts<State>(
   parts: readonly HistoryPart[],
   budget: Budget,
 ): PartOutcome[] {
-  const outcomes = new Map<HistoryPart, PartOutcome>();
-  const crowded: HistoryPart[] = [];
-  for (const part of parts) {
+  const outcomes = parts.map((part): PartOutcome => {
     const order = quietOrder(model, part, budget);
-    if (order === undefined) crowded.push(part);
-    else outcomes.set(part, { part, outcome: 'linearizable', order });
-  }
-  let pending: Pending[] | undefined;
-  for (let steps = FIRST_TURN_STEPS; pending === undefined || pending.length > 0; steps *= 4) {
-    const left: Pending[] = [];
-    const turns: Iterable<Pending> = pending ?? searches(model, crowded);
-    for (const { part, search } of turns) {
+    return { part, outcome: order === undefined ? 'unknown' : 'linearizable', order: order ?? [] };
+  });
+  const paused = new Map<HistoryPart, JitSearch>();
+  for (let steps = FIRST_TURN_STEPS; ; steps *= 4) {
+    for (const [at, { part, outcome: before }] of outcomes.entries()) {
+      if (before !== 'unknown') continue;
+      const search = paused.get(part) ?? searchOf(model, part);
       const outcome = search.run(budget.share(steps));
-      outcomes.set(part, { part, outcome, order: outcome === 'linearizable' ? search.order : [] });
-      if (outcome === 'unknown') left.push({ part, search });
+      outcomes[at] = { part, outcome, order: outcome === 'linearizable' ? search.order : [] };
+      if (outcome === 'unknown') paused.set(part, search);
+      else paused.delete(part);
     }
-    if (budget.isExhausted) break;
-    pending = left;
+    if (paused.size === 0 || budget.isExhausted) return outcomes;
   }
-  return parts.map((part) => outcomes.get(part) as PartOutcome);
-}
-
-function* searches<State>(model: Model<State>, parts: readonly HistoryPart[]): Iterable<Pending> {
-  for (const part of parts) yield { part, search: searchOf(model, part) };
 }
 
 // A fast path for keys whose operations rarely overlap, which is most keys of a large store. The

@@ -20,16 +20,17 @@ const STEPS = 20_000;
 export function failingCore<State>(
   model: Model<State>,
   part: HistoryPart,
-  options: { readonly failing: number; readonly budget: Budget },
+  failing: number,
+  budget: Budget,
 ): number[] {
-  const { failing, budget } = options;
   let kept = part.operations.map((_, op) => op);
   let size = kept.length;
   while (size >= 1 && budget.checkClock()) {
     const before = kept.length;
     for (let end = kept.length; end > 0 && budget.checkClock(); end -= size) {
       const chunk = new Set(kept.slice(Math.max(0, end - size), end));
-      const rest = without(model, part, { kept, chunk, failing });
+      chunk.delete(failing);
+      const rest = without(model, part, kept, chunk);
       if (rest.length === kept.length) continue;
       const outcome = searchOf(model, subset(part, rest)).run(budget.share(STEPS));
       if (outcome === 'violation') kept = rest;
@@ -45,18 +46,14 @@ export function failingCore<State>(
 function without<State>(
   model: Model<State>,
   part: HistoryPart,
-  options: {
-    readonly kept: readonly number[];
-    readonly chunk: ReadonlySet<number>;
-    readonly failing: number;
-  },
+  kept: readonly number[],
+  chunk: ReadonlySet<number>,
 ): number[] {
-  const { kept, chunk, failing } = options;
   const isRead = (op: number) => model.isReadOnly?.(part.operations[op] as Operation) === true;
-  const readsGone = kept.filter((op) => op === failing || !chunk.has(op) || !isRead(op));
+  const readsGone = kept.filter((op) => !chunk.has(op) || !isRead(op));
   if (!areValues(model, part.operations)) return readsGone;
   const isSeen = seenWrites(subset(part, readsGone).operations, model.missing);
-  return readsGone.filter((op, index) => op === failing || !chunk.has(op) || isSeen(index));
+  return readsGone.filter((op, index) => !chunk.has(op) || isSeen(index));
 }
 
 /**

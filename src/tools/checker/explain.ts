@@ -71,9 +71,10 @@ export function explain<State>(
 ): Explanation {
   const { failing, order, shortestFailing: prefix } = longestPrefix(model, part, budget);
   const last = prefix.indices.indexOf(failing);
-  const kept = failingCore(model, prefix, { failing: last, budget });
-  const due = kept.indexOf(last);
-  const orders = stuckOrders(model, subset(prefix, kept), { due, budget });
+  const kept = failingCore(model, prefix, last, budget);
+  const search = new StuckSearch(model, subset(prefix, kept), kept.indexOf(last));
+  search.run(budget.share(STEPS));
+  const orders = [...search.orders.values()];
   const whole = (op: number) => prefix.indices[op] as number;
   return {
     failing,
@@ -130,14 +131,4 @@ class StuckSearch<State> extends GeneralSearch<State> {
     if (due !== this.#due || this.orders.size >= LINEARIZATIONS_MAX) return;
     if (!this.orders.has(this.state)) this.orders.set(this.state, [...this.order]);
   }
-}
-
-function stuckOrders<State>(
-  model: Model<State>,
-  core: HistoryPart,
-  options: { readonly due: number; readonly budget: Budget },
-): (readonly number[])[] {
-  const search = new StuckSearch(model, core, options.due);
-  search.run(options.budget.share(STEPS));
-  return [...search.orders.values()];
 }

@@ -13,8 +13,8 @@
  * It is then equivalent to the algorithm of Gibbons & Korach ("Testing shared memories", §4).
  */
 import { BinaryHeap } from '../../../actors/binary-heap.js';
-import { type Interval, overlapGroups } from './overlap-groups.js';
-import { byCall } from './timeline.js';
+import { type Group, type Interval, overlapGroups } from './overlap-groups.js';
+import { byCall, indexAfter } from './timeline.js';
 import type { ValueOperations } from './value-operations.js';
 
 /** Stands for every state that no read depends on. */
@@ -61,6 +61,16 @@ interface Demand extends Interval {
   readonly child: number;
 }
 
+interface State {
+  readonly isMissing: boolean;
+  /** Whether it is the initial state, or a put creates it. */
+  isWritten: boolean;
+  /** One of the reads that saw it. */
+  read: number | undefined;
+  /** The appends that lead to it, each with the state before. */
+  readonly into: { readonly op: number; readonly from: number }[];
+}
+
 interface Writers {
   readonly puts: ReadonlyMap<string | null, readonly number[]>;
   readonly appends: ReadonlyMap<string, readonly number[]>;
@@ -79,14 +89,11 @@ class Observer {
   readonly #startGoneAt: number;
   readonly #target: Int32Array;
   readonly #transitions: Transition[][];
-  /**
-   * This array and the next three are indexed by state. They hold whether the key is missing in the
-   * state, the state's reads, its puts, and its incoming transitions.
-   */
-  readonly #isMissing: boolean[] = [false];
-  readonly #reads: number[][] = [[]];
-  readonly #puts: number[][] = [[]];
-  readonly #into: { readonly op: number; readonly from: number }[][] = [[]];
+  /** Indexed by the state's number. */
+  readonly #states: State[] = [{ isMissing: false, isWritten: false, read: undefined, into: [] }];
+  readonly #demands = new Map<string | null, Demand[]>();
+  /** Longer values come first, because their appends add demands for shorter values. */
+  readonly #queue = new BinaryHeap<string | null>((a, b) => lengthOf(a) > lengthOf(b));
   #initial = UNOBSERVED;
 
   constructor(operations: ValueOperations) {
@@ -100,91 +107,53 @@ class Observer {
   }
 
   observe(): ObservedStates {
-    const demands = this.#readsByValue();
-    // Process longer values first, because their appends add demands for shorter values.
-    const queue = new BinaryHeap<string | null>((a, b) => lengthOf(a) > lengthOf(b));
-    for (const value of demands.keys()) queue.push(value);
-    for (let value = queue.pop(); value !== undefined; value = queue.pop()) {
-      for (const parent of this.#group(value, demands.get(value) as Demand[])) {
-        const [known, demand] = [demands.get(parent.value), parent.demand];
-        if (known !== undefined) known.push(demand);
-        else {
-          demands.set(parent.value, [demand]);
-          queue.push(parent.value);
-        }
-      }
+    const { kinds, values } = this.#operations;
+    for (const [op, kind] of kinds.entries()) {
+      if (kind === 'read') this.#addDemand(values[op] as string | null, op, UNOBSERVED);
+    }
+    for (let value = this.#queue.pop(); value !== undefined; value = this.#queue.pop()) {
+      const groups = overlapGroups(this.#offers(value), this.#demands.get(value) as Demand[]);
+      for (const group of groups) this.#addState(value, group);
     }
     return this.#conclude();
   }
 
-  #readsByValue(): Map<string | null, Demand[]> {
-    const { kinds, values, call, end } = this.#operations;
-    const demands = new Map<string | null, Demand[]>();
-    for (const [op, kind] of kinds.entries()) {
-      if (kind !== 'read') continue;
-      const value = values[op] as string | null;
-      const demand = { start: call[op] as number, end: end[op] as number, op, child: UNOBSERVED };
-      const others = demands.get(value);
-      if (others === undefined) demands.set(value, [demand]);
-      else others.push(demand);
-    }
-    return demands;
-  }
-
-  /**
-   * Creates the states that have this value. An append that leads to one of these states requires
-   * an earlier state with a shorter value. Returns the demands for those values.
-   */
-  #group(
-    value: string | null,
-    demands: Demand[],
-  ): { readonly value: string | null; readonly demand: Demand }[] {
-    const wanted: { value: string | null; demand: Demand }[] = [];
+  #addDemand(value: string | null, op: number, child: number): void {
     const { call, end } = this.#operations;
-    for (const group of overlapGroups(this.#offers(value), demands)) {
-      const state = this.#addState(value);
-      for (const { op, child } of group.demands) {
-        if (child === UNOBSERVED) this.#addRead(state, op);
-        else this.#addTransition(op, { from: state, to: child });
-      }
-      for (const { op } of group.offers) {
-        if (op === INITIAL_WRITE) this.#initial = state;
-        else if (this.#operations.kinds[op] === 'put') this.#addPut(state, op);
-        else {
-          const demand = { start: call[op] as number, end: end[op] as number, op, child: state };
-          for (const parent of parentsOf(value as string, this.#operations.values[op] as string)) {
-            wanted.push({ value: parent, demand });
-          }
-        }
+    const demand = { start: call[op] as number, end: end[op] as number, op, child };
+    const others = this.#demands.get(value);
+    if (others === undefined) {
+      this.#demands.set(value, [demand]);
+      this.#queue.push(value);
+    } else others.push(demand);
+  }
+
+  /** Creates a state. An append that leads to it demands an earlier state with a shorter value. */
+  #addState(value: string | null, { offers, demands }: Group<Offer, Demand>): void {
+    const { kinds, values } = this.#operations;
+    const state: State = { isMissing: value === null, isWritten: false, read: undefined, into: [] };
+    const number = this.#states.push(state) - 1;
+    for (const { op, child } of demands) {
+      if (child === UNOBSERVED) {
+        this.#target[op] = number;
+        state.read ??= op;
+      } else this.#addTransition(op, { from: number, to: child });
+    }
+    for (const { op } of offers) {
+      state.isWritten ||= op === INITIAL_WRITE || kinds[op] === 'put';
+      if (op === INITIAL_WRITE) this.#initial = number;
+      else if (kinds[op] === 'put') this.#target[op] = number;
+      else {
+        const parents = parentsOf(value as string, values[op] as string);
+        for (const parent of parents) this.#addDemand(parent, op, number);
       }
     }
-    return wanted;
-  }
-
-  #addState(value: string | null): number {
-    this.#reads.push([]);
-    this.#puts.push([]);
-    this.#into.push([]);
-    return this.#isMissing.push(value === null) - 1;
-  }
-
-  #addRead(state: number, op: number): void {
-    this.#target[op] = state;
-    (this.#reads[state] as number[]).push(op);
-  }
-
-  #addPut(state: number, op: number): void {
-    this.#target[op] = state;
-    (this.#puts[state] as number[]).push(op);
   }
 
   #addTransition(op: number, transition: Transition): void {
     if (this.#transitions[op] === NO_TRANSITIONS) this.#transitions[op] = [];
     (this.#transitions[op] as Transition[]).push(transition);
-    (this.#into[transition.to] as { op: number; from: number }[]).push({
-      op,
-      from: transition.from,
-    });
+    (this.#states[transition.to] as State).into.push({ op, from: transition.from });
   }
 
   #offers(value: string | null): Offer[] {
@@ -214,22 +183,21 @@ class Observer {
    * visited first, because a state is reachable if an append leads to it from a reachable state.
    */
   #conclude(): ObservedStates {
-    const count = this.#reads.length;
+    const states = this.#states;
+    const count = states.length;
+    const onlyWriter = new Int32Array(count).fill(-1);
+    const onlyParent = new Int32Array(count).fill(UNOBSERVED);
     const isReachable = Array.from({ length: count }, () => false);
     // States with longer values were created first, so the reverse order visits parents before
     // their children.
     for (let state = count - 1; state > UNOBSERVED; state--) {
-      const into = (this.#into[state] as { op: number; from: number }[]).filter(
-        ({ from }) => isReachable[from],
-      );
-      this.#into[state] = into;
-      isReachable[state] =
-        state === this.#initial || (this.#puts[state] as number[]).length > 0 || into.length > 0;
+      const { isWritten, into } = states[state] as State;
+      const [first, second] = into.filter(({ from }) => isReachable[from]);
+      isReachable[state] = isWritten || first !== undefined;
+      if (isWritten || first === undefined || second !== undefined) continue;
+      onlyWriter[state] = first.op;
+      onlyParent[state] = first.from;
     }
-    const phantomState = isReachable.findIndex(
-      (reachable, state) => !reachable && (this.#reads[state] as number[]).length > 0,
-    );
-    const sole = this.#soleWriters(count);
     return {
       initial: this.#initial,
       count,
@@ -237,29 +205,17 @@ class Observer {
       transitions: this.#transitions.map((all) =>
         all === NO_TRANSITIONS ? all : all.filter(({ from }) => isReachable[from]),
       ),
-      isMissing: this.#isMissing,
-      ...sole,
-      isCertain: this.#certainStates(sole.onlyParent),
-      phantom: phantomState < 0 ? undefined : this.#reads[phantomState]?.[0],
+      isMissing: states.map(({ isMissing }) => isMissing),
+      onlyWriter,
+      onlyParent,
+      isCertain: this.#certainStates(onlyParent),
+      phantom: states.find(({ read }, state) => read !== undefined && !isReachable[state])?.read,
     };
-  }
-
-  #soleWriters(count: number): { onlyWriter: Int32Array; onlyParent: Int32Array } {
-    const onlyWriter = new Int32Array(count).fill(-1);
-    const onlyParent = new Int32Array(count).fill(UNOBSERVED);
-    for (let state = 1; state < count; state++) {
-      const [first, ...others] = this.#into[state] as { op: number; from: number }[];
-      const isElse = state === this.#initial || (this.#puts[state] as number[]).length > 0;
-      if (first === undefined || isElse || others.length > 0) continue;
-      onlyWriter[state] = first.op;
-      onlyParent[state] = first.from;
-    }
-    return { onlyWriter, onlyParent };
   }
 
   /** A state is certain if a read saw it, or if it is the only parent of a certain state. */
   #certainStates(onlyParent: Int32Array): boolean[] {
-    const isCertain = this.#reads.map((reads) => reads.length > 0);
+    const isCertain = this.#states.map(({ read }) => read !== undefined);
     for (let state = 1; state < isCertain.length; state++) {
       const parent = onlyParent[state] as number;
       if (isCertain[state] && parent !== UNOBSERVED) isCertain[parent] = true;
@@ -311,13 +267,7 @@ function findEnds(operations: ValueOperations, goneAt: Float64Array): number {
   }
   for (const [op, kind] of kinds.entries()) {
     if (kind === 'read') continue;
-    let [low, high] = [0, writes.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((call[writes[middle] as number] as number) > (end[op] as number)) high = middle;
-      else low = middle + 1;
-    }
-    goneAt[op] = firstReturn[low] as number;
+    goneAt[op] = firstReturn[indexAfter(writes, call, end[op] as number)] as number;
   }
   return firstReturn[0] as number;
 }

@@ -10,12 +10,7 @@ export interface Interval {
   readonly end: number;
 }
 
-export interface Group<O, D> {
-  readonly offers: O[];
-  readonly demands: D[];
-}
-
-class OpenGroup<O extends Interval, D extends Interval> implements Group<O, D> {
+export class Group<O extends Interval, D extends Interval> {
   readonly offers: O[] = [];
   readonly demands: D[] = [];
   offersEnd = Number.NEGATIVE_INFINITY;
@@ -31,7 +26,7 @@ class OpenGroup<O extends Interval, D extends Interval> implements Group<O, D> {
     if (demand.end > this.demandsEnd) this.demandsEnd = demand.end;
   }
 
-  take(other: OpenGroup<O, D>): void {
+  take(other: Group<O, D>): void {
     for (const offer of other.offers) this.addOffer(offer);
     for (const demand of other.demands) this.addDemand(demand);
   }
@@ -42,17 +37,17 @@ export function overlapGroups<O extends Interval, D extends Interval>(
   offers: O[],
   demands: D[],
 ): Group<O, D>[] {
-  const groups: OpenGroup<O, D>[] = [];
-  let open: OpenGroup<O, D>[] = [];
+  const groups: Group<O, D>[] = [];
+  let open: Group<O, D>[] = [];
   offers.sort(byStart);
   demands.sort(byStart);
   /**
    * Merges the open groups that satisfy `meets`, and returns the merged group. Closes any other
    * group that ended before `start`.
    */
-  const groupAt = (start: number, meets: (group: OpenGroup<O, D>) => boolean): OpenGroup<O, D> => {
-    let joined: OpenGroup<O, D> | undefined;
-    const apart: OpenGroup<O, D>[] = [];
+  const groupAt = (start: number, meets: (group: Group<O, D>) => boolean): Group<O, D> => {
+    let joined: Group<O, D> | undefined;
+    const apart: Group<O, D>[] = [];
     for (const group of open) {
       if (meets(group)) {
         if (joined === undefined) joined = group;
@@ -60,7 +55,7 @@ export function overlapGroups<O extends Interval, D extends Interval>(
       } else if (group.offersEnd < start && group.demandsEnd < start) groups.push(group);
       else apart.push(group);
     }
-    joined ??= new OpenGroup();
+    joined ??= new Group();
     apart.push(joined);
     open = apart;
     return joined;

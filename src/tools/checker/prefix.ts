@@ -17,13 +17,8 @@ export interface Prefix extends HistoryPart {
   readonly indices: readonly number[];
 }
 
-/** Returns the prefix that consists of the first `eventCount` calls and returns. */
-function prefixOf<State>(
-  model: Model<State>,
-  part: HistoryPart,
-  options: { readonly events: Int32Array; readonly eventCount: number },
-): Prefix {
-  const known = options.events.subarray(0, options.eventCount);
+/** Returns the prefix that consists of the `known` calls and returns. */
+function prefixOf<State>(model: Model<State>, part: HistoryPart, known: Int32Array): Prefix {
   const returned = new Set(known.filter((event) => event < 0).map((event) => ~event));
   const indices = [...known.filter((event) => event >= 0)].filter(
     (op) => returned.has(op) || !model.isReadOnly?.(part.operations[op] as Operation),
@@ -40,9 +35,7 @@ function prefixOf<State>(
 }
 
 export interface LongestPrefix {
-  /** The longest linearizable prefix. */
-  readonly longest: Prefix;
-  /** Its linearization, as indices into the whole part. */
+  /** The linearization of the longest linearizable prefix, as indices into the whole part. */
   readonly order: readonly number[];
   /** The operation whose return comes next and cannot be linearized. */
   readonly failing: number;
@@ -60,7 +53,7 @@ export function longestPrefix<State>(
   budget: Budget,
 ): LongestPrefix {
   const { events } = timelineOf(part.spans);
-  const begin = (eventCount: number) => prefixOf(model, part, { events, eventCount });
+  const begin = (eventCount: number) => prefixOf(model, part, events.subarray(0, eventCount));
   // Invariant: the first `low` events are linearizable, and the first `high` events are not.
   let [low, high] = [0, events.length];
   while (high - low > 1) {
@@ -73,7 +66,6 @@ export function longestPrefix<State>(
   const search = searchOf(model, longest);
   search.run(budget.share(STEPS));
   return {
-    longest,
     order: search.order.map((op) => longest.indices[op] as number),
     failing: ~(events[low] as number),
     shortestFailing: begin(high),

@@ -5,29 +5,17 @@
 
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { performance } from '../../runtime/support/timers.js';
-import { type CheckOptions, type CheckResult, sinceFirstCall, verify } from './index.js';
 import type { Model } from './model.js';
-import type { RecordedOperation } from './operation.js';
+import { type RecordedOperation, sinceFirstCall } from './operation.js';
+import { type CheckOptions, type CheckResult, verify } from './verify.js';
 
-export {
-  type CheckOptions,
-  type CheckResult,
-  type Failure,
-  HistoryError,
-  type Linearizable,
-  type LinearizedStep,
-  type Model,
-  models,
-  type Operation,
-  type OperationResult,
-  type Outcome,
-  outcomeOf,
-  parseHistory,
-  type RecordedOperation,
-  type Unknown,
-  type Violation,
-  withMissing,
-} from './index.js';
+export type { Failure, LinearizedStep } from './explain.js';
+export { parseHistory } from './history-lines.js';
+export { type Model, withMissing } from './model.js';
+export { models } from './models/index.js';
+export type { Operation, OperationResult, Outcome, RecordedOperation } from './operation.js';
+export { HistoryError, outcomeOf } from './operation.js';
+export type { CheckOptions, CheckResult, Linearizable, Unknown, Violation } from './verify.js';
 
 /**
  * Checks a history against a model. The operations may be in any order; see `Operation` for their

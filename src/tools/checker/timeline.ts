@@ -55,3 +55,14 @@ export function timelineOf(spans: Spans, isIgnored?: Uint8Array): Timeline {
   }
   return { events, slotOf, slotCount };
 }
+
+/** Returns the index of the first operation called after `now`, in a list sorted by call time. */
+export function indexAfter(ops: ArrayLike<number>, calls: Float64Array, now: number): number {
+  let [low, high] = [0, ops.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((calls[ops[middle] as number] as number) > now) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

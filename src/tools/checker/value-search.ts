@@ -16,7 +16,7 @@ import {
   type Transition,
   UNOBSERVED,
 } from './observed-states.js';
-import { byCall } from './timeline.js';
+import { byCall, indexAfter } from './timeline.js';
 import type { ValueOperations } from './value-operations.js';
 
 const READ = 0;
@@ -184,11 +184,8 @@ export class ValueSearch extends JitSearch {
       if (this.#canLead(op, state, until, depth)) return true;
     }
     const writers = this.#stateUsers().writers[state] as readonly number[];
-    for (
-      let at = indexAfter(writers, this.#operations.call, this.end[this.due] as number);
-      ;
-      at++
-    ) {
+    const now = this.end[this.due] as number;
+    for (let at = indexAfter(writers, this.#operations.call, now); ; at++) {
       const op = writers[at];
       if (op === undefined || (this.#operations.call[op] as number) > until) return false;
       if (this.#canLead(op, state, until, depth)) return true;
@@ -342,17 +339,6 @@ export class ValueSearch extends JitSearch {
       this.#followers[taken] = (this.#followers[taken] as number) + change;
     }
   }
-}
-
-/** Returns the index of the first operation called after `now`, in a list sorted by call time. */
-function indexAfter(operations: readonly number[], calls: Float64Array, now: number): number {
-  let [low, high] = [0, operations.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((calls[operations[middle] as number] as number) > now) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 /** For each state, its reads and the writes that may create it, sorted by call time. */

@@ -6,6 +6,7 @@ import { explain, replay } from '../explain.js';
 import type { SearchOutcome } from '../jit-search.js';
 import { describeState, type Model, outcomeIn } from '../model.js';
 import type { Operation } from '../operation.js';
+import { byCall } from '../timeline.js';
 import type { Examination } from '../verify.js';
 
 /** Limits the operations in a report so that it opens quickly. Failing keys are included first. */
@@ -100,8 +101,7 @@ function keyOf<State>(
   // `examine` sorts failing keys the same way and has already explained the first.
   const known = position === 0 ? examination.explanation : undefined;
   const reasons = isExplained ? (known ?? explain(model, part, budget)) : undefined;
-  const sorted = part.operations.map((_, op) => op);
-  sorted.sort((a, b) => (part.spans.call[a] as number) - (part.spans.call[b] as number));
+  const sorted = [...byCall(part.spans)];
   const placeOf = new Map(sorted.map((op, place) => [op, place]));
   const core = new Set(reasons?.core);
   const clients = [...new Set(part.operations.map(({ client }) => client))].sort(byName);
