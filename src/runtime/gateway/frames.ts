@@ -63,6 +63,17 @@ export class FrameReader {
     if (end < bytes.byteLength) this.#keep(bytes.subarray(end));
   }
 
+  /** Like `read`, but returns false instead of throwing `BadFrame`, also if `take` throws it. */
+  tryRead(piece: Buffer): boolean {
+    try {
+      this.read(piece);
+      return true;
+    } catch (error) {
+      if (error instanceof BadFrame) return false;
+      throw error;
+    }
+  }
+
   #keep(piece: Buffer): void {
     if (piece.byteLength === 0) return;
     this.#parts.push(piece);
@@ -109,4 +120,15 @@ export function receivedFrame(bytes: number, unixMicros: number): Uint8Array {
 export function readReceived(body: Buffer): readonly [bytes: number, unixMicros: number] {
   if (body.byteLength !== 17) throw new BadFrame('invalid acknowledgement');
   return [body.readDoubleLE(1), body.readDoubleLE(9)];
+}
+
+/** Parses the JSON of a hello, a question or an answer. Throws `BadFrame`. */
+export function parseObject(json: string): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(json);
+    if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
+  } catch {
+    // Invalid JSON is reported below, like any other invalid content.
+  }
+  throw new BadFrame('the handshake is not a JSON object');
 }

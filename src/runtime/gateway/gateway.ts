@@ -32,24 +32,33 @@ import { TICK_MS } from './watch.js';
 /** At shutdown, queued messages that a peer has not accepted within this time are dropped. */
 const CLOSE_MS = 1_000;
 
-/** Called when a peer becomes reachable or unreachable, with the reason if it is unreachable. */
-type ChangeListener = (server: string, isConnected: boolean, reason: string | undefined) => void;
+/** The events that the gateway reports to the main thread. */
+export type GatewayEvent =
+  /** A peer has become reachable, or unreachable for the given reason. */
+  | {
+      readonly type: 'changed';
+      readonly server: string;
+      readonly isConnected: boolean;
+      readonly reason: string | undefined;
+    }
+  /** A peer has presented a new disk identity or incarnation, which must be stored. */
+  | { readonly type: 'met'; readonly server: string; readonly disk: ServerIdentity }
+  /** A member uses a newer cluster version. It is refused until `useVersion`. */
+  | { readonly type: 'newerVersion'; readonly version: number }
+  /** The time that a majority of servers agree on may have changed. */
+  | { readonly type: 'clock'; readonly agreed: ClockSample | undefined }
+  /** A warning for the operator. */
+  | { readonly type: 'warning'; readonly message: string };
 
 export interface GatewayOptions {
   readonly self: Identity;
   readonly transport: Transport;
   readonly relay: Relay;
   readonly now: () => number;
-  readonly onChange: ChangeListener;
+  readonly report: (event: GatewayEvent) => void;
   readonly answer: Answerer;
   /** Called with each notice from a peer, and when a peer is silent or appears to have ended. */
   readonly onNotice: (notice: Notice) => void;
-  /** Called when a peer presents a new disk identity or incarnation, so that it can be stored. */
-  readonly onMet: (server: string, disk: ServerIdentity) => void;
-  /** Called when a member uses a newer cluster version. It is refused until `useVersion`. */
-  readonly onNewerVersion: (version: number) => void;
-  /** Called when the time that a majority of servers agree on changes, or with a clock warning. */
-  readonly onClock: (agreed: ClockSample | undefined, warning: string | undefined) => void;
 }
 
 /**
@@ -118,7 +127,7 @@ export class Gateway implements KnownPeers {
   add(server: string, place: Place | undefined): void {
     const address = serverAddress(server);
     void this.#peers.get(address)?.close();
-    const { transport, now, onChange, onNotice } = this.#options;
+    const { transport, now, report, onNotice } = this.#options;
     const self = this.#self;
     const peer = new Peer({
       self,
@@ -127,7 +136,7 @@ export class Gateway implements KnownPeers {
       server,
       place,
       authenticate: (other) => answerMismatch(other, self, server) ?? this.#checkDisk(other),
-      onChange: (...change) => onChange(server, ...change),
+      onChange: (isConnected, reason) => report({ type: 'changed', server, isConnected, reason }),
       onDown: () => onNotice({ type: 'down', node: address, at: now(), isCertain: false }),
       onClockSample: () => this.#compareClocks(),
     });
@@ -266,13 +275,13 @@ export class Gateway implements KnownPeers {
 
   #checkVersion({ protocol }: Hello): string | undefined {
     if (protocol === (this.#self.protocol ?? CLUSTER_VERSION)) return undefined;
-    this.#options.onNewerVersion(protocol);
+    this.#options.report({ type: 'newerVersion', version: protocol });
     return SWITCHING;
   }
 
   #remember(server: string, disk: ServerIdentity): void {
     this.#disks.set(server, disk);
-    this.#options.onMet(server, disk);
+    this.#options.report({ type: 'met', server, disk });
   }
 
   /** Returns a reason if the caller cannot be the peer that it claims to be. */
@@ -297,8 +306,8 @@ export class Gateway implements KnownPeers {
     else this.#peerOf(incoming)?.removeIncoming(incoming);
   }
 
-  #peerOf({ server = '' }: IncomingConnection): Peer | undefined {
-    return this.#peers.get(serverAddress(server));
+  #peerOf({ hello }: IncomingConnection): Peer | undefined {
+    return hello && this.#peers.get(serverAddress(hello.server));
   }
 
   #tick(): void {
@@ -314,12 +323,14 @@ export class Gateway implements KnownPeers {
 
   #compareClocks(): void {
     if (this.#peers.size === 0) return;
-    const { now, onClock } = this.#options;
+    const { now, report } = this.#options;
     const [before, unixMicros, after] = [now(), unixMs() * 1000, now()];
     const own = { epochMicros: unixMicros - before, errorMicros: after - before + 1000 };
     const others = [...this.#peers.values()].flatMap((peer) => peer.clock ?? []);
     const old = this.#clock.agreed;
     const warning = this.#clock.compare(own, others, 1 + this.#peers.size, after);
-    if (this.#clock.agreed !== old || warning !== undefined) onClock(this.#clock.agreed, warning);
+    const { agreed } = this.#clock;
+    if (agreed !== old || warning !== undefined) report({ type: 'clock', agreed });
+    if (warning !== undefined) report({ type: 'warning', message: warning });
   }
 }

@@ -14,7 +14,7 @@ import {
   isServerIdentity,
   type ServerIdentity,
 } from '../router/server-identity.js';
-import { BadFrame } from './frames.js';
+import { BadFrame, parseObject } from './frames.js';
 
 /** The software that a server runs. */
 export interface Build {
@@ -88,7 +88,7 @@ export interface KnownPeers {
 
 /** Throws `BadFrame` if the body is not a hello. */
 export function decodeHello(body: Uint8Array): Hello {
-  const hello = decode(body);
+  const hello = parseObject(new TextDecoder().decode(body));
   const isHello =
     typeof hello['protocol'] === 'number' &&
     isIdentity(hello) &&
@@ -100,7 +100,7 @@ export function decodeHello(body: Uint8Array): Hello {
 
 /** Throws `BadFrame` if the body is not an answer to a hello. */
 export function decodeAnswer(body: Uint8Array): Answer {
-  const answer = decode(body);
+  const answer = parseObject(new TextDecoder().decode(body));
   if (isText(answer['refused'])) return { refused: answer['refused'] as string };
   if (!isIdentity(answer)) throw new BadFrame('invalid answer to a hello');
   return answer as unknown as Identity;
@@ -166,16 +166,6 @@ export function diskMismatch({ server, disk }: Identity, peers: KnownPeers): str
   const commands = `'conclave admin replace ${server} ${server}' (in a program, 'servers.forget')`;
   const remedy = `start it with an empty one after ${commands}`;
   return `the data directory of server '${server}' ${what}: restore the right one, or ${remedy}`;
-}
-
-function decode(body: Uint8Array): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(new TextDecoder().decode(body));
-    if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
-  } catch {
-    // Invalid JSON is reported below, like any other invalid greeting.
-  }
-  throw new BadFrame('the handshake is not a JSON object');
 }
 
 function isIdentity(it: Readonly<Record<string, unknown>>): boolean {

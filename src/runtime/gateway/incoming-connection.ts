@@ -4,7 +4,6 @@
  */
 
 import type { Envelope } from '../../../actors/ports.js';
-import type { Lane } from '../router/lanes.js';
 import { unixMs } from '../support/timers.js';
 import {
   BadFrame,
@@ -16,14 +15,7 @@ import {
   QUESTION,
   receivedFrame,
 } from './frames.js';
-import {
-  type Build,
-  buildOf,
-  decodeHello,
-  encodeGreeting,
-  type Hello,
-  type Identity,
-} from './hello.js';
+import { decodeHello, encodeGreeting, type Hello, type Identity } from './hello.js';
 import { MessageReader } from './messages.js';
 import type { Connection, ConnectionHandler } from './transport.js';
 import { ReceiverWatch } from './watch.js';
@@ -35,7 +27,7 @@ export interface IncomingOptions {
   readonly authenticate: (hello: Hello) => string | undefined;
   /** Called if the peer sends a question instead of a hello; see `questions.ts`. */
   readonly asked: (question: Buffer) => void;
-  /** Called when the hello is accepted. `server`, `instance` and `lane` are set from then on. */
+  /** Called when the hello is accepted. `hello` is set from then on. */
   readonly welcomed: () => void;
   readonly deliver: (server: string, message: Envelope) => void;
   /** Called after all the messages of one received chunk have been delivered. */
@@ -65,22 +57,9 @@ export class IncomingConnection implements ConnectionHandler {
     );
   }
 
-  /** The peer's name. Undefined until its hello is accepted. */
-  get server(): string | undefined {
-    return this.#hello?.server;
-  }
-
-  get instance(): string | undefined {
-    return this.#hello?.instance;
-  }
-
-  /** The software that the peer runs. */
-  get build(): Build | undefined {
-    return this.#hello && buildOf(this.#hello);
-  }
-
-  get lane(): Lane | undefined {
-    return this.#hello?.lane;
+  /** The peer's hello. Undefined until it is accepted. */
+  get hello(): Hello | undefined {
+    return this.#hello;
   }
 
   get receivedBytes(): number {
@@ -94,12 +73,7 @@ export class IncomingConnection implements ConnectionHandler {
 
   received(bytes: Buffer): void {
     if (this.#hello !== undefined) this.#receivedBytes += bytes.byteLength;
-    try {
-      this.#reader.read(bytes);
-    } catch (error) {
-      if (!(error instanceof BadFrame)) throw error;
-      this.#options.connection.destroy();
-    }
+    if (!this.#reader.tryRead(bytes)) this.destroy();
     this.#options.delivered();
   }
 

@@ -139,34 +139,36 @@ export function reissue(
  * name and may try only the first match in a bundle.
  */
 export async function selfSigned(key: KeyObject, days: number): Promise<X509Certificate> {
-  const name = `CN=Conclave authority ${randomBytes(6).toString('hex')}`;
-  const publicKey = spkiOf(createPublicKey(key));
+  const subject = `CN=Conclave authority ${randomBytes(6).toString('hex')}`;
   const { keyCertSign, cRLSign } = x509.KeyUsageFlags;
-  const certificate = await x509.X509CertificateGenerator.create({
-    ...common(days),
-    subject: name,
-    issuer: name,
-    publicKey,
-    signingKey: await signingKeyOf(key),
-    extensions: [
-      new x509.BasicConstraintsExtension(true, 0, true),
-      new x509.KeyUsagesExtension(keyCertSign | cRLSign, true),
-      await x509.SubjectKeyIdentifierExtension.create(publicKey),
-    ],
-  });
-  return new X509Certificate(certificate.toString('pem'));
+  const extensions = [
+    new x509.BasicConstraintsExtension(true, 0, true),
+    new x509.KeyUsagesExtension(keyCertSign | cRLSign, true),
+  ];
+  const holder = { subject, publicKey: createPublicKey(key), extensions };
+  return sign({ signingKey: await signingKeyOf(key) }, holder, days);
 }
 
-async function sign(authority: Authority, holder: Holder, days: number): Promise<X509Certificate> {
-  const issuer = new x509.X509Certificate(authority.certificate.toString());
-  const keyId = issuer.extensions.find(({ type }) => type === SUBJECT_KEY_ID)?.keyId;
-  const publicKey = spkiOf(holder.publicKey);
+/** Creates a certificate. It is self-signed if the signer has no certificate of its own. */
+async function sign(
+  signer: Pick<Authority, 'signingKey'> & Partial<Authority>,
+  holder: Holder,
+  days: number,
+): Promise<X509Certificate> {
+  x509.cryptoProvider.set(webcrypto);
+  const issuer = signer.certificate && new x509.X509Certificate(signer.certificate.toString());
+  const keyId = issuer?.extensions.find(({ type }) => type === SUBJECT_KEY_ID)?.keyId;
+  const publicKey = Uint8Array.from(holder.publicKey.export({ type: 'spki', format: 'der' }));
+  const now = unixMs();
   const certificate = await x509.X509CertificateGenerator.create({
-    ...common(days),
+    serialNumber: `00${randomBytes(16).toString('hex')}`,
+    signingAlgorithm: ALGORITHM,
+    notBefore: new Date(now - EARLIER_MS),
+    notAfter: new Date(now + days * DAY_MS),
     subject: holder.subject,
-    issuer: issuer.subjectName,
+    issuer: issuer?.subjectName ?? holder.subject,
     publicKey,
-    signingKey: authority.signingKey,
+    signingKey: signer.signingKey,
     extensions: [
       ...holder.extensions,
       await x509.SubjectKeyIdentifierExtension.create(publicKey),
@@ -174,17 +176,6 @@ async function sign(authority: Authority, holder: Holder, days: number): Promise
     ],
   });
   return new X509Certificate(certificate.toString('pem'));
-}
-
-function common(days: number) {
-  x509.cryptoProvider.set(webcrypto);
-  const now = unixMs();
-  return {
-    serialNumber: `00${randomBytes(16).toString('hex')}`,
-    signingAlgorithm: ALGORITHM,
-    notBefore: new Date(now - EARLIER_MS),
-    notAfter: new Date(now + days * DAY_MS),
-  };
 }
 
 /** Reads `ca.crt` and `ca.key`. Rejects with `INPUT`. */
@@ -217,8 +208,4 @@ export function writeCertificates(path: string, certificates: readonly X509Certi
 function signingKeyOf(key: KeyObject): Promise<webcrypto.CryptoKey> {
   const bytes = key.export({ type: 'pkcs8', format: 'der' });
   return webcrypto.subtle.importKey('pkcs8', bytes, ALGORITHM, false, ['sign']);
-}
-
-function spkiOf(publicKey: KeyObject): Uint8Array {
-  return Uint8Array.from(publicKey.export({ type: 'spki', format: 'der' }));
 }

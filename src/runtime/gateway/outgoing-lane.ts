@@ -7,7 +7,7 @@
 import type { Address, Envelope } from '../../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
 import { clearTimeout, setTimeout, unixMs } from '../support/timers.js';
-import { BadFrame, FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
+import { FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
 import type { ClockSample } from './majority-clock.js';
 import { MessageWriter, PAYLOAD_BYTES_MAX } from './messages.js';
@@ -228,12 +228,8 @@ export class OutgoingLane {
         connection.write([frameOf(HELLO, hello)]);
       },
       received: (bytes) => {
-        try {
-          reader.read(bytes);
-        } catch (error) {
-          if (!(error instanceof BadFrame)) throw error;
-          this.#end('that is not the peer port of a Conclave server: check the address');
-        }
+        if (reader.tryRead(bytes)) return;
+        this.#end('that is not the peer port of a Conclave server: check the address');
       },
       drained: () => this.#pump(),
       closed: (reason) => this.#closed(reason),

@@ -3,7 +3,7 @@
 import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { LANES, type Lane } from '../router/lanes.js';
-import type { Build } from './hello.js';
+import { type Build, buildOf } from './hello.js';
 import type { IncomingConnection } from './incoming-connection.js';
 import type { ClockSample } from './majority-clock.js';
 import { type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoing-lane.js';
@@ -88,7 +88,8 @@ export class Peer {
   stats(): PeerStats {
     const { control, log, bulk } = this.#lanes;
     const lanes = { control: control.stats(), log: log.stats(), bulk: bulk.stats() };
-    const build = this.#incoming.get('control')?.build;
+    const hello = this.#incoming.get('control')?.hello;
+    const build = hello && buildOf(hello);
     return { isConnected: this.#isConnected, reason: this.#reason, lanes, build };
   }
 
@@ -116,7 +117,7 @@ export class Peer {
 
   /** Whether a process other than `instance` is connected under this peer's name. */
   hasOther(instance: string): boolean {
-    return [...this.#incoming.values()].some((incoming) => incoming.instance !== instance);
+    return [...this.#incoming.values()].some(({ hello }) => hello?.instance !== instance);
   }
 
   /**
@@ -131,7 +132,7 @@ export class Peer {
 
   /** Registers an incoming connection, replacing any earlier one on its lane. */
   addIncoming(incoming: IncomingConnection): void {
-    const lane = incoming.lane as Lane;
+    const lane = incoming.hello?.lane as Lane;
     const before = this.#incoming.get(lane);
     this.#incoming.set(lane, incoming);
     before?.destroy();
@@ -140,7 +141,7 @@ export class Peer {
   }
 
   removeIncoming(incoming: IncomingConnection): void {
-    const lane = incoming.lane as Lane;
+    const lane = incoming.hello?.lane as Lane;
     if (this.#incoming.get(lane) !== incoming) return;
     this.#incoming.delete(lane);
     this.#changed('it closed the connection');

@@ -6,7 +6,7 @@
 
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
-import { BadFrame, FrameReader, frameOf, QUESTION } from './frames.js';
+import { BadFrame, FrameReader, frameOf, parseObject, QUESTION } from './frames.js';
 import type { Connection, Place, Transport } from './transport.js';
 
 /** Returns the answer to a question. A rejection is sent to the caller as a refusal. */
@@ -43,13 +43,9 @@ export function askPlace(
     const connection: Connection = transport.dial(place, {
       opened: () => connection.write([questionFrame(question)]),
       received: (bytes) => {
-        try {
-          reader.read(bytes);
-        } catch (error) {
-          if (!(error instanceof BadFrame)) throw error;
-          fail('that is not the peer port of a Conclave server: check the address');
-          connection.destroy();
-        }
+        if (reader.tryRead(bytes)) return;
+        fail('that is not the peer port of a Conclave server: check the address');
+        connection.destroy();
       },
       drained: () => {},
       closed: (reason) => {
@@ -75,12 +71,7 @@ export function questionFrame(value: object): Uint8Array {
 }
 
 function parsed(body: Buffer): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = body[0] === QUESTION ? JSON.parse(body.toString('utf8', 1)) : undefined;
-    if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
-  } catch {
-    // Invalid JSON is reported below, like any other invalid frame.
-  }
+  if (body[0] === QUESTION) return parseObject(body.toString('utf8', 1));
   throw new BadFrame('neither a question nor an answer');
 }
 

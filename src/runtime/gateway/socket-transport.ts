@@ -47,15 +47,11 @@ export class SocketTransport implements Transport {
   readonly #trust: TrustWatch | undefined;
   /** The hosts that this server has dialled: its peers, or the `--join` list during bootstrap. */
   readonly #knownHosts = new Set<string>();
-  #rejectedCount = 0;
+  strangerCount = 0;
 
   constructor(certificates: Certificates | undefined) {
     this.#certificates = certificates;
     this.#trust = certificates && new TrustWatch(certificates);
-  }
-
-  get strangerCount(): number {
-    return this.#rejectedCount;
   }
 
   dial(place: Place, handler: ConnectionHandler & { opened(): void }): Connection {
@@ -132,7 +128,7 @@ export class SocketTransport implements Transport {
           take(socket, caller, accept);
         },
         plain: () => take(tcp.resume(), rejectedCaller(NEEDS_TLS), accept),
-        failed: () => this.#rejectedCount++,
+        failed: () => this.strangerCount++,
       });
   }
 }

@@ -9,11 +9,6 @@ declare module '@peculiar/x509' {
   /** A distinguished name. */
   export type Name = { toString(): string };
 
-  export interface Lifetime {
-    readonly notBefore: Date;
-    readonly notAfter: Date;
-  }
-
   export class X509Certificate {
     constructor(pem: string);
     readonly subjectName: Name;
@@ -22,47 +17,35 @@ declare module '@peculiar/x509' {
     toString(format: 'pem'): string;
   }
 
-  interface Common extends Lifetime {
-    /** Hexadecimal. */
-    readonly serialNumber: string;
-    readonly signingAlgorithm: Algorithm;
-    readonly extensions: readonly Extension[];
-  }
-
   export const X509CertificateGenerator: {
-    create(
-      options: Common & {
-        readonly subject: string | Name;
-        readonly issuer: string | Name;
-        /** In SPKI format. */
-        readonly publicKey: Uint8Array;
-        readonly signingKey: webcrypto.CryptoKey;
-      },
-    ): Promise<X509Certificate>;
+    create(options: {
+      /** Hexadecimal. */
+      readonly serialNumber: string;
+      readonly signingAlgorithm: Algorithm;
+      readonly notBefore: Date;
+      readonly notAfter: Date;
+      readonly subject: string | Name;
+      readonly issuer: string | Name;
+      /** In SPKI format. */
+      readonly publicKey: Uint8Array;
+      readonly signingKey: webcrypto.CryptoKey;
+      readonly extensions: readonly Extension[];
+    }): Promise<X509Certificate>;
   };
 
   export const cryptoProvider: { set(crypto: typeof webcrypto): void };
 
-  export class BasicConstraintsExtension implements Extension {
-    constructor(isAuthority: boolean, pathLength: number | undefined, isCritical: boolean);
-    readonly type: string;
-  }
-  export class KeyUsagesExtension implements Extension {
-    constructor(usages: number, isCritical: boolean);
-    readonly type: string;
-  }
-  export class ExtendedKeyUsageExtension implements Extension {
-    constructor(usages: readonly string[]);
-    readonly type: string;
-  }
-  export class SubjectAlternativeNameExtension implements Extension {
-    constructor(names: readonly { readonly type: 'dns' | 'ip'; readonly value: string }[]);
-    readonly type: string;
-  }
-  export class AuthorityKeyIdentifierExtension implements Extension {
-    constructor(keyId: string);
-    readonly type: string;
-  }
+  export const BasicConstraintsExtension: new (
+    isAuthority: boolean,
+    pathLength: number | undefined,
+    isCritical: boolean,
+  ) => Extension;
+  export const KeyUsagesExtension: new (usages: number, isCritical: boolean) => Extension;
+  export const ExtendedKeyUsageExtension: new (usages: readonly string[]) => Extension;
+  export const SubjectAlternativeNameExtension: new (
+    names: readonly { readonly type: 'dns' | 'ip'; readonly value: string }[],
+  ) => Extension;
+  export const AuthorityKeyIdentifierExtension: new (keyId: string) => Extension;
   export const SubjectKeyIdentifierExtension: {
     create(spki: Uint8Array): Promise<Extension>;
   };

@@ -79,11 +79,10 @@ export class Servers {
   readonly #options: ServersOptions;
   readonly #peers = new Map<string, Place | undefined>();
   readonly #connected = new Set<string>();
-  readonly #waiting = new Map<string, Waiter<void>[]>();
+  /** The callers that wait for a peer or a cluster version, each with its condition. */
+  readonly #waiting = new Map<Waiter<void>, () => boolean>();
   readonly #questions: Waiter<GatewayStats>[] = [];
   readonly #identity: IdentityFile | undefined;
-  /** The callers of `raiseVersion` that wait for the gateway to switch, with their versions. */
-  readonly #raising = new Map<Waiter<void>, number>();
   #hasRaiseFailed = false;
   #place: Place;
   #agreedClock: ClockSample | undefined;
@@ -219,11 +218,18 @@ export class Servers {
       throw new ConclaveError('USAGE', `there is no server '${server}' among the peers`);
     }
     if (this.#closed !== undefined) throw this.#closed;
-    if (this.#connected.has(server)) return;
-    await new Promise<void>((resolve, reject) => {
-      const waiting = this.#waiting.get(server) ?? [];
-      this.#waiting.set(server, [...waiting, { resolve, reject }]);
-    });
+    await this.#until(() => this.#connected.has(server));
+  }
+
+  async #until(condition: () => boolean): Promise<void> {
+    if (condition()) return;
+    await new Promise<void>((resolve, reject) => this.#waiting.set({ resolve, reject }, condition));
+  }
+
+  #wakeWaiters(): void {
+    for (const [waiter, condition] of this.#waiting) {
+      if (condition() && this.#waiting.delete(waiter)) waiter.resolve();
+    }
   }
 
   /**
@@ -239,10 +245,8 @@ export class Servers {
     if (this.#closed !== undefined) throw this.#closed;
     if (directory.clusterVersion() >= version) return;
     if (this.#storedVersion < version) data?.raiseVersion(version);
-    await new Promise<void>((resolve, reject) => {
-      this.#raising.set({ resolve, reject }, version);
-      this.#post({ type: 'useVersion', version: this.#storedVersion });
-    });
+    this.#post({ type: 'useVersion', version: this.#storedVersion });
+    await this.#until(() => directory.clusterVersion() >= version);
   }
 
   /** Returns the state and counters of the connections to each peer. */
@@ -292,7 +296,7 @@ export class Servers {
     const protocol = this.#storedVersion;
     const build = { release: packageVersion(), clusterVersionMax: CLUSTER_VERSION };
     const identity = { cluster, settings, server, disk, protocol, build };
-    this.#post({ type: 'open', ...identity, place: this.#place, certs });
+    this.#post({ type: 'open', identity, place: this.#place, certs });
     // The previous gateway may have died before it confirmed a new version.
     this.#post({ type: 'useVersion', version: protocol });
     for (const [peer, known] of Object.entries(this.#identity?.known ?? {})) {
@@ -307,12 +311,8 @@ export class Servers {
 
   close(): void {
     this.#closed ??= new ConclaveError('CLOSED', 'the system is closed');
-    for (const waiting of this.#waiting.values()) {
-      for (const { reject } of waiting) reject(this.#closed);
-    }
+    for (const { reject } of this.#waiting.keys()) reject(this.#closed);
     this.#waiting.clear();
-    for (const { reject } of this.#raising.keys()) reject(this.#closed);
-    this.#raising.clear();
   }
 
   #handle(message: FromGateway): void {
@@ -361,9 +361,7 @@ export class Servers {
     const { directory } = this.#options;
     if (version <= directory.clusterVersion()) return;
     directory.setClusterVersion(version);
-    for (const [waiter, wanted] of this.#raising) {
-      if (wanted <= version && this.#raising.delete(waiter)) waiter.resolve();
-    }
+    this.#wakeWaiters();
     const message = `the cluster version is now ${version}: earlier releases can no longer join`;
     this.#warn({ at, message }, 'info', { event: 'cluster_upgraded' });
   }
@@ -411,13 +409,9 @@ export class Servers {
   }
 
   #changed(server: string, isConnected: boolean, reason: string | undefined): void {
-    if (isConnected) {
-      this.#connected.add(server);
-      for (const { resolve } of this.#waiting.get(server) ?? []) resolve();
-      this.#waiting.delete(server);
-    } else {
-      this.#connected.delete(server);
-    }
+    if (isConnected) this.#connected.add(server);
+    else this.#connected.delete(server);
+    this.#wakeWaiters();
     this.#options.onServer?.({ server, isConnected, reason });
   }
 
