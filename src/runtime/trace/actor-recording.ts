@@ -62,7 +62,6 @@ export interface ActorRecorder {
   finish(state: unknown, error?: unknown): ActorRecording;
 }
 
-type AnyPorts = Record<string, unknown>;
 const OWN_PORTS = new Set(['router', 'storage', 'timers', 'logger']);
 
 /** Wraps a host so that its actor is recorded. */
@@ -75,12 +74,8 @@ export function recordActor(host: ActorHost<ActorPorts>): ActorRecorder {
   const portNames = Object.keys(host.ports).filter((name) => !OWN_PORTS.has(name));
   let booted: Pick<ActorRecording, 'name' | 'incarnation' | 'input' | 'records'>;
   let bootedAt: Micros | undefined;
-  const own = portNames.map((name) => [
-    name,
-    watchPort(name, (host.ports as unknown as AnyPorts)[name], outputs, (value) =>
-      returns.push(value),
-    ),
-  ]);
+  const ports = host.ports as unknown as Record<string, object>;
+  const own = portNames.map((name) => [name, watchPort(name, ports[name], outputs, returns)]);
   return {
     host: {
       ...forward(host),
@@ -253,7 +248,7 @@ class Replay {
   #compareBatch(now: Micros, inputs: readonly Input[]): void {
     this.#compareOutputs();
     const expected = this.#recording.batches[this.#entered];
-    if (expected === undefined || expected.now !== now || !areEqual(expected.inputs, inputs)) {
+    if (expected?.now !== now || hashOf(expected.inputs) !== hashOf(inputs)) {
       this.#differs('a different batch arrived: its timers differ');
     }
     this.#entered++;
@@ -297,12 +292,7 @@ function watchOutputs(
   };
 }
 
-function watchPort(
-  port: string,
-  target: unknown,
-  outputs: TraceHash,
-  returned: (answer: readonly [boolean, unknown]) => void,
-): unknown {
+function watchPort(port: string, target: unknown, outputs: TraceHash, returns: unknown[]): unknown {
   return new Proxy(target as object, {
     get(object, method) {
       const value = Reflect.get(object, method) as unknown;
@@ -310,7 +300,7 @@ function watchPort(
       return (...args: readonly unknown[]) => {
         foldCall(outputs, port, String(method), args);
         const answer: unknown = Reflect.apply(value, object, args);
-        returned([answer !== undefined, answer ?? null]);
+        returns.push([answer !== undefined, answer ?? null]);
         return answer;
       };
     },
@@ -359,10 +349,6 @@ function copyInput(input: Input): Input {
 function hashState(state: unknown): string {
   const snapshot = state as { value: unknown; context: unknown } | undefined;
   return hashOf([snapshot?.value, snapshot?.context]);
-}
-
-function areEqual(a: readonly Input[], b: readonly Input[]): boolean {
-  return hashOf(a) === hashOf(b);
 }
 
 function ignore(): void {}

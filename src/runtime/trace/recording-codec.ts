@@ -5,6 +5,11 @@ import type { Envelope, Input, Micros } from '../../../actors/ports.js';
 import { ConclaveError } from '../support/errors.js';
 import { type ActorRecording, RECORDING_VERSION } from './actor-recording.js';
 
+const HEAD = ['version', 'name', 'incarnation', 'bootedAt', 'input'] as const;
+const LISTS = ['records', 'batches', 'draws', 'returns', 'portNames', 'outputs'] as const;
+/** The fields of a recording, in their encoded order. */
+const FIELDS = [...HEAD, ...LISTS, 'state', 'error'] as const;
+
 /**
  * Encodes a recording as bytes, to write to a file or send to another thread.
  *
@@ -12,27 +17,10 @@ import { type ActorRecording, RECORDING_VERSION } from './actor-recording.js';
  * writeFileSync('actor.rec', encodeRecording(recording));
  */
 export function encodeRecording(recording: ActorRecording): Uint8Array {
-  const { version, name, incarnation, bootedAt, input, records, draws, returns } = recording;
   const batches = recording.batches.map(({ now, inputs }) => [now, inputs.map(encodeInput)]);
-  return encode([
-    version,
-    name,
-    incarnation,
-    bootedAt,
-    input as Encodable,
-    records,
-    batches as Encodable,
-    draws,
-    returns as Encodable,
-    recording.portNames,
-    recording.outputs,
-    recording.state,
-    recording.error,
-  ]);
+  const fields = { ...recording, batches };
+  return encode(FIELDS.map((name) => fields[name] as Encodable));
 }
-
-/** The indices of the list fields: records, batches, draws, returns, port names and outputs. */
-const LISTS = [5, 6, 7, 8, 9, 10] as const;
 
 /**
  * Decodes the output of `encodeRecording`. Throws a `ConclaveError` with the code `INPUT` if the
@@ -47,29 +35,13 @@ export function decodeRecording(bytes: Uint8Array): ActorRecording {
     if (fields[0] !== RECORDING_VERSION) {
       throw new Error(`version ${fields[0]}; this program reads ${RECORDING_VERSION}`);
     }
-    const [, name, incarnation, bootedAt, input, records, batches, draws, returns] = fields;
-    for (const at of LISTS) {
-      if (!Array.isArray(fields[at])) throw new Error(`field ${at} is not a list`);
-    }
-    if (typeof name !== 'string') throw new Error('its actor has no name');
-    return {
-      version: RECORDING_VERSION,
-      name,
-      incarnation,
-      bootedAt,
-      input,
-      records,
-      batches: (batches as [Micros, unknown[][]][]).map(([now, inputs]) => ({
-        now,
-        inputs: inputs.map(decodeInput),
-      })),
-      draws,
-      returns,
-      portNames: fields[9],
-      outputs: fields[10],
-      state: fields[11],
-      error: fields[12],
-    } as ActorRecording;
+    const named = Object.fromEntries(FIELDS.map((name, at) => [name, fields[at]]));
+    const invalid = LISTS.find((name) => !Array.isArray(named[name]));
+    if (invalid !== undefined) throw new Error(`field ${FIELDS.indexOf(invalid)} is not a list`);
+    if (typeof named['name'] !== 'string') throw new Error('its actor has no name');
+    const encoded = named['batches'] as [Micros, unknown[][]][];
+    const batches = encoded.map(([now, inputs]) => ({ now, inputs: inputs.map(decodeInput) }));
+    return { ...(named as unknown as ActorRecording), batches };
   } catch (cause) {
     throw new ConclaveError('INPUT', `not a recording of an actor: ${String(cause)}`, { cause });
   }
@@ -112,14 +84,7 @@ function decodeInput(fields: unknown[]): Input {
 }
 
 function decodeEnvelope(fields: unknown[]): Envelope {
-  const [, from, to, kind, rpc, correlation, incarnation, payload] = fields;
-  return {
-    from,
-    to,
-    kind: kindOfCode(kind as number),
-    rpc,
-    correlation,
-    incarnation,
-    payload,
-  } as Envelope;
+  const [, from, to, code, rpc, correlation, incarnation, payload] = fields;
+  const kind = kindOfCode(code as number);
+  return { from, to, kind, rpc, correlation, incarnation, payload } as Envelope;
 }

@@ -26,7 +26,8 @@ type Fields = Readonly<Record<string, Check>>;
 
 const isString: Check = (value) => typeof value === 'string';
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-const isAnything: Check = () => true;
+const isPresent: Check = (value) => value !== undefined;
+const isBase64: Check = (value) => isString(value) && /^[\w+/]*=*$/.test(value as string);
 const isRecord: Check = (value) =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 const isOneOf = (...options: readonly unknown[]): Check => {
@@ -35,16 +36,10 @@ const isOneOf = (...options: readonly unknown[]): Check => {
 const isKnownVersion = isOneOf(...Object.values(TRACE_VERSIONS));
 const isStateValue: Check = (value) =>
   isString(value) || (isRecord(value) && Object.values(value as object).every(isStateValue));
-/** The fields that may be absent, as `type.field`. */
-const OPTIONAL = new Set([
-  'exit.error',
-  'fault.detail',
-  'log.fields',
-  'send.payload',
-  'state.chart',
-  'state.clockAheadMicros',
-  'state.shown',
-]);
+/** Accepts an absent field. JSON has no undefined, so a field that is present is always checked. */
+const optional = (check: Check): Check => {
+  return (value) => value === undefined || check(value);
+};
 
 const MESSAGE: Fields = {
   message: isCount,
@@ -62,11 +57,11 @@ const BODIES: Readonly<Record<TraceBody['type'], Fields>> = {
   exit: {
     incarnation: isCount,
     reason: isOneOf('stopped', 'killed', 'failed'),
-    error: isString,
+    error: optional(isString),
   },
   pause: {},
   resume: {},
-  send: { ...MESSAGE, payload: (value) => isString(value) && /^[\w+/]*=*$/.test(value as string) },
+  send: { ...MESSAGE, payload: optional(isBase64) },
   deliver: MESSAGE,
   drop: { ...MESSAGE, reason: isOneOf('loss', 'cut', 'gone', 'overflow', 'stray') },
   timerSet: { timer: isString, deadline: isCount },
@@ -81,10 +76,10 @@ const BODIES: Readonly<Record<TraceBody['type'], Fields>> = {
     incarnation: isCount,
     machine: isString,
     value: isStateValue,
-    context: isAnything,
-    shown: isAnything,
-    chart: isString,
-    clockAheadMicros: Number.isSafeInteger,
+    context: isPresent,
+    shown: optional(isPresent),
+    chart: optional(isString),
+    clockAheadMicros: optional(Number.isSafeInteger),
   },
   server: {
     isReached: isOneOf(true, false),
@@ -92,11 +87,11 @@ const BODIES: Readonly<Record<TraceBody['type'], Fields>> = {
   },
   write: { token: isCount, sizeBytes: isCount },
   persisted: { upTo: isCount },
-  fault: { fault: isString, detail: isAnything },
+  fault: { fault: isString, detail: optional(isPresent) },
   log: {
     level: isOneOf('debug', 'info', 'warn', 'error'),
     message: isString,
-    fields: isRecord,
+    fields: optional(isRecord),
   },
   gap: { events: isCount },
   mark: { text: isString },
@@ -200,11 +195,9 @@ function checkEvent(value: object, lineNumber: number, before: TraceEvent | unde
 
 function checkFields(value: object, fields: Fields, type: string, lineNumber: number): void {
   for (const [name, check] of Object.entries(fields)) {
-    if (!Object.hasOwn(value, name)) {
-      if (!OPTIONAL.has(`${type}.${name}`)) refuse(lineNumber, `lacks '${name}' (${type})`);
-    } else if (!check((value as Record<string, unknown>)[name])) {
-      refuse(lineNumber, `has an invalid '${name}' (${type})`);
-    }
+    const field = (value as Record<string, unknown>)[name];
+    if (check(field)) continue;
+    refuse(lineNumber, `${field === undefined ? 'lacks' : 'has an invalid'} '${name}' (${type})`);
   }
   for (const name of Object.keys(value)) {
     if (!Object.hasOwn(fields, name))
