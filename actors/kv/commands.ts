@@ -134,7 +134,7 @@ export function decodeWrite(result: Bytes): WriteResult {
 /** Decodes the result of FETCH_APPEND: a view of the previous value, empty for a new key. */
 export function decodeFetched(result: Bytes): Bytes {
   const reader = new ByteReader(result);
-  expectOk(reader);
+  readStatus(reader);
   reader.number();
   return reader.rest();
 }
@@ -142,16 +142,14 @@ export function decodeFetched(result: Bytes): Bytes {
 /** Decodes the result of DELETE: whether the key existed. */
 export function decodeDeleted(result: Bytes): boolean {
   const reader = new ByteReader(result);
-  expectOk(reader);
+  readStatus(reader);
   return reader.u8() === 1;
 }
 
 /** Decodes the result of GET. The value is a view of `result`. Returns null for a missing key. */
 export function decodeGot(result: Bytes): { value: Bytes; version: number } | null {
   const reader = new ByteReader(result);
-  const status = reader.u8();
-  if (status === NO_KEY) return null;
-  if (status !== OK) throw new MalformedMessage(`unexpected result status ${status}`);
+  if (!readStatus(reader, NO_KEY)) return null;
   const version = reader.count();
   return { value: reader.rest(), version };
 }
@@ -172,10 +170,7 @@ export interface Holder {
  */
 export function decodeAcquired(result: Bytes): { isHeld: boolean; holder: Holder } {
   const reader = new ByteReader(result);
-  const status = reader.u8();
-  if (status !== OK && status !== HELD)
-    throw new MalformedMessage(`unexpected result status ${status}`);
-  return { isHeld: status === OK, holder: readHolder(reader) };
+  return { isHeld: readStatus(reader, HELD), holder: readHolder(reader) };
 }
 
 /** The result of WAIT. */
@@ -186,19 +181,13 @@ export type WaitOutcome =
 
 export function decodeWaited(result: Bytes): WaitOutcome {
   const reader = new ByteReader(result);
-  const status = reader.u8();
-  if (status === OK) return { isHeld: true, holder: readHolder(reader) };
-  if (status === QUEUED) return { isHeld: false, expiresInMicros: reader.count() };
-  throw new MalformedMessage(`unexpected result status ${status}`);
+  if (readStatus(reader, QUEUED)) return { isHeld: true, holder: readHolder(reader) };
+  return { isHeld: false, expiresInMicros: reader.count() };
 }
 
 /** Decodes the result of RELEASE or RENEW: whether the token held the lock. */
 export function decodeWasHeld(result: Bytes): boolean {
-  const status = new ByteReader(result).u8();
-  if (status !== OK && status !== NOT_HELD) {
-    throw new MalformedMessage(`unexpected result status ${status}`);
-  }
-  return status === OK;
+  return readStatus(new ByteReader(result), NOT_HELD);
 }
 
 /** The result of HOLDER. */
@@ -211,7 +200,9 @@ function readHolder(reader: ByteReader): Holder {
   return { token: reader.count(), untilMicros: reader.count(), owner: reader.text() };
 }
 
-function expectOk(reader: ByteReader): void {
+/** Returns true for `OK` and false for the `expected` failure. Throws for any other status. */
+function readStatus(reader: ByteReader, expected?: number): boolean {
   const status = reader.u8();
-  if (status !== OK) throw new MalformedMessage(`unexpected result status ${status}`);
+  if (status === OK || status === expected) return status === OK;
+  throw new MalformedMessage(`unexpected result status ${status}`);
 }

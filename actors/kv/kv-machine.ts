@@ -305,15 +305,9 @@ export class KvMachine implements StateMachine {
 
   /** The version is checked at execution, never earlier (I15). */
   #putIf(key: string, expected: number, value: Uint8Array): Uint8Array {
-    const version = this.#items.get(key)?.version;
-    if (version === undefined && expected > 0) return MISSING;
-    if ((version ?? 0) !== expected) {
-      return new ByteWriter(9)
-        .u8(WRONG_VERSION)
-        .number(version ?? 0)
-        .finish();
-    }
-    return versionResult(this.#put(key, value));
+    const version = this.#items.get(key)?.version ?? 0;
+    if (version === expected) return versionResult(this.#put(key, value));
+    return version === 0 ? MISSING : new ByteWriter(9).u8(WRONG_VERSION).number(version).finish();
   }
 
   #acquire(name: string, reader: ByteReader, { timeMicros }: ApplyContext): Uint8Array {

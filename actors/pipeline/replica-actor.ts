@@ -5,7 +5,7 @@
 import type { EventFromLogic } from 'xstate';
 import { pipelineMachine } from '../../machines/pipeline/machine.js';
 import type { EpochBase, Index, PipelineInput } from '../../machines/pipeline/messages.js';
-import { decode, encode } from '../codec/positional.js';
+import { decode, encode, encodeBehind } from '../codec/positional.js';
 import { defineActor } from '../define-actor.js';
 import { type LogCache, packEntries } from '../log-cache.js';
 import type { ActorPorts, Address, Envelope, Input } from '../ports.js';
@@ -42,10 +42,7 @@ export const replicaActor = defineActor<typeof pipelineMachine, ReplicaPorts, Re
       for (const record of records) restore(log, bases, record);
       return { ...input, lastIndex: log.lastIndex, bases };
     },
-    receive: (inputs) => {
-      const batch = gather(inputs);
-      return [...batch.events, ...batch.results, ...batch.proposals()];
-    },
+    receive: gather,
     perform: {
       persist: ({ epoch, first, count, entries, token }, { log, storage }) => {
         log.cutAfter(first - 1);
@@ -86,7 +83,7 @@ export const replicaActor = defineActor<typeof pipelineMachine, ReplicaPorts, Re
  * Batches a turn's inputs: all proposals become one event, and only the latest acknowledgement of
  * each follower is kept.
  */
-function gather(inputs: readonly Input[]) {
+function gather(inputs: readonly Input[]): Event[] {
   const proposals: Envelope[] = [];
   const results = new Map<Address, Result>();
   const events: Event[] = [];
@@ -104,7 +101,7 @@ function gather(inputs: readonly Input[]) {
       }
     }
   }
-  return { events, results: results.values(), proposals: () => proposed(proposals) };
+  return [...events, ...results.values(), ...proposed(proposals)];
 }
 
 type Result = Extract<Event, { type: 'appendResult' }>;
@@ -154,10 +151,8 @@ export function decodeReplicaRecord(record: Uint8Array) {
 
 /** Encodes the header of a record or an `append` message: a length byte, then the fields. */
 function headerOf(fields: readonly number[]): Uint8Array {
-  const encoded = encode(fields);
-  const header = new Uint8Array(1 + encoded.byteLength);
-  header[0] = encoded.byteLength;
-  header.set(encoded, 1);
+  const header = encodeBehind(1, fields);
+  header[0] = header.length - 1;
   return header;
 }
 
