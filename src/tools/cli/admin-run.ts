@@ -29,10 +29,11 @@ export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
     return (await import('./backup-run.js')).runBackup(address, request.file, invocation);
   }
   if (!READ_ONLY.includes(verb)) return runChange(address, invocation);
-  const text = await askServer(address, operands, signal);
-  if (verb === 'status') show(output, JSON.parse(text), showStatus);
-  else if (verb === 'servers') show(output, JSON.parse(text), showMembers);
-  else show(output, JSON.parse(text), showConfiguration);
+  const document = JSON.parse(await askServer(address, operands, signal));
+  if (output.settings.json) output.report(document);
+  else if (verb === 'status') showStatus(output, document);
+  else if (verb === 'servers') showMembers(output, document);
+  else showConfiguration(output, document);
   return 0;
 }
 
@@ -52,7 +53,8 @@ async function runChange(
   });
   const warnings: readonly string[] = text === 'OK' ? [] : JSON.parse(text);
   for (const warning of warnings) output.warn(warning);
-  show(output, { ok: true, ...(warnings.length > 0 && { warnings }) }, () => output.print('done'));
+  output.report({ ok: true, ...(warnings.length > 0 && { warnings }) });
+  output.print('done');
   return 0;
 }
 
@@ -67,11 +69,6 @@ function addressOf(values: AdminInvocation['values'], output: Output): ServerAdd
     );
   }
   return { host, port, password, tls: usesTls ? { cacert, cert, key, sni } : undefined };
-}
-
-function show<T>(output: Output, document: T, print: (output: Output, document: T) => void): void {
-  output.report(document);
-  if (!output.settings.json) print(output, document);
 }
 
 interface Status {

@@ -21,7 +21,6 @@ import type { ExitCode } from './command.js';
 import type { CheckInvocation, CheckValues } from './commands/check.js';
 import { readInputText } from './input-text.js';
 import { isSameFile } from './named-files.js';
-import type { Output } from './output.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
 
 const EXIT_CODES = { linearizable: 0, violation: 1, unknown: 3 } as const;
@@ -54,10 +53,11 @@ export function runCheck({ operands, values, output }: CheckInvocation): ExitCod
   const failure = result.verdict === 'violation' ? result.failure : undefined;
   const restsOn = failure === undefined ? [] : failedInDoubt(history, failure, model);
   const doubt = restsOn.length > 0 ? { restsOn } : {};
-  const skipsHint = failure === undefined || values.missing !== undefined;
-  const missingAs = skipsHint ? undefined : missingText(history, failure, model);
   output.report({ file, model: values.model, ...result, ...doubt });
-  print(result, { values, restsOn, missingAs }, output);
+  const hint = failure && missing === undefined ? missingHint(history, failure, model) : '';
+  output.print(verdictOf(result, values) + hint);
+  for (const line of adviceOnFailed(restsOn)) output.print(line);
+  if (failure !== undefined) printFailure(failure, output);
   if (values.html !== undefined) {
     const title = `History ${basename(file)}`;
     const page = historyPage({ title, model, examination, budget: explainBudget(limits) });
@@ -78,44 +78,22 @@ function readHistory(file: string, model: Model<never>, encoding?: string): Oper
   }
 }
 
-interface Context {
-  readonly values: CheckValues;
-  readonly restsOn: readonly Operation[];
-  /** The placeholder that the store seems to return for a missing key. */
-  readonly missingAs: string | undefined;
-}
-
-function print(result: CheckResult, { values, restsOn, missingAs }: Context, output: Output): void {
-  const { model, timeoutMs } = values;
+function verdictOf(result: CheckResult, { model, timeoutMs }: CheckValues): string {
   const size = `${plural(result.operations, 'operation')} on ${plural(result.keys, 'key')}`;
-  switch (result.verdict) {
-    case 'linearizable':
-      output.print(`linearizable: ${size}, model ${model}${nothingChecked(result)}`);
-      return;
-    case 'unknown': {
-      const { undecidedKeys } = result;
-      const limit = `within ${formatCount(timeoutMs)} ms`;
-      const [first = ''] = undecidedKeys;
-      const names = `${JSON.stringify(first)}${undecidedKeys.length > 1 ? ', …' : ''}`;
-      output.print(
-        `unknown: ${plural(undecidedKeys.length, 'key')} of ${size} not decided ${limit}: ${names}`,
-      );
-      output.print('raise --timeout, or record fewer concurrent operations');
-      return;
-    }
-    case 'violation': {
-      const failing = plural(result.failingKeys.length, 'key');
-      const text = JSON.stringify(missingAs);
-      const advice =
-        missingAs === undefined
-          ? ''
-          : ` (if this store returns ${text} for a missing key, pass --missing ${text})`;
-      output.print(`not linearizable: ${failing} of ${size}, model ${model}${advice}`);
-      for (const line of adviceOnFailed(restsOn)) output.print(line);
-      if (result.failure !== undefined) printFailure(result.failure, output);
-      return;
-    }
+  if (result.verdict === 'linearizable') {
+    return `linearizable: ${size}, model ${model}${nothingChecked(result)}`;
   }
+  if (result.verdict === 'violation') {
+    const failing = plural(result.failingKeys.length, 'key');
+    return `not linearizable: ${failing} of ${size}, model ${model}`;
+  }
+  const keys = result.undecidedKeys;
+  const limit = `within ${formatCount(timeoutMs)} ms`;
+  const names = `${JSON.stringify(keys[0])}${keys.length > 1 ? ', …' : ''}`;
+  return (
+    `unknown: ${plural(keys.length, 'key')} of ${size} not decided ${limit}: ${names}\n` +
+    'raise --timeout, or record fewer concurrent operations'
+  );
 }
 
 /** Returns a warning if the history passed only because it had nothing to check. */
@@ -169,19 +147,19 @@ function adviceOnFailed(failed: readonly Operation[]): readonly string[] {
 const NOTHING = /^(?:|0|false|null|nil|\(nil\)|none|undefined)$/i;
 
 /**
- * Returns the placeholder that this store seems to return for a missing key, if that explains the
+ * Returns advice to pass `--missing`, if a placeholder value for missing keys would explain the
  * violation. A value qualifies under two conditions: no client ever writes it, and every read that
  * completed before the first write to its key returned this value.
  */
-function missingText(
+function missingHint(
   history: readonly Operation[],
   { core, failing }: Failure,
   model: Model<never>,
-): string | undefined {
+): string {
   const text = failing.op === 'get' ? failing.result?.value : undefined;
-  if (typeof text !== 'string' || !NOTHING.test(text)) return undefined;
+  if (typeof text !== 'string' || !NOTHING.test(text)) return '';
   const writes = history.filter(({ op }) => op !== 'get');
-  if (writes.some(({ value }) => [value].flat().includes(text))) return undefined;
+  if (writes.some(({ value }) => [value].flat().includes(text))) return '';
   const firstWrites = new Map<string, number>();
   for (const { key, call } of writes) {
     firstWrites.set(key, Math.min(call, firstWrites.get(key) ?? call));
@@ -190,7 +168,9 @@ function missingText(
     const isAnswered = op === 'get' && result?.ok === true && end !== null;
     return isAnswered && end < (firstWrites.get(key) ?? Number.POSITIVE_INFINITY);
   });
-  if (early.length === 0 || early.some(({ result }) => result?.value !== text)) return undefined;
+  if (early.length === 0 || early.some(({ result }) => result?.value !== text)) return '';
   const { verdict } = checkLinearizable(core, withMissing(model, text), LIMITS);
-  return verdict === 'linearizable' ? text : undefined;
+  if (verdict !== 'linearizable') return '';
+  const shown = JSON.stringify(text);
+  return ` (if this store returns ${shown} for a missing key, pass --missing ${shown})`;
 }

@@ -51,25 +51,17 @@ export class CodeCoverage {
   }
 
   #add(url: string, now: Uint8Array): readonly number[] {
-    let known = this.#known.get(url);
-    if (known === undefined || known.length < now.length) {
-      const longer = new Uint8Array(now.length);
-      longer.set(known ?? []);
-      known = longer;
-      this.#known.set(url, known);
-    }
-    const pieces: number[] = [];
-    let from = -1;
+    const before = this.#known.get(url) ?? [];
+    const known = new Uint8Array(Math.max(before.length, now.length));
+    known.set(before);
+    this.#known.set(url, known);
+    const offsets: number[] = [];
     for (let at = 0; at <= now.length; at++) {
       const isNew = now[at] === 1 && known[at] === 0;
       if (isNew) known[at] = 1;
-      if (isNew === from >= 0) continue;
-      if (isNew) from = at;
-      else {
-        pieces.push(from, at);
-        from = -1;
-      }
+      const isInRange = offsets.length % 2 === 1;
+      if (isNew !== isInRange) offsets.push(at);
     }
-    return pieces;
+    return offsets;
   }
 }

@@ -16,15 +16,11 @@ export interface ColourOptions {
 
 /** A non-empty NO_COLOR overrides FORCE_COLOR. If neither is set, only terminals get colours. */
 export function wantsColour({ isTerminal, env, isPlain }: ColourOptions): boolean {
-  if (isPlain || isSet(env['NO_COLOR'])) return false;
-  if (isSet(env['FORCE_COLOR'])) return env['FORCE_COLOR'] !== '0';
+  if (isPlain || env['NO_COLOR']) return false;
+  if (env['FORCE_COLOR']) return env['FORCE_COLOR'] !== '0';
   return isTerminal && env['TERM'] !== 'dumb';
 }
 
 export function coloursFor(options: ColourOptions): Colours {
   return picocolors.createColors(wantsColour(options));
-}
-
-function isSet(value: string | undefined): boolean {
-  return value !== undefined && value !== '';
 }

@@ -2,7 +2,7 @@
 import type { ChartTransition } from '../sim/coverage.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
-import { formatCount, plural } from './quantities.js';
+import { formatCount, plural, tally } from './quantities.js';
 import type { CountedTransition, CoverageReport, UncoveredTransition } from './sim-coverage.js';
 
 /** Prints uncovered code and transitions last, so that they stay visible in the terminal. */
@@ -73,10 +73,7 @@ function printCode({ code, idleFiles }: CoverageReport, output: Output): void {
     const rest = within === null ? '' : cut(`  in  ${within}`, available - piece.length);
     output.print(`${colours.dim(place)}${piece}${colours.dim(rest + more)}`);
   }
-  const reasons = new Map<string, number>();
-  for (const { reason } of code) {
-    if (reason !== null) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
-  }
+  const reasons = tally(code.flatMap(({ reason }) => reason ?? []));
   if (reasons.size > 0) output.print('');
   for (const [reason, count] of reasons) {
     output.print(`${plural(count, 'code block')} excluded: ${reason}`);
@@ -87,11 +84,7 @@ function printCode({ code, idleFiles }: CoverageReport, output: Output): void {
 
 /** Counts files per folder: `actors/kv (3 files), machines/raft (1 file)`. */
 export function byFolder(files: readonly string[]): string {
-  const folders = new Map<string, number>();
-  for (const file of files) {
-    const folder = file.slice(0, file.lastIndexOf('/'));
-    folders.set(folder, (folders.get(folder) ?? 0) + 1);
-  }
+  const folders = tally(files.map((file) => file.slice(0, file.lastIndexOf('/'))));
   return [...folders].map(([name, count]) => `${name} (${plural(count, 'file')})`).join(', ');
 }
 

@@ -14,15 +14,6 @@ import type { Output } from './output.js';
 
 type Format = ChartsInvocation['values']['format'];
 
-const EXTENSIONS: Readonly<Record<Format, string>> = {
-  svg: 'svg',
-  html: 'html',
-  mermaid: 'mmd',
-  scxml: 'scxml',
-  json: 'json',
-  dot: 'dot',
-};
-
 const DEFAULT_DIRECTORY = 'charts';
 const GALLERY_FILE = 'index.html';
 /** The gallery starts with these charts. */
@@ -71,7 +62,7 @@ export async function runCharts({
   const files: { readonly name: string; readonly file: string }[] = [];
   for (const [at, chart] of charts.entries()) {
     signal.throwIfAborted();
-    const file = join(directory, `${stems[at]}.${EXTENSIONS[format]}`);
+    const file = join(directory, `${stems[at]}.${format === 'mermaid' ? 'mmd' : format}`);
     writeDrawing(file, await draw(chart), format);
     files.push({ name: chart.name, file });
     output.print(file);
@@ -104,18 +95,13 @@ const MARKS: Readonly<Record<Format, RegExp>> = {
   dot: /^digraph /,
 };
 
-function refuseForeign(file: string, format: Format): void {
-  if (!existsSync(file)) return;
-  const old = readFileSync(file, 'utf8');
-  if (old === '' || MARKS[format].test(old)) return;
-  throw new Error('the file exists and is not a chart');
-}
-
 /** Writes a chart. Throws `OUTPUT` if the write fails or would overwrite an unrelated file. */
 export function writeDrawing(file: string, text: string, format: Format): void {
   try {
     makeDirectories(dirname(file));
-    refuseForeign(file, format);
+    const old = existsSync(file) ? readFileSync(file, 'utf8') : '';
+    const isForeign = old !== '' && !MARKS[format].test(old);
+    if (isForeign) throw new Error('the file exists and is not a chart');
     writeFileSync(file, text);
   } catch (cause) {
     const message = `cannot write '${file}': ${messageOf(cause)}; choose another --out`;

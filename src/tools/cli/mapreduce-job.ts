@@ -28,30 +28,18 @@ export async function runMapReduce(invocation: MapReduceInvocation): Promise<Exi
   }
   if (resume && on !== 'slurm') throw new ConclaveError('USAGE', '--resume needs --on slurm');
   const [app = '', ...inputs] = operands;
-  if (on === 'elsewhere') return await planOnly({ ...values, app, inputs, signal }, output);
-  if (on === 'kubernetes') {
-    return await printManifest({ ...values, app, inputs, signal }, onOptions, output);
-  }
+  const plan = { ...values, app, inputs, signal };
+  if (on === 'elsewhere') return await planOnly(plan, output);
+  if (on === 'kubernetes') return await printManifest(plan, onOptions, output);
   const progress = output.progress();
   const options: MapReduceOptions = {
-    ...values,
-    app,
-    inputs,
-    signal,
+    ...plan,
     onProgress: ({ phase, tasksDone, tasksTotal, bytesDone, bytesTotal }) => {
-      progress.update({
-        phase,
-        done: tasksDone,
-        total: tasksTotal,
-        unit: 'tasks',
-        // Show progress in bytes, because a few large tasks all finish near the end.
-        ...(phase === 'map' && bytesTotal > 0
-          ? {
-              share: bytesDone / bytesTotal,
-              detail: `${formatBytes(bytesDone)} of ${formatBytes(bytesTotal)}`,
-            }
-          : {}),
-      });
+      const step = { phase, done: tasksDone, total: tasksTotal, unit: 'tasks' };
+      if (phase !== 'map' || bytesTotal === 0) return progress.update(step);
+      // Show progress in bytes, because a few large tasks all finish near the end.
+      const detail = `${formatBytes(bytesDone)} of ${formatBytes(bytesTotal)}`;
+      progress.update({ ...step, share: bytesDone / bytesTotal, detail });
     },
     onEvent: ({ level, message }) => {
       if (level === 'warn') output.note(message);

@@ -13,8 +13,8 @@ export interface OptionSpec<T> {
   readonly flags: readonly string[];
   /** One line of help. For numbers, include the unit and the range. */
   readonly text: string;
-  /** The default as shown in the help, or undefined to show none. */
-  readonly shown: string | undefined;
+  /** The default as shown in the help. */
+  readonly shown: string;
   /** The value when the option is not given. */
   readonly initial: T;
   /**
@@ -52,11 +52,11 @@ export function choiceOfTwo(
   return { flags: [`--${name}`, `--no-${name}`], ...options, initial: undefined };
 }
 
-interface ValueOptions<T> {
+export interface ValueOptions<T> {
   readonly text: string;
   /** The value when the option is not given. Defaults to undefined. */
   readonly initial?: T;
-  /** The default as shown in the help. Defaults to `initial`. */
+  /** The default as shown in the help. Defaults to `initial`, or to `none` without one. */
   readonly shown?: string;
 }
 
@@ -131,15 +131,15 @@ function numeric<T extends number | undefined>(
 }
 
 /** An option with an argument. `read` returns undefined unless the argument is as `wanted`. */
-function parsed<V, T extends string | number | undefined>(
+export function parsed<V, T>(
   flags: string,
-  { text, initial, shown = initial?.toString() }: ValueOptions<T>,
+  { text, initial, shown = String(initial ?? 'none') }: ValueOptions<T>,
   wanted: string,
   read: (text: string) => V | undefined,
 ): OptionSpec<V | T> {
   const parse = (argument: string): V => {
     const value = read(argument);
-    if (value === undefined) throw refused({ flags, wanted, text: argument });
+    if (value === undefined) throw refused(flags, wanted, argument);
     return value;
   };
   return { flags: [flags], text, shown, initial: initial as T, parse };
@@ -179,18 +179,17 @@ export function assignments(
 ): OptionSpec<Readonly<Record<string, number>>> {
   return {
     flags: [flags],
-    text: options.text,
-    shown: options.shown,
+    ...options,
     initial: {},
     parse: (value, previous) => {
       const [, name, number] = /^([^=]+)=(\d+(?:\.\d+)?)$/.exec(value) ?? [];
       if (name !== undefined) return { ...previous, [name]: Number(number) };
-      throw refused({ flags, wanted: 'name=number, such as size=50', text: value });
+      throw refused(flags, 'name=number, such as size=50', value);
     },
   };
 }
 
 /** Returns the `USAGE` error for an invalid option value. */
-export function refused(options: { flags: string; wanted: string; text: string }): ConclaveError {
-  return usage(`${longFlag(options.flags)} must be ${options.wanted}, not '${options.text}'`);
+function refused(flags: string, wanted: string, text: string): ConclaveError {
+  return usage(`${longFlag(flags)} must be ${wanted}, not '${text}'`);
 }

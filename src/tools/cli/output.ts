@@ -90,7 +90,7 @@ export class Output {
 
   /** Prints a result as text. Does nothing with `--json`. */
   print(text: string): void {
-    if (!this.settings.json) this.#write(`${text}\n`);
+    if (!this.settings.json) this.write(`${text}\n`);
   }
 
   /** Prints commentary. Does nothing with `--quiet` or `--json`. */
@@ -100,18 +100,19 @@ export class Output {
 
   /** Prints the `--json` document. Does nothing without `--json`. Call it at most once. */
   report(document: unknown): void {
-    if (this.settings.json) this.#write(`${JSON.stringify(document, null, 2)}\n`);
+    if (this.settings.json) this.write(`${JSON.stringify(document, null, 2)}\n`);
   }
 
   /** Writes preformatted text or JSON to standard output unchanged. */
   write(text: string): void {
-    this.#write(text);
+    const { stdout, stderr } = this.#streams;
+    this.#send(this.#reserved.has(stdout) ? stderr : stdout, text);
   }
 
   /** Logs a line to standard error, unless `--quiet` is set. */
   note(text: string): void {
     if (this.#redirection) this.#redirection.message('info', text);
-    else if (!this.settings.quiet) this.#log(text);
+    else if (!this.settings.quiet) this.log(text);
   }
 
   /** Reports the first signal, which starts a clean shutdown. */
@@ -126,12 +127,12 @@ export class Output {
   /** Logs a line to standard error if `--verbose` is set. */
   detail(text: string): void {
     if (this.#redirection) this.#redirection.message('debug', text);
-    else if (this.settings.verbose) this.#log(this.#errorColours.dim(text));
+    else if (this.settings.verbose) this.log(this.#errorColours.dim(text));
   }
 
   warn(text: string): void {
     if (this.#redirection) this.#redirection.message('warn', text);
-    else this.#log(`${this.#errorColours.yellow('warning:')} ${text}`);
+    else this.log(`${this.#errorColours.yellow('warning:')} ${text}`);
   }
 
   /** Whether the command is a server, whose output is only a log. */
@@ -145,7 +146,8 @@ export class Output {
 
   /** Writes a formatted line to standard error, whatever the settings. */
   log(line: string): void {
-    this.#log(line);
+    const { stdout, stderr } = this.#streams;
+    this.#send(this.#reserved.has(stderr) && !this.settings.json ? stdout : stderr, `${line}\n`);
   }
 
   /** Prints an error, with its stack trace if `--verbose` is set. */
@@ -154,8 +156,8 @@ export class Output {
     this.#reserved.delete(this.#streams.stderr);
     const failure = describeFailure(error);
     if (this.#redirection?.failure(error) !== true) {
-      this.#log(`${this.#errorColours.red('error:')} ${failure.message}`);
-      if (this.settings.verbose) this.#log(this.#errorColours.dim(stackOf(error)));
+      this.log(`${this.#errorColours.red('error:')} ${failure.message}`);
+      if (this.settings.verbose) this.log(this.#errorColours.dim(stackOf(error)));
     }
     this.report({ error: failure });
   }
@@ -175,16 +177,6 @@ export class Output {
   /** Erases the progress bar, so that the terminal is left on a clean line. */
   close(): void {
     this.#progress?.stop();
-  }
-
-  #write(text: string): void {
-    const { stdout, stderr } = this.#streams;
-    this.#send(this.#reserved.has(stdout) ? stderr : stdout, text);
-  }
-
-  #log(text: string): void {
-    const { stdout, stderr } = this.#streams;
-    this.#send(this.#reserved.has(stderr) && !this.settings.json ? stdout : stderr, `${text}\n`);
   }
 
   #send(stream: NodeJS.WriteStream, text: string): void {

@@ -9,7 +9,7 @@ import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import type { Colours } from './colours.js';
 import type { CommandSpec } from './command.js';
 import { hanging } from './hanging.js';
-import { longFlag, type OptionSpec, type OptionTable } from './options.js';
+import { longFlag } from './options.js';
 import type { OutputSettings } from './output.js';
 
 /** A parsed command line. */
@@ -45,28 +45,30 @@ const NOTE_COLUMNS = 80;
 
 /** Parses `words`. Throws a `USAGE` error that explains the mistake and how to fix it. */
 export function parseCommandLine(words: readonly string[], options: ProgramOptions): Request {
+  const { specs } = options;
   let request: Request | undefined;
   let text = '';
   const program = baseProgram(options, (more) => {
     text += more;
   });
-  for (const spec of options.specs) {
-    program.addCommand(
-      commandOf(spec, program, (found) => {
-        request = found;
-      }),
-    );
+  for (const spec of specs) {
+    const command = addCommand(program, spec);
+    command.action(() => {
+      request = requestOf(spec, command);
+    });
   }
-  program.addCommand(helpCommand(program));
+  addHelpCommand(program);
+  const name = words.find((word) => !word.startsWith('-'));
+  const spec = specs.find((it) => it.name === name);
+  // Drop the arguments of an unknown command. Otherwise commander would print the general help for
+  // `unknown --help` and exit with 0.
+  const isUnknown = name !== undefined && name !== 'help' && spec === undefined;
+  const kept = isUnknown ? [name] : words;
   try {
-    program.parse(prepared(words, program), { from: 'user' });
+    program.parse(kept.length === 0 ? ['--help'] : kept, { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    if (error.exitCode !== 0)
-      throw usageErrorOf(error, {
-        specs: options.specs,
-        spec: commandIn(words, options.specs),
-      });
+    if (error.exitCode !== 0) throw usageErrorOf(error, specs, spec);
   }
   return request ?? { kind: 'text', text: text.trimEnd() };
 }
@@ -75,22 +77,6 @@ export function parseCommandLine(words: readonly string[], options: ProgramOptio
 export function asksForJson(words: readonly string[]): boolean {
   const end = words.indexOf('--');
   return (end < 0 ? words : words.slice(0, end)).includes('--json');
-}
-
-/**
- * Turns an empty command line into `--help`, and drops the arguments of an unknown command.
- * Otherwise commander would print the general help for `unknown --help` and exit with 0.
- */
-function prepared(words: readonly string[], program: Command): string[] {
-  if (words.length === 0) return ['--help'];
-  const first = words.find((word) => !word.startsWith('-'));
-  const isKnown = program.commands.some((command) => command.name() === first);
-  return first === undefined || isKnown ? [...words] : [first];
-}
-
-function commandIn(words: readonly string[], specs: readonly CommandSpec[]) {
-  const first = words.find((word) => !word.startsWith('-'));
-  return specs.find((spec) => spec.name === first);
 }
 
 function baseProgram(options: ProgramOptions, write: (text: string) => void): Command {
@@ -114,23 +100,16 @@ function baseProgram(options: ProgramOptions, write: (text: string) => void): Co
       styleTitle: (title) => options.colours.bold(title),
       subcommandTerm: (command) => command.name(),
     });
-  addSharedOptions(program);
+  for (const [flags, text] of SHARED_OPTIONS) program.option(flags, text);
   return program.addHelpText(
     'after',
     "\n'conclave <command> --help' shows the options of a command.",
   );
 }
 
-function addSharedOptions(command: Command): void {
-  for (const [flags, text] of SHARED_OPTIONS) {
-    command.addOption(new Option(flags, text));
-  }
-}
-
-function helpCommand(program: Command): Command {
-  return program
-    .createCommand('help')
-    .copyInheritedSettings(program)
+function addHelpCommand(program: Command): void {
+  program
+    .command('help')
     .description('print the help of a command')
     .argument('[command]', 'the command (default: list all commands)')
     .action((name: string | undefined) => {
@@ -141,70 +120,33 @@ function helpCommand(program: Command): Command {
     });
 }
 
-function commandOf(
-  spec: CommandSpec,
-  program: Command,
-  found: (request: Request) => void,
-): Command {
+function addCommand(program: Command, spec: CommandSpec): Command {
   const command = program
-    .createCommand(spec.name)
-    .copyInheritedSettings(program)
+    .command(spec.name)
     .description([sentence(spec.summary), spec.first ?? []].flat().join(' '))
     .summary(spec.summary)
-    .usage(spec.usage)
-    .helpOption('-h, --help', 'print this help');
+    .usage(spec.usage);
   for (const [form, text] of Object.entries(spec.operands)) command.argument(form, text);
-  for (const option of optionsOf(spec.options)) command.addOption(option);
-  addSharedOptions(command);
-  command.addHelpText('after', afterHelp(spec));
-  return command.action(() => {
-    found({
-      kind: 'run',
-      spec,
-      operands: command.args,
-      values: valuesOf(spec.options, command),
-      given: givenOf(spec.options, command),
-      settings: settingsOf(command),
-    });
-  });
-}
-
-function* optionsOf(table: OptionTable): Generator<Option> {
-  for (const spec of Object.values(table)) {
-    for (const [i, flags] of spec.flags.entries()) {
-      const shown = spec.shown === undefined ? '' : ` (default: ${spec.shown})`;
-      const option = new Option(
-        flags,
-        i === 0 ? `${spec.text}${shown}` : `the opposite of ${spec.flags[0]}`,
-      );
-      const { parse } = spec;
-      yield parse === undefined
-        ? option
-        : option.argParser((text, previous) => parse(text, previous));
-    }
+  for (const { flags, text, shown, parse } of Object.values(spec.options)) {
+    const [flag = '', opposite] = flags;
+    const option = new Option(flag, `${text} (default: ${shown})`);
+    command.addOption(parse === undefined ? option : option.argParser(parse));
+    if (opposite !== undefined) command.option(opposite, `the opposite of ${flag}`);
   }
+  for (const [flags, text] of SHARED_OPTIONS) command.option(flags, text);
+  return command.addHelpText('after', afterHelp(spec));
 }
 
-function valuesOf(table: OptionTable, command: Command): Record<string, unknown> {
-  const given = command.opts<Record<string, unknown>>();
-  return Object.fromEntries(
-    Object.entries(table).map(([key, spec]) => [key, given[attributeOf(spec)] ?? spec.initial]),
-  );
-}
-
-function givenOf(table: OptionTable, command: Command): ReadonlySet<string> {
-  const isGiven = ([, spec]: [string, OptionSpec<unknown>]): boolean => {
-    return command.getOptionValueSource(attributeOf(spec)) === 'cli';
-  };
-  return new Set(
-    Object.entries(table)
-      .filter(isGiven)
-      .map(([key]) => key),
-  );
-}
-
-function attributeOf(spec: OptionSpec<unknown>): string {
-  return new Option(spec.flags[0] ?? '').attributeName();
+function requestOf(spec: CommandSpec, command: Command): Request {
+  const values: Record<string, unknown> = {};
+  const given = new Set<string>();
+  for (const [key, { flags, initial }] of Object.entries(spec.options)) {
+    const attribute = new Option(flags[0] ?? '').attributeName();
+    values[key] = command.getOptionValue(attribute) ?? initial;
+    if (command.getOptionValueSource(attribute) === 'cli') given.add(key);
+  }
+  const settings = settingsOf(command);
+  return { kind: 'run', spec, operands: command.args, values, given, settings };
 }
 
 function settingsOf(command: Command): OutputSettings {
@@ -242,17 +184,17 @@ function isTable(note: string): boolean {
 
 function usageErrorOf(
   error: CommanderError,
-  known: { readonly specs: readonly CommandSpec[]; readonly spec: CommandSpec | undefined },
+  specs: readonly CommandSpec[],
+  spec: CommandSpec | undefined,
 ): ConclaveError {
-  const { spec } = known;
   const [first = '', ...rest] = error.message.replace(/^error: /, '').split('\n');
   const [, guesses = relatedFlags(first, spec)] =
     /\(Did you mean (?:one of )?(.*)\?\)/.exec(rest.join(' ')) ?? [];
   const wrong = error.code === 'commander.help' ? 'no command was given' : first;
   const parts = [wrong.replace(/\. Expected (\d+) arguments? but got (\d+)\.?$/, ' ($2, not $1)')];
-  if (guesses !== undefined) parts.push(`did you mean ${quoted(guesses)}?`);
+  if (guesses !== undefined) parts.push(`did you mean '${guesses.replaceAll(', ', "' or '")}'?`);
   else if (spec !== undefined) parts.push(`usage: conclave ${spec.name} ${spec.usage}`);
-  else parts.push(`the commands are ${known.specs.map(({ name }) => name).join(', ')}`);
+  else parts.push(`the commands are ${specs.map(({ name }) => name).join(', ')}`);
   const help =
     spec === undefined
       ? "'conclave --help' says what each command does"
@@ -270,11 +212,4 @@ function relatedFlags(message: string, spec: CommandSpec | undefined): string | 
   const flags = Object.values(spec?.options ?? {}).flatMap((it) => it.flags.map(longFlag));
   const related = flags.filter((flag) => `-${unknown}-`.includes(`-${flag.slice(2)}-`));
   return related.length === 0 ? undefined : related.join(', ');
-}
-
-function quoted(guesses: string): string {
-  return guesses
-    .split(', ')
-    .map((guess) => `'${guess}'`)
-    .join(' or ');
 }

@@ -8,7 +8,7 @@ import { readInputText } from './input-text.js';
 import { plural } from './quantities.js';
 
 export function runReplay({ operands, output }: Invocation<unknown>): ExitCode {
-  const trace = load(operands[0] as string);
+  const { trace } = readTraceFile(operands[0] as string);
   const replayed = replayTrace(trace);
   const { scenario, seed, traceHash, violations } = replayed.result;
   const [violation] = violations;
@@ -42,10 +42,11 @@ function describe(replayed: TraceReplay, events: number): string {
   return `event ${position} was ${JSON.stringify(recorded)} but is now ${is}`;
 }
 
-function load(file: string): Trace {
+/** Reads and validates a trace file. Throws `INPUT`. */
+export function readTraceFile(file: string): { readonly text: string; readonly trace: Trace } {
   const text = readInputText('trace', file);
   try {
-    return readTrace(text.split('\n'));
+    return { text, trace: readTrace(text.split('\n')) };
   } catch (cause) {
     const message = `${file}: ${messageOf(cause)}; pass a file written by 'conclave sim --trace'`;
     throw new ConclaveError('INPUT', message, { cause });

@@ -4,14 +4,12 @@
  */
 import { packageVersion } from '../../runtime/platform/package-version.js';
 import { SENDS_SIGNALS } from '../../runtime/platform/system.js';
-import { coloursFor } from './colours.js';
-import type { Invocation } from './command.js';
-import { exitCodeOf } from './command.js';
+import { exitCodeOf, type Invocation } from './command.js';
 import { COMMANDS } from './commands.js';
 import { Interruption } from './interruption.js';
 import { watchShell } from './npm-shell.js';
 import { Output, type OutputSettings } from './output.js';
-import { asksForJson, parseCommandLine, type Request } from './program.js';
+import { asksForJson, parseCommandLine } from './program.js';
 
 /** Runs the command line `words` (without the program name) and exits the process. */
 export async function runToExit(words: readonly string[]): Promise<never> {
@@ -48,51 +46,34 @@ export async function runToExit(words: readonly string[]): Promise<never> {
   watchShell(() => {
     if (!interruption.isHungUp) process.emit('SIGTERM', 'SIGTERM');
   });
-  const exitCode = await outcomeOf(async () => {
-    const request = parse(words);
-    if (request.kind === 'text') return printText(request.text);
+  const exitCode = await run().catch(reportFailure);
+  await drained();
+  return end(exitCode);
+
+  async function run(): Promise<number> {
+    const request = parseCommandLine(words, {
+      specs: COMMANDS,
+      version: packageVersion(),
+      colours: output.colours,
+      columns: Math.min(100, process.stdout.columns || 80),
+    });
+    if (request.kind === 'text') {
+      output.write(`${request.text}\n`);
+      return 0;
+    }
     output = outputFor(request.settings);
     const { operands, values, given, spec } = request;
     const invocation = { operands, values, given, output, signal: interruption.signal };
     return await spec.run(invocation as unknown as Invocation<never>);
-  });
-  await drained();
-  return end(exitCode);
-
-  async function outcomeOf(work: () => Promise<number>): Promise<number> {
-    try {
-      return await work();
-    } catch (error) {
-      if (!interruption.signal.aborted) {
-        output.fail(error);
-        return exitCodeOf(error);
-      }
-      const interrupted = interruption.exitCode;
-      // No signal arrived, so the reader closed standard output. That is not an error.
-      if (interrupted === undefined) return 0;
-      output.fail(interruption.signal.reason);
-      return interrupted;
-    }
   }
-}
 
-function parse(words: readonly string[]): Request {
-  const isTerminal = process.stdout.isTTY === true;
-  return parseCommandLine(words, {
-    specs: COMMANDS,
-    version: packageVersion(),
-    colours: coloursFor({
-      isTerminal,
-      env: process.env,
-      isPlain: words.includes('--no-color'),
-    }),
-    columns: Math.min(100, process.stdout.columns || 80),
-  });
-}
-
-function printText(text: string): number {
-  process.stdout.write(`${text}\n`);
-  return 0;
+  function reportFailure(error: unknown): number {
+    const { signal, exitCode } = interruption;
+    // An abort without a signal means that the reader closed standard output. That is no error.
+    if (signal.aborted && exitCode === undefined) return 0;
+    output.fail(signal.aborted ? signal.reason : error);
+    return exitCode ?? exitCodeOf(error);
+  }
 }
 
 function outputFor(settings: OutputSettings): Output {

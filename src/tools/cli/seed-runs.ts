@@ -45,15 +45,16 @@ export interface SeedPlan {
 
 /**
  * Runs the seeds and calls `onResult` for each, in seed order. Rejects if the signal aborts or a
- * run rejects. The caller must then stop any runs that are still in flight.
+ * run rejects. The caller must then stop any runs that are still in flight. The numbers may also
+ * be the indices of other tasks.
  */
-export async function runSeeds(
+export async function runSeeds<Result extends object>(
   plan: SeedPlan,
-  run: (seed: number) => Promise<SeedResult>,
-  onResult: (result: SeedResult) => void,
+  run: (seed: number) => Promise<Result>,
+  onResult: (result: Result) => void,
 ): Promise<void> {
   const { last, jobs, signal } = plan;
-  const early = new Map<number, SeedResult>();
+  const early = new Map<number, Result>();
   let next = plan.first;
   let due = plan.first;
   const runner = async (): Promise<void> => {
@@ -84,17 +85,22 @@ export interface ScenarioRuns {
 
 /** Sums the rows of each scenario, and sorts the result by scenario name. */
 export function joinRuns(all: readonly ScenarioRuns[]): readonly ScenarioRuns[] {
-  const joined = new Map<string, ScenarioRuns>();
-  for (const it of all) {
-    const before = joined.get(it.scenario);
-    joined.set(it.scenario, {
-      scenario: it.scenario,
-      seeds: it.seeds + (before?.seeds ?? 0),
-      simSeconds: it.simSeconds + (before?.simSeconds ?? 0),
-      threadSeconds: it.threadSeconds + (before?.threadSeconds ?? 0),
-    });
+  const names = [...new Set(all.map(({ scenario }) => scenario))].sort();
+  return names.map((name) => {
+    const rows = all.filter(({ scenario }) => scenario === name);
+    return sumOfRuns(rows, name);
+  });
+}
+
+/** Sums the rows into one row with the given title. */
+export function sumOfRuns(rows: readonly ScenarioRuns[], scenario = ''): ScenarioRuns {
+  const sum = { scenario, seeds: 0, simSeconds: 0, threadSeconds: 0 };
+  for (const { seeds, simSeconds, threadSeconds } of rows) {
+    sum.seeds += seeds;
+    sum.simSeconds += simSeconds;
+    sum.threadSeconds += threadSeconds;
   }
-  return [...joined.values()].sort((a, b) => (a.scenario < b.scenario ? -1 : 1));
+  return sum;
 }
 
 /** Running totals for a range of seeds. */
@@ -102,7 +108,8 @@ export class SeedTotals {
   seeds = 0;
   simMicros = 0;
   readonly #counters = new Map<string, number>();
-  #runs: readonly ScenarioRuns[] = [];
+  /** The totals per scenario, sorted by name. */
+  runs: readonly ScenarioRuns[] = [];
 
   add(result: SeedResult): void {
     this.seeds++;
@@ -114,24 +121,10 @@ export class SeedTotals {
       simSeconds: simMicros / 1_000_000,
       threadSeconds: threadMs / 1000,
     };
-    this.#runs = joinRuns([...this.#runs, run]);
+    this.runs = joinRuns([...this.runs, run]);
     for (const [name, count] of Object.entries(result.counters)) {
       this.#counters.set(name, (this.#counters.get(name) ?? 0) + count);
     }
-  }
-
-  /** The totals per scenario, sorted by name. */
-  get runs(): readonly ScenarioRuns[] {
-    return this.#runs;
-  }
-
-  /** Returns the rare states declared by the scenarios that ran. */
-  rareStates(
-    scenarios: readonly { readonly name: string; readonly rareStates?: readonly string[] }[],
-  ): readonly string[] {
-    return scenarios
-      .filter(({ name }) => this.#runs.some(({ scenario }) => scenario === name))
-      .flatMap(({ rareStates = [] }) => rareStates);
   }
 
   /** Returns each counter summed over all seeds. Counters in `names` are included even if 0. */

@@ -91,12 +91,10 @@ export const serveOptions = {
   }),
   httpSocket: text('--http-socket <file>', {
     text: 'serve the visualizer on a Unix socket that only this user can open',
-    shown: 'none',
   }),
   http,
   healthPort: port('--health-port <port>', {
     text: 'a port on --host for /metrics, /livez and /readyz; 0 picks a free port',
-    shown: 'none',
   }),
   logLevel: oneOf('--log-level <level>', {
     text: 'debug, info, warn or error; --verbose means debug, and --quiet means error',
@@ -139,7 +137,6 @@ export const serveOptions = {
   }),
   certs: text('--certs <dir>', {
     text: "this server's folder from 'conclave cert'; required for non-loopback peers",
-    shown: 'none',
   }),
   peerPort: port('--peer-port <port>', {
     text: 'the port for connections from other servers, 1 to 65535',
@@ -172,7 +169,6 @@ export const serveOptions = {
   }),
   config: text('--config <file>', {
     text: 'a JSON file of these options, keyed by their long names, such as {"port": 6381}',
-    shown: 'none',
   }),
 };
 

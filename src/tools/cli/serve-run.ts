@@ -5,7 +5,7 @@ import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { slashed } from '../../runtime/platform/system.js';
-import { untilAborted } from '../../runtime/support/aborted.js';
+import { aborted, untilAborted } from '../../runtime/support/aborted.js';
 import { hostAndPort } from '../../runtime/support/addresses.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { PORT_THREAD_NAME } from '../../services/redis/server/port-thread-link.js';
@@ -34,7 +34,13 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
   const { output, signal } = invocation;
   const values = withFile(invocation.values, invocation.given);
   const telemetry = openLog(invocation, values);
-  const watch = new RedisThreadWatch();
+  // Aborted if the Redis front end's thread fails and will not be restarted.
+  const frontEnd = new AbortController();
+  const onEvent = (event: SystemEvent): void => {
+    if (event.type !== 'exited' || event.actor !== PORT_THREAD_NAME) return;
+    const { death, restartInMs } = event;
+    if (death.cause === 'failed' && restartInMs === undefined) frontEnd.abort(death.error);
+  };
   const options = serverOptions(values);
   // Check the port first, so that a conflict is reported before anything starts.
   const { http, httpPort = DEFAULT_HTTP_PORT, httpSocket } = values;
@@ -48,7 +54,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
     if (values.healthPort !== undefined) {
       await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
     }
-    server = await startServer({ ...options, signal, telemetry, onEvent: watch.handle });
+    server = await startServer({ ...options, signal, telemetry, onEvent });
     feedPages(server, { password: options.password, allowFaults: values.allowFaults });
     const page = await opening;
     page?.show(exhibitOf(server, options.password));
@@ -59,7 +65,8 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       ...(telemetry.address !== undefined && { health: telemetry.address }),
     };
     output.write(readyLine(addresses, output.settings.json));
-    await Promise.race([untilAborted(signal), server.stopped, server.lost, watch.lost]);
+    const failures = [server.lost, aborted(frontEnd.signal)];
+    await Promise.race([untilAborted(signal), server.stopped, ...failures]);
     return 0;
   } catch (error) {
     if (signal.aborted) return 0;
@@ -217,22 +224,4 @@ function readConfig(file: string): Record<string, unknown> {
     return document as Record<string, unknown>;
   }
   throw usage(`'${file}' is not a JSON object of options`);
-}
-
-class RedisThreadWatch {
-  #reject: (error: unknown) => void = () => {};
-  /** Rejects if the Redis front end's thread fails and will not be restarted. */
-  readonly lost = new Promise<never>((_, reject) => {
-    this.#reject = reject;
-  });
-
-  constructor() {
-    this.lost.catch(() => {});
-  }
-
-  readonly handle = (event: SystemEvent): void => {
-    if (event.type !== 'exited' || event.actor !== PORT_THREAD_NAME) return;
-    const { death, restartInMs } = event;
-    if (death.cause === 'failed' && restartInMs === undefined) this.#reject(death.error);
-  };
 }

@@ -3,10 +3,13 @@
  * invariant fails. A bug that is never caught shows a gap in the checkers.
  */
 import { SCENARIOS, type Scenario } from '../sim/index.js';
-import type { ExitCode } from './command.js';
-import type { SeedRange, SimInvocation } from './commands/sim.js';
+import type { ExitCode, Invocation } from './command.js';
+import type { SeedRange } from './commands/sim.js';
+import type { Output } from './output.js';
 import { plural } from './quantities.js';
-import type { SeedResult } from './seed-runs.js';
+import type { SeedPool } from './seed-pool.js';
+import { runSeeds } from './seed-runs.js';
+import type { SeedTask } from './sim-worker.js';
 import { renderTable } from './table.js';
 
 /** Every injected bug must be caught within these seeds. */
@@ -24,52 +27,37 @@ export interface BugResult {
   readonly seeds: number;
 }
 
-export type RunSeed = (scenario: string, bug: string, seed: number) => Promise<SeedResult>;
-
-export interface BugPlan {
+export interface BugPlan extends Pick<SeedTask, 'nodes' | 'durationMicros'> {
   /** The scenario whose bugs are tried. `swarm` means all scenarios. */
   readonly scenario: string;
   readonly range: SeedRange;
   /** Try only every n-th bug. */
   readonly step?: number;
-  /** The number of bugs that are tried in parallel. */
-  readonly jobs: number;
-  readonly signal: AbortSignal;
-  readonly onProgress: (done: number, total: number) => void;
 }
 
-/** Tries each bug. The results are ordered by scenario, then by bug. */
-export async function tryAllBugs(plan: BugPlan, run: RunSeed): Promise<readonly BugResult[]> {
-  const { scenario, range, step = 1, jobs, signal, onProgress } = plan;
+/** Tries `--jobs` bugs in parallel. The results are ordered by scenario, then by bug. */
+export async function tryAllBugs(
+  plan: BugPlan,
+  pool: SeedPool,
+  { values: { jobs }, output, signal }: Invocation<{ readonly jobs: number }>,
+): Promise<readonly BugResult[]> {
+  const { scenario, step = 1 } = plan;
   const chosen = SCENARIOS.filter(({ name }) => scenario === 'swarm' || scenario === name);
   const all = chosen.flatMap((it) => Object.keys(it.bugs).map((bug) => [it, bug] as const));
   const bugs = all.filter((_, at) => at % step === 0);
   const kills: BugResult[] = [];
-  let next = 0;
   let done = 0;
-  const worker = async (): Promise<void> => {
-    for (let at = next++; at < bugs.length; at = next++) {
-      const [owner, bug] = bugs[at] as readonly [Scenario, string];
-      signal.throwIfAborted();
-      kills[at] = await tryBug(owner, bug, range, run);
-      onProgress(++done, bugs.length);
-    }
+  const run = async (at: number): Promise<BugResult> => {
+    const [owner, bug] = bugs[at] as readonly [Scenario, string];
+    const result = await tryBug(owner, bug, plan, pool);
+    output.progress().update({ phase: 'bugs', done: ++done, total: bugs.length, unit: 'bugs' });
+    return result;
   };
-  await Promise.all(Array.from({ length: jobs }, worker));
+  await runSeeds({ first: 0, last: bugs.length - 1, jobs, signal }, run, (it) => kills.push(it));
   return kills;
 }
 
-export async function runAllBugs(
-  scenario: string,
-  range: SeedRange,
-  run: RunSeed,
-  { values, output, signal }: SimInvocation,
-): Promise<ExitCode> {
-  const onProgress = (done: number, total: number): void => {
-    output.progress().update({ phase: 'bugs', done, total, unit: 'bugs' });
-  };
-  const plan = { scenario, range, jobs: values.jobs, signal, onProgress };
-  const kills = await tryAllBugs(plan, run);
+export function printBugs(kills: readonly BugResult[], output: Output): ExitCode {
   output.close();
   const survivors = kills.filter(({ seed }) => seed === null).map(({ bug }) => bug);
   output.report({ kills, survivors });
@@ -92,13 +80,13 @@ export async function runAllBugs(
 async function tryBug(
   { name: scenario, caughtBy }: Scenario,
   bug: string,
-  { first, last }: SeedRange,
-  run: RunSeed,
+  { range: { first, last }, nodes, durationMicros }: BugPlan,
+  pool: SeedPool,
 ): Promise<BugResult> {
   const expected = caughtBy?.[bug] ?? [];
   const head = { scenario, bug, expected };
   for (let seed = first; seed <= last; seed++) {
-    const { failure } = await run(scenario, bug, seed);
+    const { failure } = (await pool.run({ scenario, bug, seed, nodes, durationMicros })).result;
     const seeds = seed - first + 1;
     if (failure !== undefined && isExpected(failure.invariant, expected)) {
       return { ...head, invariant: failure.invariant, seed, seeds };

@@ -13,13 +13,14 @@ import { printCoverage } from './coverage-text.js';
 import { hanging } from './hanging.js';
 import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
+import type { Failed } from './proof/evidence.js';
 import { originOf } from './proof/origin.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
 import { SeedPool } from './seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
-import { BUG_SEEDS, runAllBugs } from './sim-bugs.js';
+import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
-import type { SeedOutcome, SeedTask } from './sim-worker.js';
+import type { SeedOutcome } from './sim-worker.js';
 
 /** The value of `--bug` that tries every injected bug in turn. */
 const ALL_BUGS = 'all';
@@ -41,10 +42,10 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   if (module !== undefined) await checkModule(module, values);
   const scenario = module ?? scenarioFor(values);
   const isAllBugs = values.zoo === ALL_BUGS;
-  const { first, last } = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
+  const range = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
   for (const kind of ['trace', 'history'] as const) {
     const file = values[kind];
-    if (file !== undefined) checkFile(kind, file, first === last && !isAllBugs);
+    if (file !== undefined) checkFile(kind, file, range.first === range.last && !isAllBugs);
   }
   const { trace, history } = values;
   const isSameStream = streams[0] !== undefined && streams[0] === streams[1];
@@ -58,20 +59,18 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   if (values.coverage && isAllBugs) {
     throw usage('--coverage cannot be combined with --bug all; pass only one of them');
   }
-  const run = new SimRun(scenario, { first, last }, invocation);
+  const run = new SimRun(scenario, range, invocation);
   const builtIn = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
   const worker = module === undefined ? builtIn : './sim-module.js';
-  const pool = new SeedPool({
-    worker: new URL(worker, import.meta.url),
-    jobs: values.jobs,
-    signal,
-  });
+  const { jobs, nodes } = values;
+  const pool = new SeedPool({ worker: new URL(worker, import.meta.url), jobs, signal });
+  const task = { scenario, nodes, durationMicros: Math.round(values.durationSeconds * 1_000_000) };
+  const files = { isTraced: trace !== undefined, hasHistory: history !== undefined };
+  const runSeed = (seed: number) => pool.run({ ...task, ...files, seed, bug: values.zoo });
   const startedMs = performance.now();
   try {
-    if (isAllBugs)
-      return await runAllBugs(scenario, { first, last }, bugRunner(pool, invocation), invocation);
-    const plan = { first, last, jobs: values.jobs, signal };
-    await runSeeds(plan, run.runner(pool), (result) => run.add(result));
+    if (isAllBugs) return printBugs(await tryAllBugs({ ...task, range }, pool, invocation), output);
+    await runSeeds({ ...range, jobs, signal }, runSeed, (outcome) => run.add(outcome));
   } catch (error) {
     run.printResumeHint();
     throw error;
@@ -92,15 +91,6 @@ async function checkModule(module: string, values: SimValues): Promise<void> {
     throw usage(`there is no file '${module}'; to run a built-in scenario, use --scenario`);
   }
   await (await import('./sim-module.js')).loadScenario(module);
-}
-
-function bugRunner(pool: SeedPool, { values }: SimInvocation) {
-  const durationMicros = Math.round(values.durationSeconds * 1_000_000);
-  return async (scenario: string, bug: string, seed: number): Promise<SeedResult> => {
-    const fixed = { nodes: values.nodes, durationMicros, isTraced: false, hasHistory: false };
-    const task: SeedTask = { scenario, seed, bug, ...fixed };
-    return (await pool.run(task)).result;
-  };
 }
 
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */
@@ -131,29 +121,14 @@ class SimRun {
     this.#coverage = values.coverage ? new SimCoverage() : undefined;
   }
 
-  runner(pool: SeedPool) {
-    const { nodes, durationSeconds, zoo, trace, history } = this.#values;
-    return async (seed: number): Promise<SeedResult> => {
-      const task: SeedTask = {
-        scenario: this.#scenario,
-        seed,
-        nodes,
-        durationMicros: Math.round(durationSeconds * 1_000_000),
-        bug: zoo,
-        isTraced: trace !== undefined,
-        hasHistory: history !== undefined,
-      };
-      const outcome = await pool.run(task);
-      if (outcome.coverage !== undefined) this.#coverage?.add(outcome.coverage);
-      if (trace !== undefined && outcome.trace !== undefined) {
-        this.#output.writeFile('trace', trace, outcome.trace);
-      }
-      if (history !== undefined) writeHistories(history, outcome, this.#output);
-      return outcome.result;
-    };
-  }
-
-  add(result: SeedResult): void {
+  add(outcome: SeedOutcome): void {
+    const { result, coverage } = outcome;
+    const { trace, history } = this.#values;
+    if (coverage !== undefined) this.#coverage?.add(coverage);
+    if (trace !== undefined && outcome.trace !== undefined) {
+      this.#output.writeFile('trace', trace, outcome.trace);
+    }
+    if (history !== undefined) writeHistories(history, outcome, this.#output);
     this.#totals.add(result);
     this.#hash.foldString(result.traceHash);
     this.#last = result;
@@ -193,7 +168,8 @@ class SimRun {
   }
 
   finish(wallSeconds: number): ExitCode {
-    const { seeds, simMicros } = this.#totals;
+    const { seeds, simMicros, runs } = this.#totals;
+    const { zoo } = this.#values;
     const simSeconds = simMicros / 1_000_000;
     const ratio = simSeconds / wallSeconds;
     // For a single seed, report the run's own trace hash instead of a combined hash, so that it can
@@ -202,7 +178,8 @@ class SimRun {
     const traceHash = only?.traceHash ?? this.#hash.digest();
     const what = only === undefined ? '' : `of ${only.scenario} `;
     const failures = this.#failures;
-    const rareStates = this.#values.zoo === undefined ? this.#totals.rareStates(SCENARIOS) : [];
+    const ran = SCENARIOS.filter(({ name }) => runs.some(({ scenario }) => scenario === name));
+    const rareStates = zoo === undefined ? ran.flatMap((it) => it.rareStates ?? []) : [];
     const counters = this.#totals.counters(rareStates);
     const unreached = rareStates.filter((name) => counters[name] === 0);
     const { first: firstSeed, last: lastSeed } = this.#range;
@@ -211,10 +188,10 @@ class SimRun {
     this.#output.report({
       ...range,
       scenario: this.#scenario,
-      ...(this.#values.zoo !== undefined && { zoo: this.#values.zoo }),
+      ...(zoo !== undefined && { zoo }),
       durationSeconds: this.#values.durationSeconds,
       origin: this.#origin,
-      scenarios: this.#totals.runs,
+      scenarios: runs,
       failures,
       simSeconds,
       ratio,
@@ -233,7 +210,7 @@ class SimRun {
     if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
       this.#output.print(`never reached: ${unreached.join('; ')}`);
     }
-    if (this.#values.zoo !== undefined && failures.length === 0) {
+    if (zoo !== undefined && failures.length === 0) {
       this.#output.print(
         `the injected bug was not caught; that can take up to ${BUG_SEEDS.last} seeds`,
       );
@@ -248,16 +225,10 @@ class SimRun {
   }
 }
 
-interface Failure {
-  readonly seed: number;
-  readonly scenario: string;
+interface Failure extends Required<Failed> {
   readonly step: number;
-  readonly invariant: string;
-  readonly detail: string;
   /** The invariant's description from `INVARIANTS`. */
   readonly says?: string;
-  /** The command that reproduces the failure. */
-  readonly replay: string;
 }
 
 /**

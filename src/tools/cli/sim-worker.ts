@@ -22,9 +22,9 @@ export interface SeedTask {
   /** Undefined selects the default for the scenario and seed. */
   readonly nodes: number | undefined;
   readonly durationMicros: number;
-  readonly bug: string | undefined;
-  readonly isTraced: boolean;
-  readonly hasHistory: boolean;
+  readonly bug?: string | undefined;
+  readonly isTraced?: boolean;
+  readonly hasHistory?: boolean;
 }
 
 export interface SeedOutcome {

@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
-import { fileURLToPath } from 'node:url';
 import type { RunCode } from './code-coverage.js';
 
 /** The root of the compiled output. */
@@ -62,11 +61,8 @@ export class UncoveredCode {
   /** Adds code that ran at module load. It counts as covered, but does not mark a file active. */
   addLoaded(code: RunCode): void {
     for (const [url, pieces] of Object.entries(code)) {
-      let known = this.#known.get(url);
-      if (known === undefined) {
-        known = new Uint8Array(this.#textOf(url).length);
-        this.#known.set(url, known);
-      }
+      const known = this.#known.get(url) ?? new Uint8Array(this.#textOf(url).length);
+      this.#known.set(url, known);
       for (let at = 0; at < pieces.length; at += 2) known.fill(1, pieces[at], pieces[at + 1]);
     }
   }
@@ -78,15 +74,12 @@ export class UncoveredCode {
   addReport({ code: pieces, ranFiles, idleFiles }: CodeReport): void {
     const ran = new Set(ranFiles);
     this.#reportedIdle = new Set([...(this.#reportedIdle ?? []), ...idleFiles]);
-    const dark = new Map<string, UncoveredBlock[]>();
-    for (const it of pieces) dark.set(it.file, [...(dark.get(it.file) ?? []), it]);
     for (const url of productFiles()) {
       const text = this.#textOf(url);
       const { file } = new Places(url, text);
       if (!ran.has(file)) continue;
-      const lit: number[] = [0];
-      for (const { from, to } of dark.get(file) ?? []) lit.push(from, to);
-      this.add({ [url]: [...lit, text.length] });
+      const gaps = pieces.filter((it) => it.file === file).flatMap(({ from, to }) => [from, to]);
+      this.add({ [url]: [0, ...gaps, text.length] });
     }
   }
 
@@ -143,11 +136,8 @@ export class UncoveredCode {
   }
 
   #textOf(url: string): string {
-    let text = this.#texts.get(url);
-    if (text === undefined) {
-      text = readFileSync(fileURLToPath(url), 'utf8');
-      this.#texts.set(url, text);
-    }
+    const text = this.#texts.get(url) ?? readFileSync(new URL(url), 'utf8');
+    this.#texts.set(url, text);
     return text;
   }
 }
@@ -174,20 +164,12 @@ function codeWithin(piece: string): readonly [from: number, to: number] | undefi
 /** Maps offsets in a compiled file to source lines, if the source map and sources exist. */
 class Places {
   readonly #text: string;
-  readonly #starts: readonly number[];
   readonly file: string;
   readonly #lines: readonly string[];
   readonly #map: SourceMap | undefined;
 
   constructor(url: string, text: string) {
     this.#text = text;
-    const lines = text.split('\n');
-    let at = 0;
-    this.#starts = lines.map((line) => {
-      const start = at;
-      at += line.length + 1;
-      return start;
-    });
     const map = new URL(`${url}.map`);
     const payload = existsSync(map)
       ? (JSON.parse(readFileSync(map, 'utf8')) as unknown)
@@ -196,7 +178,7 @@ class Places {
     const source = new URL(written, url);
     const hasSource = written !== '' && existsSync(source);
     this.#map = hasSource ? new SourceMap(payload as SourceMapPayload) : undefined;
-    this.#lines = hasSource ? readFileSync(source, 'utf8').split('\n') : lines;
+    this.#lines = (hasSource ? readFileSync(source, 'utf8') : text).split('\n');
     const root = hasSource ? new URL('../', BUILD) : BUILD;
     this.file = (hasSource ? source.href : url).slice(root.href.length);
   }
@@ -215,9 +197,8 @@ class Places {
   }
 
   #placeOf(offset: number): readonly [line: number, column: number] {
-    let line = this.#starts.findLastIndex((start) => start <= offset);
-    line = Math.max(0, line);
-    const column = offset - (this.#starts[line] ?? 0);
+    const before = this.#text.slice(0, offset).split('\n');
+    const [line, column] = [before.length - 1, before.at(-1)?.length ?? 0];
     if (this.#map === undefined) return [line, column];
     const entry = this.#map.findEntry(line, column);
     return 'originalLine' in entry ? [entry.originalLine, entry.originalColumn] : [0, 0];

@@ -20,8 +20,8 @@ const options = {
     text: 'the certificate authorities to trust; implies --tls',
     shown: "Node's public authorities",
   }),
-  cert: text('--cert <file>', { text: 'the client certificate; implies --tls', shown: 'none' }),
-  key: text('--key <file>', { text: 'the private key of --cert', shown: 'none' }),
+  cert: text('--cert <file>', { text: 'the client certificate; implies --tls' }),
+  key: text('--key <file>', { text: 'the private key of --cert' }),
   sni: text('--sni <host>', {
     text: "the name that the server's certificate must have; implies --tls",
     shown: '--host',

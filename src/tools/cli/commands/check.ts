@@ -23,10 +23,7 @@ const options = {
     text: 'encoding of a file without a byte order mark, such as windows-1252 or utf-16le',
     shown: 'UTF-8',
   }),
-  html: text('--html <file>', {
-    text: 'also write a self-contained HTML timeline of the history',
-    shown: 'none',
-  }),
+  html: text('--html <file>', { text: 'also write a self-contained HTML timeline of the history' }),
 };
 
 export type CheckValues = ValuesOf<typeof options>;

@@ -94,7 +94,6 @@ const options = {
   task: oneOf('--task <phase>', {
     text: 'run a single map or reduce task of the job that is planned in --out',
     words: ['map', 'reduce'],
-    shown: 'none',
   }),
   number: integer('--number <n>', {
     text: 'with --task: the number of the task, starting at 0',

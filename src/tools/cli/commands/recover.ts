@@ -3,15 +3,13 @@ import type { CommandHelp, Invocation } from '../command.js';
 import { text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
-  data: text('--data <dir>', { text: 'the data directory of a stopped server', shown: 'none' }),
+  data: text('--data <dir>', { text: 'the data directory of a stopped server' }),
   yes: toggle('--yes', 'do not ask for confirmation; required without a terminal'),
   output: text('--output <file>', {
     text: 'write the data as a backup to this file, and leave the directory unchanged',
-    shown: 'none',
   }),
   stateMachine: text('--state-machine <file>', {
     text: 'for a directory of startReplicated: the module of the state machine',
-    shown: 'none',
   }),
   certs: text('--certs <dir>', {
     text: 'the certificates for asking the other servers whether they run',

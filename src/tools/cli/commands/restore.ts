@@ -3,10 +3,7 @@ import type { CommandHelp, Invocation } from '../command.js';
 import { text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
-  data: text('--data <dir>', {
-    text: 'the data directory to create; it must be empty or missing',
-    shown: 'none',
-  }),
+  data: text('--data <dir>', { text: 'the data directory to create; it must be empty or missing' }),
   verify: toggle('--verify', 'only check that the backup is complete and intact'),
 };
 

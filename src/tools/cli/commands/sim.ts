@@ -4,9 +4,10 @@ import {
   decimal,
   integer,
   type OptionSpec,
-  refused,
+  parsed,
   text,
   toggle,
+  type ValueOptions,
   type ValuesOf,
 } from '../options.js';
 
@@ -22,24 +23,16 @@ export interface SeedRange {
   readonly last: number;
 }
 
-export function seedRange<T extends SeedRange | undefined>(
+export function seedRange<T extends SeedRange | undefined = undefined>(
   flags: string,
-  { text, initial, shown }: { text: string; initial: T; shown: string },
+  options: ValueOptions<T>,
 ): OptionSpec<SeedRange | T> {
-  return {
-    flags: [flags],
-    text,
-    shown,
-    initial,
-    parse: (value) => {
-      const [, first, last] = /^(\d{1,16})\.\.(\d{1,16})$/.exec(value) ?? [];
-      const range = { first: Number(first), last: Number(last) };
-      if (range.first <= range.last && range.last <= SEED_MAX) return range;
-      const numbers = `whole numbers from 0 to ${SEED_MAX}`;
-      const wanted = `A..B with ${numbers} and A <= B, such as 1..1000`;
-      throw refused({ flags, wanted, text: value });
-    },
-  };
+  const wanted = `A..B with whole numbers from 0 to ${SEED_MAX} and A <= B, such as 1..1000`;
+  return parsed(flags, options, wanted, (value) => {
+    const [, first, last] = /^(\d{1,16})\.\.(\d{1,16})$/.exec(value) ?? [];
+    const range = { first: Number(first), last: Number(last) };
+    return range.first <= range.last && range.last <= SEED_MAX ? range : undefined;
+  });
 }
 
 export const seedJobs = integer('--jobs <n>', {
@@ -63,7 +56,6 @@ const options = {
   }),
   seeds: seedRange('--seeds <a..b>', {
     text: 'run the seeds from a to b, inclusive',
-    initial: undefined,
     shown: 'one seed',
   }),
   nodes: integer('--nodes <n>', {
@@ -80,20 +72,14 @@ const options = {
   }),
   trace: text('--trace <file>', {
     text: 'write every event of the run as JSON lines; needs a single seed',
-    shown: 'none',
   }),
   history: text('--history <file>', {
     text: "write the client history for 'conclave check'; needs a single seed of a store scenario",
-    shown: 'none',
   }),
   bug: text('--bug <bug>', {
     text: "inject a bug to see it caught; 'all' tries each bug and prints a table",
-    shown: 'none',
   }),
-  zoo: text('--zoo <bug>', {
-    text: 'alias of --bug',
-    shown: 'none',
-  }),
+  zoo: text('--zoo <bug>', { text: 'alias of --bug' }),
   coverage: toggle(
     '--coverage',
     'report the statechart transitions and the code that the seeds reached',

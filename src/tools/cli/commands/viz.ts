@@ -16,15 +16,12 @@ const options = {
   }),
   live: text('--live <url>', {
     text: 'open the visualizer of a running server, at the http address that serve printed',
-    shown: 'none',
   }),
   replay: text('--replay <file>', {
     text: 'show a trace saved by sim --trace or by the visualizer',
-    shown: 'none',
   }),
   export: text('--export <file>', {
     text: 'write the visualizer to a self-contained HTML file and exit',
-    shown: 'none',
   }),
   port: port('--port <p>', {
     text: 'the port to listen on, on 127.0.0.1 only; 0 picks a free port',

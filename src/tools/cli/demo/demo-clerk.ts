@@ -5,70 +5,34 @@
 
 import { shardOf, slotOf } from '../../../../actors/shards/slots.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import type { RedisServer } from '../../../services/redis/server/serve-redis.js';
 import { encodePipeline, repliesIn } from '../../../services/redis/store/pipeline.js';
 import { decodeReply, isError, type Reply } from '../../../services/redis/store/reply.js';
 import { encodeCommand } from '../../../services/redis/store/request.js';
-import type { RsmEndpoint } from '../../../store/clients/rsm-endpoint.js';
 import type { Operation } from '../../checker/public.js';
 
 const COMMANDS = { get: 'GET', put: 'SET', append: 'APPEND' } as const;
+type Op = keyof typeof COMMANDS;
 
-/** The operations of all clerks, in order of completion. */
-export class History {
-  readonly operations: Operation[] = [];
-  readonly #startedAt = process.hrtime.bigint();
+/** Runs one operation. Resolves with the value that a `get` has read, and otherwise with null. */
+export type DemoClerk = (op: Op, key: string, value?: string) => Promise<string | null>;
 
-  /** Returns the nanoseconds since this history was created. */
-  now(): number {
-    return Number(process.hrtime.bigint() - this.#startedAt);
-  }
-}
-
-export class DemoClerk {
-  readonly #name: string;
-  readonly #client: RsmEndpoint;
-  readonly #shards: number;
-  readonly #history: History;
-
-  constructor(name: string, client: RsmEndpoint, shards: number, history: History) {
-    this.#name = name;
-    this.#client = client;
-    this.#shards = shards;
-    this.#history = history;
-  }
-
-  get(key: string): Promise<string | null> {
-    return this.#ask('get', key);
-  }
-
-  async put(key: string, value: string): Promise<void> {
-    await this.#ask('put', key, value);
-  }
-
-  async append(key: string, value: string): Promise<void> {
-    await this.#ask('append', key, value);
-  }
-
-  async #ask(op: keyof typeof COMMANDS, key: string, value?: string): Promise<string | null> {
-    const bytes = new TextEncoder().encode(key);
-    const words = value === undefined ? [] : [new TextEncoder().encode(value)];
-    const command = encodeCommand([new TextEncoder().encode(COMMANDS[op]), bytes, ...words]);
-    const shard = shardOf(slotOf(bytes), this.#shards);
+/** Creates a clerk that adds its completed operations to `history`. */
+export function demoClerk(name: string, { store }: RedisServer, history: Operation[]): DemoClerk {
+  const client = store.client();
+  const nowNanos = (): number => Math.round(performance.now() * 1_000_000);
+  return async (op, key, value) => {
+    const words = value === undefined ? [COMMANDS[op], key] : [COMMANDS[op], key, value];
+    const command = encodeCommand(words.map((word) => new TextEncoder().encode(word)));
+    const shard = shardOf(slotOf(new TextEncoder().encode(key)), store.shards);
     const kind = op === 'get' ? 'read' : 'once';
-    const call = this.#history.now();
-    const reply = await this.#client.shard(shard).result(kind, encodePipeline([command]), replyIn);
+    const call = nowNanos();
+    const reply = await client.shard(shard).result(kind, encodePipeline([command]), replyIn);
     const read = reply instanceof Uint8Array ? new TextDecoder().decode(reply) : null;
-    this.#history.operations.push({
-      client: this.#name,
-      op,
-      key,
-      ...(value !== undefined && { value }),
-      result: op === 'get' ? { ok: true, value: read } : { ok: true },
-      call,
-      return: this.#history.now(),
-    });
+    const result = op === 'get' ? { ok: true, value: read } : { ok: true };
+    history.push({ client: name, op, key, value, result, call, return: nowNanos() });
     return read;
-  }
+  };
 }
 
 function replyIn(result: Uint8Array): Reply {

@@ -3,8 +3,9 @@
 import { join } from 'node:path';
 import { shardOf, slotOf } from '../../../../actors/shards/slots.js';
 import { type RedisServer, startServer } from '../../../services/redis/server/serve-redis.js';
+import type { Operation } from '../../checker/public.js';
 import { formatDuration, plural } from '../quantities.js';
-import { DemoClerk, History } from './demo-clerk.js';
+import { type DemoClerk, demoClerk } from './demo-clerk.js';
 import { atFirstFree } from './ports.js';
 import type { StageContext, StageReport } from './stage.js';
 
@@ -15,7 +16,8 @@ const THINK_MS = 4;
 
 export class DemoStore {
   readonly server: RedisServer;
-  readonly history = new History();
+  /** The operations of all clerks, in order of completion. */
+  readonly history: Operation[] = [];
   readonly #clerks: Promise<void>[] = [];
   #isOver = false;
 
@@ -24,8 +26,7 @@ export class DemoStore {
   }
 
   clerk(name: string): DemoClerk {
-    const { store } = this.server;
-    return new DemoClerk(name, store.client(), store.shards, this.history);
+    return demoClerk(name, this.server, this.history);
   }
 
   /** Starts the clerks, which put, append and get a few shared keys. */
@@ -64,9 +65,9 @@ export class DemoStore {
       const key = `clerk:${1 + ((number * at) % KEYS)}`;
       const value = `${number}.${at};`;
       // Half of the operations are reads. An occasional put keeps the values short.
-      if (at % 2 === 0) await clerk.get(key);
-      else if (at % 20 === 1) await clerk.put(key, value);
-      else await clerk.append(key, value);
+      if (at % 2 === 0) await clerk('get', key);
+      else if (at % 20 === 1) await clerk('put', key, value);
+      else await clerk('append', key, value);
       await new Promise((resolve) => setTimeout(resolve, THINK_MS));
     }
   }

@@ -2,7 +2,7 @@
  * Finds the demo's input: the documentation of the installed npm packages. The search starts from
  * this module's location, so it works in a clone, in a dependency and in a global installation.
  */
-import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs';
+import { type Dirent, existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ConclaveError } from '../../../runtime/support/errors.js';
@@ -73,15 +73,7 @@ function* packagesIn(folder: string): Generator<string> {
     if (entry.name.startsWith('@')) yield* packagesIn(path);
     // Some package managers install symlinks. Resolve them so that each package appears once.
     else if (entry.isDirectory()) yield path;
-    else if (entry.isSymbolicLink()) yield* existing(path);
-  }
-}
-
-function* existing(link: string): Generator<string> {
-  try {
-    yield realpathSync(link);
-  } catch {
-    // A dangling link is not a package.
+    else if (entry.isSymbolicLink() && existsSync(path)) yield realpathSync(path);
   }
 }
 

@@ -28,7 +28,8 @@ export class Faults {
   readonly #rows = new Map<Fault['name'], StageRow>();
   /** The start time of each phase of the job. */
   readonly phases = new Map<JobProgress['phase'], number>();
-  #control: JobControl | undefined;
+  /** Set when the job starts. */
+  control: JobControl | undefined;
 
   constructor(context: StageContext, store: DemoStore) {
     this.#context = context;
@@ -47,10 +48,6 @@ export class Faults {
 
   has(name: Fault['name']): boolean {
     return this.#rows.has(name);
-  }
-
-  take(control: JobControl): void {
-    this.#control = control;
   }
 
   see({ phase, tasksDone, tasksTotal }: JobProgress): void {
@@ -83,8 +80,8 @@ export class Faults {
 
   async #killWorker(): Promise<StageRow> {
     const atMs = this.#context.nowMs();
-    const [worker = ''] = this.#control?.workers() ?? [];
-    await this.#control?.killWorker(worker);
+    const [worker = ''] = this.control?.workers() ?? [];
+    await this.control?.killWorker(worker);
     const outcome = `${worker}; the other workers continue`;
     return { atMs, what: 'killed a MapReduce worker', outcome, durationMs: undefined };
   }
@@ -96,7 +93,8 @@ export class Faults {
     const leader = await server.leader(FAILOVER_GROUP);
     const atMs = this.#context.nowMs();
     await server.kill(leader);
-    await this.#store.clerk('probe').append(key, '.');
+    const probe = this.#store.clerk('probe');
+    await probe('append', key, '.');
     const durationMs = this.#context.nowMs() - atMs;
     const next = await server.leader(FAILOVER_GROUP);
     await server.restart(leader);

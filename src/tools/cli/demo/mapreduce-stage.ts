@@ -55,7 +55,9 @@ export async function indexStage(
     inputs: [input],
     out: join(scratch, 'index'),
     signal: context.signal,
-    onStart: (control) => faults.take(control),
+    onStart: (control) => {
+      faults.control = control;
+    },
     onProgress: (progress) => faults.see(progress),
     onEvent: ({ message }) => context.output.detail(message),
   });
@@ -66,16 +68,13 @@ export async function indexStage(
   narrate(`${describeRetries(report)}; done in ${took}`);
   narrate(`${plural(index.length, 'word')} in the index${sampleOf(index)}`);
   const sequentialMs = context.nowMs();
-  const { expected, durationMs } = await reference(input);
+  const expected = await reference(input);
+  const durationMs = context.nowMs() - sequentialMs;
   const isSame = Buffer.from(index.join('\n')).equals(Buffer.from(expected.join('\n')));
-  narrate(`a sequential run produces ${isSame ? 'identical output' : 'DIFFERENT OUTPUT'}`);
+  const outcome = isSame ? 'identical output' : 'DIFFERENT OUTPUT';
+  narrate(`a sequential run produces ${outcome}`);
   const { map, reduce, wallSeconds } = report;
-  const sequential = {
-    atMs: sequentialMs,
-    what: 'sequential run',
-    outcome: isSame ? 'identical output' : 'DIFFERENT OUTPUT',
-    durationMs,
-  };
+  const sequential = { atMs: sequentialMs, what: 'sequential run', outcome, durationMs };
   return {
     index,
     report: {
@@ -101,16 +100,11 @@ export async function indexStage(
   };
 }
 
-type JobOptions = Pick<
-  MapReduceOptions,
-  'inputs' | 'out' | 'force' | 'signal' | 'onStart' | 'onProgress' | 'onEvent'
->;
-
 /** Runs the job and shows its threads in the visualizer until it ends. */
 async function indexShown(
   { system }: RedisServer,
   page: LivePage | undefined,
-  options: JobOptions,
+  options: Omit<MapReduceOptions, 'app'>,
 ): Promise<MapReduceReport> {
   let leave: (() => void) | undefined;
   try {
@@ -175,13 +169,11 @@ function sortedLines(lines: readonly string[]): string[] {
 }
 
 /** Computes the expected index on this thread, with the separate sequential implementation. */
-async function reference(folder: string): Promise<{ expected: string[]; durationMs: number }> {
-  const startedMs = performance.now();
+async function reference(folder: string): Promise<string[]> {
   const app = await sequentialApp({ type: 'builtin', name: 'indexer' }, {});
   const names = readdirSync(folder);
   const files = names.map((name) => ({ file: name, path: join(folder, name) }));
-  const expected = sortedLines(await runSequentially(app, files));
-  return { expected, durationMs: performance.now() - startedMs };
+  return sortedLines(await runSequentially(app, files));
 }
 
 /** Describes how many tasks had to be retried after the worker was killed. */

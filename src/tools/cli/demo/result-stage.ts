@@ -4,7 +4,6 @@
  */
 import { checkLinearizable, models } from '../../checker/public.js';
 import { formatCount, formatDuration, plural } from '../quantities.js';
-import type { DemoClerk } from './demo-clerk.js';
 import type { DemoStore } from './demo-store.js';
 import type { StageContext, StageReport } from './stage.js';
 
@@ -26,16 +25,19 @@ export async function resultStage(
   });
   const clerk = store.clerk('indexer');
   const storedMs = context.nowMs();
-  await each(entries, (entry) => clerk.put(...entry));
+  await each(entries, (entry) => clerk('put', ...entry));
   const readMs = context.nowMs();
-  const missing = await countMissing(clerk, entries);
+  let missing = 0;
+  await each(entries, async ([word, places]) => {
+    if ((await clerk('get', word)) !== places) missing++;
+  });
   const checkedMs = context.nowMs();
   narrate(
     `${plural(entries.length, 'word')} stored in ${formatDuration(readMs - storedMs)}, ` +
       `read back in ${formatDuration(checkedMs - readMs)}, ${missing} missing`,
   );
   await store.stop();
-  const { operations } = store.history;
+  const operations = store.history;
   const { verdict } = checkLinearizable(operations, models.kv, { timeoutMs: CHECK_MS });
   const endedMs = context.nowMs();
   narrate(`${plural(operations.length, 'operation')} on the store: the history is ${verdict}`);
@@ -63,20 +65,7 @@ export async function resultStage(
   };
 }
 
-type Entry = readonly [word: string, places: string];
-
-async function countMissing(clerk: DemoClerk, entries: readonly Entry[]): Promise<number> {
-  let missing = 0;
-  await each(entries, async ([word, places]) => {
-    if ((await clerk.get(word)) !== places) missing++;
-  });
-  return missing;
-}
-
-async function each(
-  entries: readonly Entry[],
-  visit: (entry: Entry) => Promise<void>,
-): Promise<void> {
+async function each<T>(entries: readonly T[], visit: (it: T) => Promise<unknown>): Promise<void> {
   for (let from = 0; from < entries.length; from += WINDOW) {
     await Promise.all(entries.slice(from, from + WINDOW).map(visit));
   }

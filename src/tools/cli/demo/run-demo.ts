@@ -10,11 +10,12 @@ import { DEFAULT_PORT, type RedisServer } from '../../../services/redis/server/s
 import { DEFAULT_HTTP_PORT, LivePage } from '../../live/live-page.js';
 import { exhibitOf } from '../../live/redis-exhibit.js';
 import type { ExitCode, Invocation } from '../command.js';
+import type { demo } from '../commands/demo.js';
+import type { ValuesOf } from '../options.js';
 import type { Output } from '../output.js';
 import { formatDuration, plural } from '../quantities.js';
 import { type Columns, renderTable } from '../table.js';
-import type { DemoStore } from './demo-store.js';
-import { STORE_TITLE, startStage } from './demo-store.js';
+import { type DemoStore, STORE_TITLE, startStage } from './demo-store.js';
 import { indexAgain, indexStage, MAPREDUCE_TITLE } from './mapreduce-stage.js';
 import { atFirstFree, portsFrom } from './ports.js';
 import { RAFT_TITLE, raftStage } from './raft-stage.js';
@@ -22,14 +23,7 @@ import { RESULT_TITLE, resultStage } from './result-stage.js';
 import type { StageContext, StageReport } from './stage.js';
 import { WORKFLOW_TITLE, workflowStage } from './workflow-stage.js';
 
-/** The options of `conclave demo`. */
-export interface DemoOptions {
-  readonly keep: boolean;
-  /** If undefined, the demo uses the default port of `conclave serve`, or any free port. */
-  readonly port?: number | undefined;
-  readonly httpPort?: number | undefined;
-}
-
+type DemoOptions = ValuesOf<typeof demo.options>;
 type Stage = 'raft' | 'store' | 'mapreduce' | 'result' | 'workflow';
 type Reports = Readonly<Record<Stage, StageReport>>;
 
@@ -67,9 +61,10 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
     output.narrate(output.colours.bold(WORKFLOW_TITLE));
     const workflow = await workflowStage(context);
     output.narrate('');
-    const addresses = page === undefined ? {} : addressesOf(started.store.server, page);
+    const { host, port } = store.server;
+    const addresses = page === undefined ? {} : { resp: `${host}:${port}`, http: page.address };
     conclude({ raft, store: started.report, ...reports, workflow }, addresses, context);
-    if (page !== undefined) await stayUp(addresses, context);
+    if (page !== undefined) await stayUp(port, page.address, context);
     return 0;
   } finally {
     output.close();
@@ -93,16 +88,8 @@ async function openPage(
   return page;
 }
 
-type Addresses = Readonly<Record<string, string>>;
-
-function addressesOf({ host, port }: RedisServer, page: LivePage): Addresses {
-  return { resp: `${host}:${port}`, http: page.address };
-}
-
 /** Prints the addresses, then waits until a signal stops the demo. */
-async function stayUp({ resp = '', http = '' }: Addresses, context: StageContext): Promise<void> {
-  const { output, signal } = context;
-  const port = resp.slice(resp.lastIndexOf(':') + 1);
+async function stayUp(port: number, http: string, { output, signal }: StageContext): Promise<void> {
   output.print(
     '\nThe store holds the index and keeps running until you press Ctrl-C:\n' +
       `  redis-cli -p ${port} get worker\n` +
@@ -128,7 +115,7 @@ async function runStages(
 }
 
 /** Prints the table of results. Throws an `INVARIANT` error if a check failed. */
-function conclude(reports: Reports, addresses: Addresses, { output, nowMs }: StageContext): void {
+function conclude(reports: Reports, addresses: object, { output, nowMs }: StageContext): void {
   output.print(tableOf(Object.values(reports), output));
   const checks = Object.values(reports).flatMap((report) => report.checks);
   const broken = checks.filter(({ holds }) => !holds).map(({ claim }) => claim);

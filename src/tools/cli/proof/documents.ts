@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
-import { plural } from '../quantities.js';
+import { plural, tally } from '../quantities.js';
 import { joinRuns, type ScenarioRuns } from '../seed-runs.js';
 import type { BugResult } from '../sim-bugs.js';
 import { type CoverageReport, SimCoverage } from '../sim-coverage.js';
@@ -72,14 +72,8 @@ function isMeant(document: unknown): document is Document {
 function batchesOf(documents: readonly SimDocument[]): readonly Batch[] {
   const batches: Batch[] = [];
   for (const document of documents) {
-    const {
-      scenario,
-      firstSeed: first,
-      lastSeed: last,
-      durationSeconds,
-      origin,
-      scenarios,
-    } = document;
+    const { scenario, durationSeconds, origin, scenarios } = document;
+    const { firstSeed: first, lastSeed: last } = document;
     const same = batches.find((it) => {
       return it.scenario === scenario && it.first <= last && first <= it.last;
     });
@@ -149,7 +143,6 @@ function mutantsOf(all: readonly MutantResult[]): Mutants {
 function drawOf(seed: number, all: readonly MutantResult[]): Draw {
   const judged = all.filter((it) => it.isPassedOver !== true);
   const kinds = all.flatMap((it) => (it.isPassedOver === true ? (it.mutant.harmless ?? []) : []));
-  const countOf = (kind: string) => kinds.filter((it) => it === kind).length;
   const caught = judged.filter((it) => it.caught !== undefined);
   const seeds = caught.map(({ runs }) => runs).sort((a, b) => a - b);
   return {
@@ -159,7 +152,7 @@ function drawOf(seed: number, all: readonly MutantResult[]): Draw {
     endless: caught.filter((it) => ENDLESS.includes(it.caught?.invariant ?? '')).length,
     explained: judged.filter((it) => it.explained !== undefined).length,
     medianSeeds: seeds[Math.floor(seeds.length / 2)] ?? 0,
-    passedOver: [...new Set(kinds)].sort().map((kind) => [kind, countOf(kind)]),
+    passedOver: [...tally(kinds.sort())],
     survivors: judged.filter((it) => it.caught === undefined).map(survivorOf),
   };
 }

@@ -3,8 +3,8 @@ import { SCENARIOS } from '../../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
 import { byFolder, describeTransition, placeOf } from '../coverage-text.js';
 import { hanging } from '../hanging.js';
-import { formatCount, formatDuration, plural } from '../quantities.js';
-import type { ScenarioRuns } from '../seed-runs.js';
+import { formatCount, formatDuration, plural, tally } from '../quantities.js';
+import { type ScenarioRuns, sumOfRuns } from '../seed-runs.js';
 import { BUG_SEEDS, type BugResult } from '../sim-bugs.js';
 import type { Batch, Draw, Evidence, Mutants } from './evidence.js';
 import { NOT_SIMULATED } from './not-simulated.js';
@@ -35,22 +35,20 @@ function head({ origin }: Evidence): string {
   const what = commit === null ? `version ${version}` : `version ${version}, commit \`${commit}\``;
   return [
     '# Simulation report',
-    '',
     paragraph(
       'Conclave runs the same actors on worker threads and in a deterministic simulator. This',
       'report lists what the simulator ran, what it cannot test, and how to repeat the',
       'measurements. The Seeds table gives the commit on which each range of seeds ran.',
     ),
-    '',
     paragraph(`Generated ${date} by ${what}; Node.js ${node}, ${cores} × ${cpu}, ${system}.`),
-  ].join('\n');
+  ].join('\n\n');
 }
 
 function summary(evidence: Evidence): string {
   const { zoo: kills, coverage: covered, mutants: wrong } = evidence;
   const { scenarios, failures: failed } = evidence.runs;
   const { litWays, ways, code: pieces } = covered.report;
-  const total = sumOf(scenarios);
+  const total = sumOfRuns(scenarios);
   const caught = kills.filter(({ seed }) => seed !== null);
   const share = (part: number, of: number): string => {
     return `${formatCount(part)} of ${formatCount(of)} (${percent(part, of)})`;
@@ -98,53 +96,45 @@ function failures({ runs: { failures: failed } }: Evidence): string {
 }
 
 function runs({ runs: { batches, scenarios } }: Evidence): string {
-  const rows = [...scenarios, sumOf(scenarios)].map((it) => {
+  const rows = [...scenarios, sumOfRuns(scenarios, '**all**')].map((it) => {
     return [it.scenario, formatCount(it.seeds), speedOf(it), ratioOf(it)];
   });
   const titles = ['Scenario', 'Seeds', 'Seeds per core-hour', 'Virtual time / real time'];
   return [
     '## Seeds',
-    '',
     paragraph(
       '`swarm` picks a scenario at random for each seed. Faults last for `--duration` seconds,',
       'and then the system must recover. A shorter duration is faster but tests less.',
       '`drills` runs the component fuzzers, which test each component in isolation.',
     ),
-    '',
     table(
       ['Seeds', 'Scenario', 'Faults, s', 'Commit', 'Node.js', 'Seeds per core-hour'],
       batches.map(batchRow),
     ),
-    '',
     table(titles, rows),
-  ].join('\n');
+  ].join('\n\n');
 }
 
 function batchRow({ first, last, scenario, durationSeconds, origin, scenarios }: Batch): Row {
   const ranOn = [origin?.commit ?? '', origin?.node ?? ''];
-  const speed = scenarios === undefined ? '' : speedOf(sumOf(scenarios));
+  const speed = scenarios === undefined ? '' : speedOf(sumOfRuns(scenarios));
   return [`${first}..${last}`, code(scenario), durationSeconds ?? '', ...ranOn, speed];
 }
 
 function invariants({ zoo: kills }: Evidence): string {
-  const seen = new Map<string, number>();
-  for (const { invariant } of kills) {
-    const id = invariant === null ? undefined : invariantIdOf(invariant);
-    if (id !== undefined) seen.set(id, (seen.get(id) ?? 0) + 1);
-  }
+  const caughtBy = kills.flatMap(({ invariant }) => invariant ?? []);
+  const seen = tally(caughtBy.flatMap((it) => invariantIdOf(it) ?? []));
   const rows = [...INVARIANTS].map(([id, { name, says }]) => [id, name, says, seen.get(id) ?? '']);
   return [
     '## Invariants',
-    '',
     paragraph(
       'Safety invariants (S) must hold under any fault. Liveness invariants (L) must become',
       'true within a bounded time after the faults stop. The checkers observe messages, disks',
       'and applied commands. The last column counts the injected bugs that each invariant',
       'caught first. Most bugs violate several invariants.',
     ),
-    '',
     table(['Id', 'Name', 'What must hold', 'Bugs caught first'], rows),
-  ].join('\n');
+  ].join('\n\n');
 }
 
 function zoo({ zoo: kills }: Evidence): string {
@@ -159,16 +149,14 @@ function zoo({ zoo: kills }: Evidence): string {
   ]);
   return [
     '## Injected bugs',
-    '',
     paragraph(
       'Each injected bug replaces a few lines of correct code with a typical mistake.',
       'One of the invariants listed for the bug must catch it',
       `within ${BUG_SEEDS.last} seeds.`,
       ...(kills.length < count ? [`This report tried ${kills.length} of ${count}.`] : []),
     ),
-    '',
     table(['Bug', 'What it does', 'Scenario', 'Caught by', 'Seeds'], rows),
-  ].join('\n');
+  ].join('\n\n');
 }
 
 function mutants(found: Mutants | null): string {
@@ -194,7 +182,7 @@ function draw(found: Draw): string {
   const rows = survivors.map(({ place, rule, before, after, reason }) => {
     return [`\`${place}\``, rule, code(before), code(after), reason];
   });
-  const told = paragraph(
+  const text = paragraph(
     `Of ${formatCount(total)} randomly sampled mutants, the simulator caught`,
     `${formatCount(caught)} (${percent(caught, total)}), half of them within`,
     `${plural(medianSeeds, 'seed')}, and ${endless} only because the run did not finish.`,
@@ -202,7 +190,7 @@ function draw(found: Draw): string {
     `they do not count as caught. The other ${survivors.length - explained} need more`,
     'seeds, an invariant, a scenario or an explanation.',
   );
-  const head = [`### Sample ${seed}`, told, ...leftOut(found)].join('\n\n');
+  const head = [`### Sample ${seed}`, text, ...leftOut(found)].join('\n\n');
   if (rows.length === 0) return head;
   const titles = ['Place', 'Rule', 'Before', 'After', 'Why it was not caught'];
   return `${head}\n\nThese were not caught:\n\n${table(titles, rows)}`;
@@ -211,12 +199,12 @@ function draw(found: Draw): string {
 function leftOut({ passedOver }: Draw): readonly string[] {
   if (passedOver.length === 0) return [];
   const count = passedOver.reduce((sum, [, it]) => sum + it, 0);
-  const told = paragraph(
+  const text = paragraph(
     `The sample skipped ${plural(count, 'mutation')} as syntactically harmless`,
     '(`test/mutants/harmless.ts`). The totals above exclude them.',
   );
   const rows = passedOver.map(([kind, it]) => [kind, formatCount(it)]);
-  return [told, table(['Harmless kind', 'Changes'], rows)];
+  return [text, table(['Harmless kind', 'Changes'], rows)];
 }
 
 function coverage({ coverage: { batches, report } }: Evidence): string {
@@ -231,23 +219,19 @@ function coverage({ coverage: { batches, report } }: Evidence): string {
   const places = [...files].map(([file, lines]) => [`\`${file}\``, lines.join(', ')]);
   return [
     '## Coverage',
-    '',
     paragraph(
       `${batchesText(batches)} covered ${formatCount(litWays)} of ${formatCount(ways)} ` +
         'outcomes.',
       'Each statechart transition is one outcome (taken), and each guard is another (refused).',
     ),
-    '',
     rows.length === 0 ? 'All are covered.' : table(['State', 'Transition', 'Gap', 'Why'], rows),
-    '',
-    ...(idleFiles.length === 0 ? [] : [paragraph(`Files not run: ${byFolder(idleFiles)}.`), '']),
+    ...(idleFiles.length === 0 ? [] : [paragraph(`Files not run: ${byFolder(idleFiles)}.`)]),
     paragraph(
       'The table lists the uncovered code in the files that did run.',
       '`conclave sim --coverage` prints the code itself.',
     ),
-    '',
     table(['File', 'First line of each block'], places),
-  ].join('\n');
+  ].join('\n\n');
 }
 
 function notSimulated(): string {
@@ -277,18 +261,6 @@ const METHOD = [
   '    npm run mutants -- --count 500 --seed 6 --json fresh.json',
   '    npm start -- proof {seeds,coverage,bugs,mutants,fresh}.json --out report.md',
 ].join('\n');
-
-function sumOf(all: readonly ScenarioRuns[]): ScenarioRuns {
-  const sum = (key: 'seeds' | 'simSeconds' | 'threadSeconds') => {
-    return all.reduce((total, it) => total + it[key], 0);
-  };
-  return {
-    scenario: '**all**',
-    seeds: sum('seeds'),
-    simSeconds: sum('simSeconds'),
-    threadSeconds: sum('threadSeconds'),
-  };
-}
 
 function speedOf({ seeds, threadSeconds }: ScenarioRuns): string {
   return formatCount(Math.round((seeds / threadSeconds) * 3600));

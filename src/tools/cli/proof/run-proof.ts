@@ -8,10 +8,10 @@ import type { ProofInvocation } from '../commands/proof.js';
 import type { SeedRange } from '../commands/sim.js';
 import { plural } from '../quantities.js';
 import { SeedPool } from '../seed-pool.js';
-import { runSeeds, type SeedResult, SeedTotals } from '../seed-runs.js';
+import { runSeeds, SeedTotals } from '../seed-runs.js';
 import { BUG_SEEDS, type BugResult, tryAllBugs } from '../sim-bugs.js';
 import { SimCoverage } from '../sim-coverage.js';
-import type { SeedOutcome, SeedTask } from '../sim-worker.js';
+import type { SeedOutcome } from '../sim-worker.js';
 import { readDocuments } from './documents.js';
 import type { Coverage, Evidence, Failed, Runs } from './evidence.js';
 import { originOf } from './origin.js';
@@ -22,12 +22,13 @@ export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   const { out } = values;
   output.reserve(out);
   const found = readDocuments(operands);
-  const measurement = new Measurement(invocation);
+  if (values.scenario !== 'swarm') findScenario(values.scenario);
+  const range = values.quick ? QUICK.seeds : values.seeds;
   const evidence: Evidence = {
     origin: originOf(),
-    runs: found.runs ?? (await measurement.runs()),
-    zoo: found.zoo ?? (await measurement.zoo()),
-    coverage: found.coverage ?? (await measurement.coverage()),
+    runs: found.runs ?? (await measureRuns(invocation, range)),
+    zoo: found.zoo ?? (await measureBugs(invocation)),
+    coverage: found.coverage ?? (await measureCoverage(invocation, range)),
     mutants: found.mutants ?? null,
   };
   output.close();
@@ -48,96 +49,58 @@ export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
 const QUICK = { seeds: { first: 1, last: 12 }, bugsStep: 10 };
 /** The maximum number of seeds to run for coverage. More seeds add little. */
 const COVERED_MAX = 1_000;
-const DURATION_MICROS = 30_000_000;
+const TASK = { nodes: undefined, durationMicros: 30_000_000 };
 
-type Run = (task: Pick<SeedTask, 'scenario' | 'seed' | 'bug'>) => Promise<SeedOutcome>;
+async function measureRuns(invocation: ProofInvocation, range: SeedRange): Promise<Runs> {
+  const totals = new SeedTotals();
+  const failures: Failed[] = [];
+  await eachSeed('seeds', invocation, range, ({ result }) => {
+    totals.add(result);
+    const { seed, scenario, failure } = result;
+    if (failure !== undefined) failures.push({ seed, scenario, ...failure });
+  });
+  const how = { durationSeconds: TASK.durationMicros / 1_000_000, origin: originOf() };
+  const batch = { scenario: invocation.values.scenario, ...range, ...how, scenarios: totals.runs };
+  return { batches: [batch], scenarios: totals.runs, failures };
+}
 
-class Measurement {
-  readonly #invocation: ProofInvocation;
-  readonly #scenario: string;
-  readonly #range: SeedRange;
+function measureBugs(invocation: ProofInvocation): Promise<readonly BugResult[]> {
+  const { scenario, quick } = invocation.values;
+  const plan = { ...TASK, scenario, range: BUG_SEEDS, step: quick ? QUICK.bugsStep : 1 };
+  const pool = poolFor('bugs', invocation);
+  return tryAllBugs(plan, pool, invocation).finally(() => pool.destroy());
+}
 
-  /** Throws `USAGE` for an unknown scenario. */
-  constructor(invocation: ProofInvocation) {
-    const { scenario, quick, seeds } = invocation.values;
-    if (scenario !== 'swarm') findScenario(scenario);
-    this.#invocation = invocation;
-    this.#scenario = scenario;
-    this.#range = quick ? QUICK.seeds : seeds;
-  }
+async function measureCoverage(invocation: ProofInvocation, seeds: SeedRange): Promise<Coverage> {
+  const range = { ...seeds, last: Math.min(seeds.last, seeds.first + COVERED_MAX - 1) };
+  const all = new SimCoverage();
+  await eachSeed('coverage', invocation, range, ({ coverage }) => {
+    if (coverage !== undefined) all.add(coverage);
+  });
+  return { batches: [{ scenario: invocation.values.scenario, ...range }], report: all.report() };
+}
 
-  runs(): Promise<Runs> {
-    return this.#withPool('../sim-worker.js', async (run) => {
-      const totals = new SeedTotals();
-      const failures: Failed[] = [];
-      await this.#eachSeed('seeds', this.#range, run, ({ result }) => {
-        totals.add(result);
-        const { seed, scenario, failure } = result;
-        if (failure !== undefined) failures.push({ seed, scenario, ...failure });
-      });
-      failures.sort((a, b) => a.seed - b.seed);
-      const how = { durationSeconds: DURATION_MICROS / 1_000_000, origin: originOf() };
-      const batches = [
-        { scenario: this.#scenario, ...this.#range, ...how, scenarios: totals.runs },
-      ];
-      return { batches, scenarios: totals.runs, failures };
-    });
-  }
+type Phase = 'seeds' | 'bugs' | 'coverage';
 
-  zoo(): Promise<readonly BugResult[]> {
-    const { values, output, signal } = this.#invocation;
-    const onProgress = (done: number, total: number): void => {
-      output.progress().update({ phase: 'bugs', done, total, unit: 'bugs' });
-    };
-    const step = values.quick ? QUICK.bugsStep : 1;
-    const settings = { scenario: this.#scenario, range: BUG_SEEDS, step, jobs: values.jobs };
-    return this.#withPool('../sim-worker.js', (run) => {
-      return tryAllBugs({ ...settings, signal, onProgress }, async (scenario, bug, seed) => {
-        return (await run({ scenario, bug, seed })).result;
-      });
-    });
-  }
+function poolFor(phase: Phase, { values, signal }: ProofInvocation): SeedPool {
+  const worker = phase === 'coverage' ? '../sim-coverage-worker.js' : '../sim-worker.js';
+  return new SeedPool({ worker: new URL(worker, import.meta.url), jobs: values.jobs, signal });
+}
 
-  coverage(): Promise<Coverage> {
-    const { first, last } = this.#range;
-    const range = { first, last: Math.min(last, first + COVERED_MAX - 1) };
-    return this.#withPool('../sim-coverage-worker.js', async (run) => {
-      const all = new SimCoverage();
-      await this.#eachSeed('coverage', range, run, ({ coverage }) => {
-        if (coverage !== undefined) all.add(coverage);
-      });
-      return { batches: [{ scenario: this.#scenario, ...range }], report: all.report() };
-    });
-  }
-
-  async #withPool<T>(worker: string, work: (run: Run) => Promise<T>): Promise<T> {
-    const { values, signal } = this.#invocation;
-    const { jobs } = values;
-    const pool = new SeedPool({ worker: new URL(worker, import.meta.url), jobs, signal });
-    const fixed = { nodes: undefined, durationMicros: DURATION_MICROS };
-    const run: Run = (task) => pool.run({ ...fixed, ...task, isTraced: false, hasHistory: false });
-    try {
-      return await work(run);
-    } finally {
-      await pool.destroy();
-    }
-  }
-
-  async #eachSeed(
-    phase: string,
-    { first, last }: SeedRange,
-    run: Run,
-    onOutcome: (outcome: SeedOutcome) => void,
-  ): Promise<void> {
-    const { values, output, signal } = this.#invocation;
-    const total = last - first + 1;
-    let done = 0;
-    const runOne = async (seed: number): Promise<SeedResult> => {
-      const outcome = await run({ scenario: this.#scenario, seed, bug: undefined });
-      onOutcome(outcome);
-      output.progress().update({ phase, done: ++done, total, unit: 'seeds' });
-      return outcome.result;
-    };
-    await runSeeds({ first, last, jobs: values.jobs, signal }, runOne, () => {});
-  }
+function eachSeed(
+  phase: Phase,
+  invocation: ProofInvocation,
+  { first, last }: SeedRange,
+  onOutcome: (outcome: SeedOutcome) => void,
+): Promise<void> {
+  const { values, output, signal } = invocation;
+  const pool = poolFor(phase, invocation);
+  let done = 0;
+  const run = async (seed: number): Promise<SeedOutcome> => {
+    const outcome = await pool.run({ ...TASK, scenario: values.scenario, seed });
+    output.progress().update({ phase, done: ++done, total: last - first + 1, unit: 'seeds' });
+    return outcome;
+  };
+  const plan = { first, last, jobs: values.jobs, signal };
+  return runSeeds(plan, run, onOutcome).finally(() => pool.destroy());
 }

@@ -6,19 +6,19 @@ import { pathToFileURL } from 'node:url';
 import { browserCommand, hasDisplay } from '../../../runtime/platform/system.js';
 import { untilAborted } from '../../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
-import { readTrace } from '../../../runtime/trace/trace-file.js';
 import { readPage } from '../../live/page-file.js';
 import { type Content, PageServer } from '../../live/page-server.js';
 import { findScenario, LABS, usualNodes } from '../../sim/index.js';
 import type { ExitCode } from '../command.js';
 import type { VizInvocation } from '../commands/viz.js';
-import { readInputText } from '../input-text.js';
+import { readTraceFile } from '../replay-run.js';
 
 export async function runViz({ values, output, signal }: VizInvocation): Promise<ExitCode> {
   const { replay, port, live } = values;
   if (values.export !== undefined) return exportPage(values.export, { values, output, signal });
   if (live !== undefined) return openLive(live, { values, output, signal });
-  const trace = replay === undefined ? undefined : readChecked(replay);
+  // Validate the trace, so that a bad line is reported here and not in the browser.
+  const trace = replay === undefined ? undefined : readTraceFile(replay).text;
   const chosen = hashOf(values);
   const contents = new Map<string, Content>([['/', readPage()]]);
   // The token goes in the URL fragment, so only a user who has the URL can fetch the trace.
@@ -95,18 +95,6 @@ function hashOf({ scenario, seed, replay }: VizInvocation['values']): string {
   const nodes = usualNodes(name, seed ?? 7);
   if (nodes !== undefined) parts.set('nodes', String(nodes));
   return `#${parts}`;
-}
-
-/** Reads and validates a trace, so that a bad line is reported here and not in the browser. */
-function readChecked(file: string): string {
-  const text = readInputText('trace', file);
-  try {
-    readTrace(text.split('\n'));
-    return text;
-  } catch (cause) {
-    const message = `${file}: ${messageOf(cause)}; pass a file written by 'conclave sim --trace'`;
-    throw new ConclaveError('INPUT', message, { cause });
-  }
 }
 
 /** Tries to open a browser. Failure is ignored, because the address is also printed. */
