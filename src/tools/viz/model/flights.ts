@@ -139,13 +139,13 @@ export class Flights {
 
   /** Discards the messages sent in the first `count` events and shifts the other positions. */
   drop(count: number): void {
+    for (const [message, copies] of this.#open) {
+      if (copies.every(({ sentPosition }) => sentPosition <= count)) this.#open.delete(message);
+    }
     this.#all = this.#all.filter(({ sentPosition }) => sentPosition > count);
     for (const flight of this.#all) {
       flight.sentPosition -= count;
       flight.endPosition -= count;
-    }
-    for (const [message, copies] of this.#open) {
-      if (copies.every(({ sentPosition }) => sentPosition <= count)) this.#open.delete(message);
     }
   }
 
