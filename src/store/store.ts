@@ -34,6 +34,8 @@ export type OpenStoreOptions = Omit<ShardedOptions, 'replicas'> &
     readonly defaultGroups?: number;
     /** The service has its own use for `certs`, so that option does not need `join`. */
     readonly serviceUsesCerts?: boolean;
+    /** The `Content.code` of an indivisible content, if the user has chosen it. */
+    readonly codeVersion?: string;
   };
 
 /** A service's part in the shutdown. The store waits for each step. */
@@ -45,6 +47,7 @@ interface ShutdownSteps {
 }
 
 const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0, onWarning: 0 };
+const CODE_VERSION = /^[\w.+-]{1,64}$/;
 
 /**
  * Opens a store and creates its service. `createService` runs while the replicas start, and must
@@ -81,11 +84,8 @@ async function openTopology(
   const { replicas, serviceUsesCerts, ...rest } = options;
   if (serviceUsesCerts && rest.join === undefined) delete rest.certs;
   const { groups, shards, defaultGroups, join, dataDir } = rest;
-  if (content.isIndivisible && join === undefined) {
-    // This only refuses the other cluster options, and the data directory of a member.
-    await joinCluster(rest);
-    return FixedTopology.open(content, options);
-  }
+  if (content.isIndivisible && join === undefined) return openIndivisible(content, options);
+  if (content.isIndivisible) checkIndivisibleMember(options);
   const isSharded =
     (groups ?? shards ?? defaultGroups ?? join) !== undefined ||
     readPendingRestore(dataDir)?.isSharded === true ||
@@ -105,6 +105,36 @@ async function openTopology(
   };
   const member = await joinCluster({ ...rest, ...size, content });
   return ShardedTopology.open(content, { ...rest, ...size, member });
+}
+
+/** Opens a user's state machine on a single server. */
+async function openIndivisible(
+  content: Content,
+  { name, ...options }: OpenStoreOptions,
+): Promise<Topology> {
+  const { replicas, codeVersion, ...rest } = options;
+  // Earlier releases ignored `name`, and a program may pass it for a purpose of its own.
+  warnOfUnknownOptions('startReplicated without join', { name } as object, GROUP_OPTIONS);
+  if (codeVersion !== undefined) {
+    throw usage('codeVersion compares the code of several servers: add join, or leave it out');
+  }
+  // This only refuses the other cluster options, and the data directory of a member.
+  await joinCluster(rest);
+  return FixedTopology.open(content, options);
+}
+
+/** Throws `USAGE` for options that a user's state machine cannot have in a cluster. */
+function checkIndivisibleMember(options: OpenStoreOptions): void {
+  const { replicas, codeVersion: code } = options;
+  if (replicas !== undefined && typeof replicas !== 'number') {
+    throw usage('with join, replicas must be a number: the cluster chooses their names');
+  }
+  if (code !== undefined && !(typeof code === 'string' && CODE_VERSION.test(code))) {
+    throw usage(`codeVersion must be a short string such as 'v2' or '1.4.0', not '${code}'`);
+  }
+  const sharding = ['groups', 'shards', 'balanceMs', 'mover'].find((it) => it in options);
+  if (sharding === undefined) return;
+  throw usage(`a state machine has one group and no shards: leave '${sharding}' out`);
 }
 
 export class Store<T extends Topology = Topology> {

@@ -9,12 +9,8 @@ import {
   abortableStart,
   signalOf,
 } from '../../runtime/support/aborted.js';
-import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
-import {
-  type NamesOf,
-  refuseMisspelt,
-  warnOfUnknownOptions,
-} from '../../runtime/support/misspelt.js';
+import { ConclaveError, hasCode, messageOf } from '../../runtime/support/errors.js';
+import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { moduleUrl } from '../../runtime/support/user-module.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
 import { type BaseClient, limitsOf } from '../../store/clients/base-client.js';
@@ -115,7 +111,6 @@ export async function startReplicated(options: ReplicatedOptions): Promise<Repli
 async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
   const { codeVersion, maxMemory, maxRaftState, replicas = REPLICAS } = options;
   const stateMachine = moduleUrl(options.stateMachine);
-  const storeOptions = checkedOptions(options);
   const sha256 = codeVersion === undefined ? hashOf(stateMachine) : undefined;
   // A state that is smaller than its share of the default limit is not worth measuring.
   const count = typeof replicas === 'number' ? replicas : REPLICAS;
@@ -124,7 +119,7 @@ async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
   const content: Content = {
     ...REPLICA,
     input: { stateMachine, measureFromBytes, sha256 } satisfies UserReplicaInput,
-    code: codeVersion ?? (sha256 as string).slice(0, 12),
+    code: sha256?.slice(0, 12) ?? (codeVersion as string),
     isIndivisible: true,
     warnsAs: ACTOR,
     capacity: {
@@ -132,33 +127,9 @@ async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
       ...(maxRaftState === -1 && { compact: async () => {} }),
     },
   };
-  return openStore(content, storeOptions, async (store) => {
+  return openStore(content, options, async (store) => {
     return new ReplicatedMachine(store, await store.started, stateMachine, options);
   });
-}
-
-/** Returns the options for the store. Throws `USAGE` if some do not go together. */
-function checkedOptions(options: ReplicatedOptions): ReplicatedOptions {
-  const { name, ...rest } = options;
-  const { join, replicas, codeVersion } = options;
-  if (join === undefined) {
-    // Earlier releases ignored `name`, and a program may pass it for a purpose of its own.
-    warnOfUnknownOptions('startReplicated without join', { name } as object, GROUP_OPTIONS);
-    if (codeVersion === undefined) return rest;
-    throw usage('codeVersion compares the code of several servers: add join, or leave it out');
-  }
-  if (replicas !== undefined && typeof replicas !== 'number') {
-    throw usage('with join, replicas must be a number: the cluster chooses their names');
-  }
-  if (
-    codeVersion !== undefined &&
-    !(typeof codeVersion === 'string' && /^[\w.+-]{1,64}$/.test(codeVersion))
-  ) {
-    throw usage(`codeVersion must be a short string such as 'v2' or '1.4.0', not '${codeVersion}'`);
-  }
-  const sharding = ['groups', 'shards', 'balanceMs', 'mover'].find((it) => it in options);
-  if (sharding === undefined) return options;
-  throw usage(`a state machine has one group and no shards: leave '${sharding}' out`);
 }
 
 /**
