@@ -7,7 +7,8 @@ import { valueKind } from '../app.js';
 import { asText, quoted, requireText } from '../output-line.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
-import { AtomicFile } from '../sort/run-writer.js';
+import { copy } from '../sort/record-stream.js';
+import { SectionFile } from '../sort/run-writer.js';
 import type { AttemptContext, AttemptResult } from './map-attempt.js';
 
 const LINE_FEED = 10;
@@ -30,7 +31,8 @@ export async function runReduceAttempt(
   const output = new LineWriter(path, job.format);
   if (app.output === 'keys') writeKeys(groups, output, context);
   else await reduceAll(groups, output, context);
-  return { files: [output.commit(attempt.task.index)], spills: 0 };
+  output.endSection(attempt.task.index);
+  return { files: output.commit(), spills: 0 };
 }
 
 /** Writes each key as often as it was counted, without calling `reduce`. */
@@ -70,62 +72,42 @@ async function reduceAll(
   }
 }
 
-class LineWriter {
-  readonly #file: AtomicFile;
-  readonly #path: string;
+class LineWriter extends SectionFile {
   readonly #format: 'text' | 'jsonl';
-  #lines = 0;
 
   constructor(path: string, format: 'text' | 'jsonl') {
-    this.#path = path;
+    super(path);
     this.#format = format;
-    this.#file = new AtomicFile(path);
   }
 
   /** `groups` holds the key as bytes, which saves encoding it again. */
   write(groups: Groups, key: string, value: string): void {
-    this.#lines++;
     if (this.#format === 'jsonl') {
       this.#writeText(`${JSON.stringify([key, value])}\n`);
       return;
     }
     requireText(value, 'value', key);
-    const buffer = this.#file.reserve(groups.keyLength + value.length * 3 + 2);
-    let at = this.#writeKeyBytes(groups, buffer);
+    const buffer = this.reserve(groups.keyLength + value.length * 3 + 2);
+    let at = copy(groups.key, 0, groups.keyLength, buffer, this.at);
     buffer[at++] = SPACE;
     at += buffer.write(value, at, 'utf8');
     buffer[at++] = LINE_FEED;
-    this.#file.advance(at);
+    this.endRecord(at);
   }
 
   writeKey(groups: Groups): void {
-    this.#lines++;
     if (this.#format === 'jsonl') {
       this.#writeText(`${JSON.stringify([groups.keyText, ''])}\n`);
       return;
     }
-    const buffer = this.#file.reserve(groups.keyLength + 1);
-    const at = this.#writeKeyBytes(groups, buffer);
+    const buffer = this.reserve(groups.keyLength + 1);
+    const at = copy(groups.key, 0, groups.keyLength, buffer, this.at);
     buffer[at] = LINE_FEED;
-    this.#file.advance(at + 1);
-  }
-
-  commit(partition: number): AttemptResult['files'][number] {
-    const checksum = this.#file.takeChecksum();
-    const bytes = this.#file.size;
-    this.#file.commit();
-    return { partition, path: this.#path, offset: 0, bytes, records: this.#lines, checksum };
-  }
-
-  #writeKeyBytes(groups: Groups, buffer: Buffer): number {
-    const { key, keyLength } = groups;
-    let at = this.#file.at;
-    for (let i = 0; i < keyLength; i++) buffer[at++] = key[i] as number;
-    return at;
+    this.endRecord(at + 1);
   }
 
   #writeText(line: string): void {
-    const buffer = this.#file.reserve(line.length * 3);
-    this.#file.advance(this.#file.at + buffer.write(line, this.#file.at, 'utf8'));
+    const buffer = this.reserve(line.length * 3);
+    this.endRecord(this.at + buffer.write(line, this.at, 'utf8'));
   }
 }

@@ -32,11 +32,7 @@ export function keyPrefix(bytes: Uint8Array, start: number, end: number, size: n
   return prefix;
 }
 
-const encoder = new TextEncoder();
-
 /** Compares two strings by their UTF-8 bytes. */
 export function compareStrings(a: string, b: string): number {
-  if (a === b) return 0;
-  const [x, y] = [encoder.encode(a), encoder.encode(b)];
-  return compareBytes(x, 0, x.length, y, 0, y.length);
+  return a === b ? 0 : Buffer.compare(Buffer.from(a), Buffer.from(b));
 }

@@ -15,15 +15,19 @@ import { Merge } from './merge.js';
 import { mergeSections, type Section } from './merge-sections.js';
 import { PairBuffer } from './pair-buffer.js';
 import { makePartitioner, type Partitioner } from './partition.js';
-import { COUNT_BYTES_MAX, COUNT_MAX, type RecordStream, writeCount } from './record-stream.js';
+import {
+  COUNT_BYTES_MAX,
+  COUNT_MAX,
+  type RecordStream,
+  writeCount,
+  writeText,
+} from './record-stream.js';
 import { RunWriter } from './run-writer.js';
 import { type SortedBuffer, sortCounts, sortPairs } from './sorted-buffer.js';
 
 const LINE_FEED = 10;
 /** Tables and arenas grow by doubling, so they may allocate twice the memory that they use. */
 const GROWTH = 2;
-/** ASCII strings up to this length are encoded with a loop. */
-const SHORT_UNITS = 32;
 
 export interface MapOutputOptions {
   readonly app: App;
@@ -54,8 +58,8 @@ export class MapOutput {
   /** The combiner is `'sum'`: equal keys are counted in `#table`, and `#pairs` stays empty. */
   readonly #isSumming: boolean;
   readonly #partitionOf: Partitioner;
-  readonly #pairs = new PairBuffer();
-  readonly #table: ByteTable;
+  readonly #pairs: PairBuffer;
+  readonly #table = takeTable();
   readonly #spillBytes: number;
   readonly #count = new Uint8Array(COUNT_BYTES_MAX);
   /** Scratch space for encoding a string key before it is added to the table. */
@@ -70,7 +74,7 @@ export class MapOutput {
     this.#isSumming = app.combine === 'sum' && job.combine;
     this.#partitionOf = makePartitioner(job, app);
     this.#spillBytes = Math.floor(job.memoryBytes / GROWTH);
-    this.#table = takeTable();
+    this.#pairs = new PairBuffer(this.#partitionOf);
   }
 
   /** The number of times that the buffer has spilled to disk. */
@@ -85,10 +89,7 @@ export class MapOutput {
       return;
     }
     const valueText = asText(value, `map emitted, for the key ${JSON.stringify(keyText)}, a value`);
-    this.#checked(valueText, 'value', keyText);
-    this.#pairs.addKeyText(keyText);
-    const { arena, start, end } = this.#pairs.currentKey;
-    this.#pairs.endPairText(valueText, this.#partitionOf(arena, start, end, keyText));
+    this.#pairs.addText(keyText, this.#checked(valueText, 'value', keyText));
     this.#spillIfFull();
   }
 
@@ -100,14 +101,7 @@ export class MapOutput {
       return;
     }
     this.#checkKeyBytes(bytes, start, end);
-    this.#pairs.addKeyBytes(bytes, start, end);
-    const partition = this.#partitionOf(bytes, start, end, undefined);
-    if (this.#kind === 'counts') {
-      const valueEnd = writeCount(this.#count, 0, count);
-      this.#pairs.endPairBytes(this.#count, 0, valueEnd, partition);
-    } else {
-      this.#pairs.endPairText(String(count), partition);
-    }
+    this.#pairs.addBytes(bytes, start, end, this.#kind === 'counts' ? count : String(count));
     this.#spillIfFull();
   }
 
@@ -116,7 +110,6 @@ export class MapOutput {
     const { app, job, path } = this.#options;
     const last = this.#sorted();
     const writer = new RunWriter(path);
-    const sections: ResultFile[] = [];
     for (let partition = 0; partition < job.reduces; partition++) {
       const stream = this.#merged(partition, last);
       if (typeof app.combine === 'function' && job.combine) {
@@ -126,15 +119,14 @@ export class MapOutput {
       } else {
         writer.writeAll(stream);
       }
-      sections.push(writer.endSection(partition));
+      writer.endSection(partition);
     }
-    writer.commit();
     spareTable = this.#table;
-    return sections;
+    return writer.commit();
   }
 
   #merged(partition: number, last: SortedBuffer): RecordStream {
-    if (this.#spills.length === 0) return last.stream(partition);
+    if (this.#spills.length === 0) return last(partition);
     const { id, job, scratch } = this.#options;
     const runs: Section[] = this.#spills
       .map((sections) => ({ file: sections[partition] as ResultFile, writer: id }))
@@ -144,7 +136,7 @@ export class MapOutput {
       memoryBytes,
       scratch: join(scratch, `partition-${partition}`),
     });
-    return new Merge([merged, last.stream(partition)]);
+    return new Merge([merged, last(partition)]);
   }
 
   #spillIfFull(): void {
@@ -166,13 +158,11 @@ export class MapOutput {
     mkdirSync(scratch, { recursive: true });
     const writer = new RunWriter(join(scratch, `spill-${this.#spills.length}.run`));
     const sorted = this.#sorted();
-    const sections: ResultFile[] = [];
     for (let partition = 0; partition < job.reduces; partition++) {
-      writer.writeAll(sorted.stream(partition));
-      sections.push(writer.endSection(partition));
+      writer.writeAll(sorted(partition));
+      writer.endSection(partition);
     }
-    writer.commit();
-    this.#spills.push(sections);
+    this.#spills.push(writer.commit());
     this.#pairs.clear();
     this.#table.clear();
   }
@@ -197,7 +187,7 @@ export class MapOutput {
     requireCount(count, key);
     const bytesMax = key.length * 3;
     if (bytesMax > this.#keyBytes.length) this.#keyBytes = Buffer.allocUnsafeSlow(bytesMax * 2);
-    const length = writeText(this.#keyBytes, key);
+    const length = writeText(this.#keyBytes, 0, key);
     if (this.#table.add(this.#keyBytes, 0, length, count)) this.#spillIfTableIsFull();
   }
 
@@ -221,18 +211,6 @@ export class MapOutput {
         requireText(Buffer.from(bytes.subarray(start, end)).toString(), 'key');
     }
   }
-}
-
-/** Writes UTF-8 and returns its length. For short strings a loop is faster than a native call. */
-function writeText(to: Buffer, text: string): number {
-  const { length } = text;
-  if (length > SHORT_UNITS) return to.write(text, 0, 'utf8');
-  for (let i = 0; i < length; i++) {
-    const unit = text.charCodeAt(i);
-    if (unit >= 0x80) return to.write(text, 0, 'utf8');
-    to[i] = unit;
-  }
-  return length;
 }
 
 function requireCount(count: number, key: string): void {

@@ -3,6 +3,8 @@
  * share one arena, so no object is kept per pair.
  */
 import type { KeyList } from './key-sort.js';
+import type { Partitioner } from './partition.js';
+import { COUNT_BYTES_MAX, copy, writeCount, writeText } from './record-stream.js';
 
 const INITIAL_PAIRS = 1 << 10;
 const INITIAL_ARENA_BYTES = 1 << 16;
@@ -11,129 +13,73 @@ const PAIR_OVERHEAD_BYTES = 28;
 /** UTF-8 takes at most this many bytes per UTF-16 unit. */
 const BYTES_PER_UNIT_MAX = 3;
 
-export class PairBuffer {
-  #arena = Buffer.allocUnsafeSlow(INITIAL_ARENA_BYTES);
+/** Other classes may read the public fields, but must not change them. */
+export class PairBuffer implements KeyList {
+  arena = Buffer.allocUnsafeSlow(INITIAL_ARENA_BYTES);
+  offsets = new Uint32Array(INITIAL_PAIRS);
+  lengths = new Uint32Array(INITIAL_PAIRS);
+  /** Each value directly follows its key in the arena. */
+  valueLengths = new Uint32Array(INITIAL_PAIRS);
+  partitions = new Uint32Array(INITIAL_PAIRS);
+  size = 0;
   #used = 0;
-  #offsets = new Uint32Array(INITIAL_PAIRS);
-  #keyLengths = new Uint32Array(INITIAL_PAIRS);
-  #valueLengths = new Uint32Array(INITIAL_PAIRS);
-  #partitions = new Uint32Array(INITIAL_PAIRS);
-  #size = 0;
+  readonly #partitionOf: Partitioner;
 
-  get size(): number {
-    return this.#size;
+  constructor(partitionOf: Partitioner) {
+    this.#partitionOf = partitionOf;
   }
 
   /** The memory in use, including the memory that sorting will need. */
   get usedBytes(): number {
-    return this.#used + this.#size * PAIR_OVERHEAD_BYTES;
+    return this.#used + this.size * PAIR_OVERHEAD_BYTES;
   }
 
-  get keys(): KeyList {
-    return { arena: this.#arena, offsets: this.#offsets, lengths: this.#keyLengths };
+  addText(key: string, value: string): void {
+    this.#reserve(key.length * BYTES_PER_UNIT_MAX);
+    this.#endPair(writeText(this.arena, this.#used, key), value, key);
   }
 
-  /** Each value directly follows its key in the arena. */
-  get valueLengths(): Uint32Array {
-    return this.#valueLengths;
-  }
-
-  get partitions(): Uint32Array {
-    return this.#partitions;
-  }
-
-  /** Starts a pair with a string key. `endPairText` or `endPairBytes` completes it. */
-  addKeyText(key: string): void {
-    this.#beginPair();
-    const start = this.#used;
-    this.#append(key);
-    this.#keyLengths[this.#size] = this.#used - start;
-  }
-
-  /** Starts a pair with a key given as bytes. `endPairText` or `endPairBytes` completes it. */
-  addKeyBytes(bytes: Uint8Array, start: number, end: number): void {
-    this.#beginPair();
-    this.#appendBytes(bytes, start, end);
-    this.#keyLengths[this.#size] = end - start;
-  }
-
-  /** The position in `arena` of the key of the incomplete pair. */
-  get currentKey(): { arena: Uint8Array; start: number; end: number } {
-    const start = this.#offsets[this.#size] as number;
-    return { arena: this.#arena, start, end: start + (this.#keyLengths[this.#size] as number) };
-  }
-
-  endPairText(value: string, partition: number): void {
-    const start = this.#used;
-    this.#append(value);
-    this.#endPair(this.#used - start, partition);
-  }
-
-  endPairBytes(bytes: Uint8Array, start: number, end: number, partition: number): void {
-    this.#appendBytes(bytes, start, end);
-    this.#endPair(end - start, partition);
+  /** Adds a pair whose key is `bytes[start, end)`. A number is stored as a count. */
+  addBytes(bytes: Uint8Array, start: number, end: number, value: string | number): void {
+    this.#reserve(end - start);
+    this.#endPair(copy(bytes, start, end, this.arena, this.#used), value, undefined);
   }
 
   /** Removes all pairs, but keeps the memory for reuse. */
   clear(): void {
     this.#used = 0;
-    this.#size = 0;
+    this.size = 0;
   }
 
-  #beginPair(): void {
-    if (this.#size === this.#offsets.length) this.#growPairs();
-    this.#offsets[this.#size] = this.#used;
-  }
-
-  #endPair(valueLength: number, partition: number): void {
-    this.#valueLengths[this.#size] = valueLength;
-    this.#partitions[this.#size] = partition;
-    this.#size++;
-  }
-
-  #append(text: string): void {
-    this.#reserve(text.length * BYTES_PER_UNIT_MAX);
-    const arena = this.#arena;
-    let at = this.#used;
-    // Most keys are short and ASCII, and for those a loop is faster than a native call.
-    if (text.length <= 32) {
-      let i = 0;
-      for (; i < text.length; i++) {
-        const unit = text.charCodeAt(i);
-        if (unit >= 0x80) break;
-        arena[at++] = unit;
-      }
-      if (i === text.length) {
-        this.#used = at;
-        return;
-      }
-    }
-    this.#used += arena.write(text, this.#used, 'utf8');
-  }
-
-  #appendBytes(bytes: Uint8Array, start: number, end: number): void {
-    this.#reserve(end - start);
-    if (end - start <= 32) {
-      let to = this.#used;
-      for (let from = start; from < end; from++) this.#arena[to++] = bytes[from] as number;
+  /** Completes the pair whose key has just been written to the arena. */
+  #endPair(keyEnd: number, value: string | number, keyText: string | undefined): void {
+    if (this.size === this.offsets.length) this.#growPairs();
+    this.partitions[this.size] = this.#partitionOf(this.arena, this.#used, keyEnd, keyText);
+    this.offsets[this.size] = this.#used;
+    this.lengths[this.size] = keyEnd - this.#used;
+    this.#used = keyEnd;
+    if (typeof value === 'string') {
+      this.#reserve(value.length * BYTES_PER_UNIT_MAX);
+      this.#used = writeText(this.arena, keyEnd, value);
     } else {
-      this.#arena.set(bytes.subarray(start, end), this.#used);
+      this.#reserve(COUNT_BYTES_MAX);
+      this.#used = writeCount(this.arena, keyEnd, value);
     }
-    this.#used += end - start;
+    this.valueLengths[this.size++] = this.#used - keyEnd;
   }
 
   #reserve(bytes: number): void {
-    if (this.#used + bytes <= this.#arena.length) return;
-    const larger = Buffer.allocUnsafeSlow(Math.max(this.#arena.length * 2, this.#used + bytes));
-    larger.set(this.#arena.subarray(0, this.#used));
-    this.#arena = larger;
+    if (this.#used + bytes <= this.arena.length) return;
+    const larger = Buffer.allocUnsafeSlow(Math.max(this.arena.length * 2, this.#used + bytes));
+    larger.set(this.arena.subarray(0, this.#used));
+    this.arena = larger;
   }
 
   #growPairs(): void {
-    this.#offsets = doubled(this.#offsets);
-    this.#keyLengths = doubled(this.#keyLengths);
-    this.#valueLengths = doubled(this.#valueLengths);
-    this.#partitions = doubled(this.#partitions);
+    this.offsets = doubled(this.offsets);
+    this.lengths = doubled(this.lengths);
+    this.valueLengths = doubled(this.valueLengths);
+    this.partitions = doubled(this.partitions);
   }
 }
 

@@ -16,11 +16,6 @@ function fnv1a(bytes: Uint8Array, start: number, end: number): number {
   return hash;
 }
 
-/** The partition, 0 to `partitions` - 1, of a key with this hash. */
-function partitionOfHash(hash: number, partitions: number): number {
-  return (hash & 0x7fffffff) % partitions;
-}
-
 /**
  * Returns the key's range, which is the number of boundaries less than or equal to the key.
  * `boundaries` must be ascending, and n boundaries make n + 1 partitions.
@@ -65,7 +60,7 @@ export function makePartitioner(
   }
   const { partition } = app;
   if (partition === undefined) {
-    return (bytes, start, end) => partitionOfHash(fnv1a(bytes, start, end), reduces);
+    return (bytes, start, end) => (fnv1a(bytes, start, end) & 0x7fffffff) % reduces;
   }
   return (bytes, start, end, text) => {
     const key = text ?? Buffer.from(bytes.subarray(start, end)).toString();

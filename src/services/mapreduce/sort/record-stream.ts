@@ -59,3 +59,22 @@ export function readCount(bytes: Uint8Array, at: number, end: number): number {
   const coded = readVarint(bytes, at, end);
   return coded % 2 === 1 ? -(coded + 1) / 2 : coded / 2;
 }
+
+/** Writes UTF-8 and returns the end offset. For short ASCII, a loop beats a native call. */
+export function writeText(to: Buffer, at: number, text: string): number {
+  const { length } = text;
+  if (length > 32) return at + to.write(text, at, 'utf8');
+  for (let i = 0; i < length; i++) {
+    const unit = text.charCodeAt(i);
+    if (unit >= 0x80) return at + to.write(text, at, 'utf8');
+    to[at + i] = unit;
+  }
+  return at + length;
+}
+
+/** Copies a range and returns the end offset. For a short range, a loop beats a native call. */
+export function copy(from: Uint8Array, start: number, end: number, to: Buffer, at: number): number {
+  if (end - start > 64) to.set(from.subarray(start, end), at);
+  else for (let i = at, j = start; j < end; j++) to[i++] = from[j] as number;
+  return at + end - start;
+}

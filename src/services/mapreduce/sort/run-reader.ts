@@ -15,10 +15,10 @@ export interface SectionOptions {
   readonly onBytes?: ((bytes: number) => void) | undefined;
 }
 
-/** Opens the file on the first read, and closes it at the end of the section or on `close`. */
+/** Opens the file on the first read, and closes it at the end of the section. */
 export class SectionReader implements RecordStream {
   readonly #options: SectionOptions;
-  #buffer: Buffer;
+  bytes: Buffer;
   #fd: number | undefined;
   /** Buffer offsets: the end of the data, the start of the current pair, and the read position. */
   #filled = 0;
@@ -34,11 +34,7 @@ export class SectionReader implements RecordStream {
   constructor(options: SectionOptions) {
     this.#options = options;
     this.#unread = options.file.bytes;
-    this.#buffer = Buffer.allocUnsafeSlow(Math.min(options.bufferBytes, options.file.bytes));
-  }
-
-  get bytes(): Uint8Array {
-    return this.#buffer;
+    this.bytes = Buffer.allocUnsafeSlow(Math.min(options.bufferBytes, options.file.bytes));
   }
 
   next(): boolean {
@@ -61,17 +57,12 @@ export class SectionReader implements RecordStream {
     return true;
   }
 
-  close(): void {
-    if (this.#fd !== undefined) closeSync(this.#fd);
-    this.#fd = undefined;
-  }
-
   #length(): number {
     let value = 0;
     let scale = 1;
     for (let size = 0; size < VARINT_BYTES_MAX; size++) {
       this.#need(1);
-      const byte = this.#buffer[this.#at++] as number;
+      const byte = this.bytes[this.#at++] as number;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
       scale *= 128;
@@ -91,12 +82,12 @@ export class SectionReader implements RecordStream {
     if (total - (this.#filled - this.#start) > this.#unread) {
       throw this.#corrupt('ends within a pair');
     }
-    if (total > this.#buffer.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(total, this.#buffer.length * 2));
-      this.#buffer.copy(larger, 0, this.#start, this.#filled);
-      this.#buffer = larger;
+    if (total > this.bytes.length) {
+      const larger = Buffer.allocUnsafeSlow(Math.max(total, this.bytes.length * 2));
+      this.bytes.copy(larger, 0, this.#start, this.#filled);
+      this.bytes = larger;
     } else {
-      this.#buffer.copyWithin(0, this.#start, this.#filled);
+      this.bytes.copyWithin(0, this.#start, this.#filled);
     }
     this.#at -= this.#start;
     this.#filled -= this.#start;
@@ -106,17 +97,17 @@ export class SectionReader implements RecordStream {
 
   #read(): void {
     const { file } = this.#options;
-    const wanted = Math.min(this.#buffer.length - this.#filled, this.#unread);
+    const wanted = Math.min(this.bytes.length - this.#filled, this.#unread);
     let count: number;
     try {
       this.#fd ??= openSync(file.path, 'r');
       const position = file.offset + file.bytes - this.#unread;
-      count = readSync(this.#fd, this.#buffer, this.#filled, wanted, position);
+      count = readSync(this.#fd, this.bytes, this.#filled, wanted, position);
     } catch (error) {
       throw this.#corrupt(`cannot be read: ${(error as Error).message}`);
     }
     if (count === 0) throw this.#corrupt('is truncated');
-    const fresh = this.#buffer.subarray(this.#filled, this.#filled + count);
+    const fresh = this.bytes.subarray(this.#filled, this.#filled + count);
     this.#checksum = crc32(fresh, this.#checksum);
     this.#filled += count;
     this.#unread -= count;
@@ -129,8 +120,9 @@ export class SectionReader implements RecordStream {
   }
 
   #end(): void {
-    this.close();
-    this.#buffer = Buffer.alloc(0);
+    if (this.#fd !== undefined) closeSync(this.#fd);
+    this.#fd = undefined;
+    this.bytes = Buffer.alloc(0);
     this.#at = 0;
     this.#filled = 0;
   }

@@ -9,29 +9,25 @@ import type { ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 import { renameFile } from '../../../runtime/storage/held-files.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { IoError } from '../attempt-errors.js';
-import { type RecordStream, VARINT_BYTES_MAX, writeVarint } from './record-stream.js';
+import { copy, type RecordStream, VARINT_BYTES_MAX, writeVarint } from './record-stream.js';
 
 const BUFFER_BYTES = 1 << 18;
 
-/** A buffered, append-only file that has a temporary name until it is committed. */
-export class AtomicFile {
+/** A buffered, append-only file of sections. It has a temporary name until it is committed. */
+export class SectionFile {
   readonly #path: string;
   readonly #temporary: string;
   readonly #fd: number;
   #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
   #used = 0;
-  #written = 0;
-  #checksum = 0;
+  readonly #sections: ResultFile[] = [];
+  /** The open section. `bytes` and `checksum` cover only the part that has been flushed. */
+  #section = { offset: 0, bytes: 0, records: 0, checksum: 0 };
 
   constructor(path: string) {
     this.#path = path;
     this.#temporary = `${path}.tmp`;
     this.#fd = attempt(this.#temporary, () => openSync(this.#temporary, 'w'));
-  }
-
-  /** Bytes appended so far. */
-  get size(): number {
-    return this.#written + this.#used;
   }
 
   /** Returns the buffer with at least `sizeBytes` free. The caller writes at the offset `at`. */
@@ -47,36 +43,39 @@ export class AtomicFile {
     return this.#used;
   }
 
-  /** Records that the caller has filled the reserved space up to `end`. */
-  advance(end: number): void {
+  /** Appends the record that the caller has written to the reserved space, up to `end`. */
+  endRecord(end: number): void {
     this.#used = end;
+    this.#section.records++;
   }
 
-  /** Returns the CRC-32 of the bytes appended since the last call. */
-  takeChecksum(): number {
+  /** Ends a section, which may be empty. */
+  endSection(partition: number): ResultFile {
     this.#flush();
-    const checksum = this.#checksum;
-    this.#checksum = 0;
-    return checksum;
+    const section = { partition, path: this.#path, ...this.#section };
+    this.#section = { offset: section.offset + section.bytes, bytes: 0, records: 0, checksum: 0 };
+    this.#sections.push(section);
+    return section;
   }
 
   /** Closes the file and renames it, so that the final name always refers to a complete file. */
-  commit(): void {
+  commit(): ResultFile[] {
     this.#flush();
     attempt(this.#path, () => {
       closeSync(this.#fd);
       renameFile(this.#temporary, this.#path);
     });
+    return this.#sections;
   }
 
   #flush(): void {
     if (this.#used === 0) return;
     const bytes = this.#buffer.subarray(0, this.#used);
-    this.#checksum = crc32(bytes, this.#checksum);
+    this.#section.checksum = crc32(bytes, this.#section.checksum);
     attempt(this.#temporary, () => {
       for (let from = 0; from < bytes.length; ) from += writeSync(this.#fd, bytes, from);
     });
-    this.#written += this.#used;
+    this.#section.bytes += this.#used;
     this.#used = 0;
   }
 }
@@ -90,17 +89,7 @@ function attempt<T>(path: string, work: () => T): T {
 }
 
 /** Writes sections one after another. `endSection` completes each one. */
-export class RunWriter {
-  readonly #path: string;
-  readonly #file: AtomicFile;
-  #sectionStart = 0;
-  #records = 0;
-
-  constructor(path: string) {
-    this.#path = path;
-    this.#file = new AtomicFile(path);
-  }
-
+export class RunWriter extends SectionFile {
   /** Appends a pair. Within a section, keys must be in ascending order. */
   write(
     keyBytes: Uint8Array,
@@ -112,13 +101,12 @@ export class RunWriter {
   ): void {
     const keyLength = keyEnd - keyStart;
     const valueLength = valueEnd - valueStart;
-    const buffer = this.#file.reserve(keyLength + valueLength + 2 * VARINT_BYTES_MAX);
-    let at = writeVarint(buffer, this.#file.at, keyLength);
+    const buffer = this.reserve(keyLength + valueLength + 2 * VARINT_BYTES_MAX);
+    let at = writeVarint(buffer, this.at, keyLength);
     at = copy(keyBytes, keyStart, keyEnd, buffer, at);
     at = writeVarint(buffer, at, valueLength);
     at = copy(valueBytes, valueStart, valueEnd, buffer, at);
-    this.#file.advance(at);
-    this.#records++;
+    this.endRecord(at);
   }
 
   /** Appends the remaining pairs of a stream. */
@@ -128,37 +116,4 @@ export class RunWriter {
       this.write(bytes, stream.keyStart, stream.keyEnd, bytes, stream.valueStart, stream.valueEnd);
     }
   }
-
-  /** Ends a section, which may be empty. */
-  endSection(partition: number): ResultFile {
-    const checksum = this.#file.takeChecksum();
-    const offset = this.#sectionStart;
-    const bytes = this.#file.size - offset;
-    const section = {
-      partition,
-      path: this.#path,
-      offset,
-      bytes,
-      records: this.#records,
-      checksum,
-    };
-    this.#sectionStart = this.#file.size;
-    this.#records = 0;
-    return section;
-  }
-
-  commit(): void {
-    this.#file.commit();
-  }
-}
-
-/** Copies short ranges with a loop, which is faster than a native call. */
-function copy(from: Uint8Array, start: number, end: number, to: Buffer, at: number): number {
-  if (end - start > 64) {
-    to.set(from.subarray(start, end), at);
-    return at + end - start;
-  }
-  let i = at;
-  for (let j = start; j < end; j++) to[i++] = from[j] as number;
-  return i;
 }

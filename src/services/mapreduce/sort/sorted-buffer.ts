@@ -4,63 +4,50 @@ import { type KeyList, KeySorter } from './key-sort.js';
 import type { PairBuffer } from './pair-buffer.js';
 import { COUNT_BYTES_MAX, type RecordStream, writeCount } from './record-stream.js';
 
-/** Key numbers, grouped by partition and sorted within each. */
-class SortedNumbers {
-  readonly #numbers: Uint32Array;
-  /** Partition p is `numbers[starts[p], starts[p + 1])`. */
-  readonly #starts: Uint32Array;
-
-  constructor(keys: KeyList, of: Uint32Array, shape: { size: number; partitions: number }) {
-    const starts = new Uint32Array(shape.partitions + 1);
-    for (let i = 0; i < shape.size; i++) {
-      const after = (of[i] as number) + 1;
-      starts[after] = (starts[after] as number) + 1;
-    }
-    let longest = 0;
-    for (let p = 1; p <= shape.partitions; p++) {
-      longest = Math.max(longest, starts[p] as number);
-      starts[p] = (starts[p] as number) + (starts[p - 1] as number);
-    }
-    const numbers = new Uint32Array(shape.size);
-    const next = starts.slice();
-    for (let i = 0; i < shape.size; i++) {
-      const at = next[of[i] as number] as number;
-      numbers[at] = i;
-      next[of[i] as number] = at + 1;
-    }
-    const sorter = new KeySorter(keys, longest);
-    for (let p = 0; p < shape.partitions; p++) {
-      sorter.sort(numbers, starts[p] as number, starts[p + 1] as number);
-    }
-    this.#numbers = numbers;
-    this.#starts = starts;
+/** Returns the sorted key numbers of each partition. `of` contains the partition of each key. */
+function sortNumbers(keys: KeyList, of: Uint32Array, partitions: number): Uint32Array[] {
+  // Partition p is `numbers[starts[p], starts[p + 1])`.
+  const starts = new Uint32Array(partitions + 1);
+  for (let i = 0; i < of.length; i++) {
+    const after = (of[i] as number) + 1;
+    starts[after] = (starts[after] as number) + 1;
   }
-
-  of(partition: number): Uint32Array {
-    return this.#numbers.subarray(this.#starts[partition], this.#starts[partition + 1]);
+  let longest = 0;
+  for (let p = 1; p <= partitions; p++) {
+    longest = Math.max(longest, starts[p] as number);
+    starts[p] = (starts[p] as number) + (starts[p - 1] as number);
   }
+  const numbers = new Uint32Array(of.length);
+  const next = starts.slice();
+  for (let i = 0; i < of.length; i++) {
+    const at = next[of[i] as number] as number;
+    numbers[at] = i;
+    next[of[i] as number] = at + 1;
+  }
+  const sorter = new KeySorter(keys, longest);
+  return Array.from({ length: partitions }, (_, p) => {
+    sorter.sort(numbers, starts[p] as number, starts[p + 1] as number);
+    return numbers.subarray(starts[p], starts[p + 1]);
+  });
 }
 
-/** The sorted pairs of a buffer. They are valid until the buffer changes. */
-export interface SortedBuffer {
-  stream(partition: number): RecordStream;
-}
+/** Streams the sorted pairs of a partition. They are valid until the buffer changes. */
+export type SortedBuffer = (partition: number) => RecordStream;
 
 export function sortPairs(buffer: PairBuffer, partitions: number): SortedBuffer {
-  const shape = { size: buffer.size, partitions };
-  const sorted = new SortedNumbers(buffer.keys, buffer.partitions, shape);
-  return { stream: (partition) => new PairStream(buffer, sorted.of(partition)) };
+  const of = buffer.partitions.subarray(0, buffer.size);
+  const sorted = sortNumbers(buffer, of, partitions);
+  return (partition) => new PairStream(buffer, sorted[partition] as Uint32Array);
 }
 
-/** `of` contains the partition of each key. */
+/** Like `sortPairs`. `of` contains the partition of each key. */
 export function sortCounts(keys: CountedKeys, of: Uint32Array, partitions: number): SortedBuffer {
-  const sorted = new SortedNumbers(keys, of, { size: of.length, partitions });
-  return { stream: (partition) => new CountStream(keys, sorted.of(partition)) };
+  const sorted = sortNumbers(keys, of, partitions);
+  return (partition) => new CountStream(keys, sorted[partition] as Uint32Array);
 }
 
 class PairStream implements RecordStream {
-  readonly #keys: KeyList;
-  readonly #valueLengths: Uint32Array;
+  readonly #pairs: PairBuffer;
   readonly #numbers: Uint32Array;
   readonly bytes: Uint8Array;
   #at = 0;
@@ -70,19 +57,18 @@ class PairStream implements RecordStream {
   valueEnd = 0;
 
   constructor(buffer: PairBuffer, numbers: Uint32Array) {
-    this.#keys = buffer.keys;
-    this.#valueLengths = buffer.valueLengths;
+    this.#pairs = buffer;
     this.#numbers = numbers;
-    this.bytes = this.#keys.arena;
+    this.bytes = this.#pairs.arena;
   }
 
   next(): boolean {
     if (this.#at === this.#numbers.length) return false;
     const number = this.#numbers[this.#at++] as number;
-    this.keyStart = this.#keys.offsets[number] as number;
-    this.keyEnd = this.keyStart + (this.#keys.lengths[number] as number);
+    this.keyStart = this.#pairs.offsets[number] as number;
+    this.keyEnd = this.keyStart + (this.#pairs.lengths[number] as number);
     this.valueStart = this.keyEnd;
-    this.valueEnd = this.valueStart + (this.#valueLengths[number] as number);
+    this.valueEnd = this.valueStart + (this.#pairs.valueLengths[number] as number);
     return true;
   }
 }
