@@ -53,12 +53,11 @@ export async function textsOf(
   inputs: readonly InputFile[],
   options: TextOptions,
 ): Promise<readonly InputFile[]> {
-  const head = Buffer.allocUnsafeSlow(HEAD_BYTES);
   // Fingerprint all files before converting any, because a conversion can take minutes.
   const inspected = inputs.map((input) => {
     try {
       if (input.isStream === true) return { input, isPlain: false };
-      return inspect(input, { head, filesCount: inputs.length, encoding: options.encoding });
+      return inspect(input, inputs.length, options.encoding);
     } catch (cause) {
       throw asInputError(input, cause);
     }
@@ -84,23 +83,20 @@ function asInputError({ file }: InputFile, cause: unknown): ConclaveError {
   return new ConclaveError(code, `cannot read ${file}: ${messageOf(cause)}${advice}`, { cause });
 }
 
-interface InspectOptions {
-  /** A reusable buffer of `HEAD_BYTES`. */
-  readonly head: Buffer;
-  readonly filesCount: number;
-  readonly encoding: string | undefined;
-}
+/** The buffer for the start of a file. `inspect` is synchronous, so all calls can share it. */
+const HEAD = Buffer.allocUnsafeSlow(HEAD_BYTES);
 
 /** Adds the fingerprint to a file, and checks whether tasks can read the file in place. */
 function inspect(
   listed: InputFile,
-  { head: buffer, filesCount, encoding }: InspectOptions,
+  filesCount: number,
+  encoding: string | undefined,
 ): { readonly input: InputFile; readonly isPlain: boolean } {
   const fd = openSync(listed.path, 'r');
   try {
     const fingerprint = takeFingerprint(fd, filesCount);
     const { sizeBytes } = fingerprint;
-    const head = buffer.subarray(0, readSync(fd, buffer, 0, HEAD_BYTES, 0));
+    const head = HEAD.subarray(0, readSync(fd, HEAD, 0, HEAD_BYTES, 0));
     if (fstatSync(fd).size < listed.sizeBytes) throw inputChanged(listed.file, 'it was truncated');
     // Files in /proc report a size of 0, and files in /sys report a wrong size.
     if (head.length !== Math.min(sizeBytes, HEAD_BYTES)) return { input: listed, isPlain: false };

@@ -10,7 +10,6 @@ import {
   lstatSync,
   readdirSync,
   realpathSync,
-  type Stats,
   statSync,
 } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
@@ -220,15 +219,11 @@ function keyOf(path: string): string {
 
 /** Returns undefined for a missing file or a broken link. */
 function kindOf(path: string): 'file' | 'directory' | 'other' | undefined {
-  const stats = statsOf(path);
-  if (stats === undefined) return undefined;
-  if (stats.isFile()) return 'file';
-  return stats.isDirectory() ? 'directory' : 'other';
-}
-
-function statsOf(path: string): Stats | undefined {
   try {
-    return statSync(path, { throwIfNoEntry: false });
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats === undefined) return undefined;
+    if (stats.isFile()) return 'file';
+    return stats.isDirectory() ? 'directory' : 'other';
   } catch (cause) {
     // A cycle of symbolic links.
     if ((cause as NodeJS.ErrnoException).code === 'ELOOP') return undefined;

@@ -85,7 +85,6 @@ export class ChunkReader {
   #taken = 0;
   /** File offset of the buffer's first byte. */
   #base: number;
-  #isAtEnd = false;
 
   constructor(split: Split, buffer: Buffer) {
     this.#split = split;
@@ -112,23 +111,20 @@ export class ChunkReader {
    * file has changed. A change may not be detected until the end of the split.
    */
   next(): Chunk | undefined {
-    if (!this.#isAtEnd) this.#dropTaken();
-    for (;;) {
-      if (this.#isAtEnd) {
-        checkInput(this.#split, this.#fd);
-        return undefined;
-      }
+    this.#dropTaken();
+    while (this.#base < this.#split.end) {
       this.#fill();
       const end = this.#endOfLines();
       if (end > 0) {
         this.#taken = end;
         return { bytes: this.#buffer.subarray(0, end), offset: this.#base };
       }
-      if (this.#isAtEnd) continue;
       const larger = Buffer.allocUnsafeSlow(this.#buffer.length * 2);
       this.#buffer.copy(larger, 0, 0, this.#filled);
       this.#buffer = larger;
     }
+    checkInput(this.#split, this.#fd);
+    return undefined;
   }
 
   close(): void {
@@ -141,16 +137,10 @@ export class ChunkReader {
     while (this.#base < this.#split.end) {
       this.#fill();
       const at = this.#buffer.subarray(0, this.#filled).indexOf(LINE_FEED);
-      if (at >= 0) {
-        this.#taken = at + 1;
-        this.#dropTaken();
-        break;
-      }
-      this.#base += this.#filled;
-      if (this.#filled === 0) break;
-      this.#filled = 0;
+      this.#taken = at < 0 ? this.#filled : at + 1;
+      this.#dropTaken();
+      if (at >= 0) return;
     }
-    if (this.#base >= this.#split.end) this.#isAtEnd = true;
   }
 
   #dropTaken(): void {
@@ -158,7 +148,6 @@ export class ChunkReader {
     this.#base += this.#taken;
     this.#filled -= this.#taken;
     this.#taken = 0;
-    if (this.#base >= this.#split.end) this.#isAtEnd = true;
   }
 
   #fill(): void {
@@ -171,20 +160,12 @@ export class ChunkReader {
 
   /** Returns the end of the split's whole lines in the buffer, or 0 if more must be read first. */
   #endOfLines(): number {
-    const isFileEnd = this.#base + this.#filled >= this.#fileEnd;
+    const bytes = this.#buffer.subarray(0, this.#filled);
     const splitEnd = this.#split.end - this.#base;
-    if (splitEnd <= this.#filled) {
-      const lineEnd = this.#buffer.subarray(0, this.#filled).indexOf(LINE_FEED, splitEnd - 1);
-      if (lineEnd >= 0) return lineEnd + 1;
-      if (isFileEnd) return this.#filled;
-    } else if (isFileEnd) {
-      return this.#filled;
-    }
-    const lastLine = this.#buffer
-      .subarray(0, Math.min(this.#filled, splitEnd))
-      .lastIndexOf(LINE_FEED);
-    if (lastLine < 0 && this.#filled === 0) this.#isAtEnd = true;
-    return lastLine + 1;
+    const lastLineEnd = splitEnd <= bytes.length ? bytes.indexOf(LINE_FEED, splitEnd - 1) : -1;
+    if (lastLineEnd >= 0) return lastLineEnd + 1;
+    const isFileEnd = this.#base + bytes.length >= this.#fileEnd;
+    return isFileEnd ? bytes.length : bytes.lastIndexOf(LINE_FEED) + 1;
   }
 }
 

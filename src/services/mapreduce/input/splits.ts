@@ -36,20 +36,20 @@ export interface SplitOptions {
  */
 export function planMapTasks(inputs: readonly InputFile[], options: SplitOptions): MapTask[] {
   const totalBytes = inputs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const even = totalBytes / (Math.max(1, options.workers) * TASKS_PER_WORKER);
+  const defaultBytes = Math.max(SPLIT_BYTES_MIN, Math.min(SPLIT_BYTES_MAX, Math.ceil(even)));
   const splitBytes = options.splittable
-    ? (options.splitSizeBytes ?? defaultSplitBytes(totalBytes, options.workers))
+    ? (options.splitSizeBytes ?? defaultBytes)
     : Number.POSITIVE_INFINITY;
   if (options.splitSizeBytes !== undefined) requireFewTasks(totalBytes, splitBytes);
-  const even = totalBytes / (Math.max(1, options.workers) * TASKS_PER_WORKER);
   // For a small input, keep one task per file as in the labs. Grouping files would only spread the
   // work less evenly among the workers.
   const isShared = options.splittable && options.splitSizeBytes === undefined;
   const shareBytes = isShared && even >= SPLIT_BYTES_MIN ? Math.min(splitBytes, even) : 0;
-  const groups = new Grouping(inputs.length, shareBytes);
-  for (const [input, file] of inputs.entries()) {
-    for (const split of cut(input, file, splitBytes)) groups.add(split);
-  }
-  return groups.tasks();
+  const filesPerTask =
+    inputs.length > FILES_UNGROUPED_MAX ? Math.ceil(inputs.length / GROUPED_TASKS) : 1;
+  const splits = inputs.flatMap((file, input) => cut(input, file, splitBytes));
+  return groupSplits(splits, filesPerTask, shareBytes);
 }
 
 function requireFewTasks(totalBytes: number, splitBytes: number): void {
@@ -59,11 +59,6 @@ function requireFewTasks(totalBytes: number, splitBytes: number): void {
     `--split-size ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, but ` +
       `the limit is ${TASKS_MAX}; use at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
   );
-}
-
-function defaultSplitBytes(totalBytes: number, workers: number): number {
-  const even = Math.ceil(totalBytes / (Math.max(1, workers) * TASKS_PER_WORKER));
-  return Math.max(SPLIT_BYTES_MIN, Math.min(SPLIT_BYTES_MAX, even));
 }
 
 /** Splits a file into nearly equal parts of at most `splitBytes`. An empty file is one part. */
@@ -81,48 +76,25 @@ function cut(input: number, inputFile: InputFile, splitBytes: number): Split[] {
   }));
 }
 
-class Grouping {
-  readonly #filesPerTask: number;
-  readonly #shareBytes: number;
-  readonly #groups: Split[][] = [];
-  #groupBytes = 0;
-  #totalBytes = 0;
-  #share = 0;
-
-  /** If `shareBytes` is positive, adjacent splits are grouped into tasks of about that size. */
-  constructor(files: number, shareBytes: number) {
-    this.#shareBytes = shareBytes;
-    this.#filesPerTask = files > FILES_UNGROUPED_MAX ? Math.ceil(files / GROUPED_TASKS) : 1;
-  }
-
-  add(split: Split): void {
+/** If `shareBytes` is positive, adjacent splits are grouped into tasks of about that size. */
+function groupSplits(splits: Split[], filesPerTask: number, shareBytes: number): MapTask[] {
+  const groups: { splits: Split[]; bytes: number }[] = [];
+  let totalBytes = 0;
+  let lastShare = 0;
+  for (const split of splits) {
     const bytes = split.end - split.start;
-    const last = this.#groups.at(-1);
+    const last = groups.at(-1);
     // Assign a split by the position of its midpoint in the whole input. Rounding errors then do
     // not accumulate, and there are never more tasks than shares.
-    const share = Math.floor((this.#totalBytes + bytes / 2) / this.#shareBytes);
-    const isSameShare = this.#shareBytes > 0 && share === this.#share;
-    const together = this.#groupBytes + bytes;
-    const fits =
-      isSameShare ||
-      (last !== undefined && last.length < this.#filesPerTask && together <= GROUP_BYTES_MAX);
-    this.#totalBytes += bytes;
-    this.#share = share;
-    if (last !== undefined && fits) {
-      last.push(split);
-      this.#groupBytes = together;
-    } else {
-      this.#groups.push([split]);
-      this.#groupBytes = bytes;
-    }
+    const share = Math.floor((totalBytes + bytes / 2) / shareBytes);
+    const isSameShare = shareBytes > 0 && share === lastShare;
+    const fits = last && last.splits.length < filesPerTask && last.bytes + bytes <= GROUP_BYTES_MAX;
+    if (last !== undefined && (isSameShare || fits)) {
+      last.splits.push(split);
+      last.bytes += bytes;
+    } else groups.push({ splits: [split], bytes });
+    totalBytes += bytes;
+    lastShare = share;
   }
-
-  tasks(): MapTask[] {
-    return this.#groups.map((splits, index) => ({
-      kind: 'map',
-      index,
-      splits,
-      bytes: splits.reduce((sum, { start, end }) => sum + end - start, 0),
-    }));
-  }
+  return groups.map((group, index) => ({ kind: 'map', index, ...group }));
 }

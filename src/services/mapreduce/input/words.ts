@@ -44,28 +44,19 @@ const LETTER = 1;
 /** A mark belongs to the preceding letter. */
 const MARK = 2;
 
-/** Classifies code points, and caches the result in blocks of 256. */
-class LetterBlocks {
-  readonly #blocks: (Uint8Array | undefined)[] = new Array(0x110000 >> BLOCK_BITS).fill(undefined);
+/** The classes of the code points, in blocks of 256 that are filled on first use. */
+const blocks: (Uint8Array | undefined)[] = new Array(0x110000 >> BLOCK_BITS).fill(undefined);
 
-  kindOf(codePoint: number): number {
-    const block = this.#blocks[codePoint >> BLOCK_BITS] ?? this.#fill(codePoint >> BLOCK_BITS);
-    return block[codePoint & 255] as number;
+function fillBlock(number: number): Uint8Array {
+  const block = new Uint8Array(256);
+  for (let i = 0; i < 256; i++) {
+    const character = String.fromCodePoint((number << BLOCK_BITS) | i);
+    if (isLetter.test(character)) block[i] = LETTER;
+    else if (isMark.test(character)) block[i] = MARK;
   }
-
-  #fill(number: number): Uint8Array {
-    const block = new Uint8Array(256);
-    for (let i = 0; i < 256; i++) {
-      const character = String.fromCodePoint((number << BLOCK_BITS) | i);
-      if (isLetter.test(character)) block[i] = LETTER;
-      else if (isMark.test(character)) block[i] = MARK;
-    }
-    this.#blocks[number] = block;
-    return block;
-  }
+  blocks[number] = block;
+  return block;
 }
-
-const letters = new LetterBlocks();
 
 /**
  * Calls `found(start, end)` for each word in `bytes`, in order. Invalid UTF-8 is treated like
@@ -154,6 +145,7 @@ function longLetterSize(bytes: Uint8Array, at: number, isInWord: boolean): numbe
   const isOverlong = codePoint < (size === 2 ? 0x80 : size === 3 ? 0x800 : 0x10000);
   if (isOverlong || codePoint > 0x10ffff) return 0;
   if (codePoint >= 0xd800 && codePoint <= 0xdfff) return 0;
-  const kind = letters.kindOf(codePoint);
+  const block = blocks[codePoint >> BLOCK_BITS] ?? fillBlock(codePoint >> BLOCK_BITS);
+  const kind = block[codePoint & 255];
   return kind === LETTER || (kind === MARK && isInWord) ? size : 0;
 }
