@@ -9,7 +9,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { AppOptions, AppReference } from '../../../machines/mapreduce/job-spec.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { localPath, moduleUrl, UserModule } from '../../runtime/support/user-module.js';
-import type { App, Combine, MapBytesFunction, MapFunction, ReduceFunction } from './app.js';
+import type { App } from './app.js';
 import { makeGrep } from './apps/grep.js';
 import * as indexer from './apps/indexer.js';
 import * as sort from './apps/sort.js';
@@ -75,67 +75,44 @@ export async function loadApp(reference: AppReference, options: AppOptions): Pro
   } catch (cause) {
     throw new AppError(`${path} failed to load: ${messageOf(cause)}`, { cause });
   }
-  const app = appOf(path, module);
-  if (typeof app === 'string') throw new WrongExportsError(app);
-  return app;
+  return appOf(path, module);
 }
 
 function builtinApp(name: string, options: AppOptions): App {
+  const defaults = { name, granularity: 'lines', output: 'pairs' } as const;
   switch (name) {
     case 'wc':
-      return { name, granularity: 'lines', output: 'pairs', ...wc };
-    case 'indexer':
-      return {
-        name,
-        granularity: 'lines',
-        output: 'pairs',
-        map: indexer.makeMap(new Set(String(options['sharedNames'] ?? '').split('/'))),
-        reduce: indexer.reduce,
-      };
+      return { ...defaults, ...wc };
+    case 'indexer': {
+      const shared = new Set(String(options['sharedNames'] ?? '').split('/'));
+      return { ...defaults, map: indexer.makeMap(shared), reduce: indexer.reduce };
+    }
     case 'grep':
-      return {
-        name,
-        granularity: 'chunks',
-        output: 'pairs',
-        ...makeGrep(requirePattern(options)),
-      };
+      return { ...defaults, granularity: 'chunks', ...makeGrep(requirePattern(options)) };
     case 'sort':
-      return { name, granularity: 'lines', output: 'keys', ...sort };
+      return { ...defaults, output: 'keys', ...sort };
     default:
       throw new AppError(`there is no built-in app '${name}'`);
   }
 }
 
-/** Builds an app from a module's exports. Returns an error message if they are invalid. */
-function appOf(name: string, module: UserModule): App | string {
-  const exported = (key: string): unknown => module.named(key);
-  const [map, mapBytes] = [exported('map'), exported('mapBytes')];
-  const [reduce, combine, partition] = [
-    exported('reduce'),
-    exported('combine'),
-    exported('partition'),
-  ];
+/** Builds an app from a module's exports. Throws WrongExportsError if they are invalid. */
+function appOf(name: string, module: UserModule): App {
+  const names = ['map', 'mapBytes', 'reduce', 'combine', 'partition'];
+  const [map, mapBytes, reduce, combine, partition] = names.map((it) => module.named(it));
   if (typeof map !== 'function' && typeof mapBytes !== 'function') {
-    return `${name} exports no function map (or mapBytes)`;
+    throw new WrongExportsError(`${name} exports no function map (or mapBytes)`);
   }
-  if (typeof reduce !== 'function') return `${name} exports no function reduce`;
+  if (typeof reduce !== 'function')
+    throw new WrongExportsError(`${name} exports no function reduce`);
   if (combine !== undefined && combine !== 'sum' && typeof combine !== 'function') {
-    return `${name}: combine must be a function or 'sum'`;
+    throw new WrongExportsError(`${name}: combine must be a function or 'sum'`);
   }
   if (partition !== undefined && typeof partition !== 'function') {
-    return `${name}: partition must be a function (key, partitions) → number`;
+    throw new WrongExportsError(`${name}: partition must be a function (key, partitions) → number`);
   }
-  return {
-    name,
-    granularity: exported('splittable') === true ? 'lines' : 'files',
-    output: 'pairs',
-    reduce: reduce as ReduceFunction,
-    ...(typeof mapBytes === 'function'
-      ? { mapBytes: mapBytes as MapBytesFunction }
-      : { map: map as MapFunction }),
-    ...(combine === undefined ? {} : { combine: combine as Combine }),
-    ...(partition === undefined
-      ? {}
-      : { partition: partition as (key: string, partitions: number) => number }),
-  };
+  const granularity = module.named('splittable') === true ? 'lines' : 'files';
+  const mapper = typeof mapBytes === 'function' ? { mapBytes } : { map };
+  const functions: object = { ...mapper, reduce, combine, partition };
+  return { name, granularity, output: 'pairs', ...functions } as App;
 }

@@ -1,8 +1,13 @@
 /**
- * The exceptions that an attempt throws inside its thread. attempt/attempt-worker.ts converts them
- * to an `AttemptFailure`, from which the coordinator decides whether to retry.
+ * The exceptions that an attempt throws inside its thread. `failureOf` converts them to an
+ * `AttemptFailure`, from which the coordinator decides whether to retry.
  */
-import type { AttemptId } from '../../../machines/mapreduce/job-spec.js';
+import type {
+  AttemptFailure,
+  AttemptId,
+  FailureKind,
+} from '../../../machines/mapreduce/job-spec.js';
+import { messageOf } from '../../runtime/support/errors.js';
 
 /** An input could not be read, or a result could not be written. */
 export class IoError extends Error {}
@@ -31,3 +36,22 @@ export class AppError extends Error {}
 
 /** The module loaded, but does not have the exports of an app. */
 export class WrongExportsError extends AppError {}
+
+function kindOf(error: unknown): FailureKind {
+  if (error instanceof InputLostError) return 'inputLost';
+  if (error instanceof BadInputError) return 'badInput';
+  if (error instanceof BadOutputError) return 'badOutput';
+  if (error instanceof TooLargeError) return 'tooLarge';
+  if (error instanceof AppError) return 'app';
+  return error instanceof IoError ? 'io' : 'exception';
+}
+
+export function failureOf(error: unknown): AttemptFailure {
+  const stack = error instanceof Error ? error.stack : undefined;
+  return {
+    kind: kindOf(error),
+    message: messageOf(error),
+    ...(stack === undefined ? {} : { stack }),
+    ...(error instanceof InputLostError ? { lostMap: error.lostMap } : {}),
+  };
+}

@@ -133,8 +133,7 @@ export class OutputDirectory {
   }
 
   #leave(): void {
-    this.#release();
-    removeIfEmpty(join(this.out, LOCK));
+    this.handOver();
     if (this.wasMade) removeIfEmpty(this.out);
   }
 
@@ -177,16 +176,13 @@ export function jobsIn(out: string): readonly string[] {
   return names.map((name) => join(out, name));
 }
 
-function unfinished(out: string, directory: string): string {
-  const remedy = `let it finish (on Slurm, repeat its command to reattach), or remove ${directory}`;
-  return `${out} has an unfinished cluster job: ${remedy}`;
-}
-
 /** Cleans up after dead jobs. The caller holds the lock, so no local job is running here. */
 function removeLeftovers(out: string): void {
   for (const directory of jobsIn(out)) {
     if (existsSync(join(directory, PLAN_FILE)) && !existsSync(join(directory, FAILED_FILE))) {
-      throw new ConclaveError('OUTPUT', unfinished(out, directory));
+      const remedy = 'let it finish (on Slurm, repeat its command to reattach), or remove';
+      const message = `${out} has an unfinished cluster job: ${remedy} ${directory}`;
+      throw new ConclaveError('OUTPUT', message);
     }
     if (existsSync(join(directory, COMMIT_FILE))) finishCommit(out, directory);
     removeTree(directory);
@@ -234,15 +230,10 @@ export function removeIfEmpty(path: string): void {
 }
 
 function asOutputError(out: string, cause: unknown): ConclaveError {
-  if (cause instanceof ConclaveError) {
-    if (cause.code === 'OUTPUT') return cause;
-    if (cause.code === 'DATA_LOCKED') {
-      return new ConclaveError(
-        'OUTPUT',
-        `another job is writing to ${out}; choose another with --out`,
-        { cause },
-      );
-    }
-  }
-  return new ConclaveError('OUTPUT', `cannot write to ${out}: ${messageOf(cause)}`, { cause });
+  if (cause instanceof ConclaveError && cause.code === 'OUTPUT') return cause;
+  const message =
+    codeOf(cause) === 'DATA_LOCKED'
+      ? `another job is writing to ${out}; choose another with --out`
+      : `cannot write to ${out}: ${messageOf(cause)}`;
+  return new ConclaveError('OUTPUT', message, { cause });
 }

@@ -76,18 +76,10 @@ export async function sequentialApp(
   if (reference.type === 'module') {
     return (await loadApp(reference, {})) as unknown as SequentialApp;
   }
-  switch (reference.name) {
-    case 'wc':
-      return wc;
-    case 'indexer':
-      return indexer;
-    case 'grep':
-      return grep(String(pattern));
-    case 'sort':
-      return sort;
-    default:
-      throw new ConclaveError('USAGE', `there is no built-in app '${reference.name}'`);
-  }
+  const app =
+    reference.name === 'grep' ? grep(String(pattern)) : { wc, indexer, sort }[reference.name];
+  if (app !== undefined) return app;
+  throw new ConclaveError('USAGE', `there is no built-in app '${reference.name}'`);
 }
 
 /** A word is a run of letters with their combining marks. */

@@ -5,9 +5,10 @@
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { TaskAttempt } from '../../../../actors/mapreduce/tasks-port.js';
-import type { AttemptFailure, JobSpec } from '../../../../machines/mapreduce/job-spec.js';
+import type { AttemptFailure } from '../../../../machines/mapreduce/job-spec.js';
 import { NoThreadError, TaskPool } from '../../../runtime/host/task-pool.js';
 import { messageOf } from '../../../runtime/support/errors.js';
+import { failureOf } from '../attempt-errors.js';
 import { baseHeapMebibytes, HEAP_MIB_MIN } from '../input/text-limit.js';
 import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
 
@@ -21,10 +22,10 @@ const IDLE_MILLIS = 30_000;
  * Returns the heap limit for an attempt. The limit includes space for the attempt's largest unsplit
  * file.
  */
-export function heapMebibytes(job: JobSpec, attempt: TaskAttempt): number {
+export function heapMebibytes({ job, task }: TaskAttempt): number {
   const usual = baseHeapMebibytes(job);
-  if (attempt.task.kind === 'reduce' || job.splittable) return usual;
-  const largest = attempt.task.splits.reduce((max, s) => Math.max(max, s.end - s.start), 0);
+  if (task.kind === 'reduce' || job.splittable) return usual;
+  const largest = task.splits.reduce((max, s) => Math.max(max, s.end - s.start), 0);
   const whole = Math.ceil((largest * WHOLE_FILE_FACTOR) / MEBIBYTE);
   return usual + whole;
 }
@@ -63,7 +64,7 @@ export class AttemptPool implements AttemptRunner {
   #heapMebibytes = 0;
 
   run(attempt: TaskAttempt, progress: SharedArrayBuffer): RunningAttempt {
-    const heap = heapMebibytes(attempt.job, attempt);
+    const heap = heapMebibytes(attempt);
     if (heap > this.#heapMebibytes) {
       this.#heapMebibytes = heap;
       void this.close();
@@ -80,35 +81,26 @@ export class AttemptPool implements AttemptRunner {
       .catch((error: unknown): WorkerReply => {
         // If the thread never started, it never took its end of the channel.
         port2.close();
-        return failureOf(error, memoryMessage(this.#heapMebibytes));
+        return replyOf(error, memoryMessage(this.#heapMebibytes));
       });
-    return {
-      ended: this.#settle(reply, closed),
-      kill: () => controller.abort(),
-    };
+    const ended = reply.then(async (result) => {
+      if (result.type === 'failed' || result.type === 'notStarted') await this.close();
+      await closed;
+      return result;
+    });
+    return { ended, kill: () => controller.abort() };
   }
 
-  async inspect(
-    request: Extract<WorkerRequest, { type: 'inspect' }>,
-    signal: AbortSignal,
-  ): Promise<WorkerReply> {
+  async inspect(request: Extract<WorkerRequest, { type: 'inspect' }>): Promise<WorkerReply> {
     this.#heapMebibytes = HEAP_MIB_MIN;
-    return await this.#open()
-      .run(request, { signal })
-      .catch((error: unknown) => failureOf(error, 'the app ran out of memory'));
+    const reply = this.#open().run(request, {});
+    return await reply.catch((error: unknown) => replyOf(error, 'the app ran out of memory'));
   }
 
   async close(): Promise<void> {
     const pool = this.#pool;
     this.#pool = undefined;
     await pool?.destroy();
-  }
-
-  async #settle(reply: Promise<WorkerReply>, closed: Promise<void>): Promise<WorkerReply> {
-    const result = await reply;
-    if (result.type === 'failed' || result.type === 'notStarted') await this.close();
-    await closed;
-    return result;
   }
 
   #open(): Pool {
@@ -140,7 +132,7 @@ function closeOf(port: MessagePort): Promise<void> {
   });
 }
 
-function failureOf(error: unknown, memory: string): WorkerReply {
+function replyOf(error: unknown, memory: string): WorkerReply {
   if (error instanceof NoThreadError) return { type: 'notStarted', message: error.message };
   return { type: 'failed', failure: crashOf(error, memory) };
 }
@@ -154,6 +146,5 @@ function crashOf(error: unknown, memory: string): AttemptFailure {
   if ((error as { code?: unknown }).code === 'ERR_WORKER_OUT_OF_MEMORY') {
     return { kind: 'memory', message: memory };
   }
-  const stack = error instanceof Error ? error.stack : undefined;
-  return { kind: 'exception', message, ...(stack === undefined ? {} : { stack }) };
+  return failureOf(error);
 }

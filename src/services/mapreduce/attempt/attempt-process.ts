@@ -34,7 +34,7 @@ function send(message: ProcessMessage): void {
 }
 
 async function handle(request: ProcessRequest): Promise<WorkerReply> {
-  if (request.type === 'inspect') return await pool.inspect(request, new AbortController().signal);
+  if (request.type === 'inspect') return await pool.inspect(request);
   const { attempt } = request;
   const buffer = makeProgressBuffer();
   const shared = new Float64Array(buffer);

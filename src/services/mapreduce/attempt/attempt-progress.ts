@@ -16,6 +16,7 @@ const RECORDS = 1;
 const PAIRS = 2;
 /** The number of the current input plus one, or 0 for none. */
 const INPUT = 3;
+const NO_INPUT = -1;
 const OFFSET = 4;
 /** 1 while a record is being processed. */
 const HAS_RECORD = 5;
@@ -68,11 +69,11 @@ export class ProgressWriter {
   }
 
   addBytes(bytes: number): void {
-    this.#add(BYTES, bytes);
+    this.#cells[BYTES] = this.bytes + bytes;
   }
 
   addRecords(records: number): void {
-    this.#add(RECORDS, records);
+    this.#cells[RECORDS] = this.records + records;
   }
 
   addPair(): void {
@@ -104,9 +105,7 @@ export class ProgressWriter {
   }
 
   endInput(): void {
-    this.#cells[INPUT] = 0;
-    this.#cells[HAS_RECORD] = 0;
-    this.#keepPosition();
+    this.beginInput(NO_INPUT);
   }
 
   beginFrequentKey({ key, values }: FrequentKey): void {
@@ -126,17 +125,6 @@ export class ProgressWriter {
   #keepPosition(): void {
     if (this.#file !== undefined) writeSync(this.#file, this.#cells, 0, undefined, 0);
   }
-
-  #add(cell: number, amount: number): void {
-    this.#cells[cell] = (this.#cells[cell] as number) + amount;
-  }
-}
-
-export interface Position {
-  /** The current input, if any. */
-  readonly input: number | undefined;
-  /** The current record, if the app is called once per record. */
-  readonly record: RecordId | undefined;
 }
 
 /** The reading side, in the thread of the actor. */
@@ -147,10 +135,10 @@ export class ProgressReader {
     this.#cells = new Float64Array(buffer);
   }
 
-  get position(): Position {
-    const current = this.#cells[INPUT] as number;
-    if (current === 0) return { input: undefined, record: undefined };
-    const input = current - 1;
+  /** The current input, if any, and its current record if the app is called once per record. */
+  get position(): { readonly input: number | undefined; readonly record: RecordId | undefined } {
+    const input = (this.#cells[INPUT] as number) - 1;
+    if (input === NO_INPUT) return { input: undefined, record: undefined };
     if (this.#cells[HAS_RECORD] === 0) return { input, record: undefined };
     return { input, record: { input, offset: this.#cells[OFFSET] as number } };
   }

@@ -12,25 +12,15 @@ import type {
   AppReference,
   AttemptFailure,
   Counters,
-  FailureKind,
   JobSpec,
   ResultFile,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { threadCpuMicros } from '../../../runtime/platform/cpu-wait.js';
 import { removeFile, removeTree } from '../../../runtime/storage/held-files.js';
-import { messageOf } from '../../../runtime/support/errors.js';
 import { performance } from '../../../runtime/support/timers.js';
 import { type App, type AppTraits, traitsOf } from '../app.js';
 import { loadApp } from '../app-loader.js';
-import {
-  AppError,
-  BadInputError,
-  BadOutputError,
-  InputLostError,
-  IoError,
-  TooLargeError,
-  WrongExportsError,
-} from '../attempt-errors.js';
+import { failureOf, WrongExportsError } from '../attempt-errors.js';
 import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { ProgressWriter } from './attempt-progress.js';
 import { BackgroundWork } from './background-work.js';
@@ -82,18 +72,19 @@ function loadOnce(job: JobSpec): Promise<App> {
 
 /** The entry point that Piscina calls. */
 export default async function run(request: WorkerRequest): Promise<WorkerReply> {
-  const reply = request.type === 'inspect' ? await inspect(request) : await handleAttempt(request);
-  await flushOutput();
-  return reply;
-}
-
-async function handleAttempt(request: WorkerRequest & { type: 'attempt' }): Promise<WorkerReply> {
   try {
-    return await runAttempt(request.attempt, new ProgressWriter(request.progress));
+    if (request.type === 'attempt') {
+      return await runAttempt(request.attempt, new ProgressWriter(request.progress));
+    }
+    return { type: 'traits', traits: traitsOf(await loadApp(request.app, request.options)) };
   } catch (error) {
+    if (request.type === 'inspect' && error instanceof WrongExportsError) {
+      return { type: 'wrongExports', message: error.message };
+    }
     return { type: 'failed', failure: failureOf(error) };
   } finally {
-    request.alive.close();
+    if (request.type === 'attempt') request.alive.close();
+    await flushOutput();
   }
 }
 
@@ -103,15 +94,6 @@ async function flushOutput(): Promise<void> {
   await new Promise<void>((resolve) => {
     process.stderr.write('', () => resolve());
   });
-}
-
-async function inspect(request: WorkerRequest & { type: 'inspect' }): Promise<WorkerReply> {
-  try {
-    return { type: 'traits', traits: traitsOf(await loadApp(request.app, request.options)) };
-  } catch (error) {
-    if (error instanceof WrongExportsError) return { type: 'wrongExports', message: error.message };
-    return { type: 'failed', failure: failureOf(error) };
-  }
 }
 
 async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promise<WorkerReply> {
@@ -126,9 +108,10 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
     await backgroundWork.begin();
   }
   try {
-    const result = isMap(attempt)
-      ? await runMapAttempt(attempt, context)
-      : await runReduceAttempt(attempt, context);
+    const result =
+      'skip' in attempt
+        ? await runMapAttempt(attempt, context)
+        : await runReduceAttempt(attempt, context);
     if (job.app.type === 'module') await backgroundWork.ended(job.taskTimeoutMicros / 1000);
     const counters: Counters = {
       bytesIn: progress.bytes,
@@ -144,29 +127,6 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
     removeFile(positionPath(job.directory, id));
     removeTree(scratch);
   }
-}
-
-function isMap(attempt: TaskAttempt): attempt is Extract<TaskAttempt, { skip: unknown }> {
-  return attempt.task.kind === 'map';
-}
-
-function kindOf(error: unknown): FailureKind {
-  if (error instanceof InputLostError) return 'inputLost';
-  if (error instanceof BadInputError) return 'badInput';
-  if (error instanceof BadOutputError) return 'badOutput';
-  if (error instanceof TooLargeError) return 'tooLarge';
-  if (error instanceof AppError) return 'app';
-  return error instanceof IoError ? 'io' : 'exception';
-}
-
-function failureOf(error: unknown): AttemptFailure {
-  const stack = error instanceof Error ? error.stack : undefined;
-  return {
-    kind: kindOf(error),
-    message: messageOf(error),
-    ...(stack === undefined ? {} : { stack }),
-    ...(error instanceof InputLostError ? { lostMap: error.lostMap } : {}),
-  };
 }
 
 /**

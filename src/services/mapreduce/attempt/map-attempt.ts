@@ -11,7 +11,7 @@ import type {
 } from '../../../../machines/mapreduce/job-spec.js';
 import { codeOf, messageOf } from '../../../runtime/support/errors.js';
 import { firstBadLine } from '../../../runtime/text/text-encoding.js';
-import type { App, EmitBytes, MapResult } from '../app.js';
+import type { App, Emit, EmitBytes, MapResult, Place } from '../app.js';
 import { BadInputError, BadOutputError, TooLargeError } from '../attempt-errors.js';
 import { ChunkReader, countLineFeeds, readWhole } from '../input/split-reader.js';
 import {
@@ -58,7 +58,7 @@ export async function runMapAttempt(
   const runner = new MapRunner(context, output, attempt.skip);
   for (const split of attempt.task.splits) {
     progress.beginInput(split.input);
-    await runner.run(split);
+    await (app.granularity === 'files' ? runner.runWhole(split) : runner.runLines(split));
   }
   progress.endInput();
   return { files: await output.finish(), spills: output.spills };
@@ -68,8 +68,7 @@ export async function runMapAttempt(
 class MapRunner {
   readonly #context: AttemptContext;
   readonly #output: MapOutput;
-  /** The offsets of the records to skip, by input. */
-  readonly #skip = new Map<number, Set<number>>();
+  readonly #skip: readonly RecordId[];
   /** Built-in apps never emit after their map has returned, so they need no check for that. */
   readonly #isBuiltin: boolean;
   #buffer: Buffer;
@@ -82,18 +81,10 @@ class MapRunner {
     this.#output = output;
     this.#isBuiltin = context.job.app.type === 'builtin';
     this.#buffer = Buffer.allocUnsafeSlow(chunkBytes(context));
-    for (const { input, offset } of skip) {
-      const offsets = this.#skip.get(input) ?? new Set();
-      this.#skip.set(input, offsets.add(offset));
-    }
+    this.#skip = skip;
   }
 
-  async run(split: Split): Promise<void> {
-    if (this.#context.app.granularity === 'files') await this.#runWhole(split);
-    else await this.#runLines(split);
-  }
-
-  async #runWhole(split: Split): Promise<void> {
+  async runWhole(split: Split): Promise<void> {
     const { progress } = this.#context;
     if (split.end > constants.MAX_LENGTH) throw new BadInputError(FILE_TOO_LARGE_MESSAGE);
     const bytes = readWhole(split);
@@ -102,7 +93,7 @@ class MapRunner {
     progress.addRecords(1);
   }
 
-  async #runLines(split: Split): Promise<void> {
+  async runLines(split: Split): Promise<void> {
     const { app, job, progress } = this.#context;
     const reader = new ChunkReader(split, this.#buffer);
     try {
@@ -130,20 +121,17 @@ class MapRunner {
   /**
    * Calls `map` once per line, so that a failure can be attributed to a record (MapReduce §4.6).
    */
-  async #runEachLine(
-    split: Split,
-    bytes: Buffer,
-    place: { offset: number; line: number | undefined },
-  ): Promise<void> {
+  async #runEachLine(split: Split, bytes: Buffer, place: Place): Promise<void> {
     const { progress } = this.#context;
-    const skipped = this.#skip.get(split.input);
+    const skip = this.#skip.filter(({ input }) => input === split.input);
+    const skipped = new Set(skip.map(({ offset }) => offset));
     let line = place.line;
     for (let start = 0; start < bytes.length; ) {
       const lineFeed = bytes.indexOf(LINE_FEED, start);
       const end = lineFeed < 0 ? bytes.length : lineFeed + 1;
       const offset = place.offset + start;
       progress.beginRecord(offset);
-      if (skipped?.has(offset) !== true) {
+      if (!skipped.has(offset)) {
         await this.#callMap(split, bytes.subarray(start, end), { offset, line }).catch(asSkippable);
         progress.addRecords(1);
       }
@@ -154,11 +142,7 @@ class MapRunner {
     progress.beginInput(split.input);
   }
 
-  async #callMap(
-    split: Split,
-    bytes: Buffer,
-    place: { offset: number; line: number | undefined },
-  ): Promise<void> {
+  async #callMap(split: Split, bytes: Buffer, place: Place): Promise<void> {
     const { app } = this.#context;
     const textPlace = { file: split.file, offset: place.offset };
     this.#place = textPlace;
@@ -181,15 +165,11 @@ class MapRunner {
         const result = app.mapBytes(split.file, this.#bytes, isTrusted ? this.#emitBytes : emit);
         if (result !== undefined) await result;
       } else if (app.map !== undefined) {
-        const result = app.map(
-          split.file,
-          this.#asString(bytes, place.offset),
-          (key, value) => {
-            stillOpen();
-            this.#emit(key, value);
-          },
-          place,
-        );
+        const emit: Emit = (key, value) => {
+          stillOpen();
+          this.#emit(key, value);
+        };
+        const result = app.map(split.file, this.#asString(bytes, place.offset), emit, place);
         this.#emitAll(isThenable(result) ? await result : result);
       }
     } finally {

@@ -63,7 +63,7 @@ export class PiscinaTasks implements TasksPort {
   ) {
     this.#context = context;
     this.#notStarted = notStarted;
-    context.onStop(() => this.#stop());
+    context.onStop(() => this.stop());
   }
 
   start(attempt: TaskAttempt): void {
@@ -78,10 +78,7 @@ export class PiscinaTasks implements TasksPort {
     if (current?.attempt.id === id) {
       current.isAborted = true;
       current.running.kill();
-      return;
-    }
-    const directory = this.#directories.get(id);
-    if (directory !== undefined) this.#remove(id, directory);
+    } else this.#remove(id);
   }
 
   /** The frequent key that the running attempt is reducing, if any. */
@@ -107,12 +104,12 @@ export class PiscinaTasks implements TasksPort {
     clearInterval(timer);
     this.#current = undefined;
     if (current.isAborted) {
-      this.#remove(attempt.id, attempt.job.directory);
+      this.#remove(attempt.id);
     } else if (reply.type === 'finished') {
       const { files, counters } = reply;
       this.#report({ type: 'attemptFinished', attempt: attempt.id, files, counters });
     } else if (reply.type === 'failed') {
-      this.#remove(attempt.id, attempt.job.directory);
+      this.#remove(attempt.id);
       const failure = withPosition(reply.failure, attempt, progress);
       this.#report({ type: 'attemptFailed', attempt: attempt.id, failure });
     } else if (reply.type === 'notStarted') {
@@ -134,7 +131,9 @@ export class PiscinaTasks implements TasksPort {
     }, reportMillis(attempt.job));
   }
 
-  #remove(id: AttemptId, directory: string): void {
+  #remove(id: AttemptId): void {
+    const directory = this.#directories.get(id);
+    if (directory === undefined) return;
     this.#directories.delete(id);
     const result = resultPath(directory, id);
     for (const path of [result, `${result}.tmp`, positionPath(directory, id)]) {
@@ -143,14 +142,11 @@ export class PiscinaTasks implements TasksPort {
     removeTree(scratchPath(directory, id));
   }
 
-  async #stop(): Promise<void> {
+  async stop(): Promise<void> {
     this.#queue = [];
     const current = this.#current;
-    if (current !== undefined) {
-      current.isAborted = true;
-      current.running.kill();
-      await current.running.ended;
-    }
+    if (current !== undefined) this.abort(current.attempt.id);
+    await current?.running.ended;
     await Promise.all(Object.values(this.#pools).map((pool) => pool.close()));
   }
 
@@ -168,9 +164,5 @@ function withPosition(
   if (attempt.task.kind !== 'map') return withFrequentKey(failure, reader.frequentKey);
   const { input, record } = reader.position;
   const split = attempt.task.splits.find((candidate) => candidate.input === input);
-  return {
-    ...failure,
-    ...(split === undefined ? {} : { file: split.file }),
-    ...(record === undefined ? {} : { record }),
-  };
+  return { ...failure, ...(split && { file: split.file }), ...(record && { record }) };
 }

@@ -23,7 +23,7 @@ import {
   type RunningAttempt,
 } from './attempt-pool.js';
 import type { ProcessMessage, ProcessRequest } from './attempt-process.js';
-import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
+import type { WorkerReply } from './attempt-worker.js';
 
 /** How much of a crash report is kept. V8 prints the important part first. */
 const DUMP_LENGTH_MAX = 16_384;
@@ -36,37 +36,19 @@ export class ProcessPool implements AttemptRunner {
   #process: AttemptProcess | undefined;
 
   run(attempt: TaskAttempt, progress: SharedArrayBuffer): RunningAttempt {
-    const process = this.#open();
-    const memory = memoryMessage(heapMebibytes(attempt.job, attempt));
+    if (this.#process?.isUsable !== true) this.#process = new AttemptProcess();
+    const process = this.#process;
+    const memory = memoryMessage(heapMebibytes(attempt));
     const cells = new Float64Array(progress);
     const ended = process.request({ type: 'attempt', attempt }, memory, cells).then((reply) => {
       if (process.isDead) readPosition(attempt, cells);
       return reply;
     });
-    return { ended, kill: () => void this.#end(process) };
-  }
-
-  async inspect(
-    request: Extract<WorkerRequest, { type: 'inspect' }>,
-    signal: AbortSignal,
-  ): Promise<WorkerReply> {
-    const process = this.#open();
-    signal.addEventListener('abort', () => void this.#end(process), { once: true });
-    return await process.request(request, 'the app ran out of memory', new Float64Array(0));
+    return { ended, kill: () => void process.kill() };
   }
 
   async close(): Promise<void> {
-    if (this.#process !== undefined) await this.#end(this.#process);
-  }
-
-  #open(): AttemptProcess {
-    if (this.#process?.isDead !== false) this.#process = new AttemptProcess();
-    return this.#process;
-  }
-
-  async #end(process: AttemptProcess): Promise<void> {
-    if (this.#process === process) this.#process = undefined;
-    await process.kill();
+    await this.#process?.kill();
   }
 }
 
@@ -78,7 +60,7 @@ interface PendingRequest {
   readonly settle: (reply: WorkerReply) => void;
 }
 
-class AttemptProcess {
+export class AttemptProcess {
   readonly #child: ChildProcess;
   readonly #exited: Promise<void>;
   #pending: PendingRequest | undefined;
@@ -135,6 +117,10 @@ class AttemptProcess {
     });
   }
 
+  get isUsable(): boolean {
+    return !this.isDead && !this.#isKilled;
+  }
+
   /** Never rejects. After a kill, it resolves once the process has exited. */
   async request(
     request: ProcessRequest,
@@ -158,20 +144,10 @@ class AttemptProcess {
   }
 
   #handle(message: ProcessMessage): void {
-    switch (message.type) {
-      case 'up':
-        this.#startError = undefined;
-        break;
-      case 'progress':
-        this.#pending?.cells.set(message.cells);
-        break;
-      case 'reply':
-        this.#settle(message.reply);
-        break;
-      case 'output':
-        process.stderr.write(message.text);
-        break;
-    }
+    if (message.type === 'up') this.#startError = undefined;
+    else if (message.type === 'progress') this.#pending?.cells.set(message.cells);
+    else if (message.type === 'reply') this.#settle(message.reply);
+    else process.stderr.write(message.text);
   }
 
   #settle(reply: WorkerReply): void {

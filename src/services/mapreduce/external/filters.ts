@@ -14,7 +14,7 @@ import { type App, traitsOf, valueKind } from '../app.js';
 import { findApp, loadApp } from '../app-loader.js';
 import { makeProgressBuffer, ProgressWriter } from '../attempt/attempt-progress.js';
 import { BackgroundWork } from '../attempt/background-work.js';
-import { runMapAttempt } from '../attempt/map-attempt.js';
+import { type AttemptContext, runMapAttempt } from '../attempt/map-attempt.js';
 import { WrongExportsError } from '../attempt-errors.js';
 import { textsOf } from '../input/input-texts.js';
 import { requireWholeTexts } from '../input/text-limit.js';
@@ -46,8 +46,9 @@ export interface FilterOptions {
 
 /** Maps standard input, passing `file` as its name. Rejects with `USAGE`, `APP` or `INPUT`. */
 export async function filterMap(options: FilterOptions, file: string): Promise<void> {
-  const progress = startProgress(options);
-  const { job, app } = await prepare(options);
+  // Intermediate lines escape line feeds, so the restrictions of the text output format do not
+  // apply until `reduce`.
+  const { job, app, progress, backgroundWork } = await prepare({ ...options, format: 'jsonl' });
   const directory = mkdtempSync(join(tmpdir(), 'conclave-map-'));
   try {
     const input = { file, path: '/dev/stdin', sizeBytes: 0, isStream: true } as const;
@@ -57,10 +58,9 @@ export async function filterMap(options: FilterOptions, file: string): Promise<v
     if (traitsOf(app).takesWholeTexts) requireWholeTexts([{ file, path, sizeBytes }]);
     const splits = [{ input: 0, file, path, start: 0, end: sizeBytes }];
     const task = { kind: 'map', index: 0, splits, bytes: sizeBytes } as const;
-    await mapAndWrite({ id: 'm0.1', attempt: 1, task, skip: [] }, { ...job, directory }, app, {
-      ...options,
-      progress,
-    });
+    const paths = { scratch: join(directory, 'scratch'), path: join(directory, 'pairs') };
+    const context = { app, job, progress, backgroundWork, ...paths };
+    await mapAndWrite({ id: 'm0.1', attempt: 1, task, skip: [] }, context, options);
   } finally {
     removeTree(directory);
   }
@@ -71,9 +71,7 @@ export async function filterReduce(
   options: FilterOptions,
   lines: AsyncIterable<string>,
 ): Promise<void> {
-  const progress = startProgress(options);
-  const { job, app } = await prepare(options);
-  const backgroundWork = new BackgroundWork({ warn: options.warn });
+  const { job, app, progress, backgroundWork } = await prepare(options);
   const text = new TextWriter(options.write);
   if (job.app.type === 'module') await backgroundWork.begin();
   const isSumming = app.combine === 'sum' && job.combine;
@@ -95,14 +93,11 @@ export async function filterReduce(
   await text.end();
 }
 
-function startProgress({ warn }: FilterOptions): ProgressWriter {
+async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'scratch' | 'path'>> {
+  const { pattern, encoding, warn } = options;
   const buffer = makeProgressBuffer();
   reportStatusToHadoop(buffer, warn);
-  return new ProgressWriter(buffer);
-}
-
-async function prepare(options: FilterOptions): Promise<{ job: JobSpec; app: App }> {
-  const { pattern, encoding } = options;
+  const progress = new ProgressWriter(buffer);
   const appOptions: AppOptions = {
     ...(pattern !== undefined && { pattern }),
     ...(encoding !== undefined && { encoding: requireEncoding(encoding) }),
@@ -131,7 +126,7 @@ async function prepare(options: FilterOptions): Promise<{ job: JobSpec; app: App
     memoryBytes: options.memoryBytes ?? MEMORY_BYTES,
     directory: '',
   };
-  return { job, app };
+  return { job, app, progress, backgroundWork: new BackgroundWork({ warn }) };
 }
 
 /** Reports an exception from the app as an `APP` error. */
@@ -146,22 +141,10 @@ async function callApp<T>({ name }: App, call: () => T | Promise<T>): Promise<T>
 
 async function mapAndWrite(
   attempt: MapAttempt,
-  job: JobSpec,
-  app: App,
-  { write, warn, progress }: FilterOptions & { readonly progress: ProgressWriter },
+  context: AttemptContext,
+  { write }: FilterOptions,
 ): Promise<void> {
-  const backgroundWork = new BackgroundWork({ warn });
-  const scratch = join(job.directory, 'scratch');
-  // Intermediate lines escape line feeds, so the restrictions of the text output format do not
-  // apply until `reduce`.
-  const context = {
-    app,
-    job: { ...job, format: 'jsonl' as const },
-    progress,
-    backgroundWork,
-    scratch,
-    path: join(job.directory, 'pairs'),
-  };
+  const { app, job, backgroundWork, scratch } = context;
   const isModule = job.app.type === 'module';
   if (isModule) await backgroundWork.begin();
   const { files } = await callApp(app, async () => {
@@ -170,11 +153,8 @@ async function mapAndWrite(
     return result;
   });
   const sections = files.map((file) => ({ file, writer: attempt.id }));
-  const memoryBytes = job.memoryBytes;
-  const pairs = new Groups(
-    mergeSections(sections, { memoryBytes, scratch }),
-    valueKind(app, job.combine),
-  );
+  const stream = mergeSections(sections, { memoryBytes: job.memoryBytes, scratch });
+  const pairs = new Groups(stream, valueKind(app, job.combine));
   const text = new TextWriter(write);
   while (pairs.next()) {
     const key = pairs.keyText;

@@ -119,7 +119,7 @@ export class PlannedJob {
     for (let index = 0; index < spec.reduces; index++) {
       writeFileSync(join(output.directory, DUE, String(index)), '');
     }
-    writeFileAtomic(join(output.directory, PLAN_FILE), [Buffer.from(JSON.stringify(plan))]);
+    writeJson(join(output.directory, PLAN_FILE), plan);
     output.handOver();
     return new PlannedJob(output.out, output.directory, plan);
   }
@@ -193,7 +193,7 @@ export class PlannedJob {
     const by = basename(attempt);
     // Flush to the file server first, because this machine may crash after the rename.
     syncFile(join(attempt, result.file));
-    writeFileAtomic(join(attempt, RESULT_FILE), [Buffer.from(JSON.stringify({ ...result, by }))]);
+    writeJson(join(attempt, RESULT_FILE), { ...result, by });
     try {
       renameDirectory(attempt, this.#resultDirectory(kind, index));
       return true;
@@ -225,7 +225,7 @@ export class PlannedJob {
   /** Stores a warning for the command that waits for the job. */
   leaveNote(line: string): void {
     const path = join(this.directory, NOTES, randomBytes(6).toString('hex'));
-    writeFileAtomic(path, [Buffer.from(JSON.stringify(line))]);
+    writeJson(path, line);
   }
 
   /** Returns and removes the stored warnings. */
@@ -250,7 +250,7 @@ export class PlannedJob {
   }
 
   set arrays(arrays: Arrays) {
-    writeFileAtomic(join(this.directory, ARRAYS_FILE), [Buffer.from(JSON.stringify(arrays))]);
+    writeJson(join(this.directory, ARRAYS_FILE), arrays);
   }
 
   /** Returns the file system's timestamp of the plan, or of the latest result of a phase. */
@@ -267,7 +267,7 @@ export class PlannedJob {
     if (this.plan.isAwaited) {
       const { request, sources } = this.plan;
       const stored: StoredReport = { request, sources, report };
-      writeFileAtomic(join(this.directory, REPORT_FILE), [Buffer.from(JSON.stringify(stored))]);
+      writeJson(join(this.directory, REPORT_FILE), stored);
     }
     removeFile(join(this.directory, PLAN_FILE));
     // Remove working directories (`map-3.1f0c…`) before results (`map-3`). Otherwise a process that
@@ -346,4 +346,8 @@ function readJson<T>(path: string): T | undefined {
     if (isGone(cause)) return undefined;
     throw new ConclaveError('INPUT', `cannot read ${path}: ${messageOf(cause)}`, { cause });
   }
+}
+
+function writeJson(path: string, value: unknown): void {
+  writeFileAtomic(path, [Buffer.from(JSON.stringify(value))]);
 }

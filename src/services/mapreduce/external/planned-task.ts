@@ -6,8 +6,8 @@
 import { hostname } from 'node:os';
 import { basename } from 'node:path';
 import {
-  type Assignment,
   attemptId,
+  type MapTask,
   type ReduceInput,
   type TaskKind,
 } from '../../../../machines/mapreduce/job-spec.js';
@@ -16,19 +16,19 @@ import { removeTree } from '../../../runtime/storage/held-files.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { PlannedJob, TaskResult } from './planned-job.js';
 import { awaitResult, commit } from './planned-output.js';
-import { runStandaloneTask, type StandaloneTaskOptions } from './standalone-task.js';
+import {
+  runStandaloneTask,
+  type StandaloneTaskOptions,
+  type TaskInput,
+} from './standalone-task.js';
 import type { VisibilityWait } from './visibility-wait.js';
 
 /** A reduce warns about skew if its input is this many times the average of the others. */
 const UNEVEN = 5;
 
-export interface PlannedTaskOptions extends VisibilityWait {
+export interface PlannedTaskOptions extends VisibilityWait, StandaloneTaskOptions {
   readonly kind: TaskKind;
   readonly index: number;
-  /** Called with a one-line message when an attempt fails. */
-  readonly onRetry: (message: string) => void;
-  /** Called with a one-line message that explains why the task is slow. */
-  readonly onSlow: (message: string) => void;
 }
 
 /** Returns the task's result, or undefined if another process has produced it. */
@@ -61,29 +61,22 @@ async function makeResult(
   job: PlannedJob,
   options: PlannedTaskOptions,
 ): Promise<TaskResult | undefined> {
-  const { kind, index, signal, onRetry, onSlow } = options;
+  const { kind, index, signal } = options;
   let directory: string | undefined;
   try {
-    const assign = kind === 'map' ? mapOf(job, index) : await reduceOf(job, options);
+    const input: TaskInput =
+      kind === 'map'
+        ? { task: job.plan.tasks[index] as MapTask }
+        : { task: { kind, index }, inputs: await inputsOf(job, options) };
     directory = job.makeAttempt(kind, index);
-    const { winner, attempts, retries, skipped } = await runStandaloneTask({
-      job: { ...job.plan.spec, directory },
-      kind,
-      index,
-      splits: kind === 'map' ? (job.plan.tasks[index]?.splits ?? []) : [],
-      assign,
-      signal,
-      onRetry,
-      onSlow,
-    });
+    const spec = { ...job.plan.spec, directory };
+    const { winner, ...history } = await runStandaloneTask(spec, input, options);
     const result: TaskResult = {
       attempt: winner.id,
       file: basename(winner.files[0]?.path ?? ''),
       sections: winner.files.map(({ bytes, records, checksum }) => [bytes, records, checksum]),
       counters: winner.counters,
-      attempts,
-      retries,
-      skipped,
+      ...history,
       host: hostOf(),
     };
     return job.publish(kind, index, directory, result) ? result : undefined;
@@ -100,21 +93,6 @@ async function makeResult(
 /** Returns the cluster's name for this machine. */
 export function hostOf(): string {
   return process.env['SLURMD_NODENAME'] ?? process.env['NODE_NAME'] ?? hostname();
-}
-
-function mapOf({ plan }: PlannedJob, index: number): StandaloneTaskOptions['assign'] {
-  const task = plan.tasks[index];
-  if (task === undefined) throw new Error(`there is no map task ${index}`);
-  return (id, attempt, skip): Assignment => ({ id, attempt, task, skip });
-}
-
-async function reduceOf(
-  job: PlannedJob,
-  options: PlannedTaskOptions,
-): Promise<StandaloneTaskOptions['assign']> {
-  const { index } = options;
-  const inputs = await inputsOf(job, options);
-  return (id, attempt): Assignment => ({ id, attempt, task: { kind: 'reduce', index }, inputs });
 }
 
 /** Lists the sections of this reduce's partition, in input order. */

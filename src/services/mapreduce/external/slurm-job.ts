@@ -235,7 +235,11 @@ class SlurmJob {
   async #pollSlurm(): Promise<void> {
     const kind = this.#phase;
     const id = this.#job.arrays[kind];
-    const states = id === undefined ? undefined : await this.#statesOf(id);
+    if (id === undefined) return;
+    // A failure is only logged, because Slurm's controller may be restarting.
+    const states = await statesOf(id).catch(({ message }: Error) => {
+      this.#options.onEvent?.({ level: 'info', message });
+    });
     if (states === undefined) return;
     for (const { reason } of states.filter(isStuck)) {
       if (this.#reportedReasons.has(reason)) continue;
@@ -251,16 +255,6 @@ class SlurmJob {
       const element = task % elementsOf(count);
       if (!alive.has(element) && !done.has(task))
         this.#handleMissingResult(kind, task, known.get(element));
-    }
-  }
-
-  /** Returns undefined if Slurm does not respond, because its controller may be restarting. */
-  async #statesOf(id: string): Promise<readonly SlurmState[] | undefined> {
-    try {
-      return await statesOf(id);
-    } catch (error) {
-      this.#options.onEvent?.({ level: 'info', message: (error as Error).message });
-      return undefined;
     }
   }
 

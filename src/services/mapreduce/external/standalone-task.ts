@@ -3,14 +3,12 @@
  * the same `task` chart for retries and the same port for attempts as a local job.
  */
 
-import type {
-  Assignment,
-  AttemptId,
-  JobSpec,
-  Progress,
-  RecordId,
-  Split,
-  TaskKind,
+import { EventEmitter, on } from 'node:events';
+import type { AttemptId, JobSpec, Split } from '../../../../machines/mapreduce/job-spec.js';
+import {
+  attemptId,
+  type MapAttempt,
+  type ReduceAttempt,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { describeFailure } from '../../../../machines/mapreduce/job-tasks.js';
 import type { SkippedRecord } from '../../../../machines/mapreduce/messages.js';
@@ -19,26 +17,22 @@ import {
   initialTask,
   NO_PROGRESS,
   stepTask,
-  type TaskContext,
   type TaskEffect,
   type TaskEvent,
   type TaskState,
   type Winner,
 } from '../../../../machines/mapreduce/task.js';
+import { onAbort } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { clearInterval, performance, setInterval } from '../../../runtime/support/timers.js';
 import { PiscinaTasks } from '../attempt/piscina-tasks.js';
 import { asJobFailed } from '../job/job-failure.js';
-import { describeKey, withFrequentKey } from '../sort/frequent-key.js';
+import { describeKey, type FrequentKey, withFrequentKey } from '../sort/frequent-key.js';
+
+/** The part of an assignment that is the same for all attempts. */
+export type TaskInput = Pick<MapAttempt, 'task'> | Pick<ReduceAttempt, 'task' | 'inputs'>;
 
 export interface StandaloneTaskOptions {
-  readonly job: JobSpec;
-  readonly kind: TaskKind;
-  readonly index: number;
-  /** The input of a map. Empty for a reduce. */
-  readonly splits: readonly Split[];
-  /** Builds the assignment for an attempt. `skip` lists the records to skip. */
-  readonly assign: (id: AttemptId, attempt: number, skip: readonly RecordId[]) => Assignment;
   readonly signal: AbortSignal;
   /** Called with a one-line message when an attempt fails. */
   readonly onRetry: (message: string) => void;
@@ -59,152 +53,107 @@ export interface StandaloneTaskResult {
  * remain.
  */
 export async function runStandaloneTask(
-  options: StandaloneTaskOptions,
+  job: JobSpec,
+  input: TaskInput,
+  { signal, onRetry, onSlow }: StandaloneTaskOptions,
 ): Promise<StandaloneTaskResult> {
-  const task = new StandaloneTask(options);
+  signal.throwIfAborted();
+  const { task } = input;
+  const splits = task.kind === 'map' ? task.splits : [];
+  const skipped: SkippedRecord[] = [];
+  const reportSlowKey = slowKeyReporter(job, onSlow);
+  const { tasks, nextEvent, close } = openTasks(job, signal);
+  let state = initialTask(task.kind, task.index, job);
+  let progress = NO_PROGRESS;
+
+  const perform = (effect: TaskEffect): void => {
+    if (effect.type === 'recordSkipped') {
+      const { record, cause } = effect;
+      const file = splits.find((it) => it.input === record.input)?.file ?? '';
+      skipped.push({ ...record, file, message: cause.message });
+    } else if (effect.end !== 'won') {
+      if (effect.end === 'timedOut') tasks.abort(effect.attempt.id);
+      onRetry(`attempt ${effect.attempt.id}: ${effect.failure?.message ?? effect.end}`);
+    }
+  };
+  const step = (event: TaskEvent): void => {
+    const [next, effects] = stepTask(state, event);
+    state = next;
+    for (const effect of effects) perform(effect);
+  };
+  const handle = (event: AttemptEvent | Tick, attempt: AttemptId, now: number): void => {
+    if (event.type === 'attemptFinished') step({ ...event, now });
+    else if (event.type === 'attemptFailed') step(event);
+    else if (event.type === 'attemptProgress') {
+      progress = event.progress;
+      step({ ...event, type: 'attemptProgressed', now });
+    } else {
+      // A tick is the attempt's heartbeat, and also makes a stalled attempt time out.
+      reportSlowKey(tasks.frequentKey, now);
+      step({ type: 'attemptProgressed', now, attempt, progress });
+      step({ type: 'deadlinePassed', now });
+    }
+  };
+
   try {
-    return await task.run();
+    while (state.value === 'idle') {
+      step({ type: 'attemptAssigned', now: nowMicros(), ...WORKER });
+      const { attemptsCount: attempt, skip } = state.context;
+      const id = attemptId(task.kind, task.index, attempt);
+      progress = NO_PROGRESS;
+      tasks.start({ id, attempt, job, ...('inputs' in input ? input : { ...input, skip }) });
+      while (state.context.live.length > 0) handle(await nextEvent(), id, nowMicros());
+    }
+    const { winner, attemptsCount: attempts, retriesCount: retries } = state.context;
+    if (winner === null) throw taskError(state, splits, tasks.frequentKey);
+    return { winner, attempts, retries, skipped };
   } finally {
-    await task.close();
+    await close();
   }
 }
 
+type Tick = { readonly type: 'tick' };
+
+const WORKER = { worker: 'this process', incarnation: 1, epoch: 0 };
 const nowMicros = (): number => Math.trunc(performance.now() * 1000);
 
-class StandaloneTask {
-  readonly #options: StandaloneTaskOptions;
-  readonly #tasks: PiscinaTasks;
-  readonly #cleanups: (() => void | Promise<void>)[] = [];
-  readonly #skipped: SkippedRecord[] = [];
-  #state: TaskState;
-  #progress: Progress = NO_PROGRESS;
-  /** The most recent frequent key, from this attempt or an earlier one. */
-  #held: { readonly key: string; readonly since: number; isReported: boolean } | undefined;
-  #resolve: (result: StandaloneTaskResult) => void = () => {};
-  #reject: (error: unknown) => void = () => {};
+/** Opens a tasks port, and queues its events together with ten ticks per task timeout. */
+function openTasks(job: JobSpec, signal: AbortSignal) {
+  // The empty listener drops the errors after the first, which rejects `nextEvent`.
+  const emitter = new EventEmitter().on('error', () => {});
+  const queue = on(emitter, 'event');
+  const emit = (event: unknown) => void emitter.emit('event', event);
+  const timer = setInterval(() => emit({ type: 'tick' }), job.taskTimeoutMicros / 10_000);
+  const unsubscribe = onAbort(signal, () => emitter.emit('error', signal.reason));
+  const tasks = new PiscinaTasks(
+    { complete: (_, event) => emit(event), onStop: () => {} },
+    (message) => emitter.emit('error', new ConclaveError('ACTOR_FAILED', message)),
+  );
+  const nextEvent = async (): Promise<AttemptEvent | Tick> => (await queue.next()).value[0];
+  const close = (): Promise<void> => {
+    clearInterval(timer);
+    unsubscribe();
+    return tasks.stop();
+  };
+  return { tasks, nextEvent, close };
+}
 
-  constructor(options: StandaloneTaskOptions) {
-    this.#options = options;
-    const { kind, index } = options;
-    const { maxAttempts, taskTimeoutMicros, skipBadRecords } = options.job;
-    this.#state = initialTask(kind, index, { maxAttempts, taskTimeoutMicros, skipBadRecords });
-    const context = {
-      complete: (_: string, event: unknown) => this.#handle(event as AttemptEvent),
-      onStop: (cleanup: () => void | Promise<void>) => void this.#cleanups.push(cleanup),
-    };
-    this.#tasks = new PiscinaTasks(context, (message) => {
-      this.#reject(new ConclaveError('ACTOR_FAILED', message));
-    });
-  }
-
-  async run(): Promise<StandaloneTaskResult> {
-    const { signal, job } = this.#options;
-    const abort = () => this.#reject(signal.reason);
-    const timer = setInterval(() => this.#tick(), job.taskTimeoutMicros / 10_000);
-    signal.addEventListener('abort', abort);
-    try {
-      return await new Promise<StandaloneTaskResult>((resolve, reject) => {
-        this.#resolve = resolve;
-        this.#reject = reject;
-        if (signal.aborted) abort();
-        else this.#begin();
-      });
-    } finally {
-      clearInterval(timer);
-      signal.removeEventListener('abort', abort);
-    }
-  }
-
-  async close(): Promise<void> {
-    for (const cleanup of this.#cleanups) await cleanup();
-  }
-
-  #begin(): void {
-    const who = { worker: 'this process', incarnation: 1, epoch: 0 };
-    this.#step({ type: 'attemptAssigned', now: nowMicros(), ...who });
-    const { live, attemptsCount, skip } = this.#state.context;
-    const [attempt] = live;
-    if (attempt === undefined) throw new Error('a task that was assigned has a live attempt');
-    this.#progress = NO_PROGRESS;
-    const { assign, job } = this.#options;
-    this.#tasks.start({ ...assign(attempt.id, attemptsCount, skip), job });
-  }
-
-  #handle(event: AttemptEvent): void {
-    const now = nowMicros();
-    if (event.type === 'attemptFinished') this.#step({ ...event, now });
-    else if (event.type === 'attemptFailed') this.#step(event);
-    else {
-      this.#progress = event.progress;
-      this.#step({ ...event, type: 'attemptProgressed', now });
-    }
-  }
-
-  /**
-   * Sends the attempt's progress to the chart and makes the chart check the deadline, so that a
-   * stalled attempt times out.
-   */
-  #tick(): void {
-    const [attempt] = this.#state.context.live;
-    if (attempt === undefined) return;
-    const now = nowMicros();
-    const progress = this.#progress;
-    this.#reportSlowKey(now);
-    this.#step({ type: 'attemptProgressed', now, attempt: attempt.id, progress });
-    this.#step({ type: 'deadlinePassed', now });
-  }
-
-  #reportSlowKey(now: number): void {
-    const frequent = this.#tasks.frequentKey;
+/** Reports a frequent key once, when attempts have been reducing it for the task timeout. */
+function slowKeyReporter(job: JobSpec, onSlow: (message: string) => void) {
+  let current: { readonly key: string; dueAt: number } | undefined;
+  return (frequent: FrequentKey | undefined, now: number): void => {
     if (frequent === undefined) return;
     const { key } = frequent;
-    if (this.#held?.key !== key) this.#held = { key, since: now, isReported: false };
-    if (this.#held.isReported || now - this.#held.since < this.#options.job.taskTimeoutMicros)
-      return;
-    this.#held.isReported = true;
-    this.#options.onSlow(describeKey(frequent));
-  }
+    if (current?.key !== key) current = { key, dueAt: now + job.taskTimeoutMicros };
+    if (now < current.dueAt) return;
+    current.dueAt = Number.POSITIVE_INFINITY;
+    onSlow(describeKey(frequent));
+  };
+}
 
-  #step(event: TaskEvent): void {
-    const before = this.#state.value;
-    const [after, effects] = stepTask(this.#state, event);
-    this.#state = after;
-    for (const effect of effects) this.#note(effect);
-    if (after.value === before) return;
-    if (after.value === 'done') this.#resolve(this.#result(after.context));
-    else if (after.value === 'failed') {
-      this.#reject(this.#failure(after));
-    } else if (after.value === 'idle') this.#begin();
-  }
-
-  /**
-   * Returns the task's error. For a timeout, it adds the frequent key, which the chart does not
-   * know.
-   */
-  #failure(state: TaskState): ConclaveError {
-    const last = state.context.lastFailure;
-    const lastFailure =
-      last?.kind === 'timeout' ? withFrequentKey(last, this.#tasks.frequentKey) : last;
-    const blamed = { ...state, context: { ...state.context, lastFailure } };
-    return asJobFailed(describeFailure(blamed, this.#options.splits));
-  }
-
-  #note(effect: TaskEffect): void {
-    if (effect.type === 'recordSkipped') {
-      const { record, cause } = effect;
-      const file = this.#options.splits.find(({ input }) => input === record.input)?.file ?? '';
-      this.#skipped.push({ ...record, file, message: cause.message });
-    } else if (effect.end !== 'won') {
-      if (effect.end === 'timedOut') this.#tasks.abort(effect.attempt.id);
-      this.#options.onRetry(
-        `attempt ${effect.attempt.id}: ${effect.failure?.message ?? effect.end}`,
-      );
-    }
-  }
-
-  #result({ winner, attemptsCount, retriesCount }: TaskContext): StandaloneTaskResult {
-    if (winner === null) throw new Error('a task that is done has a winner');
-    const skipped = this.#skipped;
-    return { winner, attempts: attemptsCount, retries: retriesCount, skipped };
-  }
+/** For a timeout, the error names the frequent key, which the chart does not know. */
+function taskError({ value, context }: TaskState, splits: readonly Split[], key?: FrequentKey) {
+  const last = context.lastFailure;
+  const lastFailure = last?.kind === 'timeout' ? withFrequentKey(last, key) : last;
+  return asJobFailed(describeFailure({ value, context: { ...context, lastFailure } }, splits));
 }

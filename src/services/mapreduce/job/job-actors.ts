@@ -36,10 +36,7 @@ export class JobActors implements JobControl {
   static async start(
     input: CoordinatorInput,
     workersCount: number,
-    options: Pick<
-      MapReduceOptions,
-      'network' | 'epochMicros' | 'onEvent' | 'replicatedCoordinator'
-    >,
+    options: MapReduceOptions,
   ): Promise<JobActors> {
     let actors: JobActors | undefined;
     const { network, epochMicros } = options;
@@ -50,7 +47,10 @@ export class JobActors implements JobControl {
     });
     actors = new JobActors(system, options.onEvent ?? (() => {}));
     try {
-      await actors.#begin(input, workersCount, options.replicatedCoordinator === true);
+      // Start the coordinator first, so that its mailbox can queue the workers' first requests.
+      const isReplicated = options.replicatedCoordinator === true;
+      const coordinator = isReplicated ? actors.#replicate(input) : actors.#spawnCoordinator(input);
+      await Promise.all([coordinator, ...Array.from({ length: workersCount }, actors.addWorker)]);
       return actors;
     } catch (error) {
       await actors.close();
@@ -94,17 +94,6 @@ export class JobActors implements JobControl {
     await Promise.all([this.system.close(), this.#replicated?.close()]);
   }
 
-  async #begin(
-    input: CoordinatorInput,
-    workersCount: number,
-    isReplicated: boolean,
-  ): Promise<void> {
-    // Start the coordinator first, so that its mailbox can queue the workers' first requests.
-    const coordinator = isReplicated ? this.#replicate(input) : this.#spawnCoordinator(input);
-    const workers = Array.from({ length: workersCount }, () => this.addWorker());
-    await Promise.all([coordinator, ...workers]);
-  }
-
   async #spawnCoordinator(input: CoordinatorInput): Promise<void> {
     const module = new URL('./coordinator.js', import.meta.url);
     const supervision = { restart: 'never' } as const;
@@ -132,17 +121,10 @@ export class JobActors implements JobControl {
 
   /** Tracks the actors as they start and exit. */
   handleSystemEvent(event: SystemEvent): void {
-    switch (event.type) {
-      case 'spawned':
-        if (event.actor !== COORDINATOR) this.#alive.add(event.actor);
-        break;
-      case 'exited':
-        if (!this.#isClosing) this.#exited(event);
-        break;
-      case 'log':
-        this.#onEvent({ level: 'info', message: `${event.actor}: ${event.message}` });
-        break;
-    }
+    const { type, actor } = event;
+    if (type === 'spawned' && actor !== COORDINATOR) this.#alive.add(actor);
+    if (type === 'exited' && !this.#isClosing) this.#exited(event);
+    if (type === 'log') this.#onEvent({ level: 'info', message: `${actor}: ${event.message}` });
   }
 
   #exited({ actor, incarnation, death, restartInMs }: Exit): void {

@@ -10,13 +10,12 @@ import type {
   AppReference,
   JobSpec,
   MapTask,
-  Partitioning,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { requireEncoding } from '../../../runtime/text/text-encoding.js';
 import { type AppTraits, traitsOf } from '../app.js';
 import { findApp, loadApp } from '../app-loader.js';
-import { ProcessPool } from '../attempt/process-pool.js';
+import { AttemptProcess } from '../attempt/process-pool.js';
 import { textsOf } from '../input/input-texts.js';
 import { findInputs, type InputFile } from '../input/inputs.js';
 import { sampleBounds } from '../input/sample.js';
@@ -72,7 +71,9 @@ export async function planJob(options: MapReduceOptions): Promise<JobPlan> {
       app: reference,
       options: appName === 'indexer' ? { ...appOptions, ...sharedNames(inputs) } : appOptions,
       reduces: numbers.reduces,
-      partitioning: partitioningOf(traits, inputs, numbers.reduces),
+      partitioning: traits.sorts
+        ? { type: 'ranges', bounds: sampleBounds(inputs, numbers.reduces) }
+        : { type: 'hash' },
       format: options.format ?? 'text',
       combine: options.combine ?? traits.combines,
       splittable: traits.splittable,
@@ -105,15 +106,6 @@ function sharedNames(inputs: readonly InputFile[]): AppOptions {
   return shared.size === 0 ? {} : { sharedNames: [...shared].join('/') };
 }
 
-function partitioningOf(
-  traits: AppTraits,
-  inputs: readonly InputFile[],
-  reduces: number,
-): Partitioning {
-  if (!traits.sorts) return { type: 'hash' };
-  return { type: 'ranges', bounds: sampleBounds(inputs, reduces) };
-}
-
 /** Checks the option types for callers in plain JavaScript. */
 function requireTypes({ inputs, out, format }: MapReduceOptions): void {
   if (!Array.isArray(inputs) || inputs.some((input) => typeof input !== 'string')) {
@@ -135,18 +127,14 @@ function readNumbers(options: MapReduceOptions) {
   if (options.splitSizeBytes !== undefined) {
     requireInteger('splitSizeBytes', options.splitSizeBytes, 1, Number.MAX_SAFE_INTEGER);
   }
+  const attempts = options.maxAttempts ?? DEFAULT_MAX_ATTEMPTS;
   const timeout = options.taskTimeoutMs ?? DEFAULT_TASK_TIMEOUT_MS;
   return {
     workers,
     memoryBytes: Math.max(MEMORY_BYTES_MIN, Math.trunc(memory / workers)),
     reduces: requireInteger('reduces', options.reduces ?? DEFAULT_REDUCES, 1, REDUCES_MAX),
     taskTimeoutMs: requireInteger('taskTimeoutMs', timeout, 10, 86_400_000),
-    maxAttempts: requireInteger(
-      'maxAttempts',
-      options.maxAttempts ?? DEFAULT_MAX_ATTEMPTS,
-      1,
-      1000,
-    ),
+    maxAttempts: requireInteger('maxAttempts', attempts, 1, 1000),
   };
 }
 
@@ -194,21 +182,18 @@ export async function prepareApp(
 }
 
 async function inspectModule(reference: AppReference, options: AppOptions): Promise<AppTraits> {
-  const pool = new ProcessPool();
+  const child = new AttemptProcess();
   const timeout = AbortSignal.timeout(LOAD_MILLIS_MAX);
-  try {
-    const reply = await pool.inspect({ type: 'inspect', app: reference, options }, timeout);
-    if (reply.type === 'traits') return reply.traits;
-    if (reply.type === 'wrongExports') throw usage(reply.message);
-    const reason = timeout.aborted
-      ? `did not finish loading within ${LOAD_MILLIS_MAX / 1000} s`
-      : reply.type === 'failed'
-        ? reply.failure.message
-        : reply.type === 'notStarted'
-          ? reply.message
-          : 'could not be inspected';
-    throw new ConclaveError('APP', `the app cannot be loaded: ${reason}`);
-  } finally {
-    await pool.close();
-  }
+  timeout.addEventListener('abort', () => void child.kill(), { once: true });
+  const request = { type: 'inspect', app: reference, options } as const;
+  const reply = await child
+    .request(request, 'the app ran out of memory', new Float64Array(0))
+    .finally(() => child.kill());
+  if (reply.type === 'traits') return reply.traits;
+  if (reply.type === 'wrongExports') throw usage(reply.message);
+  let reason = 'could not be inspected';
+  if (timeout.aborted) reason = `did not finish loading within ${LOAD_MILLIS_MAX / 1000} s`;
+  else if (reply.type === 'failed') reason = reply.failure.message;
+  else if (reply.type === 'notStarted') reason = reply.message;
+  throw new ConclaveError('APP', `the app cannot be loaded: ${reason}`);
 }

@@ -9,7 +9,6 @@ import type {
   ClientNews,
   JobStatusResult,
   PhaseReport as PhaseTotals,
-  TaskCounts,
 } from '../../../../machines/mapreduce/messages.js';
 import { onAbort } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
@@ -31,6 +30,7 @@ import { type JobPlan, planJob } from './job-plan.js';
  */
 const POLL_MILLIS = 15;
 const ANSWER_MILLIS_MAX = 500;
+const PROGRESS_MILLIS = 100;
 
 /**
  * Runs a MapReduce job, and resolves with its report once the output files are in place.
@@ -66,12 +66,12 @@ async function runJob(
 ): Promise<MapReduceReport> {
   const input = { spec: plan.spec, plan: plan.tasks };
   const actors = await JobActors.start(input, plan.workersCount, options);
-  const client = new JobClient(plan, actors, new JobProgressReporter(options, plan.tasks));
+  const client: ClientState = { files: undefined, isStopped: false };
   let stopListening = (): void => {};
   const interruption = new Promise<never>((_, reject) => {
     const abort = (): void => {
       // An abort after the commit has no effect.
-      if (!client.isCommitted) reject(interrupted(options.signal));
+      if (client.files === undefined) reject(interrupted(options.signal));
     };
     stopListening = onAbort(options.signal, abort);
     if (options.signal?.aborted) abort();
@@ -79,14 +79,15 @@ async function runJob(
   interruption.catch(() => {});
   try {
     options.onStart?.(actors);
-    const [status, files] = await Promise.race([client.run(), actors.lost, interruption]);
+    const ended = pollUntilEnded(plan, actors, client, progressReporter(options));
+    const status = await Promise.race([ended, actors.lost, interruption]);
     const { phase, failure, report } = status;
     if (phase !== 'succeeded' || report === null) throw asJobFailed(failure);
     return {
       jobId: plan.spec.jobId,
       app: plan.appName,
       out: plan.output.out,
-      files,
+      files: client.files ?? [],
       inputs: plan.inputsCount,
       workers: plan.workersCount,
       map: phaseOf(report.map),
@@ -96,70 +97,45 @@ async function runJob(
     };
   } finally {
     stopListening();
-    client.stop();
+    client.isStopped = true;
     await actors.close();
   }
 }
 
-class JobClient {
-  readonly #plan: JobPlan;
-  readonly #actors: JobActors;
-  readonly #progress: JobProgressReporter;
-  #news: ClientNews = { type: 'none' };
-  #isStopped = false;
+interface ClientState {
+  /** The paths of the output files, once they are committed. */
+  files: readonly string[] | undefined;
+  /** Ends the polling, and prevents any later commit. */
+  isStopped: boolean;
+}
 
-  constructor(plan: JobPlan, actors: JobActors, progress: JobProgressReporter) {
-    this.#plan = plan;
-    this.#actors = actors;
-    this.#progress = progress;
+/** Commits the output when it is ready, and resolves with the job's final status. */
+async function pollUntilEnded(
+  { output }: JobPlan,
+  actors: JobActors,
+  client: ClientState,
+  onStatus: (status: JobStatusResult) => void,
+): Promise<JobStatusResult> {
+  while (!client.isStopped) {
+    const status = await requestStatus(actors, { type: client.files ? 'committed' : 'none' });
+    if (client.isStopped) break;
+    if (status !== undefined) onStatus(status);
+    if (status?.report) return status;
+    if (status?.phase === 'commit' && !client.files) client.files = output.commit(status.results);
+    else await sleep(POLL_MILLIS);
   }
+  throw interrupted(undefined);
+}
 
-  get isCommitted(): boolean {
-    return this.#news.type === 'committed';
-  }
-
-  /** Stops polling, and prevents any later commit. */
-  stop(): void {
-    this.#isStopped = true;
-  }
-
-  /**
-   * Polls until the job has ended, and commits the output when it is ready. Resolves with the final
-   * status and the paths of the output files. Rejects if the client is stopped first.
-   */
-  async run(): Promise<readonly [JobStatusResult, readonly string[]]> {
-    let files: readonly string[] = [];
-    while (!this.#isStopped) {
-      const status = await this.#requestStatus();
-      if (this.#isStopped) break;
-      if (status !== undefined) {
-        this.#progress.report(status);
-        if (status.report !== null) return [status, files];
-        if (status.phase === 'commit' && this.#news.type === 'none') {
-          files = this.#plan.output.commit(status.results);
-          this.#news = { type: 'committed' };
-          continue;
-        }
-      }
-      await sleep(POLL_MILLIS);
-    }
-    throw interrupted(undefined);
-  }
-
-  /** Returns undefined if the request or its reply was lost. The caller retries. */
-  async #requestStatus(): Promise<JobStatusResult | undefined> {
-    try {
-      const reply = await this.#actors.client.request({
-        to: this.#actors.coordinator,
-        kind: 'jobStatus',
-        payload: encodeClientNews(this.#news),
-        timeoutMs: ANSWER_MILLIS_MAX,
-      });
-      return decodeJobStatusResult(reply.payload);
-    } catch (error) {
-      if (error instanceof ConclaveError && error.code === 'TIMEOUT') return undefined;
-      throw error;
-    }
+/** Returns undefined if the request or its reply was lost. The caller retries. */
+async function requestStatus({ client, coordinator }: JobActors, news: ClientNews) {
+  const request = { to: coordinator, kind: 'jobStatus', payload: encodeClientNews(news) } as const;
+  try {
+    const reply = await client.request({ ...request, timeoutMs: ANSWER_MILLIS_MAX });
+    return decodeJobStatusResult(reply.payload);
+  } catch (error) {
+    if (error instanceof ConclaveError && error.code === 'TIMEOUT') return undefined;
+    throw error;
   }
 }
 
@@ -175,71 +151,31 @@ function interrupted(signal: AbortSignal | undefined): ConclaveError {
 
 function phaseOf(totals: PhaseTotals): PhaseReport {
   const { tasks, attempts, retries, backups, recordsIn, pairsOut, bytesIn, bytesOut } = totals;
-  return {
-    tasks,
-    attempts,
-    retries,
-    backups,
-    recordsIn,
-    pairsOut,
-    bytesIn,
-    bytesOut,
-    wallSeconds: totals.wallMicros / 1_000_000,
-    cpuSeconds: totals.cpuMicros / 1_000_000,
-  };
+  const times = { wallSeconds: totals.wallMicros / 1e6, cpuSeconds: totals.cpuMicros / 1e6 };
+  return { tasks, attempts, retries, backups, recordsIn, pairsOut, bytesIn, bytesOut, ...times };
 }
 
-// ---- Reports a job's progress to the caller, at a limited rate and at the end of each phase.
-
-const INTERVAL_MILLIS = 100;
-
-class JobProgressReporter {
-  readonly #options: Pick<MapReduceOptions, 'onProgress' | 'onEvent'>;
-  readonly #bytesTotal: number;
-  #reportedAt = Number.NEGATIVE_INFINITY;
-  #isMapReported = false;
-  #isReduceReported = false;
-  #notesSeen = 0;
-
-  constructor(
-    options: Pick<MapReduceOptions, 'onProgress' | 'onEvent'>,
-    maps: readonly { readonly bytes: number }[],
-  ) {
-    this.#options = options;
-    this.#bytesTotal = maps.reduce((sum, { bytes }) => sum + bytes, 0);
-  }
-
-  report(status: JobStatusResult): void {
-    this.#reportNotes(status);
-    const isMapDone = status.maps.done === status.maps.total;
-    const isReduceDone = isMapDone && status.reduces.done === status.reduces.total;
-    if (isMapDone && !this.#isMapReported) this.#send('map', status.maps, status.bytesDone);
-    if (isReduceDone && !this.#isReduceReported) this.#send('reduce', status.reduces, 0);
-    this.#isMapReported ||= isMapDone;
-    this.#isReduceReported ||= isReduceDone;
-    if (isReduceDone || performance.now() - this.#reportedAt < INTERVAL_MILLIS) return;
-    if (isMapDone) this.#send('reduce', status.reduces, 0);
-    else this.#send('map', status.maps, status.bytesDone);
-  }
-
-  #send(phase: JobProgress['phase'], tasks: TaskCounts, bytesDone: number): void {
-    this.#reportedAt = performance.now();
-    this.#options.onProgress?.({
-      phase,
-      tasksDone: tasks.done,
-      tasksTotal: tasks.total,
-      // A retried attempt reads its input again.
-      bytesDone: Math.min(bytesDone, this.#bytesTotal),
-      bytesTotal: this.#bytesTotal,
-    });
-  }
-
-  #reportNotes({ notes, notesCount }: JobStatusResult): void {
-    const unseen = Math.min(notes.length, notesCount - this.#notesSeen);
-    this.#notesSeen = notesCount;
-    if (unseen <= 0) return;
-    for (const { level, message } of notes.slice(-unseen)) {
-      this.#options.onEvent?.({ level, message });
+/** Reports new notes, and the job's progress at a limited rate and at the end of each phase. */
+function progressReporter(options: MapReduceOptions): (status: JobStatusResult) => void {
+  const finishedPhases = new Set<JobProgress['phase']>();
+  let reportedAt = Number.NEGATIVE_INFINITY;
+  let notesSeen = 0;
+  return (status) => {
+    const { notes, notesCount, bytesTotal } = status;
+    const newNotes = notesCount > notesSeen ? notes.slice(notesSeen - notesCount) : [];
+    notesSeen = notesCount;
+    for (const note of newNotes) options.onEvent?.(note);
+    for (const phase of ['map', 'reduce'] as const) {
+      const { done, total } = phase === 'map' ? status.maps : status.reduces;
+      const isDue = performance.now() - reportedAt >= PROGRESS_MILLIS;
+      if (done === total ? !finishedPhases.has(phase) : isDue) {
+        reportedAt = performance.now();
+        // A retried attempt reads its input again.
+        const bytesDone = phase === 'map' ? Math.min(status.bytesDone, bytesTotal) : 0;
+        options.onProgress?.({ phase, tasksDone: done, tasksTotal: total, bytesDone, bytesTotal });
+      }
+      if (done < total) return;
+      finishedPhases.add(phase);
     }
-  }
+  };
 }

@@ -98,14 +98,10 @@ export class ReplicatedCoordinator {
   async #submit(command: Uint8Array): Promise<void> {
     const outcome = await this.#client.ask('once', command, CALL_MILLIS_MAX);
     if (!outcome.ok) return;
-    for (const { to, correlation, kind, payload } of decodeJobReplies(outcome.result)) {
-      this.#reply({ to, correlation, kind, payload, rpc: 'reply' });
-    }
-  }
-
-  #reply(message: Parameters<Endpoint['send']>[0]): void {
     try {
-      this.#proxy.send(message);
+      for (const reply of decodeJobReplies(outcome.result)) {
+        this.#proxy.send({ ...reply, rpc: 'reply' });
+      }
     } catch (error) {
       // The job has ended in the meantime, so the reply is no longer needed.
       if (!(error instanceof ConclaveError) || error.code !== 'CLOSED') throw error;
