@@ -33,8 +33,6 @@ const SHOWN_MAX = 400;
 
 export class AttemptLog {
   readonly #all = new Map<string, Attempt>();
-  /** The keys of the live attempts, by task. */
-  readonly #live = new Map<string, readonly string[]>();
   /** The tasks after the previous step. States are immutable, so a changed task is a new object. */
   #tasks: readonly TaskState[] = [];
 
@@ -56,33 +54,22 @@ export class AttemptLog {
   step({ maps, reduces }: Pick<JobContext, 'maps' | 'reduces'>, now: Micros): void {
     const tasks = [...maps, ...reduces];
     for (const [at, task] of tasks.entries()) {
-      if (task !== this.#tasks[at]) this.#update(task.context, now);
+      if (task !== this.#tasks[at]) this.#update(this.#tasks[at]?.context.live ?? [], task, now);
     }
     this.#tasks = tasks;
   }
 
-  #update(context: TaskState['context'], now: Micros): void {
-    const task = `${context.kind} ${context.index}`;
-    const live = context.live.map((attempt) => this.#recordStart(task, context, attempt));
-    const winner = context.winner === null ? '' : `${task} ${context.winner.id}`;
-    for (const key of this.#live.get(task) ?? []) {
-      const attempt = this.#all.get(key);
-      if (attempt === undefined || live.includes(key)) continue;
-      this.#all.set(key, { ...attempt, endedAt: now, end: key === winner ? 'won' : 'lost' });
+  #update(liveBefore: readonly LiveAttempt[], { context }: TaskState, now: Micros): void {
+    const { kind, index, attemptsCount: number, live, winner } = context;
+    const task = `${kind} ${index}`;
+    for (const { id, worker, isBackup, startedAt } of live) {
+      const attempt = { task, number, kind, worker, isBackup, startedAt, endedAt: null, end: null };
+      if (!this.#all.has(id)) this.#all.set(id, attempt);
     }
-    this.#live.set(task, live);
-  }
-
-  #recordStart(
-    task: string,
-    { kind, attemptsCount }: TaskState['context'],
-    attempt: LiveAttempt,
-  ): string {
-    const { id, worker, isBackup, startedAt } = attempt;
-    const key = `${task} ${id}`;
-    if (this.#all.has(key)) return key;
-    const begun = { kind, worker, isBackup, startedAt, endedAt: null, end: null };
-    this.#all.set(key, { task, number: attemptsCount, ...begun });
-    return key;
+    for (const { id } of liveBefore) {
+      const attempt = this.#all.get(id);
+      if (attempt === undefined || live.some((it) => it.id === id)) continue;
+      this.#all.set(id, { ...attempt, endedAt: now, end: id === winner?.id ? 'won' : 'lost' });
+    }
   }
 }

@@ -1,12 +1,13 @@
 /**
  * The coordinator actor, which runs the `job` chart. It stores nothing: if it dies, the job fails.
  */
-import type { JobEffect } from '../../machines/mapreduce/effects.js';
+import type { Answer, JobEffect } from '../../machines/mapreduce/effects.js';
 import { jobMachine } from '../../machines/mapreduce/job.js';
 import type { JobSpec, MapTask } from '../../machines/mapreduce/job-spec.js';
 import type { JobEvent } from '../../machines/mapreduce/job-state.js';
 import type { ClientNews } from '../../machines/mapreduce/messages.js';
 import { defineActor } from '../define-actor.js';
+import type { MessageKind } from '../message-kinds.js';
 import type { ActorPorts, Envelope, Input, LoggerPort } from '../ports.js';
 import {
   decodeClientNews,
@@ -33,14 +34,7 @@ export const coordinatorActor = defineActor<typeof jobMachine, ActorPorts, Coord
     receive: (inputs, { now }, { logger }) =>
       inputs.flatMap((input) => eventsOf(input, now, logger)),
     perform: {
-      reply: ({ replyTo, answer }, { router }) =>
-        router.send({
-          to: replyTo.address,
-          kind: answer.kind,
-          rpc: 'reply',
-          correlation: replyTo.correlation,
-          payload: encodeAnswer(answer),
-        }),
+      reply: (effect, { router }) => router.send({ ...replyOf(effect), rpc: 'reply' }),
       setTimer: ({ timer, delayMicros }, { timers }) => timers.set(timer, delayMicros),
       cancelTimer: ({ timer }, { timers }) => timers.cancel(timer),
     },
@@ -93,8 +87,20 @@ function newsOf(news: ClientNews, now: number): readonly JobEvent[] {
   }
 }
 
-/** Encodes the payload of a reply. The message kind is `answer.kind`. */
-export function encodeAnswer(answer: Extract<JobEffect, { type: 'reply' }>['answer']): Uint8Array {
+/** A reply that a step sends. */
+export interface JobReply {
+  readonly to: string;
+  readonly correlation: number;
+  readonly kind: MessageKind;
+  readonly payload: Uint8Array;
+}
+
+export function replyOf({ replyTo, answer }: Extract<JobEffect, { type: 'reply' }>): JobReply {
+  const { address: to, correlation } = replyTo;
+  return { to, correlation, kind: answer.kind, payload: encodeAnswer(answer) };
+}
+
+function encodeAnswer(answer: Answer): Uint8Array {
   switch (answer.kind) {
     case 'workerConfigResult':
       return encodeWorkerConfigResult(answer.body);

@@ -89,7 +89,9 @@ function eventsOfAnswer({ rpc, kind, payload }: Envelope): readonly MrWorkerEven
     return [{ type: 'configReceived', result: decodeWorkerConfigResult(payload) }];
   }
   if (kind === 'nextTaskResult') return [eventOfNextTask(payload)];
-  return kind === 'taskProgressResult' ? [eventOfProgress(payload)] : [];
+  if (kind !== 'taskProgressResult') return [];
+  const { attempt, verdict } = decodeTaskProgressResult(payload);
+  return [{ type: verdict === 'abort' ? 'attemptCancelled' : 'attemptContinued', attempt }];
 }
 
 function eventOfNextTask(payload: Uint8Array): MrWorkerEvent {
@@ -102,10 +104,4 @@ function eventOfNextTask(payload: Uint8Array): MrWorkerEvent {
     case 'terminate':
       return { type: 'terminateTold', sequence, previous };
   }
-}
-
-function eventOfProgress(payload: Uint8Array): MrWorkerEvent {
-  const { attempt, verdict } = decodeTaskProgressResult(payload);
-  const type = verdict === 'abort' ? 'attemptCancelled' : 'attemptContinued';
-  return { type, attempt };
 }

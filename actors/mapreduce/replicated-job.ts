@@ -8,7 +8,6 @@
  */
 
 import type { SnapshotFrom } from 'xstate';
-import type { JobEffect } from '../../machines/mapreduce/effects.js';
 import { jobMachine } from '../../machines/mapreduce/job.js';
 import type { JobContext, JobEvent } from '../../machines/mapreduce/job-state.js';
 import { createStepper } from '../../machines/step.js';
@@ -27,20 +26,17 @@ import {
 import { codeOfKind, kindOfCode, type MessageKind } from '../message-kinds.js';
 import type { Envelope } from '../ports.js';
 import type { ApplyContext, StateMachine } from '../rsm/state-machine.js';
-import { type CoordinatorInput, encodeAnswer, eventsOfRequest } from './coordinator-actor.js';
+import {
+  type CoordinatorInput,
+  eventsOfRequest,
+  type JobReply,
+  replyOf,
+} from './coordinator-actor.js';
 
 /** The input for spawning a replica of the coordinator. */
 export interface ReplicatedJobInput extends CoordinatorInput {
   /** The job's start in Unix time. It is the same for all replicas and across restarts. */
   readonly startedMicros: number;
-}
-
-/** A reply that a step sends. */
-export interface JobReply {
-  readonly to: string;
-  readonly correlation: number;
-  readonly kind: MessageKind;
-  readonly payload: Uint8Array;
 }
 
 type JobSnapshot = SnapshotFrom<typeof jobMachine>;
@@ -145,11 +141,6 @@ export function encodeJobCall({ kind, rpc, correlation, from, payload }: Envelop
 /** Encodes the command that ends overdue attempts. */
 export function encodeJobSweep(): Uint8Array {
   return Uint8Array.of(SWEEP);
-}
-
-function replyOf({ replyTo, answer }: Extract<JobEffect, { type: 'reply' }>): JobReply {
-  const { address: to, correlation } = replyTo;
-  return { to, correlation, kind: answer.kind, payload: encodeAnswer(answer) };
 }
 
 /** Decodes the result of a command. The payloads are views of `result`. */

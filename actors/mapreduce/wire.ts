@@ -60,6 +60,13 @@ const COUNTERS = row<Counters>({
   spills: count,
   cpuMicros: count,
 });
+const NEXT_TASK = row<NextTask>({
+  worker: text,
+  incarnation: count,
+  sequence: count,
+  previous: (it) => (it === null ? null : toReport(it)),
+});
+const REDUCE_INPUT = row<ReduceInput>({ map: count, attempt: text, file: FILE.read });
 const RECORD = row<RecordId>({ input: count, offset: count });
 
 /**
@@ -105,13 +112,7 @@ export function encodeNextTask(call: NextTask): Uint8Array {
 }
 
 export function decodeNextTask(bytes: Uint8Array): NextTask {
-  const [worker, incarnation, sequence, previous] = array(unpack(bytes), 4);
-  return {
-    worker: text(worker),
-    incarnation: count(incarnation),
-    sequence: count(sequence),
-    previous: previous === null ? null : toReport(previous),
-  };
+  return NEXT_TASK.read(unpack(bytes));
 }
 
 function fromReport(report: Report): Encodable {
@@ -157,12 +158,8 @@ function verdict(value: unknown): NextTaskResult['previous'] {
 
 function fromAssignment(assignment: Assignment): Encodable {
   const { id, attempt, task } = assignment;
-  if (task.kind === 'map') {
-    const { skip } = assignment as Extract<Assignment, { task: { kind: 'map' } }>;
-    return [id, attempt, 'map', plain(task), plain(skip)];
-  }
-  const { inputs } = assignment as Extract<Assignment, { task: { kind: 'reduce' } }>;
-  const rows = inputs.map((input) => [input.map, input.attempt, FILE.pack(input.file)]);
+  if ('skip' in assignment) return [id, attempt, 'map', plain(task), plain(assignment.skip)];
+  const rows = assignment.inputs.map((input) => [input.map, input.attempt, FILE.pack(input.file)]);
   return [id, attempt, 'reduce', task.index, rows];
 }
 
@@ -170,19 +167,11 @@ function toAssignment(value: unknown): Assignment {
   const [id, attempt, kind, task, rest] = array(value, 5);
   const head = { id: text(id), attempt: count(attempt) };
   if (kind === 'map') {
-    return {
-      ...head,
-      task: object<MapTask>(task),
-      skip: array(rest, 0).map((it) => object<RecordId>(it)),
-    };
+    return { ...head, task: object<MapTask>(task), skip: array(rest, 0).map(object<RecordId>) };
   }
   if (kind !== 'reduce') throw new MalformedMessage('a task of an unknown kind');
-  return { ...head, task: { kind, index: count(task) }, inputs: array(rest, 0).map(toInput) };
-}
-
-function toInput(value: unknown): ReduceInput {
-  const [map, attempt, file] = array(value, 3);
-  return { map: count(map), attempt: text(attempt), file: FILE.read(file) };
+  const inputs = array(rest, 0).map(REDUCE_INPUT.read);
+  return { ...head, task: { kind, index: count(task) }, inputs };
 }
 
 export function encodeTaskProgress(call: TaskProgress): Uint8Array {

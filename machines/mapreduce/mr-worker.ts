@@ -6,7 +6,7 @@
  */
 import { setup } from 'xstate';
 import { type Reduced, reducerFor, unchanged } from '../reducer.js';
-import type { MrWorkerEffect } from './effects.js';
+import type { Call, MrWorkerEffect } from './effects.js';
 import type {
   Assignment,
   AttemptFailure,
@@ -41,25 +41,13 @@ export interface MrWorkerContext {
   readonly report: Report | null;
 }
 
+type TaskReply = Pick<NextTaskResult, 'sequence' | 'previous'>;
+
 export type MrWorkerEvent =
   | { readonly type: 'configReceived'; readonly result: WorkerConfigResult }
-  | {
-      readonly type: 'taskGiven';
-      readonly sequence: number;
-      readonly previous: NextTaskResult['previous'];
-      readonly assignment: Assignment;
-    }
-  | {
-      readonly type: 'waitTold';
-      readonly sequence: number;
-      readonly previous: NextTaskResult['previous'];
-      readonly micros: number;
-    }
-  | {
-      readonly type: 'terminateTold';
-      readonly sequence: number;
-      readonly previous: NextTaskResult['previous'];
-    }
+  | (TaskReply & { readonly type: 'taskGiven'; readonly assignment: Assignment })
+  | (TaskReply & { readonly type: 'waitTold'; readonly micros: number })
+  | (TaskReply & { readonly type: 'terminateTold' })
   /** The coordinator has acknowledged the heartbeat, and the attempt may continue. */
   | { readonly type: 'attemptContinued'; readonly attempt: AttemptId }
   /** The attempt can no longer win. */
@@ -340,17 +328,16 @@ function isCurrentAttempt(context: Context, event: MrWorkerEvent): boolean {
   return 'attempt' in event && event.attempt === context.assignment?.id;
 }
 
-function askConfig(context: Context): Result {
+/** Sends a request to the coordinator with a new correlation number. */
+function request(context: Context, call: Call, timeoutMicros: number): Result {
+  const to = context.coordinator;
   const correlation = context.correlation + 1;
-  const { worker, incarnation } = context;
-  const call: MrWorkerEffect = {
-    type: 'call',
-    to: context.coordinator,
-    call: { kind: 'workerConfig', body: { worker, incarnation } },
-    correlation,
-    timeoutMicros: FIRST_CALL_TIMEOUT_MICROS,
-  };
-  return [{ ...context, correlation }, [call]];
+  return [{ ...context, correlation }, [{ type: 'call', to, call, correlation, timeoutMicros }]];
+}
+
+function askConfig(context: Context): Result {
+  const body = { worker: context.worker, incarnation: context.incarnation };
+  return request(context, { kind: 'workerConfig', body }, FIRST_CALL_TIMEOUT_MICROS);
 }
 
 /** Sends `nextTask` with a new sequence number. */
@@ -362,15 +349,9 @@ function askNext(context: Context): Result {
 function askAgain(context: Context): Result {
   const { worker, incarnation, sequence, report, timings } = context;
   if (timings === null) throw new Error('a worker that asks for tasks has its configuration');
-  const correlation = context.correlation + 1;
-  const call: MrWorkerEffect = {
-    type: 'call',
-    to: context.coordinator,
-    call: { kind: 'nextTask', body: { worker, incarnation, sequence, previous: report } },
-    correlation,
-    timeoutMicros: timings.parkMicros + timings.callTimeoutMicros,
-  };
-  return [{ ...context, correlation }, [call]];
+  const body = { worker, incarnation, sequence, previous: report };
+  const timeoutMicros = timings.parkMicros + timings.callTimeoutMicros;
+  return request(context, { kind: 'nextTask', body }, timeoutMicros);
 }
 
 function countTry(context: Context): Result {
@@ -436,15 +417,9 @@ function sendHeartbeat(context: Context): Result {
     delayMicros: timings.beatMicros,
   };
   if (context.isBeatOut) return [context, [armed]];
-  const correlation = context.correlation + 1;
-  const call: MrWorkerEffect = {
-    type: 'call',
-    to: context.coordinator,
-    call: { kind: 'taskProgress', body: { worker, incarnation, attempt: assignment.id, progress } },
-    correlation,
-    timeoutMicros: timings.callTimeoutMicros,
-  };
-  return [{ ...context, correlation, isBeatOut: true }, [armed, call]];
+  const body = { worker, incarnation, attempt: assignment.id, progress };
+  const [next, sent] = request(context, { kind: 'taskProgress', body }, timings.callTimeoutMicros);
+  return [{ ...next, isBeatOut: true }, [armed, ...sent]];
 }
 
 function cancelHeartbeat(context: Context): Result {
