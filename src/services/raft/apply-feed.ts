@@ -130,7 +130,7 @@ export class ApplyFeed implements RaftService {
     for (const [waited, all] of this.#waiting) {
       if (waited > index) continue;
       this.#waiting.delete(waited);
-      for (const { id, port } of all) this.#tell(port, id, 'unknown');
+      for (const { id, port } of all) this.#report(port, id, 'unknown');
     }
   }
 
@@ -144,26 +144,17 @@ export class ApplyFeed implements RaftService {
 
   /** Handles a request from the owner. */
   handle(message: Exclude<ToNode, { type: 'snapshot' }>, port: FeedPort): void {
-    switch (message.type) {
-      case 'feed': {
-        const { id, from, windowBytes } = message;
-        const next = Math.max(1, from);
-        this.#feeds.add({ id, port, next, creditBytes: windowBytes, sending: undefined });
-        break;
+    if (message.type === 'feed') {
+      const { id, from, windowBytes: creditBytes } = message;
+      this.#feeds.add({ id, port, next: Math.max(1, from), creditBytes, sending: undefined });
+    } else if (message.type === 'await') {
+      for (const wait of message.waits) this.#await(wait, port);
+    } else {
+      for (const feed of this.#feeds) {
+        if (feed.port !== port || feed.id !== message.id) continue;
+        if (message.type === 'more') feed.creditBytes += message.bytes;
+        else this.#end(feed);
       }
-      case 'more':
-        for (const feed of this.#feeds) {
-          if (feed.port === port && feed.id === message.id) feed.creditBytes += message.bytes;
-        }
-        break;
-      case 'endFeed':
-        for (const feed of this.#feeds) {
-          if (feed.port === port && feed.id === message.id) this.#end(feed);
-        }
-        break;
-      case 'await':
-        for (const wait of message.waits) this.#await(wait, port);
-        break;
     }
     this.flush();
   }
@@ -229,16 +220,9 @@ export class ApplyFeed implements RaftService {
       feed.sending = undefined;
       this.#snapshots.release(feed);
     }
-    const piece: FromNode = {
-      type: 'restored',
-      id: feed.id,
-      index,
-      term,
-      sizeBytes,
-      offset,
-      bytes,
-    };
-    feed.port.postMessage(piece, [bytes.buffer]);
+    const { id, port } = feed;
+    const piece: FromNode = { type: 'restored', id, index, term, sizeBytes, offset, bytes };
+    port.postMessage(piece, [bytes.buffer]);
   }
 
   /** The terms of entries `first … last`, which must all be at or after `#floor`. */
@@ -265,18 +249,18 @@ export class ApplyFeed implements RaftService {
       return;
     }
     const applied = this.#termAt(index);
-    if (applied === undefined) this.#tell(port, id, 'unknown');
-    else this.#tell(port, id, applied === term ? 'committed' : 'lost');
+    if (applied === undefined) this.#report(port, id, 'unknown');
+    else this.#report(port, id, applied === term ? 'committed' : 'lost');
   }
 
   #settle(index: number, term: number): void {
     const waiting = this.#waiting.get(index);
     if (waiting === undefined) return;
     this.#waiting.delete(index);
-    for (const it of waiting) this.#tell(it.port, it.id, it.term === term ? 'committed' : 'lost');
+    for (const it of waiting) this.#report(it.port, it.id, it.term === term ? 'committed' : 'lost');
   }
 
-  #tell(port: FeedPort, id: number, outcome: Outcome): void {
+  #report(port: FeedPort, id: number, outcome: Outcome): void {
     const settled = this.#settled.get(port);
     if (settled === undefined) this.#settled.set(port, [[id, outcome]]);
     else settled.push([id, outcome]);

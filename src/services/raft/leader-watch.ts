@@ -7,7 +7,7 @@ import type { NodeLink } from './node-link.js';
 
 export class LeaderWatch {
   readonly #links: () => Iterable<NodeLink>;
-  #waiting: (() => void)[] = [];
+  readonly #waiting: (() => void)[] = [];
   #isClosed = false;
 
   constructor(links: () => Iterable<NodeLink>) {
@@ -57,15 +57,13 @@ export class LeaderWatch {
   }
 
   /** Wakes all waiters. Called when a node's state changes or the node dies. */
-  tell(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const wake of waiting) wake();
+  notify(): void {
+    for (const wake of this.#waiting.splice(0)) wake();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.tell();
+    this.notify();
   }
 }
 

@@ -1,9 +1,10 @@
 /** The owner's handle to one node across restarts: its state, streams and pending requests. */
 
 import type { MessagePort } from 'node:worker_threads';
+import { onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { queueMicrotask } from '../../runtime/support/timers.js';
-import type { ApplyStream } from './apply-stream.js';
+import { ApplyStream } from './apply-stream.js';
 import type { FromNode, NodeState, Outcome, ToNode } from './node-protocol.js';
 
 export interface NodeLinkOptions {
@@ -17,23 +18,17 @@ export interface NodeLinkOptions {
 /** The outcome of a proposal. `died` means that the node died before reporting one. */
 export type Settled = Outcome | 'died';
 
-interface Request {
-  readonly resolve: (problem: string | undefined) => void;
-  readonly reject: (error: ConclaveError) => void;
-}
-
 export class NodeLink {
   readonly name: string;
   readonly #options: NodeLinkOptions;
   #port: MessagePort | undefined;
   #state: NodeState | undefined;
-  #isAlive = false;
   #ids = 0;
   readonly #streams = new Map<number, ApplyStream>();
   readonly #waits = new Map<number, (settled: Settled) => void>();
   /** Waits created in this tick. They are sent in one message. */
   #newWaits: [number, number, number][] = [];
-  readonly #snapshots = new Map<number, Request>();
+  readonly #snapshots = new Map<number, (problem: string | undefined) => void>();
   readonly #deaths = new Set<() => void>();
 
   constructor(options: NodeLinkOptions) {
@@ -48,12 +43,11 @@ export class NodeLink {
 
   /** Whether the node's thread has started and has not exited. */
   get isAlive(): boolean {
-    return this.#isAlive;
+    return this.#port !== undefined;
   }
 
   /** Connects to a new incarnation and resumes the streams. */
   up(): void {
-    this.#isAlive = true;
     const port = this.#options.open();
     this.#port = port;
     port.on('message', (message: FromNode) => {
@@ -64,16 +58,14 @@ export class NodeLink {
 
   /** Handles the node's exit: fails all pending requests. */
   down(): void {
-    this.#isAlive = false;
     this.#port?.close();
     this.#port = undefined;
     this.#state = undefined;
     for (const settle of this.#waits.values()) settle('died');
     this.#waits.clear();
     this.#newWaits = [];
-    for (const { reject } of this.#snapshots.values()) reject(this.#deathError());
     this.#snapshots.clear();
-    for (const tell of [...this.#deaths]) tell();
+    for (const fail of [...this.#deaths]) fail();
     this.#deaths.clear();
     this.#options.onState(this);
   }
@@ -88,22 +80,24 @@ export class NodeLink {
   /** Settles like `promise`, but rejects with `TIMEOUT` if the node dies first. */
   whileAlive<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const tell = () => reject(this.#deathError());
-      this.#deaths.add(tell);
-      promise.then(resolve, reject).finally(() => this.#deaths.delete(tell));
+      const fail = () => reject(this.#deathError());
+      this.#deaths.add(fail);
+      promise.then(resolve, reject).finally(() => this.#deaths.delete(fail));
     });
   }
 
-  /** Registers a stream. `make` receives a unique id and a function that posts to the node. */
-  stream(make: (id: number, post: (message: ToNode) => void) => ApplyStream): ApplyStream {
-    const stream = make(++this.#ids, (message) => this.#post(message));
+  /** Streams the applied entries, starting at `from`, until the signal is aborted. */
+  stream(from: number, signal: AbortSignal | undefined): ApplyStream {
+    const unsubscribe = onAbort(signal, () => void stream.return());
+    const onEnd = ({ id }: ApplyStream): void => {
+      unsubscribe();
+      this.#streams.delete(id);
+    };
+    const stream = new ApplyStream(++this.#ids, from, (message) => this.#post(message), onEnd);
     this.#streams.set(stream.id, stream);
-    if (this.#port !== undefined) stream.resume();
+    stream.resume();
+    if (signal?.aborted) void stream.return();
     return stream;
-  }
-
-  dropStream(stream: ApplyStream): void {
-    this.#streams.delete(stream.id);
   }
 
   /** Resolves with the outcome of the proposal at (`index`, `term`) once `index` is applied. */
@@ -119,15 +113,13 @@ export class NodeLink {
 
   /** Gives the node a snapshot. Resolves with the reason for a rejection, or undefined. */
   snapshot(index: number, bytes: Uint8Array): Promise<string | undefined> {
-    return new Promise((resolve, reject) => {
-      if (this.#port === undefined) {
-        reject(this.#deathError());
-        return;
-      }
+    if (this.#port === undefined) return Promise.reject(this.#deathError());
+    const taken = new Promise<string | undefined>((resolve) => {
       const id = ++this.#ids;
-      this.#snapshots.set(id, { resolve, reject });
+      this.#snapshots.set(id, resolve);
       this.#post({ type: 'snapshot', id, index, bytes });
     });
+    return this.whileAlive(taken);
   }
 
   #handle(message: FromNode): void {
@@ -144,7 +136,7 @@ export class NodeLink {
         for (const [id, outcome] of message.settled) this.#settle(id, outcome);
         break;
       case 'snapshotTaken':
-        this.#snapshots.get(message.id)?.resolve(message.problem);
+        this.#snapshots.get(message.id)?.(message.problem);
         this.#snapshots.delete(message.id);
         break;
     }

@@ -25,7 +25,6 @@ import {
   abortableCall,
   abortableOn,
   abortableStart,
-  onAbort,
   signalOf,
 } from '../../runtime/support/aborted.js';
 import { Deadline } from '../../runtime/support/deadline.js';
@@ -37,7 +36,7 @@ import { retryAdminRequest } from '../../store/replicas/admin-retry.js';
 import { nodeNames } from '../../store/replicas/options.js';
 import { Replicas, withCodeOfCause } from '../../store/replicas/replicas.js';
 import { SingleGroupLayout } from '../../store/topology/group-layout.js';
-import { ApplyStream } from './apply-stream.js';
+import type { ApplyStream } from './apply-stream.js';
 import {
   CLUSTER_OPTIONS,
   type NodeName,
@@ -183,7 +182,8 @@ export class RaftCluster {
     return this.#within('start', options, async ({ totalMs, signal }) => {
       const name = await node;
       signal?.throwIfAborted();
-      return this.#start(name, bytesOf(command), totalMs);
+      const reply = await this.#ask(name, 'raftPropose', bytesOf(command), totalMs);
+      return decodeProposeResult(reply.payload);
     });
   }
 
@@ -198,10 +198,9 @@ export class RaftCluster {
   }
 
   #propose(bytes: Uint8Array, deadline: Deadline): Promise<Placed> {
-    return this.#atLeader(deadline, async (node) => {
-      const result = await this.#start(node, bytes, deadline.remainingMs);
-      if (!result.isLeader) return result;
-      return { isLeader: true, value: { node, index: result.index, term: result.term } };
+    return this.#atLeader<Placed>('raftPropose', bytes, deadline, (reply, node) => {
+      const result = decodeProposeResult(reply);
+      return result.isLeader ? { value: { node, index: result.index, term: result.term } } : result;
     });
   }
 
@@ -237,15 +236,11 @@ export class RaftCluster {
    * that committed before this call.
    */
   async readIndex(options: Waiting = {}): Promise<{ node: NodeName; index: number }> {
-    return this.#within('readIndex', options, (deadline) => this.#readIndex(deadline));
-  }
-
-  #readIndex(deadline: Deadline): Promise<{ node: NodeName; index: number }> {
-    return this.#atLeader(deadline, async (node) => {
-      const reply = await this.#ask(node, 'raftRead', NO_BYTES, deadline.remainingMs);
-      const result = decodeReadResult(reply.payload);
-      if (!result.ok) return { isLeader: false, leader: result.leader };
-      return { isLeader: true, value: { node, index: result.index } };
+    return this.#within('readIndex', options, (deadline) => {
+      return this.#atLeader('raftRead', NO_BYTES, deadline, (reply, node) => {
+        const result = decodeReadResult(reply);
+        return result.ok ? { value: { node, index: result.index } } : result;
+      });
     });
   }
 
@@ -367,17 +362,7 @@ export class RaftCluster {
     this.#assertOpen();
     warnOfUnknownOptions('applied', options, { from: 0, signal: 0 });
     const { from = 1 } = options;
-    const signal = signalOf(options);
-    const link = this.#link(node);
-    const unsubscribe = onAbort(signal, () => void stream.return());
-    const stream = link.stream((id, post) => {
-      return new ApplyStream(id, from, post, (ended) => {
-        unsubscribe();
-        link.dropStream(ended);
-      });
-    });
-    if (signal?.aborted) void stream.return();
-    return stream;
+    return this.#link(node).stream(from, signalOf(options));
   }
 
   /**
@@ -459,7 +444,7 @@ export class RaftCluster {
   }
 
   #changed(link: NodeLink): void {
-    this.#watch.tell();
+    this.#watch.notify();
     if (link.state === undefined) return;
     if (link.state.isLeader) this.#settlements.leads(link);
     this.#given.onEvent?.({ type: 'state', node: link.name, ...link.state });
@@ -487,36 +472,31 @@ export class RaftCluster {
     return abortable(method, deadline.signal, () => work(deadline));
   }
 
-  async #start(node: NodeName, command: Uint8Array, timeoutMs: number): Promise<ProposeResult> {
-    const reply = await this.#ask(node, 'raftPropose', command, timeoutMs);
-    return decodeProposeResult(reply.payload);
-  }
-
   async #administer(request: AdminRequest, deadline: Deadline): Promise<AdminOutcome> {
-    const payload = encodeAdminRequest(request);
-    return this.#atLeader(deadline, async (node) => {
-      const reply = await this.#ask(node, 'raftAdmin', payload, deadline.remainingMs);
-      const outcome = decodeAdminResult(reply.payload);
-      const isElsewhere = !outcome.ok && outcome.error === 'notLeader';
-      if (isElsewhere) return { isLeader: false, leader: outcome.leader };
-      return { isLeader: true, value: outcome };
+    return this.#atLeader('raftAdmin', encodeAdminRequest(request), deadline, (reply) => {
+      const value = decodeAdminResult(reply);
+      return !value.ok && value.error === 'notLeader' ? { leader: value.leader } : { value };
     });
   }
 
   /** Sends a request to the leader, following redirects and retrying until the deadline. */
-  async #atLeader<T>(deadline: Deadline, ask: (node: NodeName) => Promise<Answer<T>>): Promise<T> {
+  async #atLeader<T>(
+    kind: MessageKind,
+    payload: Uint8Array,
+    deadline: Deadline,
+    decode: (reply: Uint8Array, node: NodeName) => Answer<T>,
+  ): Promise<T> {
     let hint: NodeName | null = null;
     for (;;) {
       const node: NodeName = hint ?? (await this.#watch.leader(deadline)).name;
-      let answer: Answer<T>;
+      let answer: Answer<T> = { leader: null };
       try {
-        answer = await ask(node);
+        answer = decode((await this.#ask(node, kind, payload, deadline.remainingMs)).payload, node);
       } catch (error) {
         // `ACTOR_FAILED` means that the request was never sent, so retrying is safe.
         if (!(error instanceof ConclaveError && error.code === 'ACTOR_FAILED')) throw error;
-        answer = { isLeader: false, leader: null };
       }
-      if (answer.isLeader) return answer.value;
+      if ('value' in answer) return answer.value;
       const { leader } = answer;
       const isNews = leader !== null && leader !== node && this.nodes.includes(leader);
       hint = isNews && this.isAlive(leader) ? leader : null;
@@ -536,9 +516,7 @@ export class RaftCluster {
 }
 
 /** The reply of a presumed leader: a result, or a redirect. */
-type Answer<T> =
-  | { readonly isLeader: true; readonly value: T }
-  | { readonly isLeader: false; readonly leader: NodeName | null };
+type Answer<T> = { readonly value: T } | { readonly leader: NodeName | null };
 
 /** Encodes a command. Throws `USAGE` for any value that encoding would silently alter. */
 function bytesOf(command: Command): Uint8Array {

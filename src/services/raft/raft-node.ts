@@ -60,7 +60,7 @@ function nodePorts(
   const owners = new Owners(feed, take);
   context.thread?.onChannel((port) => owners.add(port, (work) => context.thread?.guard(work)));
   context.thread?.onTurn((state, now) => {
-    owners.see((state as { context: RaftContext }).context, now);
+    owners.afterTurn((state as { context: RaftContext }).context, now);
     feed.flush();
   });
   return { log, snapshots, service: feed };
@@ -89,11 +89,11 @@ class Owners {
       this.#ports.delete(port);
       this.#feed.drop(port);
     });
-    if (this.#state !== undefined) tell(port, { type: 'state', state: this.#state });
+    if (this.#state !== undefined) post(port, { type: 'state', state: this.#state });
   }
 
   /** Called after each turn. The turn's writes may not be durable yet. */
-  see(context: RaftContext, at: number): void {
+  afterTurn(context: RaftContext, at: number): void {
     const { log, unsyncedSnapshots: unsynced } = context;
     // A snapshot that is no longer in the unsynced list is durable. If the list is empty, the
     // latest snapshot is durable.
@@ -101,10 +101,10 @@ class Owners {
     const onDisk = unsynced.length === 0 ? log.snapshot : settled;
     this.#unsynced = unsynced;
     if (this.#taking.length > 0 && onDisk !== undefined) this.#answer(onDisk.index);
-    this.#tellState(context, at);
+    this.#reportState(context, at);
   }
 
-  #tellState({ currentTerm: term, leader, leaderId, votedFor }: RaftContext, at: number): void {
+  #reportState({ currentTerm: term, leader, leaderId, votedFor }: RaftContext, at: number): void {
     const isLeader = leader !== null;
     const before = this.#state;
     if (
@@ -117,7 +117,7 @@ class Owners {
     }
     const state = { at, term, isLeader, leader: leaderId, votedFor };
     this.#state = state;
-    for (const port of this.#ports) tell(port, { type: 'state', state });
+    for (const port of this.#ports) post(port, { type: 'state', state });
   }
 
   #handle(message: ToNode, port: MessagePort): void {
@@ -132,7 +132,7 @@ class Owners {
     if (!isApplied) problem = `entry ${index} is not applied, ${applied} is the last`;
     else if (!this.#take(index, bytes)) problem = 'an earlier snapshot is still being written';
     if (problem === undefined) this.#taking.push({ id, index, port });
-    else tell(port, { type: 'snapshotTaken', id, problem });
+    else post(port, { type: 'snapshotTaken', id, problem });
   }
 
   /** Acknowledges the snapshot requests that the durable snapshot at `snapshotIndex` covers. */
@@ -141,11 +141,11 @@ class Owners {
     this.#taking = waiting.filter(({ index }) => index > snapshotIndex);
     for (const { id, index, port } of waiting) {
       if (index > snapshotIndex) continue;
-      tell(port, { type: 'snapshotTaken', id, problem: undefined });
+      post(port, { type: 'snapshotTaken', id, problem: undefined });
     }
   }
 }
 
-function tell(port: MessagePort, message: FromNode): void {
+function post(port: MessagePort, message: FromNode): void {
   port.postMessage(message);
 }

@@ -65,7 +65,10 @@ export const noService: CreateService = () => ({ apply: () => {}, restore: () =>
 /** Imports a service. Throws `APP` if the module fails to load or exports no service. */
 export async function loadService(resolved: ResolvedService): Promise<CreateService> {
   const { module, exportName } = resolved;
-  const exported = await importModule(module);
+  const exported = await UserModule.load(module).catch((cause: unknown) => {
+    const message = `the service ${module} cannot be loaded: ${messageOf(cause)}`;
+    throw new ConclaveError('APP', message, { cause });
+  });
   const isService = (it: unknown): boolean => {
     return typeof (it as Partial<NodeService> | undefined)?.apply === 'function';
   };
@@ -79,13 +82,4 @@ export async function loadService(resolved: ResolvedService): Promise<CreateServ
     `${module} does not export a function '${exportName}'; ` +
       `export const ${exportName} = (context) => ({ apply() {}, restore() {} })`,
   );
-}
-
-async function importModule(module: string): Promise<UserModule> {
-  try {
-    return await UserModule.load(module);
-  } catch (cause) {
-    const message = `the service ${module} cannot be loaded: ${messageOf(cause)}`;
-    throw new ConclaveError('APP', message, { cause });
-  }
 }

@@ -8,6 +8,7 @@ import type { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import type { NodeLink, Settled } from './node-link.js';
+import type { Outcome } from './node-protocol.js';
 
 interface Open {
   readonly index: number;
@@ -15,8 +16,8 @@ interface Open {
   readonly asked: Set<NodeLink>;
   /** The number of nodes in `asked` that have not replied. */
   waiting: number;
-  readonly resolve: (outcome: 'committed' | 'lost') => void;
-  readonly reject: (error: ConclaveError) => void;
+  /** Resolves the caller's promise, or rejects it if the outcome is `unknown`. */
+  readonly end: (outcome: Outcome) => void;
 }
 
 export class Settlements {
@@ -34,25 +35,14 @@ export class Settlements {
     deadline: Deadline,
   ): Promise<'committed' | 'lost'> {
     return new Promise((resolve, reject) => {
-      const end = (): void => {
+      const end = (outcome: Outcome): void => {
         clearTimeout(timer);
         this.#open.delete(open);
+        if (outcome !== 'unknown') resolve(outcome);
+        else reject(new ConclaveError('TIMEOUT', `the outcome of entry ${index} is unknown`));
       };
-      const open: Open = {
-        index,
-        term,
-        asked: new Set(),
-        waiting: 0,
-        resolve: (outcome) => {
-          end();
-          resolve(outcome);
-        },
-        reject: (error) => {
-          end();
-          reject(error);
-        },
-      };
-      const timer = setTimeout(() => open.reject(unknown(index)), deadline.remainingMs);
+      const open: Open = { index, term, asked: new Set(), waiting: 0, end };
+      const timer = setTimeout(() => end('unknown'), deadline.remainingMs);
       this.#open.add(open);
       this.#ask(open, link);
     });
@@ -71,19 +61,12 @@ export class Settlements {
 
   #handle(open: Open, link: NodeLink, settled: Settled): void {
     open.waiting--;
-    if (settled === 'committed' || settled === 'lost') {
-      open.resolve(settled);
-      return;
-    }
+    if (settled === 'committed' || settled === 'lost') open.end(settled);
     // The node can be asked again after it restarts.
     if (settled === 'died') open.asked.delete(link);
     if (open.waiting > 0 || !this.#open.has(open)) return;
     const other = this.#alive().find((it) => it !== link && !open.asked.has(it));
-    if (other === undefined) open.reject(unknown(open.index));
+    if (other === undefined) open.end('unknown');
     else this.#ask(open, other);
   }
-}
-
-function unknown(index: number): ConclaveError {
-  return new ConclaveError('TIMEOUT', `the outcome of entry ${index} is unknown`);
 }
