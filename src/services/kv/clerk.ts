@@ -108,20 +108,21 @@ export class Clerk {
 
   /** Sets a value. Resolves with the key's new version. */
   put(key: string, value: Value, options?: RequestOptions): Promise<number> {
-    const command = () => encodePut(checkedName(key), bytesOf(value));
-    return this.#grow('put', key, options, command, versionIn);
+    const command = () => encodePut(this.#writable(key), bytesOf(value));
+    return this.#ask('put', key, options, 'once', command, versionIn);
   }
 
   /** Appends to a value, creating the key if necessary. Resolves with the key's new version. */
   append(key: string, value: Value, options?: RequestOptions): Promise<number> {
-    const command = () => encodeAppend(checkedName(key), bytesOf(value), false);
-    return this.#grow('append', key, options, command, versionIn);
+    const command = () => encodeAppend(this.#writable(key), bytesOf(value), false);
+    return this.#ask('append', key, options, 'once', command, versionIn);
   }
 
   /** Appends to a value. Resolves with the previous value, which is empty for a new key. */
   fetchAppend(key: string, value: Value, options?: RequestOptions): Promise<string> {
-    const command = () => encodeAppend(checkedName(key), bytesOf(value), true);
-    return this.#grow('fetchAppend', key, options, command, (it) => textOf(decodeFetched(it)));
+    const command = () => encodeAppend(this.#writable(key), bytesOf(value), true);
+    const decode = (result: Uint8Array) => textOf(decodeFetched(result));
+    return this.#ask('fetchAppend', key, options, 'once', command, decode);
   }
 
   /** Sets a value if the key has `version`. Version 0 requires that the key does not exist. */
@@ -131,8 +132,7 @@ export class Clerk {
     version: number,
     options?: RequestOptions,
   ): Promise<PutIfResult> {
-    this.#assertCapacity();
-    const bytes = encodePutIf(checkedName(key), bytesOf(value), checkedVersion(version));
+    const bytes = encodePutIf(this.#writable(key), bytesOf(value), checkedVersion(version));
     const limits = limitsOf('putIf', options, this.#options.timeoutMs);
     const outcome = await this.#router.of(key).ask('once', bytes, ...limits);
     if (outcome.ok) return decodeWrite(outcome.result);
@@ -186,19 +186,10 @@ export class Clerk {
     };
   }
 
-  /** Sends a write that adds data. It is refused while the disk or memory is nearly full. */
-  #grow<T>(
-    method: string,
-    key: string,
-    options: RequestOptions | undefined,
-    command: () => Uint8Array,
-    decode: (result: Uint8Array) => T,
-  ): Promise<T> {
-    const encode = (): Uint8Array => {
-      this.#assertCapacity();
-      return command();
-    };
-    return this.#ask(method, key, options, 'once', encode, decode);
+  /** Returns the key of a write that adds data. Throws while the disk or memory is nearly full. */
+  #writable(key: string): string {
+    this.#assertCapacity();
+    return checkedName(key);
   }
 
   #read<T>(

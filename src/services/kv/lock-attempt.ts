@@ -92,7 +92,7 @@ export class LockAttempt<Held> implements LockClaim {
     this.#unsubscribes.push(
       onAbort(signal, abort),
       session.hub.subscribe(this.#ticket, () => this.#notified()),
-      AbandonedAttempts.of(client).whenNone(name, () => this.#start()),
+      afterAbandoned(client, name, () => this.#start()),
     );
   }
 
@@ -184,7 +184,7 @@ export class LockAttempt<Held> implements LockClaim {
     this.#endPause?.();
     const { name, client, session } = this.#options;
     if (this.#running === undefined) session.delete(this);
-    else AbandonedAttempts.of(client).add(name, this.#running);
+    else trackAbandoned(client, name, this.#running);
   }
 
   #settle(answerCaller: () => void): void {
@@ -195,47 +195,38 @@ export class LockAttempt<Held> implements LockClaim {
   }
 }
 
-interface PendingAttempts {
-  count: number;
-  readonly waiters: Set<() => void>;
-}
-
-const OF_CLIENTS = new WeakMap<BaseClient, AbandonedAttempts>();
-
 /**
  * Tracks lock attempts whose callers have stopped waiting. Each abandoned attempt still has to
  * leave the queue or release a late grant. The client's next attempt for the same lock waits for
  * that cleanup. Otherwise the new attempt could find the lock held by the old one, and retries
  * would pile up requests while the store has no majority.
  */
-class AbandonedAttempts {
-  readonly #byName = new Map<string, PendingAttempts>();
+const ABANDONED = new WeakMap<BaseClient, Map<string, AbandonedAttempts>>();
 
-  /** The abandoned attempts of all locks that use this client. */
-  static of(client: BaseClient): AbandonedAttempts {
-    const tries = OF_CLIENTS.get(client) ?? new AbandonedAttempts();
-    OF_CLIENTS.set(client, tries);
-    return tries;
-  }
+/** The abandoned attempts for one lock, and the new attempts that wait for them. */
+interface AbandonedAttempts {
+  count: number;
+  readonly waiters: Set<() => void>;
+}
 
-  /** Tracks an attempt until `cleanedUp` settles. If that fails, the lock expires by its TTL. */
-  add(name: string, cleanedUp: Promise<unknown>): void {
-    const late = this.#byName.get(name) ?? { count: 0, waiters: new Set() };
-    this.#byName.set(name, late);
-    late.count++;
-    const over = (): void => {
-      if (--late.count > 0) return;
-      this.#byName.delete(name);
-      for (const waiter of late.waiters) waiter();
-    };
-    cleanedUp.then(over, over);
-  }
+/** Tracks an attempt until `cleanedUp` settles. If that fails, the lock expires by its TTL. */
+function trackAbandoned(client: BaseClient, name: string, cleanedUp: Promise<unknown>): void {
+  const byName = ABANDONED.get(client) ?? new Map<string, AbandonedAttempts>();
+  const attempts = byName.get(name) ?? { count: 0, waiters: new Set() };
+  ABANDONED.set(client, byName.set(name, attempts));
+  attempts.count++;
+  const onSettled = (): void => {
+    if (--attempts.count > 0) return;
+    byName.delete(name);
+    for (const waiter of attempts.waiters) waiter();
+  };
+  cleanedUp.then(onSettled, onSettled);
+}
 
-  /** Calls `then` once no attempt is pending, possibly at once. Returns a function that cancels. */
-  whenNone(name: string, then: () => void): () => void {
-    const waiters = this.#byName.get(name)?.waiters;
-    if (waiters === undefined) then();
-    else waiters.add(then);
-    return () => waiters?.delete(then);
-  }
+/** Calls `then` once no attempt is pending, possibly at once. Returns a function that cancels. */
+function afterAbandoned(client: BaseClient, name: string, then: () => void): () => void {
+  const waiters = ABANDONED.get(client)?.get(name)?.waiters;
+  if (waiters === undefined) then();
+  else waiters.add(then);
+  return () => waiters?.delete(then);
 }
