@@ -2,14 +2,14 @@ import { test } from 'tap';
 import type { ShardConfiguration } from '../../machines/shards/configuration.js';
 import { ClientState } from '../../src/services/redis/clients/client-state.js';
 import type { Announced } from '../../src/services/redis/cluster/announced.js';
-import { ClusterMap } from '../../src/services/redis/cluster/cluster-map.js';
+import { GroupNodes } from '../../src/services/redis/cluster/cluster-map.js';
 import { CLUSTER_COMMANDS } from '../../src/services/redis/commands/cluster-commands.js';
 import { SENTINEL_COMMANDS } from '../../src/services/redis/commands/sentinel-commands.js';
 import type { LocalCall } from '../../src/services/redis/dispatch/local-command.js';
 import type { Reply } from '../../src/services/redis/store/reply.js';
 
 function nodes(announced: Announced): readonly string[][] {
-  const cluster = new ClusterMap(2);
+  const cluster = new GroupNodes(2, { announced, port: 6380 });
   cluster.ports.set(1, 6380).set(2, 6381);
   const groups = [{ gid: 1, servers: [] }];
   cluster.learn({ number: 3, owners: [1, 1], groups } as unknown as ShardConfiguration);
@@ -35,7 +35,9 @@ test('CLUSTER NODES: the port that is asked is among them, also when its group h
 });
 
 test('SENTINEL: a port that has only some of the slots names nobody', (t) => {
-  const services = { cluster: new ClusterMap(2) };
+  const services = {
+    cluster: new GroupNodes(2, { announced: { host: undefined, port: 0 }, port: 6380 }),
+  };
   const argv = ['SENTINEL', 'MASTERS'].map((it) => Buffer.from(it));
   const reply = SENTINEL_COMMANDS['sentinel']?.({ argv, services } as unknown as LocalCall);
   t.match(reply, { error: /^ERR This server is in cluster mode/ });

@@ -16,7 +16,7 @@ import type { Endpoint } from '../../runtime/host/endpoint.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { OnDemandCheck } from '../../runtime/support/on-demand.js';
 import { periodically } from '../../runtime/support/periodic.js';
-import { setTimeout, unixMs } from '../../runtime/support/timers.js';
+import { sleep, unixMs } from '../../runtime/support/timers.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
 import type { DiskSpace, MemorySpace } from '../../store/replicas/shortage.js';
@@ -26,7 +26,7 @@ import type { ClientState, Topic } from './clients/client-state.js';
 import { Settings } from './clients/settings.js';
 import { SlowLog } from './clients/slow-log.js';
 import { type Announced, addressFor } from './cluster/announced.js';
-import { ClusterMap } from './cluster/cluster-map.js';
+import { type ClusterMap, GroupNodes, ServerNodes } from './cluster/cluster-map.js';
 import { LeaderPoller } from './cluster/leader-poller.js';
 import { LeaderPorts } from './cluster/leader-ports.js';
 import { OtherPorts } from './cluster/other-ports.js';
@@ -132,7 +132,7 @@ class PortThread implements PortServices {
     this.stats = new CommandStats(this.input.stats);
     this.#endpoint = endpoint;
     this.clusterVersion = () => context.clusterVersion();
-    const { controllers, sessionTtlMicros, times, isCluster, about, server } = this.input;
+    const { controllers, sessionTtlMicros, times, clusterNodes, about, server } = this.input;
     const onRefused = (client: string, reason: string): void => {
       this.#post({ type: 'tlsRefused', client, reason });
     };
@@ -141,7 +141,7 @@ class PortThread implements PortServices {
     const isMoreNear = (): boolean => this.clients.size > 1;
     const options = { nodes: controllers, sessionTtlMicros, isDead, isMoreNear };
     this.#shards = new RsmEndpoint(endpoint, () => context.now(), options);
-    const isWhole = !isCluster;
+    const isWhole = clusterNodes === undefined;
     this.store = createStore(this.#shards.client, { requestMs: times.requestMs, isWhole });
     this.shards = about.shards;
     this.tracking = new Tracking(
@@ -149,8 +149,6 @@ class PortThread implements PortServices {
       (isWanted) => this.#keys.track(isWanted),
       clientBytesMax(about.maxMemoryBytes) / 2,
     );
-    const leaders = isCluster && server !== undefined ? new LeaderPorts(server) : undefined;
-    this.cluster = isCluster ? new ClusterMap(about.shards, leaders) : undefined;
     const { settings, subscriptions } = this;
     const servers = () => context.servers();
     const address = () => addressFor({ localHost: this.input.host }, this);
@@ -167,15 +165,18 @@ class PortThread implements PortServices {
         subscriptions.publish({ channel: bytesOf(name), message: bytesOf(text), isOfShard: false });
       },
     });
-    this.#leaderPoller =
-      leaders &&
-      new LeaderPoller(leaders, {
+    if (clusterNodes === 'groups') this.cluster = new GroupNodes(about.shards, this);
+    if (clusterNodes === 'servers') {
+      const leaders = new LeaderPorts(server as string);
+      this.cluster = new ServerNodes(about.shards, this, leaders);
+      this.#leaderPoller = new LeaderPoller(leaders, {
         ...{ endpoint, servers },
         status: (node) => this.status(node),
         configuration: () => this.#known,
         mustPoll: () => mustPoll(this.clusterVersion()),
         address: () => (this.port === 0 || this.#isDraining ? undefined : address()),
       });
+    }
     endpoint.onNotice(({ type }) => type === 'elected' && this.#leaderPoller?.changed());
     this.#keys = new KeyListener({
       ...{ endpoint, settings, subscriptions, tracking: this.tracking },
@@ -317,7 +318,7 @@ class PortThread implements PortServices {
   async #awaitStore(): Promise<void> {
     while (!(await this.#reachesAllShards())) {
       if (this.#isClosed) return;
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+      await sleep(AGAIN_MS);
     }
     if (this.cluster !== undefined) {
       await this.configuration();
@@ -325,7 +326,7 @@ class PortThread implements PortServices {
       this.#follower.request();
       await this.#warnOfHiddenKeys();
     }
-    if (this.input.server !== undefined && !this.#isClosed) {
+    if (!this.#isClosed) {
       void this.sentinel.check();
       this.#stopProbes = periodically(PROBE_MS, () => this.#probeIfNeeded());
     }

@@ -11,7 +11,9 @@
 import { createHash } from 'node:crypto';
 import { SLOTS, shardOf } from '../../../../actors/shards/slots.js';
 import type { GroupId, ShardConfiguration } from '../../../../machines/shards/configuration.js';
-import type { LeaderPorts } from './leader-ports.js';
+import type { ClientState } from '../clients/client-state.js';
+import { type AnnouncingPort, addressFor, type PortAddress } from './announced.js';
+import type { LeaderPorts, OtherPort } from './leader-ports.js';
 
 export type SlotRange = readonly [first: number, last: number];
 
@@ -23,19 +25,28 @@ export function clusterNodeId(owner: PortOwner): string {
   return createHash('sha1').update(`conclave ${kind} ${owner}`).digest('hex');
 }
 
-export class ClusterMap {
-  /** The port of each group, including groups that have left. */
+export abstract class ClusterMap {
+  /** The port of each group that has its own, including groups that have left. */
   readonly ports = new Map<GroupId, number>();
-  /** Undefined if the store runs on a single server. */
-  readonly leaders: LeaderPorts | undefined;
+  protected readonly server: AnnouncingPort;
+  /** The current groups, in ascending order. */
+  protected groups: readonly GroupId[] = [];
   #owners: readonly GroupId[];
-  #groups: readonly GroupId[] = [];
   #number = -1;
 
-  constructor(shards: number, leaders?: LeaderPorts) {
-    this.leaders = leaders;
+  constructor(shards: number, server: AnnouncingPort) {
+    this.server = server;
     this.#owners = Array.from({ length: shards }, () => 0);
   }
+
+  /** The node that the client is connected to. */
+  abstract nodeOfClient(client: ClientState): PortOwner;
+  /** The node that is reported as the owner of a group's slots. */
+  protected abstract nodeOfGroup(gid: GroupId): PortOwner;
+  /** The nodes to list for a client. */
+  abstract nodesFor(client: ClientState): readonly (readonly [PortOwner, OtherPort])[];
+  /** Where a client must send the commands for a slot. Undefined if no node serves it. */
+  abstract route(client: ClientState, slot: number): PortAddress | 'here' | undefined;
 
   /** The number of the configuration that this map reflects. */
   get number(): number {
@@ -46,21 +57,16 @@ export class ClusterMap {
     if (number <= this.#number) return;
     this.#number = number;
     this.#owners = owners;
-    this.#groups = groups.map(({ gid }) => gid);
+    this.groups = groups.map(({ gid }) => gid);
   }
 
-  ownerOf(slot: number): GroupId {
+  protected groupOf(slot: number): GroupId {
     return this.#owners[shardOf(slot, this.#owners.length)] as GroupId;
   }
 
   shardsOf(owner: PortOwner): readonly number[] {
-    const gids = this.#groups.filter((gid) => (this.leaders?.serverOf(gid) ?? gid) === owner);
+    const gids = this.groups.filter((gid) => this.nodeOfGroup(gid) === owner);
     return this.#owners.flatMap((gid, shard) => (gids.includes(gid) ? [shard] : []));
-  }
-
-  /** The current groups that have a port, in ascending order. */
-  get groups(): readonly GroupId[] {
-    return this.#groups.filter((gid) => this.ports.has(gid));
   }
 
   /** The owner's slot ranges in ascending order. Adjacent ranges are merged. */
@@ -74,6 +80,61 @@ export class ClusterMap {
       else ranges.push([from, to]);
     }
     return ranges;
+  }
+}
+
+/** Each group is a Redis Cluster node. */
+export class GroupNodes extends ClusterMap {
+  nodeOfClient({ gid }: ClientState): GroupId {
+    return gid as GroupId;
+  }
+
+  protected nodeOfGroup(gid: GroupId): GroupId {
+    return gid;
+  }
+
+  nodesFor(client: ClientState): readonly (readonly [GroupId, OtherPort])[] {
+    const gids = new Set(this.groups.filter((gid) => this.ports.has(gid)));
+    // A group that has left owns no slots, but its port must still list itself.
+    gids.add(this.nodeOfClient(client));
+    return [...gids].map((gid) => {
+      const address = addressFor(client, this.server, this.ports.get(gid));
+      return [gid, { address, isUnreachable: false }];
+    });
+  }
+
+  route(client: ClientState, slot: number): PortAddress | 'here' | undefined {
+    const gid = this.groupOf(slot);
+    if (gid === client.gid) return 'here';
+    const port = this.ports.get(gid);
+    return port === undefined ? undefined : addressFor(client, this.server, port);
+  }
+}
+
+/** Each server is a Redis Cluster node, and has the slots of the groups that it leads. */
+export class ServerNodes extends ClusterMap {
+  readonly #leaders: LeaderPorts;
+
+  constructor(shards: number, server: AnnouncingPort, leaders: LeaderPorts) {
+    super(shards, server);
+    this.#leaders = leaders;
+  }
+
+  nodeOfClient(): string {
+    return this.#leaders.own;
+  }
+
+  protected nodeOfGroup(gid: GroupId): string {
+    return this.#leaders.serverOf(gid);
+  }
+
+  nodesFor(client: ClientState): readonly (readonly [string, OtherPort])[] {
+    const { own, others } = this.#leaders;
+    return [[own, { address: addressFor(client, this.server), isUnreachable: false }], ...others];
+  }
+
+  route(_: ClientState, slot: number): PortAddress | 'here' {
+    return this.#leaders.elsewhere(this.groupOf(slot)) ?? 'here';
   }
 }
 

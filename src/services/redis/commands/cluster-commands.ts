@@ -3,7 +3,7 @@
 import type { Status } from '../../../../actors/raft/clients.js';
 import { SLOTS, slotOf } from '../../../../actors/shards/slots.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
-import { performance, setTimeout } from '../../../runtime/support/timers.js';
+import { performance, sleep } from '../../../runtime/support/timers.js';
 import { addressFor } from '../cluster/announced.js';
 import { clusterNodeId, type SlotRange } from '../cluster/cluster-map.js';
 import type { LocalCall, LocalCommand, LocalCommands } from '../dispatch/local-command.js';
@@ -28,25 +28,12 @@ function nodesFor({ client, services }: LocalCall): readonly ClusterNode[] {
     const id = clusterNodeId(ONLY_GROUP);
     return [{ id, ...addressFor(client, services), isMyself: true, ranges: [[0, SLOTS - 1]] }];
   }
-  const { groups, leaders } = cluster;
-  if (leaders !== undefined) {
-    const own = { address: addressFor(client, services), isUnreachable: false };
-    return [[leaders.own, own] as const, ...leaders.others].map(([server, port]) => ({
-      id: clusterNodeId(server),
-      ...port.address,
-      isMyself: port === own,
-      isUnreachable: port.isUnreachable,
-      ranges: cluster.rangesOf(server),
-    }));
-  }
-  const isShown = client.gid === undefined || groups.includes(client.gid);
-  // A group that has left owns no slots, but its port must still list itself.
-  const shown = isShown ? groups : [...groups, client.gid as GroupId];
-  return shown.map((gid) => ({
-    id: clusterNodeId(gid),
-    ...addressFor(client, services, cluster.ports.get(gid)),
-    isMyself: gid === client.gid,
-    ranges: cluster.rangesOf(gid),
+  return cluster.nodesFor(client).map(([node, { address, isUnreachable }]) => ({
+    id: clusterNodeId(node),
+    ...address,
+    isMyself: node === cluster.nodeOfClient(client),
+    isUnreachable,
+    ranges: cluster.rangesOf(node),
   }));
 }
 
@@ -108,7 +95,7 @@ const shards: LocalCommand = (call) => {
 };
 
 const myId: LocalCommand = ({ client, services }) =>
-  bulk(clusterNodeId(services.cluster?.leaders?.own ?? client.gid ?? ONLY_GROUP));
+  bulk(clusterNodeId(services.cluster?.nodeOfClient(client) ?? ONLY_GROUP));
 
 const WAIT_AGAIN_MS = 10;
 
@@ -147,7 +134,7 @@ const wait: LocalCommand = async ({ argv, client, services }) => {
     const count = await holdersOf(services, marks);
     const isOver = performance.now() >= endMs || !services.clients.has(client.id);
     if (isOver || (marks.size > 0 && count >= wanted)) return count;
-    await new Promise((resolve) => setTimeout(resolve, WAIT_AGAIN_MS));
+    await sleep(WAIT_AGAIN_MS);
   }
 };
 

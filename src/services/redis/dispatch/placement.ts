@@ -5,7 +5,6 @@
 
 import { shardOf, slotOf } from '../../../../actors/shards/slots.js';
 import type { ClientState } from '../clients/client-state.js';
-import { addressFor, type PortAddress } from '../cluster/announced.js';
 import type { ClientServices } from '../port/port-services.js';
 import { refusal } from '../protocol/arguments.js';
 import { commandOf, keysOf } from '../store/commands.js';
@@ -81,10 +80,9 @@ export class Placement {
   }
 
   /** Returns the shards that a whole-keyspace command covers on this port. */
-  shardsOf({ gid }: ClientState): readonly number[] {
+  shardsOf(client: ClientState): readonly number[] {
     const { shards, cluster } = this.#services;
-    const owner = cluster?.leaders?.own ?? gid;
-    if (cluster !== undefined && owner !== undefined) return cluster.shardsOf(owner);
+    if (cluster !== undefined) return cluster.shardsOf(cluster.nodeOfClient(client));
     return Array.from({ length: shards }, (_, shard) => shard);
   }
 
@@ -97,18 +95,8 @@ export class Placement {
       if (slotOf(keys[at] as Uint8Array) !== slot) return CROSS_SLOT_IN_CLUSTER;
     }
     const { cluster, shards } = this.#services;
-    const owner = cluster?.ownerOf(slot) ?? 0;
-    if (cluster?.leaders !== undefined) {
-      const address = cluster.leaders.elsewhere(owner);
-      return address === undefined ? shardOf(slot, shards) : moved(slot, address);
-    }
-    if (owner === client.gid) return shardOf(slot, shards);
-    const port = cluster?.ports.get(owner);
-    if (port === undefined) return NOT_SERVED;
-    return moved(slot, addressFor(client, this.#services, port));
+    const route = cluster?.route(client, slot);
+    if (route === 'here') return shardOf(slot, shards);
+    return route === undefined ? NOT_SERVED : refusal(`MOVED ${slot} ${route.host}:${route.port}`);
   }
-}
-
-function moved(slot: number, { host, port }: PortAddress): ErrorReply {
-  return refusal(`MOVED ${slot} ${host}:${port}`);
 }

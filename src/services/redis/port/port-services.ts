@@ -66,7 +66,7 @@ export interface ClientServices {
   /** The number of shards. */
   readonly shards: number;
   /** The slot map. Undefined outside cluster mode. */
-  readonly cluster: Pick<ClusterMap, 'leaders' | 'ownerOf' | 'ports' | 'shardsOf'> | undefined;
+  readonly cluster: ClusterMap | undefined;
   /** See `addressFor`. */
   readonly announced: Announced;
   /** The first port that the server opened. */
@@ -88,7 +88,6 @@ export interface PortServices extends ClientServices {
   readonly tls: ClientTls | undefined;
   readonly slowLog: SlowLog;
   readonly sentinel: Sentinel;
-  readonly cluster: ClusterMap | undefined;
   /** The reason why this server cannot serve clients, or undefined if it can. */
   readonly whyCutOff: string | undefined;
   nextClientId(): number;

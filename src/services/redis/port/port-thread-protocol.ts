@@ -48,8 +48,8 @@ export interface PortThreadInput {
   readonly controllers: readonly string[];
   /** This server's name in a cluster of servers, such as `@a`. Undefined for a single server. */
   readonly server: string | undefined;
-  /** Enables Redis Cluster redirects, between the ports of groups or between servers. */
-  readonly isCluster: boolean;
+  /** Which parts of the store appear as Redis Cluster nodes. Undefined outside cluster mode. */
+  readonly clusterNodes: 'groups' | 'servers' | undefined;
   readonly sessionTtlMicros: number;
   /** The SHA-256 digest of the password. Undefined if no password is required. */
   readonly passwordDigest: Uint8Array | undefined;

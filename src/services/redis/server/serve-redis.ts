@@ -348,20 +348,21 @@ export class RedisServer extends StoreHandle {
     this.#portThread.handleEvent(event);
   }
 
-  get #hasGroupPorts(): boolean {
-    return this.#options.cluster === true && this.#options.join === undefined;
+  get #clusterNodes(): PortThreadInput['clusterNodes'] {
+    if (!this.#options.cluster) return undefined;
+    return this.#options.join === undefined ? 'groups' : 'servers';
   }
 
   #firstPorts(): readonly PortOfGroup[] {
     const { port = DEFAULT_PORT } = this.#options;
-    if (!this.#hasGroupPorts) return [{ gid: null, port }];
+    if (this.#clusterNodes !== 'groups') return [{ gid: null, port }];
     return this.groups.map(({ gid }, at) => ({ gid, port: port === 0 ? 0 : port + at }));
   }
 
   /** Opens a group's port. It stays open if the group leaves, to redirect its clients. */
   async #openFor(gid: GroupId): Promise<void> {
     const { ports } = this.#portThread;
-    if (!this.#hasGroupPorts || ports.some((it) => it.gid === gid)) return;
+    if (this.#clusterNodes !== 'groups' || ports.some((it) => it.gid === gid)) return;
     const { port = DEFAULT_PORT } = this.#options;
     const next = port === 0 ? 0 : Math.max(...ports.map((it) => it.port)) + 1;
     await this.#portThread
@@ -379,7 +380,7 @@ export class RedisServer extends StoreHandle {
       sentinelNames: this.#options.sentinelNames,
       controllers: layout.controllerAddresses,
       server: layout.server && serverAddress(layout.server),
-      isCluster: this.#options.cluster ?? false,
+      clusterNodes: this.#clusterNodes,
       sessionTtlMicros: rsm.sessionTtlMicros,
       passwordDigest: digest === undefined || digest === '' ? undefined : Uint8Array.from(digest),
       tls: this.tls,
