@@ -5,51 +5,33 @@ import {
   type Shard,
 } from '../../../../machines/shards/configuration.js';
 import { usage } from '../../../runtime/support/errors.js';
+import type { ShardAdmin } from '../../../store/topology/shard-admin.js';
 
 export type AdminRequest =
-  | { readonly verb: 'status' | 'stop' }
+  | { readonly verb: 'status' | 'servers' | 'stop' }
   | { readonly verb: 'join'; readonly groups: readonly JoiningGroup[] }
-  | { readonly verb: 'leave'; readonly gids: readonly GroupId[] }
-  | { readonly verb: 'move'; readonly shards: readonly Shard[]; readonly gid: GroupId }
-  | { readonly verb: 'transfer'; readonly gid: GroupId; readonly node: string }
-  /** `count` is the target number of replicas. If undefined, one replica is added. */
-  | { readonly verb: 'add-replica'; readonly gid: GroupId; readonly count: number | undefined }
-  | { readonly verb: 'remove-replica'; readonly gid: GroupId; readonly node: string }
-  | { readonly verb: 'snapshot'; readonly gid: GroupId }
   | { readonly verb: 'backup'; readonly file: string }
-  | { readonly verb: 'servers' }
-  | { readonly verb: 'drain' | 'undrain' | 'remove'; readonly server: string }
-  | { readonly verb: 'replace'; readonly server: string; readonly by: string }
-  | { readonly verb: 'finish-upgrade'; readonly without: readonly string[] }
+  /** Any command that only calls one method of `ShardAdmin`. */
+  | { readonly verb: 'change'; readonly apply: (admin: ShardAdmin) => Promise<unknown> }
   /** `number` selects a configuration. If undefined, the latest is returned. */
   | { readonly verb: 'query'; readonly number: number | undefined };
 
-export interface JoiningGroup {
+interface JoiningGroup {
   readonly gid: GroupId;
-  /** If undefined, the group gets the replica count that the server was started with. */
-  readonly replicas: number | undefined;
+  /** If absent, the group gets the replica count that the server was started with. */
+  readonly replicas?: number;
 }
 
 const REPLICAS_MAX = 9;
 
-interface VerbRow {
-  readonly verb: AdminRequest['verb'];
-  readonly operands: string;
-  /** The minimum and maximum number of arguments after the verb. */
-  readonly words: readonly [min: number, max: number];
-  readonly text: string;
-}
-
 const MANY = Number.POSITIVE_INFINITY;
 
-const row = (
-  verb: VerbRow['verb'],
-  operands: string,
-  words: VerbRow['words'],
-  text: string,
-): VerbRow => ({ verb, operands, words, text });
+/** `words` is the minimum and maximum number of arguments after the verb. */
+function row<V extends string>(verb: V, operands: string, words: [number, number], text: string) {
+  return { verb, operands, words, text };
+}
 
-export const ADMIN_VERBS: readonly VerbRow[] = [
+export const ADMIN_VERBS = [
   row('status', '', [0, 0], 'show the groups, their replicas and their shards'),
   row('join', 'GID[:REPLICAS]…', [1, MANY], 'start groups and give them their share of the shards'),
   row('leave', 'GID…', [1, MANY], "move the groups' shards to other groups, and stop them"),
@@ -93,32 +75,42 @@ export function parseAdminRequest(words: readonly string[]): AdminRequest {
       return { verb };
     case 'join':
       return { verb, groups: distinct(rest).map(joining) };
-    case 'leave':
-      return { verb, gids: distinct(rest).map(groupId) };
+    case 'leave': {
+      const gids = distinct(rest).map(groupId);
+      return { verb: 'change', apply: (admin) => admin.leave(gids) };
+    }
     case 'move':
-      return { verb, shards: distinct(first.split(',')).map(shardNumber), gid: groupId(second) };
+      return change(verb, distinct(first.split(',')).map(shardNumber), groupId(second));
     case 'transfer':
+      return change(verb, groupOrController(first), second);
     case 'remove-replica':
-      return { verb, gid: groupOrController(first), node: second };
+      return change('removeReplica', groupOrController(first), second);
     case 'add-replica': {
       const count = second === '' ? undefined : whole(second, 'replicas');
-      return { verb, gid: groupOrController(first), count };
+      return change('addReplica', groupOrController(first), { count });
     }
     case 'snapshot':
-      return { verb, gid: groupOrController(first) };
+      return change(verb, groupOrController(first));
     case 'backup':
       return { verb, file: first };
     case 'drain':
     case 'undrain':
     case 'remove':
-      return { verb, server: first };
+      return change(verb, first);
     case 'replace':
-      return { verb, server: first, by: second };
+      return change(verb, first, second);
     case 'finish-upgrade':
-      return { verb, without: distinct(rest) };
+      return change('finishUpgrade', distinct(rest));
     case 'query':
       return { verb, number: first === '' ? undefined : whole(first, 'a configuration') };
   }
+}
+
+function change<M extends keyof ShardAdmin>(
+  method: M,
+  ...args: Parameters<ShardAdmin[M]>
+): AdminRequest {
+  return { verb: 'change', apply: (admin) => Reflect.apply(admin[method], admin, args) };
 }
 
 function joining(word: string): JoiningGroup {
@@ -127,7 +119,7 @@ function joining(word: string): JoiningGroup {
   if (more.length > 0 || count === 0) {
     throw usage(`'${word}': a group has 1 to ${REPLICAS_MAX} replicas, such as 3:5`);
   }
-  return { gid: groupId(gid), replicas: count };
+  return { gid: groupId(gid), ...(count !== undefined && { replicas: count }) };
 }
 
 /** Also accepts 0, which names the controller's Raft group. */

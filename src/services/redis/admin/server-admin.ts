@@ -9,14 +9,8 @@ import { usage } from '../../../runtime/support/errors.js';
 import { setImmediate } from '../../../runtime/support/timers.js';
 import { takeBackup } from '../../../store/backup/take-backup.js';
 import type { Store } from '../../../store/store.js';
-import type { ShardAdmin } from '../../../store/topology/shard-admin.js';
 import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
-import {
-  type AdminRequest,
-  type JoiningGroup,
-  parseAdminRequest,
-  WITH_WARNINGS,
-} from './admin-request.js';
+import { parseAdminRequest, WITH_WARNINGS } from './admin-request.js';
 import { BackupDownloads } from './backup-download.js';
 
 export class ServerAdmin {
@@ -37,63 +31,31 @@ export class ServerAdmin {
     if (download !== undefined) return download;
     const wantsWarnings = words[0] === WITH_WARNINGS;
     const request = parseAdminRequest(words.slice(wantsWarnings ? 1 : 0));
-    if (request.verb === 'query') return JSON.stringify(await this.#query(request.number));
-    if (request.verb === 'servers') return JSON.stringify(await this.#store.admin({}).servers());
-    if (request.verb === 'status') return JSON.stringify(this.#store.topology.summary());
     const warnings: string[] = [];
-    await this.#change(request, (warning) => warnings.push(warning));
-    return wantsWarnings && warnings.length > 0 ? JSON.stringify(warnings) : 'OK';
-  }
-
-  async #change(
-    request: Exclude<AdminRequest, { verb: 'query' | 'servers' }>,
-    onWarning: (message: string) => void,
-  ): Promise<void> {
-    const admin = this.#store.admin({ idempotent: true, onWarning });
+    const admin = this.#store.admin({ idempotent: true, onWarning: (it) => warnings.push(it) });
     switch (request.verb) {
+      case 'query':
+        return JSON.stringify(await this.#query(request.number));
+      case 'servers':
+        return JSON.stringify(await this.#store.admin({}).servers());
       case 'status':
-        return;
+        return JSON.stringify(this.#store.topology.summary());
       case 'backup':
         throw usage("the server writes no files for a client: run 'conclave admin backup FILE'");
       case 'stop':
-        for (const warning of this.#store.topology.warningsOfStop()) onWarning(warning);
+        warnings.push(...this.#store.topology.warningsOfStop());
         // The reply to this command is sent first.
         setImmediate(() => void this.#store.close().catch(() => {}));
-        return;
+        break;
       case 'join':
-        return this.#join(admin, request.groups);
-      case 'leave':
-        return admin.leave(request.gids);
-      case 'move':
-        return admin.move(request.shards, request.gid);
-      case 'transfer':
-        return admin.transfer(request.gid, request.node);
-      case 'add-replica':
-        await admin.addReplica(request.gid, { count: request.count });
-        return;
-      case 'remove-replica':
-        return admin.removeReplica(request.gid, request.node);
-      case 'snapshot':
-        return admin.snapshot(request.gid);
-      case 'drain':
-        return admin.drain(request.server);
-      case 'undrain':
-        return admin.undrain(request.server);
-      case 'remove':
-        return admin.remove(request.server);
-      case 'replace':
-        return admin.replace(request.server, request.by);
-      case 'finish-upgrade':
-        return admin.finishUpgrade(request.without);
+        // Open the ports first, because clients are redirected as soon as a group owns a slot.
+        for (const { gid } of request.groups) await this.#openPort(gid);
+        await admin.join(request.groups);
+        break;
+      case 'change':
+        await request.apply(admin);
     }
-  }
-
-  /** Opens the ports first, because clients are redirected as soon as a group owns a slot. */
-  async #join(admin: ShardAdmin, groups: readonly JoiningGroup[]): Promise<void> {
-    for (const { gid } of groups) await this.#openPort(gid);
-    await admin.join(
-      groups.map(({ gid, replicas }) => ({ gid, ...(replicas !== undefined && { replicas }) })),
-    );
+    return wantsWarnings && warnings.length > 0 ? JSON.stringify(warnings) : 'OK';
   }
 
   async #query(number: number | undefined): Promise<object> {
