@@ -2,7 +2,7 @@ import { test } from 'tap';
 import type { Done } from '../../actors/rsm/requests.js';
 import { THREAD_LOOP } from '../../src/runtime/support/event-loop.js';
 import type { ClientState } from '../../src/services/redis/clients/client-state.js';
-import { Upload } from '../../src/services/redis/dispatch/upload.js';
+import { uploadAndExecute } from '../../src/services/redis/dispatch/upload.js';
 import { LONG_WORD_BYTES } from '../../src/services/redis/protocol/limits.js';
 import type { Store } from '../../src/services/redis/requests/store.js';
 import { StoreRequest } from '../../src/services/redis/requests/store-request.js';
@@ -23,7 +23,7 @@ test('upload: after a part others have the log for as long as it took, up to a b
   const request = { argv: [new Uint8Array(LONG_WORD_BYTES + 1)], random: 0 };
   const asked = new StoreRequest({ request, isRead: false, shard: 0 });
   const loop = { ...THREAD_LOOP, elapsedMs: () => nowMs, after };
-  Upload.later({ client: { ask } } as unknown as Store, {} as ClientState, asked, loop).begin(
+  uploadAndExecute({ client: { ask } } as unknown as Store, {} as ClientState, asked, loop).begin(
     () => {},
   );
   t.same(pauses, [3, 20, 1, 7]);

@@ -3,18 +3,14 @@ import type { Reply } from '../store/reply.js';
 
 /** A reply that is computed asynchronously. The client's later commands wait for it. */
 export class DeferredReply {
-  readonly #begin: (done: (reply: Reply) => void) => void;
+  /** Starts the work. `done` is called exactly once, possibly synchronously. */
+  readonly begin: (done: (reply: Reply) => void) => void;
   /** See `StoreRequest.isTransaction`. */
   readonly isTransaction: boolean;
 
   constructor(begin: (done: (reply: Reply) => void) => void, isTransaction = false) {
-    this.#begin = begin;
+    this.begin = begin;
     this.isTransaction = isTransaction;
-  }
-
-  /** Starts the work. `done` is called exactly once, possibly synchronously. */
-  begin(done: (reply: Reply) => void): void {
-    this.#begin(done);
   }
 }
 

@@ -12,10 +12,9 @@ export function noteCommand(
   client: ClientState,
   spec: CommandSpec,
   argv: Argv,
-  unixMs: number,
 ): void {
-  if (!services.monitors.isEmpty && spec.name !== 'monitor') {
-    services.monitors.show(client, withoutPassword(spec, argv), unixMs);
+  if (services.monitors.size > 0 && spec.name !== 'monitor') {
+    services.monitors.show(client, withoutPassword(spec, argv), client.lastUsedMs);
   }
   if (client.tracked !== undefined && client.collected === undefined) {
     noteReads(services, client, [argv]);

@@ -22,7 +22,7 @@ import {
   SLOTS,
   shardOf,
 } from '../store/commands.js';
-import { commandTooLong, NO_ROOM, NOT_IN_A_SESSION } from '../store/errors.js';
+import { commandTooLong, EXEC_ABORTED, NO_ROOM, NOT_IN_A_SESSION } from '../store/errors.js';
 import type { ErrorReply, Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
 import { effectOnLibraries } from '../store/scripts/function-command.js';
@@ -36,7 +36,7 @@ import { Placement } from './placement.js';
 import { RequestBuilder } from './request-builder.js';
 import { exhaustedResource, isGrowing, mayRunScriptUnderShortage } from './resource-checks.js';
 import { isKill, SlowScripts } from './slow-scripts.js';
-import { isLong, Upload } from './upload.js';
+import { isLong, uploadAndExecute } from './upload.js';
 
 /** Commands that execute immediately, even after `MULTI`. */
 const NOT_COLLECTED = new Set(['multi', 'exec', 'discard', 'watch', 'quit', 'reset']);
@@ -117,7 +117,6 @@ function refusalInSession(spec: CommandSpec, argv: Argv): ErrorReply | undefined
 }
 
 const NO_AUTH = refusal('NOAUTH Authentication required.');
-const EXEC_ABORT = refusal('EXECABORT Transaction discarded because of previous errors.');
 
 /** As in Redis, a rejected `EXEC` discards the transaction. */
 function abandon(client: ClientState, { error }: ErrorReply): ErrorReply {
@@ -174,7 +173,7 @@ export class Execution<D extends ClientServices = PortServices> {
       return refused as ErrorReply;
     }
     client.lastCommand = wholeName(spec, argv);
-    noteCommand(this.#services, client, spec, argv, client.lastUsedMs);
+    noteCommand(this.#services, client, spec, argv);
     return this.#dispatch(client, spec, normalized(argv, spec));
   }
 
@@ -304,7 +303,7 @@ export class Execution<D extends ClientServices = PortServices> {
     const { watched } = client;
     client.collected = undefined;
     client.watched = [];
-    if (isAborted) return EXEC_ABORT;
+    if (isAborted) return EXEC_ABORTED;
     noteReads(this.#services, client, commands);
     // Count the growth again: the estimate made at queueing time may have expired.
     for (const argv of commands) {
@@ -312,21 +311,16 @@ export class Execution<D extends ClientServices = PortServices> {
     }
     const shortage = this.#shortage(client);
     if (shortage !== undefined && commands.some((argv) => isGrowing(argv))) {
-      return refusal(`EXECABORT Transaction discarded because of: ${shortage.error}`);
+      return abandon(client, shortage);
     }
     const multi = commands.flatMap(storeCommandsOf);
+    const all = (stored: readonly Reply[] = []): Reply => this.#all(client, commands, stored);
     if (multi.length === 0 && watched.length === 0) {
-      const all = (): Reply => this.#all(client, commands, []);
       return hasSideEffects ? new OrderedReply(all) : all();
     }
-    const all = (stored: readonly Reply[]): Reply => this.#all(client, commands, stored);
-    const step = this.#requests.transaction(
-      client,
-      { multi, watch: watched },
-      { all, hasSideEffects },
-    );
+    const step = this.#requests.transaction(client, { multi, watch: watched }, all, hasSideEffects);
     if (!isLongTransaction(collected) || !(step instanceof StoreRequest)) return step;
-    return Upload.later(this.#services.store, client, step, this.#loop);
+    return uploadAndExecute(this.#services.store, client, step, this.#loop);
   }
 
   /** Merges the store's replies with those of local commands, in transaction order. */

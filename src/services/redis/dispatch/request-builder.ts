@@ -33,19 +33,7 @@ import { usageReads, usageReply } from './memory-usage.js';
 import { ALL_SHARDS, CROSS_SLOT, Placement, SEVERAL } from './placement.js';
 import { exhaustedResource } from './resource-checks.js';
 import type { SlowScripts } from './slow-scripts.js';
-import { isLong, plainBytes, Upload } from './upload.js';
-
-/** Commands that need a random number, or that can run such a command. */
-const NEEDS_RANDOM = new Set([
-  'randomkey',
-  'conclave.session',
-  'eval',
-  'evalsha',
-  'eval_ro',
-  'evalsha_ro',
-  'fcall',
-  'fcall_ro',
-]);
+import { isLong, plainBytes, uploadAndExecute } from './upload.js';
 
 /** Commands whose result can be larger than their arguments. They use `WIDE_LIMITS`. */
 const WIDE = new Set(['append', 'setrange', 'restore']);
@@ -71,7 +59,7 @@ export class RequestBuilder {
     const step = this.#command(client, spec, argv);
     if (!(step instanceof StoreRequest)) return step;
     if (isLong(argv)) {
-      return step.isRead ? step : Upload.later(this.#services.store, client, step, this.#loop);
+      return step.isRead ? step : uploadAndExecute(this.#services.store, client, step, this.#loop);
     }
     // A script that carries a low-memory or low-disk flag skips the trial run.
     const isTried = this.#slow.tries(spec) && !(step.request instanceof Uint8Array);
@@ -87,7 +75,8 @@ export class RequestBuilder {
     if (sizeBytes > WIDE_LIMITS.commandBytes) return commandTooLong(WIDE_LIMITS);
     const isWide = hasScript || WIDE.has(spec.name) || sizeBytes > LIMITS.commandBytes;
     const isMetered = hasScript && this.#isMetered;
-    const random = this.#randomFor(spec);
+    // Random numbers travel in the request, so that all replicas compute the same result.
+    const random = hasScript || spec.name === 'randomkey' ? this.#loop.random() : 0;
     const command = { argv, random, database: client.database, isWide, isMetered };
     const mayRunUnderShortage = spec.group === 'scripting' && !isRead && !isLong(argv);
     const shortage = mayRunUnderShortage
@@ -137,10 +126,8 @@ export class RequestBuilder {
   transaction(
     client: ClientState,
     transaction: Transaction,
-    {
-      all,
-      hasSideEffects,
-    }: { readonly all: (stored: readonly Reply[]) => Reply; readonly hasSideEffects: boolean },
+    all: (stored: readonly Reply[]) => Reply,
+    hasSideEffects: boolean,
   ): Step {
     const { multi, watch } = transaction;
     const place = this.#placement.ofAll(multi, watch);
@@ -228,9 +215,4 @@ export class RequestBuilder {
     for (const publication of given.published) this.#services.publish(publication);
     return given.reply;
   };
-
-  /** Random numbers travel in the request, so that all replicas compute the same result. */
-  #randomFor({ name }: CommandSpec): number {
-    return NEEDS_RANDOM.has(name) ? this.#loop.random() : 0;
-  }
 }

@@ -11,6 +11,7 @@ import type { EventLoop } from '../../../runtime/support/event-loop.js';
 import { DeferredReply } from '../clients/deferred-reply.js';
 import type { Settings } from '../clients/settings.js';
 import { TOO_MANY_STEPS } from '../lua/lua.js';
+import type { ClientServices } from '../port/port-services.js';
 import { bulk, refusal, wordAt } from '../protocol/arguments.js';
 import { sendSingle } from '../requests/send-single.js';
 import type { Store } from '../requests/store.js';
@@ -71,13 +72,7 @@ export class SlowScripts {
   readonly #loop: EventLoop;
   readonly #tried = new Set<ScriptTrial>();
 
-  constructor(
-    services: {
-      readonly store: Store;
-      readonly settings: Pick<Settings, 'busyThresholdMs'>;
-    },
-    loop: EventLoop,
-  ) {
+  constructor(services: ClientServices, loop: EventLoop) {
     this.#store = services.store;
     this.#settings = services.settings;
     this.#loop = loop;
@@ -153,7 +148,7 @@ export class SlowScripts {
 
   #try(tried: ScriptTrial, asked: StoreRequest, steps: number): void {
     const request = encodeTrial(asked.request as Command, steps);
-    sendSingle(this.#store, { asked, kind: 'read', request }, (outcome = CROSS_SLOT) => {
+    sendSingle(this.#store, asked, 'read', request, (outcome = CROSS_SLOT) => {
       if (!this.#tried.has(tried)) return;
       const reply = Array.isArray(outcome) ? (outcome[0] as Reply) : outcome;
       if (isError(reply) && reply.error.includes(TOO_MANY_STEPS) && steps < STEPS_LAST) {
@@ -169,7 +164,7 @@ export class SlowScripts {
 
   #log(asked: StoreRequest, done: (reply: Reply) => void): void {
     const { request, finish } = asked;
-    sendSingle(this.#store, { asked, kind: 'once', request }, (reply = CROSS_SLOT) => {
+    sendSingle(this.#store, asked, 'once', request, (reply = CROSS_SLOT) => {
       done(finish === undefined ? reply : finish(reply));
     });
   }

@@ -36,90 +36,67 @@ export function isLong(argv: Argv): boolean {
   return false;
 }
 
-interface Word {
+interface Upload {
+  /** The position of the argument in its command. */
   readonly place: number;
   readonly id: Uint8Array;
   readonly bytes: Uint8Array;
 }
 
-export class Upload {
-  readonly #store: Store;
-  readonly #client: ClientState;
-  readonly #asked: StoreRequest;
-  readonly #loop: EventLoop;
-  readonly #command: Pipelined;
-  readonly #words: readonly Word[];
-  #done: (reply: Reply) => void = () => {};
+/** Returns a deferred reply that uploads and executes the request. */
+export function uploadAndExecute(
+  store: Store,
+  client: ClientState,
+  asked: StoreRequest,
+  loop: EventLoop,
+): DeferredReply {
+  const { shard, finish, isTransaction } = asked;
+  const [command, uploads] = extractUploads(asked.request, loop);
 
-  /** Returns a deferred reply that uploads and executes the request. */
-  static later(
-    store: Store,
-    client: ClientState,
-    asked: StoreRequest,
-    loop: EventLoop,
-  ): DeferredReply {
-    const upload = new Upload(store, client, asked, loop);
-    return new DeferredReply((done) => upload.#begin(done), asked.isTransaction);
-  }
-
-  private constructor(store: Store, client: ClientState, asked: StoreRequest, loop: EventLoop) {
-    this.#store = store;
-    this.#client = client;
-    this.#asked = asked;
-    this.#loop = loop;
-    const command = asked.request;
-    if (command instanceof Uint8Array) {
-      const id = newId(loop);
-      this.#words = [{ place: 0, id, bytes: command }];
-      this.#command = encodeUploaded(id);
+  /** Sends the chunk of upload `at` that starts at `offset`, then the rest, then the command. */
+  const send = (at: number, offset: number, done: (reply: Reply) => void): void => {
+    const upload = uploads[at];
+    if (upload === undefined) {
+      sendSingle(store, asked, 'once', command, (reply) => {
+        if (reply === undefined) done(isTransaction ? CROSS_SLOT : SEVERAL_SHARDS);
+        else done(finish === undefined ? reply : finish(reply));
+      });
       return;
     }
-    this.#words = command.argv.flatMap((bytes, place) => {
-      return bytes.length > LONG_WORD_BYTES ? [{ place, id: newId(loop), bytes }] : [];
-    });
-    const parted = this.#words.map(({ place, id }): Parted => [place, id]);
-    const argv = command.argv.map((word) => (word.length > LONG_WORD_BYTES ? NOTHING : word));
-    this.#command = { ...command, argv, isWide: true, parted };
-  }
-
-  #begin(done: (reply: Reply) => void): void {
-    const held = this.#words.reduce((sum, { bytes }) => sum + bytes.length, 0);
-    this.#client.uploadBytes = held;
-    this.#done = (reply) => {
-      this.#client.uploadBytes = 0;
-      done(reply);
-    };
-    this.#send(0, 0);
-  }
-
-  /** Sends the chunk of argument `at` that starts at `offset`, then continues with the next. */
-  #send(at: number, offset: number): void {
-    const word = this.#words[at];
-    if (word === undefined) {
-      this.#execute();
-      return;
-    }
-    const bytes = word.bytes.subarray(offset, offset + PART_BYTES);
-    const { byteLength: length } = word.bytes;
-    const beganMs = this.#loop.elapsedMs();
-    const request = encodePart({ id: word.id, length, offset, bytes });
-    const asked = { shard: this.#asked.shard, fallback: undefined };
-    sendSingle(this.#store, { asked, kind: 'once', request }, (reply) => {
+    const bytes = upload.bytes.subarray(offset, offset + PART_BYTES);
+    const { length } = upload.bytes;
+    const beganMs = loop.elapsedMs();
+    const request = encodePart({ id: upload.id, length, offset, bytes });
+    sendSingle(store, { shard }, 'once', request, (reply) => {
       const next = offset + bytes.length;
-      const pauseMs = Math.min(PAUSE_MS_MAX, this.#loop.elapsedMs() - beganMs);
-      if (reply !== undefined && isError(reply)) this.#done(withoutEffect(reply.error));
-      else if (next < length) this.#loop.after(pauseMs, () => this.#send(at, next));
-      else this.#send(at + 1, 0);
+      const pauseMs = Math.min(PAUSE_MS_MAX, loop.elapsedMs() - beganMs);
+      if (reply !== undefined && isError(reply)) done(withoutEffect(reply.error));
+      else if (next < length) loop.after(pauseMs, () => send(at, next, done));
+      else send(at + 1, 0, done);
     });
-  }
+  };
 
-  #execute(): void {
-    const asked = this.#asked;
-    sendSingle(this.#store, { asked, kind: 'once', request: this.#command }, (reply) => {
-      if (reply === undefined) this.#done(asked.isTransaction ? CROSS_SLOT : SEVERAL_SHARDS);
-      else this.#done(asked.finish === undefined ? reply : asked.finish(reply));
+  return new DeferredReply((done) => {
+    client.uploadBytes = uploads.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    send(0, 0, (reply) => {
+      client.uploadBytes = 0;
+      done(reply);
     });
+  }, isTransaction);
+}
+
+/** Replaces the large parts of a command with references to their uploads. */
+function extractUploads(command: Pipelined, loop: EventLoop): [Pipelined, readonly Upload[]] {
+  if (command instanceof Uint8Array) {
+    const id = newId(loop);
+    return [encodeUploaded(id), [{ place: 0, id, bytes: command }]];
   }
+  const uploads = command.argv.flatMap((bytes, place) => {
+    return bytes.length > LONG_WORD_BYTES ? [{ place, id: newId(loop), bytes }] : [];
+  });
+  const parted = uploads.map(({ place, id }): Parted => [place, id]);
+  const argv = command.argv.map((word) => (word.length > LONG_WORD_BYTES ? NOTHING : word));
+  return [{ ...command, argv, isWide: true, parted }, uploads];
 }
 
 const NOTHING = new Uint8Array(0);

@@ -8,30 +8,12 @@ const ESCAPED: Readonly<Record<string, string>> = {
   '\b': '\\b',
 };
 
-export class Monitors {
-  readonly #clients = new Set<Pick<ConnectedClient, 'push'>>();
-
-  get isEmpty(): boolean {
-    return this.#clients.size === 0;
-  }
-
-  add(client: Pick<ConnectedClient, 'push'>): void {
-    this.#clients.add(client);
-  }
-
-  delete(client: Pick<ConnectedClient, 'push'>): void {
-    this.#clients.delete(client);
-  }
-
-  show(
-    { address, database }: Pick<ClientState, 'address' | 'database'>,
-    argv: Argv,
-    unixMs: number,
-  ): void {
+export class Monitors extends Set<Pick<ConnectedClient, 'push'>> {
+  show({ address, database }: ClientState, argv: Argv, unixMs: number): void {
     const words = argv.map((word) => quoted(stringOf(word))).join(' ');
     const time = `${Math.floor(unixMs / 1000)}.${String(unixMs % 1000).padStart(3, '0')}000`;
     const line = bytesOf(`+${time} [${database} ${address}] ${words}\r\n`);
-    for (const client of this.#clients) client.push(line);
+    for (const client of this) client.push(line);
   }
 }
 

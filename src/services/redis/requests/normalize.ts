@@ -29,7 +29,7 @@ function withoutBytecode(script: Uint8Array): Uint8Array {
 function rewritten(argv: Argv, at: number, rewrite: (word: Uint8Array) => Uint8Array): Argv {
   const word = argv[at];
   const other = word && rewrite(word);
-  return other === word ? argv : argv.map((it, place) => (place === at ? (other ?? it) : it));
+  return other === undefined || other === word ? argv : argv.with(at, other);
 }
 
 /** Returns the command as replicas should execute it, or the same array if nothing changes. */

@@ -5,19 +5,14 @@ import { refusal } from '../protocol/arguments.js';
 import { encodePipeline, ON_ALL_SHARDS, type Pipelined, repliesIn } from '../store/pipeline.js';
 import { decodeReply, type Reply } from '../store/reply.js';
 import { errorOf, type Store } from './store.js';
-import { StoreRequest } from './store-request.js';
-
-export interface SingleRequest {
-  /** The target shard, and the fallback to use if no single group owns all shards. */
-  readonly asked: Pick<StoreRequest, 'shard' | 'fallback'>;
-  readonly kind: RequestKind;
-  readonly request: Pipelined;
-}
+import { StoreRequest, type StoreRequestOptions } from './store-request.js';
 
 /** Calls `done` with undefined if the keys span several groups. Nothing was executed then. */
 export function sendSingle(
   store: Store,
-  { asked: { shard, fallback }, kind, request }: SingleRequest,
+  { shard, fallback }: Pick<StoreRequestOptions, 'shard' | 'fallback'>,
+  kind: RequestKind,
+  request: Pipelined,
   done: (reply: Reply | undefined) => void,
 ): void {
   const pipeline = fallback === undefined ? [request] : [ON_ALL_SHARDS, request];
@@ -29,7 +24,7 @@ export function sendSingle(
     const [reply] = repliesIn(outcome.result);
     if (reply !== undefined) done(decodeReply(reply));
     else if (fallback?.() instanceof StoreRequest) {
-      sendSingle(store, { asked: { shard, fallback: undefined }, kind, request }, done);
+      sendSingle(store, { shard }, kind, request, done);
     } else done(undefined);
   };
   store.client.ask(kind, encodePipeline(pipeline), answered, shard, store.timeout);

@@ -2,17 +2,15 @@
  * The requests that one run sends to one shard. They are sent in order as one pipeline. If the
  * shard answers only some of them, the rest are sent again.
  */
-import { ByteWriter, briefBytes } from '../../../../actors/codec/bytes.js';
+import { briefBytes } from '../../../../actors/codec/bytes.js';
+import { MalformedMessage } from '../../../../actors/codec/fields.js';
 import type { Done } from '../../../../actors/rsm/requests.js';
 import {
   encodePipeline,
   IN_PORTIONS,
   ON_ALL_SHARDS,
   type Pipelined,
-  pipelinedBytes,
   repliesIn,
-  skipRequests,
-  writePipeline,
 } from '../store/pipeline.js';
 import { longIn } from '../store/reply.js';
 import { LongRead } from './long-read.js';
@@ -21,18 +19,12 @@ import { errorOf, type Store } from './store.js';
 /** An encoded reply, or the error text if the store did not answer. */
 export type Replied = Uint8Array | string;
 
-const NOTHING = new Uint8Array(0);
-
 export class ShardBatch {
   readonly shard: number;
   readonly #isOnAllShards: boolean;
   #isRefused: boolean | undefined;
-  /** The requests that have not been sent yet. */
+  /** The requests that have not been answered yet. */
   #requests: Pipelined[] = [];
-  #sizeBytes = 0;
-  /** The encoded requests that were sent but not answered. */
-  #pipeline: Uint8Array = NOTHING;
-  #askedCount = 0;
   /** The replies received so far. Those from `#next` onwards have not been taken yet. */
   #replies: Uint8Array[] = [];
   #next = 0;
@@ -68,8 +60,7 @@ export class ShardBatch {
   /** True if there is more to send to the store. */
   get isOpen(): boolean {
     if (this.#error !== undefined) return false;
-    if (this.#long !== undefined) return true;
-    return this.#requests.length > 0 || this.#pipeline.length > 0;
+    return this.#long !== undefined || this.#requests.length > 0;
   }
 
   get hasReply(): boolean {
@@ -80,17 +71,17 @@ export class ShardBatch {
   /** Adds a request. Must not be called after `send`. */
   add(request: Pipelined, isRead: boolean): void {
     this.#requests.push(request);
-    this.#sizeBytes += pipelinedBytes(request);
     if (!isRead) this.#untilWritten = this.#requests.length;
   }
 
   /** Sends the open requests and calls `done` exactly once. Returns a cancel function. */
   send(store: Store, done: () => void): () => void {
     const long = this.#long;
-    if (long === undefined && this.#requests.length > 0) this.#encode();
-    const marks = this.#isOnAllShards ? READING_ALL : READING;
-    const bytes = long === undefined ? this.#pipeline : encodePipeline([...marks, long.request]);
     const kind = long !== undefined || this.#untilWritten === 0 ? 'read' : 'once';
+    const bytes = this.#encode(
+      long === undefined ? this.#requests : [long.request],
+      kind === 'once',
+    );
     const answered: Done = (outcome) => {
       if (!outcome.ok) {
         this.#long = undefined;
@@ -131,55 +122,26 @@ export class ShardBatch {
     this.#findLong(this.#longAt + 1);
   }
 
-  /** Returns the markers that precede the requests in the pipeline. */
-  #marks(): readonly Uint8Array[] {
-    if (this.#isOnAllShards) return this.#untilWritten > 0 ? WRITING_ALL : READING_ALL;
-    return this.#untilWritten > 0 ? WRITING : READING;
-  }
-
-  #encode(): void {
-    const marks = this.#marks();
-    const writer = new ByteWriter(briefBytes(this.#sizeBytes + bytesOfMarks(marks)));
-    for (const mark of marks) writer.bytes(mark);
-    writePipeline(writer, this.#requests);
-    this.#pipeline = writer.finish();
-    this.#askedCount = this.#requests.length;
-    this.#requests = [];
+  /** Encodes the requests after their markers. */
+  #encode(requests: readonly Pipelined[], isWrite: boolean): Uint8Array {
+    const all: Pipelined[] = this.#isOnAllShards ? [ON_ALL_SHARDS] : [];
+    if (isWrite) all.push(IN_PORTIONS);
+    all.push(...requests);
+    return encodePipeline(all, briefBytes);
   }
 
   /** Handles an answer. It may cover only the first requests, or none if it is a refusal. */
   #answered(result: Uint8Array): void {
     const replies = repliesIn(result);
+    if (replies.length > this.#requests.length) {
+      throw new MalformedMessage('an answer has more replies than requests');
+    }
     this.#isRefused = this.#isOnAllShards && replies.length === 0;
-    const answeredCount = replies.length + this.#marks().length;
     this.#untilWritten = Math.max(0, this.#untilWritten - replies.length);
-    this.#askedCount -= replies.length;
-    const isAll = this.#askedCount === 0;
-    this.#pipeline = isAll
-      ? NOTHING
-      : marked(this.#marks(), skipRequests(this.#pipeline, answeredCount));
+    this.#requests = this.#requests.slice(replies.length);
     const isTaken = this.#next === this.#replies.length;
     this.#replies = isTaken ? replies : [...this.#replies.slice(this.#next), ...replies];
     this.#next = 0;
     this.#findLong(0);
   }
-}
-
-const READING: readonly Uint8Array[] = [];
-const WRITING = [IN_PORTIONS];
-const READING_ALL = [ON_ALL_SHARDS];
-const WRITING_ALL = [ON_ALL_SHARDS, IN_PORTIONS];
-
-function bytesOfMarks(marks: readonly Uint8Array[]): number {
-  let sizeBytes = 0;
-  for (const mark of marks) sizeBytes += pipelinedBytes(mark);
-  return sizeBytes;
-}
-
-/** Prepends the markers to an encoded pipeline. */
-function marked(marks: readonly Uint8Array[], pipeline: Uint8Array): Uint8Array {
-  if (marks.length === 0) return pipeline;
-  const writer = new ByteWriter(bytesOfMarks(marks) + pipeline.length);
-  for (const mark of marks) writer.bytes(mark);
-  return writer.raw(pipeline).finish();
 }

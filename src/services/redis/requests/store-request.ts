@@ -4,7 +4,11 @@ import { DeferredReply, OrderedReply } from '../clients/deferred-reply.js';
 import { type Pipelined, pipelinedBytes } from '../store/pipeline.js';
 import type { Reply } from '../store/reply.js';
 
-export interface StoreRequestOptions {
+export type StoreRequestOptions = Pick<StoreRequest, 'request' | 'isRead' | 'shard'> &
+  Partial<StoreRequest>;
+
+/** A request that executes atomically. */
+export class StoreRequest {
   /** The command or its encoding. Arguments are views of the connection's input. */
   readonly request: Pipelined;
   readonly isRead: boolean;
@@ -14,26 +18,14 @@ export interface StoreRequestOptions {
    * Set if the request may span shards. It then executes atomically if one group owns all shards.
    * Otherwise this callback returns the fallback: another request, or an error reply.
    */
-  readonly fallback?: (() => AnyRequest | Reply) | undefined;
-  /** The fallback is an error, so atomic execution must always be attempted. */
-  readonly isWhole?: boolean;
-  /** Converts the store's reply into the client's reply. */
-  readonly finish?: ((reply: Reply) => Reply) | undefined;
-  /** The request is an `EXEC`, so a null reply is encoded as a null array. */
-  readonly isTransaction?: boolean;
-  /** `finish` affects other clients, so it must run even if this client disconnects. */
-  readonly hasSideEffects?: boolean;
-}
-
-/** A request that executes atomically. See `StoreRequestOptions` for the fields. */
-export class StoreRequest {
-  readonly request: Pipelined;
-  readonly isRead: boolean;
-  readonly shard: number;
   readonly fallback: (() => AnyRequest | Reply) | undefined;
+  /** The fallback is an error, so atomic execution must always be attempted. */
   readonly isWhole: boolean;
+  /** Converts the store's reply into the client's reply. */
   readonly finish: ((reply: Reply) => Reply) | undefined;
+  /** The request is an `EXEC`, so a null reply is encoded as a null array. */
   readonly isTransaction: boolean;
+  /** `finish` affects other clients, so it must run even if this client disconnects. */
   readonly hasSideEffects: boolean;
 
   constructor(options: StoreRequestOptions) {
@@ -66,11 +58,7 @@ export class SpreadRequest {
   readonly join: (replies: readonly Reply[]) => Reply;
   readonly sizeBytes: number;
 
-  constructor(options: {
-    readonly parts: readonly SpreadPart[];
-    readonly isRead: boolean;
-    readonly join: (replies: readonly Reply[]) => Reply;
-  }) {
+  constructor(options: Omit<SpreadRequest, 'sizeBytes'>) {
     this.parts = options.parts;
     this.isRead = options.isRead;
     this.join = options.join;

@@ -30,33 +30,24 @@ export const ON_ALL_SHARDS = Uint8Array.of(1);
 /** An encoded request (see `request.ts`), or a command that is yet to be encoded. */
 export type Pipelined = Uint8Array | Command;
 
-export function encodePipeline(requests: readonly Pipelined[]): Uint8Array {
+export function encodePipeline(
+  requests: readonly Pipelined[],
+  allocate?: typeof briefBytes,
+): Uint8Array {
   let sizeBytes = 0;
   for (const request of requests) sizeBytes += pipelinedBytes(request);
-  const writer = new ByteWriter(sizeBytes);
-  writePipeline(writer, requests);
-  return writer.finish();
-}
-
-/** Like `encodePipeline`, but appends to a writer. */
-export function writePipeline(writer: ByteWriter, requests: readonly Pipelined[]): void {
+  const writer = new ByteWriter(allocate?.(sizeBytes) ?? sizeBytes);
   for (const request of requests) {
     if (request instanceof Uint8Array) writer.bytes(request);
     else writeCommand(writer.u32(commandBytes(request)), request);
   }
+  return writer.finish();
 }
 
 /** Returns the encoded size of a request within a pipeline. */
 export function pipelinedBytes(request: Pipelined): number {
   if (request instanceof Uint8Array) return LENGTH_BYTES + request.length;
   return LENGTH_BYTES + commandBytes(request);
-}
-
-/** Returns a view of the pipeline without its first `count` requests. */
-export function skipRequests(pipeline: Uint8Array, count: number): Uint8Array {
-  const reader = new ByteReader(pipeline);
-  for (let left = count; left > 0; left--) reader.bytes();
-  return reader.rest();
 }
 
 /** Splits a result into views of its replies. There may be fewer replies than requests. */
