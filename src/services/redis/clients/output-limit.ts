@@ -44,19 +44,3 @@ export function parseOutputLimit([hard = '', soft = '', seconds = '']: readonly 
 export function textOfOutputLimit({ hardBytes, softBytes, softSeconds }: OutputLimit): string {
   return `${hardBytes} ${softBytes} ${softSeconds}`;
 }
-
-/** Tracks how long one client has exceeded the soft limit. */
-export class OutputWatch {
-  #sinceMs: number | undefined;
-
-  isBeyond(waitingBytes: number, limit: OutputLimit, nowMs: number): boolean {
-    const { hardBytes, softBytes, softSeconds } = limit;
-    if (hardBytes > 0 && waitingBytes > hardBytes) return true;
-    if (softBytes === 0 || waitingBytes <= softBytes) {
-      this.#sinceMs = undefined;
-      return false;
-    }
-    this.#sinceMs ??= nowMs;
-    return nowMs - this.#sinceMs > 1000 * softSeconds;
-  }
-}

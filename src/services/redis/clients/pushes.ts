@@ -4,16 +4,17 @@
  */
 
 import { concatBytes } from '../protocol/fresh-bytes.js';
-import { OutputWatch } from './output-limit.js';
+import type { OutputLimit } from './output-limit.js';
 
 /** Larger messages are written separately, because copying them costs more than a write. */
 const COPIED_BYTES_MAX = 16 * 1024;
 
 export class Pushes {
-  readonly watch = new OutputWatch();
   readonly #write: (bytes: Uint8Array) => void;
   #pieces: Uint8Array[] = [];
   #sizeBytes = 0;
+  /** The time at which the client began to exceed the soft limit. */
+  #exceededAtMs: number | undefined;
 
   constructor(write: (bytes: Uint8Array) => void) {
     this.#write = write;
@@ -28,6 +29,17 @@ export class Pushes {
   add(bytes: Uint8Array): boolean {
     this.#sizeBytes += bytes.byteLength;
     return this.#pieces.push(bytes) === 1;
+  }
+
+  exceeds(limit: OutputLimit, unreadBytes: number, nowMs: number): boolean {
+    const { hardBytes, softBytes, softSeconds } = limit;
+    if (hardBytes > 0 && unreadBytes > hardBytes) return true;
+    if (softBytes === 0 || unreadBytes <= softBytes) {
+      this.#exceededAtMs = undefined;
+      return false;
+    }
+    this.#exceededAtMs ??= nowMs;
+    return nowMs - this.#exceededAtMs > 1000 * softSeconds;
   }
 
   flush(): void {

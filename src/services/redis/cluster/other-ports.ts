@@ -4,7 +4,6 @@
  * counts and probes wait for an answer.
  */
 
-import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
 import {
   appended,
@@ -18,6 +17,7 @@ import {
   struct,
   text,
   u32,
+  view,
 } from '../../../../actors/codec/schema.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
@@ -37,6 +37,7 @@ const QUESTION = struct({
   isForAll: flag,
   names: remaining(blob),
 });
+const PUBLICATION = struct({ isOfShard: flag, channel: view, message: view });
 const COUNTS = remaining(pair(blob, u32));
 
 /** The number of subscribers for each channel or pattern. */
@@ -68,7 +69,7 @@ export class OtherPorts {
   publish(publication: Publication): void {
     const { addresses } = this;
     if (addresses.length === 0) return;
-    const payload = encodePublication(publication);
+    const payload = encode(PUBLICATION, publication);
     for (const to of addresses) this.#options.endpoint.send({ to, kind: 'publish', payload });
   }
 
@@ -80,7 +81,16 @@ export class OtherPorts {
     const { subscriptions } = this.#options;
     const { addresses } = this;
     const counts = subscriptions.counts(topic, names);
-    return addresses.length === 0 ? counts : this.#countAll(addresses, counts, topic, names);
+    if (addresses.length === 0) return counts;
+    const payload = encode(QUESTION, { topic, isForAll: names === undefined, names: names ?? [] });
+    const add = async (to: Address): Promise<void> => {
+      const request = { to, kind: 'subscribers', payload, timeoutMs: ANSWER_MS_MAX } as const;
+      const answer = await this.#options.endpoint.request(request);
+      for (const [name, count] of decode(COUNTS, answer.payload)) {
+        counts.set(name, count + (counts.get(name) ?? 0));
+      }
+    };
+    return Promise.allSettled(addresses.map(add)).then(() => counts);
   }
 
   /** Handles a message from another server. Returns false if it is of a different kind. */
@@ -95,10 +105,11 @@ export class OtherPorts {
     }
     if (kind !== 'publish' && kind !== 'subscribers') return false;
     try {
-      if (kind === 'publish') subscriptions.publish(decodePublication(payload));
+      if (kind === 'publish') subscriptions.publish(decode(PUBLICATION, payload));
       else {
-        const { topic, names } = decodeQuestion(payload);
-        const answer = encode(COUNTS, [...subscriptions.counts(topic, names)]);
+        const { topic, isForAll, names } = decode(QUESTION, payload);
+        const counts = subscriptions.counts(topic, isForAll ? undefined : names);
+        const answer = encode(COUNTS, [...counts]);
         endpoint.reply(envelope, { kind: 'subscribersResult', payload: answer });
       }
     } catch (error) {
@@ -122,25 +133,6 @@ export class OtherPorts {
       return undefined;
     }
   }
-
-  async #countAll(
-    addresses: readonly Address[],
-    own: SubscriberCounts,
-    topic: Topic,
-    names: readonly string[] | undefined,
-  ): Promise<SubscriberCounts> {
-    const payload = encodeQuestion(topic, names);
-    const sums = new Map(own);
-    const add = async (to: Address): Promise<void> => {
-      const request = { to, kind: 'subscribers', payload, timeoutMs: ANSWER_MS_MAX } as const;
-      const answer = await this.#options.endpoint.request(request);
-      for (const [name, count] of decode(COUNTS, answer.payload)) {
-        sums.set(name, count + (sums.get(name) ?? 0));
-      }
-    };
-    await Promise.allSettled(addresses.map(add));
-    return sums;
-  }
 }
 
 /** Returns undefined for an empty or malformed payload. */
@@ -150,28 +142,4 @@ function decodeStatus(bytes: Uint8Array): PeerStatus | undefined {
   } catch {
     return undefined;
   }
-}
-
-function encodePublication({ channel, message, isOfShard }: Publication): Uint8Array {
-  const writer = new ByteWriter(9 + channel.byteLength + message.byteLength);
-  return writer
-    .u8(isOfShard ? 1 : 0)
-    .bytes(channel)
-    .bytes(message)
-    .finish();
-}
-
-function decodePublication(bytes: Uint8Array): Publication {
-  const reader = new ByteReader(bytes);
-  const isOfShard = reader.u8() === 1;
-  return { isOfShard, channel: reader.bytes(), message: reader.bytes() };
-}
-
-function encodeQuestion(topic: Topic, names: readonly string[] | undefined): Uint8Array {
-  return encode(QUESTION, { topic, isForAll: names === undefined, names: names ?? [] });
-}
-
-function decodeQuestion(bytes: Uint8Array) {
-  const { topic, isForAll, names } = decode(QUESTION, bytes);
-  return { topic, names: isForAll ? undefined : names };
 }

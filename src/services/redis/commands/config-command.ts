@@ -106,7 +106,7 @@ function limitOutput({ settings }: PortServices, value: string): Change {
   if (words.length === 0 || words.length % 4 !== 0) {
     return 'Wrong number of arguments in buffer limit configuration.';
   }
-  const changes: (() => void)[] = [];
+  let last = settings.outputLimit;
   for (let at = 0; at < words.length; at += 4) {
     const type = (words[at] as string).toLowerCase();
     if (!['normal', 'slave', 'replica', 'pubsub'].includes(type)) {
@@ -117,12 +117,10 @@ function limitOutput({ settings }: PortServices, value: string): Change {
     if (limit === undefined) {
       return 'Error in hard, soft or soft_seconds setting in buffer limit configuration.';
     }
-    changes.push(() => {
-      settings.outputLimit = limit;
-    });
+    last = limit;
   }
   return () => {
-    for (const change of changes) change();
+    settings.outputLimit = last;
   };
 }
 
@@ -140,19 +138,15 @@ const set: LocalCommand = ({ argv, services }) => {
       return refusal(`ERR Unknown option or number of arguments for CONFIG SET - '${quoted}'`);
     }
     if (changes.has(name)) return failed(name, 'duplicate parameter');
-    const change = changeOf(services, name, value === before ? undefined : value);
+    // Setting the current value again always succeeds, even for an immutable setting.
+    const change = value === before ? () => {} : CHANGES[name]?.(services, value);
+    if (change === undefined) return failed(name, "can't set immutable config");
     if (typeof change === 'string') return failed(name, change);
     changes.set(name, change);
   }
   for (const change of changes.values()) change();
   return 'OK';
 };
-
-function changeOf(services: PortServices, name: string, value: string | undefined): Change {
-  // Setting the current value again always succeeds, even for an immutable setting.
-  if (value === undefined) return () => {};
-  return CHANGES[name]?.(services, value) ?? "can't set immutable config";
-}
 
 function failed(name: string, why: string): ErrorReply {
   return refusal(`ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`);

@@ -63,7 +63,6 @@ const auth: PlainCommand = (call) => {
 const hello: PlainCommand = (call) => {
   const { argv, client, services } = call;
   let version = client.version;
-  let at = 1;
   if (argv.length > 1) {
     const asked = numberAt(argv, 1);
     if (asked === undefined) {
@@ -71,22 +70,20 @@ const hello: PlainCommand = (call) => {
     }
     if (asked !== 2 && asked !== 3) return refusal('NOPROTO unsupported protocol version');
     version = asked;
-    at = 2;
   }
   let name: string | undefined;
-  let failed: Reply | undefined;
-  while (at < argv.length && failed === undefined) {
+  for (let at = 2; at < argv.length; ) {
     const option = wordAt(argv, at).toLowerCase();
     if (option === 'auth' && at + 2 < argv.length) {
-      failed = authenticate(call, wordAt(argv, at + 1), argv[at + 2] as Uint8Array);
+      const failed = authenticate(call, wordAt(argv, at + 1), argv[at + 2] as Uint8Array);
+      if (failed !== undefined) return failed;
       at += 3;
     } else if (option === 'setname' && at + 1 < argv.length) {
       name = wordAt(argv, at + 1);
-      if (!isName(name)) return BAD_NAME;
+      if (!NAME.test(name)) return BAD_NAME;
       at += 2;
     } else return refusal(`ERR Syntax error in HELLO option '${wordAt(argv, at).slice(0, 128)}'`);
   }
-  if (failed !== undefined) return failed;
   if (!client.isAuthenticated) {
     return refusal(
       'NOAUTH HELLO must be called with the client already authenticated, otherwise the ' +
@@ -118,13 +115,9 @@ function greeting({ id, version }: ClientState, { input, cluster }: ClientServic
 const NAME = /^[!-~]*$/;
 const BAD_NAME = refusal('ERR Client names cannot contain spaces, newlines or special characters.');
 
-function isName(name: string): boolean {
-  return NAME.test(name);
-}
-
 const setName: PlainCommand = ({ argv, client }) => {
   const name = wordAt(argv, 2);
-  if (!isName(name)) return BAD_NAME;
+  if (!NAME.test(name)) return BAD_NAME;
   client.name = name;
   return 'OK';
 };
@@ -135,7 +128,7 @@ const setInfo: PlainCommand = ({ argv, client }) => {
   if (option !== 'lib-name' && option !== 'lib-ver') {
     return refusal(`ERR Unrecognized option '${wordAt(argv, 2).slice(0, 128)}'`);
   }
-  if (!isName(value)) {
+  if (!NAME.test(value)) {
     return refusal(`ERR ${option} cannot contain spaces, newlines or special characters.`);
   }
   if (option === 'lib-name') client.libraryName = value;

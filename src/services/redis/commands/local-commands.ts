@@ -1,8 +1,9 @@
 /** The table of all commands that the server answers without the store. */
 
 import { DeferredReply } from '../clients/deferred-reply.js';
-import type { LocalCommand, PortCommands } from '../dispatch/local-command.js';
+import type { LocalCall, LocalCommand, PortCommands } from '../dispatch/local-command.js';
 import type { PortServices } from '../port/port-services.js';
+import type { Reply } from '../store/reply.js';
 import { CLUSTER_COMMANDS } from './cluster-commands.js';
 import { CONCLAVE_COMMANDS } from './conclave-commands.js';
 import { CONNECTION_COMMANDS } from './connection-commands.js';
@@ -21,11 +22,9 @@ export const LOCAL_COMMANDS: PortCommands<PortServices> = new Map(
   }).map(([name, command]) => [name, withoutPromise(command)]),
 );
 
-function withoutPromise(command: LocalCommand): (...given: Parameters<LocalCommand>) => Given {
+function withoutPromise(command: LocalCommand): (call: LocalCall) => Reply | DeferredReply {
   return (call) => {
     const reply = command(call);
     return reply instanceof Promise ? new DeferredReply((done) => void reply.then(done)) : reply;
   };
 }
-
-type Given = Exclude<ReturnType<LocalCommand>, Promise<unknown>> | DeferredReply;

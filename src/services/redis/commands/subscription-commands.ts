@@ -1,6 +1,6 @@
 /** The pub/sub commands. */
 import { bytesOf, stringOf } from '../../../../actors/codec/byte-strings.js';
-import type { ConnectedClient, Topic } from '../clients/client-state.js';
+import type { Topic } from '../clients/client-state.js';
 import type { SubscriberCounts } from '../cluster/other-ports.js';
 import type {
   LocalCall,
@@ -8,24 +8,15 @@ import type {
   LocalCommands,
   PlainCommand,
 } from '../dispatch/local-command.js';
-import type { ClientServices } from '../port/port-services.js';
 import { bulk, bySubcommand } from '../protocol/arguments.js';
 import { matches } from '../store/glob.js';
 import type { Reply } from '../store/reply.js';
 
-/** Returns undefined if the client disconnected while its transaction was executing. */
-function subscriberOf({
-  client,
-  services,
-}: LocalCall<ClientServices>): ConnectedClient | undefined {
-  return services.clients.get(client.id);
-}
-
 /** Builds a subscribe command, which pushes one confirmation per name. */
 function subscribe(topic: Topic, name: string): PlainCommand {
-  return (call) => {
-    const { argv, client, services } = call;
-    const subscriber = subscriberOf(call);
+  return ({ argv, client, services }) => {
+    const subscriber = services.clients.get(client.id);
+    // The client may have disconnected while its transaction was executing.
     if (subscriber === undefined) return null;
     const pushes = argv.slice(1).map((word): readonly Reply[] => {
       services.subscriptions.add(subscriber, topic, word);
@@ -37,9 +28,8 @@ function subscribe(topic: Topic, name: string): PlainCommand {
 
 /** Builds an unsubscribe command. Without arguments it ends all subscriptions of that kind. */
 function unsubscribe(topic: Topic, name: string): PlainCommand {
-  return (call) => {
-    const { argv, client, services } = call;
-    const subscriber = subscriberOf(call);
+  return ({ argv, client, services }) => {
+    const subscriber = services.clients.get(client.id);
     if (subscriber === undefined) return null;
     const all = [...(client.subscribed?.names[topic] ?? [])];
     const given = argv.length > 1 ? argv.slice(1).map(stringOf) : all;

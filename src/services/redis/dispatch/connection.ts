@@ -76,7 +76,7 @@ export class Connection implements ConnectedClient {
   /** The run has more requests to send, but waits for the client to read its output. */
   #isRunHeld = false;
   #isScheduled = false;
-  #isWaitingForRoom = false;
+  #awaitsCapacity = false;
   #isPaused = false;
   /** No more commands are executed. The connection closes once the replies are flushed. */
   #isEnding = false;
@@ -148,7 +148,7 @@ export class Connection implements ConnectedClient {
   /** Returns true if unread push messages exceed the output buffer limit. */
   #isBeyondLimit(nowMs: number): boolean {
     const { outputLimit } = this.#options.services.settings;
-    return this.#pushes?.watch.isBeyond(this.outputBytes, outputLimit, nowMs) === true;
+    return this.#pushes?.exceeds(outputLimit, this.outputBytes, nowMs) === true;
   }
 
   /** Closes gracefully: answers the requests in flight and executes no new ones. */
@@ -167,7 +167,7 @@ export class Connection implements ConnectedClient {
   #isStalled(nowMs: number): boolean {
     const { state } = this;
     const { times } = this.#options.services.input;
-    if (this.#pushes !== undefined && this.#isBeyondLimit(nowMs)) return true;
+    if (this.#isBeyondLimit(nowMs)) return true;
     if (this.#socket.writableLength > 0) {
       const taken = this.#writtenBytes - this.#socket.writableLength;
       if (taken !== this.#takenBytes || this.#takenMs === 0) {
@@ -181,7 +181,7 @@ export class Connection implements ConnectedClient {
     this.#takenMs = 0;
     // Do not time out the client while the server is busy: the rest of its request may already be
     // buffered.
-    if (this.#run !== undefined || this.#isWaitingForRoom) return false;
+    if (this.#run !== undefined || this.#awaitsCapacity) return false;
     const sinceMs = this.#partialSinceMs;
     if (sinceMs !== 0 && !this.#isPaused && nowMs - sinceMs >= times.partialMs) return true;
     if (!state.isAuthenticated && nowMs - state.connectedMs >= times.authMs) return true;
@@ -215,10 +215,10 @@ export class Connection implements ConnectedClient {
     if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return;
     const { store } = this.#options.services;
     if (!store.backpressure.hasCapacity) {
-      if (this.#isWaitingForRoom) return;
-      this.#isWaitingForRoom = true;
+      if (this.#awaitsCapacity) return;
+      this.#awaitsCapacity = true;
       store.backpressure.whenFree(() => {
-        this.#isWaitingForRoom = false;
+        this.#awaitsCapacity = false;
         this.#work();
       });
       return;
@@ -259,7 +259,7 @@ export class Connection implements ConnectedClient {
       const found = this.#held ?? this.#parser.next();
       this.#held = undefined;
       if (found === undefined) {
-        this.#noteRest();
+        this.#notePartialRequest();
         return false;
       }
       this.#partialSinceMs = 0;
@@ -275,7 +275,7 @@ export class Connection implements ConnectedClient {
     }
   }
 
-  #noteRest(): void {
+  #notePartialRequest(): void {
     const { isWithinRequest } = this.#parser;
     if (!isWithinRequest) this.#partialSinceMs = 0;
     else if (this.#partialSinceMs === 0) this.#partialSinceMs = this.#loop.unixMs();
@@ -302,8 +302,7 @@ export class Connection implements ConnectedClient {
       if (this.#pending.push(argv) === 1) this.#pendingSinceMs = this.#loop.elapsedMs();
     }
     const step = execution.execute(state, spec, argv);
-    if (isReply(step)) run.reply(step);
-    else if (step instanceof OrderedReply) run.reply(step);
+    if (isReply(step) || step instanceof OrderedReply) run.reply(step);
     else if (isRequest(step)) {
       if (!run.takes(step)) {
         this.#held = step;
@@ -421,7 +420,7 @@ export class Connection implements ConnectedClient {
     if (this.#run !== undefined || this.#isClosed || this.#socket.writableEnded) return;
     const isInputUsed = this.#isInputOver && !this.#isScheduled && this.#held === undefined;
     if (!this.#isEnding && !isInputUsed) return;
-    if (!this.#isEnding && this.#isWaiting()) return;
+    if (!this.#isEnding && this.#hasBackpressure()) return;
     if (this.state.passwordFailures >= PASSWORD_FAILURES_MAX) return;
     this.#isEnding = true;
     this.#pace();
@@ -431,8 +430,8 @@ export class Connection implements ConnectedClient {
   }
 
   /** Returns true if backpressure is holding back buffered input. */
-  #isWaiting(): boolean {
-    return this.#isWaitingForRoom || this.#socket.writableLength > OUTPUT_BYTES_HIGH;
+  #hasBackpressure(): boolean {
+    return this.#awaitsCapacity || this.#socket.writableLength > OUTPUT_BYTES_HIGH;
   }
 
   #close(): void {

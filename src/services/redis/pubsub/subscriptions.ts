@@ -26,13 +26,13 @@ export class Subscriptions {
   readonly #patterns = new Map<string, Uint8Array>();
   readonly #writer = new ReplyWriter();
 
-  /** Adds a subscription. Returns false if it already existed. */
-  add(subscriber: Subscriber, topic: Topic, name: Uint8Array): boolean {
+  /** Adds a subscription, unless it already exists. */
+  add(subscriber: Subscriber, topic: Topic, name: Uint8Array): void {
     const { state } = subscriber;
     state.subscribed ??= new Subscribed();
     const text = stringOf(name);
     const own = state.subscribed.names[topic];
-    if (own.has(text)) return false;
+    if (own.has(text)) return;
     own.add(text);
     state.subscribed.sizeBytes += SUBSCRIPTION_BYTES + text.length;
     const all = this.#subscribers[topic];
@@ -42,7 +42,6 @@ export class Subscriptions {
       all.set(text, new Set([subscriber]));
       if (topic === 'pattern') this.#patterns.set(text, name.slice());
     }
-    return true;
   }
 
   remove(subscriber: Subscriber, topic: Topic, text: string): void {

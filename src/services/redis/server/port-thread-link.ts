@@ -8,7 +8,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { SharedThreadOptions, SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { listenError } from '../../../runtime/support/listening.js';
-import { setImmediate, setTimeout } from '../../../runtime/support/timers.js';
+import { setImmediate, sleep } from '../../../runtime/support/timers.js';
 import type { Replicas } from '../../../store/replicas/replicas.js';
 import type {
   Administered,
@@ -85,17 +85,13 @@ export class PortThreadLink {
 
   /** Opens the ports and resolves when every shard is available. Rejects with `LISTEN`. */
   async open(): Promise<void> {
-    const ready = this.#message('ready');
     this.#isOpen = true;
-    this.#post({ type: 'open', ports: this.#ports });
-    await ready;
+    await this.#request({ type: 'open', ports: this.#ports }, 'ready');
   }
 
   /** Opens a port for a group that is about to join. Rejects with `LISTEN`. */
   async add(port: PortOfGroup): Promise<void> {
-    const opened = this.#message('opened');
-    this.#post({ type: 'open', ports: [port] });
-    await opened;
+    await this.#request({ type: 'open', ports: [port] }, 'opened');
   }
 
   /** Handles an actor lifecycle event. */
@@ -113,10 +109,8 @@ export class PortThreadLink {
   /** Drains the server. Resolves when all accepted requests are answered, or after a timeout. */
   async close(): Promise<void> {
     this.#isClosing = true;
-    const drained = this.#message('drained');
-    this.#post({ type: 'drain' });
-    const late = new Promise((resolve) => setTimeout(resolve, DRAIN_MS_MAX).unref());
-    await Promise.race([drained, late]).catch(() => {});
+    const drained = this.#request({ type: 'drain' }, 'drained');
+    await Promise.race([drained, sleep(DRAIN_MS_MAX, { ref: false })]).catch(() => {});
     this.#channel?.close();
     this.#channel = undefined;
   }
@@ -173,8 +167,8 @@ export class PortThreadLink {
     this.#channel?.postMessage(message);
   }
 
-  /** Waits for the next message of this type. Rejects if a port cannot be opened. */
-  #message(type: FromPortThread['type']): Promise<void> {
+  /** Sends a request and waits for an answer of this type. Rejects if a port cannot be opened. */
+  #request(request: ToPortThread, type: FromPortThread['type']): Promise<void> {
     return new Promise((resolve, reject) => {
       const listen = (message: FromPortThread): void => {
         if (message.type !== type && message.type !== 'refused') return;
@@ -183,6 +177,7 @@ export class PortThreadLink {
         else resolve();
       };
       this.#listeners.push(listen);
+      this.#post(request);
     });
   }
 }

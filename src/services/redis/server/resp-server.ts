@@ -7,7 +7,7 @@ import type { GroupId } from '../../../../machines/shards/configuration.js';
 import { hostAndPort } from '../../../runtime/support/addresses.js';
 import { listenAt, portOf } from '../../../runtime/support/listening.js';
 import { periodically } from '../../../runtime/support/periodic.js';
-import { performance, setTimeout, unixMs } from '../../../runtime/support/timers.js';
+import { performance, sleep, unixMs } from '../../../runtime/support/timers.js';
 import { isTlsHandshake } from '../../../runtime/tls/tls-acceptor.js';
 import { ClientState } from '../clients/client-state.js';
 import { LOCAL_COMMANDS } from '../commands/local-commands.js';
@@ -65,7 +65,7 @@ export class RespServer {
     const endMs = performance.now() + DRAIN_MS_MAX;
     while (performance.now() < endMs) {
       if (this.#own().every(({ isQuiet }) => isQuiet)) return;
-      await new Promise((resolve) => setTimeout(resolve, DRAIN_AGAIN_MS));
+      await sleep(DRAIN_AGAIN_MS);
     }
   }
 
