@@ -20,7 +20,7 @@ export interface JsonSettings {
   encodeInvalid: 'off' | 'on' | 'null';
   decodeInvalid: 'off' | 'on';
   /** Accepted for compatibility. It has no effect. */
-  isBufferKept: boolean;
+  keepBuffer: 'off' | 'on';
 }
 
 export function defaultSettings(): JsonSettings {
@@ -33,7 +33,7 @@ export function defaultSettings(): JsonSettings {
     precision: 14,
     encodeInvalid: 'off',
     decodeInvalid: 'on',
-    isBufferKept: true,
+    keepBuffer: 'on',
   };
 }
 
@@ -65,11 +65,6 @@ function choice<T extends string>(lua: Lua, at: number, now: T, options: readonl
   return found ?? lua.failArgument(at, `invalid option '${given}'`);
 }
 
-function pushChoice(lua: Lua, value: string): void {
-  if (value === 'null') lua.pushText(value);
-  else lua.pushBoolean(value === 'on');
-}
-
 const SWITCH = ['off', 'on'] as const;
 const nameOf = (isOn: boolean) => (isOn ? 'on' : 'off');
 
@@ -82,6 +77,19 @@ export function settingFunctions(settingsOf: SettingsOf): Readonly<Record<string
       const settings = settingsOf(lua);
       settings[name] = integer(lua, 1, settings[name], [1, most]);
       lua.pushNumber(settings[name]);
+      return 1;
+    };
+  const option =
+    <N extends 'keepBuffer' | 'encodeInvalid' | 'decodeInvalid'>(
+      name: N,
+      options: readonly JsonSettings[N][],
+    ): LuaFunction =>
+    (lua) => {
+      takeArguments(lua, 1);
+      const settings = settingsOf(lua);
+      settings[name] = choice(lua, 1, settings[name], options);
+      if (settings[name] === 'null') lua.pushText('null');
+      else lua.pushBoolean(settings[name] === 'on');
       return 1;
     };
   return {
@@ -99,26 +107,8 @@ export function settingFunctions(settingsOf: SettingsOf): Readonly<Record<string
     encode_max_depth: number('encodeDepthMax', INTEGER_MAX),
     decode_max_depth: number('decodeDepthMax', INTEGER_MAX),
     encode_number_precision: number('precision', 14),
-    encode_keep_buffer: (lua) => {
-      takeArguments(lua, 1);
-      const it = settingsOf(lua);
-      it.isBufferKept = choice(lua, 1, nameOf(it.isBufferKept), SWITCH) === 'on';
-      lua.pushBoolean(it.isBufferKept);
-      return 1;
-    },
-    encode_invalid_numbers: (lua) => {
-      takeArguments(lua, 1);
-      const it = settingsOf(lua);
-      it.encodeInvalid = choice(lua, 1, it.encodeInvalid, [...SWITCH, 'null']);
-      pushChoice(lua, it.encodeInvalid);
-      return 1;
-    },
-    decode_invalid_numbers: (lua) => {
-      takeArguments(lua, 1);
-      const it = settingsOf(lua);
-      it.decodeInvalid = choice(lua, 1, it.decodeInvalid, SWITCH);
-      pushChoice(lua, it.decodeInvalid);
-      return 1;
-    },
+    encode_keep_buffer: option('keepBuffer', SWITCH),
+    encode_invalid_numbers: option('encodeInvalid', [...SWITCH, 'null']),
+    decode_invalid_numbers: option('decodeInvalid', SWITCH),
   };
 }

@@ -4,6 +4,7 @@
  * client tracking.
  */
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
+import { decode, encode } from '../../../../actors/codec/schema.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
@@ -14,10 +15,9 @@ import {
   batchNumberOf,
   CHANGES,
   decodeEvents,
-  decodeWanted,
   EVENT,
-  encodeWanted,
   type KeyEvent,
+  REGISTRATION,
   TO_KEYEVENT,
   TO_KEYSPACE,
 } from '../store/key-events.js';
@@ -111,7 +111,7 @@ export class KeyListener {
       if (kind === 'keyEvents')
         for (const event of decodeEvents(payload)) this.#handleEvent(event, from);
       if (kind !== 'keyWatch') return;
-      const { wanted, madeAt } = decodeWanted(payload);
+      const { wanted, madeAt } = decode(REGISTRATION, payload);
       if (madeAt > this.#madeAt) this.#set(wanted, madeAt);
       // The sender missed the latest change, so send it the current setting.
       else if (madeAt < this.#madeAt)
@@ -160,7 +160,7 @@ export class KeyListener {
 
   #sendRegistration(addresses: readonly Address[], wanted: number, isNew = false): void {
     const { endpoint } = this.#options;
-    const payload = encodeWanted({ wanted, madeAt: this.#madeAt, isNew });
+    const payload = encode(REGISTRATION, { wanted, madeAt: this.#madeAt, isNew });
     for (const to of addresses) endpoint.send({ to, kind: 'keyWatch', payload });
   }
 }

@@ -7,16 +7,17 @@
  * flush its clients' caches. The leader answers each registration with an empty batch, so a server
  * also detects the loss of the most recent batch.
  */
-import { ByteWriter } from '../../../../actors/codec/bytes.js';
+import { concatenate } from '../../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
+import { decode } from '../../../../actors/codec/schema.js';
 import type { Address, Input, Micros, RouterPort } from '../../../../actors/ports.js';
 import {
-  decodeWanted,
   EVENT,
   encodeEvents,
   type KeyEvent,
   type KeyEvents,
   numberingEvent,
+  REGISTRATION,
 } from './key-events.js';
 
 /** A server that has not registered again for this long is forgotten. */
@@ -27,7 +28,7 @@ const MISSED: KeyEvent = { type: EVENT.missed, name: 'missed', key: new Uint8Arr
 interface Listener {
   /** The event classes that the server wants. */
   wanted: number;
-  heardAt: Micros;
+  registeredAt: Micros;
   /** The `BatchNumber` of the next batch. */
   readonly stream: number;
   sequence: number;
@@ -87,23 +88,23 @@ export class EventPublisher implements KeyEvents {
     if (input.type !== 'message' || input.envelope.kind !== 'keyWatch') return false;
     const { from, payload } = input.envelope;
     try {
-      const { wanted, isNew } = decodeWanted(payload);
+      const { wanted, isNew } = decode(REGISTRATION, payload);
       const listener = this.#listeners.get(from) ?? {
         wanted: 0,
-        heardAt: now,
+        registeredAt: now,
         stream: this.#firstStream + now,
         sequence: 0,
       };
       const hasMissed = !isNew && (listener.wanted & EVENT.missed) === 0;
       listener.wanted = wanted;
-      listener.heardAt = now;
+      listener.registeredAt = now;
       this.#listeners.set(from, listener);
       if (this.#isPublishing) this.#sendStatus(from, listener, hasMissed);
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;
     }
-    for (const [port, { wanted, heardAt }] of this.#listeners) {
-      if (wanted === 0 || now - heardAt > SILENT_MICROS) this.#listeners.delete(port);
+    for (const [port, { wanted, registeredAt }] of this.#listeners) {
+      if (wanted === 0 || now - registeredAt > SILENT_MICROS) this.#listeners.delete(port);
     }
     this.#recount();
     return true;
@@ -129,7 +130,7 @@ export class EventPublisher implements KeyEvents {
   #send(to: Address, listener: Listener, events: Uint8Array): void {
     const head = encodeEvents([numberingEvent(listener)]);
     listener.sequence++;
-    const payload = new ByteWriter(head.length + events.length).raw(head).raw(events).finish();
+    const payload = concatenate([head, events]);
     this.#router?.send({ to, kind: 'keyEvents', payload });
   }
 

@@ -4,7 +4,7 @@
  */
 
 import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
-import { count, decode, encode, flag, struct, u32 } from '../../../../actors/codec/schema.js';
+import { count, flag, struct, u32 } from '../../../../actors/codec/schema.js';
 
 /** The class letters, in the order in which Redis prints them. */
 const CLASSES = 'g$lshzxetdnKE';
@@ -126,24 +126,12 @@ export function batchNumberOf({ key }: KeyEvent): BatchNumber {
   return { stream: reader.number(), sequence: reader.number() };
 }
 
-/**
- * A server's registration for key events. `madeAt` is the Unix time in milliseconds at which the
- * server's setting last changed.
- */
-export interface Wanted {
+/** A server's registration for key events. */
+export const REGISTRATION = struct({
   /** The event classes to send. 0 cancels the registration. */
-  readonly wanted: number;
-  readonly madeAt: number;
+  wanted: u32,
+  /** The Unix time in milliseconds at which the server's setting last changed. */
+  madeAt: count,
   /** The server has only just started tracking, so it cannot have missed an event. */
-  readonly isNew: boolean;
-}
-
-const WANTED = struct({ wanted: u32, madeAt: count, isNew: flag });
-
-export function encodeWanted(wanted: Wanted): Uint8Array {
-  return encode(WANTED, wanted);
-}
-
-export function decodeWanted(bytes: Uint8Array): Wanted {
-  return decode(WANTED, bytes);
-}
+  isNew: flag,
+});

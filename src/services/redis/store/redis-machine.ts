@@ -168,7 +168,8 @@ export class RedisMachine implements StateMachine {
       progress: this.#progress,
       limits: limitsOf(request),
     };
-    return encodeReply(this.#answer(this.#executionAt(times, request, within), request));
+    const execution = new RequestExecution(within, times, request, this.#scripts);
+    return encodeReply(this.#answer(execution, request));
   }
 
   /** Answers a request that only reads. Bulk strings are views, valid until the keys change. */
@@ -187,7 +188,7 @@ export class RedisMachine implements StateMachine {
       progress: this.#progress,
       limits: limitsOf(request),
     };
-    const execution = this.#executionAt(times, request, within);
+    const execution = new RequestExecution(within, times, request, this.#scripts);
     const isRange = request !== undefined && 'range' in request;
     if (isRange) return pieceOf(within, request.range);
     const reply = withoutLong(this.#answer(execution, request), request, within);
@@ -227,14 +228,6 @@ export class RedisMachine implements StateMachine {
 
   raiseVersions(floor: number): void {
     this.databases.raiseVersions(floor);
-  }
-
-  #executionAt(
-    times: CallTimes,
-    request: Request | undefined,
-    within: Databases,
-  ): RequestExecution {
-    return new RequestExecution(within, times, request, this.#scripts);
   }
 
   #answer(execution: RequestExecution, request: Request | undefined): Reply {

@@ -119,13 +119,11 @@ function kindByte(kind: number, isMetered = false): number {
 /** Encodes a single command, for the log or as a query. */
 export function encodeCommand(argv: Argv, random = 0, database = 0, isWide = false): Uint8Array {
   const command = { argv, random, database, isWide };
-  const writer = new ByteWriter(commandBytes(command));
-  writeCommand(writer, command);
-  return writer.finish();
+  return writeCommand(new ByteWriter(commandBytes(command)), command).finish();
 }
 
 /** Like `encodeCommand`, but appends to a writer. */
-export function writeCommand(writer: ByteWriter, command: Command): void {
+export function writeCommand(writer: ByteWriter, command: Command): ByteWriter {
   const { argv, random, database = 0, isWide = false, parted = [] } = command;
   if (isWide) {
     writer.u8(kindByte(WIDE_COMMAND, command.isMetered)).u32(random);
@@ -134,6 +132,7 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
   } else if (database === 0) writer.u8(COMMAND).u32(random);
   else writer.u8(COMMAND_IN).u32(random).u8(database);
   for (const word of argv) writer.bytes(word);
+  return writer;
 }
 
 /** Returns the encoded size of a command. */
@@ -233,19 +232,22 @@ export function decodeRequest(bytes: Uint8Array): Request {
 
 function readRequest(reader: ByteReader, kind: number): Request {
   const random = reader.u32();
+  // The fields of each object are evaluated in order, which is their order in the encoding.
   switch (kind) {
     case COMMAND:
       return { argv: wordsOf(reader), random };
+    case COMMAND_IN:
+      return { database: databaseIn(reader), argv: wordsOf(reader), random };
     case VERSIONS:
       return { versions: wordsOf(reader) };
+    case VERSIONS_IN:
+      return { database: databaseIn(reader), versions: wordsOf(reader) };
     case STATISTICS:
       return { statistics: true };
     case TRANSACTION:
       return { ...readTransaction(reader, false), random };
-    case COMMAND_IN: {
-      const database = databaseIn(reader);
-      return { argv: wordsOf(reader), random, database };
-    }
+    case TRANSACTION_IN:
+      return { database: databaseIn(reader), ...readTransaction(reader, true), random };
     case COMMAND_UNDER_SHORTAGE: {
       const [database, shortage] = [databaseIn(reader), SCARCE_RESOURCES[reader.u8()]];
       if (shortage === undefined) throw new MalformedMessage('a lack of no known kind');
@@ -254,10 +256,6 @@ function readRequest(reader: ByteReader, kind: number): Request {
     case TRIAL: {
       const [database, steps] = [databaseIn(reader), reader.u32()];
       return { trial: wordsOf(reader), steps, random, database, isWide: true };
-    }
-    case VERSIONS_IN: {
-      const database = databaseIn(reader);
-      return { versions: wordsOf(reader), database };
     }
     case PART: {
       const [id, length, offset] = [reader.bytes(), reader.u32(), reader.u32()];
@@ -272,10 +270,6 @@ function readRequest(reader: ByteReader, kind: number): Request {
       const parted: Parted[] = [];
       for (let left = reader.u32(); left > 0; left--) parted.push([reader.u32(), reader.bytes()]);
       return { argv: wordsOf(reader), random, database, isWide: true, parted };
-    }
-    case TRANSACTION_IN: {
-      const database = databaseIn(reader);
-      return { ...readTransaction(reader, true), random, database };
     }
     case WIDE_TRANSACTION: {
       const database = databaseIn(reader);

@@ -20,13 +20,13 @@ export interface Split {
 const sum: Join = (replies) => replies.reduce((total: number, it) => total + Number(it), 0);
 const ok: Join = () => 'OK';
 
-/** The commands that can be split by key. `step` is the number of arguments per key. */
-const OF_KEYS: Readonly<Record<string, { readonly step: number; readonly join: Join }>> = {
-  mset: { step: 2, join: ok },
-  del: { step: 1, join: sum },
-  unlink: { step: 1, join: sum },
-  exists: { step: 1, join: sum },
-  touch: { step: 1, join: sum },
+/** The commands that can be split by key, except for `MGET`. */
+const OF_KEYS: Readonly<Record<string, Join>> = {
+  mset: ok,
+  del: sum,
+  unlink: sum,
+  exists: sum,
+  touch: sum,
 };
 
 const OF_ALL_KEYS: Readonly<Record<string, Join>> = {
@@ -57,10 +57,9 @@ export function splitOverKeys(argv: Argv, shardOf: (key: Uint8Array) => number):
   const spec = commandOf(command);
   const [name] = command;
   if (spec === undefined || name === undefined) return undefined;
-  const isGet = spec.name === 'mget';
-  if (!isGet && !Object.hasOwn(OF_KEYS, spec.name)) return undefined;
-  const { step, join } = isGet ? { step: 1, join: joinOfGets(command, shardOf) } : rowOf(spec);
-  if ((command.length - 1) % step !== 0) return undefined;
+  const { step } = spec;
+  const join = spec.name === 'mget' ? joinOfGets(command, shardOf) : OF_KEYS[spec.name];
+  if (join === undefined || (command.length - 1) % step !== 0) return undefined;
   const parts = new Map<number, Uint8Array[]>();
   for (let at = 1; at < command.length; at += step) {
     const shard = shardOf(command[at] as Uint8Array);
@@ -81,23 +80,13 @@ export function splitOverAll(
   return join && { parts: shards.map((shard) => ({ shard, argv })), join };
 }
 
-function rowOf({ name }: CommandSpec) {
-  return OF_KEYS[name] as (typeof OF_KEYS)[string];
-}
-
 /** Restores the key order of an `MGET`. Parts are ordered by the first key of each shard. */
 function joinOfGets(argv: Argv, shardOf: (key: Uint8Array) => number): Join {
   const shards = keysOf(argv).map(shardOf);
   const order = [...new Set(shards)];
   return (replies) => {
-    const next = order.map(() => 0);
-    const values = shards.map((shard): Reply => {
-      const at = order.indexOf(shard);
-      const index = next[at] as number;
-      next[at] = index + 1;
-      return (replies[at] as readonly Reply[])[index] ?? null;
-    });
-    return bounded(values);
+    const values = replies.map((reply) => (reply as readonly Reply[]).values());
+    return bounded(shards.map((shard) => values[order.indexOf(shard)]?.next().value ?? null));
   };
 }
 

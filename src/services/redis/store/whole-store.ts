@@ -139,11 +139,8 @@ export class WholeStore implements Databases {
   }
 
   at(index: number): Space {
-    const known = this.#spaces[index];
-    if (known !== undefined) return known;
-    const space = new WholeSpace(this.shards, index);
-    this.#spaces[index] = space;
-    return space;
+    this.#spaces[index] ??= new WholeSpace(this.shards, index);
+    return this.#spaces[index];
   }
 
   get shardCount(): number {

@@ -2,7 +2,7 @@
 import type { Call, Executors } from '../call.js';
 import { NO_SUCH_KEY } from '../errors.js';
 import { EVENT } from '../key-events.js';
-import { type Item, TYPE_NAMES } from '../keyspace/item.js';
+import type { Item } from '../keyspace/item.js';
 import type { Reply } from '../reply.js';
 
 function del(call: Call): Reply {
@@ -55,16 +55,12 @@ export function replace(call: Call, item: Item, index = call.index): void {
   space.put(call.word(2), item.value, space.expiryOf(item));
 }
 
-function typeOf(item: Item | undefined): string {
-  return item === undefined ? 'none' : (TYPE_NAMES[item.type] as string);
-}
-
 export const KEY_COMMANDS: Executors = {
   del,
   unlink: del,
   exists,
   touch: exists,
-  type: (call) => typeOf(call.find(1)),
+  type: (call) => (call.find(1) === undefined ? 'none' : 'string'),
   rename,
   renamenx: renameNx,
   dbsize: (call) => call.count(),

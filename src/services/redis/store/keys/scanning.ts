@@ -4,7 +4,7 @@ import { SLOTS, slotOf } from '../../../../../actors/shards/slots.js';
 import { type Call, type Executors, isRefusal } from '../call.js';
 import { INVALID_CURSOR, INVALID_SLOT, INVALID_SLOT_OR_COUNT, SYNTAX_ERROR } from '../errors.js';
 import { isEverything, matches } from '../glob.js';
-import { type Item, TYPE_NAMES } from '../keyspace/item.js';
+import type { Item } from '../keyspace/item.js';
 import type { ErrorReply, Reply } from '../reply.js';
 import { type Charge, STEPS_OF_KEY } from '../work.js';
 
@@ -72,9 +72,9 @@ function scan(call: Call): Reply {
   return [bytesOf('0'), names];
 }
 
-function isScanned(call: Call, { key, type: own }: Item, { pattern, type }: Scan): boolean {
+function isScanned(call: Call, { key }: Item, { pattern, type }: Scan): boolean {
   if (pattern !== undefined && !matches(pattern, key, chargeOf(call))) return false;
-  return type === undefined || type === TYPE_NAMES[own];
+  return type === undefined || type === 'string';
 }
 
 /** Parses a cursor as C's `strtoul` does. */

@@ -50,14 +50,6 @@ export class ExpiryQueue {
     if (isTimed) this.#size--;
   }
 
-  clear(): void {
-    this.#times = new Float64Array(0);
-    this.#creationNumbers = new Float64Array(0);
-    this.#places = new Uint32Array(0);
-    this.#length = 0;
-    this.#size = 0;
-  }
-
   /** Returns the item that expires first. */
   next(): Item | undefined {
     while (this.#length > 0) {

@@ -8,7 +8,7 @@
  * rehashes the whole table, so latency stays low at any size.
  */
 import { type ClosingIterator, closing } from '../../../../../actors/rsm/closing.js';
-import { Item, type ItemState, NEVER, STRING, unitsOf } from './item.js';
+import { Item, type ItemState, NEVER, unitsOf } from './item.js';
 import { Leaves, type Walk } from './item-leaves.js';
 import { type HashSeed, hashOf } from './key-hash.js';
 import { KeyIndex, NOWHERE } from './key-index.js';
@@ -79,7 +79,7 @@ export class ItemTable {
     const address = this.#slabs.allocate(unitsOf(key.length, state));
     const place = this.#leaves.add(address, creationNumber);
     const item = new Item(place, creationNumber, this.#slabs.slabOf(address), unitAt(address));
-    item.write(STRING, key.length, state);
+    item.write(key.length, state);
     item.setKey(key);
     this.#index.add(this.#hashOf(key), place);
     this.#size++;
@@ -89,20 +89,20 @@ export class ItemTable {
 
   /** Updates an item and keeps the first `kept` bytes of its value. The caller writes the rest. */
   change(item: Item, state: ItemState, kept: number): void {
-    const { place, type, keyLength, roomUnits } = item;
+    const { place, keyLength, roomUnits } = item;
     const units = unitsOf(keyLength, state);
     const isOpen = this.#leaves.isOpen(place);
     const isRoomy =
       units <= roomUnits && (item.isLarge ? 2 * units >= roomUnits : units === roomUnits);
     if (isOpen && isRoomy && item.isTimed === (state.expiresMs !== NEVER)) {
-      item.write(type, keyLength, state);
+      item.write(keyLength, state);
       return;
     }
     const [key, value] = [item.key, item.value.subarray(0, kept)];
     const isGrowing = kept > 0 && units > roomUnits;
     const address = this.#slabs.allocate(units, isGrowing ? Math.ceil(SPARE_SHARE * units) : 0);
     item.point(this.#slabs.slabOf(address), unitAt(address));
-    item.write(type, keyLength, state);
+    item.write(keyLength, state);
     item.setKey(key);
     item.setValue(value);
     this.#letGo(place, roomUnits, isOpen);
@@ -150,7 +150,7 @@ export class ItemTable {
       if (place !== NOWHERE) this.#leaves.set(place, slabs.copy(slab, unit, roomUnits));
       unit += roomUnits;
     }
-    slabs.empty(slab);
+    slabs.drop(slab);
   }
 
   /**

@@ -2,14 +2,9 @@
  * An item is a key with its value and metadata, stored as one record in a slab. The layout, with
  * sizes in bytes:
  *
- *     value length 4 · key length, type, flag 4 · version 8 · [expiry time 8] · key · value
+ *     value length 4 · key length and flag 4 · version 8 · [expiry time 8] · key · value
  */
 import { type Slab, UNIT_BYTES, UNIT_WORDS } from './slabs.js';
-
-/** The type code of a string value. */
-export const STRING = 0;
-/** The names that `TYPE` returns, by type code. */
-export const TYPE_NAMES = ['string'] as const;
 
 export const NEVER = Number.POSITIVE_INFINITY;
 
@@ -24,7 +19,6 @@ const TIMED_HEAD_BYTES = 24;
 /** The bit fields of the word that holds the key length. */
 const KEY_LENGTH_MASK = 0xf_ffff;
 const IS_TIMED = 0x10_0000;
-const TYPE_SHIFT = 24;
 
 const WORD = 2 ** 32;
 /** A scratch buffer that converts between a double and two 32-bit words. */
@@ -84,10 +78,6 @@ export class Item implements ItemState {
     return this.#word(KEY_LENGTH) & KEY_LENGTH_MASK;
   }
 
-  get type(): number {
-    return this.#word(KEY_LENGTH) >>> TYPE_SHIFT;
-  }
-
   /** A view of the value, valid until the keyspace changes. */
   get value(): Uint8Array {
     const start = this.#keyStart() + this.keyLength;
@@ -143,12 +133,12 @@ export class Item implements ItemState {
   }
 
   /** Writes the header: all fields except the key and the value. */
-  write(type: number, keyLength: number, { version, expiresMs, length }: ItemState): void {
+  write(keyLength: number, { version, expiresMs, length }: ItemState): void {
     const { words } = this.#slab;
     const at = this.#at;
     const isTimed = expiresMs !== NEVER;
     words[at + VALUE_LENGTH] = length;
-    words[at + KEY_LENGTH] = keyLength | (isTimed ? IS_TIMED : 0) | (type << TYPE_SHIFT);
+    words[at + KEY_LENGTH] = keyLength | (isTimed ? IS_TIMED : 0);
     words[at + VERSION] = version;
     words[at + VERSION + 1] = Math.floor(version / WORD);
     if (!isTimed) return;

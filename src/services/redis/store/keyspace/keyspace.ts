@@ -64,7 +64,7 @@ export const PARTS = 32;
 export class Keyspace {
   sessions: SessionTable;
   readonly #table: ItemTable;
-  readonly #expiring: ExpiryQueue;
+  #expiring: ExpiryQueue;
   readonly #chunkBytes: number;
   readonly #events: KeyEvents;
   /** The highest deleted version in each hash bucket. */
@@ -237,7 +237,9 @@ export class Keyspace {
   /** Deletes all keys but keeps the sessions. */
   flush(): void {
     this.#raiseFloors();
-    this.#dropItems();
+    this.#table.clear();
+    this.#expiring = new ExpiryQueue(this.#table);
+    this.#sizeBytes = 0;
   }
 
   /**
@@ -359,12 +361,6 @@ export class Keyspace {
     item.setValue(value);
     this.#sizeBytes += key.length + value.length + ITEM_BYTES;
     this.#expiring.changed(item, NEVER);
-  }
-
-  #dropItems(): void {
-    this.#table.clear();
-    this.#expiring.clear();
-    this.#sizeBytes = 0;
   }
 
   /**

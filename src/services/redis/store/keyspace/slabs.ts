@@ -97,7 +97,7 @@ export class Slabs {
   free(address: number, units: number): void {
     const slab = this.slabOf(address);
     if (slab.isOwn) {
-      this.#drop(slab);
+      this.drop(slab);
       return;
     }
     slab.gaps += units;
@@ -130,7 +130,7 @@ export class Slabs {
 
   /**
    * Returns the slab to compact, if there are too many gaps in total. The caller moves its live
-   * records and then calls `empty`. With `isWalked`, skips the slabs that a walk may read.
+   * records and then calls `drop`. With `isWalked`, skips the slabs that a walk may read.
    */
   worst(isWalked: boolean): Slab | undefined {
     const enough = Math.max(SLAB_UNITS, GAPS_SHARE_MAX * this.#used);
@@ -153,11 +153,6 @@ export class Slabs {
     const record = bytes.subarray(start, start + units * UNIT_BYTES);
     this.slabOf(address).bytes.set(record, unitAt(address) * UNIT_BYTES);
     return address;
-  }
-
-  /** Frees a slab whose live records have all been moved. */
-  empty(slab: Slab): void {
-    this.#drop(slab);
   }
 
   #openFor(units: number): Slab {
@@ -187,7 +182,7 @@ export class Slabs {
   #dropIfEmpty(slab: Slab): void {
     if (slab.gaps < slab.used) return;
     if (slab !== this.#open) {
-      this.#drop(slab);
+      this.drop(slab);
       return;
     }
     this.#used -= slab.used;
@@ -196,7 +191,8 @@ export class Slabs {
     slab.gaps = 0;
   }
 
-  #drop(slab: Slab): void {
+  /** Frees a slab that has no live records. */
+  drop(slab: Slab): void {
     this.#slabs[slab.id] = undefined;
     this.#freeIds.push(slab.id);
     if (slab.isOwn) return;

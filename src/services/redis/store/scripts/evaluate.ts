@@ -23,7 +23,7 @@ import { type Charge, STEPS_OF_KEY, stepsOfArguments } from '../work.js';
 import type { ScriptEngine } from './engine.js';
 import { executeFunctionCommand } from './function-command.js';
 import { Libraries } from './libraries.js';
-import type { Caller, ScriptCalls } from './redis-api.js';
+import type { RedisApi, ScriptCalls } from './redis-api.js';
 
 /** The scripting configuration of a state machine. */
 export interface Scripts {
@@ -136,7 +136,7 @@ class KeyspaceCalls implements ScriptCalls {
     this.#scriptContext = scriptContext;
   }
 
-  execute(argv: Argv, caller: Caller): Reply {
+  execute(argv: Argv, caller: RedisApi): Reply {
     const spec = nestedCommandOf(argv);
     if (spec === undefined) {
       return BLOCKING.test(stringOf((argv[0] as Uint8Array).subarray(0, 16)))
@@ -164,7 +164,7 @@ class KeyspaceCalls implements ScriptCalls {
   }
 
   /** Runs a command. It costs its work or the bytes that it adds, whichever is more. */
-  #run(spec: CommandSpec, argv: Argv, caller: Caller): Reply {
+  #run(spec: CommandSpec, argv: Argv, caller: RedisApi): Reply {
     let charged = 0;
     const charge: Charge = (steps) => {
       charged += steps;
@@ -180,7 +180,7 @@ class KeyspaceCalls implements ScriptCalls {
     return reply;
   }
 
-  #chargeCopy(key: Uint8Array | undefined, caller: Caller): void {
+  #chargeCopy(key: Uint8Array | undefined, caller: RedisApi): void {
     const length = key && this.#scriptContext.run([STRLEN, key], this.#count);
     if (typeof length !== 'number' || length < COPIED_BYTES_MIN) return;
     caller.charge(Math.floor(length / BYTES_OF_STEP));
@@ -190,7 +190,7 @@ class KeyspaceCalls implements ScriptCalls {
    * `PUBLISH` in a script always returns 0. Replicas do not know the number of subscribers, and all
    * replicas must return the same result.
    */
-  #publish({ name }: CommandSpec, argv: Argv, caller: Caller): Reply {
+  #publish({ name }: CommandSpec, argv: Argv, caller: RedisApi): Reply {
     if (caller.isReading) return NO_WRITES;
     const [, channel, message] = argv as readonly [Uint8Array, Uint8Array, Uint8Array];
     caller.charge(channel.byteLength + message.byteLength);

@@ -6,24 +6,14 @@ import { TYPE } from '../../lua/lua-api.js';
 import { exactText } from '../../lua/number-text.js';
 import { placeOf } from '../../lua/standard.js';
 import { nestedCommandOf } from '../commands.js';
-import type { ErrorReply, Reply } from '../reply.js';
+import { type ErrorReply, isError, type Reply } from '../reply.js';
 import type { Argv } from '../request.js';
 import { pushError, pushReply } from './values.js';
-
-/** The script that is calling a command. */
-export interface Caller {
-  /** True if the script is not allowed to write. */
-  readonly isReading: boolean;
-  /** If set, the error for a command that adds data, unless the script has already written. */
-  readonly shortage: ErrorReply | undefined;
-  /** Consumes steps from the script's budget. */
-  charge(steps: number): void;
-}
 
 /** Executes the commands that a script calls. */
 export interface ScriptCalls {
   /** Arguments and bulk strings in the reply are views, valid only until the next change. */
-  execute(argv: Argv, caller: Caller): Reply;
+  execute(argv: Argv, caller: RedisApi): Reply;
 }
 
 const CONSTANTS: Readonly<Record<string, number | string>> = {
@@ -37,8 +27,10 @@ const STEPS_OF_CALL = 200;
 const BYTES_OF_STEP = 16;
 const STEPS_OF_HASH = 500;
 
-export class RedisApi implements Caller {
+export class RedisApi {
+  /** True if the script is not allowed to write. */
   isReading = false;
+  /** If set, the error for a command that adds data, unless the script has already written. */
   shortage: ErrorReply | undefined;
   #calls: ScriptCalls | undefined;
   /** The RESP version for converting replies and return values (`redis.setresp`). */
@@ -62,6 +54,7 @@ export class RedisApi implements Caller {
     this.version = 2;
   }
 
+  /** Consumes steps from the script's budget. */
   charge(steps: number): void {
     this.#lua.charge(steps, this.#reserve);
   }
@@ -97,8 +90,7 @@ export class RedisApi implements Caller {
     else {
       const reply = this.#execute(argv);
       pushReply(lua, reply, this.version);
-      const isFailed = typeof reply === 'object' && reply !== null && 'error' in reply;
-      if (!isFailed) return 1;
+      if (!isError(reply)) return 1;
     }
     return isRaising ? lua.throw() : 1;
   }
