@@ -49,7 +49,7 @@ import {
   withVersionChecked,
 } from './introduction.js';
 import { assertNamed, type JoinOptions } from './join-check.js';
-import { type AddressFlags, assertSameName } from './own-address.js';
+import { assertSameName } from './own-address.js';
 import { restartMember } from './restart-member.js';
 import { answerRestoreQuestion, copyRestore, RESTORE_QUESTION } from './restore-transfer.js';
 
@@ -99,8 +99,11 @@ export async function bootstrap(given: BootstrapOptions): Promise<FoundCluster> 
     assertUsable(given);
     const known = readClusterFile(given.dataDir);
     if (known !== undefined) assertSameName(given.dataDir, known.name, given.name);
-    if (known?.isMember === true) return await restart(given, known);
-    return await new Bootstrap(given, places, transportOf(given), known).run();
+    if (known?.isMember !== true) return await new Bootstrap(given, places, known).run();
+    const { advertise: text, peerPort = PEER_PORT } = given;
+    const advertise = text === undefined ? undefined : placeText(parsePlace(text, peerPort));
+    const flags = { join: [...places.keys()], peerPort, advertise };
+    return await restartMember({ ...given, flags, listen: listenPlace(given) }, known);
   } finally {
     data.close();
   }
@@ -147,14 +150,9 @@ async function introductionsAt(
 export async function assertSameCode(
   options: JoinOptions,
   workload: Workload,
-  {
-    cluster,
-    members,
-    places,
-  }: Omit<Membership, 'name' | 'members'> & {
-    readonly members: readonly Pick<Member, 'name'>[];
-    readonly places: readonly string[];
-  },
+  cluster: string,
+  members: readonly Pick<Member, 'name'>[],
+  places: readonly string[],
 ): Promise<void> {
   const parsed = new Map(places.map((place) => [place, parsePlace(place)]));
   const all = [...(await introductionsAt(transportOf(options), parsed))];
@@ -166,22 +164,6 @@ export async function assertSameCode(
   const replies = new Map(members.map(replyOf));
   const problem = whyIncompatible(workload, replies, ({ isServing }) => isServing === true);
   if (problem !== undefined) throw usage(problem);
-}
-
-/** Starts a server that is already a member. */
-function restart(given: BootstrapOptions, known: Membership): Promise<FoundCluster> {
-  const options = { ...given, flags: addressFlagsOf(given), listen: listenPlace(given) };
-  return restartMember(options, known);
-}
-
-/** Throws `USAGE`. */
-function addressFlagsOf(options: JoinOptions): AddressFlags {
-  const { advertise, peerPort = PEER_PORT } = options;
-  return {
-    join: [...placesOf(options).keys()],
-    peerPort,
-    ...(advertise !== undefined && { advertise: placeText(parsePlace(advertise, peerPort)) }),
-  };
 }
 
 /** The `--join` addresses, keyed and sorted by normalized `HOST:PORT`. Throws `USAGE`. */
@@ -228,12 +210,11 @@ class Bootstrap {
   constructor(
     given: BootstrapOptions,
     places: ReadonlyMap<string, Place>,
-    transport: Transport,
     agreed: Membership | undefined,
   ) {
     this.#given = given;
     this.#places = places;
-    this.#transport = transport;
+    this.#transport = transportOf(given);
     const own = agreed?.members.find(({ name }) => name === agreed.name);
     // An existing single-server store becomes a cluster of one without waiting for other servers.
     // This does not apply if the stored layout lists servers. Such a layout means that this server
@@ -401,13 +382,10 @@ class Bootstrap {
     if (isCopy) {
       if (!this.#hasCopied) warn(`copying the restored backup from ${from}`);
       this.#hasCopied = true;
-      const source = {
-        transport: this.#transport,
-        place: this.#places.get(from) as Place,
-        restore,
-      };
+      const place = this.#places.get(from) as Place;
+      const ask = (question: object, ms: number) => askPlace(this.#transport, place, question, ms);
       try {
-        await copyRestore(dataDir, source, signal);
+        await copyRestore(dataDir, restore, ask, signal);
       } catch (error) {
         this.#reportWaiting(`cannot copy the restored backup from ${from}: ${messageOf(error)}`);
         return undefined;

@@ -53,14 +53,6 @@ export function readClusterFile(dataDir: string): ClusterLayout | undefined {
 /** Writes the file durably. Call this before notifying other servers. Throws `STORAGE`. */
 export function writeClusterFile(dataDir: string, membership: Membership, isMember: boolean): void {
   const { cluster, name, members, whereabouts, certs } = membership;
-  const layout: ClusterLayout = {
-    version: VERSION,
-    cluster,
-    name,
-    members,
-    isMember,
-    whereabouts,
-    certs,
-  };
-  writeLayoutFile(join(dataDir, CLUSTER_FILE), layout);
+  const layout = { version: VERSION, cluster, name, members, isMember, whereabouts, certs };
+  writeLayoutFile(join(dataDir, CLUSTER_FILE), layout satisfies ClusterLayout);
 }

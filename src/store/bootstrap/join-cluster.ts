@@ -73,7 +73,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   if (own === undefined) throw usage(removalNotice(found.name));
   const places = [...Object.values(whereabouts.addresses), ...whereabouts.join];
   const checkCode = async () =>
-    workload.code && assertSameCode(options, workload, { cluster, members, places });
+    workload.code && assertSameCode(options, workload, cluster, members, places);
   // The first check comes before any replica can replay its log with the wrong code.
   await checkCode();
   const listen = listenPlace(options);

@@ -4,8 +4,6 @@
  */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { askPlace } from '../../runtime/gateway/questions.js';
-import type { Place, Transport } from '../../runtime/gateway/transport.js';
 import {
   BACKUP_FILE,
   type PendingRestore,
@@ -28,34 +26,24 @@ export async function answerRestoreQuestion(
   }
   const file = await open(join(dataDir, BACKUP_FILE));
   try {
-    const { buffer, bytesRead } = await file.read(
-      Buffer.alloc(PIECE_BYTES),
-      0,
-      PIECE_BYTES,
-      offset,
-    );
+    const buffer = Buffer.alloc(PIECE_BYTES);
+    const { bytesRead } = await file.read(buffer, 0, PIECE_BYTES, offset);
     return { piece: buffer.toString('base64', 0, bytesRead) };
   } finally {
     await file.close();
   }
 }
 
-interface RestoreSource {
-  readonly transport: Transport;
-  readonly place: Place;
-  readonly restore: PendingRestore;
-}
-
 /** Makes a peer's pending restore this server's own. After an error, nothing is pending. */
 export async function copyRestore(
   dataDir: string,
-  { transport, place, restore }: RestoreSource,
+  restore: PendingRestore,
+  ask: (question: object, timeoutMs: number) => Promise<Readonly<Record<string, unknown>>>,
   signal: AbortSignal | undefined,
 ): Promise<void> {
   async function* pieces(): AsyncGenerator<Uint8Array> {
     for (let offset = 0; offset < restore.sizeBytes; ) {
-      const question = { type: RESTORE_QUESTION, offset };
-      const { piece } = await askPlace(transport, place, question, PIECE_MS);
+      const { piece } = await ask({ type: RESTORE_QUESTION, offset }, PIECE_MS);
       if (typeof piece !== 'string' || piece === '') throw new Error('it no longer has the backup');
       const bytes = Buffer.from(piece, 'base64');
       offset += bytes.length;
