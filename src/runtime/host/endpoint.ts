@@ -10,6 +10,7 @@ import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { queueMicrotask } from '../support/timers.js';
 import type { Notice, NoticeBoard } from './notices.js';
 import type { Resident } from './thread-host.js';
 
@@ -112,7 +113,7 @@ export class Endpoint implements Mailbox, Resident {
     router.send(id, incarnation, message);
     if (!this.#isFlushScheduled && !router.isReceiving) {
       this.#isFlushScheduled = true;
-      void Promise.resolve().then(this.#flush);
+      queueMicrotask(this.#flush);
     }
   }
 

@@ -247,7 +247,7 @@ export class Hosted {
   }
 
   readonly #openRelay: EndpointContext['openRelay'] = (deliver, blocking) => {
-    const { host, router } = this.#parts;
+    const { router } = this.#parts;
     this.#gateway = {
       deliver: (it) => (this.#isHolding ? this.#hold(it, deliver) : void deliver(it)),
       // Message loss between servers is not reported. The request times out instead.
@@ -262,7 +262,7 @@ export class Hosted {
         if (this.#isHolding) this.#hold(message, (copy) => router.forward(server, copy));
         else router.forward(server, message);
       },
-      flush: () => host.forwarded(),
+      flush: () => router.flush(),
     };
   };
 

@@ -113,12 +113,6 @@ export class ThreadHost {
     if (this.#ready.size > 0) this.#run();
   }
 
-  /** Called when the gateway has read a socket. Local receivers take their turns at once. */
-  forwarded(): void {
-    if (this.#router.hasLocal && !this.#isScheduled && !this.#isRunning) this.#run();
-    this.#router.flush();
-  }
-
   /** Schedules a loop iteration. */
   wake(): void {
     if (this.#isScheduled) return;

@@ -14,7 +14,7 @@ const AT = '@';
  */
 const CACHED_MAX = 4096;
 const SPLIT = new Map<Address, ServerAddress>();
-/** By name, and then by server. */
+/** By server, and then by name. */
 const JOINED = new Map<Address, Map<Address, Address>>();
 
 function cache<T>(map: Map<Address, T>, key: Address, value: T): T {
@@ -51,9 +51,9 @@ export function splitAddress(address: Address): ServerAddress | undefined {
 
 /** The reverse of `splitAddress`. */
 export function joinAddress(name: Address, server: Address): Address {
-  const known = JOINED.get(name) ?? cache(JOINED, name, new Map<Address, Address>());
+  const known = JOINED.get(server) ?? cache(JOINED, server, new Map<Address, Address>());
   // Unlike `+`, `join` returns a flat string, which V8 compares without a call into its runtime.
-  return known.get(server) ?? cache(known, server, [name, server].join(''));
+  return known.get(name) ?? cache(known, name, [name, server].join(''));
 }
 
 /**

@@ -5,6 +5,7 @@
 import {
   clearTimeout,
   performance,
+  queueMicrotask,
   setImmediate,
   setInterval,
   setTimeout,
@@ -58,6 +59,6 @@ export const THREAD_LOOP: EventLoop = {
   soon: (run) => void setImmediate(run),
   gather: (run) => {
     gathered.push(run);
-    if (gathered.length === 1) void Promise.resolve().then(runGathered);
+    if (gathered.length === 1) queueMicrotask(runGathered);
   },
 };
