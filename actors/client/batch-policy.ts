@@ -16,7 +16,7 @@ const SLOW_MICROS: Micros = 1_000;
 /** The time to wait for answered callers, as a fraction of the last reply's latency. */
 const SHARE_FOR_OTHERS = 1 / 8;
 /** Shorter waits are skipped, because event loop timers have a resolution of 1 ms. */
-const WAIT_MICROS_MIN: Micros = 500;
+export const WAIT_MICROS_MIN: Micros = 500;
 
 /** The batching state for either the queries or the commands that a client sends to one group. */
 export class BatchPolicy {

@@ -245,7 +245,7 @@ export class Group {
   }
 
   #executed(message: Message, answer: BatchAnswer): void {
-    const { lane, batches, count, sentAt, to } = message;
+    const { lane, count, sentAt, to } = message;
     const { host, rounds } = this.#owner;
     const now = host.now();
     this.#hasProgress = true;
@@ -254,8 +254,18 @@ export class Group {
     const waitMicros = lane.policy.answered(count, queued, now - sentAt);
     if (lane === this.#writes) rounds.answered(message, now);
     // A round already waits for the callers that have just been answered.
-    if (rounds.isHolding) lane.policy.waited();
+    if (lane === this.#writes && rounds.isHolding) lane.policy.waited();
     else if (waitMicros > 0) host.setTimer(waitMicros, lane.stopWaiting);
+    try {
+      this.#settleBatches(message, answer);
+    } finally {
+      // This schedules a flush. It comes last, so that the callers resume before that flush.
+      rounds.ended(message);
+      this.scheduleQueues();
+    }
+  }
+
+  #settleBatches({ batches }: Message, answer: BatchAnswer): void {
     let at = 0;
     for (const batch of batches) {
       // The reply of a sharded group has one result per batch, which is that shard's answer.
@@ -263,8 +273,6 @@ export class Group {
       const isNested = batch.queue.shard !== UNSHARDED;
       this.#owner.settle(batch, isNested ? result && answerIn(result) : answer);
     }
-    rounds.ended(message);
-    this.scheduleQueues();
   }
 
   /**

@@ -4,10 +4,11 @@
  * most writes would just miss a message, and every log entry would carry about half as many.
  *
  * After a reply, the client therefore holds its writes until the other groups have replied too. It
- * waits at most as long as that reply took, and never for a message that is much older, so a slow
+ * waits about as long as that reply took, and never for a message that is much older, so a slow
  * or failed group does not set the pace of the others. Reads are never held.
  */
 import type { Micros } from '../ports.js';
+import { WAIT_MICROS_MIN } from './batch-policy.js';
 import type { ClientHost } from './host.js';
 
 /** With fewer writes in flight, few of them would share an entry. */
@@ -50,6 +51,7 @@ export class WriteRounds {
     if (this.#inFlight.size < 2 || this.isHolding) return;
     if (message.count >= FULL.count || message.sizeBytes >= FULL.sizeBytes) return;
     const waitMicros = Math.min(now - message.sentAt, WAIT_MICROS_MAX);
+    if (waitMicros < WAIT_MICROS_MIN) return;
     const others = [...this.#inFlight].filter(({ to, sentAt }) => {
       return to !== message.to && sentAt >= message.sentAt - waitMicros;
     });
