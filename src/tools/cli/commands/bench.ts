@@ -5,11 +5,37 @@ import { assignments, integer, text, toggle } from '../options.js';
 import type { ProgressStep } from '../progress.js';
 
 /**
- * The exports of `bench/main.ts`, which declares `BenchRequest` and `BenchOutput`. Code in `src/`
- * must not import from `bench/`, so this file loads the module by URL at run time.
+ * The exports of `bench/main.ts`. Code in `src/` must not import from `bench/`, so this file
+ * declares the interface and loads the module by URL at run time.
  */
 interface BenchModule {
-  bench(request: object, output: object): Promise<boolean>;
+  bench(
+    request: {
+      readonly names: readonly string[];
+      readonly list: boolean;
+      readonly json: boolean;
+      readonly quick: boolean;
+      readonly seed: number;
+      readonly options: Readonly<Record<string, number>>;
+      readonly overview: boolean;
+      readonly verbose: boolean;
+      readonly check: boolean;
+      readonly flags: Readonly<Record<string, string | undefined>>;
+      readonly html: string | undefined;
+      readonly compare: string | undefined;
+      readonly runs: number | undefined;
+      readonly against: readonly string[] | undefined;
+    },
+    output: {
+      readonly write: (text: string) => void;
+      readonly writeFile: (file: string, text: string) => void;
+      readonly columns: number;
+      readonly progress: (message: string) => void;
+      readonly bar: (step: ProgressStep) => void;
+      readonly warn: (message: string) => void;
+      readonly signal: AbortSignal;
+    },
+  ): Promise<boolean>;
 }
 
 /** A flag that sets a benchmark's option. The benchmark parses it, because it knows the unit. */
@@ -39,7 +65,9 @@ export const bench = defineCommand({
       text: 'report the changes beyond noise since this output of --json',
     }),
     check: toggle('--check', "show the project's performance goals; exit with 1 if one is missed"),
-    html: text('--html <file>', { text: 'also write a self-contained HTML report with plots' }),
+    html: text('--html <file>', {
+      text: 'also write a self-contained HTML report with plots',
+    }),
     runs: integer('--runs <n>', {
       text: 'measured runs per benchmark, 1 to 1000',
       min: 1,
@@ -87,12 +115,12 @@ export const bench = defineCommand({
         against: against?.split(','),
       },
       {
-        write: (text: string) => output.write(text),
-        writeFile: (file: string, text: string) => output.writeFile('report', file, text),
+        write: (text) => output.write(text),
+        writeFile: (file, text) => output.writeFile('report', file, text),
         columns: output.columns,
-        progress: (message: string) => output.detail(message),
-        bar: (step: ProgressStep) => progress.update(step),
-        warn: (message: string) => output.warn(message),
+        progress: (message) => output.detail(message),
+        bar: (step) => progress.update(step),
+        warn: (message) => output.warn(message),
         signal,
       },
     );
