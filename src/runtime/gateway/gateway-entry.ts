@@ -33,8 +33,9 @@ export const actor: EndpointBinding = {
       const questions = new Map<number, (answer: object) => void>();
       let lastId = 0;
       const answer: Answerer = (question) => {
-        post({ type: 'asked', id: ++lastId, question });
-        return new Promise((resolve) => questions.set(lastId, resolve));
+        const id = ++lastId;
+        post({ type: 'asked', id, question });
+        return new Promise((resolve) => questions.set(id, resolve));
       };
       port.on('message', (message: ToGateway) => {
         if (message.type === 'open') gateway = open(message, relay, context, post, answer);

@@ -202,7 +202,7 @@ export class Gateway implements KnownPeers {
     const unknown = [...this.#incoming].map((incoming) => incoming.unknownCount);
     return {
       servers: Object.fromEntries(servers),
-      strangerCount: this.#rejectedCount + this.#options.transport.strangerCount,
+      strangerCount: this.#rejectedCount + this.#options.transport.rejectedCount,
       unknownCount: unknown.reduce((sum, count) => sum + count, this.#unknownCount),
     };
   }

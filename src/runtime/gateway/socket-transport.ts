@@ -47,7 +47,7 @@ export class SocketTransport implements Transport {
   readonly #trust: TrustWatch | undefined;
   /** The hosts that this server has dialled: its peers, or the `--join` list during bootstrap. */
   readonly #knownHosts = new Set<string>();
-  strangerCount = 0;
+  rejectedCount = 0;
 
   constructor(certificates: Certificates | undefined) {
     this.#certificates = certificates;
@@ -128,7 +128,7 @@ export class SocketTransport implements Transport {
           take(socket, caller, accept);
         },
         plain: () => take(tcp.resume(), rejectedCaller(NEEDS_TLS), accept),
-        failed: () => this.strangerCount++,
+        failed: () => this.rejectedCount++,
       });
   }
 }

@@ -61,5 +61,5 @@ export interface Transport {
   /** Rejects with `LISTEN` if the address cannot be bound. */
   listen(place: Place, accept: (accepted: Accepted) => ConnectionHandler): Promise<Listener>;
   /** The number of connections that failed before they reached `accept`. */
-  readonly strangerCount: number;
+  readonly rejectedCount: number;
 }
