@@ -13,7 +13,7 @@ const NANOS = 1000;
 
 /** An error that says that the store did not do its part, or not in time. */
 const OF_STORE =
-  /^-(TRYAGAIN|CROSSSLOT|DISKFULL|EXECABORT|ERR (No leader|The (server|session|store)|Not all shards)) /;
+  /^-(TRYAGAIN|CROSSSLOT|DISKFULL|EXECABORT|ERR (No leader|The (server|session|store)|Not all)) /;
 
 export interface ChoresPlan {
   /** Keys with a history. */
