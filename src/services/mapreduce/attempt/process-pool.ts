@@ -147,7 +147,8 @@ export class AttemptProcess {
     if (message.type === 'up') this.#startError = undefined;
     else if (message.type === 'progress') this.#pending?.cells.set(message.cells);
     else if (message.type === 'reply') this.#settle(message.reply);
-    else process.stderr.write(message.text);
+    // Under `--watch`, Node.js sends its own messages on this channel.
+    else if (message.type === 'output') process.stderr.write(message.text);
   }
 
   #settle(reply: WorkerReply): void {
