@@ -42,20 +42,9 @@ export interface ThreadDeath {
 }
 
 /** One incarnation of a cell: a thread of its own, or a tenant of a shared thread. */
-export type Incarnation = Pick<
+export type Incarnation = Omit<
   ActorThread,
-  | 'thread'
-  | 'setups'
-  | 'ready'
-  | 'dead'
-  | 'kill'
-  | 'stop'
-  | 'pause'
-  | 'resume'
-  | 'isPaused'
-  | 'channel'
-  | 'stats'
-  | 'recordings'
+  'connect' | 'open' | 'notify' | 'command' | 'observe' | 'unobserve' | 'shipEvents'
 >;
 
 export interface ActorThreadOptions {
@@ -63,17 +52,7 @@ export interface ActorThreadOptions {
   readonly limits: ResourceLimits;
   readonly setups: readonly ActorSetup[];
   /** The settings and memory that all threads of the system share. */
-  readonly shared: Pick<
-    ThreadBoot,
-    | 'directory'
-    | 'links'
-    | 'epochMicros'
-    | 'seed'
-    | 'processOffset'
-    | 'fsync'
-    | 'recording'
-    | 'observed'
-  >;
+  readonly shared: Omit<ThreadBoot, 'thread' | 'setups' | 'control' | 'flags' | 'clock'>;
   readonly thread: number;
   readonly onLog: (line: LogLine) => void;
   /** Called with each batch of trace events from the thread. */
@@ -162,8 +141,7 @@ export class ActorThread {
 
   /** Terminates the thread at once, without flushing. */
   async kill(): Promise<void> {
-    this.#death ??= { cause: 'killed' };
-    this.#running.abort();
+    this.#end({ cause: 'killed' });
     await this.dead;
   }
 
@@ -227,10 +205,7 @@ export class ActorThread {
     type: T,
   ): Promise<Extract<FromThread, { type: T }>> {
     return new Promise((resolve, reject) => {
-      if (this.#isDead) {
-        reject(this.#deathError());
-        return;
-      }
+      if (this.#isDead) throw this.#deathError();
       const answer = (message: FromThread): void => {
         if (message.type === type) resolve(message as Extract<FromThread, { type: T }>);
       };
@@ -249,26 +224,19 @@ export class ActorThread {
       else if (message.type === 'events') {
         onEvents(message.batch);
         Atomics.store(this.#flags, UNTAKEN_FLAG, 0);
-      } else if (message.type === 'stopped') this.#hasStopped(message.reason);
-      else if (message.type === 'failed') this.#failed(message);
-      else if (message.type === 'tenantReady' || message.type === 'tenantEnded')
+      } else if (message.type === 'stopped') this.#end({ cause: message.reason });
+      else if (message.type === 'failed') {
+        // The thread exits by itself, and is aborted only as a safeguard.
+        this.#end({ cause: 'failed', actor: message.actor, error: failureError(message.error) });
+      } else if (message.type === 'tenantReady' || message.type === 'tenantEnded')
         onTenant?.(message);
       else this.#requests.shift()?.answer(message);
     });
   }
 
-  #hasStopped(reason: 'stopped' | 'finished'): void {
-    this.#death ??= { cause: reason };
-    this.#running.abort();
-  }
-
-  /**
-   * Handles a failure that the thread reports. The thread then exits by itself, and is aborted only
-   * as a safeguard.
-   */
-  #failed(message: Extract<FromThread, { type: 'failed' }>): void {
-    const { actor, error } = message;
-    this.#death ??= { cause: 'failed', actor, error: failureError(error) };
+  /** Aborts the thread. Only the first cause of death is kept. */
+  #end(death: ThreadDeath): void {
+    this.#death ??= death;
     this.#running.abort();
   }
 

@@ -52,11 +52,15 @@ export class Cell {
     return this.#thread;
   }
 
-  /**
-   * Starts the first incarnation. If it fails to boot, the names are freed and there is no retry.
-   */
+  /** Starts an incarnation. If the first fails to boot, the names are freed without a retry. */
   async spawn(): Promise<void> {
-    await this.#boot();
+    const thread = this.#startIncarnation();
+    try {
+      await thread.ready;
+    } catch (error) {
+      await thread.dead;
+      throw error;
+    }
   }
 
   /** Terminates the thread at once, without flushing. Resolves when it has exited. */
@@ -86,23 +90,13 @@ export class Cell {
       );
     }
     this.#supervisor = new Supervisor(this.options.supervision);
-    await this.#boot();
+    await this.spawn();
   }
 
   /** Cancels any restart by the supervisor. Returns the number of this operator command. */
   hold(): number {
     clearTimeout(this.#restartTimer);
     return ++this.#commandCount;
-  }
-
-  async #boot(): Promise<void> {
-    const thread = this.#startIncarnation();
-    try {
-      await thread.ready;
-    } catch (error) {
-      await thread.dead;
-      throw error;
-    }
   }
 
   #startIncarnation(): Incarnation {

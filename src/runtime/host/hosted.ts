@@ -3,10 +3,9 @@
  * thread it must release them when it ends, because the thread goes on.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { Envelope, Micros, Outgoing } from '../../../actors/ports.js';
+import type { Envelope, Outgoing } from '../../../actors/ports.js';
 import { payloadCopy } from '../router/payload.js';
-import type { Directory } from '../router/thread-directory.js';
-import type { GatewayMailbox, ThreadRouter } from '../router/thread-router.js';
+import type { GatewayMailbox } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskLog } from '../storage/disk-log.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
@@ -21,29 +20,13 @@ import {
   type EndpointBinding,
   type EndpointContext,
 } from './binding.js';
-import { type ActorSetup, type LogLine, PAUSE_FLAG, type ThreadBoot } from './control-protocol.js';
+import { type ActorSetup, PAUSE_FLAG } from './control-protocol.js';
 import { Endpoint, type EndpointOptions } from './endpoint.js';
-import { LocalActor } from './local-actor.js';
-import { NoticeBoard, type NoticeListener } from './notices.js';
-import type { ThreadHost } from './thread-host.js';
-import type { ThreadObserver } from './thread-observer.js';
+import { LocalActor, type ThreadParts } from './local-actor.js';
+import { NoticeBoard } from './notices.js';
 
 /** A paused endpoint holds this many messages. Further ones are dropped. */
 const HELD_MAX = 65_536;
-
-/** The parts of a thread that all its actors use. */
-export interface ThreadParts {
-  readonly boot: ThreadBoot;
-  readonly host: ThreadHost;
-  readonly router: ThreadRouter;
-  readonly directory: Directory;
-  readonly observer: ThreadObserver;
-  readonly now: () => Micros;
-  readonly publish: NoticeListener;
-  readonly onLog: (line: LogLine) => void;
-  /** Called after each turn that ends in a final state. */
-  readonly onFinished: () => void;
-}
 
 export class Hosted {
   readonly setup: ActorSetup;
@@ -84,6 +67,12 @@ export class Hosted {
     this.#hasStarted = true;
     if (!this.isMuted) for (const port of this.#channels) this.#handOver(port);
   }
+
+  readonly onStop: EndpointContext['onStop'] = (cleanup) => this.#cleanups.push(cleanup);
+
+  readonly onChannel: EndpointContext['onChannel'] = (listener) => {
+    this.#onChannel = listener;
+  };
 
   get isEndpoint(): boolean {
     return this.#endpoint !== undefined;
@@ -161,28 +150,15 @@ export class Hosted {
   }
 
   #handOver(port: MessagePort): void {
-    if (this.actor !== undefined) this.actor.channel(port);
-    else if (this.#onChannel !== undefined) this.#onChannel(port);
+    if (this.#onChannel !== undefined) this.#onChannel(port);
     else port.close();
   }
 
   #startActor(binding: ActorBinding): void {
-    const { boot, directory, host, router } = this.#parts;
-    const actor = new LocalActor({
-      ...this.#parts,
-      setup: this.setup,
-      binding,
-      log: this.#openLog(),
-      fsync: boot.fsync,
-      seed: boot.seed,
-      processOffset: boot.processOffset,
-      isRecorded: boot.recording,
-      clusterClock: () => directory.clusterClock(),
-      clusterVersion: () => directory.clusterVersion(),
-      notices: this.notices,
-      owner: this,
-      onStop: (cleanup) => this.#cleanups.push(cleanup),
-    });
+    const { host, router } = this.#parts;
+    const { setup } = this;
+    const log = this.#openLog();
+    const actor = new LocalActor({ ...this.#parts, setup, binding, log, owner: this });
     this.actor = actor;
     router.attach(this.setup.id, actor);
     host.add(actor, () => actor.start());
@@ -216,10 +192,8 @@ export class Hosted {
         complete: () => {
           throw new Error('an endpoint has no mailbox for completions; call its own code');
         },
-        onStop: (cleanup) => this.#cleanups.push(cleanup),
-        onChannel: (listener) => {
-          this.#onChannel = listener;
-        },
+        onStop: this.onStop,
+        onChannel: this.onChannel,
         now,
         servers: () => directory.servers(),
         clusterVersion: () => directory.clusterVersion(),

@@ -3,7 +3,6 @@
  * (`thread-host.ts`) decides when its turns run.
  */
 
-import type { MessagePort } from 'node:worker_threads';
 import { Actor, type ActorHost } from '../../../actors/actor.js';
 import type {
   ActorPorts,
@@ -18,7 +17,7 @@ import { cpuWaitMicros } from '../platform/cpu-wait.js';
 import { stream } from '../random/prng.js';
 import { PendingRequests } from '../router/pending-requests.js';
 import { RequestNumbers } from '../router/request-numbers.js';
-import type { ClusterClock } from '../router/thread-directory.js';
+import type { Directory } from '../router/thread-directory.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskSnapshots } from '../storage/disk-log.js';
@@ -30,11 +29,11 @@ import { longTask } from '../support/long-task.js';
 import { setImmediate, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
-import type { ActorBinding, ThreadContext } from './binding.js';
-import type { ActorSetup, ActorStats, LogLine } from './control-protocol.js';
+import type { ActorBinding, EndpointContext, ThreadContext } from './binding.js';
+import type { ActorSetup, ActorStats, LogLine, ThreadBoot } from './control-protocol.js';
 import { DiskCommits } from './disk-commits.js';
 import { livenessTicks } from './liveness-ticks.js';
-import type { NoticeBoard } from './notices.js';
+import type { NoticeListener } from './notices.js';
 import { observedHost } from './observed-host.js';
 import { StateSampler } from './state-sampler.js';
 import type { Resident, ThreadHost } from './thread-host.js';
@@ -45,39 +44,34 @@ const MAILBOX_INPUTS_MAX = 65_536;
 /** The maximum number of inputs per turn, so that a flood of messages cannot starve timers. */
 const TURN_INPUTS_MAX = 4_096;
 
-export interface LocalActorOptions {
-  readonly setup: ActorSetup;
-  readonly binding: ActorBinding;
-  readonly router: ThreadRouter;
-  readonly log: ActorLog;
-  /** Whether writes are fsynced. */
-  readonly fsync: boolean;
-  readonly seed: string;
-  /** See `RequestNumbers`. */
-  readonly processOffset: number;
-  readonly now: () => Micros;
-  /** See `ThreadContext.clusterClock`. */
-  readonly clusterClock: () => ClusterClock;
-  /** See `ThreadContext.clusterVersion`. */
-  readonly clusterVersion: () => number;
-  readonly notices: NoticeBoard;
-  /** The loop that runs this actor's turns. */
+/** The parts of a thread that all its actors use. */
+export interface ThreadParts {
+  readonly boot: ThreadBoot;
   readonly host: ThreadHost;
-  /** See `Hosted`. */
-  readonly owner: { readonly isMuted: boolean; readonly isPaused: boolean };
-  /** See `PortContext.onStop`. */
-  readonly onStop: (cleanup: () => void | Promise<void>) => void;
+  readonly router: ThreadRouter;
+  readonly directory: Directory;
   readonly observer: ThreadObserver;
+  readonly now: () => Micros;
+  readonly publish: NoticeListener;
   readonly onLog: (line: LogLine) => void;
   /** Called after each turn that ends in a final state. */
   readonly onFinished: () => void;
-  /** Keep the actor's inputs, for `recording()`. */
-  readonly isRecorded: boolean;
+}
+
+export interface LocalActorOptions extends ThreadParts {
+  readonly setup: ActorSetup;
+  readonly binding: ActorBinding;
+  readonly log: ActorLog;
+  /** See `Hosted`. */
+  readonly owner: Pick<EndpointContext, 'notices' | 'onStop' | 'onChannel'> & {
+    readonly isMuted: boolean;
+    readonly isPaused: boolean;
+  };
 }
 
 /** See `ThreadContext.unixMs`. */
-function clusterUnixMs({ clusterClock, now }: LocalActorOptions): number {
-  const clock = clusterClock();
+function clusterUnixMs({ directory, now }: LocalActorOptions): number {
+  const clock = directory.clusterClock();
   return typeof clock === 'object' ? Math.floor((clock.epochMicros + now()) / 1000) : unixMs();
 }
 
@@ -114,7 +108,6 @@ export class LocalActor implements Mailbox, Resident {
   readonly #commits: DiskCommits;
   readonly #turnListeners: Parameters<ThreadContext['onTurn']>[0][] = [];
   #syncListener: ((micros: Micros, cpuMicros: Micros) => void) | undefined;
-  #channelListener: ((port: MessagePort) => void) | undefined;
   #show: (() => unknown) | undefined;
   #keepalives: ((state: unknown) => readonly Outgoing[]) | undefined;
   #inbox: Input[] = [];
@@ -129,9 +122,9 @@ export class LocalActor implements Mailbox, Resident {
 
   constructor(options: LocalActorOptions) {
     this.#options = options;
-    const { setup, binding, router, log } = options;
+    const { setup, binding, router, log, boot, owner } = options;
     this.isUrgent = binding.isMostlyIdle !== true;
-    this.#numbers = new RequestNumbers(options.processOffset, setup.incarnation);
+    this.#numbers = new RequestNumbers(boot.processOffset, setup.incarnation);
     const own = binding.ports?.({
       name: setup.name,
       incarnation: setup.incarnation,
@@ -140,13 +133,13 @@ export class LocalActor implements Mailbox, Resident {
         this.#put({ type: 'completed', port, event });
         options.host.soon(this);
       },
-      onStop: options.onStop,
+      onStop: owner.onStop,
       thread: this.#threadContext(),
     });
     const wake = (): void => options.host.soon(this);
     // A paused thread sees the end of a background fsync late. That is not a slow disk.
     const runningMicros = (): Micros => options.now() - options.host.pausedMicros;
-    const isSynced = options.fsync && setup.storageDir !== undefined;
+    const isSynced = boot.fsync && setup.storageDir !== undefined;
     const onSync = (micros: Micros, cpuMicros: Micros): void =>
       this.#syncListener?.(micros, cpuMicros);
     const commits = new DiskCommits({
@@ -174,7 +167,7 @@ export class LocalActor implements Mailbox, Resident {
         logger: loggerOf(options),
       },
       clock: { now: options.now },
-      random: stream(options.seed, `actor.${setup.name}.${setup.incarnation}`),
+      random: stream(boot.seed, `actor.${setup.name}.${setup.incarnation}`),
       commit: (upTo) => {
         // Otherwise the loop flushes once after all turns, and the syncs of all actors overlap.
         const mayBlock = options.host.mayBlock(this);
@@ -195,13 +188,13 @@ export class LocalActor implements Mailbox, Resident {
         shown: () => this.#show?.(),
       }),
     );
-    this.#recorder = options.isRecorded ? recordActor(observed) : undefined;
+    this.#recorder = boot.recording ? recordActor(observed) : undefined;
     this.#actor = new Actor(binding.definition, this.#recorder?.host ?? observed);
   }
 
   #threadContext(): ThreadContext {
     const options = this.#options;
-    const { setup, log } = options;
+    const { setup, log, boot, directory, owner } = options;
     return {
       onTurn: (listener) => this.#turnListeners.push(listener),
       onSync: (listener) => {
@@ -211,9 +204,7 @@ export class LocalActor implements Mailbox, Resident {
         const at = options.now();
         options.onLog({ type: 'log', actor: setup.name, at, level, message, fields, event });
       },
-      onChannel: (listener) => {
-        this.#channelListener = listener;
-      },
+      onChannel: owner.onChannel,
       onShow: (show) => {
         this.#show = show;
       },
@@ -225,16 +216,16 @@ export class LocalActor implements Mailbox, Resident {
       syncMicros: () => this.#commits.syncMicros,
       now: options.now,
       unixMs: () => clusterUnixMs(options),
-      clusterClock: options.clusterClock,
-      clusterVersion: options.clusterVersion,
-      notices: options.notices,
+      clusterClock: () => directory.clusterClock(),
+      clusterVersion: () => directory.clusterVersion(),
+      notices: owner.notices,
       // A recording reads all records up front, so it cannot use the archive's positions.
-      archive: log instanceof SegmentedLog && !options.isRecorded ? log.archive : undefined,
+      archive: log instanceof SegmentedLog && !boot.recording ? log.archive : undefined,
       openSnapshots: () => {
         if (setup.storageDir === undefined) {
-          return options.isRecorded ? undefined : new MemorySnapshots();
+          return boot.recording ? undefined : new MemorySnapshots();
         }
-        const snapshots = openDiskSnapshots(setup.storageDir, options.fsync && !this.#hasStarted);
+        const snapshots = openDiskSnapshots(setup.storageDir, boot.fsync && !this.#hasStarted);
         if (options.log instanceof SegmentedLog) options.log.snapshots = snapshots;
         this.#snapshots = snapshots;
         return snapshots;
@@ -285,12 +276,6 @@ export class LocalActor implements Mailbox, Resident {
     this.#hasStarted = true;
     this.#actor.start({ name, incarnation, input, records });
     this.#notifyTurn(this.#options.now());
-  }
-
-  /** Passes a new channel to the actor's ports, or closes it if they have no listener. */
-  channel(port: MessagePort): void {
-    if (this.#channelListener === undefined) port.close();
-    else this.#channelListener(port);
   }
 
   deliver(received: Envelope): DropReason | undefined {

@@ -4,24 +4,18 @@
  * batches.
  */
 
-import type { Address, Micros } from '../../../actors/ports.js';
-import type { ThreadRouter } from '../router/thread-router.js';
+import type { Address } from '../../../actors/ports.js';
 import { sleep } from '../support/timers.js';
 import { ALL_EVENTS, type EventBatch, type Interest } from '../trace/event-ring.js';
 import type { TraceBody } from '../trace/record.js';
 import type { ActorThread, ThreadDeath } from './actor-thread.js';
 import { EventHub, type EventListener } from './event-hub.js';
-import { ThreadObserver } from './thread-observer.js';
+import { ThreadObserver, type ThreadObserverOptions } from './thread-observer.js';
 
 /** How long to wait for a thread's last events. */
 const LAST_EVENTS_MS = 500;
 
-export interface ObservationOptions {
-  /** The main thread's number. */
-  readonly thread: number;
-  readonly now: () => Micros;
-  readonly router: ThreadRouter;
-  readonly nameOf: (id: number) => Address | undefined;
+export interface ObservationOptions extends Omit<ThreadObserverOptions, 'ship' | 'isTaken'> {
   /** The running threads. */
   readonly threads: () => Iterable<ActorThread>;
 }
@@ -89,7 +83,7 @@ export class Observation {
     const own: BatchListener = (batch) => listener(batch);
     this.#observers.set(own, interest);
     this.#start();
-    this.#notePresent();
+    for (const [actor, body] of this.#absent) this.#note(actor, body);
     let stopped: Promise<void> | undefined;
     return () => {
       stopped ??= this.#stop(own);
@@ -133,10 +127,6 @@ export class Observation {
     const interest = this.interest ?? ALL_EVENTS;
     this.#own.start(interest);
     for (const thread of this.#options.threads()) thread.observe(interest);
-  }
-
-  #notePresent(): void {
-    for (const [actor, body] of this.#absent) this.#note(actor, body);
   }
 
   #note(actor: Address, body: TraceBody): void {

@@ -48,10 +48,8 @@ export class Registrar extends Directory {
     const known = this.idOf(name);
     if (known !== undefined) return known;
     const bytes = encodeName(name);
-    const slot = this.#freeSlot();
-    const generation = slot < this.size ? this.#leave(slot) + 1 : 0;
-    const id = idOfSlot(slot, generation % GENERATIONS);
-    this.rename(slot, id, bytes, this.#lastIncarnationOf(name));
+    const id = this.size < this.capacity ? idOfSlot(this.size, 0) : this.#evictOldest();
+    this.rename(slotOf(id), id, bytes, this.#lastIncarnationOf(name));
     this.#options.onAdded?.(name);
     return id;
   }
@@ -93,21 +91,16 @@ export class Registrar extends Directory {
     this.#gone.add(id);
   }
 
-  #freeSlot(): number {
-    if (this.size < this.capacity) return this.size;
-    const [longest] = this.#gone;
-    if (longest !== undefined) return slotOf(longest);
-    const message =
-      `all ${this.capacity} names of this system are in use: stop actors and close endpoints ` +
-      `that are not needed any more, let more clients share an endpoint, or start the system ` +
-      `with a larger 'namesMax'`;
-    throw new ConclaveError('NAMES_EXHAUSTED', message);
-  }
-
-  /** Evicts the name in a slot, and returns the slot's generation. */
-  #leave(slot: number): number {
-    const [id] = this.#gone as Set<number>;
-    if (id === undefined || slotOf(id) !== slot) throw new Error(`slot ${slot} is in use`);
+  /** Evicts the name that was released longest ago, and returns the next id of its slot. */
+  #evictOldest(): number {
+    const [id] = this.#gone;
+    if (id === undefined) {
+      const message =
+        `all ${this.capacity} names of this system are in use: stop actors and close endpoints ` +
+        `that are not needed any more, let more clients share an endpoint, or start the system ` +
+        `with a larger 'namesMax'`;
+      throw new ConclaveError('NAMES_EXHAUSTED', message);
+    }
     const name = this.nameOf(id) as Address;
     this.#gone.delete(id);
     this.#evictedIncarnations.delete(name);
@@ -119,7 +112,7 @@ export class Registrar extends Directory {
       this.#otherIncarnationsMax = Math.max(this.#otherIncarnationsMax, incarnation);
     }
     this.#options.onForgotten?.(name);
-    return generationOf(id);
+    return idOfSlot(slotOf(id), (generationOf(id) + 1) % GENERATIONS);
   }
 
   /**

@@ -24,8 +24,8 @@ import {
   UNTAKEN_FLAG,
 } from './control-protocol.js';
 import { describeFailure, type Failure } from './failure.js';
-import { Hosted, type ThreadParts } from './hosted.js';
-import type { LocalActor } from './local-actor.js';
+import { Hosted } from './hosted.js';
+import type { LocalActor, ThreadParts } from './local-actor.js';
 import { ThreadHost } from './thread-host.js';
 import { ThreadObserver } from './thread-observer.js';
 
