@@ -13,7 +13,7 @@
  */
 import { codeOfKind, knownKind, type MessageKind } from '../../../actors/message-kinds.js';
 import type { Address, Micros, Rpc } from '../../../actors/ports.js';
-import { payloadBytes } from './payload.js';
+import { copyPayload, payloadBytes } from './payload.js';
 
 const HEADER_WORDS = 7;
 const TWO_32 = 2 ** 32;
@@ -155,7 +155,7 @@ export class FramePacker {
       words[behind >> 2] = name.byteLength;
       this.#bytes.set(name, behind + 4);
     }
-    this.#copy(payload, body);
+    copyPayload(payload, this.#bytes, body);
     this.#used = end;
   }
 
@@ -188,18 +188,6 @@ export class FramePacker {
     const words = this.#words;
     for (let i = 0; i < length; i++) copy.words[i] = words[i] as number;
     return copy.bytes;
-  }
-
-  #copy(payload: Uint8Array | readonly Uint8Array[], start: number): void {
-    if (payload instanceof Uint8Array) {
-      this.#bytes.set(payload, start);
-      return;
-    }
-    let at = start;
-    for (const part of payload) {
-      this.#bytes.set(part, at);
-      at += part.byteLength;
-    }
   }
 
   #encoded(name: Address): Uint8Array {

@@ -80,20 +80,9 @@ export interface LinkCounters {
   readonly refused: number;
 }
 
-export const NOTHING_COUNTED: LinkCounters = Object.freeze({
-  sent: 0,
-  sentBytes: 0,
-  sentRequests: 0,
-  sentReplies: 0,
-  dropped: 0,
-  duplicated: 0,
-  delivered: 0,
-  deliveredBytes: 0,
-  deliveredRequests: 0,
-  deliveredReplies: 0,
-  deliveredReplyBytes: 0,
-  refused: 0,
-});
+export const NOTHING_COUNTED: LinkCounters = Object.freeze(
+  countersOf(new Float64Array(OWNER), new Float64Array(OWNER)),
+);
 
 /** The role of a message in a request and reply, for the counters. */
 export type RpcKind = 'none' | 'request' | 'reply';
@@ -225,15 +214,8 @@ export class LinkTable {
   }
 
   counters(from: number, to: number): LinkCounters {
-    const sender = this.#checkedLink(from, to) * COUNTERS;
-    const receiver = this.#checkedLink(to, from) * COUNTERS;
-    const hasSent = this.#sender[sender + OWNER] === ownerOf(from, to);
-    const hasReceived = this.#receiver[receiver + OWNER] === ownerOf(to, from);
-    const sent = (field: number): number =>
-      hasSent ? (this.#sender[sender + field] as number) : 0;
-    const received = (field: number): number =>
-      hasReceived ? (this.#receiver[receiver + field] as number) : 0;
-    return countersOf(sent, received);
+    this.#checkedLink(from, to);
+    return this.sum([from], [to]);
   }
 
   /**
@@ -243,10 +225,7 @@ export class LinkTable {
   sum(fromIds: readonly number[], toIds: readonly number[]): LinkCounters {
     const sent = this.#sumRows(this.#sender, fromIds, toIds);
     const received = this.#sumRows(this.#receiver, toIds, fromIds);
-    return countersOf(
-      (field) => sent[field] as number,
-      (field) => received[field] as number,
-    );
+    return countersOf(sent, received);
   }
 
   #sumRows(counters: Float64Array, mine: readonly number[], others: readonly number[]) {
@@ -288,23 +267,20 @@ export class LinkTable {
   }
 }
 
-function countersOf(
-  sent: (field: number) => number,
-  received: (field: number) => number,
-): LinkCounters {
+function countersOf(sent: Float64Array, received: Float64Array): LinkCounters {
   return {
-    sent: sent(SENT),
-    sentBytes: sent(SENT_BYTES),
-    sentRequests: sent(SENT_REQUESTS),
-    sentReplies: sent(SENT_REPLIES),
-    dropped: sent(DROPPED),
-    duplicated: sent(DUPLICATED),
-    delivered: received(DELIVERED),
-    deliveredBytes: received(DELIVERED_BYTES),
-    deliveredRequests: received(DELIVERED_REQUESTS),
-    deliveredReplies: received(DELIVERED_REPLIES),
-    deliveredReplyBytes: received(DELIVERED_REPLY_BYTES),
-    refused: received(REFUSED),
+    sent: sent[SENT] as number,
+    sentBytes: sent[SENT_BYTES] as number,
+    sentRequests: sent[SENT_REQUESTS] as number,
+    sentReplies: sent[SENT_REPLIES] as number,
+    dropped: sent[DROPPED] as number,
+    duplicated: sent[DUPLICATED] as number,
+    delivered: received[DELIVERED] as number,
+    deliveredBytes: received[DELIVERED_BYTES] as number,
+    deliveredRequests: received[DELIVERED_REQUESTS] as number,
+    deliveredReplies: received[DELIVERED_REPLIES] as number,
+    deliveredReplyBytes: received[DELIVERED_REPLY_BYTES] as number,
+    refused: received[REFUSED] as number,
   };
 }
 

@@ -30,8 +30,12 @@ export function copyPayload(
   target: Uint8Array,
   at: number,
 ): number {
+  if (payload instanceof Uint8Array) {
+    target.set(payload, at);
+    return at + payload.length;
+  }
   let end = at;
-  for (const part of payload instanceof Uint8Array ? [payload] : payload) {
+  for (const part of payload) {
     target.set(part, end);
     end += part.length;
   }
