@@ -63,3 +63,13 @@ export interface LogFiles {
   /** A monotonic clock in microseconds, for the statistics. */
   nowMicros(): number;
 }
+
+/** Opens a published file for the duration of `use`. */
+export function withFile(files: LogFiles, name: string, use: (file: SegmentFile) => void): void {
+  const file = files.open(name);
+  try {
+    use(file);
+  } finally {
+    file.close();
+  }
+}

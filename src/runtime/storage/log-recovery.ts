@@ -4,7 +4,7 @@
  */
 import { ConclaveError, isDiskFull } from '../support/errors.js';
 import type { Crc32 } from './crc32.js';
-import type { LogFiles, SegmentFile } from './log-files.js';
+import { type LogFiles, type SegmentFile, withFile } from './log-files.js';
 import {
   BATCH_BYTES_MAX,
   BATCH_HEADER_BYTES,
@@ -59,14 +59,11 @@ export function segmentName(number: number): string {
 export function openSegments({ files, crc }: Disk): OpenSegment[] {
   const segments: OpenSegment[] = [];
   for (const name of files.list()) {
-    const file = files.open(name);
-    try {
+    withFile(files, name, (file) => {
       const header = readHeader(file, crc);
       checkSegmentOrder(file, name, header, segments.at(-1)?.header);
       segments.push({ name, header, seed: segmentSeed(header, crc) });
-    } finally {
-      file.close();
-    }
+    });
   }
   return segments;
 }
@@ -137,7 +134,7 @@ export function* recoverRecords(
       // A segment ends where the next one starts. A tail that an earlier recovery discarded may
       // reappear after a power failure, and must not be read.
       const end = segments[index + 1]?.header.firstSequence ?? Number.POSITIVE_INFINITY;
-      yield* reader.records(end);
+      for (const records of reader.batches(end)) yield* records;
       sequence = reader.nextSequence;
       if (!isLast) {
         if (sequence < end) reader.assertNothingFollows();
@@ -282,11 +279,7 @@ export class SegmentReader {
     this.nextSequence = sequence;
   }
 
-  /** Yields the records with a sequence number below `end`. */
-  *records(end: number): Generator<Uint8Array, void> {
-    for (const records of this.batches(end)) yield* records;
-  }
-
+  /** Yields the batches that begin below the sequence number `end`. */
   *batches(end: number): Generator<readonly Uint8Array[], void> {
     while (this.nextSequence < end) {
       const records = this.#nextBatch();

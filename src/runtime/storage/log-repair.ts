@@ -9,7 +9,7 @@
  * votes and acknowledgements that they rely on.
  */
 import type { Crc32 } from './crc32.js';
-import type { LogFiles, SegmentFile } from './log-files.js';
+import { type LogFiles, withFile } from './log-files.js';
 import { CorruptLogError, clear } from './log-recovery.js';
 import { SegmentedLog } from './segmented-log.js';
 
@@ -90,13 +90,4 @@ function cut(files: LogFiles, { path, offset }: CorruptLogError): void {
     clear(file, offset, file.sizeBytes() - offset);
     file.sync();
   });
-}
-
-function withFile(files: LogFiles, name: string, use: (file: SegmentFile) => void): void {
-  const file = files.open(name);
-  try {
-    use(file);
-  } finally {
-    file.close();
-  }
 }

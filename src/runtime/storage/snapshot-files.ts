@@ -65,10 +65,7 @@ interface Published {
 export class StoredSnapshots implements SnapshotFiles {
   readonly #files: LogFiles;
   readonly #crc: Crc32;
-  readonly #randomId: () => Uint8Array;
-  readonly #blockBytes: number;
-  readonly #syncBytes: number;
-  readonly #writeBehind: StoredSnapshotsOptions['writeBehind'];
+  readonly #options: StoredSnapshotsOptions;
   #names: string[];
   #number: number;
 
@@ -76,24 +73,20 @@ export class StoredSnapshots implements SnapshotFiles {
   constructor(options: StoredSnapshotsOptions) {
     this.#files = options.files;
     this.#crc = options.crc;
-    this.#randomId = options.randomId;
-    this.#blockBytes = options.blockBytes ?? BLOCK_BYTES;
-    this.#syncBytes = options.syncBytes ?? SYNC_BYTES;
-    this.#writeBehind = options.writeBehind;
+    this.#options = options;
     this.#names = this.#guard('list', () => [...this.#files.list()]);
     this.#number = Number.parseInt(this.#names.at(-1) ?? '0', 10);
   }
 
   create(canWait = false): SnapshotWriter {
-    const header = headerOf(this.#blockBytes, this.#randomId(), this.#crc);
+    const { blockBytes = BLOCK_BYTES, randomId, writeBehind } = this.#options;
+    const header = headerOf(blockBytes, randomId(), this.#crc);
     const file = this.#guard('create', () => this.#files.create(0));
     this.#guard('write', () => file.write(0, header));
     const disk = this.#guard('open', () =>
-      canWait && this.#writeBehind !== undefined
-        ? this.#writeBehind(file.path)
-        : this.#synchronousWriter(file),
+      canWait && writeBehind !== undefined ? writeBehind(file.path) : this.#synchronousWriter(file),
     );
-    const blocks = new BlockWriter(disk, header, this.#blockBytes, this.#crc);
+    const blocks = new BlockWriter(disk, header, blockBytes, this.#crc);
     let published: Published | undefined;
     /** Throws if a write has failed, so that an incomplete file is never published. */
     const endWrites = (): void => {
@@ -135,15 +128,16 @@ export class StoredSnapshots implements SnapshotFiles {
     };
   }
 
-  /** A synchronous writer. It syncs every `#syncBytes`, so that no single sync takes long. */
+  /** A synchronous writer. It syncs every `syncBytes`, so that no single sync takes long. */
   #synchronousWriter(file: SegmentFile): BlockDisk {
+    const { syncBytes = SYNC_BYTES } = this.#options;
     let unsynced = 0;
     return {
       write: (offset, block) => {
         file.write(offset, block.subarray(0, BLOCK_HEADER_BYTES));
         file.write(offset + BLOCK_HEADER_BYTES, block.subarray(BLOCK_HEADER_BYTES));
         unsynced += block.byteLength;
-        if (unsynced >= this.#syncBytes) {
+        if (unsynced >= syncBytes) {
           file.sync();
           unsynced = 0;
         }

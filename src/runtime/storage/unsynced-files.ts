@@ -8,7 +8,7 @@
  * - The whole log is synced when its owner asks for that (`syncDirectory`).
  * - The whole log is synced when it is closed, and the sync mark then records that.
  */
-import type { LogFiles, SegmentFile } from './log-files.js';
+import { type LogFiles, type SegmentFile, withFile } from './log-files.js';
 
 /** Records whether a log without fsync is completely on disk. */
 export interface SyncMark {
@@ -114,12 +114,7 @@ export class UnsyncedFiles implements LogFiles {
 
   #syncAll(): void {
     for (const name of this.#unsynced) {
-      const file = this.#files.open(name);
-      try {
-        file.sync();
-      } finally {
-        file.close();
-      }
+      withFile(this.#files, name, (file) => file.sync());
       this.#unsynced.delete(name);
     }
   }
