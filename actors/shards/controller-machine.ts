@@ -45,7 +45,7 @@ import {
   SETTLED,
   type TopologyCommand,
 } from './controller-commands.js';
-import { LoadReports, type ShardRates, sorted } from './load-reports.js';
+import { LoadReports, sorted } from './load-reports.js';
 
 export interface ControllerOptions {
   /** The number of shards. It can never change. */
@@ -72,12 +72,6 @@ const LEFT = list(pair(u32, ADDRESSES));
 const HISTORY = list(CONFIGURATION);
 const AS_MADE: Placement = { number: 0, text: '' };
 const REPAIRING = 'the store is being repaired: try again when it is ready';
-
-interface LoadReport {
-  readonly gid: GroupId;
-  readonly number: number;
-  readonly rates: ShardRates;
-}
 
 /**
  * The history keeps the newest `historyMin` configurations, plus any that a group may still need.
@@ -306,7 +300,7 @@ export class ControllerMachine implements StateMachine {
   }
 
   /** Handles a load report. Reports are ignored during moves, which distort the measurements. */
-  #relieve({ gid, number, rates }: LoadReport): Uint8Array {
+  #relieve({ gid, number, rates }: Extract<ControllerCommand, { type: 'load' }>): Uint8Array {
     const { newest } = this;
     if (number !== newest.number || number !== this.#complete) return encodeChanged(number, false);
     const owners = this.#loads.take(newest, gid, rates);

@@ -121,9 +121,7 @@ function readThrough(snapshot: StoredSnapshot | undefined): void {
 }
 
 function agree(replicas: readonly Replica[], warn: GroupInDoubt['warn']): void {
-  const best = mostComplete(
-    replicas.filter((it): it is UsableReplica => it.contents !== undefined),
-  );
+  const best = mostComplete(replicas);
   const terms = replicas.map(({ contents }) => contents?.state.currentTerm ?? 0);
   const currentTerm = Math.max(0, ...terms);
   const behind = replicas.filter((it) => it !== best && !(best && bringUp(it, best)));
@@ -145,16 +143,15 @@ function agree(replicas: readonly Replica[], warn: GroupInDoubt['warn']): void {
  * The most up-to-date log among those that contain the newest snapshot's last entry. That entry was
  * committed, so a log without it cannot be the right choice.
  */
-function mostComplete<T extends { readonly contents: { readonly state: Recovered } }>(
-  replicas: readonly T[],
-): T | undefined {
-  const logOf = ({ contents }: T): LogMetadata => contents.state.log;
-  const latest = replicas
+function mostComplete(replicas: readonly Replica[]): UsableReplica | undefined {
+  const usable = replicas.filter((it): it is UsableReplica => it.contents !== undefined);
+  const logOf = ({ contents }: UsableReplica): LogMetadata => contents.state.log;
+  const latest = usable
     .map((it) => logOf(it).snapshot)
     .reduce((a, b) => (b.index > a.index ? b : a), { index: 0, term: 0 });
-  return replicas
+  return usable
     .filter((it) => termAt(logOf(it), latest.index) === latest.term)
-    .reduce<T | undefined>((best, it) => {
+    .reduce<UsableReplica | undefined>((best, it) => {
       const log = logOf(it);
       return best && !isUpToDate(logOf(best), lastTerm(log), log.lastIndex) ? best : it;
     }, undefined);

@@ -30,8 +30,7 @@ import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
 import type { ClusterMember } from './cluster-member.js';
 import { clusterMetrics } from './cluster-telemetry.js';
 import { ConnectionLog } from './connection-log.js';
-import type { AskedStore } from './group-health.js';
-import { type GroupHealth, healthOf, whyUnserved } from './group-health.js';
+import { type AskedStore, type GroupHealth, healthOf, whyUnserved } from './group-health.js';
 import { mayTakeOver, nextTakeover } from './leader-rule.js';
 import { catchUpAfterMove } from './moved-replicas.js';
 import { CHECK_MS, PartitionWatch } from './partition-watch.js';
@@ -261,7 +260,6 @@ export class Peers {
     await this.#takingOver;
     const { replicas } = this.#store;
     const { isHere } = replicas.layout;
-    const groups = allGroups(this.#layout).map(({ nodes }) => nodes);
     const stepDown = async (nodes: readonly string[]): Promise<boolean> => {
       const others = nodes.filter((node) => !isHere(node) && !replicas.isDead(node));
       let hasMoved = false;
@@ -269,7 +267,7 @@ export class Peers {
       return hasMoved;
     };
     // Clients wait only for the data groups, so the controller goes last.
-    const [controller = [], ...data] = groups;
+    const [controller = [], ...data] = allGroups(this.#layout).map(({ nodes }) => nodes);
     const results = await Promise.all(data.map((nodes) => stepDown(nodes).catch(() => false)));
     if (results.includes(true)) await sleep(HANDOVER_GRACE_MS);
     await stepDown(controller).catch(() => {});

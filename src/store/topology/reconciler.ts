@@ -122,7 +122,10 @@ export class Reconciler {
 
   /** The cluster has removed this server, or has given its name to another data directory. */
   get isRemoved(): boolean {
-    return isRemovedFrom(this.#layout, this.#host.self);
+    const { self } = this.#host;
+    if (self === undefined || this.#layout.servers === undefined) return false;
+    const disk = serverIn(this.#layout, self.name)?.disk;
+    return disk !== null && disk !== self.disk;
   }
 
   get isInCluster(): boolean {
@@ -405,13 +408,6 @@ export class Reconciler {
       next(0);
     });
   }
-}
-
-/** Whether the layout has no server with this name and this data directory. */
-function isRemovedFrom(layout: StoreLayout, self: StoreServer | undefined): boolean {
-  if (self === undefined || layout.servers === undefined) return false;
-  const disk = serverIn(layout, self.name)?.disk;
-  return disk !== null && disk !== self.disk;
 }
 
 function ask(client: BaseClient, kind: RequestKind, bytes: Uint8Array, done: OnReply): void {

@@ -31,12 +31,8 @@ export class ReplicaThreads {
 
   /** Throws `USAGE`. */
   constructor(content: Content, threads: number | undefined) {
-    if (
-      !(
-        threads === undefined ||
-        (Number.isInteger(threads) && threads >= 1 && threads <= THREADS_MAX)
-      )
-    ) {
+    const isValid = (it: number) => Number.isInteger(it) && it >= 1 && it <= THREADS_MAX;
+    if (threads !== undefined && !isValid(threads)) {
       throw usage(`threads must be an integer from 1 to ${THREADS_MAX}, not ${threads}`);
     }
     const byCores = Math.max(1, Math.floor(availableParallelism() / CORES_PER_THREAD));

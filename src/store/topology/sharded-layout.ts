@@ -72,19 +72,15 @@ export function sizeConflict(found: StoreLayout, asked: AskedSize) {
 
 /** Reads a directory's layout. Returns undefined if it holds no sharded store. */
 export function readStoreLayout(dataDir: string): StoreLayout | undefined {
-  return readLayoutFile<StoreLayout>(
-    join(dataDir, LAYOUT_FILES.shards),
-    LAYOUT_VERSION,
-    (found) => {
-      const { content, shards, controllers, first, groups } = found;
-      if (typeof content !== 'string' || !Number.isSafeInteger(shards))
-        throw new Error('no shards');
-      if (!Array.isArray(controllers) || !Array.isArray(groups) || first === undefined) {
-        throw new Error('it names no replicas');
-      }
-      return found as StoreLayout;
-    },
-  );
+  const path = join(dataDir, LAYOUT_FILES.shards);
+  return readLayoutFile<StoreLayout>(path, LAYOUT_VERSION, (found) => {
+    const { content, shards, controllers, first, groups } = found;
+    if (typeof content !== 'string' || !Number.isSafeInteger(shards)) throw new Error('no shards');
+    if (!Array.isArray(controllers) || !Array.isArray(groups) || first === undefined) {
+      throw new Error('it names no replicas');
+    }
+    return found as StoreLayout;
+  });
 }
 
 /** This process must have the directory open. Throws `STORAGE`. */
