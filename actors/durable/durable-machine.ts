@@ -10,7 +10,14 @@ import { itemsRestoring } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
-import { FINISHED, getOrAdd, InstanceTable, ROW, type Row } from './instance-table.js';
+import {
+  FINISHED,
+  failingInboxBytesOf,
+  getOrAdd,
+  InstanceTable,
+  ROW,
+  type Row,
+} from './instance-table.js';
 import { bytesOfView, LEASE, type Lease, Leases } from './leases.js';
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
@@ -19,11 +26,14 @@ import {
   COUNT,
   DELIVER,
   IDEMPOTENCY_KEYS_MAX,
+  isFailing,
+  isLocked,
   LEAVE,
   LIST,
   type Operation,
   POLL,
   READ,
+  RESERVE,
   type ReplyOf,
   type RequestOf,
   SYNC,
@@ -86,6 +96,8 @@ export class DurableMachine implements StateMachine {
         return serve(COMMIT, command, (request) => this.#commit(request));
       case COMMIT_BEFORE.code:
         return serve(COMMIT_BEFORE, command, (it) => this.#commit(it, it.beforeMicros));
+      case RESERVE.code:
+        return serve(RESERVE, command, (request) => this.#reserve(request));
       case WATCH.code:
         return serve(WATCH, command, (request) => this.#watch(request));
       case SYNC.code:
@@ -216,7 +228,7 @@ export class DurableMachine implements StateMachine {
     if (!this.#admits(commit, before) || nowMicros >= beforeMicros) {
       return { ...REFUSED, status: 'conflict', views: [this.#view(key, host, nowMicros)] };
     }
-    if (commit.isRefusable && messages.length > 0 && this.#outbox.isFull) {
+    if (commit.isRefusable && this.#lacksCapacity(commit)) {
       return { ...REFUSED, status: 'full' };
     }
     const version = ++this.#counter;
@@ -236,9 +248,25 @@ export class DurableMachine implements StateMachine {
     return { status: 'done', version, nowMicros, isOwner, dueInMicros, views: NONE };
   }
 
+  /** The commit that ends a lock cannot be refused, so the lock is refused in its place. */
+  #lacksCapacity({ messages, record }: Commit): boolean {
+    if (this.#outbox.isFull) return messages.length > 0 || isLocked(record);
+    return messages.some((it) => failingInboxBytesOf(this.#table.get(it.key)) >= INBOXES_BYTES_MAX);
+  }
+
+  #reserve({ host, key }: RequestOf<typeof RESERVE>): View {
+    const row = this.#table.get(key);
+    if (row !== undefined && isLocked(row.record) && row.reservedMicros <= this.#nowMicros) {
+      const reservedMicros = this.#nowMicros + RESERVATION_MICROS;
+      this.#table.set({ ...row, reservedFor: host, reservedMicros });
+    }
+    return this.#view(key, host, this.#nowMicros);
+  }
+
   /** The version check. Reservations keep a host near the leader from starving the other hosts. */
   #admits({ host, expected, conflicts }: Commit, row: Row | undefined): boolean {
     if (row === undefined) return expected === 0;
+    if (row.version === expected && isLocked(row.record)) return true;
     if (row.reservedMicros > this.#nowMicros && row.reservedFor !== host) return false;
     if (row.version === expected) return true;
     if (conflicts >= CONFLICTS_MAX) {
@@ -278,7 +306,8 @@ export class DurableMachine implements StateMachine {
     const claims: View[] = [];
     let bytes = 0;
     for (const row of this.#claimable(request, lease)) {
-      const needsStep = row.timerMicros <= this.#nowMicros || row.inbox.length > 0;
+      const needsStep =
+        row.timerMicros <= this.#nowMicros || (row.inbox.length > 0 && !isHeld(row));
       this.#table.set({
         ...row,
         wakeMicros: needsStep ? untilMicros : row.timerMicros,
@@ -354,7 +383,7 @@ export class DurableMachine implements StateMachine {
       // If the inbox is not empty, the instance is due already, or a host has claimed it.
       const wakeMicros = Math.min(
         row.wakeMicros,
-        row.inbox.length > 0 ? Infinity : this.#nowMicros,
+        row.inbox.length > 0 || isHeld(row) ? Infinity : this.#nowMicros,
       );
       this.#table.set({ ...row, inbox: row.inbox.concat(added), wakeMicros });
     }
@@ -392,13 +421,21 @@ export class DurableMachine implements StateMachine {
   }
 }
 
+/** A held instance becomes due only at the time that its commit has named. */
+function isHeld({ record }: { readonly record: string }): boolean {
+  return isLocked(record) || isFailing(record);
+}
+
 function rowAfter(before: Row | undefined, commit: Commit, version: number, now: number): Row {
   const { isFinished, jobs, consumed } = commit;
   // A commit to a finished instance does not postpone the expiry.
-  const expiryMicros = before?.isFinished ? before.timerMicros : Infinity;
+  const expiryMicros = isFinished && before?.isFinished ? before.timerMicros : Infinity;
   const timerMicros = Math.min(commit.timerAtMicros, now + commit.timerInMicros, expiryMicros);
   const waiting = isFinished || before === undefined ? NONE : before.inbox;
   const inbox = consumed === 0 ? waiting : waiting.slice(consumed);
+  // The host that has waited for a lock commits next.
+  const keepsReservation =
+    before?.reservedFor && before.reservedFor !== commit.host && isLocked(before.record);
   return {
     key: commit.key,
     created: before?.created ?? version,
@@ -407,12 +444,12 @@ function rowAfter(before: Row | undefined, commit: Commit, version: number, now:
     state: commit.state,
     committedMicros: now,
     timerMicros,
-    wakeMicros: inbox.length > 0 ? Math.min(now, timerMicros) : timerMicros,
+    wakeMicros: inbox.length > 0 && !isHeld(commit) ? Math.min(now, timerMicros) : timerMicros,
     isFinished,
     hasJobs: jobs !== 'none',
     owner: jobs === 'none' ? '' : (jobs === 'kept' && before?.owner) || commit.host,
-    reservedFor: '',
-    reservedMicros: 0,
+    reservedFor: keepsReservation ? before.reservedFor : '',
+    reservedMicros: keepsReservation ? before.reservedMicros : 0,
     idempotencyKeys: withKeys(before?.idempotencyKeys ?? NONE, commit.idempotencyKeys),
     inbox,
   };

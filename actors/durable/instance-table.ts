@@ -3,7 +3,7 @@ import { BinaryHeap } from '../binary-heap.js';
 import { amount, blob, flag, list, struct, text, type ValueOf } from '../codec/schema.js';
 import type { ClosingIterator } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
-import { machineOf } from './protocol.js';
+import { isFailing, machineOf } from './protocol.js';
 
 /** A stored instance. `COMMIT` in protocol.ts explains the fields that a host provides. */
 export const ROW = struct({
@@ -61,13 +61,15 @@ export class InstanceTable {
   readonly #owned = new Map<string, Set<string>>();
   #rowBytes = 0;
   #inboxBytes = 0;
+  #failingInboxBytes = 0;
 
   get size(): number {
     return this.#rows.size;
   }
 
+  /** It omits the inboxes of failing instances, which must not delay other messages. */
   get inboxBytes(): number {
-    return this.#inboxBytes;
+    return this.#inboxBytes - this.#failingInboxBytes;
   }
 
   get heapBytes(): number {
@@ -161,6 +163,7 @@ export class InstanceTable {
     if (before?.inbox !== after?.inbox) {
       this.#inboxBytes += bytesOfAll(after?.inbox) - bytesOfAll(before?.inbox);
     }
+    this.#failingInboxBytes += failingInboxBytesOf(after) - failingInboxBytesOf(before);
     if (before?.owner === after?.owner) return;
     if (after?.owner) getOrAdd(this.#owned, after.owner, () => new Set()).add(after.key);
     if (!before?.owner) return;
@@ -191,6 +194,10 @@ export class InstanceTable {
 /** A total order, so that a replica that restored a snapshot picks the same rows as the others. */
 function isEarlier(a: Deadline, b: Deadline): boolean {
   return a.atMicros < b.atMicros || (a.atMicros === b.atMicros && a.key < b.key);
+}
+
+export function failingInboxBytesOf(row: Row | undefined): number {
+  return row?.inbox.length && isFailing(row.record) ? bytesOfAll(row.inbox) : 0;
 }
 
 function bytesOfRow(row: Row | undefined): number {

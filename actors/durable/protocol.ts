@@ -41,6 +41,28 @@ export function shardOf(key: string, shards: number): number {
   return ((hash ^ (hash >>> 16)) >>> 0) % shards;
 }
 
+/**
+ * From cluster version 3, a record may start with a header. The shard reads only these first
+ * characters of it. No earlier record starts with them.
+ */
+export const HEADER = '\xc1\xc1';
+export const HEADERS = {
+  open: `${HEADER}o`,
+  locked: `${HEADER}l`,
+  backoff: `${HEADER}b`,
+  suspended: `${HEADER}s`,
+} as const;
+
+/** Whether a host is running the instance's plain actions. */
+export function isLocked(record: string): boolean {
+  return record.startsWith(HEADERS.locked);
+}
+
+/** Whether the instance handles no messages, because its work has failed. */
+export function isFailing(record: string): boolean {
+  return record.startsWith(HEADERS.backoff) || record.startsWith(HEADERS.suspended);
+}
+
 /** An instance as one host sees it. */
 const VIEW = struct({
   key: text,
@@ -137,6 +159,17 @@ export const COMMIT_BEFORE = {
   ...COMMIT,
   code: 10,
   request: struct({ ...COMMIT_FIELDS, beforeMicros: amount }),
+};
+
+/**
+ * Reads an instance. If it is locked, the host gets the first turn after the lock, unless another
+ * host has that turn. It needs cluster version 3.
+ */
+export const RESERVE = {
+  code: 11,
+  isQuery: false,
+  request: struct({ host: text, key: text }),
+  reply: VIEW,
 };
 
 /** Starts or stops notices about an instance. */

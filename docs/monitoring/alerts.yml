@@ -100,3 +100,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} instances of {{ $labels.machine }} have failed."
+      - alert: ConclaveStatechartsSuspended
+        expr: conclave_durable_suspended_instances > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} instances of {{ $labels.machine }} wait for retry() or skip()."

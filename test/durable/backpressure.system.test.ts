@@ -21,8 +21,8 @@ function relay(isBroken: boolean) {
         ),
       },
       message: {
-        actions: assign(({ context, event }) => {
-          if (isBroken) throw new Error('a bug');
+        actions: assign(({ context, event, self }) => {
+          if (isBroken && self.id === 'recipient') throw new Error('a bug');
           return { received: [...context.received, event['number']] };
         }),
       },
@@ -48,6 +48,9 @@ test('a recipient that keeps failing causes backpressure, and a fix loses no mes
   t.match(refusal, { code: 'LIMIT', message: /undelivered/ });
   t.match(cluster.errors[0], { code: 'STEP_FAILED', message: /m\/recipient/ });
   await t.resolves(broken.create('other'), 'calls that send no message still work');
+  await sender.send({ type: 'forward', to: 'other', number: 7 });
+  await cluster.advance();
+  t.same((await broken.get('other').getSnapshot()).context.received, [7], 'so do other messages');
 
   await broken.close();
   const fixed = cluster.start(relay(false));

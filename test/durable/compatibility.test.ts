@@ -353,12 +353,10 @@ test('values: a function in the input object of an invoke survives', async (t) =
   t.equal((await ref.waitFor(({ context }) => context.answer)).context.answer, 42);
 });
 
-test('actions: a warning reports a plain action that modifies the context', async (t) => {
-  const warnings = t.capture(process, 'emitWarning', () => {});
-  const read = ({ context }: any) => context.items.length;
+test('actions: a plain action may modify the context, as in XState', async (t) => {
   const append = ({ context }: any) => context.items.push(1);
-  await create(createMachine({ context: { items: [] }, entry: [read, append] }));
-  t.match(warnings(), [{ args: [/the action 'append' of m\/1 modified the context/] }]);
+  const ref = await create(createMachine({ context: () => ({ items: [] }), entry: append }));
+  t.same((await ref.getSnapshot()).context.items, [1]);
 });
 
 test('logic: a wrapped machine keeps its state, and a context keeps its snapshot', async (t) => {

@@ -10,13 +10,14 @@ import {
   deadlineOf,
   type TreeOptions,
 } from '../../src/services/durable/xstate/actor-tree.js';
+import { Observers } from '../../src/services/durable/xstate/observers.js';
 import { loadTree, saveTree } from '../../src/services/durable/xstate/record.js';
 import { EVENTS, generateMachine, type Outside, Total, type XState } from './generated-machine.js';
 
 const INPUT = { name: 'root' };
 
 abstract class Subject {
-  readonly outside: Outside = { actions: [], pending: new Map() };
+  readonly outside: Outside = { actions: [], observed: [], pending: new Map() };
   readonly emitted: unknown[] = [];
   abstract readonly root: AnyActorRef;
   abstract send(type: string): void;
@@ -24,9 +25,9 @@ abstract class Subject {
   abstract fireTimer(): number | undefined;
 
   get state(): unknown {
-    const { actions, pending } = this.outside;
+    const { actions, observed, pending } = this.outside;
     const jobs = this.root.getSnapshot().status === 'active' ? [...pending.keys()].sort() : [];
-    return { root: describe(this.root), emitted: this.emitted, actions, jobs };
+    return { root: describe(this.root), emitted: this.emitted, actions, observed, jobs };
   }
 }
 
@@ -81,7 +82,12 @@ class Restored extends Subject {
     const definition = settingsOf({ machines: { machine }, constants: { Total } }).definitions.get(
       'machine',
     ) as Definition;
-    this.#options = { key: 'm/1', definition, post: (_, signal) => this.#signals.push(signal) };
+    this.#options = {
+      key: 'm/1',
+      definition,
+      observers: new Observers(),
+      post: (_, signal) => this.#signals.push(signal),
+    };
     this.#tree = new ActorTree(this.#options, 'test');
     this.#step((tree) => tree.start(INPUT));
   }
@@ -107,6 +113,7 @@ class Restored extends Subject {
 
   #step(run: (tree: ActorTree) => void): void {
     try {
+      this.#tree.runsActions = true;
       run(this.#tree);
     } catch (error) {
       this.failure = error;
@@ -149,6 +156,7 @@ function describe(actor: AnyActorRef): unknown {
 export async function compare(x: XState, seed: number, steps: number): Promise<number> {
   const random = stream(seed, 'steps');
   const [plain, restored] = [new Plain(x, seed), new Restored(x, seed)];
+  for (const { outside } of [plain, restored]) outside.hasStarted = true;
   for (let step = 0; step < steps; step++) {
     const { status, error } = plain.root.getSnapshot();
     const where = `seed ${seed}, step ${step}`;

@@ -29,7 +29,12 @@ test('durable: instances are created, stepped, listed, counted and deleted', asy
     { code: 'FINISHED' },
   );
 
-  t.same(await durable.count('order'), { total: 2, failed: 0, states: { paid: 1, unpaid: 1 } });
+  t.same(await durable.count('order'), {
+    total: 2,
+    failed: 0,
+    suspended: 0,
+    states: { paid: 1, unpaid: 1 },
+  });
   t.same(await idsOf(durable.list('order')), ['42', '43']);
   t.same(await idsOf(durable.list('order', { state: 'unpaid' })), ['43']);
   await ref.delete();

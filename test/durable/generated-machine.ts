@@ -9,7 +9,10 @@ export const EVENTS = ['a', 'b', 'c', 'd'];
 
 /** The side effects of one copy of a machine. Promises and observables wait here for the test. */
 export interface Outside {
+  hasStarted?: boolean;
   readonly actions: string[];
+  /** The snapshots that a callback has received from its sibling. */
+  readonly observed: number[];
   readonly pending: Map<string, (isSuccess: boolean) => void>;
 }
 
@@ -62,6 +65,7 @@ class Generator {
     const spawnsAtStart = this.#random.chance(1, 3);
     return x.setup({ actors: this.#actors(2), delays }).createMachine({
       ...root,
+      ...(this.#level === 0 && { invoke: this.#siblings() }),
       context: ({ input, spawn }: any) => {
         const rich = { when: new Date(0), seen: new Map(), tags: new Set(), total: new Total(0) };
         const refs = spawnsAtStart ? [spawn(this.#closure(input.name.length))] : [];
@@ -70,6 +74,34 @@ class Generator {
       output: ({ context }: any) => context.n,
       on: { note: { actions: this.#note() }, 'xstate.error.*': { actions: this.#note() } },
     });
+  }
+
+  /** A counter, and a callback that subscribes to it. */
+  #siblings(): unknown[] {
+    const watch = ({ system }: any): void => {
+      system.get('counter')?.subscribe(({ context }: any) => this.#outside.observed.push(context));
+    };
+    return [{ src: 'reducer', systemId: 'counter' }, { src: this.#x.fromCallback(watch) }];
+  }
+
+  /** Plain actions that throw, send, stop and read. */
+  #plainActions(event: object): unknown[] {
+    const { actions } = this.#outside;
+    const ifActive = (ref: any) => (ref?.getSnapshot().status === 'active' ? ref : undefined);
+    return [
+      ({ context }: any) => {
+        if (this.#level > 0 || context.n % 11 === 0) throw new Error(`thrown by ${context.name}`);
+      },
+      ({ self }: any) => self.send({ type: 'note' }),
+      ({ context }: any) => ifActive(context.refs[0])?.send(event),
+      ({ context, self }: any) => context.n % 11 === 0 && self.stop(),
+      ({ self, system }: any) => {
+        const counter = system.get('counter');
+        // The callback subscribes only after the first step has been committed.
+        if (this.#outside.hasStarted) counter?.send(event);
+        actions.push(`${self.getSnapshot().context.n} ${counter?.getSnapshot().context}`);
+      },
+    ];
   }
 
   /** Includes a child machine if this machine's level is below `levels`. */
@@ -225,6 +257,7 @@ class Generator {
     return random.pick(
       [
         x.raise(note),
+        ...this.#plainActions(event),
         x.raise(event, { delay: random.pick([0, 15, 40]) }),
         [x.cancel('later'), x.raise(event, { id: 'later', delay: 20 })],
         x.cancel('later'),

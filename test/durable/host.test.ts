@@ -10,6 +10,7 @@ import {
   fromPromise,
   sendTo,
 } from 'xstate';
+import { CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
 import { idempotencyKeyOf, instanceRef, startDurable } from '../../src/entry/durable.js';
 import { account, order } from './machines.js';
 import { TestCluster } from './test-cluster.js';
@@ -86,8 +87,9 @@ test('send: the event is copied, and an aborted call that is still queued has no
   t.same((await sent).context.items, [{ n: 1 }]);
 });
 
-test('actions: they run once after the commit, and not for a step that fails', async (t) => {
+test('actions: at cluster version 2, they run after the commit of their step', async (t) => {
   const cluster = new TestCluster();
+  cluster.clusterVersion = CLUSTER_VERSION_2;
   const ran: string[] = [];
   const note = ({ event }: { event: { type: string } }) => void ran.push(event.type);
   const machine = createMachine({

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
-import { assign, fromCallback, fromPromise, sendTo, setup } from 'xstate';
+import { assign, enqueueActions, fromCallback, fromPromise, sendTo, setup } from 'xstate';
 import { ByteReader, ByteWriter } from '../../actors/codec/bytes.js';
 import {
   COMMIT,
@@ -49,11 +49,16 @@ const node = setup({
   context: ({ input }) => ({ id: input, last: {}, sinceMs: 0, laps: 0 }),
   invoke: { src: 'listen' },
   on: {
-    relayed: { actions: 'count' },
+    // Some steps have a plain action, so that they need a lock.
+    relayed: [
+      { guard: ({ event }) => event['n'] % 4 === 0, actions: ['count', () => {}] },
+      { actions: 'count' },
+    ],
     late: { guard: ({ context }) => context.laps === 0, actions: assign({ problem: 'overtook' }) },
     call: {
       actions: [
         'count',
+        enqueueActions(({ event, enqueue }) => event['n'] % 5 === 0 && enqueue(() => {})),
         sendTo(
           ({ event }) => instanceRef('node', event['to']),
           ({ context, event }) => ({

@@ -24,6 +24,9 @@ export interface TestProcess {
   create(id: string, input?: unknown, machine?: string): Promise<DurableRef>;
   /** Stops the host without any cleanup, like `kill -9`. */
   kill(): void;
+  /** Holds the process's requests back until `reconnect`. */
+  disconnect(): void;
+  reconnect(): void;
   close(): Promise<void>;
 }
 
@@ -53,13 +56,15 @@ export class TestCluster {
   /** Starts a process. Its machine is named `m`, unless the options name other machines. */
   start(machine: AnyStateMachine, options: Partial<MachineOptions> = {}): TestProcess {
     const life = { isOver: false };
-    const host = new Host(
+    let held: (() => void)[] | undefined;
+    const host: Host = new Host(
       {
         loop: this.#loop(life),
         address: 'test',
         shards: 1,
         request: (shard, kind, bytes, done) => {
           if (life.isOver) return;
+          if (held?.push(() => host.ports.request(shard, kind, bytes, done))) return;
           this.requests[kind]++;
           const result = this.store.execute(shard, kind, bytes);
           this.stall(this.replyDelayMs);
@@ -83,6 +88,14 @@ export class TestCluster {
       create: async (id, input, name = 'm') => {
         await call(backend, keyOf(name, id), undefined, () => ({ type: 'create', input }));
         return get(id, name);
+      },
+      disconnect: () => {
+        held = [];
+      },
+      reconnect: () => {
+        const requests = held ?? [];
+        held = undefined;
+        for (const send of requests) send();
       },
       kill: () => {
         life.isOver = true;

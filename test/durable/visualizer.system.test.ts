@@ -1,5 +1,5 @@
 import { t as file, test } from 'tap';
-import { createMachine, fromPromise } from 'xstate';
+import { createMachine, fromPromise, raise } from 'xstate';
 import { startDurable } from '../../src/entry/durable.js';
 import type { ToPage } from '../../src/tools/viz/live/protocol.js';
 import { ask, BrowserLine } from '../live/browser-line.js';
@@ -66,19 +66,29 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
   const mail = createMachine({
     context: ({ input }) => ({ to: input }),
     initial: 'sending',
+    on: {
+      soon: { actions: raise({ type: 'bug' }, { delay: 0 }) },
+      bug: { actions: () => JSON.parse('') },
+    },
     states: { sending: { invoke: { src, input: ({ context }) => context['to'] } } },
   });
   const codes: string[] = [];
   const durable = await startDurable({
     machines: { mail },
+    maxAttempts: 1,
     visualize: true,
     onError: ({ code }) => codes.push(code),
   });
   t.teardown(() => durable.close());
   for (const id of ['slow', 'bad']) await durable.create('mail', id, { input: id });
   await durable.get('mail', 'bad').waitFor(({ status }) => status === 'error');
-  t.same(await durable.count('mail'), { total: 2, failed: 1, states: { sending: 1 } });
-  const idsOf = async (options: { state?: 'sending'; failed?: boolean }) => {
+  t.same(await durable.count('mail'), {
+    total: 2,
+    failed: 1,
+    suspended: 0,
+    states: { sending: 1 },
+  });
+  const idsOf = async (options: { state?: 'sending'; failed?: boolean; suspended?: boolean }) => {
     const ids: string[] = [];
     for await (const { id } of durable.list('mail', options)) ids.push(id);
     return ids.sort();
@@ -94,6 +104,13 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
   await page.locator('[data-id="slow"]').waitFor({ state: 'detached' });
   await page.locator('[data-id="bad"]', { hasText: 'failed in sending' }).click();
   await page.locator('.durable-summary', { hasText: 'failed in sending: smtp down' }).waitFor();
+
+  await durable.get('mail', 'slow').send({ type: 'soon' });
+  await page.getByRole('button', { name: '1 suspended', exact: true }).click();
+  await page.locator('[data-id="slow"]').click();
+  await page.locator('.durable-summary', { hasText: /is suspended in sending: .*JSON/ }).waitFor();
+  t.same(await durable.count('mail'), { total: 2, failed: 1, suspended: 1, states: {} });
+  t.same(await idsOf({ suspended: true }), ['slow']);
   await page.close();
 });
 

@@ -29,6 +29,7 @@ tests:
       - { series: "conclave_peer_clock_offset_seconds", values: "0.01x30 -2x30" }
       - { series: "conclave_certificate_expiry_timestamp_seconds", values: "1212000x61" }
       - { series: "conclave_durable_failed_instances", values: "0x30 2x30" }
+      - { series: "conclave_durable_suspended_instances", values: "0x30 2x30" }
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
         eval_time: 30m
@@ -52,3 +53,4 @@ tests:
           - { labels: '{alertname="ConclaveClockSkew"}', value: 1 }
           - { labels: '{alertname="ConclaveCertificateExpiring"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsFailed"}', value: 1 }
+          - { labels: '{alertname="ConclaveStatechartsSuspended"}', value: 1 }

@@ -42,6 +42,7 @@ export const ERROR_CODES = {
   STEP_FAILED:
     'A durable machine threw, looped or made a state that cannot be stored. See `cause`.',
   INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
+  SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
   INCOMPATIBLE: 'A stored instance does not fit the deployed machine. Its record is kept.',
   FINISHED: 'The durable instance finished without reaching the awaited state.',
   LIMIT: 'A limit of durable statecharts was reached. The call had no effect.',
@@ -59,6 +60,9 @@ export type ErrorCode = keyof typeof ERROR_CODES;
  */
 export class ConclaveError extends Error {
   readonly code: ErrorCode;
+  /** The machine and the id of the durable instance that the error concerns, if any. */
+  declare readonly machine?: string;
+  declare readonly id?: string;
 
   constructor(code: ErrorCode, message: string, options?: { cause?: unknown }) {
     super(message, options);

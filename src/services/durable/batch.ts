@@ -1,49 +1,85 @@
 /**
- * Runs the steps of one commit: the timers that are due, the inbox, and then the queued calls. A
- * step that fails is rolled back alone. Nothing here has a side effect, so a batch that loses a
- * conflict can run again on the newer record.
+ * Chooses the steps of one commit: the pending steps, the timers that are due, the inbox, and then
+ * the queued calls. It also decides what follows a failed step. Only a batch in the mode `run` has
+ * side effects, so any other batch that loses a conflict can run again on the newer record.
  */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { View } from '../../../actors/durable/protocol.js';
-import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
-import type { Effect, Signal } from './definition.js';
-import { ActorTree, deadlineOf, type TreeOptions } from './xstate/actor-tree.js';
+import type { ConclaveError } from '../../runtime/support/errors.js';
+import type { Signal } from './definition.js';
+import {
+  type ActionMode,
+  BATCH_BYTES,
+  CREATION,
+  Draft,
+  type DraftOptions,
+  NEEDS_LOCK,
+  type StepFailure,
+} from './draft.js';
+import {
+  backingOff,
+  instanceError,
+  loadFailure,
+  notFound,
+  suspended,
+  unhandledFailure,
+} from './instance-errors.js';
+import {
+  backoffFactor,
+  type Hold,
+  NO_PROGRESS,
+  type PendingStep,
+  type Progress,
+  progressOf,
+  recordOf,
+  restartsMax,
+} from './progress.js';
+import { decode, encode } from './values.js';
+import { ActorTree, deadlineOf } from './xstate/actor-tree.js';
+import { isRejection, rejectionOf } from './xstate/jobs.js';
 import { loadTree, saveTree } from './xstate/record.js';
 
-export type Request =
-  | { readonly type: 'create'; readonly input: unknown }
+type EventRequest =
   | { readonly type: 'send'; readonly event: AnyEventObject; readonly idempotencyKey?: string }
-  | { readonly type: 'signal'; readonly signal: Signal }
+  | { readonly type: 'signal'; readonly signal: Signal };
+
+export type Request =
+  | EventRequest
+  | { readonly type: 'create'; readonly input: unknown }
   /** `endsBatch` makes the result available before any later step is published. */
   | { readonly type: 'read'; readonly endsBatch?: boolean }
-  | { readonly type: 'delete' };
+  /** A read that fails if the instance accepts no events. */
+  | { readonly type: 'check' }
+  /** Timers, messages or a migration may need a commit. */
+  | { readonly type: 'wake' }
+  /** The host is about to restart the jobs, or they have survived their probation. */
+  | { readonly type: 'restarting' | 'survived' }
+  | { readonly type: 'delete' | 'retry' | 'skip' };
 
 /** The snapshot after a request. It is undefined after a delete, or a signal that was ignored. */
 export type Result = AnyMachineSnapshot | undefined | ConclaveError;
 
-export interface BatchOptions extends TreeOptions {
-  readonly maxRecordBytes: number;
-  newIncarnation(): string;
+export interface BatchOptions extends DraftOptions {
+  readonly leaseMs: number;
+  readonly maxAttempts: number;
+  readonly repeatActions: boolean;
+  randomName(): string;
 }
 
-/** A batch takes no further step once its messages and events have this size. */
-const BATCH_OUTPUT_BYTES = 1024 * 1024;
-const CREATION = 'its creation';
+/** A record keeps this many characters of an error's message. */
+const ERROR_CHARS_MAX = 2_000;
+const INTERRUPTED = 'a process stopped during a step whose plain actions may have run';
+const MESSAGE: PendingStep = { type: 'message' };
 
 export class Batch {
-  /** The instance after the batch. Undefined if it does not exist, or must be loaded again. */
-  tree: ActorTree | undefined;
+  readonly draft: Draft;
+  progress: Progress;
   /** The record to commit: empty for a delete, and undefined if nothing has changed. */
   record: string | undefined;
   /** The results of the first requests. The remaining requests need another batch. */
   readonly results: Result[] = [];
-  /** The snapshot after each step, for subscribers. */
-  readonly snapshots: AnyMachineSnapshot[] = [];
-  readonly effects: Effect[] = [];
-  /** The encoded form of the effects of type `event`. */
-  readonly events: string[] = [];
   readonly idempotencyKeys: string[] = [];
-  /** The failures of timers and messages, which have no caller. */
+  /** The failures that have no caller. */
   readonly errors: ConclaveError[] = [];
   /** The number of messages taken from the inbox. */
   consumed = 0;
@@ -53,199 +89,410 @@ export class Batch {
   nextTimerMicros = Infinity;
   readonly #options: BatchOptions;
   readonly #view: View;
-  /** Whether the record is saved after every step, which a rollback needs. */
-  readonly #savesEachStep: boolean;
-  #outputBytes = 0;
+  readonly #stored: Progress;
+  /** The answer to all events, once a step that must precede them has failed. */
+  #blocker: ConclaveError | undefined;
 
-  /** `tree` is the cached form of the view's record, if there is one. The batch changes it. */
+  /**
+   * If the mode `detect` finds a plain action, the result is a batch that only locks the instance.
+   * The view must not have a lock that is still valid.
+   */
   static run(
     options: BatchOptions,
     view: View,
-    tree: ActorTree | undefined,
+    cached: ActorTree | undefined,
     requests: readonly Request[],
+    mode: ActionMode,
   ): Batch {
     // Steps rarely fail, so first try to save the record only once.
-    if (requests.length + view.inbox.length > 1) {
+    let savesEachStep = mode === 'run' || requests.length + view.inbox.length <= 1;
+    for (let tree = cached; ; tree = undefined) {
       try {
-        return new Batch(options, view, tree, false).#run(requests);
-      } catch {
-        return new Batch(options, view, undefined, true).#run(requests);
+        const draft = new Draft(options, view, tree, mode, savesEachStep);
+        return new Batch(options, view, draft).#run(requests);
+      } catch (thrown) {
+        if (thrown === NEEDS_LOCK) break;
+        if (savesEachStep) throw thrown;
+        savesEachStep = true;
       }
     }
-    return new Batch(options, view, tree, true).#run(requests);
+    return new Batch(options, view, new Draft(options, view, undefined, mode, true)).#lock(
+      requests,
+    );
   }
 
-  private constructor(
-    options: BatchOptions,
-    view: View,
-    tree: ActorTree | undefined,
-    savesEachStep: boolean,
-  ) {
+  private constructor(options: BatchOptions, view: View, draft: Draft) {
     this.#options = options;
     this.#view = view;
-    this.tree = tree;
-    this.#savesEachStep = savesEachStep;
+    this.draft = draft;
+    this.#stored = progressOf(view.record);
+    this.progress = this.#stored;
   }
 
   #run(requests: readonly Request[]): this {
-    // A delete has a batch of its own. It must work even if the record cannot be loaded.
-    if (requests[0]?.type === 'delete') {
-      this.tree = undefined;
+    const first = requests[0]?.type;
+    // A delete must work even if the record cannot be loaded.
+    if (first === 'delete') {
+      this.draft.tree = undefined;
+      this.progress = NO_PROGRESS;
       if (this.#view.record !== '') this.record = '';
       this.results.push(this.record === '' ? undefined : notFound(this.#options.key));
       return this;
     }
-    const refusal = this.#catchUp();
-    if (refusal !== undefined && requests.length === 0) this.errors.push(refusal);
+    const refusal = this.#open(first === 'retry');
+    if (refusal !== undefined) return this.#refuse(requests, refusal);
+    if (first === 'retry' || first === 'skip') {
+      this.results.push(this.#resume(first));
+      return this.#seal();
+    }
+    this.#catchUp();
     for (const request of requests) {
-      if (request.type === 'delete' || this.#isFull) break;
-      this.results.push(refusal ?? this.#handle(request));
+      if (needsOwnBatch(request) || this.draft.isFull) break;
+      this.results.push(this.#handle(request));
       if (request.type === 'read' && request.endsBatch) break;
     }
-    if (this.snapshots.length === 0) return this;
-    if (this.#savesEachStep) this.#load();
-    else this.record = this.#save(this.tree as ActorTree);
+    return this.#seal();
+  }
+
+  /** Stores the steps without taking them. `results` has an empty item for each covered request. */
+  #lock(requests: readonly Request[]): this {
+    const refusal = this.#open(false);
+    if (refusal !== undefined) return this.#refuse(requests, refusal);
+    // A migration, or the removal of an interrupted creation, is committed first.
+    const isRemoved = this.draft.tree === undefined && this.#view.record !== '';
+    if (this.draft.snapshots.length > 0 || isRemoved) return this.#seal();
+    const pending = this.#backlog();
+    let bytes = 0;
+    for (const request of requests) {
+      if (needsOwnBatch(request) || bytes >= BATCH_BYTES) break;
+      this.results.push(undefined);
+      if (request.type === 'read' && request.endsBatch) break;
+      if (request.type !== 'send' && request.type !== 'signal') continue;
+      const step = this.#encode(request);
+      pending.push(step);
+      bytes += step.encoded.length;
+    }
+    const token = this.#options.randomName();
+    // The jitter separates the next attempts of the instances that shared a crashed process.
+    const jitter = (Number.parseInt(token, 36) % 1000) * backoffFactor(this.progress.attempts);
+    const forMicros = this.#options.leaseMs * (1000 + jitter);
+    this.#update({ pending, hold: { type: 'locked', token, forMicros } });
+    return this.#seal();
+  }
+
+  #refuse(requests: readonly Request[], refusal: ConclaveError): this {
+    const end = requests.findIndex(({ type }) => type === 'delete');
+    this.results.push(...requests.slice(0, end < 0 ? undefined : end).map(() => refusal));
     return this;
   }
 
-  get #isFull(): boolean {
-    return this.#outputBytes >= BATCH_OUTPUT_BYTES;
+  /** Sets the record, if there is anything to commit. A lock is always released. */
+  #seal(): this {
+    const { draft } = this;
+    const isChanged = draft.snapshots.length > 0 || this.progress !== this.#stored;
+    if (!isChanged && draft.mode !== 'run') return this;
+    const state = draft.save();
+    const { recovery, hold, pending } = this.progress;
+    if (recovery && !draft.tree?.jobs.some(({ number }) => number < recovery.below)) {
+      this.#update({ recovery: undefined });
+    }
+    const isOvertaken = draft.snapshots.length > 0 || pending !== this.#stored.pending;
+    if (draft.tree?.isFinished) this.#update({ ...NO_PROGRESS, hold: undefined });
+    else if (hold?.type === 'suspended' && isOvertaken) {
+      this.#update({ hold: { ...hold, token: undefined } });
+    }
+    this.record = recordOf(this.progress, state);
+    return this;
   }
 
-  /** Loads the instance and runs its overdue work. Returns an error if it cannot be loaded. */
-  #catchUp(): ConclaveError | undefined {
+  #update(change: Partial<Progress>): void {
+    this.progress = { ...this.progress, ...change };
+  }
+
+  /** Loads and migrates the instance. Returns an error if that fails. */
+  #open(undoesFailure: boolean): ConclaveError | undefined {
+    const { beforeFailure, hold } = this.progress;
+    const isRevived = undoesFailure && beforeFailure !== undefined;
     let tree: ActorTree | undefined;
     try {
-      tree = this.#load();
+      if (isRevived) this.draft.tree = loadTree(this.#options, beforeFailure, undefined);
+      tree = this.draft.load();
     } catch (error) {
       return loadFailure(this.#options.key, error);
     }
-    if (tree === undefined) return undefined;
-    this.firstNewNumber = tree.nextNumber;
-    for (const timer of tree.timers) {
+    if (isRevived) this.progress = NO_PROGRESS;
+    else this.firstNewNumber = tree?.nextNumber ?? 0;
+    for (const timer of tree?.timers ?? []) {
       const deadline = deadlineOf(timer);
       if (deadline <= this.#view.nowMicros) continue;
       this.nextTimerMicros = Math.min(this.nextTimerMicros, deadline);
     }
-    const refusal = tree.isUpgraded ? this.#step('its migration', () => {}) : undefined;
-    if (refusal !== undefined) return refusal;
-    for (const timer of tree.dueTimers(this.#view.nowMicros)) {
-      if (this.#isFull) break;
-      const error = this.#step('a timer', (it) => it.fire(timer));
-      if (error !== undefined) this.errors.push(error);
-    }
-    for (const body of this.#view.inbox) {
-      if (this.#isFull) break;
-      const error = this.#step('a message from another instance', (it) => it.receive(body));
-      if (error !== undefined) {
-        // Later messages wait, so that they stay in order.
-        this.errors.push(error);
-        break;
-      }
-      this.consumed++;
-    }
+    const failure = (tree?.isUpgraded || isRevived) && this.draft.step('its migration', () => {});
+    if (failure) return failure.error;
+    if (hold?.type === 'locked') this.#breakLock(hold.token);
     return undefined;
   }
 
-  #handle(request: Exclude<Request, { type: 'delete' }>): Result {
-    const tree = this.#load();
-    let error: ConclaveError | undefined;
-    if (tree === undefined) {
-      if (request.type === 'signal') return undefined;
-      if (request.type !== 'create') return notFound(this.#options.key);
-      this.tree = new ActorTree(this.#options, this.#options.newIncarnation());
-      error = this.#step(CREATION, (it) => it.start(request.input));
-    } else if (request.type === 'signal') {
-      error = this.#step('an event from an actor', (it) => it.signal(request.signal));
-    } else if (request.type === 'send' && !this.#isDuplicate(request.idempotencyKey)) {
-      const { event, idempotencyKey } = request;
-      error = this.#step(`the event '${event.type}'`, (it) => it.send(event));
-      if (!error && idempotencyKey !== undefined) this.idempotencyKeys.push(idempotencyKey);
+  /** It is unknown which actions ran and whether they threw, so the steps cannot just continue. */
+  #breakLock(token: string): void {
+    const { key, repeatActions, maxAttempts } = this.#options;
+    const { attempts, pending } = this.progress;
+    this.#update({ hold: undefined, attempts: attempts + 1 });
+    if (this.draft.tree === undefined) {
+      this.#update(NO_PROGRESS);
+      this.errors.push(instanceError(key, 'NOT_FOUND', `${key} was not created: ${INTERRUPTED}`));
+    } else if (!repeatActions || attempts + 1 >= maxAttempts) {
+      this.#suspend({ error: INTERRUPTED, token, interrupted: pending.length });
     }
-    return error ?? this.tree?.snapshot;
   }
 
-  #isDuplicate(key: string | undefined): boolean {
+  #suspend(hold: Omit<Extract<Hold, { type: 'suspended' }>, 'type'>): void {
+    this.#update({ hold: { type: 'suspended', ...hold } });
+    this.#blocker = suspended(this.#options.key, hold.error);
+    this.errors.push(this.#blocker);
+  }
+
+  /** The steps that must precede any new event. */
+  #backlog(): PendingStep[] {
+    const { pending } = this.progress;
+    const steps = [...pending];
+    const tree = this.draft.load();
+    if (tree === undefined) return steps;
+    for (const number of tree.dueTimers(this.#view.nowMicros)) {
+      const isPending = pending.some((it) => it.type === 'timer' && it.number === number);
+      if (!isPending) steps.push({ type: 'timer', number });
+    }
+    let messages = this.#view.inbox.length - this.consumed;
+    for (const { type } of pending) if (type === 'message') messages--;
+    for (; messages > 0; messages--) steps.push(MESSAGE);
+    return steps;
+  }
+
+  #catchUp(): void {
+    const { key } = this.#options;
+    const { hold } = this.progress;
+    if (hold?.type === 'suspended') this.#blocker = suspended(key, hold.error);
+    else if (this.#isEarly(hold) && hold.ranActions) this.#blocker = backingOff(key, hold.error);
+    if (this.#blocker !== undefined) return;
+    for (const step of this.#backlog()) {
+      if (this.draft.isFull) break;
+      const failure = this.#take(step);
+      if (failure !== undefined) {
+        this.#failed(step, failure);
+        break;
+      }
+      const { pending } = this.progress;
+      if (pending.length === 0) continue;
+      this.#update({ pending: pending.slice(1), attempts: 0, hold: undefined });
+    }
+  }
+
+  /** A call during a backoff tries the step again, but that attempt does not count. */
+  #isEarly(hold: Hold | undefined): hold is Extract<Hold, { type: 'backoff' }> {
+    return hold?.type === 'backoff' && this.#view.nowMicros < hold.untilMicros;
+  }
+
+  #take(step: PendingStep): StepFailure | undefined {
+    const { draft } = this;
+    if (step.type === 'timer') return draft.step('a timer', (it) => it.fire(step.number));
+    if (step.type === 'message') {
+      const body = this.#view.inbox[this.consumed] as string;
+      const failure = draft.step('a message from another instance', (it) => it.receive(body));
+      if (failure === undefined) this.consumed++;
+      return failure;
+    }
+    const request = this.#decode(step.encoded);
+    const failure = request && this.#apply(request);
+    if (failure === undefined || step.job !== undefined) return failure;
+    // The machine has rejected an event whose caller is gone.
+    this.errors.push(failure.error);
+    return undefined;
+  }
+
+  /** Counts a failed attempt at a step that has no caller, and that must not be dropped. */
+  #failed(step: PendingStep, { error: cause, ranActions }: StepFailure): void {
+    const { key, leaseMs, maxAttempts, repeatActions } = this.#options;
+    const { pending, hold } = this.progress;
+    const error = cause.message.slice(0, ERROR_CHARS_MAX);
+    this.#blocker = backingOff(key, error);
+    if (this.#isEarly(hold) && !ranActions) return;
+    this.errors.push(cause);
+    if (this.draft.mode === 'postpone') return;
+    const attempts = this.progress.attempts + 1;
+    this.#update({ attempts, pending: pending.length > 0 ? pending : [step] });
+    if (attempts >= maxAttempts || (ranActions && !repeatActions)) this.#suspend({ error });
+    else {
+      const untilMicros = this.#view.nowMicros + 1000 * leaseMs * backoffFactor(attempts);
+      this.#update({ hold: { type: 'backoff', error, untilMicros, ranActions } });
+    }
+  }
+
+  #handle(request: Request): Result {
+    const { draft } = this;
+    const { type } = request;
+    const tree = draft.load();
+    let error: ConclaveError | undefined;
+    if (tree === undefined) {
+      if (type === 'signal' || type === 'wake') return undefined;
+      if (type !== 'create') return notFound(this.#options.key);
+      draft.tree = new ActorTree(this.#options, this.#options.randomName());
+      error = draft.step(CREATION, (it) => it.start(request.input))?.error;
+    } else if (type === 'signal' && request.signal.isResult) {
+      error = this.#handleResult(tree, request.signal);
+    } else if (type === 'send' || type === 'signal') {
+      if (this.#blocker === undefined) error = this.#apply(request)?.error;
+      else if (!this.#isDuplicate(request)) error = this.#blocker;
+    } else if (type === 'check') error = this.#blocker;
+    else if (type === 'restarting') this.#countRestart(tree);
+    else if (type === 'survived') this.#countSurvival();
+    return error ?? draft.tree?.snapshot;
+  }
+
+  /** Stores a result that cannot be applied now, so that its job does not run again. */
+  #handleResult(tree: ActorTree, signal: Signal): ConclaveError | undefined {
+    if (!tree.accepts(signal)) return undefined;
+    const request = { type: 'signal', signal } as const;
+    const failure = this.#blocker === undefined ? this.#apply(request) : undefined;
+    const error = failure?.error ?? this.#blocker;
+    if (error === undefined || this.draft.mode === 'postpone') return error;
+    let step = this.#encode(request);
+    if (step.encoded === '') {
+      step = this.#rejection(signal.to, `the result cannot be stored, and ${error.message}`);
+    }
+    if (failure !== undefined) this.#failed(step, failure);
+    else this.#update({ pending: [...this.#backlog(), step] });
+    return undefined;
+  }
+
+  #apply(request: EventRequest): StepFailure | undefined {
+    if (request.type === 'signal') return this.#signal(request.signal);
+    if (this.#isDuplicate(request)) return undefined;
+    const { event, idempotencyKey } = request;
+    const failure = this.draft.step(`the event '${event.type}'`, (it) => it.send(event));
+    if (!failure && idempotencyKey !== undefined) this.idempotencyKeys.push(idempotencyKey);
+    return failure;
+  }
+
+  #signal(signal: Signal): StepFailure | undefined {
+    const { draft } = this;
+    let before: string | undefined;
+    const failure = draft.step('an event from an actor', (tree) => {
+      if (isRejection(signal) && !tree.isFinished) before = saveTree(tree);
+      tree.signal(signal);
+    });
+    if (failure?.isUnstorable && signal.isResult && !isRejection(signal)) {
+      // Another attempt would fail in the same way, so the job fails instead.
+      this.errors.push(failure.error);
+      const second = this.#signal(rejectionOf(signal.to, failure.error.cause));
+      return second && { ...second, ranActions: second.ranActions || failure.ranActions };
+    }
+    if (before !== undefined && draft.tree?.snapshot.status === 'error') {
+      this.errors.push(unhandledFailure(this.#options.key, draft.tree.snapshot));
+      if (draft.mode !== 'postpone') this.#update({ beforeFailure: before });
+    }
+    return failure;
+  }
+
+  #isDuplicate(request: EventRequest): boolean {
+    const key = request.type === 'send' ? request.idempotencyKey : undefined;
     if (key === undefined) return false;
     return this.#view.idempotencyKeys.includes(key) || this.idempotencyKeys.includes(key);
   }
 
-  /** Returns the tree. After a failed step, it restores the tree from the last saved record. */
-  #load(): ActorTree | undefined {
-    const { record, committedMicros } = this.#view;
-    if (this.record !== undefined) this.tree ??= loadTree(this.#options, this.record, undefined);
-    else if (record !== '') this.tree ??= loadTree(this.#options, record, committedMicros);
-    return this.tree;
+  #countRestart({ nextNumber: below }: ActorTree): void {
+    const { restarts = 0, survivals = 0 } = this.progress.recovery ?? {};
+    const isExhausted = restarts >= restartsMax(this.#options.maxAttempts);
+    this.#update({ recovery: { below, restarts: restarts + 1, survivals, isExhausted } });
+    if (!isExhausted || this.progress.hold?.type === 'suspended') return;
+    const names = this.draft.tree?.jobs.map(({ src }) => `'${src}'`);
+    const jobs = [...new Set(names)].join(', ');
+    this.#suspend({ error: `${restarts + 1} processes in a row stopped while they ran ${jobs}` });
   }
 
-  #step(what: string, run: (tree: ActorTree) => void): ConclaveError | undefined {
-    const tree = this.#load() as ActorTree;
-    const wasActive = what === CREATION || !tree.isFinished;
-    try {
-      run(tree);
-      const effects = tree.takeEffects();
-      const events: string[] = [];
-      let bytes = 0;
-      for (const effect of effects) {
-        if (effect.type === 'message') bytes += effect.key.length + effect.body.length;
-        if (effect.type !== 'event') continue;
-        const encoded = tree.encodeEvent(effect);
-        events.push(encoded);
-        bytes += encoded.length;
-      }
-      this.#checkSize('the messages and events of one step', bytes);
-      if (this.#savesEachStep) this.record = this.#save(tree);
-      this.#outputBytes += bytes;
-      for (const effect of effects) this.effects.push(effect);
-      for (const event of events) this.events.push(event);
-      this.snapshots.push(tree.snapshot);
-      if (wasActive && tree.snapshot.status === 'error') {
-        this.errors.push(unhandledFailure(this.#options.key, tree.snapshot));
-      }
-      return undefined;
-    } catch (cause) {
-      if (!this.#savesEachStep) throw cause;
-      this.tree = undefined;
-      const code = cause instanceof TooLarge ? 'LIMIT' : 'STEP_FAILED';
-      const { key } = this.#options;
-      const message =
-        what === CREATION
-          ? `${key} was not created, because its machine failed to start with this input`
-          : `${key} failed to handle ${what}, and is unchanged`;
-      return new ConclaveError(code, `${message}: ${messageOf(cause)}`, { cause });
+  #countSurvival(): void {
+    const { recovery } = this.progress;
+    if (recovery === undefined || recovery.isExhausted) return;
+    this.#update({ recovery: { ...recovery, restarts: 0, survivals: recovery.survivals + 1 } });
+  }
+
+  /** Ends a hold. The next batch takes the pending steps. */
+  #resume(command: 'retry' | 'skip'): Result {
+    const { key } = this.#options;
+    const { tree } = this.draft;
+    const { hold, recovery, pending } = this.progress;
+    if (tree === undefined) return notFound(key);
+    if (tree.snapshot.status === 'error') {
+      const advice = this.progress.beforeFailure
+        ? 'call retry() instead'
+        : 'its earlier state was not stored before cluster version 3, so create it again';
+      return instanceError(key, 'FINISHED', `${key} has failed; ${advice}`);
     }
+    if (hold === undefined || hold.type === 'locked') return tree.snapshot;
+    this.#update({ hold: undefined, attempts: 0, recovery: undefined });
+    if (command === 'retry') return tree.snapshot;
+    if (recovery?.isExhausted && this.#stored.attempts === 0) {
+      const rejections = tree.jobs.map(({ number }) => this.#rejection(number, hold.error));
+      this.#update({ pending: [...this.#backlog(), ...rejections] });
+    } else if (pending[0] !== undefined) {
+      this.#update({ pending: [...pending.slice(1), ...this.#drop(tree, pending[0], hold.error)] });
+    }
+    if (hold.type === 'suspended' && hold.interrupted !== undefined && hold.interrupted > 1) {
+      this.#update({ attempts: 1, hold: { ...hold, interrupted: hold.interrupted - 1 } });
+    }
+    return tree.snapshot;
   }
 
-  #save(tree: ActorTree): string {
-    const record = saveTree(tree);
-    this.#checkSize('its state', record.length);
-    return record;
+  /** Returns the steps that replace a skipped step: a job whose output is skipped fails. */
+  #drop(tree: ActorTree, step: PendingStep, reason: string): readonly PendingStep[] {
+    if (step.type === 'message') this.consumed++;
+    else if (step.type === 'timer') {
+      this.draft.step('skip()', () => {
+        tree.timers = tree.timers.filter(({ number }) => number !== step.number);
+      });
+    } else if (step.job !== undefined) {
+      const { job } = step;
+      const request = this.#decode(step.encoded);
+      const isError = request?.type === 'signal' && isRejection(request.signal);
+      if (!isError) return [this.#rejection(job, reason)];
+      this.draft.step('skip()', () => tree.stopJob(job));
+    }
+    return [];
   }
 
-  #checkSize(what: string, bytes: number): void {
-    const { maxRecordBytes } = this.#options;
-    if (bytes <= maxRecordBytes) return;
-    throw new TooLarge(
-      `${what} would take ${bytes} bytes, and maxRecordBytes is ${maxRecordBytes}; ` +
-        'keep large data outside the machine, or raise the limit',
-    );
+  #rejection(job: number, reason: string): PendingStep & { type: 'call' } {
+    const request = { type: 'signal', signal: rejectionOf(job, new Error(reason)) } as const;
+    return this.#encode(request, Infinity);
+  }
+
+  #encode(
+    request: EventRequest,
+    bytesMax = this.#options.maxRecordBytes,
+  ): PendingStep & { type: 'call' } {
+    try {
+      const tree = this.draft.load();
+      const encoded = tree === undefined ? '' : encode(tree.flattener()(request));
+      const signal = request.type === 'signal' ? request.signal : undefined;
+      const job = signal?.isResult && tree?.accepts(signal) && { job: signal.to };
+      if (encoded.length <= bytesMax) return { type: 'call', encoded, ...job };
+    } catch {
+      // An event may hold any value, as long as the machine does not keep that value.
+    }
+    return { type: 'call', encoded: '' };
+  }
+
+  #decode(encoded: string): EventRequest | undefined {
+    try {
+      if (encoded !== '') return this.draft.load()?.reviver()(decode(encoded)) as EventRequest;
+    } catch {
+      // A deploy has removed a constant that the event refers to.
+    }
+    const { key } = this.#options;
+    const message = `${key} dropped a waiting event, because the event cannot be restored`;
+    this.errors.push(instanceError(key, 'NOT_FOUND', message));
+    return undefined;
   }
 }
 
-class TooLarge extends RangeError {}
-
-function unhandledFailure(key: string, { value, error: cause }: AnyMachineSnapshot): ConclaveError {
-  const where = `in state ${typeof value === 'string' ? `'${value}'` : JSON.stringify(value)}`;
-  const problem = `${key} has failed ${where}, because an actor threw: ${messageOf(cause)}`;
-  const advice = "add an 'onError' transition to the actor's 'invoke' to handle such errors";
-  return new ConclaveError('INSTANCE_FAILED', `${problem}; ${advice}`, { cause });
-}
-
-export function notFound(key: string): ConclaveError {
-  return new ConclaveError('NOT_FOUND', `the instance ${key} does not exist; create it first`);
-}
-
-export function loadFailure(key: string, cause: unknown): ConclaveError {
-  if (cause instanceof ConclaveError) return cause;
-  return new ConclaveError('INCOMPATIBLE', `cannot load ${key}: ${messageOf(cause)}`, { cause });
+function needsOwnBatch({ type }: Request): boolean {
+  return type === 'delete' || type === 'retry' || type === 'skip';
 }

@@ -101,15 +101,21 @@ export interface RunningJob {
 
 /** The store indexes a failed instance under this path, as in `#failed.paying`. It is stored. */
 export const FAILED = '#failed';
+export const SUSPENDED = '#suspended';
+/** The path of an instance whose initial plain actions are running. Queries omit it. */
+export const CREATING = '#creating';
 
 /** The paths under which the store counts and lists the instances in a state. */
-export function indexPathsOf(value: StateValue, isFailed: boolean): readonly string[] {
-  return leavesOf(isFailed ? { [FAILED]: value } : value);
+export function indexPathsOf(value: StateValue, prefix: string | false): readonly string[] {
+  return leavesOf(prefix ? { [prefix]: value } : value);
 }
 
 /** The `state` of a commit: the paths of the instance, one per line. */
-export function indexedStateOf({ value, status }: AnyMachineSnapshot): string {
-  return indexPathsOf(value, status === 'error').join('\n');
+export function indexedStateOf(
+  { value, status }: AnyMachineSnapshot,
+  isSuspended: boolean,
+): string {
+  return indexPathsOf(value, status === 'error' ? FAILED : isSuspended && SUSPENDED).join('\n');
 }
 
 /** The paths of the active leaf states, such as `shipping.packed`. */

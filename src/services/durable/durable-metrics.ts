@@ -5,6 +5,7 @@ import type { Host } from './host.js';
 interface Counts {
   readonly total: number;
   readonly failed: number;
+  readonly suspended: number;
 }
 
 /** A count that takes longer is abandoned, and the metrics keep its previous result. */
@@ -21,9 +22,10 @@ export function durableMetrics(
   return {
     refresh: () => Promise.allSettled(host.machines.map(refresh)),
     collect: (add) => {
-      for (const [machine, { total, failed }] of known) {
+      for (const [machine, { total, failed, suspended }] of known) {
         add('durable_instances', total, { machine });
         add('durable_failed_instances', failed, { machine });
+        add('durable_suspended_instances', suspended, { machine });
       }
       add('durable_active_instances', host.usage.activeInstances);
       add('durable_pending_calls', host.usage.pendingCalls);

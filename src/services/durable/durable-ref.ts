@@ -15,17 +15,20 @@ import {
   type Operation,
   READ,
   shardOf,
+  type View,
 } from '../../../actors/durable/protocol.js';
 import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { type RequestOptions, TIMEOUT_MS_MAX } from '../../store/clients/base-client.js';
-import { notFound, type Request } from './batch.js';
+import type { Request } from './batch.js';
 import { leavesOf } from './definition.js';
-import { closedError, type Host } from './host.js';
+import type { Host } from './host.js';
 import type { Subscriber } from './instance.js';
+import { about, closedError, instanceError, notFound } from './instance-errors.js';
 import { checkEvent, checkName } from './options.js';
+import { progressOf, stateOf } from './progress.js';
 import { ADDRESS, type Address, copyOf } from './values.js';
 import { deadlineOf } from './xstate/actor-tree.js';
 
@@ -120,14 +123,45 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     return call(this.#backend, this.#key, options, () => ({ type: 'delete' }));
   }
 
+  /** Resolves with the reason why the instance is suspended, or with undefined if it is not. */
+  async suspension(options?: RequestOptions): Promise<string | undefined> {
+    warnOfUnknownOptions('suspension', options, CALL_OPTIONS);
+    const { hold } = progressOf((await this.#read(options)).record);
+    return hold?.type === 'suspended' ? hold.error : undefined;
+  }
+
+  /**
+   * Continues a suspended or failed instance by running the failed work again, with its plain
+   * actions. Rejects if a step fails again. Any other instance stays as it is.
+   */
+  async retry(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
+    warnOfUnknownOptions('retry', options, CALL_OPTIONS);
+    await call(this.#backend, this.#key, options, () => ({ type: 'retry' }));
+    return call(this.#backend, this.#key, options, () => ({ type: 'check' }));
+  }
+
+  /**
+   * Continues a suspended instance without the failed work. A timer, message or event is dropped.
+   * A promise or callback fails, so that the machine takes its `onError`.
+   */
+  async skip(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
+    warnOfUnknownOptions('skip', options, CALL_OPTIONS);
+    await call(this.#backend, this.#key, options, () => ({ type: 'skip' }));
+    return call(this.#backend, this.#key, options, () => ({ type: 'read' }));
+  }
+
+  async #read(options: RequestOptions | undefined): Promise<View> {
+    const shard = shardOf(this.#key, this.#backend.host.links.length);
+    const view = await query(this.#backend, shard, READ, { host: '', key: this.#key }, options);
+    if (stateOf(view.record) === '') throw notFound(this.#key);
+    return view;
+  }
+
   /** Resolves with the pending timers of the instance and of its children, earliest first. */
   async timers(options?: RequestOptions): Promise<readonly PendingTimer[]> {
     warnOfUnknownOptions('timers', options, CALL_OPTIONS);
-    const { host } = this.#backend;
-    const shard = shardOf(this.#key, host.links.length);
-    const view = await query(this.#backend, shard, READ, { host: '', key: this.#key }, options);
-    if (view.record === '') throw notFound(this.#key);
-    const tree = host.load(view);
+    const view = await this.#read(options);
+    const tree = this.#backend.host.load(view);
     tree.committed(view.nowMicros);
     return tree.timers
       .toSorted((a, b) => deadlineOf(a) - deadlineOf(b))
@@ -148,7 +182,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     options?: RequestOptions,
   ): Promise<SnapshotFrom<Machine>> {
     warnOfUnknownOptions('waitFor', options, CALL_OPTIONS);
-    return limited(`waiting for ${this.#key}`, options, undefined, (resolve, reject) => {
+    return limited('waiting for', this.#key, options, undefined, (resolve, reject) => {
       checkFunction('the predicate of waitFor', predicate);
       const check = (snapshot: AnyMachineSnapshot): void => {
         const typed = snapshot as SnapshotFrom<Machine>;
@@ -230,7 +264,7 @@ export function call<T>(
   options: RequestOptions | undefined,
   prepare: () => Request,
 ): Promise<T> {
-  return limited<T>(`a call to ${key}`, options, timeoutMs, (resolve, reject) => {
+  return limited<T>('a call to', key, options, timeoutMs, (resolve, reject) => {
     const request = prepare();
     const withdraw = host.call(key, request, (result) => {
       if (result instanceof ConclaveError) reject(result);
@@ -251,7 +285,7 @@ export function query<Query, Reply>(
   request: Query,
   options: RequestOptions | undefined,
 ): Promise<Reply> {
-  return limited<Reply>('a query', options, timeoutMs, (resolve, reject) => {
+  return limited<Reply>('a query', undefined, options, timeoutMs, (resolve, reject) => {
     if (host.isClosed) throw closedError();
     host.link(shard).request(operation, request, (reply) => {
       if (reply instanceof ConclaveError) reject(reply);
@@ -271,7 +305,8 @@ type Cancel = (isTimeout: boolean) => string;
  * and that returns the end of the error's message.
  */
 function limited<T>(
-  what: string,
+  action: string,
+  key: string | undefined,
   options: RequestOptions | undefined,
   defaultTimeoutMs: number | undefined,
   start: (resolve: (value: T) => void, reject: (error: unknown) => void) => Cancel,
@@ -279,19 +314,23 @@ function limited<T>(
   const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
   const signal = signalOf(options);
   if (timeoutMs === undefined && signal === undefined) return new Promise(start);
+  const what = key === undefined ? action : `${action} ${key}`;
+  const named = (error: ConclaveError) => (key === undefined ? error : about(key, error));
   let cleanUp = (): void => {};
   return new Promise<T>((resolve, reject) => {
     checkTimeout(timeoutMs);
-    if (signal?.aborted) throw interrupted(`${what} was aborted; it has had no effect`, signal);
+    if (signal?.aborted) {
+      throw named(interrupted(`${what} was aborted; it has had no effect`, signal));
+    }
     const cancel = start(resolve, reject);
     const timeOut = (): void => {
-      reject(
-        new ConclaveError('TIMEOUT', `${what} timed out after ${timeoutMs} ms${cancel(true)}`),
-      );
+      const message = `${what} timed out after ${timeoutMs} ms${cancel(true)}`;
+      reject(named(new ConclaveError('TIMEOUT', message)));
     };
     const isTimed = timeoutMs !== undefined && timeoutMs <= TIMEOUT_MS_MAX;
     const timer = isTimed ? setTimeout(timeOut, timeoutMs) : undefined;
-    const abort = (): void => reject(interrupted(`${what} was aborted${cancel(false)}`, signal));
+    const abort = (): void =>
+      reject(named(interrupted(`${what} was aborted${cancel(false)}`, signal)));
     const unsubscribe = onAbort(signal, abort);
     cleanUp = () => {
       clearTimeout(timer);
@@ -313,5 +352,5 @@ function finishedError(key: string, { status, value, error }: AnyMachineSnapshot
   const verb = status === 'error' ? 'failed' : 'finished';
   const how = `${verb} in state '${leavesOf(value).join(', ')}'`;
   const message = `${key} ${how} without satisfying the predicate of waitFor`;
-  return new ConclaveError('FINISHED', message, status === 'error' ? { cause: error } : {});
+  return instanceError(key, 'FINISHED', message, status === 'error' ? { cause: error } : {});
 }

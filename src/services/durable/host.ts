@@ -6,12 +6,16 @@
 import { LEAVE, machineOf, type View } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
-import { loadFailure, type Request, type Result } from './batch.js';
+import type { Request, Result } from './batch.js';
 import type { Definition, Signal } from './definition.js';
 import { Instance, type InstanceOwner, type Subscriber } from './instance.js';
+import { about, closedError, instanceError, loadFailure } from './instance-errors.js';
+import { PROBATION_CAPACITY } from './job-runner.js';
 import type { HostPorts, HostSettings } from './ports.js';
+import { Semaphore } from './semaphore.js';
 import { HEARTBEATS_PER_LEASE, ShardLink, type Update } from './shard-link.js';
 import type { ActorTree } from './xstate/actor-tree.js';
+import { Observers } from './xstate/observers.js';
 import { loadTree } from './xstate/record.js';
 
 const NOT_STARTED = (): boolean => false;
@@ -21,6 +25,8 @@ export class Host implements InstanceOwner {
   /** The name of this host's leases. A restarted process has a new name. */
   readonly name: string;
   readonly leaseMs: number;
+  readonly maxAttempts: number;
+  readonly probations: Semaphore;
   readonly machines: readonly string[];
   readonly links: readonly ShardLink[];
   isClosed = false;
@@ -30,7 +36,7 @@ export class Host implements InstanceOwner {
   /** The other instances in memory, least recently used first. */
   readonly #cache = new Map<string, Instance>();
   readonly #heartbeat: Timer;
-  /** The results of jobs whose steps failed. They are retried after a lease. */
+  /** The results of jobs that could not be committed. They are retried after a lease. */
   readonly #retries = new Set<Timer>();
   #pendingCalls = 0;
 
@@ -39,6 +45,8 @@ export class Host implements InstanceOwner {
     this.#settings = settings;
     this.name = `${ports.address} ${this.#randomName()}`;
     this.leaseMs = settings.leaseMs;
+    this.maxAttempts = settings.maxAttempts;
+    this.probations = new Semaphore(PROBATION_CAPACITY, (run) => ports.loop.gather(run));
     this.machines = [...settings.definitions.keys()];
     this.links = Array.from({ length: ports.shards }, (_, shard) => new ShardLink(this, shard));
     this.#heartbeat = ports.loop.every(this.leaseMs / HEARTBEATS_PER_LEASE, () => this.heartbeat());
@@ -123,7 +131,7 @@ export class Host implements InstanceOwner {
         else inner.snapshot(result);
       } catch (cause) {
         const message = `a listener of ${key} threw: ${messageOf(cause)}`;
-        this.ports.onError(new ConclaveError('APP', message, { cause }));
+        this.ports.onError(instanceError(key, 'APP', message, { cause }));
       }
     });
     return end;
@@ -161,8 +169,13 @@ export class Host implements InstanceOwner {
     this.isClosed = true;
     for (const timer of [this.#heartbeat, ...this.#retries]) loop.cancel(timer);
     for (const link of this.links) link.close();
-    for (const instance of this.#active.values()) instance.close(closedError());
     this.#cache.clear();
+    let open = this.#active.size;
+    if (open === 0) this.#leave(done);
+    for (const it of this.#active.values()) it.close(() => --open === 0 && this.#leave(done));
+  }
+
+  #leave(done: () => void): void {
     const used = this.links.filter((link) => link.wasUsed);
     let left = used.length;
     if (left === 0) done();
@@ -171,14 +184,14 @@ export class Host implements InstanceOwner {
 
   #refusal(key: string): ConclaveError | undefined {
     const { maxPending, maxInstances } = this.#settings;
-    if (this.isClosed) return closedError();
+    if (this.isClosed) return about(key, closedError());
     let problem: string;
     if (this.#pendingCalls >= maxPending) problem = `${maxPending} calls are pending (maxPending)`;
     else if (this.freeCapacity === 0 && !this.#active.has(key)) {
       problem = `${maxInstances} instances have calls, jobs or subscribers (maxInstances)`;
     } else return undefined;
     const advice = 'retry when some have finished, or raise the limit';
-    return new ConclaveError('LIMIT', `a call to ${key} was refused: ${problem}; ${advice}`);
+    return instanceError(key, 'LIMIT', `a call to ${key} was refused: ${problem}; ${advice}`);
   }
 
   #activate(key: string): Instance {
@@ -190,7 +203,11 @@ export class Host implements InstanceOwner {
       key,
       definition: this.#definitionOf(key),
       post: this.#post,
-      newIncarnation: this.#randomName,
+      observers: new Observers(),
+      randomName: this.#randomName,
+      leaseMs: this.leaseMs,
+      maxAttempts: this.maxAttempts,
+      repeatActions: this.#settings.repeatActions,
       maxRecordBytes: this.#settings.maxRecordBytes,
       expireAfterMs: this.#settings.expireAfterMs.get(machineOf(key)) ?? Infinity,
     });
@@ -206,7 +223,7 @@ export class Host implements InstanceOwner {
     if (this.isClosed) return;
     if (!this.machines.includes(machineOf(key))) {
       const problem = `cannot send to ${key}, because this process does not have its machine`;
-      this.ports.onError(new ConclaveError('USAGE', `${problem}; use the action sendTo`));
+      this.ports.onError(instanceError(key, 'USAGE', `${problem}; use the action sendTo`));
       return;
     }
     this.call(key, { type: 'signal', signal }, (result) => {
@@ -225,8 +242,4 @@ export class Host implements InstanceOwner {
     const { loop } = this.ports;
     return ((loop.random() >>> 11) * 2 ** 32 + loop.random()).toString(36);
   };
-}
-
-export function closedError(): ConclaveError {
-  return new ConclaveError('CLOSED', 'the store was closed; the call had no effect');
 }

@@ -9,28 +9,35 @@ import { withKeys } from '../../../actors/durable/durable-machine.js';
 import {
   COMMIT,
   COMMIT_BEFORE,
-  type Message,
+  isLocked,
   READ,
+  RESERVE,
   type ReplyOf,
-  type RequestOf,
   shardOf,
   type View,
   WATCH,
 } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { Batch, type BatchOptions, type Request, type Result } from './batch.js';
+import { type Commit, commitOf } from './commit.js';
+import type { LocalEvent } from './definition.js';
 import {
-  Batch,
-  type BatchOptions,
+  about,
+  closedError,
+  instanceError,
   loadFailure,
+  lockLost,
   notFound,
-  type Request,
-  type Result,
-} from './batch.js';
-import { indexedStateOf, type Job, type LocalEvent, type RunningJob } from './definition.js';
-import type { LinkOwner, ShardLink, Tenant, Update } from './shard-link.js';
-import { type ActorTree, deadlineOf } from './xstate/actor-tree.js';
-import { loadTree } from './xstate/record.js';
+  outboxFull,
+} from './instance-errors.js';
+import { type JobHost, JobRunner } from './job-runner.js';
+import { progressOf, stateOf, tokenOf } from './progress.js';
+import type { ShardLink, Tenant, Update } from './shard-link.js';
+import type { ActorTree } from './xstate/actor-tree.js';
+import { loadTree, saveTree } from './xstate/record.js';
 
+/** The longest pause between two checks of another host's lock. */
+const LOCK_POLL_MS_MAX = 100;
 /** The most calls that share one commit. */
 const BATCH_CALLS_MAX = 256;
 
@@ -46,7 +53,7 @@ export interface Subscriber {
   failed(error: ConclaveError): void;
 }
 
-export interface InstanceOwner extends LinkOwner {
+export interface InstanceOwner extends JobHost {
   /** Called when an instance has no calls, jobs or subscribers, so the cache may drop it. */
   idle(instance: Instance): void;
 }
@@ -71,15 +78,13 @@ export class Instance implements Tenant {
   #calls: Call[] = [];
   readonly #updates: Update[] = [];
   readonly #subscribers = new Set<Subscriber>();
-  /** By idempotency key. A finished job stays here until its result is committed. */
-  readonly #jobs = new Map<string, { readonly job: Job; readonly running: RunningJob }>();
-  #isBusy = false;
-  /** Timers, messages or a migration may need a commit. */
-  #hasWork = false;
-  #isOwner = false;
-  #isWatching = false;
-  /** Notices may have been lost, so the instance must be read again. */
-  #isStale = false;
+  /** Created when the host first owns the instance's jobs. */
+  #jobs: JobRunner | undefined;
+  /** While `busy`, a call of `#next` is scheduled, or follows the request in flight. */
+  #activity: 'idle' | 'busy' = 'idle';
+  /** Whether the shard sends notices. If `stale`, some may be lost, so the host reads again. */
+  #notices: 'off' | 'on' | 'stale' = 'off';
+  #onClosed: (() => void) | undefined;
 
   constructor(host: InstanceOwner, options: InstanceOptions) {
     const { key } = options;
@@ -119,40 +124,64 @@ export class Instance implements Tenant {
   }
 
   resynchronize(hasExpired: boolean): void {
-    this.#isStale = true;
-    if (hasExpired) this.#disown();
+    this.#notices = 'stale';
+    if (hasExpired) this.#jobs?.disown();
     this.#schedule();
   }
 
-  close(error: ConclaveError): void {
-    this.#stopJobs(() => true);
+  /** Calls `done` when no request is in flight, so that a shutdown leaves no lock behind. */
+  close(done: () => void): void {
+    const error = about(this.key, closedError());
+    this.#onClosed = done;
+    this.#jobs?.close();
     this.#failSubscribers(error);
-    for (const call of this.#calls.splice(0)) call.done(error);
+    this.#calls = this.#afterClose(this.#calls);
+    this.#schedule();
+  }
+
+  /** Fails the calls that a closed host does not make, and returns the others. */
+  #afterClose(calls: readonly Call[]): Call[] {
+    const kept = calls.filter(({ request }) => request.type === 'survived');
+    for (const call of calls) if (!kept.includes(call)) call.done(about(this.key, closedError()));
+    return kept;
   }
 
   #schedule(): void {
-    if (this.#isBusy) return;
-    this.#isBusy = true;
+    if (this.#activity === 'busy') return;
+    this.#activity = 'busy';
     this.#host.ports.loop.gather(() => this.#next());
+  }
+
+  #wake(): void {
+    if (this.#calls.some(isWake)) return;
+    const done = (result: Result): void => {
+      const isReported = result instanceof ConclaveError && result.code !== 'TIMEOUT';
+      if (isReported && !this.#host.isClosed) this.#host.ports.onError(result);
+    };
+    this.call({ request: { type: 'wake' }, done });
   }
 
   /** Starts the next request, or becomes idle. */
   #next(): void {
-    if (this.#host.isClosed) return;
+    if (this.#host.isClosed) {
+      if (this.#calls.length > 0) this.#run(this.#calls.splice(0), false, 0);
+      else this.#onClosed?.();
+      return;
+    }
     for (const update of this.#updates.splice(0)) {
-      this.#hasWork ||= update.isClaim;
+      if (update.isClaim) this.#wake();
       this.#adopt(update.view, update.term, update.events);
     }
     // The shard notifies the owner without a watch.
-    const wantsWatch = this.#subscribers.size > 0 || (this.#jobs.size > 0 && !this.#isOwner);
-    const isTenant = wantsWatch || this.#isOwner;
+    const { isOwner = false, isActive = false } = this.#jobs ?? {};
+    const wantsWatch = this.#subscribers.size > 0 || (isActive && !isOwner);
+    const isTenant = wantsWatch || isOwner;
     if (isTenant) this.#link.tenants.add(this);
     else this.#link.tenants.delete(this);
-    if (this.#isStale || wantsWatch !== this.#isWatching) this.#watch(wantsWatch);
-    else if (this.#calls.length > 0 || this.#hasWork) {
-      this.#run(this.#calls.splice(0, BATCH_CALLS_MAX), false, 0);
-    } else {
-      this.#isBusy = false;
+    if (this.#notices !== (wantsWatch ? 'on' : 'off')) this.#watch(wantsWatch);
+    else if (this.#calls.length > 0) this.#run(this.#calls.splice(0, BATCH_CALLS_MAX), false, 0);
+    else {
+      this.#activity = 'idle';
       if (!isTenant) this.#host.idle(this);
     }
   }
@@ -160,55 +189,78 @@ export class Instance implements Tenant {
   #watch(isOn: boolean): void {
     const { term } = this.#link;
     const { name: host, leaseMs } = this.#host;
-    this.#isStale = false;
+    this.#notices = isOn ? 'on' : 'off';
     const done = (view: View | ConclaveError): void => {
-      this.#isWatching = isOn;
       if (!(view instanceof ConclaveError)) {
-        if (!view.isOwner) this.#disown();
+        if (!view.isOwner) this.#jobs?.disown();
         this.#adopt(view, term);
-      } else if (view.code === 'TIMEOUT') this.#isStale = true;
-      else this.#failSubscribers(view);
+      } else if (view.code === 'TIMEOUT') this.#notices = 'stale';
+      else this.#failSubscribers(about(this.key, view));
       this.#next();
     };
-    this.#link.request(
-      WATCH,
-      { host, leaseMicros: 1000 * leaseMs, key: this.key, isOn },
-      done,
-      true,
-    );
+    const request = { host, leaseMicros: 1000 * leaseMs, key: this.key, isOn };
+    this.#link.request(WATCH, request, done, true);
   }
 
   /**
    * `isFresh` says that the view was read after the calls were made. An older view does not show
    * whether a timer was overdue by then, so the shard must confirm that none is.
    */
-  #run(calls: Call[], isFresh: boolean, conflicts: number): void {
-    if (this.#host.isClosed) {
-      this.#fail(
-        calls,
-        new ConclaveError('CLOSED', 'the store was closed; the call had no effect'),
-      );
-      return;
-    }
+  #run(given: Call[], isFresh: boolean, conflicts: number): void {
+    const calls = this.#host.isClosed ? this.#afterClose(given) : given;
+    if (calls.length === 0) this.#next();
+    else if (hasValidLock(this.#view)) this.#awaitUnlock(calls, isFresh, 0);
+    else this.#runBatch(calls, isFresh, conflicts);
+  }
+
+  #runBatch(calls: Call[], isFresh: boolean, conflicts: number): void {
+    const isOldCluster = this.#host.ports.clusterVersion() <= CLUSTER_VERSION_2;
     const requests = calls.map(({ request }) => request);
-    const batch = Batch.run(this.#options, this.#view, this.#tree, requests);
-    const isCurrent = isFresh || calls.length === 0;
+    const mode = isOldCluster ? 'postpone' : 'detect';
+    const batch = Batch.run(this.#options, this.#view, this.#tree, requests, mode);
+    const isCurrent = isFresh || calls.every(isWake);
     const beforeMicros = isCurrent ? Infinity : batch.nextTimerMicros;
     const needsDeadline = batch.record !== undefined && beforeMicros < Infinity;
-    if (needsDeadline && this.#host.ports.clusterVersion() <= CLUSTER_VERSION_2) {
+    if (needsDeadline && isOldCluster) {
       // Older replicas cannot check the deadline of a commit, so read the shard's time first.
       this.#tree = undefined;
       this.#verify(undefined, calls);
       return;
     }
-    this.#hasWork = false;
-    if (batch.results.length < calls.length) {
-      this.#calls = [...calls.splice(batch.results.length), ...this.#calls];
-    }
-    this.#tree = batch.record === undefined ? batch.tree : undefined;
+    this.#requeue(calls.splice(batch.results.length));
+    this.#tree = batch.record === undefined ? batch.draft.tree : undefined;
     if (batch.record !== undefined) this.#commit(batch, calls, conflicts, beforeMicros);
     else if (isCurrent) this.#finish(batch, calls);
     else this.#verify(batch, calls);
+  }
+
+  #requeue(calls: readonly Call[]): void {
+    if (calls.length > 0) this.#calls = [...calls, ...this.#calls];
+  }
+
+  /** Polls until another host's lock is released, or has expired. */
+  #awaitUnlock(calls: Call[], isFresh: boolean, pauseMs: number): void {
+    const { term } = this.#link;
+    const { version } = this.#view;
+    const onlyReads = calls.every((it) => it.request.type === 'read' || isWake(it));
+    const request = { host: this.#host.name, key: this.key };
+    this.#link.request(onlyReads ? READ : RESERVE, request, (view) => {
+      if (view instanceof ConclaveError) return this.#fail(calls, view);
+      if (this.#host.isClosed) return this.#fail(calls, closedError());
+      this.#adopt(view, term);
+      if (!hasValidLock(this.#view)) return this.#run(calls, true, 0);
+      // A read need not wait for a lock that is newer than the read.
+      const tree = onlyReads && isFresh && view.version > version && this.#latestTree();
+      if (tree) {
+        for (const call of calls) call.done(tree.snapshot);
+        return this.#next();
+      }
+      const poll = (): void => {
+        this.#awaitUnlock(calls, true, Math.min(2 * pauseMs + 1, LOCK_POLL_MS_MAX));
+      };
+      if (pauseMs === 0) poll();
+      else this.#host.ports.loop.after(pauseMs, poll);
+    });
   }
 
   /**
@@ -229,78 +281,83 @@ export class Instance implements Tenant {
   }
 
   #commit(batch: Batch, calls: Call[], conflicts: number, beforeMicros: number): void {
-    const record = batch.record as string;
     const { term } = this.#link;
-    const jobs = batch.tree?.jobs ?? NONE;
-    const commit = this.#commitOf(batch, record, jobs, calls, conflicts);
-    const done = (reply: ReplyOf<typeof COMMIT> | ConclaveError): void => {
-      if (reply instanceof ConclaveError) {
-        // The commit may have taken effect, and may have made this host the owner of jobs.
-        this.#isStale = reply.code === 'TIMEOUT';
-        this.#fail(calls, reply);
-      } else if (reply.status === 'done') {
-        this.#committed(batch, record, reply, term);
-        this.#finish(batch, calls);
-      } else if (reply.status === 'conflict') {
-        this.#adopt(reply.views[0] as View, term);
-        this.#run(calls, true, conflicts + 1);
-      } else {
+    const commit = this.#commitOf(batch, conflicts, calls.some(isRefusable));
+    const token = isLocked(commit.record) ? tokenOf(commit.record) : undefined;
+    this.#send(commit, beforeMicros, token !== undefined, (reply) => {
+      if (reply instanceof ConclaveError) this.#fail(calls, reply);
+      else if (reply.status === 'full') {
         for (const call of calls.filter(isRefusable)) call.done(outboxFull(this.key));
         const others = calls.filter((it) => !isRefusable(it));
         this.#run(others, false, 0);
+      } else if (reply.status === 'conflict') {
+        const view = reply.views[0] as View;
+        if (token && token === tokenOf(view.record)) return this.#runActions(batch, calls, view);
+        this.#adopt(view, term);
+        this.#run(calls, true, conflicts + 1);
+      } else if (token !== undefined) this.#runActions(batch, calls, reply);
+      else {
+        this.#committed(batch, commit, reply, term);
+        this.#finish(batch, calls);
       }
-    };
-    const renews = jobs.length > 0;
-    if (beforeMicros === Infinity) this.#link.request(COMMIT, commit, done, renews);
-    else this.#link.request(COMMIT_BEFORE, { ...commit, beforeMicros }, done, renews);
+    });
   }
 
-  #commitOf(
-    batch: Batch,
-    record: string,
-    jobs: readonly Job[],
-    calls: readonly Call[],
-    conflicts: number,
-  ): RequestOf<typeof COMMIT> {
-    const { tree } = batch;
-    const isFinished = tree?.isFinished ?? false;
-    let timerAtMicros = Infinity;
-    let timerInMicros = isFinished ? Math.ceil(1000 * this.#options.expireAfterMs) : Infinity;
-    for (const timer of tree?.timers ?? NONE) {
-      if (timer.startMicros === undefined)
-        timerInMicros = Math.min(timerInMicros, timer.delayMicros);
-      else timerAtMicros = Math.min(timerAtMicros, deadlineOf(timer));
-    }
-    const messages: Message[] = [];
-    for (const effect of batch.effects) {
-      if (effect.type !== 'message') continue;
-      const { key, body } = effect;
-      messages.push({ shard: shardOf(key, this.#host.ports.shards), key, body });
-    }
-    const keepsJob = jobs.some(({ number }) => number < batch.firstNewNumber);
-    return {
-      host: this.#host.name,
-      leaseMicros: 1000 * this.#host.leaseMs,
-      key: this.key,
-      expected: this.#view.record === '' ? 0 : this.#view.version,
-      conflicts,
-      record,
-      state: tree === undefined ? '' : indexedStateOf(tree.snapshot),
-      jobs: keepsJob ? 'kept' : jobs.length > 0 ? 'new' : 'none',
-      timerAtMicros,
-      timerInMicros,
-      isFinished,
-      idempotencyKeys: batch.idempotencyKeys,
-      consumed: batch.consumed,
-      messages,
-      isRefusable: calls.some(isRefusable),
-      events: batch.events,
+  /** Takes the steps that `lock` has stored. They must not run again, even after a conflict. */
+  #runActions(lock: Batch, calls: Call[], { version }: { readonly version: number }): void {
+    const token = tokenOf(lock.record as string);
+    const requests = calls.map(({ request }) => request);
+    const batch = Batch.run(this.#options, this.#view, lock.draft.tree, requests, 'run');
+    batch.draft.tree?.follow(this.#latestTree);
+    this.#requeue(calls.splice(batch.results.length));
+    const commit = this.#commitOf(batch, 0, false);
+    const unlock = (expected: number): void => {
+      const { term } = this.#link;
+      this.#send({ ...commit, expected }, Infinity, true, (reply) => {
+        if (reply instanceof ConclaveError) return this.#fail(calls, reply);
+        const [view] = reply.views;
+        if (view === undefined) {
+          this.#committed(batch, commit, reply, term);
+          return this.#finish(batch, calls);
+        }
+        if (tokenOf(view.record) === token) return unlock(view.version);
+        this.#adopt(view, term);
+        this.#requeue(calls.filter(isRepeatable));
+        const uncertain = calls.filter((it) => !isRepeatable(it));
+        this.#fail(uncertain, lockLost(this.key));
+      });
     };
+    unlock(version);
   }
 
-  #committed(batch: Batch, record: string, reply: ReplyOf<typeof COMMIT>, term: number): void {
+  #commitOf(batch: Batch, conflicts: number, isRefusable: boolean): Commit {
+    const { expireAfterMs } = this.#options;
+    return commitOf(this.#host, this.#view, batch, { conflicts, isRefusable, expireAfterMs });
+  }
+
+  /** With `repeats`, a commit whose outcome is unknown is sent again. It may then be a conflict. */
+  #send(
+    commit: Commit,
+    beforeMicros: number,
+    repeats: boolean,
+    done: (reply: ReplyOf<typeof COMMIT> | ConclaveError) => void,
+  ): void {
+    const replied: typeof done = (reply) => {
+      const isUnknown = reply instanceof ConclaveError && reply.code === 'TIMEOUT';
+      // The commit may have made this host the owner of jobs.
+      if (isUnknown) this.#notices = 'stale';
+      if (isUnknown && repeats) this.#send(commit, beforeMicros, !this.#host.isClosed, done);
+      else done(reply);
+    };
+    const renews = commit.jobs !== 'none';
+    if (beforeMicros === Infinity) this.#link.request(COMMIT, commit, replied, renews);
+    else this.#link.request(COMMIT_BEFORE, { ...commit, beforeMicros }, replied, renews);
+  }
+
+  #committed(batch: Batch, commit: Commit, reply: ReplyOf<typeof COMMIT>, term: number): void {
+    const { record, jobs } = commit;
     const { version, nowMicros, isOwner } = reply;
-    const { tree, effects } = batch;
+    const { tree, effects, snapshots } = batch.draft;
     const { inbox, idempotencyKeys } = this.#view;
     this.#view = {
       key: this.key,
@@ -314,12 +371,12 @@ export class Instance implements Tenant {
     };
     this.#tree = tree;
     tree?.committed(nowMicros);
-    this.#setOwner(isOwner, term);
+    this.#setOwner(isOwner, term, jobs === 'new');
     this.#link.syncIn(reply.dueInMicros);
     for (const effect of effects)
       if (effect.type === 'action') this.#guarded('an action', effect.run);
     const events = effects.filter((effect) => effect.type === 'event');
-    this.#publish(batch.snapshots, events);
+    this.#publish(snapshots, events);
   }
 
   #finish(batch: Batch, calls: readonly Call[]): void {
@@ -329,7 +386,7 @@ export class Instance implements Tenant {
   }
 
   #fail(calls: readonly Call[], error: ConclaveError): void {
-    for (const call of calls) call.done(error);
+    for (const call of calls) call.done(about(this.key, error));
     this.#next();
   }
 
@@ -347,43 +404,62 @@ export class Instance implements Tenant {
       this.#view = { ...known, inbox, nowMicros: Math.max(view.nowMicros, known.nowMicros) };
       if (view.isOwner) this.#setOwner(true, term);
     }
-    if (this.#subscribers.size === 0 && this.#jobs.size === 0 && !this.#isOwner) return;
+    if (this.#subscribers.size === 0 && !this.#jobs?.isActive) return;
     const { record, committedMicros } = this.#view;
     let events: readonly LocalEvent[] = NONE;
     try {
-      if (record !== '') this.#tree ??= loadTree(this.#options, record, committedMicros);
+      if (stateOf(record) !== '') this.#tree ??= loadTree(this.#options, record, committedMicros);
       // An event may refer to a constant that this process lacks.
       events = encodedEvents.flatMap((it) => this.#tree?.decodeEvent(it) ?? []);
     } catch (error) {
       this.#failSubscribers(loadFailure(this.key, error));
-      if (this.#isOwner) this.#host.ports.onError(loadFailure(this.key, error));
+      if (this.#jobs?.isOwner) this.#host.ports.onError(loadFailure(this.key, error));
       return;
     }
     const tree = this.#tree;
     // An instance that does not exist yet may be created by a call in the queue.
-    if (tree === undefined && known.record === '') return;
-    this.#publish(isNewer && tree !== undefined ? [tree.snapshot] : NONE, events);
+    if (tree === undefined && stateOf(known.record) === '') return;
+    // A commit that takes a lock or counts an attempt leaves the snapshot as it is.
+    const isChanged = isNewer && tree !== undefined && !this.#hasSameState(known);
+    const changes = isChanged ? this.#options.observers?.changesIn(tree) : undefined;
+    for (const report of changes ?? NONE) this.#guarded('a listener', report);
+    this.#publish(isChanged ? [tree.snapshot] : NONE, events);
   }
 
-  #setOwner(isOwner: boolean, term: number): void {
+  /** Whether only the header of the record has changed since the earlier view. */
+  #hasSameState({ record, committedMicros }: View): boolean {
+    const [before, after] = [stateOf(record), stateOf(this.#view.record)];
+    if (before === '' || after === this.#view.record) return false;
+    try {
+      return (
+        before === after || saveTree(loadTree(this.#options, before, committedMicros)) === after
+      );
+    } catch {
+      return false;
+    }
+  }
+
+  #setOwner(isOwner: boolean, term: number, areJobsNew = false): void {
     const isTrusted = isOwner && term === this.#link.term && this.#link.hasLease;
-    if (isTrusted) this.#link.tenants.add(this);
-    else if (isOwner) this.#isStale = true;
-    this.#isOwner = isTrusted;
-  }
-
-  /** Callbacks must not run in two hosts. A promise continues, because its result stays valid. */
-  #disown(): void {
-    this.#isOwner = false;
-    this.#stopJobs((job) => !job.isPromise);
+    if (isTrusted) {
+      this.#link.tenants.add(this);
+      this.#jobs ??= new JobRunner(this.#host, {
+        checkLease: () => this.#link.checkLease(),
+        record: (type, done) => {
+          this.call({ request: { type }, done: (it) => done(!(it instanceof ConclaveError)) });
+        },
+        refresh: () => {
+          if (this.#latestTree() !== undefined) this.#reconcileJobs(NONE);
+          this.#schedule();
+        },
+      });
+    } else if (isOwner) this.#notices = 'stale';
+    this.#jobs?.setOwner(isTrusted, areJobsNew);
   }
 
   /** Brings the jobs and the subscribers up to date with the committed tree. */
   #publish(snapshots: readonly AnyMachineSnapshot[], events: readonly LocalEvent[]): void {
-    // A job receives its last events before it stops, and its first events after it starts.
-    const undelivered = events.filter((event) => !this.#sendToJob(event));
-    this.#reconcileJobs();
-    for (const event of undelivered) this.#sendToJob(event);
+    this.#reconcileJobs(events);
     for (const { job, event } of events) {
       if (job === '') this.#notify((subscriber) => subscriber.emitted(event));
     }
@@ -391,28 +467,14 @@ export class Instance implements Tenant {
     if (this.#tree === undefined) this.#failSubscribers(notFound(this.key));
   }
 
-  #sendToJob({ job, event }: LocalEvent): boolean {
-    const running = this.#jobs.get(job)?.running;
-    running?.send(event);
-    return running !== undefined;
-  }
-
-  #reconcileJobs(): void {
-    if (this.#jobs.size === 0 && !this.#isOwner) return;
-    // Jobs start only from a committed state, so a migration is committed first.
-    if (this.#tree?.isUpgraded) {
-      this.#hasWork = true;
-      return;
-    }
-    const jobs = this.#tree?.jobs ?? NONE;
-    this.#tree?.follow(this.#latestTree);
-    const wanted = new Set(jobs.map((job) => job.idempotencyKey));
-    this.#stopJobs((job) => !wanted.has(job.idempotencyKey) || !(this.#isOwner || job.isPromise));
-    for (const job of jobs) {
-      if (!this.#isOwner || this.#host.isClosed || this.#jobs.has(job.idempotencyKey)) continue;
-      const running = this.#host.ports.startJob(job, () => this.#link.checkLease());
-      this.#jobs.set(job.idempotencyKey, { job, running });
-    }
+  #reconcileJobs(events: readonly LocalEvent[]): void {
+    if (!this.#jobs?.isActive) return;
+    const tree = this.#latestTree();
+    if (tree?.isUpgraded) {
+      for (const event of events) this.#jobs.send(event);
+      // Jobs start only from a committed state, so a migration is committed first.
+      this.#wake();
+    } else this.#jobs.reconcile(tree?.jobs ?? NONE, progressOf(this.#view.record), events);
   }
 
   /** The tree that running jobs see. Undefined if the instance is deleted or cannot be loaded. */
@@ -428,14 +490,6 @@ export class Instance implements Tenant {
       return undefined;
     }
   };
-
-  #stopJobs(shouldStop: (job: Job) => boolean): void {
-    for (const [key, { job, running }] of this.#jobs) {
-      if (!shouldStop(job)) continue;
-      this.#jobs.delete(key);
-      running.stop();
-    }
-  }
 
   #notify(notify: (subscriber: Subscriber) => void): void {
     if (this.#subscribers.size === 0) return;
@@ -455,7 +509,7 @@ export class Instance implements Tenant {
   #guarded(what: string, run: () => unknown): void {
     const report = (cause: unknown): void => {
       const message = `${what} of ${this.key} threw after the commit: ${messageOf(cause)}`;
-      this.#host.ports.onError(new ConclaveError('APP', message, { cause }));
+      this.#host.ports.onError(instanceError(this.key, 'APP', message, { cause }));
     };
     try {
       const result = run();
@@ -471,8 +525,17 @@ function isRefusable({ request }: Call): boolean {
   return request.type === 'send' || request.type === 'create';
 }
 
-function outboxFull(key: string): ConclaveError {
-  const problem = `too many messages between instances are undelivered, so ${key} is unchanged`;
-  const advice = 'retry later, and check that a process runs the machines of their recipients';
-  return new ConclaveError('LIMIT', `${problem}; ${advice}`);
+function isWake({ request }: Call): boolean {
+  return request.type === 'wake';
+}
+
+/** Whether a call that may have taken effect can safely be made again. */
+function isRepeatable({ request }: Call): boolean {
+  if (request.type === 'signal') return request.signal.isResult === true;
+  return request.type !== 'send' || request.idempotencyKey !== undefined;
+}
+
+function hasValidLock({ record, committedMicros, nowMicros }: View): boolean {
+  const { hold } = progressOf(record);
+  return hold?.type === 'locked' && nowMicros < committedMicros + hold.forMicros;
 }

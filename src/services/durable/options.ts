@@ -29,6 +29,10 @@ export interface MachineOptions<M extends Machines = Machines> {
   readonly expireAfterMs?: number | { readonly [Name in keyof M]?: number };
   /** A process that is silent for this long loses its jobs to other processes; default 5,000. */
   readonly leaseMs?: number;
+  /** An instance is suspended after this many failed attempts at the same work; default 5. */
+  readonly maxAttempts?: number;
+  /** Lets a failed or interrupted step run its plain actions again; default false. */
+  readonly repeatActions?: boolean;
   /** The number of idle instances that this process keeps in memory; default 10,000. */
   readonly cacheSize?: number;
   /** The limit on instances with calls, jobs or subscribers in this process; default 50,000. */
@@ -48,6 +52,8 @@ export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
   migrate: 0,
   expireAfterMs: 0,
   leaseMs: 0,
+  maxAttempts: 0,
+  repeatActions: 0,
   cacheSize: 0,
   maxInstances: 0,
   maxPending: 0,
@@ -57,11 +63,12 @@ export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
 
 /** The longest machine name, id and idempotency key, in characters. */
 const NAME_LENGTH_MAX = 256;
+export const ATTEMPTS_MAX = 100;
 const MIB = 1024 * 1024;
 
 /** Throws `USAGE`. */
 export function settingsOf(options: MachineOptions): HostSettings {
-  const { machines, migrate = {}, expireAfterMs = {}, onError } = options;
+  const { machines, migrate = {}, expireAfterMs = {}, repeatActions = false, onError } = options;
   if (Array.isArray(machines)) {
     throw usage(
       "the option 'machines' must be an object, not an array, because each instance is stored " +
@@ -81,6 +88,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
   if (onError !== undefined && typeof onError !== 'function') {
     throw usage('onError must be a function');
   }
+  if (typeof repeatActions !== 'boolean') throw usage('repeatActions must be a boolean');
   const actors = new Map([...entries, ...Object.entries(options.actors ?? {})]);
   for (const [name, logic] of actors) {
     if (typeof logic?.transition !== 'function') throw usage(`actors.${name} is not actor logic`);
@@ -108,6 +116,8 @@ export function settingsOf(options: MachineOptions): HostSettings {
       return typeof it === 'number' && it >= 0;
     }),
     leaseMs: integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000),
+    maxAttempts: integer('maxAttempts', options.maxAttempts ?? 5, 1, ATTEMPTS_MAX),
+    repeatActions,
     cacheSize: integer('cacheSize', options.cacheSize ?? 10_000, 0, 10_000_000),
     maxInstances: integer('maxInstances', options.maxInstances ?? 50_000, 1, 10_000_000),
     maxPending: integer('maxPending', options.maxPending ?? 100_000, 1, 100_000_000),

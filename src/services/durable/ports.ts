@@ -24,6 +24,8 @@ export interface HostSettings {
   readonly definitions: ReadonlyMap<string, Definition>;
   readonly expireAfterMs: ReadonlyMap<string, number>;
   readonly leaseMs: number;
+  readonly maxAttempts: number;
+  readonly repeatActions: boolean;
   readonly cacheSize: number;
   readonly maxInstances: number;
   readonly maxPending: number;

@@ -17,6 +17,7 @@ import {
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { failure } from '../../store/clients/base-client.js';
+import { instanceError } from './instance-errors.js';
 import type { HostPorts } from './ports.js';
 
 /** A host sends this many heartbeats during one lease. */
@@ -194,7 +195,7 @@ export class ShardLink {
       if (reply instanceof ConclaveError || reply.next <= first) return;
       for (const key of reply.missing) {
         const message = `a message to ${key} was dropped, because the instance does not exist`;
-        this.#host.ports.onError(new ConclaveError('NOT_FOUND', message));
+        this.#host.ports.onError(instanceError(key, 'NOT_FOUND', message));
       }
       this.#delivered.push({ to, next: reply.next });
       this.sync();

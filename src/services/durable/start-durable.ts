@@ -15,7 +15,7 @@ import type { CapacityMonitor } from '../../store/replicas/capacity.js';
 import type { Replicas } from '../../store/replicas/replicas.js';
 import { openStore, type Store } from '../../store/store.js';
 import { KvStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
-import { FAILED, indexPathsOf } from './definition.js';
+import { CREATING, FAILED, indexPathsOf, SUSPENDED } from './definition.js';
 import { durableMetrics } from './durable-metrics.js';
 import {
   type Backend,
@@ -34,6 +34,7 @@ import {
   settingsOf,
 } from './options.js';
 import type { HostPorts, HostSettings } from './ports.js';
+import { stateOf } from './progress.js';
 import { copyOf } from './values.js';
 
 const CONTENT = { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) };
@@ -72,6 +73,8 @@ export interface ListOptions<Machine extends AnyStateMachine> extends RequestOpt
     : StateValue;
   /** If true, lists only the instances with the status `error`. `state` alone omits them. */
   readonly failed?: boolean;
+  /** If true, lists only the suspended instances. `state` alone omits them. */
+  readonly suspended?: boolean;
 }
 
 /**
@@ -85,6 +88,8 @@ export interface InstanceCounts {
   readonly total: number;
   /** The instances with the status `error`. They count in `total`, but not in `states`. */
   readonly failed: number;
+  /** The instances that wait for `retry()` or `skip()`. They too count only in `total`. */
+  readonly suspended: number;
   /** By the path of each active state, such as `shipping` and `shipping.packed`. */
   readonly states: Readonly<Record<string, number>>;
 }
@@ -217,20 +222,25 @@ export class Durable<M extends Machines = Machines> {
     options?: ListOptions<M[Name]>,
   ): AsyncGenerator<{ readonly id: string; readonly snapshot: SnapshotFrom<M[Name]> }, void> {
     this.#checkMachine(machine);
-    warnOfUnknownOptions('list', options, { ...CALL_OPTIONS, state: 0, failed: 0 });
+    warnOfUnknownOptions('list', options, { ...CALL_OPTIONS, state: 0, failed: 0, suspended: 0 });
     const { host } = this.#backend;
     const state: unknown = options?.state ?? {};
     if (typeof state !== 'string' && typeof state !== 'object') {
       throw usage(`state must be a state value, such as 'paying', not ${String(state)}`);
     }
-    const failed: unknown = options?.failed ?? false;
-    if (typeof failed !== 'boolean') throw usage(`failed must be a boolean, not ${typeof failed}`);
-    const states = indexPathsOf(state as StateValue, failed);
+    const [failed, suspended] = [options?.failed ?? false, options?.suspended ?? false];
+    for (const [name, it] of Object.entries({ failed, suspended })) {
+      if (typeof it !== 'boolean') throw usage(`${name} must be a boolean, not ${typeof it}`);
+    }
+    if (failed && suspended) throw usage('no instance is both failed and suspended; choose one');
+    const states = indexPathsOf(state as StateValue, failed ? FAILED : suspended && SUSPENDED);
     for (const shard of host.links.keys()) {
       for (let cursor = 0; cursor !== Infinity; ) {
         const page = await query(this.#backend, shard, LIST, { machine, states, cursor }, options);
         cursor = page.cursor;
-        for (const view of page.views) yield listed<SnapshotFrom<M[Name]>>(host, view);
+        for (const view of page.views) {
+          if (stateOf(view.record) !== '') yield listed<SnapshotFrom<M[Name]>>(host, view);
+        }
       }
     }
   }
@@ -245,11 +255,13 @@ export class Durable<M extends Machines = Machines> {
       ),
     );
     const states = new Map<string, number>();
-    let [total, failed] = [0, 0];
+    const counts = { total: 0, failed: 0, suspended: 0 };
     for (const { state, count } of replies.flat()) {
-      total += count;
-      if (state === FAILED || state.startsWith(`${FAILED}.`)) {
-        failed += count;
+      if (state === CREATING) continue;
+      counts.total += count;
+      const [prefix] = state.split('.', 1);
+      if (prefix === FAILED || prefix === SUSPENDED) {
+        counts[prefix === FAILED ? 'failed' : 'suspended'] += count;
         continue;
       }
       const paths = state.split('\n').flatMap((leaf) => {
@@ -258,7 +270,7 @@ export class Durable<M extends Machines = Machines> {
       for (const path of new Set(paths)) states.set(path, (states.get(path) ?? 0) + count);
     }
     states.delete('');
-    return { total, failed, states: Object.fromEntries(states) };
+    return { ...counts, states: Object.fromEntries(states) };
   }
 
   /**
@@ -320,11 +332,11 @@ function errorReporter(
     process.emitWarning(message, { type: 'ConclaveWarning', code: `CONCLAVE_${code}` });
   };
   return (error) => {
-    // The error's message names the instance and may quote its data, so the log has only the code.
-    const { code } = error;
+    // The error's message names the instance and may quote its data, so the log omits it.
+    const { code, machine } = error;
     const message = `an instance reported the error ${code}; onError has the details`;
     const logged = { event: 'statechart_failed', level: 'warn', source: 'durable' } as const;
-    replicas.health.report({ ...logged, message, fields: { code } });
+    replicas.health.report({ ...logged, message, fields: { code, ...(machine && { machine }) } });
     try {
       (onError ?? warn)(error);
     } catch (thrown) {

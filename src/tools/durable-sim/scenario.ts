@@ -3,6 +3,7 @@ import type { AnyMachineSnapshot } from 'xstate';
 import {
   type COMMIT,
   idOf,
+  isLocked,
   machineOf,
   POLL,
   READ,
@@ -14,8 +15,14 @@ import type { Prng } from '../../runtime/random/prng.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { type Definition, leavesOf } from '../../services/durable/definition.js';
-import { MACHINE_OPTIONS, type Machines, settingsOf } from '../../services/durable/options.js';
+import {
+  ATTEMPTS_MAX,
+  MACHINE_OPTIONS,
+  type Machines,
+  settingsOf,
+} from '../../services/durable/options.js';
 import type { HostPorts, HostSettings } from '../../services/durable/ports.js';
+import { stateOf } from '../../services/durable/progress.js';
 import { HEARTBEATS_PER_LEASE } from '../../services/durable/shard-link.js';
 import { encode, flattener } from '../../services/durable/values.js';
 import type { ActorTree } from '../../services/durable/xstate/actor-tree.js';
@@ -128,7 +135,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     this.sim = world.sim;
     this.random = world.random;
     this.clock = new VirtualClock(world.sim, world.sim.stream('workflow'));
-    this.settings = settingsOf(workflow);
+    // The simulator causes the crashes itself, so it acts like an operator who always retries.
+    this.settings = { ...settingsOf(workflow), repeatActions: true, maxAttempts: ATTEMPTS_MAX };
     this.stubs = workflow.stubs ?? {};
     this.wrapPorts = wrapPorts;
     this.#workflow = workflow;
@@ -218,6 +226,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   }
 
   #committed({ key, record, state }: RequestOf<typeof COMMIT>): void {
+    if (isLocked(record) || stateOf(record) === '') return;
     const text = `${key} → ${state.replaceAll('\n', '+') || '(root)'}`;
     this.#commits++;
     this.#changedMicros = this.sim.now;

@@ -67,6 +67,8 @@ export class SimProcess {
       onError: ({ code, message }) => {
         // A message may be addressed to an instance that has expired.
         if (code === 'NOT_FOUND') world.sim.sometimes('durable.droppedMessages');
+        // A partition may cost a process its lock, and with it the event of a callback.
+        else if (code === 'TIMEOUT') world.sim.sometimes('durable.lostLocks');
         else world.fail('durable.error', message);
       },
     };

@@ -20,6 +20,7 @@ import {
   type ListedInstance,
   type ShownInstance,
   type StateCounts,
+  SUSPENDED_FILTER,
 } from '../viz/live/durable-protocol.js';
 
 /** The part of a `Durable` that the inspector reads. */
@@ -29,7 +30,11 @@ export interface Inspected {
   count(machine: string, options: RequestOptions): Promise<StateCounts>;
   list(
     machine: string,
-    options: RequestOptions & { readonly state?: string; readonly failed?: boolean },
+    options: RequestOptions & {
+      readonly state?: string;
+      readonly failed?: boolean;
+      readonly suspended?: boolean;
+    },
   ): AsyncIterable<{ readonly id: string; readonly snapshot: AnyMachineSnapshot }>;
 }
 
@@ -102,7 +107,8 @@ export class Inspector {
     const count = countOf(await this.#durable.count(machine, TIMEOUT), state);
     const instances: ListedInstance[] = [];
     if (count === 0) return instances;
-    const filter = state === FAILED_FILTER ? { failed: true } : state !== '' && { state };
+    const [failed, suspended] = [state === FAILED_FILTER, state === SUSPENDED_FILTER];
+    const filter = failed || suspended ? { failed, suspended } : state !== '' && { state };
     const options = { ...TIMEOUT, ...filter };
     for await (const { id, snapshot } of this.#durable.list(machine, options)) {
       instances.push({ id, leaves: leavesOf(snapshot.value), status: snapshot.status });
@@ -113,14 +119,18 @@ export class Inspector {
 
   async #instance(machine: string, id: string): Promise<ShownInstance> {
     const ref = this.#durable.get(machine, id);
-    const [snapshot, timers] = await Promise.all([ref.getSnapshot(TIMEOUT), ref.timers(TIMEOUT)]);
+    const [snapshot, timers, suspension] = await Promise.all([
+      ref.getSnapshot(TIMEOUT),
+      ref.timers(TIMEOUT),
+      ref.suspension(TIMEOUT),
+    ]);
     const { value, status, context, error } = snapshot as AnyMachineSnapshot;
     const text = textOf(context);
     return {
       id,
       leaves: leavesOf(value),
-      status,
-      error: status === 'error' ? messageOf(error).slice(0, ERROR_CHARS_MAX) : '',
+      status: suspension === undefined ? status : 'suspended',
+      error: (status === 'error' ? messageOf(error) : (suspension ?? '')).slice(0, ERROR_CHARS_MAX),
       context: text.length > CONTEXT_CHARS_MAX ? `${text.slice(0, CONTEXT_CHARS_MAX)}\n…` : text,
       timers: timers.slice(0, TIMERS_MAX).map(({ event, remainingMs }) => {
         return { event: event.type, remainingMs };

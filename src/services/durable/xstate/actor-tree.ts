@@ -1,8 +1,15 @@
 /**
  * One instance in memory: real XState actors, whose system is replaced so that a step has no side
  * effects. Timers become data, jobs become placeholders, and everything else becomes an `Effect`.
+ * The exception is a plain action while `runsActions` is set.
  */
-import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import {
+  type AnyActorLogic,
+  type AnyEventObject,
+  type AnyMachineSnapshot,
+  type Subscription,
+  toObserver,
+} from 'xstate';
 import { idOf } from '../../../../actors/durable/protocol.js';
 import type { Constants } from '../constants.js';
 import type { Definition, Effect, Job, LocalEvent, Signal } from '../definition.js';
@@ -29,11 +36,12 @@ import {
   kindOf,
   machineSnapshotOf,
   newActor,
+  originalOf,
   type System,
 } from './internals.js';
 import { JOB_UPDATE, PlaceholderJob, placeholderFor } from './jobs.js';
+import type { Listener, Observers } from './observers.js';
 import { Origins } from './origins.js';
-import { runPlainAction } from './plain-actions.js';
 import { heldSnapshotOf, restoreHeldSnapshot } from './snapshots.js';
 
 /** A step fails after this many transitions and events, because it is probably an endless loop. */
@@ -42,6 +50,7 @@ const MICROSTEPS_MAX = 100_000;
 export interface TreeOptions {
   readonly key: string;
   readonly definition: Definition;
+  readonly observers?: Observers;
   /** Queues a signal for the instance with the given key. */
   post(key: string, signal: Signal): void;
 }
@@ -64,7 +73,7 @@ export interface Timer {
   startMicros: number | undefined;
 }
 
-/** The built-in actions that change only the actor tree. All other actions wait for the commit. */
+/** The built-in actions that change only the actor tree. */
 const TREE_ACTIONS = new Set(
   ['raise', 'cancel', 'sendTo', 'spawnChild', 'stopChild', 'emit'].map((it) => `xstate.${it}`),
 );
@@ -79,6 +88,11 @@ export class ActorTree {
   nextNumber = 0;
   /** Whether loading adapted the instance to a changed machine, and that is not yet committed. */
   isUpgraded = false;
+  /** Whether plain actions run inside the step. Otherwise they become effects. */
+  runsActions = false;
+  /** The number of plain actions that the steps have reached. */
+  plainActions = 0;
+  #runningActions = 0;
   #origins: Origins | undefined;
   #effects: Effect[] = [];
   #isStepping = false;
@@ -133,7 +147,13 @@ export class ActorTree {
     return latest?.incarnation === this.incarnation ? latest : this;
   }
 
-  // Each of the next five methods is a step. If a step throws, the tree must be discarded.
+  /** False if the signal's sender has stopped, or its recipient no longer exists. */
+  accepts({ incarnation = this.incarnation, to, from = to }: Signal): boolean {
+    const source = this.actors.get(from);
+    return incarnation === this.incarnation && this.actors.has(to) && !!source && isRunning(source);
+  }
+
+  // Each of the next six methods is a step. If a step throws, the tree must be discarded.
 
   start(given: unknown): void {
     const { definition, key } = this.options;
@@ -155,12 +175,17 @@ export class ActorTree {
     this.signal({ incarnation, to, event });
   }
 
-  /** Ignores the signal if its sender or its recipient has stopped. */
-  signal({ incarnation = this.incarnation, to, from = to, event }: Signal): void {
-    const [target, source] = [this.actors.get(to), this.actors.get(from)];
-    if (incarnation !== this.incarnation || !target || !source || !isRunning(source)) return;
+  signal(signal: Signal): void {
+    if (!this.accepts(signal)) return;
+    const { to, event } = signal;
+    const target = this.actors.get(to) as Actor;
     const failure = event.type === JOB_UPDATE ? event['snapshot'] : undefined;
     this.step(() => this.#relay(target, event), failure);
+  }
+
+  /** Ends a job without an event for its parent. */
+  stopJob(number: number): void {
+    this.step(() => this.actors.get(number)?._stop());
   }
 
   /** Ignores the timer if an earlier step has cancelled it. */
@@ -178,6 +203,7 @@ export class ActorTree {
    */
   step(run: () => void, failure?: { readonly status: string; readonly error?: unknown }): void {
     if (this.actors.size > 0 && this.isFinished) return;
+    this.options.observers?.attach(this);
     this.#isStepping = true;
     this.#microsteps = 0;
     try {
@@ -190,6 +216,10 @@ export class ActorTree {
     if (status === 'error' && !(failure?.status === 'error' && failure.error === error))
       throw error;
     if (this.isFinished) this.timers = [];
+  }
+
+  afterCommit(run: () => unknown): void {
+    this.#effects.push({ type: 'action', run });
   }
 
   takeEffects(): readonly Effect[] {
@@ -323,7 +353,15 @@ export class ActorTree {
     if (isMachine(logic)) actor.machineVersion = logic.version;
     if (kindOf(logic) === 'job') this.makeJob(actor, logic);
     const execute = scope.actionExecutor;
-    scope.actionExecutor = (action) => execute(this.#postponed(action));
+    scope.actionExecutor = (action) => execute(this.#intercepted(action));
+    const { subscribe, on } = originalOf(actor);
+    actor.subscribe = (...given) => {
+      const observer = toObserver(...given);
+      return this.#observe(number, { observer }) ?? subscribe.call(actor, observer);
+    };
+    actor.on = (...emitted) => {
+      return this.#observe(number, { observer: {}, emitted }) ?? on.apply(actor, emitted);
+    };
     if (this.#isRestoring) {
       actor._initState = () => {
         actor._snapshot = { status: 'active' };
@@ -332,8 +370,8 @@ export class ActorTree {
     if (number > 0) return;
     this.#replaceSystem(actor.system);
     // Without an error observer, XState would throw the error from a timer.
-    actor.subscribe({ error: () => {} });
-    actor.on('*', (event) => this.#effects.push({ type: 'event', job: '', event }));
+    subscribe.call(actor, { error: () => {} });
+    on.call(actor, '*', (event) => this.#effects.push({ type: 'event', job: '', event }));
   }
 
   makeJob(actor: Actor, logic: AnyActorLogic): void {
@@ -343,11 +381,42 @@ export class ActorTree {
     });
   }
 
-  #postponed(action: Action): Action {
-    const { type, exec } = action;
+  /** Returns undefined unless a job or a plain action subscribes to a running actor. */
+  #observe(number: number, listener: Listener): Subscription | undefined {
+    if (this.#isStepping && this.#runningActions === 0) return undefined;
+    const { observers } = this.options;
+    const tree = this.#latest;
+    const actor = tree.actors.get(number);
+    if (actor === undefined || !isRunning(actor)) return undefined;
+    const subscription = observers?.add(tree, number, listener);
+    if (this.#isStepping) observers?.attach(this);
+    return subscription;
+  }
+
+  #intercepted(action: Action): Action {
+    const { type, exec, info, params } = action;
     if (exec === undefined || TREE_ACTIONS.has(type)) return action;
-    const run = (): unknown => runPlainAction(this.options.key, action);
-    return { ...action, exec: () => this.#effects.push({ type: 'action', run }) };
+    const run = (): unknown => exec(info, params);
+    const intercept = (): void => {
+      // `log` cannot affect the step, so it needs no lock.
+      if (type !== 'xstate.log') this.plainActions++;
+      if (this.runsActions) this.#runAction(run);
+      else this.afterCommit(run);
+    };
+    return { ...action, exec: intercept };
+  }
+
+  #runAction(run: () => unknown): void {
+    this.#runningActions++;
+    try {
+      const result = run();
+      if (!(result instanceof Promise)) return;
+      // The rejection of an async action must not end the process. The host reports it later.
+      result.catch(() => {});
+      this.afterCommit(() => result);
+    } finally {
+      this.#runningActions--;
+    }
   }
 
   #replaceSystem(system: System): void {
@@ -392,7 +461,7 @@ export class ActorTree {
     const isLocal = address !== undefined && this.contains(address);
     if (address === undefined) {
       // The target is an ordinary XState actor, which the machine has in a closure.
-      this.#effects.push({ type: 'action', run: () => target.send(event) });
+      this.afterCommit(() => target.send(event));
     } else if (!this.#isStepping) {
       const incarnation = isLocal ? this.incarnation : address.incarnation;
       this.options.post(address.key, { incarnation, to: address.actor, event });

@@ -10,6 +10,8 @@ import {
   type AnyStateMachine,
   type AnyStateNode,
   createActor,
+  type Observer,
+  type Subscription,
 } from 'xstate';
 import { Constants } from '../constants.js';
 import type { ADDRESS, Address } from '../values.js';
@@ -53,8 +55,8 @@ export interface Actor {
   _stop(): void;
   start(): void;
   send(event: AnyEventObject): void;
-  on(type: '*', listener: (event: AnyEventObject) => void): void;
-  subscribe(observer: { next?(snapshot: Snapshot): void; error(error: unknown): void }): void;
+  on(type: string, listener: (event: AnyEventObject) => void): Subscription;
+  subscribe(observer: Observer<Snapshot>): Subscription;
   getSnapshot(): Snapshot;
   getPersistedSnapshot(): Snapshot;
 
@@ -145,6 +147,11 @@ export function isMachine(logic: unknown): logic is AnyStateMachine {
 export function kindOf(logic: AnyActorLogic): 'machine' | 'job' | 'reducer' {
   if (isMachine(logic)) return 'machine';
   return logic.start === undefined ? 'reducer' : 'job';
+}
+
+/** XState's own methods, which the adapter replaces on each actor. */
+export function originalOf(actor: Actor): Pick<Actor, 'subscribe' | 'on'> {
+  return Object.getPrototypeOf(actor);
 }
 
 export function isRunning(actor: Actor): boolean {

@@ -10,6 +10,16 @@ import { type Actor, newActor, type Snapshot, type System } from './internals.js
 /** The event that copies the real actor's snapshot to the placeholder. */
 export const JOB_UPDATE = 'xstate.durable.update';
 
+/** The signal that makes the job with this number fail. */
+export function rejectionOf(job: number, error: unknown): Signal {
+  const event = { type: JOB_UPDATE, snapshot: { status: 'error', error } };
+  return { incarnation: undefined, to: job, event, isResult: true };
+}
+
+export function isRejection({ event }: Signal): boolean {
+  return event.type === JOB_UPDATE && event['snapshot'].status === 'error';
+}
+
 /** The logic of a placeholder. `forward` receives the events that are meant for the real actor. */
 export function placeholderFor(
   logic: AnyActorLogic,

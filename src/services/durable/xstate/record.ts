@@ -6,6 +6,7 @@
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { idOf } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { stateOf } from '../progress.js';
 import { ADDRESS, decode, encode, warnOnce } from '../values.js';
 import { ActorTree, type Timer, type TreeOptions } from './actor-tree.js';
 import {
@@ -16,6 +17,7 @@ import {
   kindOf,
   machineSnapshotOf,
   type Origin,
+  originalOf,
   RUNNING,
   type Snapshot,
   STOPPED,
@@ -228,7 +230,9 @@ export function loadTree(
   record: string,
   committedMicros: number | undefined,
 ): ActorTree {
-  const [format, incarnation, nextNumber, actors, timers, origins] = decode(record) as StoredRecord;
+  const [format, incarnation, nextNumber, actors, timers, origins] = decode(
+    stateOf(record),
+  ) as StoredRecord;
   if (format !== FORMAT) {
     const problem = `${options.key} is stored in format ${format}, which this release cannot read`;
     throw new ConclaveError('INCOMPATIBLE', `${problem}; upgrade Conclave`);
@@ -285,7 +289,7 @@ function restoreState(tree: ActorTree, stored: StoredActor, upgrade: Upgrade): v
   if (!isRunning(actor)) return;
   actor.mailbox.start();
   if (!actor._syncSnapshot) return;
-  actor.subscribe({
+  originalOf(actor).subscribe.call(actor, {
     next: (snapshot) => {
       if (snapshot.status !== 'active') return;
       actor._parent?.send({ type: `xstate.snapshot.${actor.id}`, snapshot });

@@ -31,11 +31,12 @@ export function heldSnapshotOf(
   actors: Iterable<Actor>,
 ): HeldSnapshot {
   const { value, context, children, tags, status, output, error, machine } = snapshot;
-  const users = [...actors].filter(
-    ({ logic }) => isMachine(logic) && logic.root.machine === machine,
-  );
-  // A restore may not find the logic of a stopped actor.
-  const actor = users.find(isRunning) ?? users[0];
+  const all = [...actors];
+  const users = all.filter(({ logic }) => isMachine(logic) && logic.root.machine === machine);
+  // A restore may not find the logic of a stopped actor. However, the children of a failed actor
+  // keep running, and their origins are restored before any later actor exists.
+  const hasOrigins = (parent: Actor) => all.some((it) => it._parent === parent && it.origin);
+  const actor = users.find((it) => isRunning(it) || hasOrigins(it)) ?? users[0];
   const states = { value, history: historyOf(snapshot), order: orderOf(snapshot._nodes) };
   return { actor, ...states, context, children, tags, result: { status, output, error } };
 }

@@ -8,6 +8,7 @@
 export const LISTED_MAX = 50;
 /** The `state` of a `list` query that selects the failed instances. */
 export const FAILED_FILTER = '#failed';
+export const SUSPENDED_FILTER = '#suspended';
 
 interface DurableQueries {
   readonly machines: { readonly query: object; readonly result: readonly string[] };
@@ -36,14 +37,16 @@ export interface StateCounts {
   readonly total: number;
   /** The instances with the status `error`. They count in no state. */
   readonly failed: number;
+  readonly suspended: number;
   /** By the path of each active state. */
   readonly states: Readonly<Record<string, number>>;
 }
 
 /** The number of instances that a `list` query with this `state` selects. */
-export function countOf({ total, failed, states }: StateCounts, state: string): number {
+export function countOf({ total, failed, suspended, states }: StateCounts, state: string): number {
   if (state === '') return total;
   if (state === FAILED_FILTER) return failed;
+  if (state === SUSPENDED_FILTER) return suspended;
   return Object.hasOwn(states, state) ? Number(states[state]) : 0;
 }
 
@@ -55,7 +58,7 @@ export interface ListedInstance {
 }
 
 export interface ShownInstance extends ListedInstance {
-  /** The message of the error that ended the instance, or an empty string. */
+  /** The message of the error that ended or suspended the instance, or an empty string. */
   readonly error: string;
   /** The context, formatted for reading. */
   readonly context: string;

@@ -9,6 +9,7 @@ import {
   type ListedInstance,
   type ShownInstance,
   type StateCounts,
+  SUSPENDED_FILTER,
 } from '../live/durable-protocol.js';
 import { button, byId, h, set, setText } from './dom.js';
 import { DurableChart } from './durable-chart.js';
@@ -16,7 +17,12 @@ import { DurableConnection } from './durable-connection.js';
 import { installTheme } from './theme.js';
 
 const POLL_MS = 500;
-const NO_COUNTS: StateCounts = { total: 0, failed: 0, states: {} };
+const NO_COUNTS: StateCounts = { total: 0, failed: 0, suspended: 0, states: {} };
+const LIST_TITLES = new Map([
+  ['', 'Instances'],
+  [FAILED_FILTER, 'Failed instances'],
+  [SUSPENDED_FILTER, 'Suspended instances'],
+]);
 const UNITS = [
   ['d', 86_400],
   ['h', 3_600],
@@ -57,6 +63,10 @@ export class DurableView {
   readonly #listTitle = h('h2');
   readonly #showAll = button('All states', () => this.#filter(''), { hidden: true });
   readonly #showFailed = button('', () => this.#filter(FAILED_FILTER), {
+    class: 'failed',
+    hidden: true,
+  });
+  readonly #showSuspended = button('', () => this.#filter(SUSPENDED_FILTER), {
     class: 'failed',
     hidden: true,
   });
@@ -101,7 +111,13 @@ export class DurableView {
       this.#search,
       h('button', {}, 'Open'),
     );
-    const tools = h('div', { class: 'pane-tools' }, this.#showFailed, this.#showAll);
+    const tools = h(
+      'div',
+      { class: 'pane-tools' },
+      this.#showFailed,
+      this.#showSuspended,
+      this.#showAll,
+    );
     const [timers, context] = [h('h3', {}, 'Pending timers'), h('h3', {}, 'Context')];
     this.#details.append(this.#summary, timers, this.#timers, context, this.#context);
     const main = h(
@@ -164,6 +180,8 @@ export class DurableView {
       setText(this.#chartTitle, `${machine}: ${total} instance${counts.total === 1 ? '' : 's'}`);
       setText(this.#showFailed, `${counts.failed.toLocaleString('en-US')} failed`);
       this.#showFailed.hidden = counts.failed === 0;
+      setText(this.#showSuspended, `${counts.suspended.toLocaleString('en-US')} suspended`);
+      this.#showSuspended.hidden = counts.suspended === 0;
       this.#chart.show(counts, this.#state, this.#leaves);
     } catch (error) {
       setText(this.#alert, messageOf(error));
@@ -173,8 +191,7 @@ export class DurableView {
   async #pollList(): Promise<void> {
     const [machine, state, selection] = [this.#machine, this.#state, this.#selection];
     if (machine === '') return;
-    const title = state === FAILED_FILTER ? 'Failed instances' : `Instances in ${state}`;
-    setText(this.#listTitle, state === '' ? 'Instances' : title);
+    setText(this.#listTitle, LIST_TITLES.get(state) ?? `Instances in ${state}`);
     this.#showAll.hidden = state === '';
     try {
       const instances = await this.#connection.ask('list', { machine, state });
@@ -227,8 +244,8 @@ export class DurableView {
     if (instance === undefined) return;
     const { id, leaves, status, error, context, timers } = instance;
     const where = whereText(leaves);
-    const summary = status === 'error' ? `has failed${where}: ${error}` : `is ${status}${where}`;
-    setText(this.#summary, `${id} ${summary}`);
+    const summary = status === 'error' ? 'has failed' : `is ${status}`;
+    setText(this.#summary, `${id} ${summary}${where}${error && `: ${error}`}`);
     setText(this.#context, context);
     const rows = timers.map(({ event, remainingMs }) => {
       const name = timerText(event);

@@ -1,0 +1,64 @@
+/** Describes the outcome of a batch to the shard, which cannot decode the record. */
+import {
+  type COMMIT,
+  type Message,
+  type RequestOf,
+  shardOf,
+  type View,
+} from '../../../actors/durable/protocol.js';
+import type { Batch } from './batch.js';
+import { CREATING, indexedStateOf } from './definition.js';
+import { runnable } from './progress.js';
+import type { LinkOwner } from './shard-link.js';
+import { deadlineOf } from './xstate/actor-tree.js';
+
+export type Commit = RequestOf<typeof COMMIT>;
+
+export function commitOf(
+  host: LinkOwner,
+  view: View,
+  batch: Batch,
+  given: Pick<Commit, 'conflicts' | 'isRefusable'> & { readonly expireAfterMs: number },
+): Commit {
+  const { tree, effects, events } = batch.draft;
+  const { hold, pending } = batch.progress;
+  const isFinished = tree?.isFinished ?? false;
+  let timerAtMicros = Infinity;
+  let timerInMicros = Infinity;
+  if (isFinished) timerInMicros = Math.ceil(1000 * given.expireAfterMs);
+  else if (hold?.type === 'locked') timerInMicros = hold.forMicros;
+  else if (hold?.type === 'backoff') timerAtMicros = hold.untilMicros;
+  else if (hold === undefined && tree !== undefined) {
+    if (pending.length > 0) timerInMicros = 0;
+    for (const it of tree.timers) {
+      if (it.startMicros === undefined) timerInMicros = Math.min(timerInMicros, it.delayMicros);
+      else timerAtMicros = Math.min(timerAtMicros, deadlineOf(it));
+    }
+  }
+  const messages: Message[] = [];
+  for (const effect of effects) {
+    if (effect.type !== 'message') continue;
+    const { key, body } = effect;
+    messages.push({ shard: shardOf(key, host.ports.shards), key, body });
+  }
+  const jobs = runnable(tree?.jobs ?? [], batch.progress);
+  const keepsJob = jobs.some(({ number }) => number < batch.firstNewNumber);
+  return {
+    host: host.name,
+    leaseMicros: 1000 * host.leaseMs,
+    key: view.key,
+    expected: view.record === '' ? 0 : view.version,
+    conflicts: given.conflicts,
+    record: batch.record as string,
+    state: tree ? indexedStateOf(tree.snapshot, hold?.type === 'suspended') : CREATING,
+    jobs: keepsJob ? 'kept' : jobs.length > 0 ? 'new' : 'none',
+    timerAtMicros,
+    timerInMicros,
+    isFinished,
+    idempotencyKeys: batch.idempotencyKeys,
+    consumed: batch.consumed,
+    messages,
+    isRefusable: given.isRefusable,
+    events,
+  };
+}

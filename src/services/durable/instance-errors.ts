@@ -1,0 +1,59 @@
+/** The errors that concern one instance. Each has the fields `machine` and `id`. */
+import type { AnyMachineSnapshot } from 'xstate';
+import { idOf, machineOf } from '../../../actors/durable/protocol.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+
+export function instanceError(
+  key: string,
+  ...error: ConstructorParameters<typeof ConclaveError>
+): ConclaveError {
+  return about(key, new ConclaveError(...error));
+}
+
+/** Adds the fields to an error that no other instance shares. */
+export function about(key: string, error: ConclaveError): ConclaveError {
+  return Object.assign(error, { machine: machineOf(key), id: idOf(key) });
+}
+
+export function closedError(): ConclaveError {
+  return new ConclaveError('CLOSED', 'the store was closed; the call had no effect');
+}
+
+export function notFound(key: string): ConclaveError {
+  return instanceError(key, 'NOT_FOUND', `the instance ${key} does not exist; create it first`);
+}
+
+export function loadFailure(key: string, cause: unknown): ConclaveError {
+  if (cause instanceof ConclaveError) return about(key, cause);
+  return instanceError(key, 'INCOMPATIBLE', `cannot load ${key}: ${messageOf(cause)}`, { cause });
+}
+
+export function unhandledFailure(key: string, snapshot: AnyMachineSnapshot): ConclaveError {
+  const { value, error: cause } = snapshot;
+  const where = `in state ${typeof value === 'string' ? `'${value}'` : JSON.stringify(value)}`;
+  const problem = `${key} has failed ${where}, because an actor threw: ${messageOf(cause)}`;
+  const advice = "add an 'onError' transition to the actor's 'invoke' to handle such errors";
+  return instanceError(key, 'INSTANCE_FAILED', `${problem}; ${advice}`, { cause });
+}
+
+export function suspended(key: string, reason: string): ConclaveError {
+  const message = `${key} is suspended until you call retry() or skip(): ${reason}`;
+  return instanceError(key, 'SUSPENDED', message);
+}
+
+export function backingOff(key: string, reason: string): ConclaveError {
+  const message = `${key} accepts no events until an earlier step succeeds: ${reason}`;
+  return instanceError(key, 'STEP_FAILED', message);
+}
+
+export function outboxFull(key: string): ConclaveError {
+  const problem = `too many messages between instances are undelivered, so ${key} is unchanged`;
+  const advice =
+    'retry later, and check that their recipients have a process and are not suspended';
+  return instanceError(key, 'LIMIT', `${problem}; ${advice}`);
+}
+
+export function lockLost(key: string): ConclaveError {
+  const problem = `this process lost contact with the store while it ran the actions of ${key}`;
+  return instanceError(key, 'TIMEOUT', `${problem}; the event may have taken effect, or may still`);
+}
