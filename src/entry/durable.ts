@@ -17,8 +17,9 @@ import { openVisualizer } from '../tools/live/durable-visualizer.js';
 export type { Migrate, StoredState } from '../services/durable/definition.js';
 export type { DurableRef, PendingTimer, SendOptions } from '../services/durable/durable-ref.js';
 export type { MachineOptions, Machines } from '../services/durable/options.js';
-export { idempotencyKeyOf, instanceRef } from '../services/durable/references.js';
+export { idempotencyKeyOf, instanceRef, isShutdown } from '../services/durable/references.js';
 export type {
+  CloseOptions,
   CreateOptions,
   Durable,
   DurableOptions,

@@ -96,8 +96,11 @@ export interface Job {
 export interface RunningJob {
   send(event: AnyEventObject): void;
   /** Aborts a promise's signal, or runs a callback's cleanup. */
-  stop(): void;
+  stop(reason?: Error): void;
 }
+
+/** The message of the `AbortError` with which `close()` aborts a promise. */
+export const SHUTDOWN = 'The process is shutting down, and the promise will run again';
 
 /** The store indexes a failed instance under this path, as in `#failed.paying`. It is stored. */
 export const FAILED = '#failed';

@@ -10,6 +10,7 @@ import type { Request, Result } from './batch.js';
 import type { Definition, Signal } from './definition.js';
 import { Instance, type InstanceOwner, type Subscriber } from './instance.js';
 import { about, closedError, instanceError, loadFailure } from './instance-errors.js';
+import { JobPool } from './job-pool.js';
 import { PROBATION_CAPACITY } from './job-runner.js';
 import type { HostPorts, HostSettings } from './ports.js';
 import { Semaphore } from './semaphore.js';
@@ -27,6 +28,7 @@ export class Host implements InstanceOwner {
   readonly leaseMs: number;
   readonly maxAttempts: number;
   readonly probations: Semaphore;
+  readonly pool: JobPool;
   readonly machines: readonly string[];
   readonly links: readonly ShardLink[];
   isClosed = false;
@@ -46,11 +48,16 @@ export class Host implements InstanceOwner {
     this.name = `${ports.address} ${this.#randomName()}`;
     this.leaseMs = settings.leaseMs;
     this.maxAttempts = settings.maxAttempts;
+    this.pool = new JobPool(ports, settings.concurrency);
     this.probations = new Semaphore(PROBATION_CAPACITY, (run) => ports.loop.gather(run));
     this.machines = [...settings.definitions.keys()];
     this.links = Array.from({ length: ports.shards }, (_, shard) => new ShardLink(this, shard));
     this.#heartbeat = ports.loop.every(this.leaseMs / HEARTBEATS_PER_LEASE, () => this.heartbeat());
     this.heartbeat();
+  }
+
+  get claimedMachines(): readonly string[] {
+    return this.pool.isDraining ? [] : this.machines;
   }
 
   get freeCapacity(): number {

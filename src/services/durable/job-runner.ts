@@ -6,7 +6,8 @@
  */
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
-import type { Job, LocalEvent, RunningJob } from './definition.js';
+import { type Job, type LocalEvent, SHUTDOWN } from './definition.js';
+import type { JobPool, PooledJob } from './job-pool.js';
 import { backoffFactor, type Progress, type Recovery, restartsMax, runnable } from './progress.js';
 import type { Semaphore } from './semaphore.js';
 import { HEARTBEATS_PER_LEASE, type LinkOwner } from './shard-link.js';
@@ -23,6 +24,7 @@ const WAITING_EVENTS_MAX = 1_000;
 export interface JobHost extends LinkOwner {
   readonly maxAttempts: number;
   readonly probations: Semaphore;
+  readonly pool: JobPool;
 }
 
 /** The parts of an instance that its jobs use. */
@@ -47,7 +49,7 @@ export class JobRunner {
   readonly #host: JobHost;
   readonly #instance: JobInstance;
   /** By idempotency key. A finished job stays here until its result is committed. */
-  readonly #jobs = new Map<string, { readonly job: Job; readonly running: RunningJob }>();
+  readonly #jobs = new Map<string, PooledJob>();
   #waitingEvents: readonly LocalEvent[] = [];
 
   constructor(host: JobHost, instance: JobInstance) {
@@ -75,12 +77,12 @@ export class JobRunner {
   /** Callbacks must not run in two hosts. A promise continues, because its result stays valid. */
   disown(): void {
     this.setOwner(false, false);
-    this.#stop((job) => !job.isPromise);
+    this.#stop((job) => !job.isRunningPromise());
   }
 
   /** A clean shutdown does not count against the jobs. */
   close(): void {
-    this.#stop(() => true);
+    this.#stop(() => true, new DOMException(SHUTDOWN, 'AbortError'));
     const isCounted = this.#probation !== undefined && this.#probation.phase !== 'waiting';
     this.#endProbation();
     if (isCounted) this.#instance.record('survived', () => {});
@@ -93,7 +95,7 @@ export class JobRunner {
     const undelivered = [...this.#waitingEvents, ...events].filter((it) => !this.send(it));
     const jobs = runnable(all, progress);
     const wanted = new Set(jobs.map((job) => job.idempotencyKey));
-    this.#stop((job) => !wanted.has(job.idempotencyKey) || !(this.isOwner || job.isPromise));
+    this.#stop((job, key) => !wanted.has(key) || !(this.isOwner || job.isRunningPromise()));
     const { recovery } = progress;
     const isOver = recovery === undefined || jobs.length === 0;
     if (isOver && this.#probation?.phase === 'running') this.#endProbation();
@@ -103,15 +105,14 @@ export class JobRunner {
     this.#waitingEvents = isWaiting ? undelivered.slice(0, WAITING_EVENTS_MAX) : [];
     for (const job of missing) {
       if (this.#role !== 'owner' || this.#host.isClosed) return;
-      const running = this.#host.ports.startJob(job, this.#instance.checkLease);
-      this.#jobs.set(job.idempotencyKey, { job, running });
+      this.#jobs.set(job.idempotencyKey, this.#host.pool.start(job, this.#instance.checkLease));
     }
     for (const event of undelivered) this.send(event);
   }
 
   /** Returns false if the event's job is not running here. */
   send({ job, event }: LocalEvent): boolean {
-    const running = this.#jobs.get(job)?.running;
+    const running = this.#jobs.get(job);
     running?.send(event);
     return running !== undefined;
   }
@@ -165,11 +166,11 @@ export class JobRunner {
     this.#probation = undefined;
   }
 
-  #stop(shouldStop: (job: Job) => boolean): void {
-    for (const [key, { job, running }] of this.#jobs) {
-      if (!shouldStop(job)) continue;
+  #stop(shouldStop: (job: PooledJob, key: string) => boolean, reason?: Error): void {
+    for (const [key, job] of this.#jobs) {
+      if (!shouldStop(job, key)) continue;
       this.#jobs.delete(key);
-      running.stop();
+      job.stop(reason);
     }
   }
 }

@@ -5,7 +5,7 @@ import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import type { NamesOf } from '../../runtime/support/misspelt.js';
 import type { Migrate } from './definition.js';
 import type { HostSettings } from './ports.js';
-import { constantsOf, isMachine } from './xstate/internals.js';
+import { catalogOf, constantsOf, isMachine, machinesIn } from './xstate/internals.js';
 
 /**
  * XState machines by name.
@@ -33,6 +33,8 @@ export interface MachineOptions<M extends Machines = Machines> {
   readonly maxAttempts?: number;
   /** Lets a failed or interrupted step run its plain actions again; default false. */
   readonly repeatActions?: boolean;
+  /** By actor name, the most promises that run at once in this process; default: no limit. */
+  readonly concurrency?: Readonly<Record<string, number>>;
   /** The number of idle instances that this process keeps in memory; default 10,000. */
   readonly cacheSize?: number;
   /** The limit on instances with calls, jobs or subscribers in this process; default 50,000. */
@@ -54,6 +56,7 @@ export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
   leaseMs: 0,
   maxAttempts: 0,
   repeatActions: 0,
+  concurrency: 0,
   cacheSize: 0,
   maxInstances: 0,
   maxPending: 0,
@@ -115,6 +118,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
     expireAfterMs: perMachine('expireAfterMs', expiries, machines, 'a number from 0', (it) => {
       return typeof it === 'number' && it >= 0;
     }),
+    concurrency: concurrencyOf(options.concurrency ?? {}, actors),
     leaseMs: integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000),
     maxAttempts: integer('maxAttempts', options.maxAttempts ?? 5, 1, ATTEMPTS_MAX),
     repeatActions,
@@ -123,6 +127,20 @@ export function settingsOf(options: MachineOptions): HostSettings {
     maxPending: integer('maxPending', options.maxPending ?? 100_000, 1, 100_000_000),
     maxRecordBytes: integer('maxRecordBytes', options.maxRecordBytes ?? MIB, 1, 4 * MIB),
   };
+}
+
+function concurrencyOf(
+  limits: Readonly<Record<string, number>>,
+  actors: ReadonlyMap<string, AnyActorLogic>,
+): ReadonlyMap<string, number> {
+  if (typeof limits !== 'object') throw usage('concurrency must be an object: { charge: 10 }');
+  const catalogs = [actors, ...machinesIn(actors.values()).map(catalogOf)];
+  for (const [name, limit] of Object.entries(limits)) {
+    integer(`concurrency.${name}`, limit, 1, 10_000_000);
+    if (catalogs.some((it) => it.has(name) && !isMachine(it.get(name)))) continue;
+    throw usage(`concurrency.${name} names no promise in setup({ actors }) or in 'actors'`);
+  }
+  return new Map(Object.entries(limits));
 }
 
 function perMachine<T>(

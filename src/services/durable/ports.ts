@@ -23,6 +23,7 @@ export interface HostPorts {
 export interface HostSettings {
   readonly definitions: ReadonlyMap<string, Definition>;
   readonly expireAfterMs: ReadonlyMap<string, number>;
+  readonly concurrency: ReadonlyMap<string, number>;
   readonly leaseMs: number;
   readonly maxAttempts: number;
   readonly repeatActions: boolean;

@@ -1,6 +1,7 @@
-/** The two functions that a machine's own code may call. */
+/** The functions that a machine's own code may call. */
 import type { ActorRef, AnyEventObject, EventObject, Snapshot } from 'xstate';
 import { usage } from '../../runtime/support/errors.js';
+import { SHUTDOWN } from './definition.js';
 import { checkedKey } from './options.js';
 import { referenceTo } from './xstate/actor-tree.js';
 
@@ -39,4 +40,18 @@ export function idempotencyKeyOf(self: { readonly sessionId: string }): string {
   const actor = self as { idempotencyKey?: string };
   actor.idempotencyKey ??= crypto.randomUUID();
   return actor.idempotencyKey;
+}
+
+/**
+ * Whether `close()` has aborted the signal of a promise, which will therefore run again. It is
+ * false if the machine has cancelled the promise.
+ *
+ * @example
+ * const render = fromPromise(({ input, signal }) => {
+ *   signal.addEventListener('abort', () => isShutdown(signal) || deleteDraft(input));
+ *   return renderDraft(input, { signal });
+ * });
+ */
+export function isShutdown(signal: AbortSignal): boolean {
+  return signal.reason?.message === SHUTDOWN;
 }

@@ -43,7 +43,8 @@ export interface LinkOwner {
   readonly ports: HostPorts;
   readonly name: string;
   readonly leaseMs: number;
-  readonly machines: readonly string[];
+  /** The machines whose due work the host takes. */
+  readonly claimedMachines: readonly string[];
   readonly isClosed: boolean;
   /** How many more instances fit in memory. */
   readonly freeCapacity: number;
@@ -129,7 +130,7 @@ export class ShardLink {
   }
 
   sync(): void {
-    const { name, leaseMs, machines, freeCapacity, isClosed } = this.#host;
+    const { name, leaseMs, claimedMachines: machines, freeCapacity, isClosed } = this.#host;
     this.#wantsSync = this.#isSyncing;
     if (this.#isSyncing || isClosed) return;
     this.#isSyncing = true;
@@ -170,7 +171,8 @@ export class ShardLink {
 
   #poll(): void {
     this.#isPolling = true;
-    this.request(POLL, { host: this.#host.name, machines: this.#host.machines }, (reply) => {
+    const { name: host, claimedMachines: machines } = this.#host;
+    this.request(POLL, { host, machines }, (reply) => {
       this.#isPolling = false;
       if (typeof reply === 'number') this.syncIn(reply);
     });

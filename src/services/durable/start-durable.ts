@@ -10,11 +10,12 @@ import { refuseMisspelt, warnOfUnknownOptions } from '../../runtime/support/miss
 import { sleep } from '../../runtime/support/timers.js';
 import type { BackupInfo } from '../../store/backup/backup-file.js';
 import type { BackupDestination } from '../../store/backup/save-backup.js';
-import type { RequestOptions } from '../../store/clients/base-client.js';
+import { type RequestOptions, TIMEOUT_MS_MAX } from '../../store/clients/base-client.js';
 import type { CapacityMonitor } from '../../store/replicas/capacity.js';
 import type { Replicas } from '../../store/replicas/replicas.js';
 import { openStore, type Store } from '../../store/store.js';
 import { KvStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
+import { inEmptyContext, withEmptyContext } from './async-context.js';
 import { CREATING, FAILED, indexPathsOf, SUSPENDED } from './definition.js';
 import { durableMetrics } from './durable-metrics.js';
 import {
@@ -94,6 +95,12 @@ export interface InstanceCounts {
   readonly states: Readonly<Record<string, number>>;
 }
 
+/** The options of `Durable.close`. */
+export interface CloseOptions {
+  /** How long the running promises may take to finish. No new promise starts; default 0. */
+  readonly drainMs?: number;
+}
+
 /** The web page of the option `visualize`. */
 export interface DurableVisualizer {
   readonly address: string;
@@ -166,7 +173,7 @@ export class Durable<M extends Machines = Machines> {
       startJob: (job, checkLease) => job.start(checkLease),
       onError: errorReporter(onError, replicas),
     };
-    const host = new Host(ports, settings);
+    const host = new Host(withEmptyContext(ports), settings);
     const forgetResume = processClock.onResume(() => host.heartbeat());
     endpoint.onMessage = ({ payload }) => host.notified(Number.parseInt(stringOf(payload), 10));
     this.machines = machines;
@@ -183,7 +190,7 @@ export class Durable<M extends Machines = Machines> {
     visualizer?.show(this as Durable<Machines>);
     const endLeases = async (): Promise<void> => {
       const ended = new AbortController();
-      host.close(() => ended.abort());
+      inEmptyContext(() => host.close(() => ended.abort()));
       await sleep(LEAVE_MS_MAX, ended);
       forgetResume();
     };
@@ -287,7 +294,17 @@ export class Durable<M extends Machines = Machines> {
    * Stops this process's jobs and replicas. Pending calls reject with `CLOSED`. Another process, or
    * the next start, runs the unfinished jobs again.
    */
-  close(): Promise<void> {
+  async close(options?: CloseOptions): Promise<void> {
+    // `close` may be an event listener, so an argument without `drainMs` is ignored.
+    const drainMs = options?.drainMs ?? 0;
+    if (typeof drainMs !== 'number' || !(drainMs >= 0)) {
+      throw usage(`drainMs must be a number of milliseconds, not ${String(drainMs)}`);
+    }
+    if (drainMs > 0) {
+      const drained = new AbortController();
+      this.#backend.host.pool.drain(() => drained.abort());
+      await sleep(Math.min(drainMs, TIMEOUT_MS_MAX), drained);
+    }
     return this.#store.close();
   }
 

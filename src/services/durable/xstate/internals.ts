@@ -204,6 +204,15 @@ export function catalogOf(machine: AnyStateMachine): ReadonlyMap<string, AnyActo
   return catalog;
 }
 
+/** The machines among the given logic, and all machines that their definitions contain. */
+export function machinesIn(logics: Iterable<AnyActorLogic>): readonly AnyStateMachine[] {
+  const machines = new Set([...logics].filter(isMachine));
+  for (const machine of machines) {
+    for (const logic of catalogOf(machine).values()) if (isMachine(logic)) machines.add(logic);
+  }
+  return [...machines];
+}
+
 /** The given constants, and the code in the context and input objects of the machines. */
 export function constantsOf(
   given: Readonly<Record<string, unknown>>,

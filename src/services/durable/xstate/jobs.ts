@@ -134,9 +134,10 @@ export class PlaceholderJob implements Job {
     actor.start();
     return {
       send: (event) => actor._send(event),
-      stop: () => {
+      stop: (reason) => {
         isStopped = true;
-        actor._stop();
+        if (reason !== undefined && this.isPromise) stopWithReason(actor, reason);
+        else actor._stop();
       },
     };
   }
@@ -148,5 +149,21 @@ export class PlaceholderJob implements Job {
   #update(snapshot: Snapshot): void {
     const isResult = snapshot.status !== 'active';
     this.#post({ to: this.number, event: { type: JOB_UPDATE, snapshot }, isResult });
+  }
+}
+
+/** XState hides a promise's controller, and aborts it without a reason. */
+function stopWithReason(promise: Actor, reason: Error): void {
+  const { prototype } = AbortController;
+  const { abort } = prototype;
+  prototype.abort = function (this: AbortController): void {
+    // The signal's listeners must see the original method.
+    prototype.abort = abort;
+    this.abort(reason);
+  };
+  try {
+    promise._stop();
+  } finally {
+    prototype.abort = abort;
   }
 }
