@@ -6,6 +6,7 @@ import type { NamesOf } from '../../runtime/support/misspelt.js';
 import type { Migrate } from './definition.js';
 import type { HostSettings } from './ports.js';
 import { catalogOf, constantsOf, isMachine, machinesIn } from './xstate/internals.js';
+import { checkXState } from './xstate/probe.js';
 
 /**
  * XState machines by name.
@@ -96,6 +97,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
   for (const [name, logic] of actors) {
     if (typeof logic?.transition !== 'function') throw usage(`actors.${name} is not actor logic`);
   }
+  for (const machine of machinesIn(actors.values())) checkXState(machine);
   const { constants: named = {} } = options;
   if (typeof named !== 'object' || named === null || Array.isArray(named)) {
     throw usage("the option 'constants' must be an object, such as { constants: { Money } }");

@@ -35,6 +35,10 @@ const ERRORS: readonly Class[] = [
 /** After this many different warnings, the earlier ones may be repeated. */
 const WARNINGS_MAX = 1_000;
 const warned = new Set<string>();
+/** Examining every property is slow, so only the first copies and a sample of the rest do it. */
+const CHECKED_FIRST = 1_000;
+const CHECKED_ONE_IN = 101;
+let flatteners = 0;
 
 type Fields = Record<string, unknown>;
 export type Convert = (value: unknown) => unknown;
@@ -83,7 +87,9 @@ export function rebind<T>(value: T, resolve: (address: Address) => unknown): T {
  * would not work after a restore.
  */
 export function flattener(options: FlattenOptions, shorten: Shorten): Convert {
-  const copier = new Flattener(options, shorten);
+  flatteners++;
+  const isChecked = flatteners <= CHECKED_FIRST || flatteners % CHECKED_ONE_IN === 0;
+  const copier = new (isChecked ? CheckingFlattener : Flattener)(options, shorten);
   return (value) => copier.copy(value);
 }
 
@@ -218,7 +224,7 @@ class Flattener extends Copier {
     if (isSnapshot(value)) return this.#mark(value, 'snapshot', options.dataOf(value as never));
     if (Buffer.isBuffer(value)) return this.#mark(value, 'Buffer', new Uint8Array(value));
     const kind = kindOf(value);
-    if (TEXTUAL.has(kind)) return this.#mark(value, kind, String(value));
+    if (TEXTUAL.has(kind) && isNative(value)) return this.#mark(value, kind, String(value));
     if (kind === 'Error' || value instanceof Error) return this.#flattenError(value as Error);
     return this.#flattenInstance(value, place);
   }
@@ -289,6 +295,44 @@ class Flattener extends Copier {
     warnOnce(`${problem}, so a restored ${this.#error.constructor.name} lacks that field`);
     return undefined;
   }
+}
+
+/** Also warns of the parts of an object that a restore would lose. */
+class CheckingFlattener extends Flattener {
+  override copy(value: unknown, place = ''): unknown {
+    const copy = super.copy(value, place);
+    if (typeof copy !== 'object' || copy === null) return copy;
+    const type = (copy as Fields)[MARK];
+    let loss: string | undefined;
+    if (type === undefined || type === 'instance') loss = lossOf(value as object);
+    else if (type === 'error' && hasPrivateFields(value as object)) loss = 'its private fields';
+    if (loss !== undefined) {
+      const what = place === '' ? 'a stored object' : `the object at '${place}'`;
+      warnOnce(`after a restore, ${what} lacks ${loss}; keep data in ordinary fields`);
+    }
+    return copy;
+  }
+}
+
+function hasPrivateFields(error: object): boolean {
+  return /\.#[\w$]/.test(String(error.constructor));
+}
+
+function lossOf(value: object): string | undefined {
+  if (ArrayBuffer.isView(value)) return undefined;
+  if (Object.getPrototypeOf(value) === null) return 'its null prototype';
+  const isArray = Array.isArray(value);
+  const kind = kindOf(value);
+  for (const key of Reflect.ownKeys(value)) {
+    const field = Object.getOwnPropertyDescriptor(value, key) as PropertyDescriptor;
+    if (isArray && key === 'length') continue;
+    if (kind === 'RegExp' && key === 'lastIndex' && field.value === 0) continue;
+    const name = String(key);
+    if (field.get || field.set) return `the accessor '${name}', and has only its last value`;
+    const isExtra = isArray ? !/^\d+$/.test(name) : NATIVE.has(kind);
+    if (typeof key === 'symbol' || !field.enumerable || isExtra) return `the property '${name}'`;
+  }
+  return undefined;
 }
 
 function revived(stored: Fields, options: ReviveOptions, copier: Copier): unknown {

@@ -42,6 +42,7 @@ import {
 import { JOB_UPDATE, PlaceholderJob, placeholderFor } from './jobs.js';
 import type { Listener, Observers } from './observers.js';
 import { Origins } from './origins.js';
+import { checkXState } from './probe.js';
 import { heldSnapshotOf, restoreHeldSnapshot } from './snapshots.js';
 
 /** A step fails after this many transitions and events, because it is probably an endless loop. */
@@ -350,7 +351,11 @@ export class ActorTree {
     if (parent !== undefined && (isReplayed || (isInTransition(parent) && !this.#isRestoring))) {
       this.origins.created(actor, parent);
     }
-    if (isMachine(logic)) actor.machineVersion = logic.version;
+    if (isMachine(logic)) {
+      // The check at startup cannot see a machine that only a function spawns.
+      checkXState(logic);
+      actor.machineVersion = logic.version;
+    }
     if (kindOf(logic) === 'job') this.makeJob(actor, logic);
     const execute = scope.actionExecutor;
     scope.actionExecutor = (action) => execute(this.#intercepted(action));
