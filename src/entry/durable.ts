@@ -14,7 +14,8 @@ import {
 } from '../services/durable/start-durable.js';
 import { openVisualizer } from '../tools/live/durable-visualizer.js';
 
-export type { Migrate, StoredState } from '../services/durable/definition.js';
+export { ConclaveError } from '../runtime/support/errors.js';
+export type { Migrate, StatePath, StoredState } from '../services/durable/definition.js';
 export type { DurableRef, PendingTimer, SendOptions } from '../services/durable/durable-ref.js';
 export type { MachineOptions, Machines } from '../services/durable/options.js';
 export { idempotencyKeyOf, instanceRef, isShutdown } from '../services/durable/references.js';

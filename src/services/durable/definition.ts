@@ -4,7 +4,9 @@ import type {
   AnyEventObject,
   AnyMachineSnapshot,
   AnyStateMachine,
+  ContextFrom,
   StateValue,
+  StateValueFrom,
 } from 'xstate';
 import type { Constants } from './constants.js';
 
@@ -36,9 +38,31 @@ export interface StoredState {
  * @example
  * const migrate: Migrate = ({ value, context }) => ({ value, context: { tax: 0, ...context } });
  */
-export type Migrate = (
+export type Migrate<Machine extends AnyStateMachine = AnyStateMachine> = (
   stored: StoredState,
-) => { readonly value: StateValue; readonly context: unknown } | undefined;
+) => MigratedState<Machine> | undefined;
+
+interface MigratedState<Machine extends AnyStateMachine> {
+  /** Any state value is allowed, because the stored value has the type of an earlier release. */
+  readonly value: StatePath<Machine> | (string & {}) | Exclude<StateValue, string>;
+  readonly context: ContextFrom<Machine>;
+}
+
+/**
+ * The paths of the states of a machine that was created with `setup`.
+ *
+ * @example
+ * const path: StatePath<typeof order> = 'shipping.packed';
+ */
+export type StatePath<Machine extends AnyStateMachine> = PathsOf<StateValueFrom<Machine>>;
+
+type PathsOf<Value> = string extends Value
+  ? string
+  : Value extends string
+    ? Value
+    : {
+        [Name in keyof Value & string]: Name | `${Name}.${PathsOf<NonNullable<Value[Name]>>}`;
+      }[keyof Value & string];
 
 export interface Definition {
   readonly machine: AnyStateMachine;

@@ -6,6 +6,7 @@ import type {
   EmittedFrom,
   EventFromLogic,
   Observer,
+  OutputFrom,
   SnapshotFrom,
   Subscription,
 } from 'xstate';
@@ -26,7 +27,13 @@ import type { Request } from './batch.js';
 import { leavesOf } from './definition.js';
 import type { Host } from './host.js';
 import type { Subscriber } from './instance.js';
-import { about, closedError, instanceError, notFound } from './instance-errors.js';
+import {
+  about,
+  closedError,
+  instanceError,
+  notFound,
+  unhandledFailure,
+} from './instance-errors.js';
 import { checkEvent, checkName } from './options.js';
 import { progressOf, stateOf } from './progress.js';
 import { ADDRESS, type Address, copyOf } from './values.js';
@@ -83,6 +90,17 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   readonly machine: string;
   readonly id: string;
   readonly [ADDRESS]: Address;
+
+  // These declarations make a handle assignable to `ActorRefFrom<Machine>`. They have no values.
+  declare readonly sessionId: never;
+  declare readonly system: never;
+  declare readonly src: never;
+  declare readonly start: never;
+  declare readonly stop: never;
+  declare readonly select: never;
+  declare readonly getPersistedSnapshot: never;
+  declare readonly [Symbol.observable]: never;
+
   readonly #backend: Backend;
   readonly #key: string;
 
@@ -111,8 +129,11 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     });
   }
 
+  /** This signature cannot be called. It makes a handle assignable to `ActorRefFrom<Machine>`. */
+  getSnapshot(this: never): SnapshotFrom<Machine>;
   /** Resolves with a snapshot that includes every send that has finished, in any process. */
-  getSnapshot(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
+  getSnapshot(options?: RequestOptions): Promise<SnapshotFrom<Machine>>;
+  getSnapshot(options?: RequestOptions): unknown {
     warnOfUnknownOptions('getSnapshot', options, CALL_OPTIONS);
     return call(this.#backend, this.#key, options, () => ({ type: 'read' }));
   }
@@ -202,6 +223,17 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
         return '';
       };
     });
+  }
+
+  /**
+   * Resolves with the machine's output when the instance finishes, like XState's `toPromise`.
+   * Rejects with `INSTANCE_FAILED` if it fails. It has no timeout by default.
+   */
+  async result(options?: RequestOptions): Promise<OutputFrom<Machine>> {
+    const isFinished = (it: AnyMachineSnapshot): boolean => it.status !== 'active';
+    const snapshot: AnyMachineSnapshot = await this.waitFor(isFinished, options);
+    if (snapshot.status === 'error') throw unhandledFailure(this.#key, snapshot);
+    return snapshot.output;
   }
 
   /**

@@ -25,7 +25,7 @@ export interface MachineOptions<M extends Machines = Machines> {
   /** The classes, functions and shared objects that contexts may hold, by name; default: none. */
   readonly constants?: Readonly<Record<string, unknown>>;
   /** For each machine, a function that converts the states of its earlier versions. */
-  readonly migrate?: { readonly [Name in keyof M]?: Migrate };
+  readonly migrate?: { readonly [Name in keyof M]?: Migrate<M[Name]> };
   /** How long finished instances are kept, in general or per machine; default: forever. */
   readonly expireAfterMs?: number | { readonly [Name in keyof M]?: number };
   /** A process that is silent for this long loses its jobs to other processes; default 5,000. */

@@ -16,7 +16,7 @@ import type { Replicas } from '../../store/replicas/replicas.js';
 import { openStore, type Store } from '../../store/store.js';
 import { KvStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import { inEmptyContext, withEmptyContext } from './async-context.js';
-import { CREATING, FAILED, indexPathsOf, SUSPENDED } from './definition.js';
+import { CREATING, FAILED, indexPathsOf, type StatePath, SUSPENDED } from './definition.js';
 import { durableMetrics } from './durable-metrics.js';
 import {
   type Backend,
@@ -85,14 +85,14 @@ export interface ListOptions<Machine extends AnyStateMachine> extends RequestOpt
  * const { total, states }: InstanceCounts = await durable.count('order');
  * console.log(`${states['paying'] ?? 0} of ${total} orders are being paid`);
  */
-export interface InstanceCounts {
+export interface InstanceCounts<Path extends string = string> {
   readonly total: number;
   /** The instances with the status `error`. They count in `total`, but not in `states`. */
   readonly failed: number;
   /** The instances that wait for `retry()` or `skip()`. They too count only in `total`. */
   readonly suspended: number;
-  /** By the path of each active state, such as `shipping` and `shipping.packed`. */
-  readonly states: Readonly<Record<string, number>>;
+  /** By the path of each active state, such as `shipping` and `shipping.packed`; never 0. */
+  readonly states: Readonly<Record<Path, number>> & Readonly<Record<string, number>>;
 }
 
 /** The options of `Durable.close`. */
@@ -253,7 +253,10 @@ export class Durable<M extends Machines = Machines> {
   }
 
   /** Counts the instances in each state. The cost does not depend on the number of instances. */
-  async count(machine: keyof M & string, options?: RequestOptions): Promise<InstanceCounts> {
+  async count<Name extends keyof M & string>(
+    machine: Name,
+    options?: RequestOptions,
+  ): Promise<InstanceCounts<StatePath<M[Name]>>> {
     this.#checkMachine(machine);
     warnOfUnknownOptions('count', options, CALL_OPTIONS);
     const replies = await Promise.all(
@@ -277,7 +280,7 @@ export class Durable<M extends Machines = Machines> {
       for (const path of new Set(paths)) states.set(path, (states.get(path) ?? 0) + count);
     }
     states.delete('');
-    return { ...counts, states: Object.fromEntries(states) };
+    return { ...counts, states: Object.fromEntries(states) as never };
   }
 
   /**
