@@ -94,7 +94,8 @@ const MISSING: AnyActorLogic = {
 export function saveTree(tree: ActorTree): string {
   const { actors } = tree;
   const kept = new Set([tree.root]);
-  for (const actor of actors.values()) if (isRunning(actor)) kept.add(actor);
+  // An actor that a failed transition spawned never starts, but XState keeps its `systemId`.
+  for (const actor of actors.values()) if (isRunning(actor) || systemIdOf(actor)) kept.add(actor);
   for (const { source } of tree.timers) kept.add(source);
   const flatten = tree.flattener((address) => {
     if (!tree.contains(address)) return address;
@@ -149,12 +150,17 @@ function saveActor(tree: ActorTree, actor: Actor, flatten: Flatten, kept: Set<Ac
       status: actor._snapshot.status,
     });
   const head = [actor[ADDRESS].actor, KINDS.indexOf(kind), isRunning(actor), state] as const;
-  const { _parent: parent, id, systemId, system } = actor;
+  const { _parent: parent, id } = actor;
   if (parent === undefined) return head;
   kept.add(parent);
-  const registered = systemId && system.get(systemId) === actor ? systemId : undefined;
+  const registered = systemIdOf(actor);
   const src = nameOf(tree, actor);
   return [...head, parent[ADDRESS].actor, id, src, registered, actor._syncSnapshot === true];
+}
+
+function systemIdOf(actor: Actor): string | undefined {
+  const { systemId, system } = actor;
+  return systemId && system.get(systemId) === actor ? systemId : undefined;
 }
 
 function saveMachine(
