@@ -11,6 +11,8 @@ import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
 import {
+  ABANDONED,
+  CLAIMED,
   FINISHED,
   failingInboxBytesOf,
   getOrAdd,
@@ -37,6 +39,7 @@ import {
   type ReplyOf,
   type RequestOf,
   SYNC,
+  TRACKED_SYNC,
   type Transfer,
   type View,
   WATCH,
@@ -101,7 +104,9 @@ export class DurableMachine implements StateMachine {
       case WATCH.code:
         return serve(WATCH, command, (request) => this.#watch(request));
       case SYNC.code:
-        return serve(SYNC, command, (request) => this.#sync(request));
+        return serve(SYNC, command, (request) => this.#sync(request, false));
+      case TRACKED_SYNC.code:
+        return serve(TRACKED_SYNC, command, (request) => this.#trackedSync(request));
       case DELIVER.code:
         return serve(DELIVER, command, (request) => this.#deliver(request));
       case LEAVE.code:
@@ -283,7 +288,14 @@ export class DurableMachine implements StateMachine {
     return this.#view(key, host, this.#nowMicros);
   }
 
-  #sync(request: RequestOf<typeof SYNC>): ReplyOf<typeof SYNC> {
+  #trackedSync(request: RequestOf<typeof SYNC>): ReplyOf<typeof TRACKED_SYNC> {
+    const reply = this.#sync(request, true);
+    const keys = reply.claims.map(({ key }) => key);
+    const abandoned = keys.filter((key) => this.#table.get(key)?.reservedFor === ABANDONED);
+    return { ...reply, abandoned };
+  }
+
+  #sync(request: RequestOf<typeof SYNC>, marks: boolean): ReplyOf<typeof SYNC> {
     const nowMicros = this.#nowMicros;
     const untilMicros = nowMicros + request.leaseMicros;
     const lease = this.#leases.renew(request.host, untilMicros);
@@ -294,22 +306,25 @@ export class DurableMachine implements StateMachine {
     for (const { to, next } of request.delivered) this.#outbox.confirm(to, next, nowMicros);
     return {
       notices: [...lease.notices],
-      claims: this.#claim(request, lease),
+      claims: this.#claim(request, lease, marks),
       transfers: this.#outbox.claim(this.#shard, nowMicros, untilMicros),
       dueInMicros: this.#dueIn(request, nowMicros),
     };
   }
 
   /** Hands out instances that are due. If the host commits nothing, they become due again. */
-  #claim(request: RequestOf<typeof SYNC>, lease: Lease): View[] {
+  #claim(request: RequestOf<typeof SYNC>, lease: Lease, marks: boolean): View[] {
     const { host, untilMicros } = lease;
     const claims: View[] = [];
     let bytes = 0;
     for (const row of this.#claimable(request, lease)) {
       const needsStep =
         row.timerMicros <= this.#nowMicros || (row.inbox.length > 0 && !isHeld(row));
+      const mark = [CLAIMED, ABANDONED].includes(row.reservedFor) ? ABANDONED : CLAIMED;
+      const isMarked = marks && needsStep && row.reservedMicros <= this.#nowMicros;
       this.#table.set({
         ...row,
+        reservedFor: isMarked ? mark : row.reservedFor,
         wakeMicros: needsStep ? untilMicros : row.timerMicros,
         owner: row.hasJobs ? row.owner || host : '',
       });
@@ -435,7 +450,10 @@ function rowAfter(before: Row | undefined, commit: Commit, version: number, now:
   const inbox = consumed === 0 ? waiting : waiting.slice(consumed);
   // The host that has waited for a lock commits next.
   const keepsReservation =
-    before?.reservedFor && before.reservedFor !== commit.host && isLocked(before.record);
+    before !== undefined &&
+    before.reservedMicros > now &&
+    before.reservedFor !== commit.host &&
+    isLocked(before.record);
   return {
     key: commit.key,
     created: before?.created ?? version,

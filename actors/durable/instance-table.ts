@@ -30,6 +30,10 @@ export const ROW = struct({
 });
 export type Row = ValueOf<typeof ROW>;
 
+/** Without a reservation, `reservedFor` may mark one or more claims that no commit has followed. */
+export const CLAIMED = '#claimed';
+export const ABANDONED = '#abandoned';
+
 interface Deadline {
   readonly atMicros: number;
   readonly key: string;
@@ -197,7 +201,8 @@ function isEarlier(a: Deadline, b: Deadline): boolean {
 }
 
 export function failingInboxBytesOf(row: Row | undefined): number {
-  return row?.inbox.length && isFailing(row.record) ? bytesOfAll(row.inbox) : 0;
+  if (row === undefined || row.inbox.length === 0) return 0;
+  return isFailing(row.record) || row.reservedFor === ABANDONED ? bytesOfAll(row.inbox) : 0;
 }
 
 function bytesOfRow(row: Row | undefined): number {

@@ -180,6 +180,13 @@ export const WATCH = {
   reply: VIEW,
 };
 
+const SYNC_REPLY = {
+  notices: list(NOTICE),
+  claims: list(VIEW),
+  transfers: list(TRANSFER),
+  dueInMicros: amount,
+};
+
 /** Renews a host's lease, fetches its notices, and claims the work that is due. */
 export const SYNC = {
   code: 3,
@@ -195,12 +202,17 @@ export const SYNC = {
     /** For each shard `to`, the sequence number of the first message that it lacks. */
     delivered: list(struct({ to: amount, next: amount })),
   }),
-  reply: struct({
-    notices: list(NOTICE),
-    claims: list(VIEW),
-    transfers: list(TRANSFER),
-    dueInMicros: amount,
-  }),
+  reply: struct(SYNC_REPLY),
+};
+
+/**
+ * A `SYNC` that marks each instance that it claims for a step, until the next commit. `abandoned`
+ * lists the claims that still had such a mark. It needs cluster version 3.
+ */
+export const TRACKED_SYNC = {
+  ...SYNC,
+  code: 12,
+  reply: struct({ ...SYNC_REPLY, abandoned: list(text) }),
 };
 
 /** Appends messages to inboxes, skipping the messages that were delivered before. */

@@ -15,7 +15,7 @@ import {
   stopChild,
 } from 'xstate';
 import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
-import { SYNC } from '../../actors/durable/protocol.js';
+import { TRACKED_SYNC } from '../../actors/durable/protocol.js';
 import { instanceRef, type Migrate } from '../../src/entry/durable.js';
 import { order } from './machines.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
@@ -200,7 +200,7 @@ test('promises: a takeover whose reply is lost still starts the promise', async 
   const first = cluster.start(order.provide({ actors: { charge: pending } }));
   await (await first.create('1', { cents: 1 })).send({ type: 'pay' });
   await first.close();
-  cluster.loseReplyOf = SYNC.code;
+  cluster.loseReplyOf = TRACKED_SYNC.code;
   const second = cluster.start(order);
   await cluster.advance(2 * LEASE_MS);
   t.equal(cluster.loseReplyOf, undefined);

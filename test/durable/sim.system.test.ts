@@ -13,7 +13,7 @@ import {
   READ,
   type ReplyOf,
   type RequestOf,
-  SYNC,
+  TRACKED_SYNC,
 } from '../../actors/durable/protocol.js';
 import { durableScenario, instanceRef, type Workflow } from '../../src/entry/durable.js';
 import type { HostPorts } from '../../src/services/durable/ports.js';
@@ -244,7 +244,7 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
   [
     'a lease never expires',
     /no process has taken over/,
-    tampering(SYNC, { request: (it) => ({ ...it, leaseMicros: Infinity }) }),
+    tampering(TRACKED_SYNC, { request: (it) => ({ ...it, leaseMicros: Infinity }) }),
   ],
   [
     'a host does not notice that its lease has expired',
@@ -254,7 +254,7 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
   [
     'notices are dropped',
     /subscriber has missed/,
-    tampering(SYNC, { reply: (it) => ({ ...it, notices: [] }) }),
+    tampering(TRACKED_SYNC, { reply: (it) => ({ ...it, notices: [] }) }),
   ],
 ];
 

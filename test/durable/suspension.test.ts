@@ -163,6 +163,27 @@ for (const delayMs of [0, 3 * LEASE_MS]) {
   });
 }
 
+test('a timer whose assign crashes its process is suspended alone', async (t) => {
+  const cluster = new TestCluster();
+  let crashes = 0;
+  const crash = assign(({ self }) => {
+    if (self.id !== 'bad') return {};
+    crashes++;
+    process.kill();
+    process = cluster.start(auction(crash));
+    return {};
+  });
+  let process: TestProcess = cluster.start(auction(crash));
+  for (const id of ['bad', 'good']) await process.create(id);
+  await cluster.advance(30 * LEASE_MS);
+  t.equal(crashes, 5);
+  t.same(
+    cluster.errors.map(({ code, id }) => [code, id]),
+    [['SUSPENDED', 'bad']],
+  );
+  t.equal((await process.get('good').getSnapshot()).value, 'closed');
+});
+
 test('clean restarts do not count as attempts', async (t) => {
   const cluster = new TestCluster();
   let starts = 0;

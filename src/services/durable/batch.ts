@@ -52,6 +52,8 @@ export type Request =
   | { readonly type: 'check' }
   /** Timers, messages or a migration may need a commit. */
   | { readonly type: 'wake' }
+  /** A host has claimed this version of the instance, and has committed nothing. */
+  | { readonly type: 'abandoned'; readonly version: number }
   /** The host is about to restart the jobs, or they have survived their probation. */
   | { readonly type: 'restarting' | 'survived' }
   | { readonly type: 'delete' | 'retry' | 'skip' };
@@ -145,9 +147,14 @@ export class Batch {
       this.results.push(this.#resume(first));
       return this.#seal();
     }
-    this.#catchUp();
+    if (requests[0]?.type === 'abandoned') {
+      if (requests[0].version === this.#view.version) this.#countAbandoned();
+      this.results.push(undefined);
+      return this.#seal();
+    }
+    this.#catchUp(requests);
     for (const request of requests) {
-      if (needsOwnBatch(request) || this.draft.isFull) break;
+      if (needsOwnBatch(request) || this.#isFull) break;
       this.results.push(this.#handle(request));
       if (request.type === 'read' && request.endsBatch) break;
     }
@@ -173,9 +180,7 @@ export class Batch {
       bytes += step.encoded.length;
     }
     const token = this.#options.randomName();
-    // The jitter separates the next attempts of the instances that shared a crashed process.
-    const jitter = (Number.parseInt(token, 36) % 1000) * backoffFactor(this.progress.attempts);
-    const forMicros = this.#options.leaseMs * (1000 + jitter);
+    const forMicros = 1000 * this.#options.leaseMs + this.#jitterMicros(this.progress.attempts);
     this.#update({ pending, hold: { type: 'locked', token, forMicros } });
     return this.#seal();
   }
@@ -203,6 +208,12 @@ export class Batch {
     }
     this.record = recordOf(this.progress, state);
     return this;
+  }
+
+  /** Pending steps are committed one by one, so that a crash counts against the right step. */
+  get #isFull(): boolean {
+    const left = this.progress.pending.length;
+    return this.draft.isFull || (left > 0 && left < this.#stored.pending.length);
   }
 
   #update(change: Partial<Progress>): void {
@@ -268,14 +279,16 @@ export class Batch {
     return steps;
   }
 
-  #catchUp(): void {
+  #catchUp(requests: readonly Request[]): void {
     const { key } = this.#options;
     const { hold } = this.progress;
     if (hold?.type === 'suspended') this.#blocker = suspended(key, hold.error);
-    else if (this.#isEarly(hold) && hold.ranActions) this.#blocker = backingOff(key, hold.error);
+    else if (this.#isEarly(hold) && (hold.ranActions || !requests.some(triesEarly))) {
+      this.#blocker = backingOff(key, hold.error);
+    }
     if (this.#blocker !== undefined) return;
     for (const step of this.#backlog()) {
-      if (this.draft.isFull) break;
+      if (this.#isFull) break;
       const failure = this.#take(step);
       if (failure !== undefined) {
         this.#failed(step, failure);
@@ -399,6 +412,27 @@ export class Batch {
     return this.#view.idempotencyKeys.includes(key) || this.idempotencyKeys.includes(key);
   }
 
+  /** A guard or an `assign` may have crashed the process, or blocked it forever. */
+  #countAbandoned(): void {
+    const { hold } = this.#stored;
+    const pending = this.#backlog();
+    if (pending.length === 0 || (hold !== undefined && hold.type !== 'backoff')) return;
+    const attempts = this.progress.attempts + 1;
+    const error = `${attempts} attempts at a timer or message failed or stopped their process`;
+    this.#update({ attempts, pending, hold: undefined });
+    if (attempts > restartsMax(this.#options.maxAttempts)) this.#suspend({ error });
+    else if (attempts > 1) {
+      const untilMicros = this.#view.nowMicros + this.#jitterMicros(attempts - 1);
+      this.#update({ hold: { type: 'backoff', error, untilMicros, ranActions: false } });
+    }
+  }
+
+  /** Separates the next attempts of the instances that shared a crashed process. */
+  #jitterMicros(failures: number): number {
+    const perMille = Number.parseInt(this.#options.randomName(), 36) % 1000;
+    return this.#options.leaseMs * perMille * backoffFactor(failures);
+  }
+
   #countRestart({ nextNumber: below }: ActorTree): void {
     const { restarts = 0, survivals = 0 } = this.progress.recovery ?? {};
     const isExhausted = restarts >= restartsMax(this.#options.maxAttempts);
@@ -494,5 +528,9 @@ export class Batch {
 }
 
 function needsOwnBatch({ type }: Request): boolean {
-  return type === 'delete' || type === 'retry' || type === 'skip';
+  return type === 'delete' || type === 'retry' || type === 'skip' || type === 'abandoned';
+}
+
+function triesEarly({ type }: Request): boolean {
+  return type === 'send' || type === 'signal' || type === 'read';
 }

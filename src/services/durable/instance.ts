@@ -169,7 +169,11 @@ export class Instance implements Tenant {
       return;
     }
     for (const update of this.#updates.splice(0)) {
-      if (update.isClaim) this.#wake();
+      if (update.cause === 'abandoned') {
+        const request = { type: 'abandoned', version: update.view.version } as const;
+        this.#calls.unshift({ request, done: () => {} });
+      }
+      if (update.cause !== 'notice') this.#wake();
       this.#adopt(update.view, update.term, update.events);
     }
     // The shard notifies the owner without a watch.

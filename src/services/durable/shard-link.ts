@@ -3,6 +3,7 @@
  * work that is due, and carries the shard's outgoing messages. It has one timer, however many
  * instances the shard has.
  */
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import {
   DELIVER,
   decodeReply,
@@ -10,7 +11,9 @@ import {
   type Operation,
   POLL,
   type ReplyOf,
+  type RequestOf,
   SYNC,
+  TRACKED_SYNC,
   type Transfer,
   type View,
 } from '../../../actors/durable/protocol.js';
@@ -25,11 +28,14 @@ export const HEARTBEATS_PER_LEASE = 5;
 /** The most instances that one `SYNC` claims. */
 const CLAIMS_MAX = 128;
 
+type SyncReply = ReplyOf<typeof SYNC> & { readonly abandoned?: readonly string[] };
+
 /** A view that arrived in a `SYNC`. `term` is the link's term when the request was sent. */
 export interface Update {
   readonly view: View;
   readonly term: number;
-  readonly isClaim: boolean;
+  /** `abandoned` is a claim that follows another claim without a commit. */
+  readonly cause: 'notice' | 'claim' | 'abandoned';
   readonly events: readonly string[];
 }
 
@@ -141,7 +147,7 @@ export class ShardLink {
       ...{ host: name, leaseMicros: 1000 * leaseMs, machines, claimsMax },
       ...{ lastNotice: this.#lastNotice, delivered: this.#delivered.splice(0) },
     };
-    const done = (reply: ReplyOf<typeof SYNC> | ConclaveError): void => {
+    const done = (reply: SyncReply | ConclaveError): void => {
       const hasFailed = reply instanceof ConclaveError || this.#host.isClosed;
       this.#hasFailed = hasFailed;
       if (!hasFailed) this.#synced(reply, term);
@@ -154,7 +160,13 @@ export class ShardLink {
       // A host that could claim none of the due work waits for the next heartbeat.
       else if (!isStarved || reply.claims.length > 0) this.syncIn(reply.dueInMicros);
     };
-    this.request(SYNC, request, done, true);
+    const isOldCluster = this.#host.ports.clusterVersion() <= CLUSTER_VERSION_2;
+    this.request<RequestOf<typeof SYNC>, SyncReply>(
+      isOldCluster ? SYNC : TRACKED_SYNC,
+      request,
+      done,
+      true,
+    );
   }
 
   close(): void {
@@ -178,14 +190,17 @@ export class ShardLink {
     });
   }
 
-  #synced({ notices, claims, transfers }: ReplyOf<typeof SYNC>, term: number): void {
+  #synced({ notices, claims, transfers, abandoned }: SyncReply, term: number): void {
     for (const { number, views, events } of notices) {
       this.#lastNotice = number;
       const [view] = views;
-      if (view !== undefined) this.#host.update({ view, term, isClaim: false, events });
+      if (view !== undefined) this.#host.update({ view, term, cause: 'notice', events });
       else for (const tenant of [...this.tenants]) tenant.resynchronize(false);
     }
-    for (const view of claims) this.#host.update({ view, term, isClaim: true, events: [] });
+    for (const view of claims) {
+      const cause = abandoned?.includes(view.key) ? 'abandoned' : 'claim';
+      this.#host.update({ view, term, cause, events: [] });
+    }
     for (const transfer of transfers) this.#carry(transfer);
   }
 
