@@ -27,8 +27,10 @@ import {
   COMMIT_BEFORE,
   COUNT,
   DELIVER,
+  DEPLOYS_KEY,
   IDEMPOTENCY_KEYS_MAX,
   isFailing,
+  isInState,
   isLocked,
   LEAVE,
   LIST,
@@ -155,7 +157,8 @@ export class DurableMachine implements StateMachine {
 
   memoryUse(): MemoryUse {
     const { size, heapBytes } = this.#table;
-    return { keys: size, heapBytes: heapBytes + this.#outbox.sizeBytes, bufferBytes: 0 };
+    const keys = this.#table.get(DEPLOYS_KEY) === undefined ? size : size - 1;
+    return { keys, heapBytes: heapBytes + this.#outbox.sizeBytes, bufferBytes: 0 };
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -410,7 +413,7 @@ export class DurableMachine implements StateMachine {
     const views: View[] = [];
     let [scanned, bytes] = [0, 0];
     for (const row of this.#table.createdAfter(request.machine, request.cursor)) {
-      if (request.states.every((state) => isIn(row, state))) {
+      if (request.states.every((state) => isInState(row.state, state))) {
         const view = { ...row, nowMicros, isOwner: false, inbox: NONE, idempotencyKeys: NONE };
         views.push(view);
         bytes += bytesOfView(view);
@@ -476,11 +479,6 @@ function rowAfter(before: Row | undefined, commit: Commit, version: number, now:
 /** The idempotency keys that an instance remembers after a commit. */
 export function withKeys(before: readonly string[], added: readonly string[]): readonly string[] {
   return added.length === 0 ? before : before.concat(added).slice(-IDEMPOTENCY_KEYS_MAX);
-}
-
-/** Whether the state with this path is active. */
-function isIn({ state }: Row, path: string): boolean {
-  return state.split('\n').some((leaf) => leaf === path || leaf.startsWith(`${path}.`));
 }
 
 /** Decodes the whole request before `handle` runs, so a malformed request changes nothing. */

@@ -26,6 +26,14 @@ export function keyOf(machine: string, id: string): string {
   return `${machine}/${id}`;
 }
 
+/** The record in which hosts track deploys. It is no instance: no machine has an empty name. */
+export const DEPLOYS_KEY = '/deploys';
+
+/** Whether the `state` of a commit includes the state with this path. */
+export function isInState(state: string, path: string): boolean {
+  return state.split('\n').some((leaf) => leaf === path || leaf.startsWith(`${path}.`));
+}
+
 export function machineOf(key: string): string {
   return key.slice(0, key.indexOf('/'));
 }

@@ -18,13 +18,13 @@ export { ConclaveError } from '../runtime/support/errors.js';
 export type { Migrate, StatePath, StoredState } from '../services/durable/definition.js';
 export type { DurableRef, PendingTimer, SendOptions } from '../services/durable/durable-ref.js';
 export type { MachineOptions, Machines } from '../services/durable/options.js';
+export type { DeployReport, InstanceCounts } from '../services/durable/queries.js';
 export { idempotencyKeyOf, instanceRef, isShutdown } from '../services/durable/references.js';
 export type {
   CloseOptions,
   CreateOptions,
   Durable,
   DurableOptions,
-  InstanceCounts,
   ListOptions,
 } from '../services/durable/start-durable.js';
 export { durableScenario } from '../tools/durable-sim/scenario.js';

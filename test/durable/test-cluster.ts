@@ -8,6 +8,7 @@ import type { EventLoop } from '../../src/runtime/support/event-loop.js';
 import { call, DurableRef } from '../../src/services/durable/durable-ref.js';
 import { Host } from '../../src/services/durable/host.js';
 import { type MachineOptions, settingsOf } from '../../src/services/durable/options.js';
+import { Sweeper } from '../../src/services/durable/sweeper.js';
 import { SimStore } from '../../src/tools/durable-sim/sim-store.js';
 
 interface Timer {
@@ -37,6 +38,8 @@ export class TestCluster {
   loseReplyOf: number | undefined;
   /** Hosts then fetch their notices only with their heartbeats. */
   dropsHints = false;
+  /** Whether new processes upgrade instances in the background. */
+  sweeps = false;
   clusterVersion = CLUSTER_VERSION;
   /** The time that passes between the execution of a request and its reply. */
   replyDelayMs = 0;
@@ -55,6 +58,7 @@ export class TestCluster {
 
   /** Starts a process. Its machine is named `m`, unless the options name other machines. */
   start(machine: AnyStateMachine, options: Partial<MachineOptions> = {}): TestProcess {
+    const settings = settingsOf({ machines: { m: machine }, ...options });
     const life = { isOver: false };
     let held: (() => void)[] | undefined;
     const host: Host = new Host(
@@ -78,10 +82,11 @@ export class TestCluster {
         startJob: (job, checkLease) => job.start(checkLease),
         onError: (error) => this.errors.push(error),
       },
-      settingsOf({ machines: { m: machine }, ...options }),
+      settings,
     );
     this.#hosts.set(host.name, host);
     const backend = { host, timeoutMs: undefined, assertCapacity: () => {} };
+    if (this.sweeps) new Sweeper(backend, settings);
     const get = (id: string, name = 'm') => new DurableRef(backend, keyOf(name, id));
     return {
       get,

@@ -52,6 +52,8 @@ export type Request =
   | { readonly type: 'check' }
   /** Timers, messages or a migration may need a commit. */
   | { readonly type: 'wake' }
+  /** Stores the instance in the form that the deployed machine gives it. */
+  | { readonly type: 'upgrade' }
   /** A host has claimed this version of the instance, and has committed nothing. */
   | { readonly type: 'abandoned'; readonly version: number }
   /** The host is about to restart the jobs, or they have survived their probation. */
@@ -358,6 +360,9 @@ export class Batch {
     } else if (type === 'check') error = this.#blocker;
     else if (type === 'restarting') this.#countRestart(tree);
     else if (type === 'survived') this.#countSurvival();
+    else if (type === 'upgrade' && draft.snapshots.length === 0 && tree.isOutdated) {
+      error = draft.step('its migration', () => {})?.error;
+    }
     return error ?? draft.tree?.snapshot;
   }
 

@@ -2,7 +2,6 @@
 import type {
   AnyActorLogic,
   AnyEventObject,
-  AnyMachineSnapshot,
   AnyStateMachine,
   ContextFrom,
   StateValue,
@@ -69,6 +68,8 @@ export interface Definition {
   readonly migrate: Migrate | undefined;
   /** Names for the actor logic that no `setup()` names. */
   readonly actors: ReadonlyMap<string, AnyActorLogic>;
+  /** The names of all machines of the process. `actors` includes them. */
+  readonly machines: readonly string[];
   readonly constants: Constants;
 }
 
@@ -139,7 +140,7 @@ export function indexPathsOf(value: StateValue, prefix: string | false): readonl
 
 /** The `state` of a commit: the paths of the instance, one per line. */
 export function indexedStateOf(
-  { value, status }: AnyMachineSnapshot,
+  { value, status }: { readonly value: StateValue; readonly status: string },
   isSuspended: boolean,
 ): string {
   return indexPathsOf(value, status === 'error' ? FAILED : isSuspended && SUSPENDED).join('\n');

@@ -181,8 +181,14 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   /** Resolves with the pending timers of the instance and of its children, earliest first. */
   async timers(options?: RequestOptions): Promise<readonly PendingTimer[]> {
     warnOfUnknownOptions('timers', options, CALL_OPTIONS);
-    const view = await this.#read(options);
-    const tree = this.#backend.host.load(view);
+    let view = await this.#read(options);
+    let tree = this.#backend.host.load(view);
+    if (tree.isUpgraded) {
+      // A timer that a deploy has added starts only when the upgrade is committed.
+      await this.getSnapshot(options);
+      view = await this.#read(options);
+      tree = this.#backend.host.load(view);
+    }
     tree.committed(view.nowMicros);
     return tree.timers
       .toSorted((a, b) => deadlineOf(a) - deadlineOf(b))

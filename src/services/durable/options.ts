@@ -26,6 +26,8 @@ export interface MachineOptions<M extends Machines = Machines> {
   readonly constants?: Readonly<Record<string, unknown>>;
   /** For each machine, a function that converts the states of its earlier versions. */
   readonly migrate?: { readonly [Name in keyof M]?: Migrate<M[Name]> };
+  /** The most instances per second that this process checks after a deploy; default 1,000. */
+  readonly upgradesPerSecond?: number;
   /** How long finished instances are kept, in general or per machine; default: forever. */
   readonly expireAfterMs?: number | { readonly [Name in keyof M]?: number };
   /** A process that is silent for this long loses its jobs to other processes; default 5,000. */
@@ -53,6 +55,7 @@ export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
   actors: 0,
   constants: 0,
   migrate: 0,
+  upgradesPerSecond: 0,
   expireAfterMs: 0,
   leaseMs: 0,
   maxAttempts: 0,
@@ -114,13 +117,20 @@ export function settingsOf(options: MachineOptions): HostSettings {
     definitions: new Map(
       entries.map(([name, machine]) => [
         name,
-        { machine, actors, constants, migrate: migrations.get(name) },
+        {
+          machine,
+          actors,
+          machines: Object.keys(machines),
+          constants,
+          migrate: migrations.get(name),
+        },
       ]),
     ),
     expireAfterMs: perMachine('expireAfterMs', expiries, machines, 'a number from 0', (it) => {
       return typeof it === 'number' && it >= 0;
     }),
     concurrency: concurrencyOf(options.concurrency ?? {}, actors),
+    upgradesPerSecond: integer('upgradesPerSecond', options.upgradesPerSecond ?? 1_000, 1, 100_000),
     leaseMs: integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000),
     maxAttempts: integer('maxAttempts', options.maxAttempts ?? 5, 1, ATTEMPTS_MAX),
     repeatActions,

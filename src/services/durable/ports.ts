@@ -24,6 +24,7 @@ export interface HostSettings {
   readonly definitions: ReadonlyMap<string, Definition>;
   readonly expireAfterMs: ReadonlyMap<string, number>;
   readonly concurrency: ReadonlyMap<string, number>;
+  readonly upgradesPerSecond: number;
   readonly leaseMs: number;
   readonly maxAttempts: number;
   readonly repeatActions: boolean;

@@ -1,7 +1,7 @@
 /** `startDurable()`: starts the replicas on worker threads, and a host in the calling thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
 import { stringOf } from '../../../actors/codec/byte-strings.js';
-import { COUNT, idOf, LIST, type View } from '../../../actors/durable/protocol.js';
+import { idOf, type View } from '../../../actors/durable/protocol.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { type ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
@@ -16,16 +16,9 @@ import type { Replicas } from '../../store/replicas/replicas.js';
 import { openStore, type Store } from '../../store/store.js';
 import { KvStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import { inEmptyContext, withEmptyContext } from './async-context.js';
-import { CREATING, FAILED, indexPathsOf, type StatePath, SUSPENDED } from './definition.js';
+import { FAILED, indexPathsOf, type StatePath, SUSPENDED } from './definition.js';
 import { durableMetrics } from './durable-metrics.js';
-import {
-  type Backend,
-  CALL_OPTIONS,
-  call,
-  checkTimeout,
-  DurableRef,
-  query,
-} from './durable-ref.js';
+import { type Backend, CALL_OPTIONS, call, checkTimeout, DurableRef } from './durable-ref.js';
 import { Host } from './host.js';
 import {
   checkedKey,
@@ -35,10 +28,12 @@ import {
   settingsOf,
 } from './options.js';
 import type { HostPorts, HostSettings } from './ports.js';
-import { stateOf } from './progress.js';
+import { countsOf, type DeployReport, dryRun, type InstanceCounts, viewsOf } from './queries.js';
+import { Sweeper } from './sweeper.js';
 import { copyOf } from './values.js';
 
 const CONTENT = { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) };
+const DURABLE_OPTIONS = { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
 const ENDPOINT = 'durable-host';
 /** `close()` waits this long for the store to end the leases. After that, they expire. */
 const LEAVE_MS_MAX = 2_000;
@@ -78,23 +73,6 @@ export interface ListOptions<Machine extends AnyStateMachine> extends RequestOpt
   readonly suspended?: boolean;
 }
 
-/**
- * The number of instances of a machine.
- *
- * @example
- * const { total, states }: InstanceCounts = await durable.count('order');
- * console.log(`${states['paying'] ?? 0} of ${total} orders are being paid`);
- */
-export interface InstanceCounts<Path extends string = string> {
-  readonly total: number;
-  /** The instances with the status `error`. They count in `total`, but not in `states`. */
-  readonly failed: number;
-  /** The instances that wait for `retry()` or `skip()`. They too count only in `total`. */
-  readonly suspended: number;
-  /** By the path of each active state, such as `shipping` and `shipping.packed`; never 0. */
-  readonly states: Readonly<Record<Path, number>> & Readonly<Record<string, number>>;
-}
-
 /** The options of `Durable.close`. */
 export interface CloseOptions {
   /** How long the running promises may take to finish. No new promise starts; default 0. */
@@ -115,8 +93,7 @@ export async function openDurable<M extends Machines>(
   openVisualizer?: (option: unknown) => Promise<DurableVisualizer | undefined>,
 ): Promise<Durable<M>> {
   const given = (options ?? {}) as DurableOptions;
-  const names = { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
-  refuseMisspelt('startDurable', given, names);
+  refuseMisspelt('startDurable', given, DURABLE_OPTIONS);
   const settings = settingsOf(given);
   checkTimeout(given.timeoutMs);
   const forStore = Object.entries(given).filter(([name]) => Object.hasOwn(STORE_OPTIONS, name));
@@ -150,6 +127,7 @@ export class Durable<M extends Machines = Machines> {
   readonly visualizerAddress: string | undefined;
   readonly #backend: Backend;
   readonly #store: KvStore;
+  readonly #sweeper: Sweeper;
 
   /** @internal */
   constructor(
@@ -185,11 +163,17 @@ export class Durable<M extends Machines = Machines> {
       assertCapacity: capacity.assert,
       onTimeout: () => replicas.health.callFailed('TIMEOUT'),
     };
-    replicas.health.collectors.push(durableMetrics(host, (...call) => this.count(...call)));
+    const backend = this.#backend;
+    this.#sweeper = inEmptyContext(() => new Sweeper(backend, settings));
+    const metrics = durableMetrics(host, (machine, options) =>
+      countsOf({ backend, machine, options }),
+    );
+    replicas.health.collectors.push(metrics);
     this.visualizerAddress = visualizer?.address;
     visualizer?.show(this as Durable<Machines>);
     const endLeases = async (): Promise<void> => {
       const ended = new AbortController();
+      this.#sweeper.close();
       inEmptyContext(() => host.close(() => ended.abort()));
       await sleep(LEAVE_MS_MAX, ended);
       forgetResume();
@@ -230,7 +214,7 @@ export class Durable<M extends Machines = Machines> {
   ): AsyncGenerator<{ readonly id: string; readonly snapshot: SnapshotFrom<M[Name]> }, void> {
     this.#checkMachine(machine);
     warnOfUnknownOptions('list', options, { ...CALL_OPTIONS, state: 0, failed: 0, suspended: 0 });
-    const { host } = this.#backend;
+    const backend = this.#backend;
     const state: unknown = options?.state ?? {};
     if (typeof state !== 'string' && typeof state !== 'object') {
       throw usage(`state must be a state value, such as 'paying', not ${String(state)}`);
@@ -241,46 +225,40 @@ export class Durable<M extends Machines = Machines> {
     }
     if (failed && suspended) throw usage('no instance is both failed and suspended; choose one');
     const states = indexPathsOf(state as StateValue, failed ? FAILED : suspended && SUSPENDED);
-    for (const shard of host.links.keys()) {
-      for (let cursor = 0; cursor !== Infinity; ) {
-        const page = await query(this.#backend, shard, LIST, { machine, states, cursor }, options);
-        cursor = page.cursor;
-        for (const view of page.views) {
-          if (stateOf(view.record) !== '') yield listed<SnapshotFrom<M[Name]>>(host, view);
-        }
-      }
+    const isIndexStale =
+      options?.state !== undefined && (await this.#sweeper.isIndexStale(backend, machine, options));
+    for await (const view of viewsOf({ backend, machine, options, isIndexStale }, states)) {
+      yield listed<SnapshotFrom<M[Name]>>(backend.host, view);
     }
   }
 
-  /** Counts the instances in each state. The cost does not depend on the number of instances. */
+  /** Counts the instances in each state. It reads them only while a deploy changes their states. */
   async count<Name extends keyof M & string>(
     machine: Name,
     options?: RequestOptions,
   ): Promise<InstanceCounts<StatePath<M[Name]>>> {
     this.#checkMachine(machine);
     warnOfUnknownOptions('count', options, CALL_OPTIONS);
-    const replies = await Promise.all(
-      this.#backend.host.links.map((_, at) =>
-        query(this.#backend, at, COUNT, { machine }, options),
-      ),
-    );
-    const states = new Map<string, number>();
-    const counts = { total: 0, failed: 0, suspended: 0 };
-    for (const { state, count } of replies.flat()) {
-      if (state === CREATING) continue;
-      counts.total += count;
-      const [prefix] = state.split('.', 1);
-      if (prefix === FAILED || prefix === SUSPENDED) {
-        counts[prefix === FAILED ? 'failed' : 'suspended'] += count;
-        continue;
-      }
-      const paths = state.split('\n').flatMap((leaf) => {
-        return leaf.split('.').map((_, at, names) => names.slice(0, at + 1).join('.'));
-      });
-      for (const path of new Set(paths)) states.set(path, (states.get(path) ?? 0) + count);
-    }
-    states.delete('');
-    return { ...counts, states: Object.fromEntries(states) as never };
+    const backend = this.#backend;
+    const isIndexStale = await this.#sweeper.isIndexStale(backend, machine, options);
+    const counts = await countsOf({ backend, machine, options, isIndexStale });
+    return counts as InstanceCounts<StatePath<M[Name]>>;
+  }
+
+  /**
+   * Reports how many stored instances other machines would upgrade or break. It changes nothing,
+   * and runs no action or promise. The timeout applies to each page.
+   *
+   * @example
+   * const { broken, examples } = await durable.checkDeploy({ machines: { order: next }, migrate });
+   */
+  async checkDeploy<Next extends Machines>(
+    next: MachineOptions<Next>,
+    options?: RequestOptions,
+  ): Promise<DeployReport> {
+    refuseMisspelt('checkDeploy', next ?? {}, DURABLE_OPTIONS);
+    warnOfUnknownOptions('checkDeploy', options, CALL_OPTIONS);
+    return dryRun(this.#backend, settingsOf((next ?? {}) as MachineOptions), options);
   }
 
   /**

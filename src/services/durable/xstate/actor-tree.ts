@@ -7,6 +7,7 @@ import {
   type AnyActorLogic,
   type AnyEventObject,
   type AnyMachineSnapshot,
+  type StateValue,
   type Subscription,
   toObserver,
 } from 'xstate';
@@ -43,7 +44,7 @@ import { JOB_UPDATE, PlaceholderJob, placeholderFor } from './jobs.js';
 import type { Listener, Observers } from './observers.js';
 import { Origins } from './origins.js';
 import { checkXState } from './probe.js';
-import { heldSnapshotOf, restoreHeldSnapshot } from './snapshots.js';
+import { heldSnapshotOf, isSameState, restoreHeldSnapshot } from './snapshots.js';
 
 /** A step fails after this many transitions and events, because it is probably an endless loop. */
 const MICROSTEPS_MAX = 100_000;
@@ -89,6 +90,8 @@ export class ActorTree {
   nextNumber = 0;
   /** Whether loading adapted the instance to a changed machine, and that is not yet committed. */
   isUpgraded = false;
+  /** The root's state value in the record, until the next commit. */
+  storedValue: StateValue | undefined;
   /** Whether plain actions run inside the step. Otherwise they become effects. */
   runsActions = false;
   /** The number of plain actions that the steps have reached. */
@@ -117,6 +120,12 @@ export class ActorTree {
   get origins(): Origins {
     this.#origins ??= new Origins(this);
     return this.#origins;
+  }
+
+  /** Also true if a deploy has only added child states, which the index does not have yet. */
+  get isOutdated(): boolean {
+    const { storedValue, snapshot } = this;
+    return this.isUpgraded || !isSameState(storedValue ?? snapshot.value, snapshot.value);
   }
 
   get isFinished(): boolean {
@@ -231,6 +240,7 @@ export class ActorTree {
   committed(nowMicros: number): void {
     for (const timer of this.timers) timer.startMicros ??= nowMicros;
     this.isUpgraded = false;
+    this.storedValue = undefined;
   }
 
   /** The numbers of the timers that are due, earliest first. */

@@ -318,7 +318,7 @@ function labelOf(logic: AnyActorLogic): string {
 const knownDigests = new WeakMap<AnyActorLogic, number>();
 
 /** An FNV-1a hash of the source code of a job or reducer, or of the states of a machine. */
-function digestOf(logic: AnyActorLogic): number {
+export function digestOf(logic: AnyActorLogic): number {
   let digest = knownDigests.get(logic);
   if (digest !== undefined) return digest;
   const text = isMachine(logic)

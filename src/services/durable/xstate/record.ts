@@ -265,6 +265,13 @@ export function loadTree(
   return tree;
 }
 
+/** The root's state as it is stored, which needs no machine. */
+export function storedSnapshotOf(record: string): Pick<MachineState, 'value'> & Snapshot {
+  const [, , , [root]] = decode(stateOf(record)) as StoredRecord;
+  const [value, , , result] = (root as StoredActor)[3] as StoredMachine;
+  return { value, status: result?.status ?? 'active' };
+}
+
 function createActor(tree: ActorTree, stored: StoredActor, origin: Origin | undefined): void {
   const { definition, key } = tree.options;
   const [number, kind, , , parentNumber, id = '', src = '', systemId, syncSnapshot = false] =

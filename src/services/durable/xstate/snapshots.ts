@@ -106,6 +106,6 @@ function withStates(snapshot: AnyMachineSnapshot, nodes: AnyStateNode[]): AnyMac
   return Object.assign(stopped, { status: snapshot.status });
 }
 
-function isSameState(a: StateValue, b: StateValue): boolean {
+export function isSameState(a: StateValue, b: StateValue): boolean {
   return leavesOf(a).toSorted().join('\n') === leavesOf(b).toSorted().join('\n');
 }

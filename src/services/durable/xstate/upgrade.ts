@@ -12,7 +12,7 @@ import type {
 import { idOf } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { leavesOf } from '../definition.js';
-import { type ActorTree, microsOf } from './actor-tree.js';
+import { type ActorTree, microsOf, type Timer } from './actor-tree.js';
 import {
   type Actor,
   catalogOf,
@@ -24,6 +24,7 @@ import {
   nodesOf,
   STOPPED,
 } from './internals.js';
+import { digestOf } from './origins.js';
 import { type SnapshotData, snapshotOf } from './snapshots.js';
 
 /** The timers and actors that the active states declare. A record stores them for comparison. */
@@ -35,7 +36,8 @@ export interface Declarations {
   readonly completed: readonly string[];
 }
 
-type Invoke = readonly [id: string, src: string];
+/** Only its position names inline logic, so a record also has its hash. Older records lack it. */
+type Invoke = readonly [id: string, src: string, digest?: number];
 
 export interface MachineState extends Declarations, SnapshotData {
   readonly version: string | undefined;
@@ -48,7 +50,11 @@ export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
   const invokes: Invoke[] = [];
   for (const { config, after, invoke } of nodes.filter(declaresAny)) {
     if (config.after) delays.push(...new Set(after.map(({ eventType }) => eventType)));
-    for (const { id, src } of invoke) invokes.push([id, String(src)]);
+    for (const [at, { id, src }] of invoke.entries()) {
+      const logic = (Array.isArray(config.invoke) ? config.invoke[at] : config.invoke).src;
+      const name = String(src);
+      invokes.push(typeof logic === 'string' ? [id, name] : [id, name, digestOf(logic)]);
+    }
   }
   return { delays, invokes, completed: completedOf(nodes).map(({ path }) => path.join('.')) };
 }
@@ -81,6 +87,7 @@ export class Upgrade {
   readonly #tree: ActorTree;
   readonly #isMissing: (actor: Actor) => boolean;
   readonly #changed = new Map<Actor, MachineState>();
+  readonly #migrated = new Set<Actor>();
 
   constructor(tree: ActorTree, isMissing: (actor: Actor) => boolean) {
     this.#tree = tree;
@@ -97,7 +104,9 @@ export class Upgrade {
     const { value, context, version } = stored;
     const snapshot = snapshotOf(machine, stored);
     actor.machineVersion = version;
+    if (actor._parent === undefined) this.#tree.storedValue = value;
     if (!isRunning(actor) && actor._parent !== undefined) return snapshot;
+    if (snapshot !== undefined && isRunning(actor)) this.#refuseMovedLogic(actor, snapshot, stored);
     const problem = this.#problemOf(actor, snapshot, stored);
     const isOutdated = definition.migrate !== undefined && version !== machine.version;
     if (snapshot !== undefined && problem === undefined && !isOutdated) {
@@ -119,6 +128,7 @@ export class Upgrade {
     }
     actor.machineVersion = machine.version;
     this.#changed.set(actor, stored);
+    this.#migrated.add(actor);
     return migrated;
   }
 
@@ -127,6 +137,7 @@ export class Upgrade {
     const tree = this.#tree;
     for (const [actor, stored] of this.#changed) {
       tree.isUpgraded = true;
+      if (!this.#migrated.has(actor)) this.#refuseFiredDelay(actor, stored);
       const update = (): void => {
         if (!isRunning(actor)) return;
         this.#updateInvokes(actor, stored);
@@ -146,6 +157,36 @@ export class Upgrade {
       const problem = `the logic '${actor.src}' of its actor '${actor.id}' no longer exists`;
       const advice = "list the logic under that name in the option 'actors'";
       throw this.#refusal(tree.root, tree.snapshot.value, problem, advice);
+    }
+  }
+
+  /** A running actor must not continue with the logic of its sibling. */
+  #refuseMovedLogic(actor: Actor, snapshot: AnyMachineSnapshot, stored: MachineState): void {
+    for (const [id, src, digest] of stored.invokes) {
+      if (digest === undefined) continue;
+      const { invokes } = declarationsOf(snapshot._nodes);
+      const inPlace = invokes.find((it) => it[0] === id && it[1] === src);
+      if (inPlace === undefined || inPlace[2] === digest) continue;
+      const isNew = (it: Invoke) =>
+        !stored.invokes.some((old) => old[1] === it[1] && old[2] === it[2]);
+      if (!invokes.some((it) => it[2] === digest && isNew(it))) continue;
+      const problem = `the change is ambiguous, because the inline logic of '${id}' has moved`;
+      throw this.#refusal(actor, stored.value, problem, "keep the order of the state's invokes");
+    }
+  }
+
+  /** A new delay may be the edit of one that has fired already, or a further timer. */
+  #refuseFiredDelay(actor: Actor, stored: MachineState): void {
+    const nodes: readonly AnyStateNode[] = machineSnapshotOf(actor)._nodes;
+    const { delays } = declarationsOf(nodes);
+    const pending = this.#tree.timers.filter((it) => it.source === actor).map((it) => it.id);
+    const fired = stored.delays.filter((it) => !delays.includes(it) && !pending.includes(it));
+    for (const { id, after } of nodes) {
+      const old = fired.find((it) => it.endsWith(`.${id}`));
+      if (!old || after.every((it) => stored.delays.includes(it.eventType))) continue;
+      const problem = `the change is ambiguous, because the replaced timer '${old}' has fired`;
+      const advice = "change 'version' and add 'migrate' to start the new timer";
+      throw this.#refusal(actor, stored.value, problem, advice);
     }
   }
 
@@ -201,7 +242,7 @@ export class Upgrade {
   /** Continues a renamed actor. A job keeps its input and its idempotency key. */
   #carryOver(parent: Actor, definition: InvokeDefinition, unused: Set<Actor>): boolean {
     const { id, src } = definition;
-    const old = [...unused].find((it) => it.id === id) ?? [...unused].find((it) => it.src === src);
+    const old = predecessorOf(parent, definition, [...unused]);
     if (old === undefined) return false;
     const logic = logicOf(parent, definition);
     const wasJob = old.jobLogic !== undefined || this.missingJobs.has(old);
@@ -234,9 +275,7 @@ export class Upgrade {
     for (const node of nodes as readonly AnyStateNode[]) {
       for (const [id, delay] of new Map(node.after.map((it) => [it.eventType, it.delay]))) {
         if (stored.delays.includes(id)) continue;
-        const old =
-          removed.find((it) => it.id?.startsWith(`xstate.after.${delay}.`)) ??
-          removed.find((it) => it.id?.endsWith(`.${node.id}`));
+        const old = replacedTimerOf(removed, nodes, node, delay);
         const given = typeof delay === 'string' ? machine.implementations.delays[delay] : delay;
         const delayMicros = old?.id?.startsWith(`xstate.after.${delay}.`)
           ? old.delayMicros
@@ -269,6 +308,45 @@ export class Upgrade {
     const remedy = `The record is kept: deploy the previous machine, or ${advice}`;
     return new ConclaveError('INCOMPATIBLE', `cannot load ${what}: ${problem}. ${remedy}`);
   }
+}
+
+/** The actor that an `invoke` continues. Throws if there are several candidates. */
+function predecessorOf(
+  parent: Actor,
+  { id, src }: InvokeDefinition,
+  unused: readonly Actor[],
+): Actor | undefined {
+  const { invokes } = declarationsOf(machineSnapshotOf(parent)._nodes);
+  const isPositional = (name: string): boolean => /^\d+\./.test(name);
+  // An id that XState derives from a position is weaker evidence than the name of the logic.
+  const followsId = (it: Actor): boolean =>
+    invokes.some(([other]) => other === it.id) &&
+    !(isPositional(it.id) && invokes.some(([, other]) => other === it.src));
+  const sameId = unused.find((it) => it.id === id && followsId(it));
+  const sameLogic = unused.filter((it) => it.src === src && !followsId(it));
+  if (sameId !== undefined || sameLogic.length <= 1) return sameId ?? sameLogic[0];
+  throw new Error(`it is ambiguous which '${src}' becomes '${id}'; keep the ids of the invokes`);
+}
+
+/** The timer of the same state or, after a rename, of a former state with the same delay. */
+function replacedTimerOf(
+  removed: readonly Timer[],
+  active: readonly AnyStateNode[],
+  node: AnyStateNode,
+  delay: unknown,
+): Timer | undefined {
+  const belongsTo = ({ id }: AnyStateNode, timer: Timer) => timer.id?.endsWith(`.${id}`);
+  const own = removed.find((it) => belongsTo(node, it));
+  if (own !== undefined) return own;
+  const isRelated = (it: AnyStateNode): boolean => {
+    return it.path.every((name, at) => name === (node.path[at] ?? name));
+  };
+  // A timer may move to a parent or child state, but not to another parallel region.
+  const [first, ...others] = removed
+    .filter((it) => it.id?.startsWith(`xstate.after.${delay}.`))
+    .filter((it) => active.every((other) => isRelated(other) || !belongsTo(other, it)));
+  if (others.every((it) => it.startMicros === first?.startMicros)) return first;
+  throw new Error(`it is ambiguous which timer '${node.id}' continues; keep the states' ids`);
 }
 
 function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {

@@ -1,0 +1,141 @@
+/** The queries over all instances of a machine: counts, lists, and the dry run of a deploy. */
+import { COUNT, isInState, LIST, type View } from '../../../actors/durable/protocol.js';
+import type { ConclaveError } from '../../runtime/support/errors.js';
+import type { RequestOptions } from '../../store/clients/base-client.js';
+import { CREATING, FAILED, indexedStateOf, SUSPENDED } from './definition.js';
+import { Draft } from './draft.js';
+import { type Backend, query } from './durable-ref.js';
+import type { Host } from './host.js';
+import { loadFailure } from './instance-errors.js';
+import type { HostSettings } from './ports.js';
+import { progressOf, stateOf } from './progress.js';
+import { storedSnapshotOf } from './xstate/record.js';
+
+/**
+ * The number of instances of a machine.
+ *
+ * @example
+ * const { total, states }: InstanceCounts = await durable.count('order');
+ * console.log(`${states['paying'] ?? 0} of ${total} orders are being paid`);
+ */
+export interface InstanceCounts<Path extends string = string> {
+  readonly total: number;
+  /** The instances with the status `error`. They count in `total`, but not in `states`. */
+  readonly failed: number;
+  /** The instances that wait for `retry()` or `skip()`. They too count only in `total`. */
+  readonly suspended: number;
+  /** By the path of each active state, such as `shipping` and `shipping.packed`; never 0. */
+  readonly states: Readonly<Record<Path, number>> & Readonly<Record<string, number>>;
+}
+
+/**
+ * The effect that a deploy would have on the stored instances.
+ *
+ * @example
+ * const { broken, examples }: DeployReport = await durable.checkDeploy({ machines: { order } });
+ */
+export interface DeployReport {
+  readonly total: number;
+  /** The instances that the deploy would change. */
+  readonly upgraded: number;
+  /** The instances that the new machines would refuse. */
+  readonly broken: number;
+  /** The errors of the first ten broken instances. Each has a `machine` and an `id`. */
+  readonly examples: readonly ConclaveError[];
+}
+
+export interface MachineQuery {
+  readonly backend: Backend;
+  readonly machine: string;
+  readonly options: RequestOptions | undefined;
+  /** A deploy may change the states of instances, so the query must load each instance. */
+  readonly isIndexStale?: boolean;
+}
+
+const EXAMPLES_MAX = 10;
+
+/** The instances that are in all of the given states. */
+export async function* viewsOf(
+  { backend, machine, options, isIndexStale }: MachineQuery,
+  paths: readonly string[] = [],
+): AsyncGenerator<View, void> {
+  const [states, unchecked] = isIndexStale ? [[], paths] : [paths, []];
+  for (const shard of backend.host.links.keys()) {
+    for (let cursor = 0; cursor !== Infinity; ) {
+      const page = await query(backend, shard, LIST, { machine, states, cursor }, options);
+      cursor = page.cursor;
+      for (const view of page.views) {
+        if (stateOf(view.record) === '') continue;
+        const state = unchecked.length > 0 ? upgradedStateOf(backend.host, view) : '';
+        if (unchecked.every((path) => isInState(state, path))) yield view;
+      }
+    }
+  }
+}
+
+export async function countsOf(given: MachineQuery): Promise<InstanceCounts> {
+  const { backend, machine, options } = given;
+  const states = new Map<string, number>();
+  const counts = { total: 0, failed: 0, suspended: 0 };
+  const add = (state: string, count: number): void => {
+    const [prefix] = state.split('.', 1);
+    counts.total += count;
+    if (prefix === FAILED) counts.failed += count;
+    else if (prefix === SUSPENDED) counts.suspended += count;
+    else for (const path of pathsOf(state)) states.set(path, (states.get(path) ?? 0) + count);
+  };
+  if (given.isIndexStale) {
+    for await (const view of viewsOf(given)) add(upgradedStateOf(backend.host, view), 1);
+  } else {
+    const { links } = backend.host;
+    const replies = links.map((_, at) => query(backend, at, COUNT, { machine }, options));
+    for (const { state, count } of (await Promise.all(replies)).flat()) {
+      if (state !== CREATING) add(state, count);
+    }
+  }
+  states.delete('');
+  return { ...counts, states: Object.fromEntries(states) };
+}
+
+/** The paths of the leaf states and of their ancestors. */
+function pathsOf(state: string): ReadonlySet<string> {
+  const paths = state.split('\n').flatMap((leaf) => {
+    return leaf.split('.').map((_, at, names) => names.slice(0, at + 1).join('.'));
+  });
+  return new Set(paths);
+}
+
+/** An instance that cannot be upgraded stays in its stored state. */
+function upgradedStateOf(host: Host, view: View): string {
+  const isSuspended = progressOf(view.record).hold?.type === 'suspended';
+  try {
+    return indexedStateOf(host.load(view).snapshot, isSuspended);
+  } catch {
+    return indexedStateOf(storedSnapshotOf(view.record), isSuspended);
+  }
+}
+
+/** Upgrades each instance in memory, and discards the result with its effects. */
+export async function dryRun(
+  backend: Backend,
+  { definitions, maxRecordBytes }: HostSettings,
+  options: RequestOptions | undefined,
+): Promise<DeployReport> {
+  const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };
+  for (const [machine, definition] of definitions) {
+    for await (const view of viewsOf({ backend, machine, options })) {
+      const given = { key: view.key, definition, maxRecordBytes, post: () => {} };
+      const draft = new Draft(given, view, undefined, 'postpone', true);
+      report.total++;
+      try {
+        if (!draft.load()?.isOutdated) continue;
+        const failure = draft.step('its migration', () => {});
+        if (failure !== undefined) throw failure.error;
+        report.upgraded++;
+      } catch (error) {
+        if (report.broken++ < EXAMPLES_MAX) report.examples.push(loadFailure(view.key, error));
+      }
+    }
+  }
+  return report;
+}

@@ -1,0 +1,217 @@
+/**
+ * Upgrades the stored instances after a deploy. One record holds a fingerprint of each deployed
+ * machine, and the position of its sweep. At each heartbeat, a host replaces any fingerprint that
+ * differs from its own. A fingerprint that lasts for a lease is therefore that of all live hosts,
+ * and only then does the sweep run. It needs cluster version 3, because older hosts cannot object.
+ */
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import {
+  COMMIT,
+  COUNT,
+  DEPLOYS_KEY,
+  LIST,
+  READ,
+  shardOf,
+  type View,
+} from '../../../actors/durable/protocol.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import type { Timer } from '../../runtime/support/event-loop.js';
+import type { RequestOptions } from '../../store/clients/base-client.js';
+import { type Backend, call, query } from './durable-ref.js';
+import type { HostSettings } from './ports.js';
+import { stateOf } from './progress.js';
+import { HEARTBEATS_PER_LEASE } from './shard-link.js';
+import { decode, encode } from './values.js';
+import { type Fingerprint, fingerprintOf } from './xstate/fingerprint.js';
+
+interface Deploy extends Fingerprint {
+  /** When a host stored this fingerprint. It also identifies the sweep. */
+  readonly sinceMicros: number;
+  /** The next page of the sweep. `shard` is Infinity when the sweep is complete. */
+  readonly shard: number;
+  readonly cursor: number;
+  /** Whether an instance may be indexed under another state than it has after its upgrade. */
+  readonly isIndexStale: boolean;
+}
+
+type Deploys = Map<string, Deploy>;
+
+/** The sweep spreads each second's instances over this many groups. */
+const GROUPS_PER_SECOND = 20;
+/** A host reports this many instances that it cannot upgrade. `checkDeploy` counts them all. */
+const REPORTS_MAX = 100;
+const COMPLETE = { shard: Infinity, cursor: 0, isIndexStale: false };
+
+export class Sweeper {
+  readonly #backend: Backend;
+  readonly #settings: HostSettings;
+  readonly #fingerprints = new Map<string, Fingerprint>();
+  readonly #shard: number;
+  readonly #heartbeat: Timer;
+  readonly #running = new Set<'announce' | 'sweep'>();
+  /** The machines that had no instances when this host started. They need no first sweep. */
+  readonly #unused: Promise<readonly string[]>;
+  #known: Deploys = new Map();
+  #pause: Timer | undefined;
+  #reported = 0;
+
+  constructor(backend: Backend, settings: HostSettings) {
+    const { host } = backend;
+    this.#backend = { host, timeoutMs: undefined, assertCapacity: backend.assertCapacity };
+    this.#settings = settings;
+    this.#shard = shardOf(DEPLOYS_KEY, host.links.length);
+    for (const [name, it] of settings.definitions) this.#fingerprints.set(name, fingerprintOf(it));
+    this.#unused = this.#findUnused().catch(() => []);
+    const announce = (): void => this.#start('announce', () => this.#announce());
+    this.#heartbeat = host.ports.loop.every(host.leaseMs / HEARTBEATS_PER_LEASE, announce);
+    announce();
+  }
+
+  close(): void {
+    for (const timer of [this.#heartbeat, this.#pause]) this.#backend.host.ports.loop.cancel(timer);
+  }
+
+  /** Whether a query by state must load the instances, instead of relying on the index. */
+  async isIndexStale(
+    backend: Backend,
+    machine: string,
+    options?: RequestOptions,
+  ): Promise<boolean> {
+    const view = await query(backend, this.#shard, READ, { host: '', key: DEPLOYS_KEY }, options);
+    return this.#replacing(machine, deploysOf(view).get(machine), 0).isIndexStale;
+  }
+
+  /** Runs a task unless it is running. If a request fails, the next heartbeat starts it again. */
+  #start(task: 'announce' | 'sweep', run: () => Promise<void>): void {
+    if (this.#running.has(task) || this.#isOldCluster) return;
+    this.#running.add(task);
+    const end = (): void => void this.#running.delete(task);
+    run().then(end, end);
+  }
+
+  get #isOldCluster(): boolean {
+    return this.#backend.host.ports.clusterVersion() <= CLUSTER_VERSION_2;
+  }
+
+  async #findUnused(): Promise<readonly string[]> {
+    if (this.#isOldCluster) return [];
+    const { machines, links } = this.#backend.host;
+    const count = (machine: string) => {
+      return Promise.all(links.map((_, at) => query(this.#backend, at, COUNT, { machine }, {})));
+    };
+    const counts = await Promise.all(machines.map(count));
+    return machines.filter((_, at) => counts[at]?.flat().length === 0);
+  }
+
+  /** Returns the stored deploy if it is this host's, or else the deploy that replaces it. */
+  #replacing(machine: string, stored: Deploy | undefined, sinceMicros: number): Deploy {
+    const own = this.#fingerprints.get(machine) as Fingerprint;
+    if (stored?.states === own.states && stored.work === own.work) return stored;
+    const isIndexStale =
+      this.#settings.definitions.get(machine)?.migrate !== undefined ||
+      (stored !== undefined && (stored.isIndexStale || stored.states !== own.states));
+    return { ...own, sinceMicros, shard: 0, cursor: 0, isIndexStale };
+  }
+
+  async #announce(): Promise<void> {
+    const { machines, leaseMs } = this.#backend.host;
+    const unused = await this.#unused;
+    const { nowMicros } = await this.#change((deploys, view) => {
+      for (const machine of machines) {
+        const stored = deploys.get(machine);
+        const own = this.#replacing(machine, stored, view.nowMicros);
+        deploys.set(machine, !stored && unused.includes(machine) ? { ...own, ...COMPLETE } : own);
+      }
+    });
+    for (const machine of machines) {
+      const deploy = this.#known.get(machine) as Deploy;
+      const isAgreed = nowMicros >= deploy.sinceMicros + 1000 * leaseMs;
+      if (isAgreed && deploy.shard < Infinity)
+        this.#start('sweep', () => this.#sweep(machine, deploy));
+    }
+  }
+
+  /** Hosts may sweep the same page, which is harmless. The stored position only advances. */
+  async #sweep(machine: string, { sinceMicros }: Deploy): Promise<void> {
+    const { host } = this.#backend;
+    const rate = this.#settings.upgradesPerSecond;
+    const size = Math.ceil(rate / GROUPS_PER_SECOND);
+    const current = (deploys = this.#known): Deploy | undefined => {
+      const deploy = deploys.get(machine);
+      return deploy?.sinceMicros === sinceMicros && deploy.shard < Infinity ? deploy : undefined;
+    };
+    for (let deploy = current(); deploy !== undefined; deploy = current()) {
+      const { shard, cursor } = deploy;
+      const page = await query(this.#backend, shard, LIST, { machine, states: [], cursor }, {});
+      for (let at = 0; at < page.views.length; at += size) {
+        if (current() === undefined) return;
+        const group = page.views.slice(at, at + size);
+        await Promise.all(group.map((view) => this.#upgrade(view)));
+        if (host.isClosed) return;
+        await new Promise<void>((resolve) => {
+          this.#pause = host.ports.loop.after((1000 * group.length) / rate, resolve);
+        });
+      }
+      const nextShard = shard + 1 < host.links.length ? { shard: shard + 1, cursor: 0 } : COMPLETE;
+      const next = page.cursor < Infinity ? { cursor: page.cursor } : nextShard;
+      await this.#change((deploys) => {
+        const it = current(deploys);
+        if (it?.shard === shard && it.cursor === cursor) deploys.set(machine, { ...it, ...next });
+      });
+    }
+  }
+
+  /** Reports an instance that cannot be upgraded. Throws only an error that a retry may cure. */
+  async #upgrade(view: View): Promise<void> {
+    const { host } = this.#backend;
+    if (stateOf(view.record) === '') return;
+    try {
+      if (!host.load(view).isOutdated) return;
+      await call(this.#backend, view.key, undefined, () => ({ type: 'upgrade' }));
+    } catch (error) {
+      if (!(error instanceof ConclaveError)) throw error;
+      const isTooLarge = error.code === 'LIMIT' && error.cause !== undefined;
+      if (isTooLarge || ['INCOMPATIBLE', 'STEP_FAILED'].includes(error.code)) {
+        if (this.#reported++ < REPORTS_MAX) host.ports.onError(error);
+      } else if (error.code !== 'NOT_FOUND') throw error;
+    }
+  }
+
+  /** Reads the record, and commits the edit if it changes anything. Repeats after a conflict. */
+  async #change(edit: (deploys: Deploys, view: View) => void): Promise<View> {
+    const target = { host: this.#backend.host.name, key: DEPLOYS_KEY };
+    let view = await query(this.#backend, this.#shard, READ, target, {});
+    for (;;) {
+      const deploys = deploysOf(view);
+      const before = new Map(deploys);
+      edit(deploys, view);
+      this.#known = deploys;
+      if ([...deploys].every(([machine, it]) => it === before.get(machine))) return view;
+      const expected = view.record === '' ? 0 : view.version;
+      const commit = { ...PLAIN_COMMIT, ...target, expected, record: encode([...deploys]) };
+      const [newer] = (await query(this.#backend, this.#shard, COMMIT, commit, {})).views;
+      if (newer === undefined) return view;
+      view = newer;
+    }
+  }
+}
+
+/** The fields of a commit that stores only a record. */
+const PLAIN_COMMIT = {
+  leaseMicros: 0,
+  conflicts: 0,
+  state: '',
+  jobs: 'none',
+  timerAtMicros: Infinity,
+  timerInMicros: Infinity,
+  isFinished: false,
+  idempotencyKeys: [],
+  consumed: 0,
+  messages: [],
+  isRefusable: false,
+  events: [],
+} as const;
+
+function deploysOf({ record }: View): Deploys {
+  return new Map(record === '' ? [] : (decode(record) as [string, Deploy][]));
+}

@@ -1,0 +1,34 @@
+/** Hashes the parts of a definition that decide how a stored instance is upgraded. */
+import { createHash } from 'node:crypto';
+import type { Definition } from '../definition.js';
+import { catalogOf, machinesIn, nodesOf } from './internals.js';
+import { declarationsOf } from './upgrade.js';
+
+export interface Fingerprint {
+  /** A change may move instances to other states. */
+  readonly states: string;
+  /** A change may start or stop timers and actors. */
+  readonly work: string;
+}
+
+/** It omits source code, which may differ between two builds of the same machine. */
+export function fingerprintOf({ machine, migrate, actors, machines }: Definition): Fingerprint {
+  const states: unknown[] = [migrate !== undefined];
+  const work: unknown[] = [];
+  // Processes may differ in their other machines without disagreeing about this one.
+  const spawnable = [...actors].filter(([name]) => !machines.includes(name)).map(([, it]) => it);
+  for (const it of machinesIn([machine, ...spawnable])) {
+    states.push(it.version);
+    work.push([...catalogOf(it).keys()]);
+    for (const node of nodesOf(it).values()) {
+      const always = node.always?.map(({ guard, target }) => !guard && target?.map(({ id }) => id));
+      states.push([node.id, node.path, node.type, always]);
+      work.push([declarationsOf([node]).delays, node.invoke.map(({ id, src }) => [id, src])]);
+    }
+  }
+  return { states: hashOf(states), work: hashOf(work) };
+}
+
+function hashOf(parts: unknown): string {
+  return createHash('sha256').update(JSON.stringify(parts)).digest('base64url');
+}
