@@ -1,6 +1,15 @@
 /** Plain actions run inside their step, at most once, and only for a committed event. */
 import { test } from 'tap';
-import { assign, createMachine, emit, fromCallback, fromPromise, log, sendTo } from 'xstate';
+import {
+  type AnyEventObject,
+  assign,
+  createMachine,
+  emit,
+  fromCallback,
+  fromPromise,
+  log,
+  sendTo,
+} from 'xstate';
 import { CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
 import { COMMIT, HEADER, READ } from '../../actors/durable/protocol.js';
 import { TestCluster } from './test-cluster.js';
@@ -66,6 +75,13 @@ test("an action that throws in a child takes the parent's onError", async (t) =>
   });
   const ref = await new TestCluster().start(order).create('1');
   t.equal((await ref.waitFor((it) => !it.matches('paying'))).value, 'cancelled');
+});
+
+test("a step with an action gets a promise's result as it was returned", async (t) => {
+  const take = assign(({ event }) => ({ first: (event as AnyEventObject)['output'].shift() }));
+  const invoke = { src: fromPromise(async () => [1, 2]), onDone: { actions: [take, () => {}] } };
+  const ref = await new TestCluster().start(createMachine({ invoke } as never)).create('1');
+  t.equal((await ref.waitFor(({ context }) => context.first)).context.first, 1);
 });
 
 test('competing processes run each action once, and subscribers see no lock', async (t) => {

@@ -185,10 +185,11 @@ export class ActorTree {
     this.signal({ incarnation, to, event });
   }
 
+  /** Copies the event, as `send` does. */
   signal(signal: Signal): void {
     if (!this.accepts(signal)) return;
-    const { to, event } = signal;
-    const target = this.actors.get(to) as Actor;
+    const event = rebind(signal.event, this.resolve);
+    const target = this.actors.get(signal.to) as Actor;
     const failure = event.type === JOB_UPDATE ? event['snapshot'] : undefined;
     this.step(() => this.#relay(target, event), failure);
   }
