@@ -72,6 +72,8 @@ export interface BatchOptions extends DraftOptions {
 
 /** A record keeps this many characters of an error's message. */
 const ERROR_CHARS_MAX = 2_000;
+/** A blocked instance keeps this many events of its actors, and reports further ones as errors. */
+const PENDING_MAX = 1_000;
 const INTERRUPTED = 'a process stopped during a step whose plain actions may have run';
 const MESSAGE: PendingStep = { type: 'message' };
 
@@ -242,8 +244,20 @@ export class Batch {
     }
     const failure = (tree?.isUpgraded || isRevived) && this.draft.step('its migration', () => {});
     if (failure) return failure.error;
+    if (tree?.isUpgraded) this.#renumberTimers(tree);
     if (hold?.type === 'locked') this.#breakLock(hold.token);
     return undefined;
+  }
+
+  /** A migration may replace a pending timer. Its successors keep its place if they are due. */
+  #renumberTimers({ timers }: ActorTree): void {
+    const { pending } = this.progress;
+    const at = pending.findIndex((it) => {
+      return it.type === 'timer' && !timers.some(({ number }) => number === it.number);
+    });
+    if (at < 0) return;
+    const due = this.#backlog().filter((it) => it.type === 'timer' && !pending.includes(it));
+    this.#update({ pending: pending.toSpliced(at, 0, ...due) });
   }
 
   /** It is unknown which actions ran and whether they threw, so the steps cannot just continue. */
@@ -356,7 +370,7 @@ export class Batch {
       error = this.#handleResult(tree, request.signal);
     } else if (type === 'send' || type === 'signal') {
       if (this.#blocker === undefined) error = this.#apply(request)?.error;
-      else if (!this.#isDuplicate(request)) error = this.#blocker;
+      else if (!this.#isDuplicate(request) && !this.#defer(request)) error = this.#blocker;
     } else if (type === 'check') error = this.#blocker;
     else if (type === 'restarting') this.#countRestart(tree);
     else if (type === 'survived') this.#countSurvival();
@@ -366,15 +380,32 @@ export class Batch {
     return error ?? draft.tree?.snapshot;
   }
 
+  /** Stores an actor's event until the instance continues, because no caller can repeat it. */
+  #defer(request: EventRequest): boolean {
+    if (request.type !== 'signal' || this.draft.mode === 'postpone') return false;
+    const pending = this.#backlog();
+    const bytes = pending.reduce(
+      (sum, it) => sum + (it.type === 'call' ? it.encoded.length : 0),
+      0,
+    );
+    const step = this.#encode(request, BATCH_BYTES - bytes);
+    if (step.encoded === '' || pending.length >= PENDING_MAX) return false;
+    this.#update({ pending: [...pending, step] });
+    return true;
+  }
+
   /** Stores a result that cannot be applied now, so that its job does not run again. */
   #handleResult(tree: ActorTree, signal: Signal): ConclaveError | undefined {
-    if (!tree.accepts(signal)) return undefined;
+    const isStored = this.progress.pending.some((it) => it.type === 'call' && it.job === signal.to);
+    if (isStored || !tree.accepts(signal)) return undefined;
     const request = { type: 'signal', signal } as const;
     const failure = this.#blocker === undefined ? this.#apply(request) : undefined;
     const error = failure?.error ?? this.#blocker;
     if (error === undefined || this.draft.mode === 'postpone') return error;
     let step = this.#encode(request);
     if (step.encoded === '') {
+      // The machine has not seen this result yet. The host keeps it, and offers it again.
+      if (failure === undefined) return error;
       step = this.#rejection(signal.to, `the result cannot be stored, and ${error.message}`);
     }
     if (failure !== undefined) this.#failed(step, failure);
@@ -385,6 +416,8 @@ export class Batch {
   #apply(request: EventRequest): StepFailure | undefined {
     if (request.type === 'signal') return this.#signal(request.signal);
     if (this.#isDuplicate(request)) return undefined;
+    // A failed instance ignores the event. Its key must stay unused for a resend after `retry()`.
+    if (this.draft.load()?.snapshot.status === 'error') return undefined;
     const { event, idempotencyKey } = request;
     const failure = this.draft.step(`the event '${event.type}'`, (it) => it.send(event));
     if (!failure && idempotencyKey !== undefined) this.idempotencyKeys.push(idempotencyKey);
@@ -394,15 +427,19 @@ export class Batch {
   #signal(signal: Signal): StepFailure | undefined {
     const { draft } = this;
     let before: string | undefined;
-    const failure = draft.step('an event from an actor', (tree) => {
+    const what = 'an event from an actor';
+    const run = (tree: ActorTree): void => {
       if (isRejection(signal) && !tree.isFinished) before = saveTree(tree);
       tree.signal(signal);
-    });
-    if (failure?.isUnstorable && signal.isResult && !isRejection(signal)) {
+    };
+    const isOutput = signal.isResult && !isRejection(signal);
+    // The actions of `onDone` must not run if the machine will take `onError`.
+    const trial = isOutput && draft.mode === 'run' ? draft.trial(what, run) : undefined;
+    const failure = trial?.isUnstorable ? trial : draft.step(what, run);
+    if (isOutput && failure?.isUnstorable && !failure.ranActions) {
       // Another attempt would fail in the same way, so the job fails instead.
       this.errors.push(failure.error);
-      const second = this.#signal(rejectionOf(signal.to, failure.error.cause));
-      return second && { ...second, ranActions: second.ranActions || failure.ranActions };
+      return this.#signal(rejectionOf(signal.to, failure.error.cause));
     }
     if (before !== undefined && draft.tree?.snapshot.status === 'error') {
       this.errors.push(unhandledFailure(this.#options.key, draft.tree.snapshot));

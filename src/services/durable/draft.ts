@@ -111,6 +111,14 @@ export class Draft {
     }
   }
 
+  /** Takes a step on a copy of the saved state, without its plain actions. */
+  trial(what: string, run: (tree: ActorTree) => void): StepFailure | undefined {
+    const { observers: _, ...options } = this.#options;
+    const copy = new Draft(options, this.#view, undefined, 'postpone', true);
+    copy.#saved = this.#saved;
+    return copy.step(what, run);
+  }
+
   #keep(tree: ActorTree): void {
     const effects = tree.takeEffects();
     const events: string[] = [];

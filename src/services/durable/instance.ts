@@ -288,7 +288,7 @@ export class Instance implements Tenant {
     const { term } = this.#link;
     const commit = this.#commitOf(batch, conflicts, calls.some(isRefusable));
     const token = isLocked(commit.record) ? tokenOf(commit.record) : undefined;
-    this.#send(commit, beforeMicros, token !== undefined, (reply) => {
+    this.#send(commit, beforeMicros, token !== undefined, (reply, wasResent) => {
       if (reply instanceof ConclaveError) this.#fail(calls, reply);
       else if (reply.status === 'full') {
         for (const call of calls.filter(isRefusable)) call.done(outboxFull(this.key));
@@ -298,7 +298,8 @@ export class Instance implements Tenant {
         const view = reply.views[0] as View;
         if (token && token === tokenOf(view.record)) return this.#runActions(batch, calls, view);
         this.#adopt(view, term);
-        this.#run(calls, true, conflicts + 1);
+        // The first copy may have stored the events, and another host may have taken them since.
+        this.#run(wasResent ? this.#keepOnly(calls, isIdempotent) : calls, true, conflicts + 1);
       } else if (token !== undefined) this.#runActions(batch, calls, reply);
       else {
         this.#committed(batch, commit, reply, term);
@@ -313,25 +314,34 @@ export class Instance implements Tenant {
     const requests = calls.map(({ request }) => request);
     const batch = Batch.run(this.#options, this.#view, lock.draft.tree, requests, 'run');
     batch.draft.tree?.follow(this.#latestTree);
-    this.#requeue(calls.splice(batch.results.length));
+    // The lock holds these calls too, until this host's commit replaces it.
+    const untaken = calls.splice(batch.results.length);
     const commit = this.#commitOf(batch, 0, false);
     const unlock = (expected: number): void => {
       const { term } = this.#link;
       this.#send({ ...commit, expected }, Infinity, true, (reply) => {
-        if (reply instanceof ConclaveError) return this.#fail(calls, reply);
+        if (reply instanceof ConclaveError) return this.#fail([...calls, ...untaken], reply);
         const [view] = reply.views;
         if (view === undefined) {
+          this.#requeue(untaken);
           this.#committed(batch, commit, reply, term);
           return this.#finish(batch, calls);
         }
         if (tokenOf(view.record) === token) return unlock(view.version);
         this.#adopt(view, term);
-        this.#requeue(calls.filter(isRepeatable));
-        const uncertain = calls.filter((it) => !isRepeatable(it));
-        this.#fail(uncertain, lockLost(this.key));
+        const { repeatActions } = this.#options;
+        const taken = this.#keepOnly(calls, (it) => repeatActions || !wouldRunAgain(it, view));
+        this.#requeue(this.#keepOnly([...taken, ...untaken], isIdempotent));
+        this.#next();
       });
     };
     unlock(version);
+  }
+
+  /** After a lost lock, returns the calls that may be made again, and fails the others. */
+  #keepOnly(calls: readonly Call[], isSafe: (call: Call) => boolean): Call[] {
+    for (const call of calls) if (!isSafe(call)) call.done(lockLost(this.key));
+    return calls.filter(isSafe);
   }
 
   #commitOf(batch: Batch, conflicts: number, isRefusable: boolean): Commit {
@@ -344,14 +354,14 @@ export class Instance implements Tenant {
     commit: Commit,
     beforeMicros: number,
     repeats: boolean,
-    done: (reply: ReplyOf<typeof COMMIT> | ConclaveError) => void,
+    done: (reply: ReplyOf<typeof COMMIT> | ConclaveError, wasResent?: boolean) => void,
   ): void {
     const replied: typeof done = (reply) => {
       const isUnknown = reply instanceof ConclaveError && reply.code === 'TIMEOUT';
       // The commit may have made this host the owner of jobs.
       if (isUnknown) this.#notices = 'stale';
-      if (isUnknown && repeats) this.#send(commit, beforeMicros, !this.#host.isClosed, done);
-      else done(reply);
+      if (!isUnknown || !repeats) done(reply);
+      else this.#send(commit, beforeMicros, !this.#host.isClosed, (it) => done(it, true));
     };
     const renews = commit.jobs !== 'none';
     if (beforeMicros === Infinity) this.#link.request(COMMIT, commit, replied, renews);
@@ -534,9 +544,15 @@ function isWake({ request }: Call): boolean {
 }
 
 /** Whether a call that may have taken effect can safely be made again. */
-function isRepeatable({ request }: Call): boolean {
+function isIdempotent({ request }: Call): boolean {
   if (request.type === 'signal') return request.signal.isResult === true;
   return request.type !== 'send' || request.idempotencyKey !== undefined;
+}
+
+/** Whether the call's actions would run a second time, because the view lacks its outcome. */
+function wouldRunAgain({ request }: Call, { record, idempotencyKeys }: View): boolean {
+  if (request.type === 'create') return stateOf(record) === '';
+  return request.type === 'send' && !idempotencyKeys.some((it) => it === request.idempotencyKey);
 }
 
 function hasValidLock({ record, committedMicros, nowMicros }: View): boolean {

@@ -130,7 +130,7 @@ export class JobRunner {
     const { restarts = 0, survivals = 0 } = recovery ?? {};
     const left = restartsMax(maxAttempts) - restarts - 1;
     const isIsolated = restarts > 0 && left >= 0;
-    const weight = isIsolated ? Math.ceil(PROBATION_CAPACITY / ISOLATION_FACTOR ** left) : 1;
+    const weight = Math.ceil(PROBATION_CAPACITY / ISOLATION_FACTOR ** left);
     // A promise that outlived its probation and then lost its process may cause a late crash.
     const growth = jobs.some((job) => job.isPromise) ? 4 ** survivals : 1;
     const lengthMs = leaseMs * Math.min(growth, PROBATION_LEASES_MAX);
@@ -139,7 +139,8 @@ export class JobRunner {
     };
     const backoffMs = (leaseMs / HEARTBEATS_PER_LEASE) * backoffFactor(restarts);
     if (isIsolated) probation.timer = ports.loop.after(backoffMs, enqueue);
-    else enqueue();
+    // A first restart is no reason for suspicion, so it does not wait for the suspects.
+    else this.#begin(probation, lengthMs);
   }
 
   #begin(probation: Probation, lengthMs: number): void {

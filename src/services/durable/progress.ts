@@ -108,7 +108,10 @@ export function backoffFactor(failures: number): number {
   return failures === 0 ? 0 : 2 ** Math.min(failures - 1, DOUBLINGS_MAX);
 }
 
-/** Jobs get at least two restarts, because the first does not isolate them from other instances. */
+/**
+ * Work that may have crashed its process gets at least four restarts. With fewer, all the instances
+ * of that process would have to restart nearly one by one, to find the cause.
+ */
 export function restartsMax(maxAttempts: number): number {
-  return Math.max(2, maxAttempts - 1);
+  return Math.max(4, maxAttempts - 1);
 }

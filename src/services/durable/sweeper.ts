@@ -109,7 +109,8 @@ export class Sweeper {
     if (stored?.states === own.states && stored.work === own.work) return stored;
     const isIndexStale =
       this.#settings.definitions.get(machine)?.migrate !== undefined ||
-      (stored !== undefined && (stored.isIndexStale || stored.states !== own.states));
+      stored?.states !== own.states ||
+      stored.isIndexStale;
     return { ...own, sinceMicros, shard: 0, cursor: 0, isIndexStale };
   }
 
