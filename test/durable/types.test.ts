@@ -38,6 +38,17 @@ export async function use(
   await start({ machines: { order, account }, migrate: { order: untyped, account: (it) => it } });
   // @ts-expect-error: the context lacks a field.
   await start({ machines: { order }, migrate: { order: (it) => ({ ...it, context: {} }) } });
+  const child = setup({ types: { context: {} as { tries: number } } }).createMachine({
+    context: { tries: 0 },
+  });
+  const parent = setup({
+    types: { context: {} as { n: number } },
+    actors: { child },
+  }).createMachine({ context: { n: 0 } });
+  await start({
+    machines: { parent },
+    migrate: { parent: (it) => ({ ...it, context: { tries: 1 } }) },
+  });
   const { states } = await durable.count('order');
   states.paid satisfies number;
   // @ts-expect-error: there is no such state.

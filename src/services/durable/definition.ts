@@ -3,7 +3,7 @@ import type {
   AnyActorLogic,
   AnyEventObject,
   AnyStateMachine,
-  ContextFrom,
+  SnapshotFrom,
   StateValue,
   StateValueFrom,
 } from 'xstate';
@@ -44,8 +44,17 @@ export type Migrate<Machine extends AnyStateMachine = AnyStateMachine> = (
 interface MigratedState<Machine extends AnyStateMachine> {
   /** Any state value is allowed, because the stored value has the type of an earlier release. */
   readonly value: StatePath<Machine> | (string & {}) | Exclude<StateValue, string>;
-  readonly context: ContextFrom<Machine>;
+  readonly context: ContextsIn<SnapshotFrom<Machine>>;
 }
+
+/** The contexts of a machine and its child machines. Untyped children may have any context. */
+type ContextsIn<Snapshot> = unknown extends Snapshot
+  ? unknown
+  : Snapshot extends { context: infer Context; children: infer Children }
+    ? Context | ContextsIn<SnapshotOfChild<Children[keyof Children]>>
+    : never;
+
+type SnapshotOfChild<Child> = Child extends { getSnapshot(): infer Snapshot } ? Snapshot : never;
 
 /**
  * The paths of the states of a machine that was created with `setup`.
