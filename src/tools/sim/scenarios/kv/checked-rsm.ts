@@ -144,7 +144,9 @@ export class CheckedRsm extends Rsm {
     const due = replicated.machine.dueMicros?.(replicated.offsetMicros);
     if (due !== undefined) return `${name} has something that ends at ${due}`;
     const { sizeBytes } = this.#log;
-    const isLong = this.#maxRaftState >= 0 && sizeBytes > this.#maxRaftState + LOG_SLACK_BYTES;
+    // A replica takes a snapshot only if it compacts half of the log (`SnapshotRule`).
+    const bytesMax = Math.max(this.#maxRaftState + LOG_SLACK_BYTES, 2 * LOG_SLACK_BYTES);
+    const isLong = this.#maxRaftState >= 0 && sizeBytes > bytesMax;
     return isLong ? `the log of ${name} has ${sizeBytes} bytes` : undefined;
   }
 
