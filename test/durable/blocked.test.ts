@@ -108,3 +108,61 @@ test('an event that a failed instance ignored can be sent again after retry()', 
   await ref.retry();
   t.equal((await close()).value, 'closed');
 });
+
+for (const kind of ['always', 'onDone']) {
+  test(`a validation in an ${kind} that a deploy enables is not skipped`, async (t) => {
+    const cluster = new TestCluster();
+    const ran: string[] = [];
+    const actions = ({ self }: { self: { id: string } }): void => {
+      ran.push(self.id);
+      if (self.id === 'bad') throw new Error('declined');
+    };
+    const payout = { target: '#paid', actions };
+    const claim = (checking: object) => {
+      const open = { initial: 'checking', states: { checking }, onDone: payout };
+      return machineOf({ initial: 'open', states: { open, paid: { id: 'paid' } } });
+    };
+    const old = cluster.start(claim({}));
+    for (const id of ['good', 'bad']) await old.create(id);
+    await old.close();
+    const changed = claim(kind === 'always' ? { always: payout } : { type: 'final' });
+    const process = cluster.start(changed, { migrate: { m: (it) => it }, cacheSize: 0 });
+    t.equal((await process.get('good').getSnapshot()).value, 'paid');
+    t.same((await process.get('bad').getSnapshot()).value, { open: 'checking' });
+    await cluster.advance(3 * LEASE_MS);
+    t.match(await process.get('bad').suspension(), /declined/);
+    t.same(ran, ['good', 'bad']);
+  });
+}
+
+/** An instance with three interrupted events. The first one crashes every process that takes it. */
+async function interrupted() {
+  const cluster = new TestCluster();
+  const crash = (): void => {
+    process.kill();
+    process = cluster.start(machine);
+  };
+  const add = assign(({ context }) => ({ n: context['n'] + 1 }));
+  const machine = machineOf({
+    context: { n: 0 },
+    on: { crash: { actions: crash }, add: { actions: add } },
+  });
+  let process = cluster.start(machine);
+  const ref = await process.create('1');
+  for (const type of ['crash', 'add', 'add']) void ref.send({ type });
+  await cluster.advance(2 * LEASE_MS);
+  return { cluster, machine, get: () => process.get('1') };
+}
+
+test('two operators who skip the same step drop only that step', async (t) => {
+  const { cluster, machine, get } = await interrupted();
+  await Promise.all([get().skip(), cluster.start(machine).get('1').skip()]);
+  t.equal((await get().retry()).context.n, 2);
+});
+
+test('after a retry has crashed, one skip() continues with the steps that did not run', async (t) => {
+  const { cluster, get } = await interrupted();
+  void get().retry();
+  await cluster.advance(2 * LEASE_MS);
+  t.equal((await get().skip()).context.n, 2);
+});

@@ -26,6 +26,7 @@ import {
 } from './instance-errors.js';
 import {
   backoffFactor,
+  failureIdOf,
   type Hold,
   NO_PROGRESS,
   type PendingStep,
@@ -58,7 +59,9 @@ export type Request =
   | { readonly type: 'abandoned'; readonly version: number }
   /** The host is about to restart the jobs, or they have survived their probation. */
   | { readonly type: 'restarting' | 'survived' }
-  | { readonly type: 'delete' | 'retry' | 'skip' };
+  /** It has no effect once another caller has dealt with that failure. */
+  | { readonly type: 'skip'; readonly failureId: string | undefined }
+  | { readonly type: 'delete' | 'retry' };
 
 /** The snapshot after a request. It is undefined after a delete, or a signal that was ignored. */
 export type Result = AnyMachineSnapshot | undefined | ConclaveError;
@@ -148,7 +151,9 @@ export class Batch {
     const refusal = this.#open(first === 'retry');
     if (refusal !== undefined) return this.#refuse(requests, refusal);
     if (first === 'retry' || first === 'skip') {
-      this.results.push(this.#resume(first));
+      const [request] = requests;
+      const isLate = request?.type === 'skip' && request.failureId !== failureIdOf(this.#stored);
+      this.results.push(isLate ? this.draft.tree?.snapshot : this.#resume(first));
       return this.#seal();
     }
     if (requests[0]?.type === 'abandoned') {
@@ -185,7 +190,9 @@ export class Batch {
     }
     const token = this.#options.randomName();
     const forMicros = 1000 * this.#options.leaseMs + this.#jitterMicros(this.progress.attempts);
-    this.#update({ pending, hold: { type: 'locked', token, forMicros } });
+    // See `#isFull`.
+    const steps = this.#stored.pending.length > 1 ? 1 : pending.length;
+    this.#update({ pending, hold: { type: 'locked', token, forMicros, steps } });
     return this.#seal();
   }
 
@@ -245,7 +252,7 @@ export class Batch {
     const failure = (tree?.isUpgraded || isRevived) && this.draft.step('its migration', () => {});
     if (failure) return failure.error;
     if (tree?.isUpgraded) this.#renumberTimers(tree);
-    if (hold?.type === 'locked') this.#breakLock(hold.token);
+    if (hold?.type === 'locked') this.#breakLock(hold.token, hold.steps);
     return undefined;
   }
 
@@ -261,20 +268,20 @@ export class Batch {
   }
 
   /** It is unknown which actions ran and whether they threw, so the steps cannot just continue. */
-  #breakLock(token: string): void {
+  #breakLock(token: string, interrupted: number): void {
     const { key, repeatActions, maxAttempts } = this.#options;
-    const { attempts, pending } = this.progress;
+    const { attempts } = this.progress;
     this.#update({ hold: undefined, attempts: attempts + 1 });
     if (this.draft.tree === undefined) {
       this.#update(NO_PROGRESS);
       this.errors.push(instanceError(key, 'NOT_FOUND', `${key} was not created: ${INTERRUPTED}`));
     } else if (!repeatActions || attempts + 1 >= maxAttempts) {
-      this.#suspend({ error: INTERRUPTED, token, interrupted: pending.length });
+      this.#suspend({ error: INTERRUPTED, token, interrupted });
     }
   }
 
-  #suspend(hold: Omit<Extract<Hold, { type: 'suspended' }>, 'type'>): void {
-    this.#update({ hold: { type: 'suspended', ...hold } });
+  #suspend(hold: Omit<Extract<Hold, { type: 'suspended' }>, 'type' | 'version'>): void {
+    this.#update({ hold: { type: 'suspended', version: this.#view.version, ...hold } });
     this.#blocker = suspended(this.#options.key, hold.error);
     this.errors.push(this.#blocker);
   }

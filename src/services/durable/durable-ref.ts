@@ -35,7 +35,7 @@ import {
   unhandledFailure,
 } from './instance-errors.js';
 import { checkEvent, checkName } from './options.js';
-import { progressOf, stateOf } from './progress.js';
+import { failureIdOf, progressOf, stateOf } from './progress.js';
 import { ADDRESS, type Address, copyOf } from './values.js';
 import { deadlineOf } from './xstate/actor-tree.js';
 
@@ -167,7 +167,8 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    */
   async skip(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
     warnOfUnknownOptions('skip', options, CALL_OPTIONS);
-    await call(this.#backend, this.#key, options, () => ({ type: 'skip' }));
+    const failureId = failureIdOf(progressOf((await this.#read(options)).record));
+    await call(this.#backend, this.#key, options, () => ({ type: 'skip', failureId }));
     return call(this.#backend, this.#key, options, () => ({ type: 'read' }));
   }
 

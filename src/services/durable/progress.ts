@@ -16,7 +16,13 @@ export type PendingStep =
 /** The reason why an instance takes no new steps. */
 export type Hold =
   /** The host that chose `token` is running the pending steps with their plain actions. */
-  | { readonly type: 'locked'; readonly token: string; readonly forMicros: number }
+  | {
+      readonly type: 'locked';
+      readonly token: string;
+      readonly forMicros: number;
+      /** The number of pending steps that the host may take under this lock. */
+      readonly steps: number;
+    }
   | {
       readonly type: 'backoff';
       readonly error: string;
@@ -26,6 +32,8 @@ export type Hold =
   | {
       readonly type: 'suspended';
       readonly error: string;
+      /** The version of the record that was suspended. It tells two suspensions apart. */
+      readonly version: number;
       /** After a lock has expired: the number of pending steps whose actions may have run. */
       readonly interrupted?: number;
       /** The expired lock. Its host may still commit its result, unless the record has changed. */
@@ -89,6 +97,12 @@ function headerLengthOf(record: string): number {
 export function tokenOf(record: string): string | undefined {
   const { hold } = progressOf(record);
   return hold?.type === 'backoff' ? undefined : hold?.token;
+}
+
+/** Identifies the failed work that `skip()` would drop. */
+export function failureIdOf({ hold }: Progress): string | undefined {
+  if (hold?.type === 'suspended') return `${hold.version} ${hold.interrupted}`;
+  return hold?.type === 'backoff' ? `${hold.untilMicros}` : undefined;
 }
 
 /** The jobs that must run. A job whose result is stored must not run again. */

@@ -236,6 +236,17 @@ export function loadTree(
   record: string,
   committedMicros: number | undefined,
 ): ActorTree {
+  const tree = restoreTree(options, record, committedMicros, false);
+  // A load holds no lock, so transitions with plain actions must be steps of their own.
+  return tree.plainActions === 0 ? tree : restoreTree(options, record, committedMicros, true);
+}
+
+function restoreTree(
+  options: TreeOptions,
+  record: string,
+  committedMicros: number | undefined,
+  defersEvents: boolean,
+): ActorTree {
   const [format, incarnation, nextNumber, actors, timers, origins] = decode(
     stateOf(record),
   ) as StoredRecord;
@@ -261,7 +272,7 @@ export function loadTree(
     const rest = { event: event ?? { type: id }, target: target ?? source, isDetached: stored[7] };
     return { number, source, delayMicros, startMicros, id, ...rest } as Timer;
   });
-  upgrade.finish();
+  upgrade.finish(defersEvents);
   return tree;
 }
 

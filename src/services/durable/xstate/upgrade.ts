@@ -4,6 +4,7 @@
  */
 import type {
   AnyActorLogic,
+  AnyEventObject,
   AnyMachineSnapshot,
   AnyStateMachine,
   AnyStateNode,
@@ -42,6 +43,11 @@ type Invoke = readonly [id: string, src: string, digest?: number];
 export interface MachineState extends Declarations, SnapshotData {
   readonly version: string | undefined;
 }
+
+/** This event selects no transition, but makes XState evaluate the `always` transitions. */
+const EVALUATE = { type: 'xstate.init' };
+/** The fields of a timer that holds an upgrade's event. It is overdue, so it precedes all calls. */
+const DEFERRED = { id: 'conclave.upgrade', startMicros: 0, delayMicros: 0 };
 
 type InvokeDefinition = AnyStateNode['invoke'][number];
 
@@ -132,19 +138,31 @@ export class Upgrade {
     return migrated;
   }
 
-  /** Starts and stops timers and invoked actors, once all actors have their states. */
-  finish(): void {
+  /**
+   * Starts and stops timers and invoked actors, once all actors have their states. With
+   * `defersEvents`, the `onDone` and `always` transitions are left to later steps.
+   */
+  finish(defersEvents: boolean): void {
     const tree = this.#tree;
     for (const [actor, stored] of this.#changed) {
+      const hasDeferred = tree.timers.some((it) => it.source === actor && it.id === DEFERRED.id);
+      const isSame = !this.#migrated.has(actor) && hasSameDelays(machineSnapshotOf(actor), stored);
+      if (hasDeferred && isSame) continue;
+      const send = (event: AnyEventObject): void => {
+        if (!defersEvents) actor.send(event);
+        else {
+          const number = tree.nextNumber++;
+          tree.timers.push({ ...DEFERRED, number, source: actor, target: actor, event });
+        }
+      };
       tree.isUpgraded = true;
       if (!this.#migrated.has(actor)) this.#refuseFiredDelay(actor, stored);
       const update = (): void => {
         if (!isRunning(actor)) return;
         this.#updateInvokes(actor, stored);
         this.#updateTimers(actor, stored);
-        sendDoneEvents(actor, stored);
-        // This event selects no transition, but makes XState evaluate the `always` transitions.
-        if (hasUnguardedAlways(machineSnapshotOf(actor))) actor.send({ type: 'xstate.init' });
+        sendDoneEvents(actor, stored, send);
+        if (!hasDeferred && hasUnguardedAlways(machineSnapshotOf(actor))) send(EVALUATE);
       };
       this.#guarded(actor, stored.value, () => tree.step(update));
     }
@@ -349,25 +367,31 @@ function replacedTimerOf(
   throw new Error(`it is ambiguous which timer '${node.id}' continues; keep the states' ids`);
 }
 
-function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {
+function hasSameDelays(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {
   const { delays } = declarationsOf(snapshot._nodes);
-  const isSame =
-    delays.length === stored.delays.length && delays.every((it) => stored.delays.includes(it));
+  return delays.length === stored.delays.length && delays.every((it) => stored.delays.includes(it));
+}
+
+function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {
   // An instance cannot have stayed in a leaf state that always leads to another state.
   const isTransient = ({ type, always }: AnyStateNode): boolean =>
     type === 'atomic' && always?.some((it) => !it.guard && it.target !== undefined) === true;
-  return !isSame || snapshot._nodes.some(isTransient);
+  return !hasSameDelays(snapshot, stored) || snapshot._nodes.some(isTransient);
 }
 
 /** Raises the done event of each state that the migration has completed, innermost first. */
-function sendDoneEvents(actor: Actor, stored: MachineState): void {
+function sendDoneEvents(
+  actor: Actor,
+  stored: MachineState,
+  send: (event: AnyEventObject) => void,
+): void {
   const nodes: readonly AnyStateNode[] = machineSnapshotOf(actor)._nodes;
   for (const node of completedOf(nodes).sort((a, b) => b.path.length - a.path.length)) {
     if (stored.completed.includes(node.path.join('.'))) continue;
     const last = node.type === 'compound' ? nodes.find((it) => it.parent === node) : undefined;
     const given: unknown = last?.output;
     const output = typeof given === 'function' ? given(argumentsOf(actor)) : given;
-    actor.send({ type: doneEventType(node), output });
+    send({ type: doneEventType(node), output });
   }
 }
 
