@@ -75,7 +75,7 @@ test('a timer whose plain action throws is not repeated, and skip() drops it', a
   const [cluster, close] = [new TestCluster(), bug()];
   const ref = await cluster.start(auction(close.run)).create('1');
   await cluster.advance(3 * LEASE_MS);
-  t.match(await ref.suspension(), /a timer.*a bug/);
+  t.match(await ref.suspension(), /a timer.*after\.100.*a bug/);
   await ref.skip();
   t.same([(await ref.send({ type: 'bid' })).value, close.runs], ['sold', 1]);
 });

@@ -330,7 +330,10 @@ export class Batch {
 
   #take(step: PendingStep): StepFailure | undefined {
     const { draft } = this;
-    if (step.type === 'timer') return draft.step('a timer', (it) => it.fire(step.number));
+    if (step.type === 'timer') {
+      const timer = draft.load()?.timers.find(({ number }) => number === step.number);
+      return draft.step(`a timer ('${timer?.event.type}')`, (it) => it.fire(step.number));
+    }
     if (step.type === 'message') {
       const body = this.#view.inbox[this.consumed] as string;
       const failure = draft.step('a message from another instance', (it) => it.receive(body));

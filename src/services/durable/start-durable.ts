@@ -276,7 +276,8 @@ export class Durable<M extends Machines = Machines> {
    * the next start, runs the unfinished jobs again.
    */
   async close(options?: CloseOptions): Promise<void> {
-    // `close` may be an event listener, so an argument without `drainMs` is ignored.
+    // `close` may be an event listener, so only a plain object counts as options.
+    if (options?.constructor === Object) warnOfUnknownOptions('close', options, { drainMs: 0 });
     const drainMs = options?.drainMs ?? 0;
     if (typeof drainMs !== 'number' || !(drainMs >= 0)) {
       throw usage(`drainMs must be a number of milliseconds, not ${String(drainMs)}`);
