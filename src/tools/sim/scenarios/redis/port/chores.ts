@@ -12,8 +12,10 @@ import { amountOf, Tallies, type Tally, type Verdict, verdictOf, type Wrong } fr
 const NANOS = 1000;
 
 /** An error that says that the store did not do its part, or not in time. */
-const OF_STORE =
-  /^-(TRYAGAIN|CROSSSLOT|DISKFULL|EXECABORT|ERR (No leader|The (server|session|store)|Not all)) /;
+const OF_STORE = new RegExp(
+  '^-(TRYAGAIN|CROSSSLOT|DISKFULL|EXECABORT|' +
+    'ERR (No leader|The (server|session|store)|Not all shards)) ',
+);
 
 export interface ChoresPlan {
   /** Keys with a history. */
