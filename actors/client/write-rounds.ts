@@ -1,7 +1,7 @@
 /**
  * Aligns a client's writes to different groups into rounds. A caller that one group has answered
  * usually writes to another group next. If each group were sent its queue as soon as it replied,
- * most writes would just miss a message, and every log entry would carry about half as many.
+ * most writes would just miss a message, and every log entry would carry fewer of them.
  *
  * After a reply, the client therefore holds its writes until the other groups have replied too. It
  * waits about as long as that reply took, and never for a message that is much older, so a slow
