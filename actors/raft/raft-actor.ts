@@ -85,7 +85,8 @@ export interface RaftSpawnInput {
   readonly beginTogether?: boolean;
   /**
    * Set when so many groups start on the same threads that an election takes longer than the
-   * stagger. In a new group, only the first member then campaigns immediately.
+   * stagger. Only the first member then campaigns immediately. On a small machine that also puts
+   * the leaders on one thread, where they share messages and syncs.
    */
   readonly isCrowded?: boolean;
   /**
@@ -109,9 +110,14 @@ function firstCampaign(
   log: LogMetadata,
 ): { readonly firstMicros: Micros } | undefined {
   if (input.beginTogether !== true || incarnation > 1) return undefined;
-  const place = effectiveConfiguration(log).voters.indexOf(name);
-  if (place < 0 || (place > 0 && input.isCrowded && log.lastIndex === 0)) return undefined;
-  const { electionMinMicros } = input.options;
+  const { voters } = effectiveConfiguration(log);
+  const place = voters.indexOf(name);
+  if (place < 0) return undefined;
+  const { electionMinMicros, electionMaxMicros } = input.options;
+  if (place > 0 && input.isCrowded) {
+    const slotMicros = (electionMaxMicros - electionMinMicros) / (voters.length - 1);
+    return { firstMicros: electionMinMicros + Math.floor(place * slotMicros) };
+  }
   const replayMicros = MICROS_PER_BYTE * bytesOf(log, log.firstIndex, log.lastIndex);
   const firstMicros = place * FIRST_SHARE * electionMinMicros + replayMicros;
   return { firstMicros: Math.round(Math.min(firstMicros, electionMinMicros)) };

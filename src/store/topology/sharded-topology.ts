@@ -97,7 +97,7 @@ const CONTROLLER = new URL('../replicas/thread/controller-replica.js', import.me
 const RETENTION_MS = 60 * 60_000;
 const CLEANUP_MS = 5 * 60_000;
 /** See `RaftSpawnInput.isCrowded`. */
-const CROWDED_GROUPS = 4;
+const CROWDED_GROUPS = 2;
 
 export class ShardedTopology implements Topology {
   #resolveRemoved = (): void => {};
