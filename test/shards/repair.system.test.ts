@@ -61,7 +61,7 @@ test('migration: an interrupted join and add-replica are cleaned up, and files m
   t.same(await admin.settleMembers(1), ['g1n1']);
   await server.store.stopped();
   t.same(server.nodes, ['c1', 'g1n1']);
-  t.same(readdirSync(join(dataDir, 'actors')).sort(), ['c1', 'g1n1', 'redis-port']);
+  t.same(readdirSync(join(dataDir, 'actors')).sort(), ['c1', 'g1n1', 'journal.0', 'redis-port']);
   const retired = () => readdirSync(join(dataDir, 'retired')).map((it) => it.split('.')[0]);
   server.store.deleteRetired(60 * 60_000);
   t.same(retired().sort(), ['g1n2', 'g2n1'], 'they are kept for an hour');

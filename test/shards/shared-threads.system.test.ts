@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import type { SystemEvent } from '../../src/index.js';
 import { startStore } from '../../src/services/kv/index.js';
-import { ask, Fleet } from '../bootstrap/fleet.js';
+import { ask, Fleet, until } from '../bootstrap/fleet.js';
 import { pairOf } from '../gateway/pair.js';
 import { type Shown, WireClient } from '../redis/wire-client.js';
 import { KEY_OF_1, KEY_OF_2 } from './two-keys.js';
@@ -36,7 +36,8 @@ test('shared threads: a replica is killed, crashes and restarts alone, and leaks
   await restartOnce('a');
   const [threads, files] = [countOf('task'), countOf('fd')];
   for (const value of 'bcdefghijk') await restartOnce(value);
-  t.ok(countOf('fd') < files + 5, `${files} descriptors have become ${countOf('fd')}`);
+  // The journal keeps a descriptor for each log until its next checkpoint.
+  await until(async () => countOf('fd') < files + 5);
   await store.admin().join(3);
   t.ok(countOf('task') < threads + 3, 'a new group starts no threads');
 
@@ -52,6 +53,13 @@ test('shared threads: a replica is killed, crashes and restarts alone, and leaks
   while (!hasCrashed) await clerk.put(KEY_OF_2, 'x');
   await clerk.put(KEY_OF_1, 'after');
   t.same(exits, ['g2n1 failed']);
+});
+
+test('shared threads: the first replicas lead at a start, with no election timeout', async (t) => {
+  const options = { electionMinMicros: 600_000_000, electionMaxMicros: 1_200_000_000 };
+  const store = await startStore({ groups: 4, options });
+  t.teardown(() => store.close());
+  for (const gid of [1, 2, 3, 4]) t.equal(await store.leader(gid), `g${gid}n1`);
 });
 
 test('shared threads: the number of threads is checked', async (t) => {
@@ -88,7 +96,8 @@ test('shared threads: a stalled log does not hold up its neighbours', {
 
   writeFileSync(trigger, '');
   let reply: Shown | undefined;
-  const stalled = client.ask('SET', KEY_OF_1, '1').then((it) => {
+  // A large write is synced in the group's own log, and not in the shared journal.
+  const stalled = client.ask('SET', KEY_OF_1, '1'.repeat(100_000)).then((it) => {
     reply = it;
   });
   for (let count = 0; count < 20; count++) await ask(port, 'SET', KEY_OF_2, `${count}`);

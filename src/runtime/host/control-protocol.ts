@@ -79,8 +79,13 @@ interface NoticeMessage {
 
 /** The commands for one tenant of a shared thread (`shared-threads.ts`). */
 export type ToTenant =
-  /** `flags` holds the tenant's own `PAUSE_FLAG`. */
-  | { readonly type: 'addTenant'; readonly setup: ActorSetup; readonly flags: Int32Array }
+  /** `flags` holds the tenant's own `PAUSE_FLAG`. `index` is that of the shared thread. */
+  | {
+      readonly type: 'addTenant';
+      readonly setup: ActorSetup;
+      readonly flags: Int32Array;
+      readonly index: number;
+    }
   | { readonly type: 'resumeTenant'; readonly actor: Address }
   /** A clean end flushes the log first. Both kinds are answered with `tenantEnded`. */
   | { readonly type: 'endTenant'; readonly actor: Address; readonly isClean: boolean };

@@ -7,6 +7,7 @@ import type { Envelope, Outgoing } from '../../../actors/ports.js';
 import { payloadCopy } from '../router/payload.js';
 import type { GatewayMailbox } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
+import type { ThreadJournal } from '../storage/disk-journal.js';
 import { openDiskLog } from '../storage/disk-log.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
 import { CUT_LOG } from '../storage/log-repair.js';
@@ -38,6 +39,7 @@ export class Hosted {
   isMuted = false;
   readonly #parts: ThreadParts;
   readonly #flags: Int32Array | undefined;
+  readonly #journal: ThreadJournal | undefined;
   #endpoint: Endpoint | undefined;
   #files: NodeFiles | undefined;
   #gateway: GatewayMailbox | undefined;
@@ -49,7 +51,8 @@ export class Hosted {
   #held: (() => void)[] = [];
 
   /** `flags` holds the pause flag of a tenant. */
-  constructor(setup: ActorSetup, parts: ThreadParts, flags?: Int32Array) {
+  constructor(setup: ActorSetup, parts: ThreadParts, flags?: Int32Array, journal?: ThreadJournal) {
+    this.#journal = journal;
     this.setup = setup;
     this.#parts = parts;
     this.#flags = flags;
@@ -137,6 +140,7 @@ export class Hosted {
       ...this.#cleanups.splice(0),
       () => this.actor?.release(),
       () => this.#files?.close(),
+      () => this.#files && this.#journal?.leave(this.#files.path),
       () => this.#parts.observer.remove(this.setup.name),
     ];
     for (const step of steps) {
@@ -157,7 +161,7 @@ export class Hosted {
   #startActor(binding: ActorBinding): void {
     const { host, router } = this.#parts;
     const { setup } = this;
-    const log = this.#openLog();
+    const log = this.#openLog(binding);
     const actor = new LocalActor({ ...this.#parts, setup, binding, log, owner: this });
     this.actor = actor;
     router.attach(this.setup.id, actor);
@@ -240,7 +244,7 @@ export class Hosted {
     };
   };
 
-  #openLog(): ActorLog {
+  #openLog({ isMostlyIdle }: ActorBinding): ActorLog {
     const { name, storageDir, incarnation } = this.setup;
     if (storageDir === undefined) return new MemoryLog();
     const { boot, now, onLog } = this.#parts;
@@ -252,7 +256,8 @@ export class Hosted {
       onLog({ ...line, message: `${CUT_LOG} ${where}`, fields: undefined });
     }
     this.#files = new NodeFiles(storageDir);
-    return openDiskLog({ directory: storageDir, fsync, files: this.#files });
+    const journal = this.#journal?.join(storageDir, !isMostlyIdle);
+    return openDiskLog({ directory: storageDir, fsync, files: this.#files, journal });
   }
 }
 

@@ -39,7 +39,7 @@ export class SharedThreads {
   /** Starts an actor on a shared thread, and that thread if it is not running. */
   add({ index, limits }: SharedThreadOptions, setup: ActorSetup): Incarnation {
     const { thread, tenants } = this.#running.get(index) ?? this.#open(index, limits);
-    const tenant = new Tenant(thread, setup, () => this.isClosing);
+    const tenant = new Tenant(thread, index, setup, () => this.isClosing);
     tenants.set(setup.name, tenant);
     return tenant;
   }
@@ -88,7 +88,7 @@ class Tenant implements Incarnation {
   /** Commands name the actor, so those for an ended tenant would reach the next incarnation. */
   #isDead = false;
 
-  constructor(host: ActorThread, setup: ActorSetup, isClosing: () => boolean) {
+  constructor(host: ActorThread, index: number, setup: ActorSetup, isClosing: () => boolean) {
     this.setups = [setup];
     this.#host = host;
     this.#actor = setup.name;
@@ -102,7 +102,7 @@ class Tenant implements Incarnation {
     });
     // `spawn` awaits this promise, but a restart by the supervisor does not.
     this.ready.catch(() => {});
-    host.command({ type: 'addTenant', setup, flags: this.#flags });
+    host.command({ type: 'addTenant', setup, flags: this.#flags, index });
   }
 
   get thread(): number {

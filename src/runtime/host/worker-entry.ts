@@ -4,11 +4,14 @@
  * with its actors. A shared thread starts empty, and its tenants come and go.
  */
 
+import { dirname } from 'node:path';
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { Address } from '../../../actors/ports.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Directory } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
+import { ThreadJournal } from '../storage/disk-journal.js';
 import { messageOf } from '../support/errors.js';
 import { nextTurn, performance, setImmediate } from '../support/timers.js';
 import { UserModule } from '../support/user-module.js';
@@ -53,6 +56,7 @@ class ThreadMain {
   readonly #ending = new Set<Hosted>();
   /** Tenants boot one at a time, so that the others take turns in between. */
   #booting: Promise<void> = Promise.resolve();
+  #journal: ThreadJournal | undefined;
   #isStopping = false;
 
   constructor(boot: ThreadBoot, load: Load) {
@@ -174,7 +178,12 @@ class ThreadMain {
   #onTenantCommand(command: ToTenant): void {
     if (command.type === 'addTenant') {
       const actor = command.setup.name;
-      const tenant = new Hosted(command.setup, this.#parts, command.flags);
+      const tenant = new Hosted(
+        command.setup,
+        this.#parts,
+        command.flags,
+        this.#journalFor(command),
+      );
       const isLive = (): boolean => this.#hosted.get(actor) === tenant && !this.#ending.has(tenant);
       this.#hosted.set(actor, tenant);
       this.#booting = this.#booting.then(async () => {
@@ -188,6 +197,13 @@ class ThreadMain {
     if (tenant === undefined) return;
     if (command.type === 'endTenant') void this.#endTenant(tenant, command.isClean);
     else tenant.resume();
+  }
+
+  #journalFor({ setup, index }: ToTenant & { type: 'addTenant' }): ThreadJournal | undefined {
+    if (setup.storageDir === undefined || !this.#boot.fsync) return undefined;
+    const isAllowed = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_2;
+    this.#journal ??= new ThreadJournal(dirname(setup.storageDir), index, isAllowed);
+    return this.#journal;
   }
 
   /** Ends one tenant. The main thread learns of it once the tenant's files are closed. */

@@ -12,6 +12,7 @@ import type { Address } from '../../../actors/ports.js';
 import { OF_DESKTOP, OF_VOLUME } from '../platform/system.js';
 import { ConclaveError, messageOf, storageError } from '../support/errors.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
+import { journalsIn, removeJournal, replayDiskJournal } from './disk-journal.js';
 import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
 import { makeDirectories } from './make-directories.js';
 import { holdDirectory, isLockName } from './process-lock.js';
@@ -43,6 +44,7 @@ export class DataDirectory {
    * Opens a data directory, and initializes it if the path is empty or missing. Rejects with
    * `DATA_LOCKED` if a running process uses it, with `DATA_VERSION` if it has an unsupported format
    * version or holds unrelated files, and with `STORAGE` if it cannot be created or written.
+   * Replays the journals that a crash has left, and rejects with `DATA_CORRUPT` if one is corrupt.
    */
   static async open(path: string): Promise<DataDirectory> {
     const absolute = resolve(path);
@@ -52,6 +54,10 @@ export class DataDirectory {
       try {
         const version = checkVersion(absolute);
         makeDirectory(join(absolute, ACTORS));
+        for (const journal of journalsIn(join(absolute, ACTORS))) {
+          replayDiskJournal(journal);
+          removeJournal(journal);
+        }
         return new DataDirectory(absolute, version, release);
       } catch (error) {
         release();

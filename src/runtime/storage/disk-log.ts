@@ -9,7 +9,7 @@ import { syncDirectory } from './atomic-file.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';
 import { LOG_ID_BYTES } from './log-format.js';
 import { NodeFiles } from './node-files.js';
-import type { SegmentSizes } from './segmented-log.js';
+import type { LogJournal, SegmentSizes } from './segmented-log.js';
 import { SegmentedLog } from './segmented-log.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from './snapshot-files.js';
 import { syncMarkOf } from './sync-mark.js';
@@ -24,6 +24,7 @@ export interface DiskLogOptions {
   readonly segmentSizes?: SegmentSizes;
   /** The directory's files, for a caller that may have to close them without a flush. */
   readonly files?: NodeFiles;
+  readonly journal?: LogJournal | undefined;
 }
 
 /**

@@ -62,6 +62,21 @@ const SEGMENT_SIZES: SegmentSizes = {
   maxBytes: 32 * 1024 * 1024,
 };
 
+/** A batch that is in its segment but not yet durable. `bytes` is valid until the next append. */
+export interface WrittenBatch {
+  readonly segment: OpenSegment;
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+/** A log's access to a journal that it shares with other logs (`journal.ts`). */
+export interface LogJournal {
+  /** Makes a copy of the batch durable. If `done` gets false, the log must sync its segment. */
+  commit(batch: WrittenBatch, done: (isDurable: boolean) => void): void;
+  /** Reports a failed sync, which may have dropped earlier batches from the segment. */
+  keep(): void;
+}
+
 export interface SegmentedLogOptions {
   readonly files: LogFiles;
   readonly crc: Crc32;
@@ -71,6 +86,8 @@ export interface SegmentedLogOptions {
   readonly fsync?: FsyncPolicy;
   /** Default `SEGMENT_SIZES`. */
   readonly segmentSizes?: SegmentSizes;
+  /** Replaces the syncs of `settleSoon`. */
+  readonly journal?: LogJournal | undefined;
 }
 
 interface BackgroundSyncResult {
@@ -86,6 +103,11 @@ export class SegmentedLog implements ActorLog {
   readonly #crc: Crc32;
   readonly #durable: boolean;
   readonly #sizes: SegmentSizes;
+  readonly #journal: LogJournal | undefined;
+  /** The flushed batch, while the journal can still copy it from the buffer. */
+  #written: WrittenBatch | undefined;
+  /** The journal took the last batch offered. Segments are then rarely synced. */
+  #isJournaled = false;
   /** Oldest first, and never empty. Writes go to the last one. */
   readonly #segments: OpenSegment[];
   #recovery: Generator<Uint8Array, LogEnd> | undefined;
@@ -126,6 +148,7 @@ export class SegmentedLog implements ActorLog {
     this.#crc = options.crc;
     this.#durable = (options.fsync ?? 'always') === 'always';
     this.#sizes = options.segmentSizes ?? SEGMENT_SIZES;
+    this.#journal = options.journal;
     const disk = { files: this.#files, crc: this.#crc };
     this.#segments = this.#attempt('open', () => openSegments(disk));
     const isNew = this.#segments.length === 0;
@@ -163,6 +186,7 @@ export class SegmentedLog implements ActorLog {
       else this.#pending.cut();
     }
     this.#stats.recordCount++;
+    this.#written = undefined;
     return this.archive.appended(this.#pending.newest.append(record, length, token));
   }
 
@@ -211,11 +235,20 @@ export class SegmentedLog implements ActorLog {
       end(null, false);
       return;
     }
-    file.syncSoon((error) => {
+    const synced = (error: Error | null): void => {
       micros = files.nowMicros() - started;
+      if (error !== null) this.#journal?.keep();
       if (error !== null || name === undefined || !files.publishSoon) end(error, false);
       else files.publishSoon(file, name, (failure) => end(failure, true));
-    });
+    };
+    if (this.#journal === undefined || this.#written === undefined) file.syncSoon(synced);
+    else {
+      this.#journal.commit(this.#written, (isDurable) => {
+        this.#isJournaled = isDurable;
+        if (isDurable) synced(null);
+        else file.syncSoon?.(synced);
+      });
+    }
   }
 
   /** Makes the flushed batch durable and returns the last durable token. Throws `STORAGE`. */
@@ -229,6 +262,7 @@ export class SegmentedLog implements ActorLog {
       this.#assertPresent();
     });
     this.#inFlight = false;
+    this.#written = undefined;
     this.#backgroundSync = undefined;
     this.#settled = this.#flushed;
     this.archive.settled(this.#lastOffset);
@@ -418,6 +452,8 @@ export class SegmentedLog implements ActorLog {
     if (this.#unpublished !== undefined) this.#unpublished.file.write(SEGMENT_HEADER_BYTES, bytes);
     else {
       (this.#file as SegmentFile).write(this.#offset, bytes);
+      const segment = this.#segments.at(-1) as OpenSegment;
+      this.#written = { segment, offset: this.#offset, bytes };
       this.#offset += bytes.length;
     }
     this.#stats.writtenBytes += bytes.length;
@@ -430,7 +466,7 @@ export class SegmentedLog implements ActorLog {
     if (background?.error != null) throw background.error;
     if (this.#durable) {
       const started = this.#files.nowMicros();
-      if (background === undefined) file.sync();
+      if (background === undefined) this.#syncNow(file);
       this.#noteSync(background?.micros ?? this.#files.nowMicros() - started);
     }
     if (this.#unpublished === undefined) {
@@ -452,6 +488,15 @@ export class SegmentedLog implements ActorLog {
     this.#prepareFor(meanBatchBytes);
   }
 
+  #syncNow(file: SegmentFile): void {
+    try {
+      file.sync();
+    } catch (error) {
+      this.#journal?.keep();
+      throw error;
+    }
+  }
+
   #assertPresent(): void {
     if (this.#files.assertPresent === undefined) return;
     const now = this.#files.nowMicros();
@@ -465,7 +510,7 @@ export class SegmentedLog implements ActorLog {
   }
 
   #prepareFor(batchBytes: number): void {
-    if (batchBytes >= PREPARE_BELOW_BYTES) return;
+    if (batchBytes >= PREPARE_BELOW_BYTES || this.#isJournaled) return;
     this.#files.prepare(this.#sizeAfter(this.#segments.at(-1) as OpenSegment));
   }
 

@@ -62,7 +62,7 @@ export class SyncThread {
     worker.unref();
     worker.on('message', (synced: SyncedMessage) => {
       const error = synced === null ? null : Object.assign(new Error(synced.message), synced);
-      this.#idle = setTimeout(() => this.close(), IDLE_MS).unref();
+      if (this.#waiting.length === 1) this.#idle = setTimeout(() => this.close(), IDLE_MS).unref();
       this.#waiting.shift()?.(error);
     });
     // If the thread dies, the outcome of its pending syncs is unknown, so they fail.

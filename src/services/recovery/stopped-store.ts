@@ -4,6 +4,7 @@
  */
 
 import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { newestCopies } from '../../../actors/rsm/backup-protocol.js';
@@ -12,10 +13,12 @@ import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { ApplyContext, StateMachine } from '../../../actors/rsm/state-machine.js';
 import type { CreateContent } from '../../../actors/shards/group-machine.js';
 import { lastTerm } from '../../../machines/raft/log-metadata.js';
-import { actorPath } from '../../runtime/storage/data-directory.js';
+import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
+import { journalsIn, replayDiskJournal } from '../../runtime/storage/disk-journal.js';
 import {
   ConclaveError,
   environmentCodeOf,
+  hasCode,
   messageOf,
   storageError,
   usage,
@@ -79,7 +82,7 @@ export async function readStoppedStore(
   dataDir: string,
   stateMachine: string | URL | undefined,
 ): Promise<StoppedStore> {
-  const warnings: string[] = [];
+  const warnings = replayJournals(dataDir);
   const { description, groups, hadCode, machineOf } = readStoredLayout(dataDir, () => {
     if (stateMachine !== undefined || hasCodeRecord(dataDir)) return USER_CONTENT;
     warnings.push(
@@ -141,6 +144,19 @@ export async function readStoppedStore(
     return yield* encoder.end();
   }
   return { report, backup };
+}
+
+/** Completes the logs as a start would, but keeps the journals. Returns the warnings. */
+function replayJournals(dataDir: string): string[] {
+  return journalsIn(join(dataDir, ACTORS)).flatMap((path) => {
+    try {
+      replayDiskJournal(path);
+      return [];
+    } catch (error) {
+      if (!hasCode(error, 'DATA_CORRUPT')) throw error;
+      return [`${path} is corrupt, so the last writes before a power failure may be lost.`];
+    }
+  });
 }
 
 async function contentFactory(

@@ -1,0 +1,230 @@
+/**
+ * Makes the batches of many logs durable with one sync. Each log still writes a batch to its own
+ * segment, but does not sync it. The journal appends a copy, and syncs all copies together.
+ *
+ * A checkpoint syncs the segments and deletes the copies. After a crash, `replayJournal` writes the
+ * remaining copies back. A log never changes a batch, so a replay can be repeated at any time.
+ *
+ * The journal is itself a segmented log. Each record is one batch of another log:
+ *
+ *     segment seed 4 · offset 4 · path length 2 · path (ASCII, `ACTOR/SEGMENT`) · batch
+ */
+import { codeOf } from '../support/errors.js';
+import type { LogFiles, SegmentFile } from './log-files.js';
+import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentSeed } from './log-format.js';
+import { type Disk, type OpenSegment, openSegments, recoverRecords } from './log-recovery.js';
+import type { SegmentedLog, WrittenBatch } from './segmented-log.js';
+
+const OFFSET_AT = 4;
+const PATH_LENGTH_AT = 8;
+const PATH_AT = 10;
+/** While checkpoints lag by this much, the journal takes no copies. It bounds the replay time. */
+const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Opens a segment of any actor's log, by the path `ACTOR/SEGMENT`. */
+export type Segments = Pick<LogFiles, 'open'>;
+
+type Done = (isDurable: boolean) => void;
+
+/** A segment with batches that may be durable only in the journal. */
+interface DirtySegment {
+  readonly actor: string;
+  readonly segment: OpenSegment;
+  /** Open from the first copy on, so that its sync reports every failed write since then. */
+  readonly file: SegmentFile;
+  /** The reusable start of this segment's records. */
+  readonly header: Uint8Array;
+  readonly view: DataView;
+  synced?: Promise<void>;
+}
+
+export class Journal {
+  readonly #log: SegmentedLog;
+  readonly #segments: Segments;
+  readonly #defer: (run: () => void) => void;
+  /** The segments whose sync has not finished. */
+  readonly #dirty = new Set<DirtySegment>();
+  /** Those of them whose sync has not started. */
+  readonly #current = new Map<OpenSegment, DirtySegment>();
+  /** The copies that are not durable, oldest first. Each log has at most one. */
+  readonly #waiting: Done[] = [];
+  #appendedCount = 0;
+  /** The size of the copies that no finished checkpoint covers. */
+  #backlogBytes = 0;
+  #isSyncing = false;
+  /** The journal takes no more copies, and the logs sync their own segments. */
+  #hasFailed = false;
+  #mustKeep = false;
+
+  /** `log` must be new. `defer` runs its argument once the other logs have had their turn. */
+  constructor(log: SegmentedLog, segments: Segments, defer: (run: () => void) => void) {
+    this.#log = log;
+    this.#segments = segments;
+    this.#defer = defer;
+  }
+
+  /** A segment's sync has failed, so the journal may hold the only copy of a batch. */
+  get mustKeep(): boolean {
+    return this.#mustKeep;
+  }
+
+  /** Sets `mustKeep`. The journal then neither grows nor shrinks. */
+  keep(): void {
+    this.#mustKeep = true;
+  }
+
+  /** See `LogJournal.commit`. `actor` is the name of the log's directory. */
+  commit(actor: string, batch: WrittenBatch, done: Done): void {
+    if (!this.#append(actor, batch)) {
+      done(false);
+      return;
+    }
+    this.#waiting.push(done);
+    this.#schedule();
+  }
+
+  /** Syncs and closes the segments of one actor, or of all. Never rejects. */
+  async release(actor?: string): Promise<void> {
+    // One sync at a time, to leave the thread pool to the syncs that clients wait for.
+    for (const dirty of [...this.#dirty]) {
+      if (actor !== undefined && dirty.actor !== actor) continue;
+      dirty.synced ??= this.#syncSegment(dirty);
+      await dirty.synced;
+    }
+  }
+
+  /** Deletes the copies made so far, in whole segments. Calls must not overlap. Never rejects. */
+  async checkpoint(): Promise<void> {
+    const end = this.#appendedCount + 1;
+    const coveredBytes = this.#backlogBytes;
+    await this.release();
+    this.#backlogBytes -= coveredBytes;
+    try {
+      for (let hasMore = !this.#mustKeep; hasMore; ) {
+        hasMore = await new Promise<boolean>((resolve) => {
+          if (!this.#log.truncateSoon(end, () => resolve(true))) resolve(false);
+        });
+      }
+    } catch {
+      this.#hasFailed = true;
+    }
+  }
+
+  #append(actor: string, { segment, offset, bytes }: WrittenBatch): boolean {
+    if (this.#hasFailed || this.#mustKeep || this.#backlogBytes > BACKLOG_BYTES_MAX) return false;
+    try {
+      const { header, view } = this.#current.get(segment) ?? this.#open(actor, segment);
+      view.setUint32(OFFSET_AT, offset, true);
+      this.#log.append([header, bytes], this.#appendedCount + 1);
+      this.#appendedCount++;
+      this.#backlogBytes += bytes.length;
+      return true;
+    } catch {
+      // The log's own sync reports any problem with its segment.
+      return false;
+    }
+  }
+
+  #open(actor: string, segment: OpenSegment): DirtySegment {
+    const path = `${actor}/${segment.name}`;
+    const header = new Uint8Array(PATH_AT + path.length);
+    const view = new DataView(header.buffer);
+    view.setUint32(0, segment.seed, true);
+    view.setUint16(PATH_LENGTH_AT, path.length, true);
+    header.set(new TextEncoder().encode(path), PATH_AT);
+    const dirty = { actor, segment, header, view, file: this.#segments.open(path) };
+    this.#dirty.add(dirty);
+    this.#current.set(segment, dirty);
+    return dirty;
+  }
+
+  #schedule(): void {
+    if (this.#isSyncing || this.#waiting.length === 0) return;
+    this.#isSyncing = true;
+    this.#defer(this.#sync);
+  }
+
+  readonly #sync = (): void => {
+    try {
+      this.#log.flush();
+      this.#log.settleSoon(this.#synced);
+    } catch {
+      this.#fail();
+    }
+  };
+
+  readonly #synced = (): void => {
+    let laterCount: number;
+    try {
+      laterCount = this.#appendedCount - this.#log.settle();
+    } catch {
+      this.#fail();
+      return;
+    }
+    this.#isSyncing = false;
+    for (const done of this.#waiting.splice(0, this.#waiting.length - laterCount)) done(true);
+    this.#schedule();
+  };
+
+  #fail(): void {
+    this.#hasFailed = true;
+    for (const done of this.#waiting.splice(0)) done(false);
+  }
+
+  async #syncSegment(dirty: DirtySegment): Promise<void> {
+    this.#current.delete(dirty.segment);
+    const file = dirty.file as Required<SegmentFile>;
+    try {
+      if ((await new Promise((resolve) => file.syncSoon(resolve))) !== null) this.keep();
+      file.close();
+    } catch {
+      this.keep();
+    }
+    this.#dirty.delete(dirty);
+  }
+}
+
+/**
+ * Writes a journal's copies back to the segments of one actor, or of all, and syncs them. Throws
+ * `CorruptLogError` after it has written the copies before the corruption.
+ */
+export function replayJournal(journal: Disk, segments: Segments, actor?: string): void {
+  const own = openSegments(journal);
+  if (own.length === 0) return;
+  const targets = new Map<string, { file: SegmentFile; seed?: number } | undefined>();
+  const open = (path: string): void => {
+    const file = openIfPresent(segments, path);
+    targets.set(path, file && { file });
+    if (file === undefined) return;
+    const header = decodeSegmentHeader(file.read(0, SEGMENT_HEADER_BYTES), journal.crc);
+    if (typeof header === 'string') return;
+    targets.set(path, { file, seed: segmentSeed(header, journal.crc) });
+  };
+  const decoder = new TextDecoder();
+  const options = { durable: false, isNew: false, clearedBytesMax: 0 };
+  try {
+    for (const record of recoverRecords(journal, own, options)) {
+      const view = new DataView(record.buffer, record.byteOffset, record.byteLength);
+      const batchAt = PATH_AT + view.getUint16(PATH_LENGTH_AT, true);
+      const path = decoder.decode(record.subarray(PATH_AT, batchAt));
+      if (actor !== undefined && !path.startsWith(`${actor}/`)) continue;
+      if (!targets.has(path)) open(path);
+      const target = targets.get(path);
+      // The segment may have been deleted, or belong to a new log of an actor with the same name.
+      if (target?.seed !== view.getUint32(0, true)) continue;
+      target.file.write(view.getUint32(OFFSET_AT, true), record.subarray(batchAt));
+    }
+    for (const target of targets.values()) target?.file.sync();
+  } finally {
+    for (const target of targets.values()) target?.file.close();
+  }
+}
+
+function openIfPresent(segments: Segments, path: string): SegmentFile | undefined {
+  try {
+    return segments.open(path);
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}
