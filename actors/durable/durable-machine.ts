@@ -3,10 +3,12 @@
  * decode, checks their versions, and hands out the work that is due. It never runs a statechart.
  * docs/inside/durable.md describes the protocol.
  */
+
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { amount, list, struct } from '../codec/schema.js';
 import { itemsRestoring } from '../codec/unit-reader.js';
+import { getOrAdd } from '../get-or-add.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
@@ -15,7 +17,6 @@ import {
   CLAIMED,
   FINISHED,
   failingInboxBytesOf,
-  getOrAdd,
   InstanceTable,
   ROW,
   type Row,

@@ -1,6 +1,8 @@
 /** The instances of one shard, with indexes by deadline, state, owner and order of creation. */
+
 import { BinaryHeap } from '../binary-heap.js';
 import { amount, blob, flag, list, struct, text, type ValueOf } from '../codec/schema.js';
+import { getOrAdd } from '../get-or-add.js';
 import type { ClosingIterator } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
 import { isFailing, machineOf } from './protocol.js';
@@ -213,13 +215,4 @@ export function bytesOfAll(strings: readonly string[] = []): number {
   let bytes = 0;
   for (const { length } of strings) bytes += STRING_BYTES + length;
   return bytes;
-}
-
-export function getOrAdd<K, V>(map: Map<K, V>, key: K, create: () => V): V {
-  let value = map.get(key);
-  if (value === undefined) {
-    value = create();
-    map.set(key, value);
-  }
-  return value;
 }

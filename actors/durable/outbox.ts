@@ -3,7 +3,7 @@
  * confirmed. Each destination has one lane, whose messages have consecutive sequence numbers.
  */
 import { amount, list, struct, type ValueOf } from '../codec/schema.js';
-import { getOrAdd } from './instance-table.js';
+import { getOrAdd } from '../get-or-add.js';
 import { MESSAGE, type Message, type Transfer } from './protocol.js';
 
 export const LANE = struct({

@@ -1,7 +1,8 @@
 /** Keeps the latest known state of each actor, for browsers that connect later. */
+
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { TraceBody, TraceEvent } from '../../runtime/trace/record.js';
-import { getOrAdd } from '../viz/model/cache.js';
 
 const KEPT = new Set<TraceBody['type']>(['state', 'exit', 'server', 'pause', 'resume']);
 

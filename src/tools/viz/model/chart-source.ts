@@ -1,9 +1,9 @@
 /** Finds the statechart that an actor runs, in a simulation, a live system or a trace file. */
 import type { AnyStateMachine } from 'xstate';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import { CHARTS } from '../../../../machines/charts.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
-import { getOrAdd } from './cache.js';
 import { isRaftValue } from './raft-node.js';
 import type { Moment } from './reach.js';
 import type { ChartSource } from './recording.js';

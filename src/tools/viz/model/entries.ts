@@ -2,10 +2,11 @@
  * Collects the text of Raft log entries from messages. The nodes' snapshots cannot supply it,
  * because they hold only the terms of the entries.
  */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { forEachPacked } from '../../../../actors/log-cache.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import { decodeMessage } from '../../../../actors/raft/wire.js';
-import { getOrAdd } from './cache.js';
 import { groupPrefix } from './groups.js';
 import { commandText, entryText } from './message-text.js';
 

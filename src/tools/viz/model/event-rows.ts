@@ -2,8 +2,9 @@
  * Builds the rows of the event list around a moment. Each event becomes a sentence, and consecutive
  * heartbeats and their replies collapse into one row.
  */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
-import { getOrAdd } from './cache.js';
 import { type EventGroup, eventText, groupOf } from './describe.js';
 import type { Flight } from './flights.js';
 import { shortName } from './groups.js';

@@ -2,10 +2,11 @@
  * Tracks each message of a run from its send to its delivery or loss. The simulator reports the
  * arrival time at the send. In a trace, it is known only from the deliver or drop event.
  */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { MessageKind } from '../../../../actors/message-kinds.js';
 import type { Address, DropReason, Micros, Rpc } from '../../../../actors/ports.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
-import { getOrAdd } from './cache.js';
 import { countWhile } from './search.js';
 
 export interface Flight {

@@ -1,6 +1,7 @@
 /** Groups actors by name: `g1n1` and `g1n2` are replicas of one group, and `c1` is a controller. */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
-import { getOrAdd } from './cache.js';
 
 /** Returns the prefix that all names in the actor's group share. */
 export function groupPrefix(name: Address): string {

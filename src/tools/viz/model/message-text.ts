@@ -1,4 +1,6 @@
 /** Decodes the bytes of a message into a title and fields for display. */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { forEachPacked } from '../../../../actors/log-cache.js';
 import {
   decodeAdminResult,
@@ -7,7 +9,6 @@ import {
 } from '../../../../actors/raft/clients.js';
 import { decodeMessage } from '../../../../actors/raft/wire.js';
 import type { RaftMessage } from '../../../../machines/raft/messages.js';
-import { getOrAdd } from './cache.js';
 import { batchText, executorOf, queriesText, answerText as resultText } from './command-text.js';
 import type { Flight } from './flights.js';
 import { isReplicaOfStore } from './groups.js';

@@ -2,10 +2,11 @@
  * The history of state changes of everything that runs a statechart: actors, tasks, and each
  * group's copy of a shard. The chart pane uses it to highlight the arrow that was taken last.
  */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
-import { getOrAdd } from './cache.js';
 import { isCoordinator, type Task, tasksOf } from './tasks.js';
 import { Track } from './track.js';
 

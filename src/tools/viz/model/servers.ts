@@ -1,8 +1,9 @@
 /** Tracks the servers of a multi-server store: their actors, and when each was reachable. */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import { splitAddress } from '../../../runtime/router/server-address.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
-import { getOrAdd } from './cache.js';
 import { Track } from './track.js';
 
 export type ServerEvent = Extract<TraceEvent, { type: 'server' }>;

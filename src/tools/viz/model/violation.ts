@@ -2,11 +2,12 @@
  * Describes an invariant violation and finds the nodes and entries in conflict: for example two
  * leaders in one term, or a committed entry that another node's entry could still overwrite.
  */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import { isUpToDate, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
 import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
-import { getOrAdd } from './cache.js';
 import type { RaftNode } from './raft-node.js';
 import { logAt, type Moment, nodeAt, peersOf } from './reach.js';
 import { sentence } from './words.js';

@@ -1,7 +1,7 @@
 /** Canvas drawing primitives for the space–time diagram. */
 
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { ActorState } from '../model/actor-state.js';
-import { getOrAdd } from '../model/cache.js';
 import { type Role, raftNodeOf } from '../model/raft-node.js';
 
 export interface Ends {

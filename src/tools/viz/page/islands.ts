@@ -1,10 +1,11 @@
 /** Draws the groups of a sharded store: a frame (island) per group, with a chip per shard. */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type {
   GroupOverview,
   ShardHolder,
   ShardsOverview,
 } from '../../../../machines/shards/overview.js';
-import { getOrAdd } from '../model/cache.js';
 import { groupTitle } from '../model/groups.js';
 import type { App } from './app.js';
 import { type ChipPlace, layoutChips } from './chip-layout.js';
