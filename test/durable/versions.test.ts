@@ -25,9 +25,17 @@ class WithoutSystemId extends Machine {
   }
 }
 
+/** Has every member, but leaves the children of a failed machine running, as 5.32 does. */
+class WithoutCleanup extends Machine {
+  override transition(...[snapshot, event, scope]: Parameters<AnyStateMachine['transition']>) {
+    if (event.type.startsWith('xstate.error')) return { ...snapshot, status: 'error' as const };
+    return super.transition(snapshot, event, scope);
+  }
+}
+
 test('a machine of an unsupported XState is refused, wherever it appears', async (t) => {
   const message = /it lacks .*npm install xstate@5/;
-  for (const src of [new WithoutExecutor({}), new WithoutSystemId({})]) {
+  for (const src of [new WithoutExecutor({}), new WithoutSystemId({}), new WithoutCleanup({})]) {
     const cluster = new TestCluster();
     t.throws(() => cluster.start(src), { code: 'USAGE', message });
     t.throws(() => cluster.start(createMachine({ invoke: { src } })), { code: 'USAGE', message });
@@ -58,6 +66,8 @@ test('a warning names each part of a value that a restore loses', async (t) => {
     dictionary: Object.create(null),
   };
   const exact = [/a/, new Date(), new Set([{}]), Buffer.from('a'), new Error('a')];
+  const busy = await new TestCluster().start(createMachine({})).create('1');
+  for (let left = 1_000; left > 0; left--) await busy.send({ type: 'any' });
   await new TestCluster().start(createMachine({ context: { ...lossy, exact } })).create('1');
   t.same(
     warnings().map(({ args }) => /at '(\w+)'/.exec(String(args[0]))?.[1]),

@@ -35,10 +35,8 @@ const ERRORS: readonly Class[] = [
 /** After this many different warnings, the earlier ones may be repeated. */
 const WARNINGS_MAX = 1_000;
 const warned = new Set<string>();
-/** Examining every property is slow, so only the first copies and a sample of the rest do it. */
-const CHECKED_FIRST = 1_000;
-const CHECKED_ONE_IN = 101;
-let flatteners = 0;
+/** A step shares most objects with the previous state, so each object is checked only once. */
+const checked = new WeakSet<object>();
 
 type Fields = Record<string, unknown>;
 export type Convert = (value: unknown) => unknown;
@@ -87,9 +85,7 @@ export function rebind<T>(value: T, resolve: (address: Address) => unknown): T {
  * would not work after a restore.
  */
 export function flattener(options: FlattenOptions, shorten: Shorten): Convert {
-  flatteners++;
-  const isChecked = flatteners <= CHECKED_FIRST || flatteners % CHECKED_ONE_IN === 0;
-  const copier = new (isChecked ? CheckingFlattener : Flattener)(options, shorten);
+  const copier = new Flattener(options, shorten);
   return (value) => copier.copy(value);
 }
 
@@ -134,6 +130,9 @@ abstract class Copier {
   /** Returns the replacement for a value that is not plain data. */
   protected abstract replace(value: unknown, place: string): unknown;
 
+  /** Sees each array and other built-in object that is copied. */
+  protected checkBuiltIn(_value: object, _place: string): void {}
+
   /** `place` is the name of the enclosing field. */
   copy(value: unknown, place = ''): unknown {
     if (typeof value === 'function' || typeof value === 'symbol') {
@@ -144,20 +143,26 @@ abstract class Copier {
     if (known !== undefined) return known;
     if (Array.isArray(value)) {
       if (value.constructor !== Array && !isNative(value)) return this.replace(value, place);
+      this.checkBuiltIn(value, place);
       const copy = this.begin(value, value.slice());
-      value.forEach((item, at) => {
-        copy[at] = this.copy(item, place);
-      });
+      for (let at = 0; at < copy.length; at++) {
+        if (needsCopy(copy[at])) copy[at] = this.copy(copy[at], place);
+      }
       return copy;
     }
     if (ADDRESS in value || MARK in value || isSnapshot(value)) return this.replace(value, place);
-    return isPlain(value) ? this.copyFields(value as Fields) : this.#copyInstance(value, place);
+    return isPlain(value)
+      ? this.copyFields(value as Fields, place)
+      : this.#copyInstance(value, place);
   }
 
-  copyFields(value: Fields): Fields {
+  copyFields(value: Fields, _place = ''): Fields {
     // Spreading defines the fields, so assigning to `__proto__` below cannot set the prototype.
     const copy = this.begin(value, { ...value });
-    for (const name of Object.keys(copy)) copy[name] = this.copy(copy[name], name);
+    for (const name in copy) {
+      const field = copy[name];
+      if (needsCopy(field) && Object.hasOwn(copy, name)) copy[name] = this.copy(field, name);
+    }
     return copy;
   }
 
@@ -171,6 +176,7 @@ abstract class Copier {
     const kind = kindOf(value);
     const isEncodable = (NATIVE.has(kind) || ArrayBuffer.isView(value)) && isNative(value);
     if (!isEncodable) return this.replace(value, place);
+    if (NATIVE.has(kind)) this.checkBuiltIn(value, place);
     if (kind === 'Map') {
       const copy = this.begin(value, new Map());
       for (const [key, item] of value as Map<unknown, unknown>) {
@@ -208,6 +214,16 @@ class Flattener extends Copier {
     this.#options = options;
   }
 
+  override copyFields(value: Fields, place = ''): Fields {
+    checkFields(value, place);
+    return super.copyFields(value);
+  }
+
+  protected override checkBuiltIn(value: object, place: string): void {
+    const added = addedPropertyOf(value);
+    if (added !== undefined) warnOfLoss(place, `the property '${String(added)}'`);
+  }
+
   protected replace(value: unknown, place: string): unknown {
     const options = this.#options;
     const address = addressOf(value);
@@ -225,7 +241,10 @@ class Flattener extends Copier {
     if (Buffer.isBuffer(value)) return this.#mark(value, 'Buffer', new Uint8Array(value));
     const kind = kindOf(value);
     if (TEXTUAL.has(kind) && isNative(value)) return this.#mark(value, kind, String(value));
-    if (kind === 'Error' || value instanceof Error) return this.#flattenError(value as Error);
+    if (kind === 'Error' || value instanceof Error) {
+      if (hasPrivateFields(value)) warnOfLoss(place, 'its private fields');
+      return this.#flattenError(value as Error);
+    }
     return this.#flattenInstance(value, place);
   }
 
@@ -247,6 +266,7 @@ class Flattener extends Copier {
     const prototypes = prototypesOf(value);
     const isOpaque = prototypes.some(hidesState);
     if (name !== undefined && !isOpaque) {
+      checkFields(value, place);
       const outer = this.#owner;
       this.#owner ??= `the ${className} at '${place}'`;
       const marked = this.#mark(value, 'instance', { ...value }, name);
@@ -255,7 +275,7 @@ class Flattener extends Copier {
     }
     if (name === undefined && prototypes.every((it) => Reflect.ownKeys(it).length === 1)) {
       warnOnce(`a restored ${className} is a plain object; to keep its class, list ${listed}`);
-      return this.copyFields(value as Fields);
+      return this.copyFields(value as Fields, place);
     }
     const advice = isOpaque
       ? `it has private state, so add toJSON() and a static fromJSON(), and list ${listed}`
@@ -297,42 +317,40 @@ class Flattener extends Copier {
   }
 }
 
-/** Also warns of the parts of an object that a restore would lose. */
-class CheckingFlattener extends Flattener {
-  override copy(value: unknown, place = ''): unknown {
-    const copy = super.copy(value, place);
-    if (typeof copy !== 'object' || copy === null) return copy;
-    const type = (copy as Fields)[MARK];
-    let loss: string | undefined;
-    if (type === undefined || type === 'instance') loss = lossOf(value as object);
-    else if (type === 'error' && hasPrivateFields(value as object)) loss = 'its private fields';
-    if (loss !== undefined) {
-      const what = place === '' ? 'a stored object' : `the object at '${place}'`;
-      warnOnce(`after a restore, ${what} lacks ${loss}; keep data in ordinary fields`);
-    }
-    return copy;
+function warnOfLoss(place: string, loss: string): void {
+  const what = place === '' ? 'a stored object' : `the object at '${place}'`;
+  warnOnce(`after a restore, ${what} lacks ${loss}; keep data in ordinary fields`);
+}
+
+/** Warns of the parts of an object that a copy of its fields lacks. */
+function checkFields(value: object, place: string): void {
+  if (checked.has(value)) return;
+  checked.add(value);
+  if (Object.getPrototypeOf(value) === null) warnOfLoss(place, 'its null prototype');
+  for (const name of Object.getOwnPropertyNames(value)) {
+    const field = Object.getOwnPropertyDescriptor(value, name) as PropertyDescriptor;
+    if (!field.enumerable) warnOfLoss(place, `the property '${name}'`);
+    else if (field.get || field.set)
+      warnOfLoss(place, `the accessor '${name}', and has only its last value`);
   }
+  const [symbol] = Object.getOwnPropertySymbols(value);
+  if (symbol !== undefined) warnOfLoss(place, `the property '${String(symbol)}'`);
 }
 
 function hasPrivateFields(error: object): boolean {
   return /\.#[\w$]/.test(String(error.constructor));
 }
 
-function lossOf(value: object): string | undefined {
-  if (ArrayBuffer.isView(value)) return undefined;
-  if (Object.getPrototypeOf(value) === null) return 'its null prototype';
-  const isArray = Array.isArray(value);
-  const kind = kindOf(value);
-  for (const key of Reflect.ownKeys(value)) {
-    const field = Object.getOwnPropertyDescriptor(value, key) as PropertyDescriptor;
-    if (isArray && key === 'length') continue;
-    if (kind === 'RegExp' && key === 'lastIndex' && field.value === 0) continue;
-    const name = String(key);
-    if (field.get || field.set) return `the accessor '${name}', and has only its last value`;
-    const isExtra = isArray ? !/^\d+$/.test(name) : NATIVE.has(kind);
-    if (typeof key === 'symbol' || !field.enumerable || isExtra) return `the property '${name}'`;
+/** A restore loses the properties that were added to an array or another built-in object. */
+function addedPropertyOf(value: object): string | symbol | undefined {
+  // Listing the keys of a long array is slow, and counting its values is not.
+  if (Array.isArray(value) && Object.values(value).length === value.length) {
+    return Object.getOwnPropertySymbols(value)[0];
   }
-  return undefined;
+  if (kindOf(value) === 'RegExp' && (value as RegExp).lastIndex !== 0) return 'lastIndex';
+  // Added properties follow the built-in ones.
+  const last = Reflect.ownKeys(value).at(-1);
+  return last === 'length' || last === 'lastIndex' ? undefined : last;
 }
 
 function revived(stored: Fields, options: ReviveOptions, copier: Copier): unknown {
@@ -386,6 +404,10 @@ function isFlat(value: unknown): boolean {
   if (Object.getPrototypeOf(value) !== Object.prototype) return false;
   for (const name in value) if (typeof (value as Fields)[name] === 'object') return false;
   return true;
+}
+
+function needsCopy(value: unknown): boolean {
+  return typeof value === 'object' || typeof value === 'function' || typeof value === 'symbol';
 }
 
 function kindOf(value: unknown): string {

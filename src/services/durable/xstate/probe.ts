@@ -28,6 +28,7 @@ export function checkXState(machine: AnyStateMachine): void {
   if (supported.has(Machine)) return;
   try {
     probe(Machine);
+    probeVersion(Machine);
   } catch (error) {
     throw usage(
       `the machine '${machine.id}' comes from an unsupported version of XState ` +
@@ -61,6 +62,19 @@ function probe(Machine: MachineClass): void {
   const wasRunning = isRunning(child);
   root._stop();
   expect(wasRunning && child._processingStatus === STOPPED, "'_processingStatus'");
+}
+
+/** The adapter is tested only from `XSTATE_VERSION`. These are the last changes before it. */
+function probeVersion(Machine: MachineClass): void {
+  const invoke = { id: 'child', src: new Machine({}) };
+  const machine = new Machine({ invoke, initial: { target: 'a', meta: 1 }, states: { a: {} } });
+  expect(machine.root.initial.meta === 1, "'meta' on initial transitions");
+  const root = newActor(machine, { id: 'probe' });
+  root.subscribe({ error: () => {} });
+  root.start();
+  const child = childrenOf(root)['child'] as Actor;
+  root.send({ type: 'xstate.error.actor.other' });
+  expect(!isRunning(child), 'the fix that stops the children of a failed machine');
 }
 
 function has(actor: unknown, path: string): boolean {
