@@ -1,7 +1,9 @@
 /** Shutdown, concurrency limits, and the isolation of requests. */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'tap';
 import { assign, createMachine, fromPromise, setup } from 'xstate';
+import type { HostPorts } from '../../src/services/durable/ports.js';
 import { TestCluster } from './test-cluster.js';
 
 const storage = new AsyncLocalStorage<string>();
@@ -68,4 +70,16 @@ test("machines see no request's AsyncLocalStorage value", async (t) => {
   t.teardown(() => durable.close());
   await Promise.all([...'abc'].map((id) => storage.run(id, () => durable.create('m', id))));
   t.strictSame([...seen], [undefined]);
+});
+
+test('the start reports a Node.js whose async context cannot be cleared', async (t) => {
+  const { withEmptyContext } = await import('../../src/services/durable/async-context.js');
+  const errors: Error[] = [];
+  const ports = { onError: (it: Error) => errors.push(it) } as unknown as HostPorts;
+  withEmptyContext(ports);
+  t.same(errors, []);
+  const { restore } = t.capture(Object, 'getOwnPropertySymbols', () => []);
+  withEmptyContext(ports);
+  restore();
+  t.match(errors, [{ message: /AsyncLocalStorage.*outside any request/ }]);
 });

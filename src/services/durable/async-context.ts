@@ -2,17 +2,33 @@
  * Hides all `AsyncLocalStorage` values from machines. The host batches the calls of many requests,
  * so its callbacks would otherwise inherit the values of whichever request came first.
  */
-import { AsyncResource } from 'node:async_hooks';
+
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
+import { usage } from '../../runtime/support/errors.js';
 import type { HostPorts } from './ports.js';
 
 const TYPE = 'ConclaveDurable';
 /** The properties in which a resource inherits values: before Node.js 24, and from then on. */
 const INHERITED = ['kResourceStore', 'context_frame'];
 
-// Node.js has no function that returns an empty context, and a request may be loading this module.
-const empty = new AsyncResource(TYPE);
-for (const key of Object.getOwnPropertySymbols(empty)) {
-  if (INHERITED.includes(key.description ?? '')) Reflect.set(empty, key, undefined);
+const empty = emptyResource();
+
+/** Node.js has no function that returns an empty context, and a request may load this module. */
+function emptyResource(): AsyncResource {
+  const resource = new AsyncResource(TYPE);
+  for (const key of Object.getOwnPropertySymbols(resource)) {
+    if (INHERITED.includes(key.description ?? '')) Reflect.set(resource, key, undefined);
+  }
+  return resource;
+}
+
+/** If not, machines see the values that were set when this module was loaded, but no others. */
+function canClearContext(): boolean {
+  const storage = new AsyncLocalStorage<boolean>();
+  const isVisible = storage.run(true, emptyResource).runInAsyncScope(() => storage.getStore());
+  // An enabled storage slows down every promise.
+  storage.disable();
+  return !isVisible;
 }
 
 /** Each call gets its own resource, because `enterWith` changes the current one. */
@@ -22,6 +38,12 @@ export function inEmptyContext<T>(run: () => T): T {
 
 export function withEmptyContext(ports: HostPorts): HostPorts {
   const { loop } = ports;
+  if (!canClearContext()) {
+    const problem =
+      `on Node.js ${process.version}, machines see the AsyncLocalStorage values ` +
+      'of the code that imported Conclave';
+    ports.onError(usage(`${problem}; import it outside any request, or upgrade Conclave`));
+  }
   return {
     ...ports,
     loop: {
