@@ -12,15 +12,7 @@ import { getOrAdd } from '../get-or-add.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
-import {
-  ABANDONED,
-  CLAIMED,
-  FINISHED,
-  failingInboxBytesOf,
-  InstanceTable,
-  ROW,
-  type Row,
-} from './instance-table.js';
+import { ABANDONED, CLAIMED, FINISHED, InstanceTable, ROW, type Row } from './instance-table.js';
 import { bytesOfView, LEASE, type Lease, Leases } from './leases.js';
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
@@ -29,10 +21,12 @@ import {
   COUNT,
   DELIVER,
   DEPLOYS_KEY,
+  HEADER,
   IDEMPOTENCY_KEYS_MAX,
   isFailing,
   isInState,
   isLocked,
+  isRevivable,
   LEAVE,
   LIST,
   type Operation,
@@ -42,6 +36,7 @@ import {
   type ReplyOf,
   type RequestOf,
   SYNC,
+  TRACKED_POLL,
   TRACKED_SYNC,
   type Transfer,
   type View,
@@ -125,6 +120,10 @@ export class DurableMachine implements StateMachine {
         return serve(READ, query, ({ key, host }) => this.#view(key, host, nowMicros));
       case POLL.code:
         return serve(POLL, query, (request) => this.#dueIn(request, nowMicros));
+      case TRACKED_POLL.code:
+        return serve(TRACKED_POLL, query, (request) => {
+          return { dueInMicros: this.#dueIn(request, nowMicros), full: this.#table.full };
+        });
       case LIST.code:
         return serve(LIST, query, (request) => this.#list(request, nowMicros));
       case COUNT.code:
@@ -240,6 +239,8 @@ export class DurableMachine implements StateMachine {
     if (commit.isRefusable && this.#lacksCapacity(commit)) {
       return { ...REFUSED, status: 'full' };
     }
+    const isDiscarded = commit.record === '' && before?.record.startsWith(HEADER);
+    const views = isDiscarded ? [this.#view(key, host, nowMicros)] : NONE;
     const version = ++this.#counter;
     const row = commit.record === '' ? undefined : rowAfter(before, commit, version, nowMicros);
     if (row !== undefined) this.#table.set(row);
@@ -254,13 +255,12 @@ export class DurableMachine implements StateMachine {
     const wakeMicros = row === undefined || row.isFinished ? Infinity : row.wakeMicros;
     const dueInMicros = messages.length > 0 ? 0 : Math.max(0, wakeMicros - nowMicros);
     const isOwner = row?.owner === host;
-    return { status: 'done', version, nowMicros, isOwner, dueInMicros, views: NONE };
+    return { status: 'done', version, nowMicros, isOwner, dueInMicros, views };
   }
 
   /** The commit that ends a lock cannot be refused, so the lock is refused in its place. */
   #lacksCapacity({ messages, record }: Commit): boolean {
-    if (this.#outbox.isFull) return messages.length > 0 || isLocked(record);
-    return messages.some((it) => failingInboxBytesOf(this.#table.get(it.key)) >= INBOXES_BYTES_MAX);
+    return this.#outbox.isFull && (messages.length > 0 || isLocked(record));
   }
 
   #reserve({ host, key }: RequestOf<typeof RESERVE>): View {
@@ -296,7 +296,7 @@ export class DurableMachine implements StateMachine {
     const reply = this.#sync(request, true);
     const keys = reply.claims.map(({ key }) => key);
     const abandoned = keys.filter((key) => this.#table.get(key)?.reservedFor === ABANDONED);
-    return { ...reply, abandoned };
+    return { ...reply, abandoned, full: this.#table.full };
   }
 
   #sync(request: RequestOf<typeof SYNC>, marks: boolean): ReplyOf<typeof SYNC> {
@@ -397,8 +397,7 @@ export class DurableMachine implements StateMachine {
     for (const [key, added] of bodies) {
       const row = this.#table.get(key);
       if (row === undefined) missing.push(key);
-      // A finished instance ignores events, as it does in XState.
-      if (row === undefined || row.isFinished) continue;
+      if (row === undefined || ignoresMessages(row)) continue;
       // If the inbox is not empty, the instance is due already, or a host has claimed it.
       const wakeMicros = Math.min(
         row.wakeMicros,
@@ -445,12 +444,20 @@ function isHeld({ record }: { readonly record: string }): boolean {
   return isLocked(record) || isFailing(record);
 }
 
+/** A finished instance ignores events, as it does in XState. */
+export function ignoresMessages({
+  isFinished,
+  record,
+}: Pick<Row, 'isFinished' | 'record'>): boolean {
+  return isFinished && !isRevivable(record);
+}
+
 function rowAfter(before: Row | undefined, commit: Commit, version: number, now: number): Row {
   const { isFinished, jobs, consumed } = commit;
   // A commit to a finished instance does not postpone the expiry.
   const expiryMicros = isFinished && before?.isFinished ? before.timerMicros : Infinity;
   const timerMicros = Math.min(commit.timerAtMicros, now + commit.timerInMicros, expiryMicros);
-  const waiting = isFinished || before === undefined ? NONE : before.inbox;
+  const waiting = ignoresMessages(commit) || before === undefined ? NONE : before.inbox;
   const inbox = consumed === 0 ? waiting : waiting.slice(consumed);
   // The host that has waited for a lock commits next.
   const keepsReservation =

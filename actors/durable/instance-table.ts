@@ -48,6 +48,8 @@ const ROW_BYTES = 320;
 const STRING_BYTES = 24;
 /** An index is rebuilt when it has this many entries more than twice the number of rows. */
 const STALE_ENTRIES_MIN = 1024;
+/** Hosts send no further messages to a failing instance whose inbox has this size. */
+const FAILING_INBOX_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The instances of one machine. */
 class MachineIndex {
@@ -65,6 +67,7 @@ export class InstanceTable {
   /** A queue for each machine. An entry is stale if its row has another `wakeMicros` by now. */
   readonly #deadlines = new Map<string, BinaryHeap<Deadline>>();
   readonly #owned = new Map<string, Set<string>>();
+  readonly #full = new Set<string>();
   #rowBytes = 0;
   #inboxBytes = 0;
   #failingInboxBytes = 0;
@@ -76,6 +79,11 @@ export class InstanceTable {
   /** It omits the inboxes of failing instances, which must not delay other messages. */
   get inboxBytes(): number {
     return this.#inboxBytes - this.#failingInboxBytes;
+  }
+
+  /** The keys of the failing instances whose inboxes are full, in the same order on all replicas. */
+  get full(): readonly string[] {
+    return [...this.#full].sort();
   }
 
   get heapBytes(): number {
@@ -169,7 +177,10 @@ export class InstanceTable {
     if (before?.inbox !== after?.inbox) {
       this.#inboxBytes += bytesOfAll(after?.inbox) - bytesOfAll(before?.inbox);
     }
-    this.#failingInboxBytes += failingInboxBytesOf(after) - failingInboxBytesOf(before);
+    const [bytesBefore, bytesAfter] = [failingInboxBytesOf(before), failingInboxBytesOf(after)];
+    this.#failingInboxBytes += bytesAfter - bytesBefore;
+    if (before && bytesBefore >= FAILING_INBOX_BYTES_MAX) this.#full.delete(before.key);
+    if (after && bytesAfter >= FAILING_INBOX_BYTES_MAX) this.#full.add(after.key);
     if (before?.owner === after?.owner) return;
     if (after?.owner) getOrAdd(this.#owned, after.owner, () => new Set()).add(after.key);
     if (!before?.owner) return;
@@ -202,7 +213,7 @@ function isEarlier(a: Deadline, b: Deadline): boolean {
   return a.atMicros < b.atMicros || (a.atMicros === b.atMicros && a.key < b.key);
 }
 
-export function failingInboxBytesOf(row: Row | undefined): number {
+function failingInboxBytesOf(row: Row | undefined): number {
   if (row === undefined || row.inbox.length === 0) return 0;
   return isFailing(row.record) || row.reservedFor === ABANDONED ? bytesOfAll(row.inbox) : 0;
 }

@@ -59,6 +59,7 @@ export const HEADERS = {
   locked: `${HEADER}l`,
   backoff: `${HEADER}b`,
   suspended: `${HEADER}s`,
+  failed: `${HEADER}f`,
 } as const;
 
 /** Whether a host is running the instance's plain actions. */
@@ -68,7 +69,12 @@ export function isLocked(record: string): boolean {
 
 /** Whether the instance handles no messages, because its work has failed. */
 export function isFailing(record: string): boolean {
-  return record.startsWith(HEADERS.backoff) || record.startsWith(HEADERS.suspended);
+  return record.startsWith(HEADER) && !record.startsWith(HEADERS.open) && !isLocked(record);
+}
+
+/** Whether a finished instance keeps its messages, because `retry()` can continue it. */
+export function isRevivable(record: string): boolean {
+  return record.startsWith(HEADERS.failed);
 }
 
 /** An instance as one host sees it. */
@@ -154,7 +160,7 @@ export const COMMIT = {
     isOwner: flag,
     /** When the commit's earliest timer or message needs a `SYNC`. */
     dueInMicros: amount,
-    /** The current view, after a conflict. */
+    /** The current view after a conflict, or the last view of a deleted record with a header. */
     views: list(VIEW),
   }),
 };
@@ -215,12 +221,13 @@ export const SYNC = {
 
 /**
  * A `SYNC` that marks each instance that it claims for a step, until the next commit. `abandoned`
- * lists the claims that still had such a mark. It needs cluster version 3.
+ * lists the claims that still had such a mark. `full` lists the failing instances whose inboxes are
+ * full. It needs cluster version 3.
  */
 export const TRACKED_SYNC = {
   ...SYNC,
   code: 12,
-  reply: struct({ ...SYNC_REPLY, abandoned: list(text) }),
+  reply: struct({ ...SYNC_REPLY, abandoned: list(text), full: list(text) }),
 };
 
 /** Appends messages to inboxes, skipping the messages that were delivered before. */
@@ -248,6 +255,13 @@ export const POLL = {
   isQuery: true,
   request: struct({ host: text, machines: list(text) }),
   reply: amount,
+};
+
+/** A `POLL` that also returns the list `full` of `TRACKED_SYNC`. It needs cluster version 3. */
+export const TRACKED_POLL = {
+  ...POLL,
+  code: 13,
+  reply: struct({ dueInMicros: amount, full: list(text) }),
 };
 
 /** Returns a page of the instances that are in all of `states`, in the order of creation. */

@@ -145,7 +145,7 @@ test('close() leaves no lock behind', async (t) => {
   t.same(ran, [0, 1]);
 });
 
-test('a creation whose action throws or is interrupted leaves no instance', async (t) => {
+test('a creation whose action throws leaves no instance, and an interrupted one is kept', async (t) => {
   const cluster = new TestCluster();
   const stored = () => cluster.store.ask(0, READ, { host: '', key: 'm/1' }).record;
   await t.rejects(cluster.start(createMachine({ entry: fail })).create('1'), /was not created/);
@@ -153,8 +153,7 @@ test('a creation whose action throws or is interrupted leaves no instance', asyn
   const dying = cluster.start(createMachine({ entry: (): void => dying.kill() }));
   void dying.create('1');
   await cluster.advance(2 * LEASE_MS);
-  t.equal(stored(), '');
-  t.match(cluster.errors, [{ message: /was not created/ }]);
+  t.match(cluster.errors, [{ code: 'SUSPENDED' }]);
 });
 
 test('cluster version 2 stores no header, and runs actions after the commit', async (t) => {

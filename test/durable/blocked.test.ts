@@ -1,6 +1,16 @@
 /** A failing step or a lost lock loses no event, and repeats no action. */
+
 import { test } from 'tap';
-import { type AnyEventObject, assign, createMachine, fromCallback, fromPromise } from 'xstate';
+import {
+  type AnyActorRef,
+  type AnyEventObject,
+  assign,
+  createMachine,
+  fromCallback,
+  fromPromise,
+  sendTo,
+} from 'xstate';
+import { instanceRef } from '../../src/entry/durable.js';
 import { TestCluster } from './test-cluster.js';
 
 const LEASE_MS = 5_000;
@@ -89,7 +99,7 @@ for (const call of ['create', 'send']) {
     const rejected = t.rejects(sent, { code: 'TIMEOUT' });
     const other = cluster.start(machine).get('1');
     await cluster.advance(2 * LEASE_MS);
-    if (call === 'send') await other.skip();
+    await (call === 'send' ? other.skip() : other.delete());
     first.reconnect();
     await rejected;
     t.equal(runs, 1);
@@ -165,4 +175,79 @@ test('after a retry has crashed, one skip() continues with the steps that did no
   void get().retry();
   await cluster.advance(2 * LEASE_MS);
   t.equal((await get().skip()).context.n, 2);
+});
+
+test('skip() drops a result that two processes have reported', async (t) => {
+  const [cluster, step] = [new TestCluster(), bug()];
+  const finishers: ((output: unknown) => void)[] = [];
+  const src = fromPromise(() => new Promise((done) => finishers.push(done)));
+  const invoke = { src, onDone: { target: 'paid', actions: step.actions }, onError: 'unpaid' };
+  const machine = machineOf({ initial: 'a', states: { a: { invoke }, paid: {}, unpaid: {} } });
+  const first = cluster.start(machine, { maxAttempts: 1 });
+  await first.create('1');
+  first.disconnect();
+  const ref = cluster.start(machine, { maxAttempts: 1 }).get('1');
+  await cluster.advance(2 * LEASE_MS);
+  for (const finish of finishers) finish(1);
+  await cluster.advance();
+  first.reconnect();
+  await cluster.advance();
+  step.isFixed = true;
+  t.same([finishers.length, (await ref.skip()).value], [2, 'unpaid']);
+});
+
+test('a failed instance keeps its messages and stored results for retry()', async (t) => {
+  const [cluster, timer] = [new TestCluster(), bug()];
+  const runs: { resolve(output: unknown): void; reject(error: unknown): void }[] = [];
+  const src = fromPromise(() => new Promise((resolve, reject) => runs.push({ resolve, reject })));
+  const actions = assign(({ context, event }) => ({
+    all: context['all'] + (event as AnyEventObject)['output'],
+  }));
+  const m = machineOf({
+    context: { all: '' },
+    invoke: [{ src }, { src, onDone: { actions } }],
+    after: { 10: { actions: timer.actions } },
+    on: { memo: { actions } },
+  });
+  const relay = machineOf({
+    on: { memo: { actions: sendTo(instanceRef('m', '1'), ({ event }) => event) } },
+  });
+  const process = cluster.start(m, { machines: { m, relay } });
+  const [ref, sender] = [await process.create('1'), await process.create('1', {}, 'relay')];
+  await cluster.advance(100);
+  runs[0]?.reject(new Error('declined'));
+  runs[1]?.resolve('a');
+  await cluster.advance();
+  await sender.send({ type: 'memo', output: 'b' });
+  timer.isFixed = true;
+  await cluster.advance(2 * LEASE_MS);
+  await sender.send({ type: 'memo', output: 'c' });
+  await cluster.advance(LEASE_MS);
+  t.equal((await ref.getSnapshot()).status, 'error');
+  cluster.store.move(0);
+  await ref.retry();
+  await cluster.advance();
+  t.same([(await ref.getSnapshot()).context.all, runs.length], ['abc', 3]);
+});
+
+test('a subscription ends if its step is undone', async (t) => {
+  const seen = new Set<string>();
+  const watch = ({ self, event }: { self: AnyActorRef; event: AnyEventObject }): void => {
+    self.subscribe(() => seen.add(event.type));
+  };
+  const on = { kept: { actions: watch }, undone: { actions: [watch, bug().actions] } };
+  const ref = await new TestCluster().start(machineOf({ on })).create('1');
+  await Promise.allSettled(['kept', 'undone', 'other'].map((type) => ref.send({ type })));
+  t.same([...seen], ['kept']);
+});
+
+test('a result with a plain action is stepped once before its lock, and once after', async (t) => {
+  const cluster = new TestCluster();
+  let steps = 0;
+  const onDone = { actions: [() => {}, assign(() => ({ steps: ++steps }))] };
+  await cluster
+    .start(machineOf({ invoke: { src: fromPromise(async () => 1), onDone } }))
+    .create('1');
+  await cluster.advance();
+  t.equal(steps, 2);
 });

@@ -48,7 +48,7 @@ test('the sweep shortens timers, indexes new child states, and reports refusals'
   const changes = {
     expired: { after: { 500: 'expired' } },
     'open.empty': { after: { 900000: 'expired' }, initial: 'empty', states: { empty: {} } },
-    open: { type: 'final' },
+    '#suspended.open': { type: 'final' },
   };
   for (const [state, open] of Object.entries(changes)) {
     const { cluster, old, count } = await deployed(cart({ after: { 900000: 'expired' } }));
@@ -58,7 +58,7 @@ test('the sweep shortens timers, indexes new child states, and reports refusals'
     t.equal(count(state), 1);
     t.same(
       cluster.errors.map(({ code }) => code),
-      state === 'open' ? ['INCOMPATIBLE'] : [],
+      state === '#suspended.open' ? ['INCOMPATIBLE'] : [],
     );
   }
 });
@@ -116,6 +116,8 @@ test('a dry run changes nothing, and queries are right before the sweep', async 
     broken: 1,
     examples: [{ code: 'INCOMPATIBLE', id: 'bad' }],
   });
+  const renamed = await old.checkDeploy({ machines: { cart: cart({}) } });
+  t.match(renamed, { total: 2, broken: 2, examples: [{ message: /no machine 'm'/ }] });
   t.same((await old.count('m')).states, { open: 2 });
   await old.close();
   const durable = await startDurable({ ...store, ...next });

@@ -33,6 +33,7 @@ test('durable: instances are created, stepped, listed, counted and deleted', asy
     total: 2,
     failed: 0,
     suspended: 0,
+    retrying: 0,
     states: { paid: 1, unpaid: 1 },
   });
   t.same(await idsOf(durable.list('order')), ['42', '43']);

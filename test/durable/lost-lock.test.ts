@@ -1,8 +1,10 @@
-/** An expired lock applies no event twice. */
+/** An expired lock applies no event twice, and drops no call unnoticed. */
+
 import { test } from 'tap';
 import { assign, createMachine, sendTo } from 'xstate';
+import { COMMIT } from '../../actors/durable/protocol.js';
 import { instanceRef } from '../../src/entry/durable.js';
-import { TestCluster } from './test-cluster.js';
+import { TestCluster, type TestProcess } from './test-cluster.js';
 
 test('an event that a lost lock has stored is applied once', async (t) => {
   const cluster = new TestCluster();
@@ -26,4 +28,67 @@ test('an event that a lost lock has stored is applied once', async (t) => {
   first.reconnect();
   await sent;
   t.equal((await ref.getSnapshot()).context.n, 1);
+});
+
+test('a lock that is resent after another host took its event applies nothing', async (t) => {
+  const cluster = new TestCluster();
+  const machine = createMachine({
+    context: { n: 0 },
+    on: { add: { actions: [() => {}, assign({ n: ({ context }) => context.n + 1 })] } },
+  });
+  const first = cluster.start(machine, { repeatActions: true });
+  const ref = await first.create('1');
+  cluster.loseReplyOf = COMMIT.code;
+  cluster.onLostReply = first.disconnect;
+  const rejected = t.rejects(ref.send({ type: 'add' }), { code: 'TIMEOUT' });
+  cluster.start(machine, { repeatActions: true });
+  await cluster.advance(10_000);
+  first.reconnect();
+  await rejected;
+  t.equal((await ref.getSnapshot()).context.n, 1);
+});
+
+for (const remedy of ['retry', 'delete', 'repeatActions']) {
+  test(`an interrupted creation keeps its input and messages until ${remedy}`, async (t) => {
+    const cluster = new TestCluster();
+    let runs = 0;
+    const machine = createMachine({
+      types: { context: {} as { n: number } },
+      context: ({ input }) => ({ n: input as number }),
+      entry: ({ self }) => self.id === 'new' && ++runs === 1 && first.kill(),
+      on: {
+        post: { actions: sendTo(instanceRef('m', 'new'), { type: 'add' }) },
+        add: { actions: assign({ n: ({ context }) => context.n + 1 }) },
+      },
+    });
+    const first: TestProcess = cluster.start(machine);
+    const second = cluster.start(machine, { repeatActions: remedy === 'repeatActions' });
+    const [sender, ref] = [await second.create('sender'), second.get('new')];
+    void first.create('new', 7);
+    await cluster.advance();
+    await sender.send({ type: 'post' });
+    await cluster.advance(10_000);
+    if (remedy !== 'repeatActions') {
+      await t.rejects(second.create('new', 0), { code: 'SUSPENDED' });
+      await t.rejects(ref.skip(), /retry\(\) or delete\(\)/);
+      for (const isStale of [false, true]) t.match(await second.count(isStale), { suspended: 1 });
+      t.equal(runs, 1);
+      await (remedy === 'retry' ? ref.retry() : ref.delete());
+      await cluster.advance();
+    }
+    if (remedy === 'delete') t.match(cluster.errors.at(-1), { message: /message .* dropped/ });
+    else t.equal((await ref.getSnapshot()).context.n, 8);
+  });
+}
+
+test('retry() does not pass over an interrupted event that could not be stored', async (t) => {
+  const cluster = new TestCluster();
+  const machine = createMachine({ on: { go: { actions: () => first.kill() } } });
+  const first: TestProcess = cluster.start(machine);
+  void (await first.create('1')).send({ type: 'go', reply: () => {} });
+  const ref = cluster.start(machine).get('1');
+  await cluster.advance(10_000);
+  await t.rejects(ref.retry(), { code: 'SUSPENDED', message: /again after skip/ });
+  await ref.skip();
+  t.equal(await ref.suspension(), undefined);
 });

@@ -1,7 +1,9 @@
-/** The probation of a suspect does not delay an ordinary takeover. */
+/** Probations find the jobs that crash their processes, and blame or delay no other jobs. */
 import { test } from 'tap';
 import { createMachine, fromCallback } from 'xstate';
 import { TestCluster } from './test-cluster.js';
+
+const LEASE_MS = 5_000;
 
 test('a first restart does not wait for the last probation of another instance', async (t) => {
   const cluster = new TestCluster();
@@ -21,4 +23,71 @@ test('a first restart does not wait for the last probation of another instance',
   await other.close();
   await cluster.advance(2_000);
   t.same(starts, ['suspect', 'suspect', 'suspect', 'healthy', 'healthy']);
+});
+
+/** One supervised process, whose instances each run a callback. */
+async function supervised(ids: readonly string[]) {
+  const cluster = new TestCluster();
+  const startedMs = new Map<string, number>();
+  const src = fromCallback(({ input }) => void startedMs.set(input as string, it.nowMs));
+  const machine = createMachine({ invoke: { src, input: ({ self }) => self.id } });
+  let process = cluster.start(machine);
+  const it = {
+    ...{ startedMs, nowMs: 0, crashedMs: 0, crashes: 0 },
+    suspended: () => cluster.errors.map(({ id }) => id).sort(),
+    hasRun: (id: string, ms: number) => it.nowMs >= (startedMs.get(id) ?? Infinity) + ms,
+    create: (id: string) => process.create(id),
+    async run(leases: number, crashes = (): boolean => false): Promise<void> {
+      for (let left = 5 * leases; left > 0; left--) {
+        it.nowMs += LEASE_MS / 5;
+        await cluster.advance(LEASE_MS / 5);
+        if (!crashes()) continue;
+        it.crashes++;
+        it.crashedMs = it.nowMs;
+        startedMs.clear();
+        process.kill();
+        process = cluster.start(machine);
+      }
+    },
+  };
+  await Promise.all(ids.map(it.create));
+  return it;
+}
+
+const numbered = (length: number) => Array.from({ length }, (_, at) => `${at}`);
+
+for (const delayMs of [0, 2 * LEASE_MS, 10 * LEASE_MS]) {
+  test(`a callback that crashes its process after ${delayMs} ms is suspended alone`, async (t) => {
+    const it = await supervised(['bad', ...numbered(10)]);
+    await it.run(40 + delayMs / 100, () => it.hasRun('bad', delayMs));
+    t.same([it.suspended(), it.startedMs.size], [['bad'], 10]);
+    t.ok(it.crashes <= 10, `${it.crashes} crashes`);
+  });
+}
+
+test('bad callbacks that start at different times are all suspended', async (t) => {
+  const [it, bad] = [await supervised(['good']), ['a', 'b', 'c']];
+  const crashes = () => bad.some((id) => it.hasRun(id, 0));
+  for (const id of bad) {
+    await it.create(id);
+    await it.run(2, crashes);
+  }
+  await it.run(80, crashes);
+  t.same([it.suspended(), [...it.startedMs.keys()]], [bad, ['good']]);
+});
+
+for (const periodMs of [7_000, 12_000, 30_000]) {
+  test(`unrelated crashes every ${periodMs} ms suspend no instance`, async (t) => {
+    const it = await supervised(['healthy']);
+    await it.run((12 * periodMs) / LEASE_MS, () => it.nowMs >= it.crashedMs + periodMs);
+    await it.run(15);
+    t.same([it.suspended(), it.startedMs.size], [[], 1]);
+  });
+}
+
+test('after two crashes, all jobs restart together', async (t) => {
+  const it = await supervised(numbered(300));
+  while (it.crashes < 2) await it.run(0.2, () => it.startedMs.size === 300);
+  await it.run(1.6);
+  t.equal(it.startedMs.size, 300);
 });

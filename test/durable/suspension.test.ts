@@ -47,9 +47,17 @@ function asking(ask: (id: string) => unknown, actions: unknown = []) {
 
 test('a failing timer backs off, is suspended, and lets no event overtake it', async (t) => {
   const [cluster, close] = [new TestCluster(), bug()];
-  const ref = await cluster.start(auction(assign(close.run)), { maxAttempts: 3 }).create('1');
+  const process = cluster.start(auction(assign(close.run)), { maxAttempts: 3 });
+  const ref = await process.create('1');
   await cluster.advance(3 * LEASE_MS);
   t.equal(close.runs, 2);
+  t.same(await process.count(), {
+    total: 1,
+    failed: 0,
+    suspended: 0,
+    retrying: 1,
+    states: { open: 1 },
+  });
   await t.rejects(ref.send({ type: 'bid' }), { code: 'STEP_FAILED', message: /earlier step/ });
   cluster.store.move(0);
   await cluster.advance(20 * LEASE_MS);
@@ -58,6 +66,7 @@ test('a failing timer backs off, is suspended, and lets no event overtake it', a
     [...Array(3).fill('STEP_FAILED'), 'SUSPENDED'],
   );
   await t.rejects(ref.send({ type: 'bid' }), { code: 'SUSPENDED', machine: 'm', id: '1' });
+  t.match(await process.count(), { suspended: 1, retrying: 0 });
   await t.rejects(ref.retry(), /a bug/);
   close.isFixed = true;
   t.equal((await ref.retry()).value, 'closed');
@@ -140,7 +149,7 @@ for (const delayMs of [0, 3 * LEASE_MS]) {
     const machine = asking((id) => new Promise(() => running.set(id, nowMs)));
     let process: TestProcess = cluster.start(machine);
     for (const id of ['a', 'bad', 'c']) await process.create(id);
-    for (; nowMs < 50 * LEASE_MS; nowMs += 1_000) {
+    for (; nowMs < 90 * LEASE_MS; nowMs += 1_000) {
       await cluster.advance(1_000);
       if (nowMs < (running.get('bad') ?? Infinity) + delayMs) continue;
       crashes++;

@@ -1,4 +1,5 @@
 /** Real hosts and a real shard in one thread, with real jobs and a clock that the test advances. */
+
 import { setImmediate } from 'node:timers/promises';
 import type { AnyStateMachine } from 'xstate';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
@@ -8,6 +9,7 @@ import type { EventLoop } from '../../src/runtime/support/event-loop.js';
 import { call, DurableRef } from '../../src/services/durable/durable-ref.js';
 import { Host } from '../../src/services/durable/host.js';
 import { type MachineOptions, settingsOf } from '../../src/services/durable/options.js';
+import { countsOf, type InstanceCounts } from '../../src/services/durable/queries.js';
 import { Sweeper } from '../../src/services/durable/sweeper.js';
 import { SimStore } from '../../src/tools/durable-sim/sim-store.js';
 
@@ -23,6 +25,7 @@ const LOST = { ok: false, error: 'expired', isUnknown: true } as const;
 export interface TestProcess {
   get(id: string, machine?: string): DurableRef;
   create(id: string, input?: unknown, machine?: string): Promise<DurableRef>;
+  count(isIndexStale?: boolean): Promise<InstanceCounts>;
   /** Stops the host without any cleanup, like `kill -9`. */
   kill(): void;
   /** Holds the process's requests back until `reconnect`. */
@@ -36,6 +39,7 @@ export class TestCluster {
   readonly requests = { once: 0, read: 0 };
   /** The next request with this code executes, but fails as if its session had expired. */
   loseReplyOf: number | undefined;
+  onLostReply = (): void => {};
   /** Hosts then fetch their notices only with their heartbeats. */
   dropsHints = false;
   /** Whether new processes upgrade instances in the background. */
@@ -43,18 +47,22 @@ export class TestCluster {
   clusterVersion = CLUSTER_VERSION;
   /** The time that passes between the execution of a request and its reply. */
   replyDelayMs = 0;
-  readonly store = new SimStore({
-    shards: 1,
-    nowMicros: () => 1000 * this.#nowMs,
-    notify: (name, shard) => {
-      if (!this.dropsHints) queueMicrotask(() => this.#hosts.get(name)?.notified(shard));
-    },
-    committed: () => {},
-  });
+  readonly store: SimStore;
   readonly #hosts = new Map<string, Host>();
   readonly #timers = new Set<Timer>();
   #nowMs = 1;
   #randoms = 0;
+
+  constructor(shards = 1) {
+    this.store = new SimStore({
+      shards,
+      nowMicros: () => 1000 * this.#nowMs,
+      notify: (name, shard) => {
+        if (!this.dropsHints) queueMicrotask(() => this.#hosts.get(name)?.notified(shard));
+      },
+      committed: () => {},
+    });
+  }
 
   /** Starts a process. Its machine is named `m`, unless the options name other machines. */
   start(machine: AnyStateMachine, options: Partial<MachineOptions> = {}): TestProcess {
@@ -65,7 +73,7 @@ export class TestCluster {
       {
         loop: this.#loop(life),
         address: 'test',
-        shards: 1,
+        shards: this.store.shards,
         request: (shard, kind, bytes, done) => {
           if (life.isOver) return;
           if (held?.push(() => host.ports.request(shard, kind, bytes, done))) return;
@@ -73,7 +81,10 @@ export class TestCluster {
           const result = this.store.execute(shard, kind, bytes);
           this.stall(this.replyDelayMs);
           const isLost = bytes[0] === this.loseReplyOf;
-          if (isLost) this.loseReplyOf = undefined;
+          if (isLost) {
+            this.loseReplyOf = undefined;
+            this.onLostReply();
+          }
           queueMicrotask(() => {
             if (!life.isOver) done(isLost ? LOST : { ok: true, result, isRepeated: false });
           });
@@ -90,6 +101,8 @@ export class TestCluster {
     const get = (id: string, name = 'm') => new DurableRef(backend, keyOf(name, id));
     return {
       get,
+      count: (isIndexStale = false) =>
+        countsOf({ backend, machine: 'm', options: {}, isIndexStale }),
       create: async (id, input, name = 'm') => {
         await call(backend, keyOf(name, id), undefined, () => ({ type: 'create', input }));
         return get(id, name);

@@ -86,6 +86,7 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
     total: 2,
     failed: 1,
     suspended: 0,
+    retrying: 0,
     states: { sending: 1 },
   });
   const idsOf = async (options: { state?: 'sending'; failed?: boolean; suspended?: boolean }) => {
@@ -109,7 +110,13 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
   await page.getByRole('button', { name: '1 suspended', exact: true }).click();
   await page.locator('[data-id="slow"]').click();
   await page.locator('.durable-summary', { hasText: /is suspended in sending: .*JSON/ }).waitFor();
-  t.same(await durable.count('mail'), { total: 2, failed: 1, suspended: 1, states: {} });
+  t.same(await durable.count('mail'), {
+    total: 2,
+    failed: 1,
+    suspended: 1,
+    retrying: 0,
+    states: {},
+  });
   t.same(await idsOf({ suspended: true }), ['slow']);
   await page.close();
 });

@@ -3,7 +3,7 @@
  * the queued calls. It also decides what follows a failed step. Only a batch in the mode `run` has
  * side effects, so any other batch that loses a conflict can run again on the newer record.
  */
-import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import type { AnyMachineSnapshot } from 'xstate';
 import type { View } from '../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
 import type { Signal } from './definition.js';
@@ -18,35 +18,34 @@ import {
 } from './draft.js';
 import {
   backingOff,
+  eventLost,
   instanceError,
   loadFailure,
   notFound,
   suspended,
   unhandledFailure,
 } from './instance-errors.js';
+import { decodeCall, encodeCall, encodeRejection, type StepRequest } from './pending-calls.js';
 import {
   backoffFactor,
+  ERROR_CHARS_MAX,
   failureIdOf,
   type Hold,
+  isBlocked,
   NO_PROGRESS,
   type PendingStep,
   type Progress,
   progressOf,
   recordOf,
-  restartsMax,
 } from './progress.js';
-import { decode, encode } from './values.js';
+import { type RecoveryPhase, recoveryAfter, restartsMax } from './recovery.js';
 import { ActorTree, deadlineOf } from './xstate/actor-tree.js';
+import { DEFERRED } from './xstate/deferred.js';
 import { isRejection, rejectionOf } from './xstate/jobs.js';
-import { loadTree, saveTree } from './xstate/record.js';
-
-type EventRequest =
-  | { readonly type: 'send'; readonly event: AnyEventObject; readonly idempotencyKey?: string }
-  | { readonly type: 'signal'; readonly signal: Signal };
+import { checkLoadable, loadTree, saveTree } from './xstate/record.js';
 
 export type Request =
-  | EventRequest
-  | { readonly type: 'create'; readonly input: unknown }
+  | StepRequest
   /** `endsBatch` makes the result available before any later step is published. */
   | { readonly type: 'read'; readonly endsBatch?: boolean }
   /** A read that fails if the instance accepts no events. */
@@ -57,8 +56,8 @@ export type Request =
   | { readonly type: 'upgrade' }
   /** A host has claimed this version of the instance, and has committed nothing. */
   | { readonly type: 'abandoned'; readonly version: number }
-  /** The host is about to restart the jobs, or they have survived their probation. */
-  | { readonly type: 'restarting' | 'survived' }
+  /** The jobs that the host has taken over enter this phase. */
+  | { readonly type: 'recovery'; readonly phase: RecoveryPhase }
   /** It has no effect once another caller has dealt with that failure. */
   | { readonly type: 'skip'; readonly failureId: string | undefined }
   | { readonly type: 'delete' | 'retry' };
@@ -73,11 +72,10 @@ export interface BatchOptions extends DraftOptions {
   randomName(): string;
 }
 
-/** A record keeps this many characters of an error's message. */
-const ERROR_CHARS_MAX = 2_000;
 /** A blocked instance keeps this many events of its actors, and reports further ones as errors. */
 const PENDING_MAX = 1_000;
 const INTERRUPTED = 'a process stopped during a step whose plain actions may have run';
+const SEPARATE = new Set<Request['type']>(['delete', 'retry', 'skip', 'abandoned', 'upgrade']);
 const MESSAGE: PendingStep = { type: 'message' };
 
 export class Batch {
@@ -111,23 +109,31 @@ export class Batch {
     view: View,
     cached: ActorTree | undefined,
     requests: readonly Request[],
-    mode: ActionMode,
+    mode: Exclude<ActionMode, 'run'>,
   ): Batch {
     // Steps rarely fail, so first try to save the record only once.
-    let savesEachStep = mode === 'run' || requests.length + view.inbox.length <= 1;
+    let savesEachStep = requests.length + view.inbox.length <= 1;
     for (let tree = cached; ; tree = undefined) {
+      const draft = new Draft(options, view, tree, mode, savesEachStep);
       try {
-        const draft = new Draft(options, view, tree, mode, savesEachStep);
         return new Batch(options, view, draft).#run(requests);
       } catch (thrown) {
-        if (thrown === NEEDS_LOCK) break;
+        if (thrown === NEEDS_LOCK) {
+          const unchanged = new Draft(options, view, undefined, mode, true);
+          unchanged.storable = draft.storable;
+          return new Batch(options, view, unchanged).#lock(requests);
+        }
         if (savesEachStep) throw thrown;
         savesEachStep = true;
       }
     }
-    return new Batch(options, view, new Draft(options, view, undefined, mode, true)).#lock(
-      requests,
-    );
+  }
+
+  /** Takes the steps of this lock with their plain actions, once the lock is committed. */
+  runActions(requests: readonly Request[]): Batch {
+    const draft = new Draft(this.#options, this.#view, this.draft.tree, 'run', true);
+    draft.storable = this.draft.storable;
+    return new Batch(this.#options, this.#view, draft).#run(requests);
   }
 
   private constructor(options: BatchOptions, view: View, draft: Draft) {
@@ -148,7 +154,7 @@ export class Batch {
       this.results.push(this.record === '' ? undefined : notFound(this.#options.key));
       return this;
     }
-    const refusal = this.#open(first === 'retry');
+    const refusal = this.#open(first === 'retry' ? 'retry' : 'run');
     if (refusal !== undefined) return this.#refuse(requests, refusal);
     if (first === 'retry' || first === 'skip') {
       const [request] = requests;
@@ -161,7 +167,14 @@ export class Batch {
       this.results.push(undefined);
       return this.#seal();
     }
-    this.#catchUp(requests);
+    if (first === 'upgrade') {
+      const { draft } = this;
+      const isOutdated = draft.snapshots.length === 0 && draft.tree?.isOutdated;
+      this.results.push(isOutdated ? draft.migrate(false) : undefined);
+      return this.#seal();
+    }
+    // A closing host still records its probations, but must not take a new lock.
+    if (!requests.every(({ type }) => type === 'recovery')) this.#catchUp(requests);
     for (const request of requests) {
       if (needsOwnBatch(request) || this.#isFull) break;
       this.results.push(this.#handle(request));
@@ -172,19 +185,19 @@ export class Batch {
 
   /** Stores the steps without taking them. `results` has an empty item for each covered request. */
   #lock(requests: readonly Request[]): this {
-    const refusal = this.#open(false);
+    const refusal = this.#open('lock');
     if (refusal !== undefined) return this.#refuse(requests, refusal);
-    // A migration, or the removal of an interrupted creation, is committed first.
-    const isRemoved = this.draft.tree === undefined && this.#view.record !== '';
-    if (this.draft.snapshots.length > 0 || isRemoved) return this.#seal();
+    // A migration is committed first.
+    if (this.draft.snapshots.length > 0) return this.#seal();
     const pending = this.#backlog();
     let bytes = 0;
     for (const request of requests) {
       if (needsOwnBatch(request) || bytes >= BATCH_BYTES) break;
       this.results.push(undefined);
       if (request.type === 'read' && request.endsBatch) break;
-      if (request.type !== 'send' && request.type !== 'signal') continue;
-      const step = this.#encode(request);
+      const { type } = request;
+      if (type !== 'send' && type !== 'signal' && (type !== 'create' || this.draft.tree)) continue;
+      const step = encodeCall(this.#codec, request, this.#options.maxRecordBytes);
       pending.push(step);
       bytes += step.encoded.length;
     }
@@ -213,8 +226,9 @@ export class Batch {
       this.#update({ recovery: undefined });
     }
     const isOvertaken = draft.snapshots.length > 0 || pending !== this.#stored.pending;
-    if (draft.tree?.isFinished) this.#update({ ...NO_PROGRESS, hold: undefined });
-    else if (hold?.type === 'suspended' && isOvertaken) {
+    if (draft.tree?.isFinished) {
+      this.#update({ pending: this.#hasFailed ? pending : [], attempts: 0, hold: undefined });
+    } else if (hold?.type === 'suspended' && isOvertaken) {
       this.#update({ hold: { ...hold, token: undefined } });
     }
     this.record = recordOf(this.progress, state);
@@ -227,30 +241,43 @@ export class Batch {
     return this.draft.isFull || (left > 0 && left < this.#stored.pending.length);
   }
 
+  /** A failed instance keeps its waiting steps for `retry()`. */
+  get #hasFailed(): boolean {
+    return this.progress.beforeFailure !== undefined;
+  }
+
+  /** The tree that encodes and decodes calls. It is empty until the instance is created. */
+  get #codec(): ActorTree {
+    return this.draft.load() ?? new ActorTree(this.#options, '');
+  }
+
   #update(change: Partial<Progress>): void {
     this.progress = { ...this.progress, ...change };
   }
 
   /** Loads and migrates the instance. Returns an error if that fails. */
-  #open(undoesFailure: boolean): ConclaveError | undefined {
-    const { beforeFailure, hold } = this.progress;
-    const isRevived = undoesFailure && beforeFailure !== undefined;
+  #open(purpose: 'run' | 'retry' | 'lock'): ConclaveError | undefined {
+    const { beforeFailure, hold, pending, loading } = this.progress;
+    const isRevived = purpose === 'retry' && beforeFailure !== undefined;
     let tree: ActorTree | undefined;
     try {
+      if (loading && purpose !== 'retry') checkLoadable(this.#options, this.#view.record);
       if (isRevived) this.draft.tree = loadTree(this.#options, beforeFailure, undefined);
       tree = this.draft.load();
     } catch (error) {
       return loadFailure(this.#options.key, error);
     }
-    if (isRevived) this.progress = NO_PROGRESS;
+    if (loading) this.#update({ loading: undefined });
+    if (isRevived) this.progress = { ...NO_PROGRESS, pending };
     else this.firstNewNumber = tree?.nextNumber ?? 0;
     for (const timer of tree?.timers ?? []) {
       const deadline = deadlineOf(timer);
       if (deadline <= this.#view.nowMicros) continue;
       this.nextTimerMicros = Math.min(this.nextTimerMicros, deadline);
     }
-    const failure = (tree?.isUpgraded || isRevived) && this.draft.step('its migration', () => {});
-    if (failure) return failure.error;
+    const completes = purpose === 'run' && !isBlocked(this.#stored);
+    const error = (tree?.isUpgraded || isRevived) && this.draft.migrate(completes);
+    if (error) return error;
     if (tree?.isUpgraded) this.#renumberTimers(tree);
     if (hold?.type === 'locked') this.#breakLock(hold.token, hold.steps);
     return undefined;
@@ -263,19 +290,19 @@ export class Batch {
       return it.type === 'timer' && !timers.some(({ number }) => number === it.number);
     });
     if (at < 0) return;
-    const due = this.#backlog().filter((it) => it.type === 'timer' && !pending.includes(it));
+    const deferred = timers.filter(({ id }) => id === DEFERRED.id).map(({ number }) => number);
+    const due = this.#backlog().filter((it) => {
+      return it.type === 'timer' && !pending.includes(it) && !deferred.includes(it.number);
+    });
     this.#update({ pending: pending.toSpliced(at, 0, ...due) });
   }
 
   /** It is unknown which actions ran and whether they threw, so the steps cannot just continue. */
   #breakLock(token: string, interrupted: number): void {
-    const { key, repeatActions, maxAttempts } = this.#options;
+    const { repeatActions, maxAttempts } = this.#options;
     const { attempts } = this.progress;
     this.#update({ hold: undefined, attempts: attempts + 1 });
-    if (this.draft.tree === undefined) {
-      this.#update(NO_PROGRESS);
-      this.errors.push(instanceError(key, 'NOT_FOUND', `${key} was not created: ${INTERRUPTED}`));
-    } else if (!repeatActions || attempts + 1 >= maxAttempts) {
+    if (!repeatActions || attempts + 1 >= maxAttempts) {
       this.#suspend({ error: INTERRUPTED, token, interrupted });
     }
   }
@@ -306,12 +333,12 @@ export class Batch {
     const { key } = this.#options;
     const { hold } = this.progress;
     if (hold?.type === 'suspended') this.#blocker = suspended(key, hold.error);
-    else if (this.#isEarly(hold) && (hold.ranActions || !requests.some(triesEarly))) {
+    else if (this.#isEarly(hold) && (hold.mustWait || !requests.some(triesEarly))) {
       this.#blocker = backingOff(key, hold.error);
     }
     if (this.#blocker !== undefined) return;
     for (const step of this.#backlog()) {
-      if (this.#isFull) break;
+      if (this.#isFull || this.#hasFailed) break;
       const failure = this.#take(step);
       if (failure !== undefined) {
         this.#failed(step, failure);
@@ -331,8 +358,11 @@ export class Batch {
   #take(step: PendingStep): StepFailure | undefined {
     const { draft } = this;
     if (step.type === 'timer') {
-      const timer = draft.load()?.timers.find(({ number }) => number === step.number);
-      return draft.step(`a timer ('${timer?.event.type}')`, (it) => it.fire(step.number));
+      const { timers } = draft.load() as ActorTree;
+      const at = timers.findIndex(({ number }) => number === step.number);
+      const timer = timers[at];
+      // An earlier step may have cancelled the timer.
+      return timer && draft.step(`a timer ('${timer.event.type}')`, (it) => it.fire(at));
     }
     if (step.type === 'message') {
       const body = this.#view.inbox[this.consumed] as string;
@@ -340,16 +370,28 @@ export class Batch {
       if (failure === undefined) this.consumed++;
       return failure;
     }
-    const request = this.#decode(step.encoded);
-    const failure = request && this.#apply(request);
-    if (failure === undefined || step.job !== undefined) return failure;
+    const request = decodeCall(this.#codec, step);
+    if (request === undefined) return step.isRepeatable ? undefined : this.#lost();
+    const failure = this.#apply(request);
+    if (failure === undefined || failure.isBackpressure || step.job !== undefined) return failure;
     // The machine has rejected an event whose caller is gone.
     this.errors.push(failure.error);
     return undefined;
   }
 
+  /** The actions of a lost call may have run, so only `skip()` or `repeatActions` drops it. */
+  #lost(): StepFailure | undefined {
+    const error = eventLost(this.#options.key);
+    if (!this.#options.repeatActions) {
+      error.message += ' after skip()';
+      return { error, ranActions: true };
+    }
+    this.errors.push(error);
+    return undefined;
+  }
+
   /** Counts a failed attempt at a step that has no caller, and that must not be dropped. */
-  #failed(step: PendingStep, { error: cause, ranActions }: StepFailure): void {
+  #failed(step: PendingStep, { error: cause, ranActions, isBackpressure }: StepFailure): void {
     const { key, leaseMs, maxAttempts, repeatActions } = this.#options;
     const { pending, hold } = this.progress;
     const error = cause.message.slice(0, ERROR_CHARS_MAX);
@@ -357,12 +399,12 @@ export class Batch {
     if (this.#isEarly(hold) && !ranActions) return;
     this.errors.push(cause);
     if (this.draft.mode === 'postpone') return;
-    const attempts = this.progress.attempts + 1;
+    const attempts = isBackpressure ? 0 : this.progress.attempts + 1;
     this.#update({ attempts, pending: pending.length > 0 ? pending : [step] });
     if (attempts >= maxAttempts || (ranActions && !repeatActions)) this.#suspend({ error });
     else {
-      const untilMicros = this.#view.nowMicros + 1000 * leaseMs * backoffFactor(attempts);
-      this.#update({ hold: { type: 'backoff', error, untilMicros, ranActions } });
+      const untilMicros = this.#view.nowMicros + 1000 * leaseMs * backoffFactor(attempts || 1);
+      this.#update({ hold: { type: 'backoff', error, untilMicros, mustWait: ranActions } });
     }
   }
 
@@ -373,61 +415,52 @@ export class Batch {
     let error: ConclaveError | undefined;
     if (tree === undefined) {
       if (type === 'signal' || type === 'wake') return undefined;
-      if (type !== 'create') return notFound(this.#options.key);
-      draft.tree = new ActorTree(this.#options, this.#options.randomName());
-      error = draft.step(CREATION, (it) => it.start(request.input))?.error;
-    } else if (type === 'signal' && request.signal.isResult) {
-      error = this.#handleResult(tree, request.signal);
-    } else if (type === 'send' || type === 'signal') {
-      if (this.#blocker === undefined) error = this.#apply(request)?.error;
-      else if (!this.#isDuplicate(request) && !this.#defer(request)) error = this.#blocker;
+      error = this.#blocker;
+      error ??= type === 'create' ? this.#apply(request)?.error : notFound(this.#options.key);
+    } else if (type === 'signal') error = this.#handleSignal(tree, request.signal);
+    else if (type === 'send' && !this.#isDuplicate(request)) {
+      error = this.#blocker ?? this.#apply(request)?.error;
     } else if (type === 'check') error = this.#blocker;
-    else if (type === 'restarting') this.#countRestart(tree);
-    else if (type === 'survived') this.#countSurvival();
-    else if (type === 'upgrade' && draft.snapshots.length === 0 && tree.isOutdated) {
-      error = draft.step('its migration', () => {})?.error;
-    }
+    else if (type === 'recovery') this.#recover(tree, request.phase);
     return error ?? draft.tree?.snapshot;
   }
 
-  /** Stores an actor's event until the instance continues, because no caller can repeat it. */
-  #defer(request: EventRequest): boolean {
-    if (request.type !== 'signal' || this.draft.mode === 'postpone') return false;
-    const pending = this.#backlog();
-    const bytes = pending.reduce(
-      (sum, it) => sum + (it.type === 'call' ? it.encoded.length : 0),
-      0,
-    );
-    const step = this.#encode(request, BATCH_BYTES - bytes);
-    if (step.encoded === '' || pending.length >= PENDING_MAX) return false;
-    this.#update({ pending: [...pending, step] });
-    return true;
-  }
-
-  /** Stores a result that cannot be applied now, so that its job does not run again. */
-  #handleResult(tree: ActorTree, signal: Signal): ConclaveError | undefined {
-    const isStored = this.progress.pending.some((it) => it.type === 'call' && it.job === signal.to);
-    if (isStored || !tree.accepts(signal)) return undefined;
-    const request = { type: 'signal', signal } as const;
-    const failure = this.#blocker === undefined ? this.#apply(request) : undefined;
+  /** Stores a signal that cannot be applied now, because no caller can repeat it. */
+  #handleSignal(tree: ActorTree, signal: Signal): ConclaveError | undefined {
+    const { isResult, to } = signal;
+    const isStored = this.progress.pending.some((it) => it.type === 'call' && it.job === to);
+    if ((isResult && isStored) || !tree.accepts(signal)) return undefined;
+    const waits = this.#blocker !== undefined || this.#hasFailed;
+    const failure = waits ? undefined : this.#signal(signal);
     const error = failure?.error ?? this.#blocker;
-    if (error === undefined || this.draft.mode === 'postpone') return error;
-    let step = this.#encode(request);
+    const isKept = waits || (failure !== undefined && (isResult || failure.isBackpressure));
+    if (!isKept || this.draft.mode === 'postpone') return error;
+    const pending = this.#backlog();
+    const bytesMax = isResult ? this.#options.maxRecordBytes : freeBytesOf(pending);
+    let step = encodeCall(this.#codec, { type: 'signal', signal }, bytesMax);
     if (step.encoded === '') {
-      // The machine has not seen this result yet. The host keeps it, and offers it again.
-      if (failure === undefined) return error;
-      step = this.#rejection(signal.to, `the result cannot be stored, and ${error.message}`);
+      // The host keeps a result that the machine has not rejected, and offers it again.
+      if (!isResult || !failure || (failure.isBackpressure && !failure.ranActions)) return error;
+      step = encodeRejection(this.#codec, to, `the result cannot be stored, and ${error?.message}`);
     }
     if (failure !== undefined) this.#failed(step, failure);
-    else this.#update({ pending: [...this.#backlog(), step] });
+    else this.#update({ pending: [...pending, step] });
     return undefined;
   }
 
-  #apply(request: EventRequest): StepFailure | undefined {
+  #apply(request: StepRequest): StepFailure | undefined {
+    const { draft } = this;
+    const tree = draft.load();
+    if (request.type === 'create') {
+      if (tree !== undefined) return undefined;
+      draft.tree = new ActorTree(this.#options, this.#options.randomName());
+      return draft.step(CREATION, (it) => it.start(request.input));
+    }
+    if (tree === undefined) return { error: notFound(this.#options.key), ranActions: false };
     if (request.type === 'signal') return this.#signal(request.signal);
     if (this.#isDuplicate(request)) return undefined;
     // A failed instance ignores the event. Its key must stay unused for a resend after `retry()`.
-    if (this.draft.load()?.snapshot.status === 'error') return undefined;
+    if (tree.snapshot.status === 'error') return undefined;
     const { event, idempotencyKey } = request;
     const failure = this.draft.step(`the event '${event.type}'`, (it) => it.send(event));
     if (!failure && idempotencyKey !== undefined) this.idempotencyKeys.push(idempotencyKey);
@@ -437,15 +470,12 @@ export class Batch {
   #signal(signal: Signal): StepFailure | undefined {
     const { draft } = this;
     let before: string | undefined;
-    const what = 'an event from an actor';
     const run = (tree: ActorTree): void => {
       if (isRejection(signal) && !tree.isFinished) before = saveTree(tree);
       tree.signal(signal);
     };
     const isOutput = signal.isResult && !isRejection(signal);
-    // The actions of `onDone` must not run if the machine will take `onError`.
-    const trial = isOutput && draft.mode === 'run' ? draft.trial(what, run) : undefined;
-    const failure = trial?.isUnstorable ? trial : draft.step(what, run);
+    const failure = draft.step('an event from an actor', run, isOutput ? signal : undefined);
     if (isOutput && failure?.isUnstorable && !failure.ranActions) {
       // Another attempt would fail in the same way, so the job fails instead.
       this.errors.push(failure.error);
@@ -458,7 +488,7 @@ export class Batch {
     return failure;
   }
 
-  #isDuplicate(request: EventRequest): boolean {
+  #isDuplicate(request: StepRequest): boolean {
     const key = request.type === 'send' ? request.idempotencyKey : undefined;
     if (key === undefined) return false;
     return this.#view.idempotencyKeys.includes(key) || this.idempotencyKeys.includes(key);
@@ -475,7 +505,7 @@ export class Batch {
     if (attempts > restartsMax(this.#options.maxAttempts)) this.#suspend({ error });
     else if (attempts > 1) {
       const untilMicros = this.#view.nowMicros + this.#jitterMicros(attempts - 1);
-      this.#update({ hold: { type: 'backoff', error, untilMicros, ranActions: false } });
+      this.#update({ hold: { type: 'backoff', error, untilMicros, mustWait: true } });
     }
   }
 
@@ -485,20 +515,15 @@ export class Batch {
     return this.#options.leaseMs * perMille * backoffFactor(failures);
   }
 
-  #countRestart({ nextNumber: below }: ActorTree): void {
-    const { restarts = 0, survivals = 0 } = this.progress.recovery ?? {};
-    const isExhausted = restarts >= restartsMax(this.#options.maxAttempts);
-    this.#update({ recovery: { below, restarts: restarts + 1, survivals, isExhausted } });
-    if (!isExhausted || this.progress.hold?.type === 'suspended') return;
-    const names = this.draft.tree?.jobs.map(({ src }) => `'${src}'`);
-    const jobs = [...new Set(names)].join(', ');
-    this.#suspend({ error: `${restarts + 1} processes in a row stopped while they ran ${jobs}` });
-  }
-
-  #countSurvival(): void {
-    const { recovery } = this.progress;
-    if (recovery === undefined || recovery.isExhausted) return;
-    this.#update({ recovery: { ...recovery, restarts: 0, survivals: recovery.survivals + 1 } });
+  #recover({ nextNumber: below, jobs }: ActorTree, phase: RecoveryPhase): void {
+    const { nowMicros } = this.#view;
+    const { recovery: before, hold } = this.progress;
+    const recovery = recoveryAfter(before, phase, { below, nowMicros }, this.#options);
+    if (recovery !== before) this.#update({ recovery });
+    if (recovery?.phase !== 'exhausted' || hold?.type === 'suspended') return;
+    const names = [...new Set(jobs.map(({ src }) => `'${src}'`))].join(', ');
+    const error = `${recovery.restarts + 1} processes in a row stopped while they ran ${names}`;
+    this.#suspend({ error });
   }
 
   /** Ends a hold. The next batch takes the pending steps. */
@@ -506,18 +531,19 @@ export class Batch {
     const { key } = this.#options;
     const { tree } = this.draft;
     const { hold, recovery, pending } = this.progress;
-    if (tree === undefined) return notFound(key);
-    if (tree.snapshot.status === 'error') {
+    if (this.#view.record === '') return notFound(key);
+    if (tree?.snapshot.status === 'error') {
       const advice = this.progress.beforeFailure
         ? 'call retry() instead'
         : 'its earlier state was not stored before cluster version 3, so create it again';
       return instanceError(key, 'FINISHED', `${key} has failed; ${advice}`);
     }
-    if (hold === undefined || hold.type === 'locked') return tree.snapshot;
+    if (hold === undefined || hold.type === 'locked') return tree?.snapshot;
     this.#update({ hold: undefined, attempts: 0, recovery: undefined });
-    if (command === 'retry') return tree.snapshot;
-    if (recovery?.isExhausted && this.#stored.attempts === 0) {
-      const rejections = tree.jobs.map(({ number }) => this.#rejection(number, hold.error));
+    if (command === 'skip' && tree === undefined) this.progress = NO_PROGRESS;
+    if (command === 'retry' || tree === undefined) return tree?.snapshot;
+    if (recovery?.phase === 'exhausted' && this.#stored.attempts === 0) {
+      const rejections = tree.jobs.map(({ number }) => encodeRejection(tree, number, hold.error));
       this.#update({ pending: [...this.#backlog(), ...rejections] });
     } else if (pending[0] !== undefined) {
       this.#update({ pending: [...pending.slice(1), ...this.#drop(tree, pending[0], hold.error)] });
@@ -525,7 +551,7 @@ export class Batch {
     if (hold.type === 'suspended' && hold.interrupted !== undefined && hold.interrupted > 1) {
       this.#update({ attempts: 1, hold: { ...hold, interrupted: hold.interrupted - 1 } });
     }
-    return tree.snapshot;
+    return tree?.snapshot;
   }
 
   /** Returns the steps that replace a skipped step: a job whose output is skipped fails. */
@@ -537,50 +563,24 @@ export class Batch {
       });
     } else if (step.job !== undefined) {
       const { job } = step;
-      const request = this.#decode(step.encoded);
+      const request = decodeCall(tree, step);
       const isError = request?.type === 'signal' && isRejection(request.signal);
-      if (!isError) return [this.#rejection(job, reason)];
+      if (!isError) return [encodeRejection(tree, job, reason)];
       this.draft.step('skip()', () => tree.stopJob(job));
     }
     return [];
   }
+}
 
-  #rejection(job: number, reason: string): PendingStep & { type: 'call' } {
-    const request = { type: 'signal', signal: rejectionOf(job, new Error(reason)) } as const;
-    return this.#encode(request, Infinity);
-  }
-
-  #encode(
-    request: EventRequest,
-    bytesMax = this.#options.maxRecordBytes,
-  ): PendingStep & { type: 'call' } {
-    try {
-      const tree = this.draft.load();
-      const encoded = tree === undefined ? '' : encode(tree.flattener()(request));
-      const signal = request.type === 'signal' ? request.signal : undefined;
-      const job = signal?.isResult && tree?.accepts(signal) && { job: signal.to };
-      if (encoded.length <= bytesMax) return { type: 'call', encoded, ...job };
-    } catch {
-      // An event may hold any value, as long as the machine does not keep that value.
-    }
-    return { type: 'call', encoded: '' };
-  }
-
-  #decode(encoded: string): EventRequest | undefined {
-    try {
-      if (encoded !== '') return this.draft.load()?.reviver()(decode(encoded)) as EventRequest;
-    } catch {
-      // A deploy has removed a constant that the event refers to.
-    }
-    const { key } = this.#options;
-    const message = `${key} dropped a waiting event, because the event cannot be restored`;
-    this.errors.push(instanceError(key, 'NOT_FOUND', message));
-    return undefined;
-  }
+/** The capacity that a blocked instance has left for the events of its actors. */
+function freeBytesOf(pending: readonly PendingStep[]): number {
+  let bytes = pending.length < PENDING_MAX ? BATCH_BYTES : 0;
+  for (const step of pending) if (step.type === 'call') bytes -= step.encoded.length;
+  return bytes;
 }
 
 function needsOwnBatch({ type }: Request): boolean {
-  return type === 'delete' || type === 'retry' || type === 'skip' || type === 'abandoned';
+  return SEPARATE.has(type);
 }
 
 function triesEarly({ type }: Request): boolean {

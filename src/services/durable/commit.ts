@@ -7,12 +7,27 @@ import {
   type View,
 } from '../../../actors/durable/protocol.js';
 import type { Batch } from './batch.js';
-import { CREATING, indexedStateOf } from './definition.js';
-import { runnable } from './progress.js';
+import { indexedStateOf, runnable } from './progress.js';
 import type { LinkOwner } from './shard-link.js';
 import { deadlineOf } from './xstate/actor-tree.js';
 
 export type Commit = RequestOf<typeof COMMIT>;
+
+/** The fields of a commit that stores only a record. */
+export const PLAIN_COMMIT = {
+  leaseMicros: 0,
+  conflicts: 0,
+  state: '',
+  jobs: 'none',
+  timerAtMicros: Infinity,
+  timerInMicros: Infinity,
+  isFinished: false,
+  idempotencyKeys: [],
+  consumed: 0,
+  messages: [],
+  isRefusable: false,
+  events: [],
+} as const;
 
 export function commitOf(
   host: LinkOwner,
@@ -28,9 +43,9 @@ export function commitOf(
   if (isFinished) timerInMicros = Math.ceil(1000 * given.expireAfterMs);
   else if (hold?.type === 'locked') timerInMicros = hold.forMicros;
   else if (hold?.type === 'backoff') timerAtMicros = hold.untilMicros;
-  else if (hold === undefined && tree !== undefined) {
+  else if (hold === undefined) {
     if (pending.length > 0) timerInMicros = 0;
-    for (const it of tree.timers) {
+    for (const it of tree?.timers ?? []) {
       if (it.startMicros === undefined) timerInMicros = Math.min(timerInMicros, it.delayMicros);
       else timerAtMicros = Math.min(timerAtMicros, deadlineOf(it));
     }
@@ -50,7 +65,7 @@ export function commitOf(
     expected: view.record === '' ? 0 : view.version,
     conflicts: given.conflicts,
     record: batch.record as string,
-    state: tree ? indexedStateOf(tree.snapshot, hold?.type === 'suspended') : CREATING,
+    state: indexedStateOf(tree?.snapshot, batch.progress),
     jobs: keepsJob ? 'kept' : jobs.length > 0 ? 'new' : 'none',
     timerAtMicros,
     timerInMicros,

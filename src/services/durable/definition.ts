@@ -98,6 +98,8 @@ export interface Signal {
 export type Effect =
   | { readonly type: 'action'; readonly run: () => void }
   | { readonly type: 'message'; readonly key: string; readonly body: string }
+  /** A plain action has subscribed to an actor. The subscription ends if the step is undone. */
+  | { readonly type: 'subscription'; readonly undo: () => void }
   | LocalEvent;
 
 /** An event for the job with the idempotency key `job` or, if that is empty, an emitted event. */
@@ -139,20 +141,14 @@ export const SHUTDOWN = 'The process is shutting down, and the promise will run 
 /** The store indexes a failed instance under this path, as in `#failed.paying`. It is stored. */
 export const FAILED = '#failed';
 export const SUSPENDED = '#suspended';
+/** An instance in backoff has this path in addition to the paths of its states. */
+export const RETRYING = '#retrying';
 /** The path of an instance whose initial plain actions are running. Queries omit it. */
 export const CREATING = '#creating';
 
 /** The paths under which the store counts and lists the instances in a state. */
 export function indexPathsOf(value: StateValue, prefix: string | false): readonly string[] {
   return leavesOf(prefix ? { [prefix]: value } : value);
-}
-
-/** The `state` of a commit: the paths of the instance, one per line. */
-export function indexedStateOf(
-  { value, status }: { readonly value: StateValue; readonly status: string },
-  isSuspended: boolean,
-): string {
-  return indexPathsOf(value, status === 'error' ? FAILED : isSuspended && SUSPENDED).join('\n');
 }
 
 /** The paths of the active leaf states, such as `shipping.packed`. */

@@ -1,15 +1,17 @@
 /** The uncommitted state of an instance, and the output of its steps. A failed step is undone. */
 import type { AnyMachineSnapshot } from 'xstate';
 import type { View } from '../../../actors/durable/protocol.js';
-import { type ConclaveError, messageOf } from '../../runtime/support/errors.js';
-import type { Effect } from './definition.js';
-import { instanceError } from './instance-errors.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import type { Effect, Signal } from './definition.js';
+import { about, instanceError } from './instance-errors.js';
 import { stateOf } from './progress.js';
 import type { ActorTree, TreeOptions } from './xstate/actor-tree.js';
 import { loadTree, saveTree } from './xstate/record.js';
 
 export interface DraftOptions extends TreeOptions {
   readonly maxRecordBytes: number;
+  /** The keys of the instances that must receive no further messages. */
+  fullInboxes(): readonly string[];
 }
 
 /**
@@ -22,6 +24,7 @@ export type ActionMode = 'detect' | 'run' | 'postpone';
 
 export const NEEDS_LOCK = Symbol('a step has plain actions');
 export const CREATION = 'its creation';
+const MIGRATION = 'its migration';
 /** A draft takes no further step once its messages and events have this size. */
 export const BATCH_BYTES = 1024 * 1024;
 
@@ -29,7 +32,9 @@ export interface StepFailure {
   readonly error: ConclaveError;
   readonly ranActions: boolean;
   /** The machine took the step, but the outcome cannot be stored. */
-  readonly isUnstorable: boolean;
+  readonly isUnstorable?: boolean;
+  /** The step sends a message to a full inbox, which is no fault of this instance. */
+  readonly isBackpressure?: boolean;
 }
 
 export class Draft {
@@ -41,6 +46,8 @@ export class Draft {
   /** The encoded form of the effects of type `event`. */
   readonly events: string[] = [];
   readonly mode: ActionMode;
+  /** The output of a job that the mode `detect` has found storable. It needs no further trial. */
+  storable: Signal | undefined;
   readonly #options: DraftOptions;
   readonly #view: View;
   /** A rollback needs the state after every step. Otherwise a failed step throws. */
@@ -83,16 +90,37 @@ export class Draft {
     return this.#saved ?? (this.snapshots.length > 0 ? this.#checked(tree) : saveTree(tree));
   }
 
-  step(what: string, run: (tree: ActorTree) => void): StepFailure | undefined {
+  /** Keeps the changes of a load. With `completes`, it also takes the steps that it deferred. */
+  migrate(completes: boolean): ConclaveError | undefined {
+    const error = this.step(MIGRATION, (it) => completes && it.completeUpgrade?.())?.error;
+    return error?.cause instanceof ConclaveError ? about(this.#options.key, error.cause) : error;
+  }
+
+  /** `output` is set if the step applies the output of a job. */
+  step(what: string, run: (tree: ActorTree) => void, output?: Signal): StepFailure | undefined {
+    // Plain actions must not run in a step whose outcome will be refused.
+    if (this.mode === 'run' && what !== CREATION) {
+      const isUnchecked = output !== undefined && output !== this.storable;
+      const needsTrial = isUnchecked || this.#options.fullInboxes().length > 0;
+      const trial = needsTrial ? this.#trial(what, run) : undefined;
+      if (trial?.isBackpressure || (isUnchecked && trial?.isUnstorable)) return trial;
+    }
     const tree = this.load() as ActorTree;
     const actionsBefore = tree.plainActions;
-    let isUnstorable = false;
+    let effects: readonly Effect[] | undefined;
     try {
       tree.runsActions = this.mode === 'run';
       run(tree);
-      if (this.mode === 'detect' && tree.plainActions > actionsBefore) throw NEEDS_LOCK;
-      isUnstorable = true;
-      this.#keep(tree);
+      const needsLock = this.mode === 'detect' && tree.plainActions > actionsBefore;
+      if (needsLock && output === undefined) throw NEEDS_LOCK;
+      effects = tree.takeEffects();
+      if (what !== MIGRATION) this.#checkRecipients(effects);
+      this.#keep(tree, effects);
+      if (needsLock) {
+        this.save();
+        this.storable = output;
+        throw NEEDS_LOCK;
+      }
       return undefined;
     } catch (cause) {
       // The step may have failed only because its actions did not run.
@@ -100,27 +128,39 @@ export class Draft {
       if (this.mode === 'detect' && hasActions) throw NEEDS_LOCK;
       if (!this.#savesEachStep) throw cause;
       this.tree = undefined;
-      const code = cause instanceof TooLarge ? 'LIMIT' : 'STEP_FAILED';
+      undo(effects ?? tree.takeEffects());
+      const isBackpressure = cause instanceof InboxFull;
+      const isUnstorable = effects !== undefined && !isBackpressure;
+      const code = isBackpressure || cause instanceof TooLarge ? 'LIMIT' : 'STEP_FAILED';
       const { key } = this.#options;
       const message =
         what === CREATION
           ? `${key} was not created, because its machine failed to start with this input`
           : `${key} failed to handle ${what}, and is unchanged`;
       const error = instanceError(key, code, `${message}: ${messageOf(cause)}`, { cause });
-      return { error, isUnstorable, ranActions: hasActions && this.mode === 'run' };
+      return { error, isUnstorable, isBackpressure, ranActions: hasActions && this.mode === 'run' };
     }
   }
 
   /** Takes a step on a copy of the saved state, without its plain actions. */
-  trial(what: string, run: (tree: ActorTree) => void): StepFailure | undefined {
+  #trial(what: string, run: (tree: ActorTree) => void): StepFailure | undefined {
     const { observers: _, ...options } = this.#options;
     const copy = new Draft(options, this.#view, undefined, 'postpone', true);
     copy.#saved = this.#saved;
     return copy.step(what, run);
   }
 
-  #keep(tree: ActorTree): void {
-    const effects = tree.takeEffects();
+  #checkRecipients(effects: readonly Effect[]): void {
+    for (const effect of effects) {
+      if (effect.type !== 'message' || !this.#options.fullInboxes().includes(effect.key)) continue;
+      throw new InboxFull(
+        `${effect.key} is failing, and has too many undelivered messages; ` +
+          'call retry(), skip() or delete() on that instance',
+      );
+    }
+  }
+
+  #keep(tree: ActorTree, effects: readonly Effect[]): void {
     const events: string[] = [];
     let bytes = 0;
     for (const effect of effects) {
@@ -154,4 +194,10 @@ export class Draft {
   }
 }
 
+/** Ends the subscriptions of steps that will not be committed. */
+export function undo(effects: readonly Effect[]): void {
+  for (const effect of effects) if (effect.type === 'subscription') effect.undo();
+}
+
+class InboxFull extends RangeError {}
 class TooLarge extends RangeError {}

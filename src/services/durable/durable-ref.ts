@@ -35,7 +35,7 @@ import {
   unhandledFailure,
 } from './instance-errors.js';
 import { checkEvent, checkName } from './options.js';
-import { failureIdOf, progressOf, stateOf } from './progress.js';
+import { failureIdOf, isVisible, progressOf, stateOf, suspensionOf } from './progress.js';
 import { ADDRESS, type Address, copyOf } from './values.js';
 import { deadlineOf } from './xstate/actor-tree.js';
 
@@ -147,8 +147,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   /** Resolves with the reason why the instance is suspended, or with undefined if it is not. */
   async suspension(options?: RequestOptions): Promise<string | undefined> {
     warnOfUnknownOptions('suspension', options, CALL_OPTIONS);
-    const { hold } = progressOf((await this.#read(options)).record);
-    return hold?.type === 'suspended' ? hold.error : undefined;
+    return suspensionOf(progressOf((await this.#read(options)).record));
   }
 
   /**
@@ -167,7 +166,12 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    */
   async skip(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
     warnOfUnknownOptions('skip', options, CALL_OPTIONS);
-    const failureId = failureIdOf(progressOf((await this.#read(options)).record));
+    const { record } = await this.#read(options);
+    if (stateOf(record) === '') {
+      const message = `${this.#key} has no state without its creation; call retry() or delete()`;
+      throw instanceError(this.#key, 'USAGE', message);
+    }
+    const failureId = failureIdOf(progressOf(record));
     await call(this.#backend, this.#key, options, () => ({ type: 'skip', failureId }));
     return call(this.#backend, this.#key, options, () => ({ type: 'read' }));
   }
@@ -175,7 +179,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   async #read(options: RequestOptions | undefined): Promise<View> {
     const shard = shardOf(this.#key, this.#backend.host.links.length);
     const view = await query(this.#backend, shard, READ, { host: '', key: this.#key }, options);
-    if (stateOf(view.record) === '') throw notFound(this.#key);
+    if (!isVisible(view.record)) throw notFound(this.#key);
     return view;
   }
 

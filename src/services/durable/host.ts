@@ -3,7 +3,9 @@
  * idle instances, and a link to each shard. It uses callbacks and ports only, so the simulator runs
  * this code unchanged.
  */
-import { LEAVE, machineOf, type View } from '../../../actors/durable/protocol.js';
+
+import type { AnyMachineSnapshot } from 'xstate';
+import { LEAVE, machineOf, READ, shardOf, type View } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import type { Request, Result } from './batch.js';
@@ -11,9 +13,10 @@ import type { Definition, Signal } from './definition.js';
 import { Instance, type InstanceOwner, type Subscriber } from './instance.js';
 import { about, closedError, instanceError, loadFailure } from './instance-errors.js';
 import { JobPool } from './job-pool.js';
-import { PROBATION_CAPACITY } from './job-runner.js';
-import type { HostPorts, HostSettings } from './ports.js';
-import { Semaphore } from './semaphore.js';
+import { LoadGuard } from './load-guard.js';
+import { type HostPorts, type HostSettings, isOldCluster } from './ports.js';
+import { Probations } from './probations.js';
+import { isBlocked, progressOf } from './progress.js';
 import { HEARTBEATS_PER_LEASE, ShardLink, type Update } from './shard-link.js';
 import type { ActorTree } from './xstate/actor-tree.js';
 import { Observers } from './xstate/observers.js';
@@ -26,8 +29,8 @@ export class Host implements InstanceOwner {
   /** The name of this host's leases. A restarted process has a new name. */
   readonly name: string;
   readonly leaseMs: number;
-  readonly maxAttempts: number;
-  readonly probations: Semaphore;
+  readonly probations: Probations;
+  readonly loads: LoadGuard;
   readonly pool: JobPool;
   readonly machines: readonly string[];
   readonly links: readonly ShardLink[];
@@ -38,18 +41,20 @@ export class Host implements InstanceOwner {
   /** The other instances in memory, least recently used first. */
   readonly #cache = new Map<string, Instance>();
   readonly #heartbeat: Timer;
-  /** The results of jobs that could not be committed. They are retried after a lease. */
+  /** The results and takeovers that could not be committed. They are retried after a lease. */
   readonly #retries = new Set<Timer>();
   #pendingCalls = 0;
+  /** The number of claimed instances that are in the load guard. */
+  #guarded = 0;
 
   constructor(ports: HostPorts, settings: HostSettings) {
     this.ports = ports;
     this.#settings = settings;
     this.name = `${ports.address} ${this.#randomName()}`;
     this.leaseMs = settings.leaseMs;
-    this.maxAttempts = settings.maxAttempts;
     this.pool = new JobPool(ports, settings.concurrency);
-    this.probations = new Semaphore(PROBATION_CAPACITY, (run) => ports.loop.gather(run));
+    this.probations = new Probations(ports.loop, settings);
+    this.loads = new LoadGuard(this, settings);
     this.machines = [...settings.definitions.keys()];
     this.links = Array.from({ length: ports.shards }, (_, shard) => new ShardLink(this, shard));
     this.#heartbeat = ports.loop.every(this.leaseMs / HEARTBEATS_PER_LEASE, () => this.heartbeat());
@@ -61,7 +66,7 @@ export class Host implements InstanceOwner {
   }
 
   get freeCapacity(): number {
-    return Math.max(0, this.#settings.maxInstances - this.#active.size);
+    return Math.max(0, this.#settings.maxInstances - this.#active.size - this.#guarded);
   }
 
   /** The work in this process, for the metrics. */
@@ -89,7 +94,9 @@ export class Host implements InstanceOwner {
    */
   call(key: string, request: Request, done: (result: Result) => void): () => boolean {
     const isResult = request.type === 'signal' && request.signal.isResult;
-    const refusal = isResult ? undefined : this.#refusal(key);
+    // The store has counted an upgrade as an attempt, so the limits must not refuse it.
+    const isExempt = isResult || (request.type === 'upgrade' && !this.isClosed);
+    const refusal = isExempt ? undefined : this.#refusal(key);
     if (refusal !== undefined) {
       done(refusal);
       return NOT_STARTED;
@@ -154,8 +161,55 @@ export class Host implements InstanceOwner {
     }
   }
 
+  /** The snapshot that the upgrade of a view would commit. Throws `INCOMPATIBLE`. */
+  preview(view: View): AnyMachineSnapshot {
+    const tree = this.load(view);
+    const { snapshot } = tree;
+    try {
+      if (!isBlocked(progressOf(view.record))) tree.completeUpgrade?.();
+    } catch (error) {
+      if (tree.plainActions === 0) throw loadFailure(view.key, error);
+    }
+    return tree.plainActions === 0 ? tree.snapshot : snapshot;
+  }
+
   update(update: Update): void {
-    this.#activate(update.view.key).update(update);
+    const { view, cause } = update;
+    const { key } = view;
+    // An ordinary claim needs no guard: if its load fails, the next claim is `abandoned`.
+    const isTakeover = view.isOwner && !this.#active.has(key);
+    const isRepeated = cause === 'claim' && progressOf(view.record).loading !== undefined;
+    const isGuarded =
+      (cause === 'abandoned' || isTakeover || isRepeated) && !isOldCluster(this.ports);
+    if (!isGuarded || this.loads.inspect(view) !== 'unfit') this.#activate(key).update(update);
+    else {
+      this.#guarded++;
+      this.loads.upgrade(view, false, (outcome) => {
+        this.#guarded--;
+        if (outcome instanceof ConclaveError) this.ports.onError(outcome);
+        else if (outcome === 'busy' && isTakeover) this.#retry(() => this.#resumeTakeover(key));
+      });
+    }
+  }
+
+  /** The shard does not repeat a takeover while this host has its lease. */
+  #resumeTakeover(key: string): void {
+    const link = this.link(shardOf(key, this.ports.shards));
+    const { term } = link;
+    link.request(READ, { host: this.name, key }, (view) => {
+      if (view instanceof ConclaveError) this.#retry(() => this.#resumeTakeover(key));
+      else if (view.isOwner && !this.isClosed)
+        this.update({ view, term, cause: 'claim', events: [] });
+    });
+  }
+
+  #retry(run: () => void): void {
+    if (this.isClosed) return;
+    const timer = this.ports.loop.after(this.leaseMs, () => {
+      this.#retries.delete(timer);
+      run();
+    });
+    this.#retries.add(timer);
   }
 
   idle(instance: Instance): void {
@@ -213,7 +267,8 @@ export class Host implements InstanceOwner {
       observers: new Observers(),
       randomName: this.#randomName,
       leaseMs: this.leaseMs,
-      maxAttempts: this.maxAttempts,
+      maxAttempts: this.#settings.maxAttempts,
+      fullInboxes: this.#fullInboxes,
       repeatActions: this.#settings.repeatActions,
       maxRecordBytes: this.#settings.maxRecordBytes,
       expireAfterMs: this.#settings.expireAfterMs.get(machineOf(key)) ?? Infinity,
@@ -236,13 +291,13 @@ export class Host implements InstanceOwner {
     this.call(key, { type: 'signal', signal }, (result) => {
       if (!(result instanceof ConclaveError) || this.isClosed) return;
       this.ports.onError(result);
-      if (!signal.isResult) return;
-      const timer = this.ports.loop.after(this.leaseMs, () => {
-        this.#retries.delete(timer);
-        this.#post(key, signal);
-      });
-      this.#retries.add(timer);
+      if (signal.isResult) this.#retry(() => this.#post(key, signal));
     });
+  };
+
+  readonly #fullInboxes = (): readonly string[] => {
+    const { links } = this;
+    return links.some(({ full }) => full.length > 0) ? links.flatMap(({ full }) => full) : [];
   };
 
   readonly #randomName = (): string => {

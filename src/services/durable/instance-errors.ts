@@ -48,12 +48,21 @@ export function backingOff(key: string, reason: string): ConclaveError {
 
 export function outboxFull(key: string): ConclaveError {
   const problem = `too many messages between instances are undelivered, so ${key} is unchanged`;
-  const advice =
-    'retry later, and check that their recipients have a process and are not suspended';
+  const advice = 'retry later, and check that their recipients have a process';
   return instanceError(key, 'LIMIT', `${problem}; ${advice}`);
 }
 
 export function lockLost(key: string): ConclaveError {
   const problem = `this process lost contact with the store while it ran the actions of ${key}`;
   return instanceError(key, 'TIMEOUT', `${problem}; the event may have taken effect, or may still`);
+}
+
+export function messageDropped(key: string): ConclaveError {
+  const message = `a message to ${key} was dropped, because the instance does not exist`;
+  return instanceError(key, 'NOT_FOUND', message);
+}
+
+export function eventLost(key: string): ConclaveError {
+  const problem = `${key} cannot restore a waiting event that is too large or not storable`;
+  return instanceError(key, 'NOT_FOUND', `${problem}; send the event again`);
 }

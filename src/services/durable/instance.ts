@@ -3,9 +3,9 @@
  * jobs. The instance has at most one request in flight, which keeps its calls in order. The calls
  * that arrive meanwhile share the next commit.
  */
+
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
-import { withKeys } from '../../../actors/durable/durable-machine.js';
+import { ignoresMessages, withKeys } from '../../../actors/durable/durable-machine.js';
 import {
   COMMIT,
   COMMIT_BEFORE,
@@ -21,17 +21,20 @@ import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { Batch, type BatchOptions, type Request, type Result } from './batch.js';
 import { type Commit, commitOf } from './commit.js';
 import type { LocalEvent } from './definition.js';
+import { undo } from './draft.js';
 import {
   about,
   closedError,
   instanceError,
   loadFailure,
   lockLost,
+  messageDropped,
   notFound,
   outboxFull,
 } from './instance-errors.js';
 import { type JobHost, JobRunner } from './job-runner.js';
-import { progressOf, stateOf, tokenOf } from './progress.js';
+import { isOldCluster } from './ports.js';
+import { hasValidLock, progressOf, stateOf, tokenOf } from './progress.js';
 import type { ShardLink, Tenant, Update } from './shard-link.js';
 import type { ActorTree } from './xstate/actor-tree.js';
 import { loadTree, saveTree } from './xstate/record.js';
@@ -141,7 +144,9 @@ export class Instance implements Tenant {
 
   /** Fails the calls that a closed host does not make, and returns the others. */
   #afterClose(calls: readonly Call[]): Call[] {
-    const kept = calls.filter(({ request }) => request.type === 'survived');
+    const kept = calls.filter(
+      ({ request: it }) => it.type === 'recovery' && it.phase === 'survived',
+    );
     for (const call of calls) if (!kept.includes(call)) call.done(about(this.key, closedError()));
     return kept;
   }
@@ -218,14 +223,14 @@ export class Instance implements Tenant {
   }
 
   #runBatch(calls: Call[], isFresh: boolean, conflicts: number): void {
-    const isOldCluster = this.#host.ports.clusterVersion() <= CLUSTER_VERSION_2;
+    const isOld = isOldCluster(this.#host.ports);
     const requests = calls.map(({ request }) => request);
-    const mode = isOldCluster ? 'postpone' : 'detect';
+    const mode = isOld ? 'postpone' : 'detect';
     const batch = Batch.run(this.#options, this.#view, this.#tree, requests, mode);
     const isCurrent = isFresh || calls.every(isWake);
     const beforeMicros = isCurrent ? Infinity : batch.nextTimerMicros;
     const needsDeadline = batch.record !== undefined && beforeMicros < Infinity;
-    if (needsDeadline && isOldCluster) {
+    if (needsDeadline && isOld) {
       // Older replicas cannot check the deadline of a commit, so read the shard's time first.
       this.#tree = undefined;
       this.#verify(undefined, calls);
@@ -312,22 +317,24 @@ export class Instance implements Tenant {
   #runActions(lock: Batch, calls: Call[], { version }: { readonly version: number }): void {
     const token = tokenOf(lock.record as string);
     const requests = calls.map(({ request }) => request);
-    const batch = Batch.run(this.#options, this.#view, lock.draft.tree, requests, 'run');
+    const batch = lock.runActions(requests);
     batch.draft.tree?.follow(this.#latestTree);
     // The lock holds these calls too, until this host's commit replaces it.
     const untaken = calls.splice(batch.results.length);
     const commit = this.#commitOf(batch, 0, false);
     const unlock = (expected: number): void => {
       const { term } = this.#link;
-      this.#send({ ...commit, expected }, Infinity, true, (reply) => {
+      this.#send({ ...commit, expected }, Infinity, true, (reply, wasResent) => {
         if (reply instanceof ConclaveError) return this.#fail([...calls, ...untaken], reply);
-        const [view] = reply.views;
-        if (view === undefined) {
+        if (reply.status === 'done') {
           this.#requeue(untaken);
           this.#committed(batch, commit, reply, term);
           return this.#finish(batch, calls);
         }
+        const view = reply.views[0] as View;
         if (tokenOf(view.record) === token) return unlock(view.version);
+        // After a resend, the conflict may be with this host's own commit.
+        if (!wasResent) undo(batch.draft.effects);
         this.#adopt(view, term);
         const { repeatActions } = this.#options;
         const taken = this.#keepOnly(calls, (it) => repeatActions || !wouldRunAgain(it, view));
@@ -381,8 +388,12 @@ export class Instance implements Tenant {
       nowMicros,
       isOwner,
       idempotencyKeys: tree ? withKeys(idempotencyKeys, batch.idempotencyKeys) : NONE,
-      inbox: tree === undefined || tree.isFinished ? NONE : inbox.slice(batch.consumed),
+      inbox: record === '' || ignoresMessages(commit) ? NONE : inbox.slice(batch.consumed),
     };
+    // A creation that fails or is skipped may have received messages.
+    if (reply.views.some((it) => it.inbox.length > 0 && stateOf(it.record) === '')) {
+      this.#host.ports.onError(messageDropped(this.key));
+    }
     this.#tree = tree;
     tree?.committed(nowMicros);
     this.#setOwner(isOwner, term, jobs === 'new');
@@ -459,8 +470,10 @@ export class Instance implements Tenant {
       this.#link.tenants.add(this);
       this.#jobs ??= new JobRunner(this.#host, {
         checkLease: () => this.#link.checkLease(),
-        record: (type, done) => {
-          this.call({ request: { type }, done: (it) => done(!(it instanceof ConclaveError)) });
+        recovery: () => progressOf(this.#view.record).recovery,
+        record: (phase, done) => {
+          const request = { type: 'recovery', phase } as const;
+          this.call({ request, done: (it) => done(!(it instanceof ConclaveError)) });
         },
         refresh: () => {
           if (this.#latestTree() !== undefined) this.#reconcileJobs(NONE);
@@ -553,9 +566,4 @@ function isIdempotent({ request }: Call): boolean {
 function wouldRunAgain({ request }: Call, { record, idempotencyKeys }: View): boolean {
   if (request.type === 'create') return stateOf(record) === '';
   return request.type === 'send' && !idempotencyKeys.some((it) => it === request.idempotencyKey);
-}
-
-function hasValidLock({ record, committedMicros, nowMicros }: View): boolean {
-  const { hold } = progressOf(record);
-  return hold?.type === 'locked' && nowMicros < committedMicros + hold.forMicros;
 }

@@ -35,7 +35,7 @@ export class JobPool {
       if (isPromise) this.#promises.add(job);
       running = this.#ports.startJob(job, checkLease);
     };
-    const release = isPromise ? this.#limits.get(job.src)?.acquire(1, start) : undefined;
+    const release = isPromise ? this.#limits.get(job.src)?.acquire(start) : undefined;
     if (release === undefined) start();
     return {
       isRunningPromise: () => this.#promises.has(job),

@@ -1,45 +1,26 @@
 /**
  * Runs the jobs of one instance in one host. Jobs that the host takes over may have crashed their
  * last process, so they start on probation: the store counts the restart first, and forgets it if
- * the process survives. Each further restart shares the process with fewer instances on probation,
- * and the last one with none. Only the instance that causes the crashes thus reaches the limit.
+ * the process survives.
  */
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
-import type { Timer } from '../../runtime/support/event-loop.js';
 import { type Job, type LocalEvent, SHUTDOWN } from './definition.js';
 import type { JobPool, PooledJob } from './job-pool.js';
-import { backoffFactor, type Progress, type Recovery, restartsMax, runnable } from './progress.js';
-import type { Semaphore } from './semaphore.js';
-import { HEARTBEATS_PER_LEASE, type LinkOwner } from './shard-link.js';
+import { isOldCluster } from './ports.js';
+import type { Candidate, Probation, Probations } from './probations.js';
+import { type Progress, runnable } from './progress.js';
+import type { LinkOwner } from './shard-link.js';
 
-/** The capacity of `JobHost.probations`. It exceeds the highest `maxInstances`. */
-export const PROBATION_CAPACITY = 2 ** 24;
-/** Each restart divides the number of instances that are on probation together by this factor. */
-const ISOLATION_FACTOR = 16;
-/** A probation lasts at most this many leases. */
-const PROBATION_LEASES_MAX = 256;
 /** Jobs that wait for their probation lose the events beyond this number. */
 const WAITING_EVENTS_MAX = 1_000;
 
 export interface JobHost extends LinkOwner {
-  readonly maxAttempts: number;
-  readonly probations: Semaphore;
+  readonly probations: Probations;
   readonly pool: JobPool;
 }
 
-/** The parts of an instance that its jobs use. */
-export interface JobInstance {
+/** The parts of an instance that its jobs use. Its `refresh` calls `reconcile`. */
+export interface JobInstance extends Candidate {
   checkLease(): void;
-  /** Commits a change of the instance's `Recovery`. */
-  record(type: 'restarting' | 'survived', done: (isStored: boolean) => void): void;
-  /** Calls `reconcile` with the committed state. */
-  refresh(): void;
-}
-
-interface Probation {
-  phase: 'waiting' | 'counting' | 'running';
-  timer?: Timer;
-  release?: () => void;
 }
 
 export class JobRunner {
@@ -63,7 +44,11 @@ export class JobRunner {
 
   /** Whether this host runs jobs of the instance, or must do so. */
   get isActive(): boolean {
-    return this.isOwner || this.#jobs.size > 0 || this.#probation !== undefined;
+    return this.isOwner || this.#jobs.size > 0 || this.#status !== 'ended';
+  }
+
+  get #status(): Probation['status'] {
+    return this.#probation?.status ?? 'ended';
   }
 
   /** `areNew` says that none of the jobs has run before. */
@@ -71,7 +56,7 @@ export class JobRunner {
     if (!isOwner) this.#role = 'none';
     else if (areNew) this.#role = 'owner';
     else if (this.#role === 'none') this.#role = 'successor';
-    if (this.#role !== 'successor' && this.#probation?.phase === 'waiting') this.#endProbation();
+    if (this.#role !== 'successor' && this.#status === 'withheld') this.#endProbation();
   }
 
   /** Callbacks must not run in two hosts. A promise continues, because its result stays valid. */
@@ -83,7 +68,7 @@ export class JobRunner {
   /** A clean shutdown does not count against the jobs. */
   close(): void {
     this.#stop(() => true, new DOMException(SHUTDOWN, 'AbortError'));
-    const isCounted = this.#probation !== undefined && this.#probation.phase !== 'waiting';
+    const isCounted = this.#status === 'counting' || this.#status === 'running';
     this.#endProbation();
     if (isCounted) this.#instance.record('survived', () => {});
   }
@@ -96,11 +81,10 @@ export class JobRunner {
     const jobs = runnable(all, progress);
     const wanted = new Set(jobs.map((job) => job.idempotencyKey));
     this.#stop((job, key) => !wanted.has(key) || !(this.isOwner || job.isRunningPromise()));
-    const { recovery } = progress;
-    const isOver = recovery === undefined || jobs.length === 0;
-    if (isOver && this.#probation?.phase === 'running') this.#endProbation();
+    const isOver = progress.recovery === undefined || jobs.length === 0;
+    if (isOver && this.#status === 'running') this.#endProbation();
     const missing = jobs.filter((job) => !this.#jobs.has(job.idempotencyKey));
-    if (this.#role === 'successor') this.#takeOver(missing, recovery);
+    if (this.#role === 'successor') this.#takeOver(missing);
     const isWaiting = this.#role === 'successor';
     this.#waitingEvents = isWaiting ? undelivered.slice(0, WAITING_EVENTS_MAX) : [];
     for (const job of missing) {
@@ -117,53 +101,15 @@ export class JobRunner {
     return running !== undefined;
   }
 
-  #takeOver(jobs: readonly Job[], recovery: Recovery | undefined): void {
-    const { ports, leaseMs, maxAttempts, probations } = this.#host;
-    const canCount = ports.clusterVersion() > CLUSTER_VERSION_2;
-    if (jobs.length === 0 || !canCount || this.#probation?.phase === 'running') {
-      this.#role = 'owner';
-      return;
-    }
-    if (this.#probation !== undefined) return;
-    const probation: Probation = { phase: 'waiting' };
-    this.#probation = probation;
-    const { restarts = 0, survivals = 0 } = recovery ?? {};
-    const left = restartsMax(maxAttempts) - restarts - 1;
-    const isIsolated = restarts > 0 && left >= 0;
-    const weight = Math.ceil(PROBATION_CAPACITY / ISOLATION_FACTOR ** left);
-    // A promise that outlived its probation and then lost its process may cause a late crash.
-    const growth = jobs.some((job) => job.isPromise) ? 4 ** survivals : 1;
-    const lengthMs = leaseMs * Math.min(growth, PROBATION_LEASES_MAX);
-    const enqueue = (): void => {
-      probation.release = probations.acquire(weight, () => this.#begin(probation, lengthMs));
-    };
-    const backoffMs = (leaseMs / HEARTBEATS_PER_LEASE) * backoffFactor(restarts);
-    if (isIsolated) probation.timer = ports.loop.after(backoffMs, enqueue);
-    // A first restart is no reason for suspicion, so it does not wait for the suspects.
-    else this.#begin(probation, lengthMs);
-  }
-
-  #begin(probation: Probation, lengthMs: number): void {
-    const { ports, leaseMs } = this.#host;
-    const end = (): void => {
-      if (this.#probation !== probation) return;
-      this.#endProbation();
-      this.#instance.refresh();
-    };
-    probation.phase = 'counting';
-    this.#instance.record('restarting', (isStored) => {
-      if (this.#probation !== probation) return;
-      if (isStored) {
-        probation.phase = 'running';
-        probation.timer = ports.loop.after(lengthMs, () => this.#instance.record('survived', end));
-        this.#instance.refresh();
-      } else probation.timer = ports.loop.after(leaseMs, end);
-    });
+  #takeOver(jobs: readonly Job[]): void {
+    const { ports, probations } = this.#host;
+    if (jobs.length === 0 || isOldCluster(ports) || this.#status === 'running') {
+      this.setOwner(true, true);
+    } else if (this.#status === 'ended') this.#probation = probations.begin(this.#instance);
   }
 
   #endProbation(): void {
-    this.#host.ports.loop.cancel(this.#probation?.timer);
-    this.#probation?.release?.();
+    if (this.#probation !== undefined) this.#host.probations.end(this.#probation);
     this.#probation = undefined;
   }
 

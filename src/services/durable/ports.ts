@@ -1,4 +1,5 @@
 /** The host's interface to the outside. Threads and the simulator implement it differently. */
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { Done } from '../../../actors/rsm/requests.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
 import type { EventLoop } from '../../runtime/support/event-loop.js';
@@ -17,6 +18,11 @@ export interface HostPorts {
   startJob(job: Job, checkLease: () => void): RunningJob;
   /** Receives the errors that have no caller. */
   onError(error: ConclaveError): void;
+}
+
+/** Whether the cluster may have servers that cannot read the header of a record. */
+export function isOldCluster(ports: HostPorts): boolean {
+  return ports.clusterVersion() <= CLUSTER_VERSION_2;
 }
 
 /** The validated options. `DurableOptions` describes them. */

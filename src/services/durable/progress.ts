@@ -2,7 +2,10 @@
  * The header of a record, which describes the instance's unfinished work and its failed attempts.
  * Most records have no header. A header needs cluster version 3.
  */
-import { HEADER, HEADERS } from '../../../actors/durable/protocol.js';
+import type { StateValue } from 'xstate';
+import { HEADER, HEADERS, type View } from '../../../actors/durable/protocol.js';
+import { CREATING, FAILED, indexPathsOf, RETRYING, SUSPENDED } from './definition.js';
+import type { Recovery } from './recovery.js';
 import { decode, encode } from './values.js';
 
 /** A step that the instance has accepted, and whose result is not committed. */
@@ -10,8 +13,18 @@ export type PendingStep =
   | { readonly type: 'timer'; readonly number: number }
   /** The next message of the inbox. */
   | { readonly type: 'message' }
-  /** `encoded` is empty if the event cannot be stored. `job` is set for the result of a job. */
-  | { readonly type: 'call'; readonly encoded: string; readonly job?: number };
+  | PendingCall;
+
+/** A creation, or an event from a caller or an actor. */
+export interface PendingCall {
+  readonly type: 'call';
+  /** Empty if the call cannot be stored. */
+  readonly encoded: string;
+  /** The job whose result is stored in `encoded`. */
+  readonly job?: number;
+  /** The call is a result that cannot be stored. Its job runs again, so nothing is lost. */
+  readonly isRepeatable?: boolean;
+}
 
 /** The reason why an instance takes no new steps. */
 export type Hold =
@@ -27,7 +40,8 @@ export type Hold =
       readonly type: 'backoff';
       readonly error: string;
       readonly untilMicros: number;
-      readonly ranActions: boolean;
+      /** The step ran actions or may crash its process, so a call must not try it early. */
+      readonly mustWait: boolean;
     }
   | {
       readonly type: 'suspended';
@@ -40,16 +54,15 @@ export type Hold =
       readonly token?: string | undefined;
     };
 
-/** The history of the jobs that a host has taken over. */
-export interface Recovery {
-  /** It applies to the jobs with lower numbers, and ends with the last of them. */
-  readonly below: number;
-  /** The number of restarts since the jobs last survived a probation. */
-  readonly restarts: number;
-  /** The number of probations that the jobs have survived. */
-  readonly survivals: number;
-  /** No host runs the jobs until `retry()`. */
-  readonly isExhausted: boolean;
+/** The unsuccessful attempts to load an instance. Any successful load removes this entry. */
+export interface Loading {
+  readonly attempts: number;
+  /** Identifies the `migrate` function of the last attempt. */
+  readonly migration: string;
+  /** The reason why the instance is suspended, once it is. */
+  readonly error?: string;
+  /** The attempts stopped their processes, so only `retry()` may run that `migrate` again. */
+  readonly isFatal?: boolean;
 }
 
 export interface Progress {
@@ -59,11 +72,14 @@ export interface Progress {
   readonly attempts: number;
   readonly hold?: Hold | undefined;
   readonly recovery?: Recovery | undefined;
+  readonly loading?: Loading | undefined;
   /** The state that `retry()` restores if the instance has the status `error`. */
   readonly beforeFailure?: string | undefined;
 }
 
 export const NO_PROGRESS: Progress = { pending: [], attempts: 0 };
+/** A record keeps this many characters of an error's message. */
+export const ERROR_CHARS_MAX = 2_000;
 
 const LENGTH_AT = HEADERS.open.length;
 const LENGTH_DIGITS = 8;
@@ -72,11 +88,12 @@ const PROGRESS_AT = LENGTH_AT + LENGTH_DIGITS;
 const DOUBLINGS_MAX = 6;
 
 export function recordOf(progress: Progress, state: string): string {
-  const { pending, hold, recovery, beforeFailure } = progress;
-  if (pending.length === 0 && !hold && !recovery && !beforeFailure) return state;
+  const { pending, hold, recovery, loading, beforeFailure } = progress;
+  if (pending.length === 0 && !hold && !recovery && !loading && !beforeFailure) return state;
   const encoded = encode(progress);
   const length = encoded.length.toString(16).padStart(LENGTH_DIGITS, '0');
-  return HEADERS[hold?.type ?? 'open'] + length + encoded + state;
+  const held = loading ? 'backoff' : (hold?.type ?? 'open');
+  return HEADERS[beforeFailure ? 'failed' : held] + length + encoded + state;
 }
 
 export function progressOf(record: string): Progress {
@@ -99,6 +116,37 @@ export function tokenOf(record: string): string | undefined {
   return hold?.type === 'backoff' ? undefined : hold?.token;
 }
 
+export function hasValidLock({ record, committedMicros, nowMicros }: View): boolean {
+  const { hold } = progressOf(record);
+  return hold?.type === 'locked' && nowMicros < committedMicros + hold.forMicros;
+}
+
+/** The reason why the instance is suspended, if it is. */
+export function suspensionOf({ hold, loading }: Progress): string | undefined {
+  return loading?.error ?? (hold?.type === 'suspended' ? hold.error : undefined);
+}
+
+/** Whether earlier work must succeed before an upgrade may take transitions. */
+export function isBlocked({ pending, hold }: Progress): boolean {
+  return pending.length > 0 || hold !== undefined;
+}
+
+/** False for a missing instance, and during a creation unless that is suspended. */
+export function isVisible(record: string): boolean {
+  return stateOf(record) !== '' || suspensionOf(progressOf(record)) !== undefined;
+}
+
+/** The `state` of a commit: the paths of the instance, one per line. */
+export function indexedStateOf(
+  snapshot: { readonly value: StateValue; readonly status: string } | undefined,
+  progress: Progress,
+): string {
+  const prefix = suspensionOf(progress) !== undefined && SUSPENDED;
+  if (snapshot === undefined) return prefix || CREATING;
+  const paths = indexPathsOf(snapshot.value, snapshot.status === 'error' ? FAILED : prefix);
+  return (!prefix && progress.hold?.type === 'backoff' ? [...paths, RETRYING] : paths).join('\n');
+}
+
 /** Identifies the failed work that `skip()` would drop. */
 export function failureIdOf({ hold }: Progress): string | undefined {
   if (hold?.type === 'suspended') return `${hold.version} ${hold.interrupted}`;
@@ -110,7 +158,7 @@ export function runnable<Job extends { readonly number: number }>(
   jobs: readonly Job[],
   { pending, recovery }: Progress,
 ): readonly Job[] {
-  if (recovery?.isExhausted) return [];
+  if (recovery?.phase === 'exhausted') return [];
   if (pending.length === 0) return jobs;
   return jobs.filter(
     ({ number }) => !pending.some((it) => it.type === 'call' && it.job === number),
@@ -120,12 +168,4 @@ export function runnable<Job extends { readonly number: number }>(
 /** 0, 1, 2, 4 and so on. */
 export function backoffFactor(failures: number): number {
   return failures === 0 ? 0 : 2 ** Math.min(failures - 1, DOUBLINGS_MAX);
-}
-
-/**
- * Work that may have crashed its process gets at least four restarts. With fewer, all the instances
- * of that process would have to restart nearly one by one, to find the cause.
- */
-export function restartsMax(maxAttempts: number): number {
-  return Math.max(4, maxAttempts - 1);
 }

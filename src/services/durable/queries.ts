@@ -2,14 +2,14 @@
 import { COUNT, isInState, LIST, type View } from '../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
-import { CREATING, FAILED, indexedStateOf, SUSPENDED } from './definition.js';
+import { CREATING, FAILED, RETRYING, SUSPENDED } from './definition.js';
 import { Draft } from './draft.js';
 import { type Backend, query } from './durable-ref.js';
 import type { Host } from './host.js';
 import { loadFailure } from './instance-errors.js';
 import type { HostSettings } from './ports.js';
-import { progressOf, stateOf } from './progress.js';
-import { storedSnapshotOf } from './xstate/record.js';
+import { indexedStateOf, isVisible, progressOf, stateOf } from './progress.js';
+import { outlineOf } from './xstate/record.js';
 
 /**
  * The number of instances of a machine.
@@ -24,6 +24,8 @@ export interface InstanceCounts<Path extends string = string> {
   readonly failed: number;
   /** The instances that wait for `retry()` or `skip()`. They too count only in `total`. */
   readonly suspended: number;
+  /** The instances that refuse events until a failed step succeeds. They count in `states` too. */
+  readonly retrying: number;
   /** By the path of each active state, such as `shipping` and `shipping.packed`; never 0. */
   readonly states: Readonly<Record<Path, number>> & Readonly<Record<string, number>>;
 }
@@ -38,7 +40,7 @@ export interface DeployReport {
   readonly total: number;
   /** The instances that the deploy would change. */
   readonly upgraded: number;
-  /** The instances that the new machines would refuse. */
+  /** The instances that the new machines would refuse, or whose machine the deploy lacks. */
   readonly broken: number;
   /** The errors of the first ten broken instances. Each has a `machine` and an `id`. */
   readonly examples: readonly ConclaveError[];
@@ -53,6 +55,8 @@ export interface MachineQuery {
 }
 
 const EXAMPLES_MAX = 10;
+const KEEP_NAME = "instances are stored under that name, so keep it in 'machines'";
+const NO_HOST = { post: () => {}, fullInboxes: () => [] };
 
 /** The instances that are in all of the given states. */
 export async function* viewsOf(
@@ -65,7 +69,7 @@ export async function* viewsOf(
       const page = await query(backend, shard, LIST, { machine, states, cursor }, options);
       cursor = page.cursor;
       for (const view of page.views) {
-        if (stateOf(view.record) === '') continue;
+        if (!isVisible(view.record)) continue;
         const state = unchecked.length > 0 ? upgradedStateOf(backend.host, view) : '';
         if (unchecked.every((path) => isInState(state, path))) yield view;
       }
@@ -93,8 +97,9 @@ export async function countsOf(given: MachineQuery): Promise<InstanceCounts> {
       if (state !== CREATING) add(state, count);
     }
   }
-  states.delete('');
-  return { ...counts, states: Object.fromEntries(states) };
+  const retrying = states.get(RETRYING) ?? 0;
+  for (const path of ['', RETRYING]) states.delete(path);
+  return { ...counts, retrying, states: Object.fromEntries(states) };
 }
 
 /** The paths of the leaf states and of their ancestors. */
@@ -107,11 +112,12 @@ function pathsOf(state: string): ReadonlySet<string> {
 
 /** An instance that cannot be upgraded stays in its stored state. */
 function upgradedStateOf(host: Host, view: View): string {
-  const isSuspended = progressOf(view.record).hold?.type === 'suspended';
+  const progress = progressOf(view.record);
+  if (stateOf(view.record) === '') return indexedStateOf(undefined, progress);
   try {
-    return indexedStateOf(host.load(view).snapshot, isSuspended);
+    return indexedStateOf(host.preview(view), progress);
   } catch {
-    return indexedStateOf(storedSnapshotOf(view.record), isSuspended);
+    return indexedStateOf(outlineOf(view.record, 0).snapshot, progress);
   }
 }
 
@@ -122,15 +128,18 @@ export async function dryRun(
   options: RequestOptions | undefined,
 ): Promise<DeployReport> {
   const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };
-  for (const [machine, definition] of definitions) {
+  for (const machine of new Set([...definitions.keys(), ...backend.host.machines])) {
+    const definition = definitions.get(machine);
     for await (const view of viewsOf({ backend, machine, options })) {
-      const given = { key: view.key, definition, maxRecordBytes, post: () => {} };
-      const draft = new Draft(given, view, undefined, 'postpone', true);
       report.total++;
       try {
+        if (definition === undefined)
+          throw new Error(`the deploy has no machine '${machine}'; ${KEEP_NAME}`);
+        const given = { key: view.key, definition, maxRecordBytes, ...NO_HOST };
+        const draft = new Draft(given, view, undefined, 'postpone', true);
         if (!draft.load()?.isOutdated) continue;
-        const failure = draft.step('its migration', () => {});
-        if (failure !== undefined) throw failure.error;
+        const error = draft.migrate(true);
+        if (error !== undefined) throw error;
         report.upgraded++;
       } catch (error) {
         if (report.broken++ < EXAMPLES_MAX) report.examples.push(loadFailure(view.key, error));

@@ -1,7 +1,6 @@
-/** A weighted semaphore that admits its callers in order. */
+/** A semaphore that admits its callers in order. */
 
 interface Ticket {
-  readonly weight: number;
   readonly start: () => void;
 }
 
@@ -17,21 +16,21 @@ export class Semaphore {
   }
 
   /** Calls `start` later. Returns an idempotent function that releases or withdraws the request. */
-  acquire(weight: number, start: () => void): () => void {
-    const ticket = { weight, start };
+  acquire(start: () => void): () => void {
+    const ticket = { start };
     this.#waiting.add(ticket);
     this.#defer(this.#admit);
     return () => {
       this.#waiting.delete(ticket);
-      if (this.#admitted.delete(ticket)) this.#free += weight;
+      if (this.#admitted.delete(ticket)) this.#free++;
       if (this.#waiting.size > 0) this.#defer(this.#admit);
     };
   }
 
   readonly #admit = (): void => {
     for (const ticket of this.#waiting) {
-      if (ticket.weight > this.#free) return;
-      this.#free -= ticket.weight;
+      if (this.#free === 0) return;
+      this.#free--;
       this.#waiting.delete(ticket);
       this.#admitted.add(ticket);
       ticket.start();

@@ -3,7 +3,6 @@
  * work that is due, and carries the shard's outgoing messages. It has one timer, however many
  * instances the shard has.
  */
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import {
   DELIVER,
   decodeReply,
@@ -13,6 +12,7 @@ import {
   type ReplyOf,
   type RequestOf,
   SYNC,
+  TRACKED_POLL,
   TRACKED_SYNC,
   type Transfer,
   type View,
@@ -20,15 +20,15 @@ import {
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { failure } from '../../store/clients/base-client.js';
-import { instanceError } from './instance-errors.js';
-import type { HostPorts } from './ports.js';
+import { messageDropped } from './instance-errors.js';
+import { type HostPorts, isOldCluster } from './ports.js';
 
 /** A host sends this many heartbeats during one lease. */
 export const HEARTBEATS_PER_LEASE = 5;
 /** The most instances that one `SYNC` claims. */
 const CLAIMS_MAX = 128;
 
-type SyncReply = ReplyOf<typeof SYNC> & { readonly abandoned?: readonly string[] };
+type SyncReply = ReplyOf<typeof SYNC> & Partial<ReplyOf<typeof TRACKED_SYNC>>;
 
 /** A view that arrived in a `SYNC`. `term` is the link's term when the request was sent. */
 export interface Update {
@@ -62,6 +62,8 @@ export class ShardLink {
   readonly tenants = new Set<Tenant>();
   /** Increases whenever the lease expires. Ownership that an earlier term reported is void. */
   term = 0;
+  /** The shard's failing instances whose inboxes were full at the last heartbeat. */
+  full: readonly string[] = [];
   readonly #host: LinkOwner;
   readonly #shard: number;
   /** When the host stops relying on its lease, by the local clock. 0 without a lease. */
@@ -160,9 +162,8 @@ export class ShardLink {
       // A host that could claim none of the due work waits for the next heartbeat.
       else if (!isStarved || reply.claims.length > 0) this.syncIn(reply.dueInMicros);
     };
-    const isOldCluster = this.#host.ports.clusterVersion() <= CLUSTER_VERSION_2;
     this.request<RequestOf<typeof SYNC>, SyncReply>(
-      isOldCluster ? SYNC : TRACKED_SYNC,
+      isOldCluster(this.#host.ports) ? SYNC : TRACKED_SYNC,
       request,
       done,
       true,
@@ -184,13 +185,20 @@ export class ShardLink {
   #poll(): void {
     this.#isPolling = true;
     const { name: host, claimedMachines: machines } = this.#host;
-    this.request(POLL, { host, machines }, (reply) => {
+    const done = (reply: number | ReplyOf<typeof TRACKED_POLL> | ConclaveError): void => {
       this.#isPolling = false;
       if (typeof reply === 'number') this.syncIn(reply);
-    });
+      else if (!(reply instanceof ConclaveError)) {
+        this.full = reply.full;
+        this.syncIn(reply.dueInMicros);
+      }
+    };
+    if (isOldCluster(this.#host.ports)) this.request(POLL, { host, machines }, done);
+    else this.request(TRACKED_POLL, { host, machines }, done);
   }
 
-  #synced({ notices, claims, transfers, abandoned }: SyncReply, term: number): void {
+  #synced({ notices, claims, transfers, abandoned, full = [] }: SyncReply, term: number): void {
+    this.full = full;
     for (const { number, views, events } of notices) {
       this.#lastNotice = number;
       const [view] = views;
@@ -210,10 +218,7 @@ export class ShardLink {
     const destination = this.#host.link(to);
     destination.request(DELIVER, transfer, (reply) => {
       if (reply instanceof ConclaveError || reply.next <= first) return;
-      for (const key of reply.missing) {
-        const message = `a message to ${key} was dropped, because the instance does not exist`;
-        this.#host.ports.onError(instanceError(key, 'NOT_FOUND', message));
-      }
+      for (const key of reply.missing) this.#host.ports.onError(messageDropped(key));
       this.#delivered.push({ to, next: reply.next });
       this.sync();
       if (destination !== this) destination.sync();

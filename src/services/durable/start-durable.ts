@@ -16,7 +16,7 @@ import type { Replicas } from '../../store/replicas/replicas.js';
 import { openStore, type Store } from '../../store/store.js';
 import { KvStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import { inEmptyContext, withEmptyContext } from './async-context.js';
-import { FAILED, indexPathsOf, type StatePath, SUSPENDED } from './definition.js';
+import { FAILED, indexPathsOf, RETRYING, type StatePath, SUSPENDED } from './definition.js';
 import { durableMetrics } from './durable-metrics.js';
 import { type Backend, CALL_OPTIONS, call, checkTimeout, DurableRef } from './durable-ref.js';
 import { Host } from './host.js';
@@ -34,6 +34,7 @@ import { copyOf } from './values.js';
 
 const CONTENT = { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) };
 const DURABLE_OPTIONS = { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
+const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, failed: 0, suspended: 0, retrying: 0 };
 const ENDPOINT = 'durable-host';
 /** `close()` waits this long for the store to end the leases. After that, they expire. */
 const LEAVE_MS_MAX = 2_000;
@@ -71,6 +72,8 @@ export interface ListOptions<Machine extends AnyStateMachine> extends RequestOpt
   readonly failed?: boolean;
   /** If true, lists only the suspended instances. `state` alone omits them. */
   readonly suspended?: boolean;
+  /** If true, lists only the instances that refuse events until a failed step succeeds. */
+  readonly retrying?: boolean;
 }
 
 /** The options of `Durable.close`. */
@@ -213,18 +216,20 @@ export class Durable<M extends Machines = Machines> {
     options?: ListOptions<M[Name]>,
   ): AsyncGenerator<{ readonly id: string; readonly snapshot: SnapshotFrom<M[Name]> }, void> {
     this.#checkMachine(machine);
-    warnOfUnknownOptions('list', options, { ...CALL_OPTIONS, state: 0, failed: 0, suspended: 0 });
+    warnOfUnknownOptions('list', options, LIST_OPTIONS);
     const backend = this.#backend;
     const state: unknown = options?.state ?? {};
     if (typeof state !== 'string' && typeof state !== 'object') {
       throw usage(`state must be a state value, such as 'paying', not ${String(state)}`);
     }
     const [failed, suspended] = [options?.failed ?? false, options?.suspended ?? false];
-    for (const [name, it] of Object.entries({ failed, suspended })) {
+    const retrying = options?.retrying ?? false;
+    for (const [name, it] of Object.entries({ failed, suspended, retrying })) {
       if (typeof it !== 'boolean') throw usage(`${name} must be a boolean, not ${typeof it}`);
     }
     if (failed && suspended) throw usage('no instance is both failed and suspended; choose one');
-    const states = indexPathsOf(state as StateValue, failed ? FAILED : suspended && SUSPENDED);
+    const paths = indexPathsOf(state as StateValue, failed ? FAILED : suspended && SUSPENDED);
+    const states = retrying ? [...paths, RETRYING] : paths;
     const isIndexStale =
       options?.state !== undefined && (await this.#sweeper.isIndexStale(backend, machine, options));
     for await (const view of viewsOf({ backend, machine, options, isIndexStale }, states)) {
@@ -307,7 +312,7 @@ export class Durable<M extends Machines = Machines> {
 function listed<Snapshot>(host: Host, view: View): { id: string; readonly snapshot: Snapshot } {
   const id = idOf(view.key);
   try {
-    return { id, snapshot: host.load(view).snapshot as Snapshot };
+    return { id, snapshot: host.preview(view) as Snapshot };
   } catch (error) {
     return {
       id,

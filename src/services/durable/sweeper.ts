@@ -4,7 +4,7 @@
  * differs from its own. A fingerprint that lasts for a lease is therefore that of all live hosts,
  * and only then does the sweep run. It needs cluster version 3, because older hosts cannot object.
  */
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+
 import {
   COMMIT,
   COUNT,
@@ -14,12 +14,17 @@ import {
   shardOf,
   type View,
 } from '../../../actors/durable/protocol.js';
-import { ConclaveError } from '../../runtime/support/errors.js';
+import { getOrAdd } from '../../../actors/get-or-add.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
-import { type Backend, call, query } from './durable-ref.js';
-import type { HostSettings } from './ports.js';
-import { stateOf } from './progress.js';
+import { PLAIN_COMMIT } from './commit.js';
+import { SUSPENDED } from './definition.js';
+import { type Backend, query } from './durable-ref.js';
+import { closedError } from './instance-errors.js';
+import type { LoadOutcome } from './load-guard.js';
+import { type HostSettings, isOldCluster } from './ports.js';
+import { progressOf } from './progress.js';
 import { HEARTBEATS_PER_LEASE } from './shard-link.js';
 import { decode, encode } from './values.js';
 import { type Fingerprint, fingerprintOf } from './xstate/fingerprint.js';
@@ -40,6 +45,10 @@ type Deploys = Map<string, Deploy>;
 const GROUPS_PER_SECOND = 20;
 /** A host reports this many instances that it cannot upgrade. `checkDeploy` counts them all. */
 const REPORTS_MAX = 100;
+/** The interval at which a host tries the instances that other hosts could not load. */
+const RECHECK_LEASES = 12;
+/** A host warns once other hosts have disagreed about a machine for this long. */
+const DISAGREEMENT_LEASES = 120;
 const COMPLETE = { shard: Infinity, cursor: 0, isIndexStale: false };
 
 export class Sweeper {
@@ -54,6 +63,11 @@ export class Sweeper {
   #known: Deploys = new Map();
   #pause: Timer | undefined;
   #reported = 0;
+  /** By machine: when its fingerprint was first seen unconfirmed, or Infinity after the warning. */
+  readonly #disputedMicros = new Map<string, number>();
+  #nextRecheckMicros = 0;
+  /** By shard and machine: the time up to which the suspended instances have been rechecked. */
+  readonly #recheckedMicros = new Map<string, number>();
 
   constructor(backend: Backend, settings: HostSettings) {
     const { host } = backend;
@@ -83,18 +97,14 @@ export class Sweeper {
 
   /** Runs a task unless it is running. If a request fails, the next heartbeat starts it again. */
   #start(task: 'announce' | 'sweep', run: () => Promise<void>): void {
-    if (this.#running.has(task) || this.#isOldCluster) return;
+    if (this.#running.has(task) || isOldCluster(this.#backend.host.ports)) return;
     this.#running.add(task);
     const end = (): void => void this.#running.delete(task);
     run().then(end, end);
   }
 
-  get #isOldCluster(): boolean {
-    return this.#backend.host.ports.clusterVersion() <= CLUSTER_VERSION_2;
-  }
-
   async #findUnused(): Promise<readonly string[]> {
-    if (this.#isOldCluster) return [];
+    if (isOldCluster(this.#backend.host.ports)) return [];
     const { machines, links } = this.#backend.host;
     const count = (machine: string) => {
       return Promise.all(links.map((_, at) => query(this.#backend, at, COUNT, { machine }, {})));
@@ -127,16 +137,53 @@ export class Sweeper {
     for (const machine of machines) {
       const deploy = this.#known.get(machine) as Deploy;
       const isAgreed = nowMicros >= deploy.sinceMicros + 1000 * leaseMs;
-      if (isAgreed && deploy.shard < Infinity)
+      if (isAgreed) this.#disputedMicros.delete(machine);
+      else this.#disputed(machine, nowMicros);
+      if (isAgreed && deploy.shard < Infinity) {
         this.#start('sweep', () => this.#sweep(machine, deploy));
+      }
     }
+    if (nowMicros < this.#nextRecheckMicros) return;
+    this.#start('sweep', async () => {
+      for (const machine of machines) {
+        for (const shard of this.#backend.host.links.keys()) await this.#recheck(machine, shard);
+      }
+      this.#nextRecheckMicros = nowMicros + 1000 * leaseMs * RECHECK_LEASES;
+    });
+  }
+
+  #disputed(machine: string, nowMicros: number): void {
+    const { leaseMs, ports } = this.#backend.host;
+    const sinceMicros = getOrAdd(this.#disputedMicros, machine, () => nowMicros);
+    if (nowMicros < sinceMicros + 1000 * leaseMs * DISAGREEMENT_LEASES) return;
+    this.#disputedMicros.set(machine, Infinity);
+    const error = usage(
+      `idle instances of '${machine}' are not upgraded, because the processes define it ` +
+        "differently; give all of them the same machine, 'actors' and 'migrate'",
+    );
+    ports.onError(Object.assign(error, { machine }));
+  }
+
+  /** A deploy may repair instances without changing a fingerprint, as a restored constant does. */
+  async #recheck(machine: string, shard: number): Promise<void> {
+    const backend = this.#backend;
+    const counts = await query(backend, shard, COUNT, { machine }, {});
+    if (!counts.some(({ state }) => state.startsWith(SUSPENDED))) return;
+    const { nowMicros } = await query(backend, shard, READ, { host: '', key: '' }, {});
+    const name = `${shard} ${machine}`;
+    const sinceMicros = this.#recheckedMicros.get(name) ?? 0;
+    for (let cursor = 0; cursor < Infinity; ) {
+      const page = await query(backend, shard, LIST, { machine, states: [SUSPENDED], cursor }, {});
+      const recent = page.views.filter((it) => it.committedMicros >= sinceMicros);
+      await this.#upgradeAll(recent.filter((it) => progressOf(it.record).loading));
+      cursor = page.cursor;
+    }
+    this.#recheckedMicros.set(name, nowMicros);
   }
 
   /** Hosts may sweep the same page, which is harmless. The stored position only advances. */
   async #sweep(machine: string, { sinceMicros }: Deploy): Promise<void> {
     const { host } = this.#backend;
-    const rate = this.#settings.upgradesPerSecond;
-    const size = Math.ceil(rate / GROUPS_PER_SECOND);
     const current = (deploys = this.#known): Deploy | undefined => {
       const deploy = deploys.get(machine);
       return deploy?.sinceMicros === sinceMicros && deploy.shard < Infinity ? deploy : undefined;
@@ -144,15 +191,7 @@ export class Sweeper {
     for (let deploy = current(); deploy !== undefined; deploy = current()) {
       const { shard, cursor } = deploy;
       const page = await query(this.#backend, shard, LIST, { machine, states: [], cursor }, {});
-      for (let at = 0; at < page.views.length; at += size) {
-        if (current() === undefined) return;
-        const group = page.views.slice(at, at + size);
-        await Promise.all(group.map((view) => this.#upgrade(view)));
-        if (host.isClosed) return;
-        await new Promise<void>((resolve) => {
-          this.#pause = host.ports.loop.after((1000 * group.length) / rate, resolve);
-        });
-      }
+      await this.#upgradeAll(page.views, () => current() !== undefined);
       const nextShard = shard + 1 < host.links.length ? { shard: shard + 1, cursor: 0 } : COMPLETE;
       const next = page.cursor < Infinity ? { cursor: page.cursor } : nextShard;
       await this.#change((deploys) => {
@@ -162,20 +201,39 @@ export class Sweeper {
     }
   }
 
-  /** Reports an instance that cannot be upgraded. Throws only an error that a retry may cure. */
-  async #upgrade(view: View): Promise<void> {
+  /** Upgrades at the configured rate. Throws if the page must be read again. */
+  async #upgradeAll(views: readonly View[], isWanted = (): boolean => true): Promise<void> {
     const { host } = this.#backend;
-    if (stateOf(view.record) === '') return;
-    try {
-      if (!host.load(view).isOutdated) return;
-      await call(this.#backend, view.key, undefined, () => ({ type: 'upgrade' }));
-    } catch (error) {
-      if (!(error instanceof ConclaveError)) throw error;
-      const isTooLarge = error.code === 'LIMIT' && error.cause !== undefined;
-      if (isTooLarge || ['INCOMPATIBLE', 'STEP_FAILED'].includes(error.code)) {
-        if (this.#reported++ < REPORTS_MAX) host.ports.onError(error);
-      } else if (error.code !== 'NOT_FOUND') throw error;
+    const rate = this.#settings.upgradesPerSecond;
+    const size = Math.ceil(rate / GROUPS_PER_SECOND);
+    const outcomes: LoadOutcome[] = [];
+    for (let at = 0; at < views.length && isWanted(); at += size) {
+      const group = views.slice(at, at + size);
+      outcomes.push(...(await Promise.all(group.map((view) => this.#upgrade(view)))));
+      if (host.isClosed) throw closedError();
+      await new Promise<void>((resolve) => {
+        this.#pause = host.ports.loop.after((1000 * group.length) / rate, resolve);
+      });
     }
+    if (outcomes.includes('busy')) throw new Error('another host is changing an instance');
+  }
+
+  async #upgrade(listed: View): Promise<LoadOutcome> {
+    const { loads, ports } = this.#backend.host;
+    if (loads.inspect(listed) === 'current') return 'done';
+    // A call or another host's sweep may have upgraded the instance since the page was read.
+    const { key } = listed;
+    const view = await query(
+      this.#backend,
+      shardOf(key, ports.shards),
+      READ,
+      { host: '', key },
+      {},
+    );
+    if (view.version !== listed.version && loads.inspect(view) === 'current') return 'done';
+    const outcome = await new Promise<LoadOutcome>((done) => loads.upgrade(view, true, done));
+    if (outcome instanceof ConclaveError && this.#reported++ < REPORTS_MAX) ports.onError(outcome);
+    return outcome;
   }
 
   /** Reads the record, and commits the edit if it changes anything. Repeats after a conflict. */
@@ -196,22 +254,6 @@ export class Sweeper {
     }
   }
 }
-
-/** The fields of a commit that stores only a record. */
-const PLAIN_COMMIT = {
-  leaseMicros: 0,
-  conflicts: 0,
-  state: '',
-  jobs: 'none',
-  timerAtMicros: Infinity,
-  timerInMicros: Infinity,
-  isFinished: false,
-  idempotencyKeys: [],
-  consumed: 0,
-  messages: [],
-  isRefusable: false,
-  events: [],
-} as const;
 
 function deploysOf({ record }: View): Deploys {
   return new Map(record === '' ? [] : (decode(record) as [string, Deploy][]));

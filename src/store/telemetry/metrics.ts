@@ -37,6 +37,7 @@ export const METRICS = {
   certificate_expiry_timestamp_seconds: ['gauge', 'port kind file serial', 'Unix time.'],
   durable_instances: ['gauge', 'machine', 'Stored instances, in the whole cluster.'],
   durable_failed_instances: ['gauge', 'machine', 'Failed instances, in the whole cluster.'],
+  durable_retrying_instances: ['gauge', 'machine', 'Instances in backoff, in the whole cluster.'],
   durable_suspended_instances: ['gauge', 'machine', 'Suspended instances, in the whole cluster.'],
   durable_active_instances: ['gauge', '', 'Instances with calls, jobs or subscribers here.'],
   durable_pending_calls: ['gauge', '', 'Calls from this process that have not finished.'],

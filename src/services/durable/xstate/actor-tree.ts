@@ -3,6 +3,7 @@
  * effects. Timers become data, jobs become placeholders, and everything else becomes an `Effect`.
  * The exception is a plain action while `runsActions` is set.
  */
+
 import {
   type AnyActorLogic,
   type AnyEventObject,
@@ -25,6 +26,7 @@ import {
   rebind,
   reviver,
 } from '../values.js';
+import { DEFERRED, START_CHILD, startChild } from './deferred.js';
 import {
   type Action,
   type Actor,
@@ -38,6 +40,7 @@ import {
   machineSnapshotOf,
   newActor,
   originalOf,
+  type Snapshot,
   type System,
 } from './internals.js';
 import { JOB_UPDATE, PlaceholderJob, placeholderFor } from './jobs.js';
@@ -90,6 +93,8 @@ export class ActorTree {
   nextNumber = 0;
   /** Whether loading adapted the instance to a changed machine, and that is not yet committed. */
   isUpgraded = false;
+  /** Takes the steps that the uncommitted upgrade has deferred. Throws `INCOMPATIBLE`. */
+  completeUpgrade: (() => void) | undefined;
   /** The root's state value in the record, until the next commit. */
   storedValue: StateValue | undefined;
   /** Whether plain actions run inside the step. Otherwise they become effects. */
@@ -163,7 +168,7 @@ export class ActorTree {
     return incarnation === this.incarnation && this.actors.has(to) && !!source && isRunning(source);
   }
 
-  // Each of the next six methods is a step. If a step throws, the tree must be discarded.
+  // The methods from here to `step` are steps. If a step throws, the tree must be discarded.
 
   start(given: unknown): void {
     const { definition, key } = this.options;
@@ -176,7 +181,7 @@ export class ActorTree {
    * event may come from a snapshot of an earlier tree, so this tree's actors replace them.
    */
   send(event: AnyEventObject): void {
-    this.step(() => this.#relay(this.root, rebind(event, this.resolve)));
+    this.#deliver(this.root, rebind(event, this.resolve));
   }
 
   /** Handles a message from an inbox. */
@@ -191,7 +196,7 @@ export class ActorTree {
     const event = rebind(signal.event, this.resolve);
     const target = this.actors.get(signal.to) as Actor;
     const failure = event.type === JOB_UPDATE ? event['snapshot'] : undefined;
-    this.step(() => this.#relay(target, event), failure);
+    this.#deliver(target, event, failure);
   }
 
   /** Ends a job without an event for its parent. */
@@ -199,20 +204,32 @@ export class ActorTree {
     this.step(() => this.actors.get(number)?._stop());
   }
 
-  /** Ignores the timer if an earlier step has cancelled it. */
-  fire(number: number): void {
-    const timer = this.timers.find((it) => it.number === number);
-    if (timer === undefined) return;
-    this.timers = this.timers.filter((it) => it !== timer);
-    this.#detach(timer.source, timer.id);
-    this.step(() => this.#relay(timer.target, timer.event));
+  /** Fires the timer at this position in `timers`. */
+  fire(at: number): void {
+    const { source, target, event, id } = this.timers[at] as Timer;
+    this.timers = this.timers.toSpliced(at, 1);
+    if (id !== DEFERRED.id) this.#detach(source, id);
+    if (event.type === START_CHILD) this.step(() => startChild(target, event['id']));
+    else this.#deliver(target, event);
+  }
+
+  fireAll(matches: (timer: Timer) => boolean): void {
+    for (let at = this.timers.findIndex(matches); at >= 0; at = this.timers.findIndex(matches)) {
+      this.fire(at);
+    }
+  }
+
+  /** An event that has waited since before an upgrade may need the children of the new state. */
+  #deliver(target: Actor, event: AnyEventObject, failure?: Snapshot): void {
+    this.fireAll(startsChild);
+    this.step(() => this.#relay(target, event), failure);
   }
 
   /**
    * Throws the error that stopped the root, unless that is the error of the job in `failure`. A
    * job's error that no state handles finishes the instance, as it does in XState.
    */
-  step(run: () => void, failure?: { readonly status: string; readonly error?: unknown }): void {
+  step(run: () => void, failure?: Snapshot): void {
     if (this.actors.size > 0 && this.isFinished) return;
     this.options.observers?.attach(this);
     this.#isStepping = true;
@@ -241,6 +258,7 @@ export class ActorTree {
   committed(nowMicros: number): void {
     for (const timer of this.timers) timer.startMicros ??= nowMicros;
     this.isUpgraded = false;
+    this.completeUpgrade = undefined;
     this.storedValue = undefined;
   }
 
@@ -405,7 +423,10 @@ export class ActorTree {
     const actor = tree.actors.get(number);
     if (actor === undefined || !isRunning(actor)) return undefined;
     const subscription = observers?.add(tree, number, listener);
-    if (this.#isStepping) observers?.attach(this);
+    if (this.#isStepping && subscription !== undefined) {
+      observers?.attach(this);
+      this.#effects.push({ type: 'subscription', undo: subscription.unsubscribe });
+    }
     return subscription;
   }
 
@@ -494,6 +515,10 @@ export class ActorTree {
   #idempotencyKey(job: Actor): string {
     return `${this.options.key}/${this.incarnation}/${job[ADDRESS].actor}`;
   }
+}
+
+function startsChild({ event }: Timer): boolean {
+  return event.type === START_CHILD;
 }
 
 /** Infinity for a timer that is not committed yet. */

@@ -29,6 +29,11 @@ export function fingerprintOf({ machine, migrate, actors, machines }: Definition
   return { states: hashOf(states), work: hashOf(work) };
 }
 
+/** Changes when a deploy edits `migrate`, or changes the machine's version. */
+export function migrationOf({ machine, migrate }: Definition): string {
+  return hashOf([machine.version, String(migrate)]);
+}
+
 function hashOf(parts: unknown): string {
   return createHash('sha256').update(JSON.stringify(parts)).digest('base64url');
 }

@@ -3,12 +3,15 @@
  * to parents and children without ids. A record therefore has its own table of actors, and each
  * reference is an actor's number.
  */
+
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { idOf } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
-import { stateOf } from '../progress.js';
+import { suspended } from '../instance-errors.js';
+import { progressOf, stateOf, suspensionOf } from '../progress.js';
 import { ADDRESS, decode, encode, warnOnce } from '../values.js';
 import { ActorTree, type Timer, type TreeOptions } from './actor-tree.js';
+import { migrationOf } from './fingerprint.js';
 import {
   type Actor,
   childrenOf,
@@ -236,17 +239,7 @@ export function loadTree(
   record: string,
   committedMicros: number | undefined,
 ): ActorTree {
-  const tree = restoreTree(options, record, committedMicros, false);
-  // A load holds no lock, so transitions with plain actions must be steps of their own.
-  return tree.plainActions === 0 ? tree : restoreTree(options, record, committedMicros, true);
-}
-
-function restoreTree(
-  options: TreeOptions,
-  record: string,
-  committedMicros: number | undefined,
-  defersEvents: boolean,
-): ActorTree {
+  checkLoadable(options, record);
   const [format, incarnation, nextNumber, actors, timers, origins] = decode(
     stateOf(record),
   ) as StoredRecord;
@@ -272,15 +265,37 @@ function restoreTree(
     const rest = { event: event ?? { type: id }, target: target ?? source, isDetached: stored[7] };
     return { number, source, delayMicros, startMicros, id, ...rest } as Timer;
   });
-  upgrade.finish(defersEvents);
+  upgrade.finish();
   return tree;
 }
 
-/** The root's state as it is stored, which needs no machine. */
-export function storedSnapshotOf(record: string): Pick<MachineState, 'value'> & Snapshot {
-  const [, , , [root]] = decode(stateOf(record)) as StoredRecord;
-  const [value, , , result] = (root as StoredActor)[3] as StoredMachine;
-  return { value, status: result?.status ?? 'active' };
+/** Throws `SUSPENDED` if the creation is suspended, or if the migration would stop the process. */
+export function checkLoadable({ key, definition }: TreeOptions, record: string): void {
+  const progress = progressOf(record);
+  const { loading } = progress;
+  const reason = suspensionOf(progress);
+  const isFatal = loading?.isFatal && loading.migration === migrationOf(definition);
+  if (reason !== undefined && (isFatal || stateOf(record) === '')) throw suspended(key, reason);
+}
+
+/** The facts about a record that need no machine. */
+interface Outline {
+  readonly snapshot: Pick<MachineState, 'value'> & Snapshot;
+  readonly hasJobs: boolean;
+  /** The same state with the start times of its timers, which a later commit must not move. */
+  readonly state: string;
+}
+
+export function outlineOf(record: string, committedMicros: number): Outline {
+  const stored = decode(stateOf(record)) as StoredRecord;
+  const [, , , actors, timers] = stored;
+  const [value, , , result] = (actors[0] as StoredActor)[3] as StoredMachine;
+  const started = timers.map((it) => it.with(3, it[3] ?? committedMicros));
+  return {
+    snapshot: { value, status: result?.status ?? 'active' },
+    hasJobs: actors.some(([, kind, wasRunning]) => wasRunning && KINDS[kind] === 'job'),
+    state: encode((stored as readonly unknown[]).with(4, started)),
+  };
 }
 
 function createActor(tree: ActorTree, stored: StoredActor, origin: Origin | undefined): void {

@@ -2,8 +2,8 @@
  * Checks a stored state against the machine that is deployed now. Changed delays are adapted. Any
  * other difference that could leave the instance waiting forever needs a `migrate` function.
  */
+
 import type {
-  AnyActorLogic,
   AnyEventObject,
   AnyMachineSnapshot,
   AnyStateMachine,
@@ -15,13 +15,19 @@ import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { leavesOf } from '../definition.js';
 import { type ActorTree, microsOf, type Timer } from './actor-tree.js';
 import {
+  argumentsOf,
+  DEFERRED,
+  type InvokeDefinition,
+  logicOf,
+  START_CHILD,
+  startChild,
+} from './deferred.js';
+import {
   type Actor,
-  catalogOf,
   childrenOf,
   isRunning,
   kindOf,
   machineSnapshotOf,
-  newActor,
   nodesOf,
   STOPPED,
 } from './internals.js';
@@ -46,10 +52,6 @@ export interface MachineState extends Declarations, SnapshotData {
 
 /** This event selects no transition, but makes XState evaluate the `always` transitions. */
 const EVALUATE = { type: 'xstate.init' };
-/** The fields of a timer that holds an upgrade's event. It is overdue, so it precedes all calls. */
-const DEFERRED = { id: 'conclave.upgrade', startMicros: 0, delayMicros: 0 };
-
-type InvokeDefinition = AnyStateNode['invoke'][number];
 
 export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
   const delays: string[] = [];
@@ -138,24 +140,17 @@ export class Upgrade {
     return migrated;
   }
 
-  /**
-   * Starts and stops timers and invoked actors, once all actors have their states. With
-   * `defersEvents`, the `onDone` and `always` transitions are left to later steps.
-   */
-  finish(defersEvents: boolean): void {
+  /** Starts and stops timers and invoked actors, once all actors have their states. */
+  finish(): void {
     const tree = this.#tree;
+    const complete = (): void => tree.fireAll(({ id }) => id === DEFERRED.id);
     for (const [actor, stored] of this.#changed) {
       const hasDeferred = tree.timers.some((it) => it.source === actor && it.id === DEFERRED.id);
       const isSame = !this.#migrated.has(actor) && hasSameDelays(machineSnapshotOf(actor), stored);
       if (hasDeferred && isSame) continue;
-      const send = (event: AnyEventObject): void => {
-        if (!defersEvents) actor.send(event);
-        else {
-          const number = tree.nextNumber++;
-          tree.timers.push({ ...DEFERRED, number, source: actor, target: actor, event });
-        }
-      };
+      const send = (event: AnyEventObject): void => this.#defer(actor, event);
       tree.isUpgraded = true;
+      tree.completeUpgrade ??= () => this.#guarded(actor, stored.value, complete);
       if (!this.#migrated.has(actor)) this.#refuseFiredDelay(actor, stored);
       const update = (): void => {
         if (!isRunning(actor)) return;
@@ -170,8 +165,11 @@ export class Upgrade {
       tree.timers = [];
       for (const actor of tree.actors.values()) actor._processingStatus = STOPPED;
     }
-    for (const actor of tree.actors.values()) {
-      if (!this.#isLost(actor)) continue;
+    // A deferred transition may stop an actor whose logic no longer exists.
+    const lost = [...tree.actors.values()].filter((it) => this.#isLost(it));
+    if (lost.length > 0) tree.completeUpgrade?.();
+    for (const actor of lost) {
+      if (tree.plainActions === 0 && !this.#isLost(actor)) continue;
       const problem = `the logic '${actor.src}' of its actor '${actor.id}' no longer exists`;
       const advice = "list the logic under that name in the option 'actors'";
       throw this.#refusal(tree.root, tree.snapshot.value, problem, advice);
@@ -254,7 +252,12 @@ export class Upgrade {
     for (const other of this.#tree.actors.values()) {
       if (ancestorsOf(other).some((it) => unused.has(it))) other._stop();
     }
-    for (const definition of added) this.#invoke(actor, definition);
+    for (const definition of added) {
+      const { id } = definition;
+      delete children[id];
+      if (kindOf(logicOf(actor, definition)) !== 'machine') startChild(actor, id);
+      else this.#defer(actor, { type: START_CHILD, id });
+    }
   }
 
   /** Continues a renamed actor. A job keeps its input and its idempotency key. */
@@ -271,14 +274,9 @@ export class Upgrade {
     return unused.delete(old);
   }
 
-  #invoke(parent: Actor, definition: InvokeDefinition): void {
-    const { id, src, systemId, input, onSnapshot } = definition;
-    const child = newActor(logicOf(parent, definition), {
-      ...{ id, src: String(src), parent, systemId, syncSnapshot: onSnapshot !== undefined },
-      input: typeof input === 'function' ? input(argumentsOf(parent)) : input,
-    });
-    childrenOf(parent)[id] = child;
-    child.start();
+  #defer(source: Actor, event: AnyEventObject): void {
+    const tree = this.#tree;
+    tree.timers.push({ ...DEFERRED, number: tree.nextNumber++, source, target: source, event });
   }
 
   /** A changed delay counts from the start of the timer that it replaces. */
@@ -397,18 +395,6 @@ function sendDoneEvents(
 
 function hasUnguardedAlways({ _nodes: nodes }: AnyMachineSnapshot): boolean {
   return nodes.some((node: AnyStateNode) => node.always?.some((it) => !it.guard && it.target));
-}
-
-/** The argument of the delay and input functions that an upgrade calls. */
-function argumentsOf(self: Actor): never {
-  const { context } = machineSnapshotOf(self);
-  return { context, event: { type: 'xstate.migrate' }, self, system: self.system } as never;
-}
-
-function logicOf(parent: Actor, { src }: InvokeDefinition): AnyActorLogic {
-  const logic = catalogOf(parent.logic as AnyStateMachine).get(String(src));
-  if (logic === undefined) throw new Error(`the machine does not implement the actor '${src}'`);
-  return logic;
 }
 
 function includes(invokes: readonly Invoke[], [id, src]: Invoke): boolean {

@@ -1,0 +1,145 @@
+/**
+ * Upgrades instances for background work, which has no caller that could give up. A `migrate` may
+ * hang or crash its process, so the store counts each attempt first. An instance that cannot be
+ * loaded is suspended until a host loads it. The commits here change only the record's header.
+ */
+import { COMMIT, machineOf, shardOf, type View } from '../../../actors/durable/protocol.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import type { Request, Result } from './batch.js';
+import { type Commit, PLAIN_COMMIT } from './commit.js';
+import type { Definition } from './definition.js';
+import { suspended } from './instance-errors.js';
+import type { HostSettings } from './ports.js';
+import {
+  ERROR_CHARS_MAX,
+  hasValidLock,
+  indexedStateOf,
+  type Loading,
+  progressOf,
+  recordOf,
+  stateOf,
+} from './progress.js';
+import { restartsMax } from './recovery.js';
+import { Semaphore } from './semaphore.js';
+import type { LinkOwner } from './shard-link.js';
+import { migrationOf } from './xstate/fingerprint.js';
+import { loadTree, outlineOf } from './xstate/record.js';
+
+interface GuardedHost extends LinkOwner {
+  call(key: string, request: Request, done: (result: Result) => void): unknown;
+}
+
+/** `busy` asks for another attempt later. An error says why the instance cannot be loaded. */
+export type LoadOutcome = 'done' | 'busy' | ConclaveError;
+type Done = (outcome: LoadOutcome) => void;
+
+export class LoadGuard {
+  readonly #host: GuardedHost;
+  readonly #settings: HostSettings;
+  /** Repeated attempts run one at a time, so that a crash counts against only one instance. */
+  readonly #repeats: Semaphore;
+
+  constructor(host: GuardedHost, settings: HostSettings) {
+    this.#host = host;
+    this.#settings = settings;
+    this.#repeats = new Semaphore(1, (run) => host.ports.loop.gather(run));
+  }
+
+  /** Loads the instance without `migrate`. It is `unfit` if it needs `migrate`, or is refused. */
+  inspect({ key, record, committedMicros }: View): 'current' | 'outdated' | 'unfit' {
+    if (stateOf(record) === '') return 'current';
+    const given = this.#definitionOf(key);
+    const definition = { ...given, migrate: given.migrate && (() => undefined) };
+    try {
+      const tree = loadTree({ key, definition, post: () => {} }, stateOf(record), committedMicros);
+      return tree.isOutdated || progressOf(record).loading ? 'outdated' : 'current';
+    } catch {
+      return 'unfit';
+    }
+  }
+
+  /** `isAgreed` says that all hosts have this machine, so one refusal suspends the instance. */
+  upgrade(view: View, isAgreed: boolean, done: Done): void {
+    const { loading } = progressOf(view.record);
+    const isRecent = view.nowMicros < view.committedMicros + 1000 * this.#host.leaseMs;
+    if (stateOf(view.record) === '') done('done');
+    else if (loading?.error !== undefined) {
+      const isKnown = loading.migration === migrationOf(this.#definitionOf(view.key));
+      if (isKnown) this.#load(view.key, (it) => done(it === 'busy' ? it : 'done'));
+      else this.#attempt(view, 1, true, done);
+    } else if (hasValidLock(view) || (loading && isRecent)) done('busy');
+    else if (loading === undefined) this.#attempt(view, 1, isAgreed, done);
+    else {
+      const release = this.#repeats.acquire(() => {
+        this.#attempt(view, loading.attempts + 1, isAgreed, (outcome) => {
+          release();
+          done(outcome);
+        });
+      });
+    }
+  }
+
+  #attempt(view: View, attempts: number, isAgreed: boolean, done: Done): void {
+    const { key } = view;
+    const loading = { attempts, migration: migrationOf(this.#definitionOf(key)) };
+    const attemptsMax = restartsMax(this.#settings.maxAttempts) + 1;
+    if (attempts > attemptsMax) {
+      const error = `${attemptsMax} processes stopped or hung during its migration; fix 'migrate'`;
+      const fatal = { ...(progressOf(view.record).loading as Loading), error, isFatal: true };
+      this.#store(view, fatal, done, () => done(suspended(key, error)));
+      return;
+    }
+    this.#store(view, loading, done, (counted) => {
+      this.#load(key, (outcome) => {
+        const isLast = isAgreed || attempts === attemptsMax;
+        if (typeof outcome === 'string' || !isLast) return done(outcome);
+        const error = outcome.message.slice(0, ERROR_CHARS_MAX);
+        this.#store(counted, { ...loading, error }, done, () => done(outcome));
+      });
+    });
+  }
+
+  #load(key: string, done: Done): void {
+    this.#host.call(key, { type: 'upgrade' }, (result) => {
+      if (!(result instanceof ConclaveError)) return done('done');
+      const isTooLarge = result.code === 'LIMIT' && result.cause !== undefined;
+      const isRefused = ['INCOMPATIBLE', 'STEP_FAILED', 'SUSPENDED'].includes(result.code);
+      done(isTooLarge || isRefused ? result : 'busy');
+    });
+  }
+
+  #store(view: View, loading: Loading, failed: Done, next: (stored: View) => void): void {
+    if (this.#host.isClosed) {
+      failed('busy');
+      return;
+    }
+    const commit = this.#commitOf(view, loading);
+    this.#host.link(shardOf(view.key, this.#host.ports.shards)).request(COMMIT, commit, (reply) => {
+      if (reply instanceof ConclaveError || reply.status !== 'done') failed('busy');
+      else next({ ...view, record: commit.record, version: reply.version });
+    });
+  }
+
+  /** Unless it is suspended, the instance becomes due after a lease, for the next attempt. */
+  #commitOf({ key, record, version, committedMicros }: View, loading: Loading): Commit {
+    const { snapshot, hasJobs, state } = outlineOf(record, committedMicros);
+    const progress = { ...progressOf(record), loading };
+    // A lock counts from the last commit, and this commit must not renew an expired lock.
+    if (progress.hold?.type === 'locked') progress.hold = { ...progress.hold, forMicros: 0 };
+    const isFinished = snapshot.status !== 'active';
+    const isIdle = isFinished || loading.error !== undefined;
+    const leaseMicros = 1000 * this.#host.leaseMs;
+    return {
+      ...PLAIN_COMMIT,
+      ...{ host: this.#host.name, leaseMicros, key, expected: version, isFinished },
+      record: recordOf(progress, state),
+      state: indexedStateOf(snapshot, progress),
+      jobs: hasJobs && !isIdle ? 'kept' : 'none',
+      timerInMicros: isIdle ? Infinity : leaseMicros,
+    };
+  }
+
+  #definitionOf(key: string): Definition {
+    return this.#settings.definitions.get(machineOf(key)) as Definition;
+  }
+}
