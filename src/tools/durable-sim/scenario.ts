@@ -22,7 +22,7 @@ import {
   settingsOf,
 } from '../../services/durable/options.js';
 import type { HostPorts, HostSettings } from '../../services/durable/ports.js';
-import { stateOf } from '../../services/durable/progress.js';
+import { progressOf, stateOf } from '../../services/durable/progress.js';
 import { HEARTBEATS_PER_LEASE } from '../../services/durable/shard-link.js';
 import { encode, flattener } from '../../services/durable/values.js';
 import type { ActorTree } from '../../services/durable/xstate/actor-tree.js';
@@ -45,6 +45,8 @@ const SECOND = 1_000_000;
 const SHARDS = 3;
 /** The mean time between two faults. */
 const FAULT_MICROS = 2.5 * SECOND;
+/** The mean time until an operator continues a suspended instance. */
+const OPERATOR_MS = 1_000;
 /** How often the simulator checks whether it can skip time. */
 const IDLE_CHECK_MICROS = SECOND / 2;
 /** A workflow with endless timers stops after this much unskipped time or this many commits. */
@@ -135,8 +137,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     this.sim = world.sim;
     this.random = world.random;
     this.clock = new VirtualClock(world.sim, world.sim.stream('workflow'));
-    // The simulator causes the crashes itself, so it acts like an operator who always retries.
-    this.settings = { ...settingsOf(workflow), repeatActions: true, maxAttempts: ATTEMPTS_MAX };
+    // The simulator causes the crashes itself, so they must not exhaust any attempts.
+    this.settings = { ...settingsOf(workflow), maxAttempts: ATTEMPTS_MAX };
     this.stubs = workflow.stubs ?? {};
     this.wrapPorts = wrapPorts;
     this.#workflow = workflow;
@@ -226,6 +228,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   }
 
   #committed({ key, record, state }: RequestOf<typeof COMMIT>): void {
+    if (progressOf(record).hold?.type === 'suspended') this.#resume(key, record);
     if (isLocked(record) || stateOf(record) === '') return;
     const text = `${key} → ${state.replaceAll('\n', '+') || '(root)'}`;
     this.#commits++;
@@ -237,6 +240,13 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     this.#instances.set(key, loadTree({ key, definition, post: () => {} }, record, 0));
     const problem = this.#problemOf('invariant', this.#workflow.invariant);
     if (problem !== undefined) this.fail('durable.invariant', problem);
+  }
+
+  /** Acts as the operator of an instance that a crash has suspended between two commits. */
+  #resume(key: string, record: string): void {
+    this.sim.sometimes('durable.suspensions');
+    const operator = new SimClient(this, 'operator');
+    this.#clients.push(operator.sleep(this.random.exponential(OPERATOR_MS)).resume(key, record));
   }
 
   #problemOf(name: string, check: Check | undefined): string | undefined {

@@ -1,7 +1,9 @@
 /** A simulated caller, which follows a script and changes to another process after a crash. */
+
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import type { Request } from '../../services/durable/batch.js';
 import { checkEvent, checkedKey } from '../../services/durable/options.js';
+import { failureIdOf, progressOf } from '../../services/durable/progress.js';
 import { copyOf } from '../../services/durable/values.js';
 import type { ProcessWorld, SimProcess } from './sim-process.js';
 import type { Script } from './workflow.js';
@@ -52,6 +54,16 @@ export class SimClient implements Script {
     return this;
   }
 
+  /** Retries a suspended instance, or drops a call that was not stored. Its client repeats it. */
+  resume(key: string, record: string): this {
+    const progress = progressOf(record);
+    const [step] = progress.pending;
+    const skip = { type: 'skip', failureId: failureIdOf(progress) } as const;
+    const isLost = step?.type === 'call' && step.encoded === '' && !step.isRepeatable;
+    this.#steps.push({ key, request: isLost ? skip : { type: 'retry' } });
+    return this;
+  }
+
   #add(machine: string, id: string, request: Request): this {
     if (!this.#world.settings.definitions.has(machine)) {
       throw usage(`the workload uses the machine '${machine}', which is not in 'machines'`);
@@ -84,17 +96,20 @@ export class SimClient implements Script {
     const end = this.#steps.findIndex((step) => step.key !== key);
     const calls = this.#steps.slice(0, end < 0 ? undefined : end) as Call[];
     let left = calls.length;
+    let isRefused = false;
     process.deathListeners.add(retry);
     for (const { request } of calls) {
       process.host.call(key, copyOf(request), (result) => {
         const error = result instanceof ConclaveError ? result : undefined;
         if (error?.code === 'CLOSED') return;
-        if (error?.code === 'NOT_FOUND') world.sim.sometimes('durable.notFound');
+        if (error?.code === 'SUSPENDED' || error?.code === 'TIMEOUT') isRefused = true;
+        else if (error?.code === 'NOT_FOUND') world.sim.sometimes('durable.notFound');
         else if (error !== undefined) world.fail('durable.error', error.message);
         else if (request.type === 'create') world.created(process, key);
         if (--left > 0) return;
         process.deathListeners.delete(retry);
-        this.#finish(calls.length);
+        if (isRefused) retry();
+        else this.#finish(calls.length);
       });
     }
   }

@@ -69,7 +69,8 @@ export class SimProcess {
         if (code === 'NOT_FOUND') world.sim.sometimes('durable.droppedMessages');
         // A partition may cost a process its lock, and with it the event of a callback.
         else if (code === 'TIMEOUT') world.sim.sometimes('durable.lostLocks');
-        else world.fail('durable.error', message);
+        // A step that throws reports its own error before it suspends the instance.
+        else if (code !== 'SUSPENDED') world.fail('durable.error', message);
       },
     };
     this.host = new Host(world.wrapPorts(ports), world.settings);
