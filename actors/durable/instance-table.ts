@@ -81,7 +81,7 @@ export class InstanceTable {
     return this.#inboxBytes - this.#failingInboxBytes;
   }
 
-  /** The keys of the failing instances whose inboxes are full, in the same order on all replicas. */
+  /** The keys of the failing instances whose inboxes are full, sorted so that replicas agree. */
   get full(): readonly string[] {
     return [...this.#full].sort();
   }

@@ -103,7 +103,8 @@ class Restored extends Subject {
   fireTimer(): number | undefined {
     if (this.#tree.timers.length === 0) return undefined;
     this.#nowMicros = Math.min(...this.#tree.timers.map(deadlineOf));
-    this.#step((tree) => tree.fire(tree.dueTimers(this.#nowMicros)[0] as number));
+    const [due] = this.#tree.dueTimers(this.#nowMicros);
+    this.#step((tree) => tree.fireAll(({ number }) => number === due));
     return this.#nowMicros / 1000;
   }
 

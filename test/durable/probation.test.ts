@@ -76,7 +76,7 @@ test('bad callbacks that start at different times are all suspended', async (t) 
   t.same([it.suspended(), [...it.startedMs.keys()]], [bad, ['good']]);
 });
 
-for (const periodMs of [7_000, 12_000, 30_000]) {
+for (const periodMs of [7_000, 9_000, 30_000]) {
   test(`unrelated crashes every ${periodMs} ms suspend no instance`, async (t) => {
     const it = await supervised(['healthy']);
     await it.run((12 * periodMs) / LEASE_MS, () => it.nowMs >= it.crashedMs + periodMs);

@@ -35,8 +35,12 @@ const ERRORS: readonly Class[] = [
 /** After this many different warnings, the earlier ones may be repeated. */
 const WARNINGS_MAX = 1_000;
 const warned = new Set<string>();
-/** A step shares most objects with the previous state, so each object is checked only once. */
+/**
+ * A step shares most objects of a large state with the previous state, so they are checked only
+ * once. The first objects of a copy are usually new, and cost more to remember than to check.
+ */
 const checked = new WeakSet<object>();
+const ALWAYS_CHECKED = 8;
 
 type Fields = Record<string, unknown>;
 export type Convert = (value: unknown) => unknown;
@@ -207,6 +211,7 @@ class Flattener extends Copier {
   #error: Error | undefined;
   /** Describes the outermost class instance whose fields are being copied. */
   #owner: string | undefined;
+  #objects = 0;
 
   constructor(options: FlattenOptions, shorten: Shorten) {
     super();
@@ -215,7 +220,11 @@ class Flattener extends Copier {
   }
 
   override copyFields(value: Fields, place = ''): Fields {
-    checkFields(value, place);
+    if (this.#objects++ < ALWAYS_CHECKED) checkFields(value, place);
+    else if (!checked.has(value)) {
+      checked.add(value);
+      checkFields(value, place);
+    }
     return super.copyFields(value);
   }
 
@@ -324,8 +333,6 @@ function warnOfLoss(place: string, loss: string): void {
 
 /** Warns of the parts of an object that a copy of its fields lacks. */
 function checkFields(value: object, place: string): void {
-  if (checked.has(value)) return;
-  checked.add(value);
   if (Object.getPrototypeOf(value) === null) warnOfLoss(place, 'its null prototype');
   for (const name of Object.getOwnPropertyNames(value)) {
     const field = Object.getOwnPropertyDescriptor(value, name) as PropertyDescriptor;
