@@ -290,8 +290,8 @@ class BatchExecutor implements EntryVisitor {
     this.#context.isNeverEarly = true;
   }
 
-  open(): void {
-    const session = this.#sessions.open(this.#context.timeMicros);
+  open(random?: number): void {
+    const session = this.#sessions.open(this.#context.timeMicros, random);
     if (this.#isAsking) this.#results.push(encodeSession(session));
   }
 

@@ -47,6 +47,9 @@ function bytesIn(reply: Reply): Uint8Array {
 /** How many times per TTL the table is scanned for expired sessions. */
 const SWEEPS_PER_TTL = 16;
 
+/** The sessions of remote clients have ids from this number up. Other clients cannot guess them. */
+export const SECRET_SESSIONS = 2 ** 52;
+
 export class Sessions {
   /** Sessions in the order of their last use, oldest first. */
   readonly #byId = new Map<number, Session>();
@@ -65,8 +68,13 @@ export class Sessions {
     return this.#byId.size;
   }
 
-  open(timeMicros: number): number {
-    const id = this.#next++;
+  /** With `random`, the id is secret. A duplicate of the entry still opens another session. */
+  open(timeMicros: number, random?: number): number {
+    let id: number;
+    do {
+      id = this.#next++;
+      if (random !== undefined) id = SECRET_SESSIONS + ((random + id) % SECRET_SESSIONS);
+    } while (random !== undefined && this.#byId.has(id));
     const empty = { sequence: 0, reply: undefined, more: undefined };
     this.#byId.set(id, { usedMicros: timeMicros, first: 1, ...empty });
     this.#latest = id;

@@ -13,6 +13,7 @@ const OPEN = 1;
 const TIME = 2;
 const CLOCK = 3;
 const WALL_RELATION = 4;
+const OPEN_SECRET = 5;
 
 const STAMP_OFFSET = 1;
 export const HEAD_BYTES = 9;
@@ -85,6 +86,11 @@ export function encodeOpenSession(): Uint8Array {
   return new ByteWriter(HEAD_BYTES).u8(OPEN).number(0).finish();
 }
 
+/** Opens a session whose id depends on a random number. It needs cluster version 3. */
+export function encodeOpenSecretSession(random: number): Uint8Array {
+  return new ByteWriter(HEAD_BYTES + 8).u8(OPEN_SECRET).number(0).number(random).finish();
+}
+
 /** Encodes an entry that only advances log time. */
 export function encodeTime(): Uint8Array {
   return new ByteWriter(HEAD_BYTES).u8(TIME).number(0).finish();
@@ -121,7 +127,7 @@ export interface EntryVisitor {
    * may write such an entry.
    */
   wallRelation?(relation: WallRelation): void;
-  open(): void;
+  open(random?: number): void;
   /** Return false to skip the rest of the batch. */
   batch(session: number, first: number): boolean;
   /** If absent, commands are only validated. */
@@ -134,6 +140,7 @@ export function readEntry(entry: Uint8Array, visitor: EntryVisitor): void {
   const kind = reader.u8();
   visitor.begin(reader.count());
   if (kind === OPEN) visitor.open();
+  else if (kind === OPEN_SECRET) visitor.open(reader.count());
   else if (kind === COMMANDS) {
     const session = reader.count();
     const first = reader.count();

@@ -20,7 +20,7 @@ const ADVICE = 'if a format has changed, follow docs/inside/upgrades.md and then
 const CODES = {
   'actors/raft/entries.ts': 3,
   'actors/raft/records.ts': 5,
-  'actors/rsm/wire.ts': 5,
+  'actors/rsm/wire.ts': 6,
   'actors/rsm/replicated.ts': 3,
   'actors/kv/commands.ts': 19,
   'actors/kv/kv-machine.ts': 3,
