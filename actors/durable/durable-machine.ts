@@ -3,7 +3,7 @@
  * decode, checks their versions, and hands out the work that is due. It never runs a statechart.
  * docs/inside/durable.md describes the protocol.
  */
-
+import { ALL_WORKERS, isCaller } from '../client-address.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { amount, list, struct } from '../codec/schema.js';
@@ -16,6 +16,7 @@ import { ABANDONED, CLAIMED, FINISHED, InstanceTable, ROW, type Row } from './in
 import { bytesOfView, LEASE, type Lease, Leases } from './leases.js';
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
+  awaitsWorker,
   COMMIT,
   COMMIT_BEFORE,
   COUNT,
@@ -30,6 +31,7 @@ import {
   LEAVE,
   LIST,
   type Operation,
+  ORPHANED,
   POLL,
   READ,
   RESERVE,
@@ -39,6 +41,7 @@ import {
   TRACKED_POLL,
   TRACKED_SYNC,
   type Transfer,
+  UNSTARTED,
   type View,
   WATCH,
 } from './protocol.js';
@@ -232,7 +235,9 @@ export class DurableMachine implements StateMachine {
     const { key, host, messages } = commit;
     const nowMicros = this.#nowMicros;
     const before = this.#table.get(key);
-    if (commit.jobs !== 'none') this.#leases.renew(host, nowMicros + commit.leaseMicros);
+    if (commit.jobs !== 'none' && !isCaller(host)) {
+      this.#leases.renew(host, nowMicros + commit.leaseMicros);
+    }
     if (!this.#admits(commit, before) || nowMicros >= beforeMicros) {
       return { ...REFUSED, status: 'conflict', views: [this.#view(key, host, nowMicros)] };
     }
@@ -253,7 +258,11 @@ export class DurableMachine implements StateMachine {
       this.#notify(lease.host);
     }
     const wakeMicros = row === undefined || row.isFinished ? Infinity : row.wakeMicros;
-    const dueInMicros = messages.length > 0 ? 0 : Math.max(0, wakeMicros - nowMicros);
+    const workInMicros = messages.length > 0 ? 0 : Math.max(0, wakeMicros - nowMicros);
+    const dueInMicros = isCaller(host) ? Infinity : workInMicros;
+    // The workers' heartbeats find the work that is due later.
+    if (isCaller(host) && workInMicros < commit.leaseMicros) this.#notify(`${ALL_WORKERS} `);
+    this.#holdEvents(commit, before, row);
     const isOwner = row?.owner === host;
     return { status: 'done', version, nowMicros, isOwner, dueInMicros, views };
   }
@@ -261,6 +270,13 @@ export class DurableMachine implements StateMachine {
   /** The commit that ends a lock cannot be refused, so the lock is refused in its place. */
   #lacksCapacity({ messages, record }: Commit): boolean {
     return this.#outbox.isFull && (messages.length > 0 || isLocked(record));
+  }
+
+  /** Keeps the events of a commit for as long as its jobs await a worker. */
+  #holdEvents({ key, jobs, events }: Commit, before: Row | undefined, row: Row | undefined): void {
+    if (awaitsWorker(before?.owner) && (jobs !== 'kept' || !row)) this.#leases.takeEvents(key);
+    if (!awaitsWorker(row?.owner) || events.length === 0) return;
+    this.#leases.holdEvents(this.#view(key, '', this.#nowMicros), events);
   }
 
   #reserve({ host, key }: RequestOf<typeof RESERVE>): View {
@@ -308,9 +324,16 @@ export class DurableMachine implements StateMachine {
     }
     this.#leases.confirmNotices(lease, request.lastNotice);
     for (const { to, next } of request.delivered) this.#outbox.confirm(to, next, nowMicros);
+    const notices = [...lease.notices];
+    if (isCaller(lease.host))
+      return { notices, claims: NONE, transfers: NONE, dueInMicros: Infinity };
+    const claims = this.#claim(request, lease, marks);
     return {
-      notices: [...lease.notices],
-      claims: this.#claim(request, lease, marks),
+      // The notice that hands over a call-only host's jobs must precede their claim.
+      notices: lease.notices.some((it) => awaitsWorker(it.events[0]))
+        ? [...lease.notices]
+        : notices,
+      claims,
       transfers: this.#outbox.claim(this.#shard, nowMicros, untilMicros),
       dueInMicros: this.#dueIn(request, nowMicros),
     };
@@ -330,12 +353,15 @@ export class DurableMachine implements StateMachine {
         ...row,
         reservedFor: isMarked ? mark : row.reservedFor,
         wakeMicros: needsStep ? untilMicros : row.timerMicros,
-        owner: row.hasJobs ? row.owner || host : '',
+        owner: row.hasJobs ? (!awaitsWorker(row.owner) && row.owner) || host : '',
       });
       const view = this.#view(row.key, host, this.#nowMicros);
       claims.push(view);
       // A takeover does not become due again, so a notice repeats it in case this reply is lost.
       if (row.hasJobs && row.owner === '') this.#leases.addNotice(lease, view, NONE);
+      if (awaitsWorker(row.owner)) {
+        this.#leases.addNotice(lease, view, [row.owner, ...this.#leases.takeEvents(row.key)]);
+      }
       bytes += bytesOfView(view);
       if (bytes >= REPLY_BYTES) break;
     }
@@ -370,6 +396,7 @@ export class DurableMachine implements StateMachine {
   }
 
   #dueIn({ host, machines }: RequestOf<typeof POLL>, nowMicros: number): number {
+    if (isCaller(host)) return Infinity;
     let due = Math.min(this.#outbox.wakeMicros, this.#earliest(machines)?.wakeMicros ?? Infinity);
     for (const lease of this.#leases.all()) {
       const isUsed = lease.watched.size > 0 || this.#table.ownedBy(lease.host) !== undefined;
@@ -465,6 +492,8 @@ function rowAfter(before: Row | undefined, commit: Commit, version: number, now:
     before.reservedMicros > now &&
     before.reservedFor !== commit.host &&
     isLocked(before.record);
+  const owner = ownerAfter(before, commit);
+  const isDue = (inbox.length > 0 && !isHeld(commit)) || (awaitsWorker(owner) && !isFinished);
   return {
     key: commit.key,
     created: before?.created ?? version,
@@ -473,15 +502,21 @@ function rowAfter(before: Row | undefined, commit: Commit, version: number, now:
     state: commit.state,
     committedMicros: now,
     timerMicros,
-    wakeMicros: inbox.length > 0 && !isHeld(commit) ? Math.min(now, timerMicros) : timerMicros,
+    wakeMicros: isDue ? Math.min(now, timerMicros) : timerMicros,
     isFinished,
     hasJobs: jobs !== 'none',
-    owner: jobs === 'none' ? '' : (jobs === 'kept' && before?.owner) || commit.host,
+    owner,
     reservedFor: keepsReservation ? before.reservedFor : '',
     reservedMicros: keepsReservation ? before.reservedMicros : 0,
     idempotencyKeys: withKeys(before?.idempotencyKeys ?? NONE, commit.idempotencyKeys),
     inbox,
   };
+}
+
+function ownerAfter(before: Row | undefined, { jobs, host }: Commit): string {
+  if (jobs === 'none') return '';
+  if (jobs === 'new') return isCaller(host) ? UNSTARTED : host;
+  return before?.owner || (isCaller(host) ? ORPHANED : host);
 }
 
 /** The idempotency keys that an instance remembers after a commit. */

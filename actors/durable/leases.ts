@@ -23,6 +23,7 @@ export interface Lease {
 /** Above this size, a host's notices are replaced by one notice that reports the loss. */
 const NOTICES_BYTES_MAX = 4 * 1024 * 1024;
 const VIEW_BYTES = 256;
+const HELD_EVENTS = '#held';
 
 export class Leases {
   readonly #leases = new Map<string, Lease>();
@@ -66,6 +67,25 @@ export class Leases {
     const notice = { number: this.#nextNumber(), views: [view], events };
     lease.notices.push(notice);
     lease.noticeBytes += bytesOfNotice(notice);
+  }
+
+  /** Keeps the events for jobs that await a worker, as the notices of a lease that never ends. */
+  holdEvents(view: View, events: readonly string[]): void {
+    const onlyKey = { ...view, record: '', inbox: [], idempotencyKeys: [] };
+    this.addNotice(this.renew(HELD_EVENTS, Infinity), onlyKey, events);
+  }
+
+  /** Removes and returns the events that are held for an instance. */
+  takeEvents(key: string): readonly string[] {
+    const lease = this.#leases.get(HELD_EVENTS);
+    const isTaken = ({ views }: Notice): boolean => views[0]?.key === key;
+    const taken = lease?.notices.filter(isTaken) ?? [];
+    if (lease && taken.length > 0)
+      keep(
+        lease,
+        lease.notices.filter((it) => !isTaken(it)),
+      );
+    return taken.flatMap(({ events }) => events);
   }
 
   confirmNotices(lease: Lease, last: number): void {

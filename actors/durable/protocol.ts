@@ -99,6 +99,18 @@ export type View = ValueOf<typeof VIEW>;
 export const NOTICE = struct({ number: amount, views: list(VIEW), events: list(blob) });
 export type Notice = ValueOf<typeof NOTICE>;
 
+/**
+ * A call-only host runs no jobs, so its commit leaves them with one of these owners until a worker
+ * claims them. That worker gets a notice whose first event is this name. The other events are those
+ * of the commits in between, and are only for the jobs.
+ */
+export const UNSTARTED = '#unstarted';
+export const ORPHANED = '#orphaned';
+
+export function awaitsWorker(owner: string | undefined): boolean {
+  return owner === UNSTARTED || owner === ORPHANED;
+}
+
 /** A message to the instance `key`, which is stored in `shard`. */
 export const MESSAGE = struct({ shard: amount, key: text, body: blob });
 export type Message = ValueOf<typeof MESSAGE>;

@@ -3,6 +3,7 @@
  * leader sends notifications. They are hints and are not part of the replicated state. If a
  * notification is lost, the waiter claims the lock with its next heartbeat.
  */
+import { CLIENTS, isClientAddress } from '../client-address.js';
 import { bytesOf } from '../codec/byte-strings.js';
 import type { RouterPort } from '../ports.js';
 import type { Waiter } from './locks.js';
@@ -49,8 +50,11 @@ export class LockNotifier {
   /** Sends the notifications of the commands that were just applied. */
   flush(): void {
     if (this.#pending.size === 0) return;
-    for (const [ticket, to] of this.#pending) {
-      this.#router?.send({ to, kind: 'lockWake', payload: bytesOf(ticket) });
+    for (const [ticket, address] of this.#pending) {
+      const [to, text] = isClientAddress(address)
+        ? [CLIENTS, `${address} ${ticket}`]
+        : [address, ticket];
+      this.#router?.send({ to, kind: 'lockWake', payload: bytesOf(text) });
     }
     this.#pending.clear();
   }

@@ -65,14 +65,18 @@ export class TestCluster {
   }
 
   /** Starts a process. Its machine is named `m`, unless the options name other machines. */
-  start(machine: AnyStateMachine, options: Partial<MachineOptions> = {}): TestProcess {
+  start(
+    machine: AnyStateMachine,
+    options: Partial<MachineOptions> = {},
+    address = 'test',
+  ): TestProcess {
     const settings = settingsOf({ machines: { m: machine }, ...options });
     const life = { isOver: false };
     let held: (() => void)[] | undefined;
     const host: Host = new Host(
       {
         loop: this.#loop(life),
-        address: 'test',
+        address,
         shards: this.store.shards,
         request: (shard, kind, bytes, done) => {
           if (life.isOver) return;

@@ -7,6 +7,7 @@
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { ignoresMessages, withKeys } from '../../../actors/durable/durable-machine.js';
 import {
+  awaitsWorker,
   COMMIT,
   COMMIT_BEFORE,
   isLocked,
@@ -14,6 +15,7 @@ import {
   RESERVE,
   type ReplyOf,
   shardOf,
+  UNSTARTED,
   type View,
   WATCH,
 } from '../../../actors/durable/protocol.js';
@@ -226,7 +228,15 @@ export class Instance implements Tenant {
     const isOld = isOldCluster(this.#host.ports);
     const requests = calls.map(({ request }) => request);
     const mode = isOld ? 'postpone' : 'detect';
-    const batch = Batch.run(this.#options, this.#view, this.#tree, requests, mode);
+    let batch: Batch;
+    try {
+      batch = Batch.run(this.#options, this.#view, this.#tree, requests, mode);
+    } catch (error) {
+      // A remote client may have stored a malformed step or message. This process must survive it.
+      this.#tree = undefined;
+      this.#fail(calls, loadFailure(this.key, error));
+      return;
+    }
     const isCurrent = isFresh || calls.every(isWake);
     const beforeMicros = isCurrent ? Infinity : batch.nextTimerMicros;
     const needsDeadline = batch.record !== undefined && beforeMicros < Infinity;
@@ -417,17 +427,19 @@ export class Instance implements Tenant {
 
   /** Takes in a view from the shard, and the events of another host's commit. */
   #adopt(view: View, term: number, encodedEvents: readonly string[] = NONE): void {
+    const isHandOver = awaitsWorker(encodedEvents[0]);
+    const areJobsNew = encodedEvents[0] === UNSTARTED;
     const known = this.#view;
     const isNewer = view.version > known.version;
     if (isNewer) {
       this.#view = view;
       this.#tree = undefined;
-      this.#setOwner(view.isOwner, term);
+      this.#setOwner(view.isOwner, term, areJobsNew);
     } else if (view.version === known.version) {
       // Replies can overtake each other. Within one version, the inbox and the time only grow.
       const inbox = view.inbox.length > known.inbox.length ? view.inbox : known.inbox;
       this.#view = { ...known, inbox, nowMicros: Math.max(view.nowMicros, known.nowMicros) };
-      if (view.isOwner) this.#setOwner(true, term);
+      if (view.isOwner) this.#setOwner(true, term, areJobsNew);
     }
     if (this.#subscribers.size === 0 && !this.#jobs?.isActive) return;
     const { record, committedMicros } = this.#view;
@@ -435,7 +447,10 @@ export class Instance implements Tenant {
     try {
       if (stateOf(record) !== '') this.#tree ??= loadTree(this.#options, record, committedMicros);
       // An event may refer to a constant that this process lacks.
-      events = encodedEvents.flatMap((it) => this.#tree?.decodeEvent(it) ?? []);
+      events = encodedEvents
+        .slice(isHandOver ? 1 : 0)
+        .flatMap((it) => this.#tree?.decodeEvent(it) ?? [])
+        .filter(({ job }) => !isHandOver || job !== '');
     } catch (error) {
       this.#failSubscribers(loadFailure(this.key, error));
       if (this.#jobs?.isOwner) this.#host.ports.onError(loadFailure(this.key, error));
