@@ -1,11 +1,14 @@
 /**
  * The TLS files of the peer port, in one folder: `ca.crt` holds the trusted certificate
- * authorities, and `server.crt` and `server.key` identify this server.
+ * authorities, and `server.crt` and `server.key` identify this server. A remote client has
+ * `app.crt` and `app.key` instead.
  */
+
 import type { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ConclaveError } from '../support/errors.js';
+import { unixMs } from '../support/timers.js';
 import {
   assertPath,
   certificateNames,
@@ -24,16 +27,27 @@ export const PEER_TLS = {
 /** The object identifier of the extended key usage `serverAuth`. */
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 
+/**
+ * The only extended key usage of an application's certificate, which is for remote clients. It
+ * lacks `clientAuth`, so TLS itself rejects it on every Redis port and on the peer ports of earlier
+ * releases. Release 0.1.0 takes any `clientAuth` certificate for a server's. The arc 2.25 holds
+ * UUIDs, which need no registration.
+ */
+export const APPLICATION_USAGE = '2.25.271737381819094160654955135714780444781';
+
 export class Certificates extends TlsFiles {
   /** Throws `INPUT` if a file is missing, is invalid or does not match the others. */
-  constructor(directory: string) {
+  constructor(directory: string, stem: 'server' | 'app' = 'server') {
     assertPath(directory);
     const path = (file: string): string => {
       if (existsSync(join(directory, file))) return join(directory, file);
-      const needed = 'a server needs ca.crt, server.crt and server.key';
+      const needed =
+        stem === 'server'
+          ? 'a server needs ca.crt, server.crt and server.key'
+          : "a client needs the folder from 'conclave cert app NAME'";
       throw new ConclaveError('INPUT', `${join(directory, file)} does not exist; ${needed}`);
     };
-    super({ ca: path('ca.crt'), cert: path('server.crt'), key: path('server.key') });
+    super({ ca: path('ca.crt'), cert: path(`${stem}.crt`), key: path(`${stem}.key`) });
   }
 
   /** The options of `node:tls` for the next connection. */
@@ -64,6 +78,27 @@ export function isServerCertificate(
   if (peer.keyUsage !== undefined) return peer.keyUsage.includes(SERVER_AUTH);
   if (listsHost(peer) || !listsHost(own)) return true;
   return [...knownHosts].some((host) => certificateNames(peer, host));
+}
+
+/**
+ * Verifies an application's certificate, and returns the reason for refusing it. The handshake has
+ * only proved that the client has the key. An authority must have signed the certificate directly.
+ */
+export function whyNotApplication(
+  peer: X509Certificate,
+  authorities: readonly X509Certificate[],
+): string | undefined {
+  const refusal = (problem: string): string =>
+    `the client's certificate ${problem}: create one with 'conclave cert app NAME'`;
+  const isCurrent = ({ validFrom, validTo }: X509Certificate): boolean =>
+    Date.parse(validFrom) <= unixMs() && unixMs() <= Date.parse(validTo);
+  const issuers = authorities.filter(
+    (it) => it.ca && peer.checkIssued(it) && peer.verify(it.publicKey),
+  );
+  if (issuers.length === 0) return refusal("is not from an authority in the server's ca.crt");
+  if (!peer.keyUsage?.includes(APPLICATION_USAGE)) return refusal('is not for an application');
+  if (isCurrent(peer) && issuers.some(isCurrent)) return undefined;
+  return refusal('or its authority has expired, or is not valid yet');
 }
 
 function listsHost({ subjectAltName = '' }: X509Certificate): boolean {

@@ -9,6 +9,7 @@
  *     name      A two-byte number, and the name that it stands for from now on.
  *     message   Kind, sender's incarnation, sender, receiver, correlation and payload.
  *     question  JSON (`questions.ts`), sent instead of a hello. The answer has the same type.
+ *     client    Every frame on the connection of a remote client (`client-protocol.ts`).
  *
  * After the hello, frames of an unknown type are skipped, because a later version may send them.
  */
@@ -21,6 +22,7 @@ export const NAME = 3;
 export const MESSAGE = 4;
 /** The first type after the three message types. */
 export const QUESTION = 7;
+export const CLIENT = 8;
 
 export const LENGTH_BYTES = 4;
 /** A frame that declares a greater length closes the connection. */

@@ -1,10 +1,12 @@
 /** The entry module of the gateway's thread. `ActorSystem` spawns the exported `actor`. */
 
 import { randomUUID } from 'node:crypto';
+import { MessageChannel } from 'node:worker_threads';
 import type { EndpointBinding, EndpointContext, Relay } from '../host/binding.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { nextTurn, setImmediate, setInterval, unixMs } from '../support/timers.js';
 import { Certificates } from './certificates.js';
+import { tunnelFrom } from './client-tunnel.js';
 import { Gateway } from './gateway.js';
 import type { GatewayMessage, ToGateway } from './gateway-protocol.js';
 import type { Answerer } from './questions.js';
@@ -28,7 +30,10 @@ export const actor: EndpointBinding = {
       await gateway?.close();
     });
     context.onChannel((port) => {
-      const post = (message: GatewayMessage) => port.postMessage({ ...message, at: context.now() });
+      const post = (message: GatewayMessage) => {
+        const transferred = message.type === 'client' ? [message.tunnel] : [];
+        port.postMessage({ ...message, at: context.now() }, transferred);
+      };
       // The main thread answers the questions.
       const questions = new Map<number, (answer: object) => void>();
       let lastId = 0;
@@ -82,6 +87,11 @@ function open(
       relay,
       now: context.now,
       answer,
+      acceptClient: (connection) => {
+        const { port1, port2: tunnel } = new MessageChannel();
+        post({ type: 'client', tunnel });
+        return tunnelFrom(connection, port1);
+      },
       report: post,
       onNotice: (notice) => context.notices.publish(notice, false),
     });

@@ -1,5 +1,6 @@
 /** The messages between the main thread and the gateway's thread, on a dedicated port. */
 
+import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../../actors/ports.js';
 import type { ServerIdentity } from '../router/server-identity.js';
 import type { ErrorCode } from '../support/errors.js';
@@ -40,4 +41,6 @@ export type GatewayMessage =
       readonly id: number;
       readonly question: Readonly<Record<string, unknown>>;
     }
+  /** A remote client has connected; see `client-tunnel.ts`. */
+  | { readonly type: 'client'; readonly tunnel: MessagePort }
   | { readonly type: 'stats'; readonly stats: GatewayStats };

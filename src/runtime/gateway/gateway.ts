@@ -11,6 +11,7 @@ import type { Notice } from '../host/notices.js';
 import { serverAddress, splitAddress } from '../router/server-address.js';
 import { type ServerIdentity, withTwin } from '../router/server-identity.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '../support/timers.js';
+import type { ClientAcceptor } from './client-tunnel.js';
 import {
   answerMismatch,
   diskMismatch,
@@ -57,6 +58,7 @@ export interface GatewayOptions {
   readonly now: () => number;
   readonly report: (event: GatewayEvent) => void;
   readonly answer: Answerer;
+  readonly acceptClient: ClientAcceptor;
   /** Called with each notice from a peer, and when a peer is silent or appears to have ended. */
   readonly onNotice: (notice: Notice) => void;
 }
@@ -239,6 +241,10 @@ export class Gateway implements KnownPeers {
         const refuse = () => Promise.reject(new Error(refusal));
         const answerer = refusal === undefined ? this.#options.answer : refuse;
         answerQuestion(connection, question, answerer);
+      },
+      acceptClient: () => {
+        const refusal = accepted.admitClient ? accepted.admitClient() : accepted.refusal;
+        return refusal ?? this.#options.acceptClient(connection);
       },
       welcomed: () => {
         accepted.welcomed?.();

@@ -7,6 +7,7 @@ import type { Envelope } from '../../../actors/ports.js';
 import { unixMs } from '../support/timers.js';
 import {
   BadFrame,
+  CLIENT,
   FRAME_BYTES_MAX,
   FrameReader,
   frameOf,
@@ -27,6 +28,8 @@ export interface IncomingOptions {
   readonly authenticate: (hello: Hello) => string | undefined;
   /** Called if the peer sends a question instead of a hello; see `questions.ts`. */
   readonly asked: (question: Buffer) => void;
+  /** Called if the peer is a remote client. Returns its handler, or the reason for refusing it. */
+  readonly acceptClient: () => ConnectionHandler | string;
   /** Called when the hello is accepted. `hello` is set from then on. */
   readonly welcomed: () => void;
   readonly deliver: (server: string, message: Envelope) => void;
@@ -45,6 +48,8 @@ export class IncomingConnection implements ConnectionHandler {
   readonly #messages: MessageReader;
   readonly #watch = new ReceiverWatch();
   #hello: Hello | undefined;
+  /** Receives all the data of a remote client, and detects its failure. */
+  #client: ConnectionHandler | undefined;
   /** The ticks since the peer sent its question. Undefined if it has not sent one. */
   #ticksSinceQuestion: number | undefined;
   #receivedBytes = 0;
@@ -73,18 +78,21 @@ export class IncomingConnection implements ConnectionHandler {
 
   received(bytes: Buffer): void {
     if (this.#hello !== undefined) this.#receivedBytes += bytes.byteLength;
-    if (!this.#reader.tryRead(bytes)) this.destroy();
+    if (this.#client !== undefined) this.#client.received(bytes);
+    else if (!this.#reader.tryRead(bytes)) this.destroy();
     this.#options.delivered();
   }
 
   drained(): void {}
 
   closed(): void {
-    this.#options.closed(this.#hello === undefined && this.#ticksSinceQuestion === undefined);
+    this.#client?.closed(undefined);
+    this.#options.closed((this.#hello ?? this.#client ?? this.#ticksSinceQuestion) === undefined);
   }
 
   /** An idle connection stays open while `Peer.controlBytes` grows. */
   tick(controlBytes = 0): void {
+    if (this.#client !== undefined) return;
     if (this.#ticksSinceQuestion !== undefined) {
       if (++this.#ticksSinceQuestion > ANSWER_TICKS_MAX) this.destroy();
     } else if (this.#watch.isSilent(this.#receivedBytes + controlBytes)) this.destroy();
@@ -107,6 +115,11 @@ export class IncomingConnection implements ConnectionHandler {
   }
 
   #handshake(body: Buffer): void {
+    if (this.#client !== undefined) throw new BadFrame('a client did not wait for its welcome');
+    if (body[0] === CLIENT) {
+      this.#handOver(body);
+      return;
+    }
     if (body[0] === QUESTION) {
       if (this.#ticksSinceQuestion !== undefined) throw new BadFrame('more than one question');
       this.#ticksSinceQuestion = 0;
@@ -125,6 +138,16 @@ export class IncomingConnection implements ConnectionHandler {
     this.#reader.limitBytes = FRAME_BYTES_MAX;
     connection.write([frameOf(HELLO, encodeGreeting(self))]);
     this.#options.welcomed();
+  }
+
+  #handOver(hello: Buffer): void {
+    const client = this.#options.acceptClient();
+    if (typeof client === 'string') {
+      this.#options.connection.end(frameOf(HELLO, encodeGreeting({ refused: client })));
+      return;
+    }
+    this.#client = client;
+    client.received(Buffer.from(frameOf(CLIENT, hello.subarray(1))));
   }
 
   #acknowledge(): void {

@@ -1,6 +1,6 @@
 /**
  * Creates a private certificate authority (CA), and the certificates that it signs for servers and
- * Redis clients. No function here overwrites a private key.
+ * clients. No function here overwrites a private key.
  */
 import { unixMs } from '../support/timers.js';
 import 'reflect-metadata';
@@ -20,6 +20,7 @@ import { writeFileAtomic } from '../storage/atomic-file.js';
 import { makeDirectories } from '../storage/make-directories.js';
 import { ConclaveError, messageOf, usage } from '../support/errors.js';
 import { readCertificates, readPrivateKey } from '../tls/tls-files.js';
+import { APPLICATION_USAGE } from './certificates.js';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const DAY_MS = 86_400_000;
@@ -32,8 +33,8 @@ const CLIENT_NAME = /^\w[\w.@-]{0,63}$/;
 /** The object identifiers of the subject key identifier and the authority key identifier. */
 const [SUBJECT_KEY_ID, AUTHORITY_KEY_ID] = ['2.5.29.14', '2.5.29.35'];
 
-/** The subfolder of a CA's folder that holds the folders of clients. */
-export const CLIENTS_FOLDER = 'clients';
+/** The subfolders of a CA's folder that hold the folders of Redis clients and of applications. */
+export const CLIENT_FOLDERS = { client: 'clients', app: 'apps' } as const;
 
 export interface Authority {
   /** All certificates in `ca.crt`. There are two during a rotation. */
@@ -87,18 +88,21 @@ export async function makeServerCertificate(
 
 /**
  * Like `makeServerCertificate`, but writes `client.crt` and `client.key` for a Redis client. The
- * certificate does not allow `serverAuth`, so the peer port refuses it.
+ * certificate does not allow `serverAuth`, so the peer port refuses it. With the stem `app`, the
+ * certificate is for a remote client; see `APPLICATION_USAGE`.
  */
 export async function makeClientCertificate(
   directory: string,
   folder: string,
   { name, days }: { readonly name: string; readonly days: number },
+  stem: keyof typeof CLIENT_FOLDERS = 'client',
 ): Promise<void> {
   if (!CLIENT_NAME.test(name)) {
     throw usage(`invalid client name '${name}': use 1 to 64 letters, digits, '.', '@', '-' or '_'`);
   }
-  const extensions = [new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth])];
-  await issue(directory, folder, { stem: 'client', subject: `CN=${name}`, extensions, days });
+  const purpose = stem === 'app' ? APPLICATION_USAGE : x509.ExtendedKeyUsage.clientAuth;
+  const extensions = [new x509.ExtendedKeyUsageExtension([purpose])];
+  await issue(directory, folder, { stem, subject: `CN=${name}`, extensions, days });
 }
 
 async function issue(

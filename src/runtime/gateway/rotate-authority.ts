@@ -12,7 +12,7 @@ import { renameFile } from '../storage/held-files.js';
 import { usage } from '../support/errors.js';
 import { readCertificates } from '../tls/tls-files.js';
 import {
-  CLIENTS_FOLDER,
+  CLIENT_FOLDERS,
   readAuthority,
   readOrCreateKey,
   reissue,
@@ -85,7 +85,8 @@ function issuedIn(directory: string, bundle: readonly X509Certificate[]): readon
     existsSync(parent) ? readdirSync(parent).map((name) => join(parent, name, file)) : [];
   const paths = [
     ...inSubfolders(directory, 'server.crt'),
-    ...inSubfolders(join(directory, CLIENTS_FOLDER), 'client.crt'),
+    ...inSubfolders(join(directory, CLIENT_FOLDERS.client), 'client.crt'),
+    ...inSubfolders(join(directory, CLIENT_FOLDERS.app), 'app.crt'),
   ];
   return paths
     .filter((path) => existsSync(path))

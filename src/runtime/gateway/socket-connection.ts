@@ -53,6 +53,11 @@ export class SocketConnection implements Connection {
     if (parts.length > 1) this.#socket.uncork();
   }
 
+  setPaused(isPaused: boolean): void {
+    if (isPaused) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
   end(last: Uint8Array): void {
     this.#socket.end(last);
   }

@@ -15,6 +15,7 @@ import {
   describeCertificateError,
   isServerCertificate,
   PEER_TLS,
+  whyNotApplication,
 } from './certificates.js';
 import { describeSocketError, SocketConnection } from './socket-connection.js';
 import type {
@@ -106,7 +107,8 @@ export class SocketTransport implements Transport {
         reject(new ConclaveError('LISTEN', message, { cause }));
       });
       const { host, port } = place;
-      server.listen({ port, ...(host !== '' && { host }) }, resolve);
+      // Without `exclusive`, the workers of `node:cluster` would share one port.
+      server.listen({ port, exclusive: true, ...(host !== '' && { host }) }, resolve);
     });
     // A failed accept (out of file descriptors, for example) is not fatal: the peer dials again.
     server.on('error', () => {});
@@ -125,7 +127,14 @@ export class SocketTransport implements Transport {
             limit.markAuthenticated(tcp);
             this.#trust?.add(socket, contents);
           }
-          take(socket, caller, accept);
+          const admitClient = (): string | undefined => {
+            const refusal = whyNotClient(socket, contents);
+            if (refusal !== undefined) return refusal;
+            limit.remove(tcp);
+            this.#trust?.add(socket, contents);
+            return undefined;
+          };
+          take(socket, { ...caller, admitClient }, accept);
         },
         plain: () => take(tcp.resume(), rejectedCaller(NEEDS_TLS), accept),
         failed: () => this.rejectedCount++,
@@ -139,7 +148,8 @@ function acceptPlain(socket: Socket, limit: ConnectionLimit, accept: Accept): vo
     if (isTlsHandshake(bytes)) socket.write('this port does not use TLS\n');
   });
   const welcomed = (): void => limit.markAuthenticated(socket);
-  take(socket, { refusal: undefined, checkHost: () => undefined, welcomed }, accept);
+  const admitClient = (): undefined => void limit.remove(socket);
+  take(socket, { refusal: undefined, checkHost: () => undefined, welcomed, admitClient }, accept);
 }
 
 function take(socket: Socket, caller: Caller, accept: Accept): void {
@@ -180,6 +190,12 @@ function whyUntrusted(socket: TLSSocket, certificate: PeerCertificate | null): s
     "it says that this server's certificate",
     String(socket.authorizationError),
   );
+}
+
+function whyNotClient(socket: TLSSocket, { authorities }: TlsContents): string | undefined {
+  const raw = socket.getPeerCertificate()?.raw;
+  if (raw === undefined || socket.isSessionReused()) return NEEDS_CERTIFICATE;
+  return whyNotApplication(new X509Certificate(raw), authorities);
 }
 
 function hostMismatch(certificate: PeerCertificate, host: string): Error | undefined {

@@ -16,6 +16,8 @@ export interface Connection {
   write(parts: readonly Uint8Array[]): void;
   /** The number of bytes that are queued and not yet passed to the network. */
   readonly waitingBytes: number;
+  /** Stops or resumes reading, for backpressure. */
+  setPaused?(isPaused: boolean): void;
   /** Sends the last bytes and closes the connection. */
   end(last: Uint8Array): void;
   /** Closes the connection immediately. The handler's `closed` is called afterwards. */
@@ -39,7 +41,7 @@ export interface ConnectionHandler {
 /** An incoming connection. */
 export interface Accepted {
   readonly connection: Connection;
-  /** Why the transport does not trust the peer, or undefined if it does. */
+  /** Why the transport does not trust the peer as a server, or undefined if it does. */
   readonly refusal: string | undefined;
   /** Returns a reason if the peer's credentials do not match that host. */
   checkHost(host: string): string | undefined;
@@ -48,6 +50,11 @@ export interface Accepted {
    * eviction.
    */
   welcomed?(): void;
+  /**
+   * Returns a reason if the peer may not be a remote client. Otherwise the connection stops
+   * counting toward the limit of the port, so that clients cannot lock the servers out.
+   */
+  admitClient?(): string | undefined;
 }
 
 export interface Listener {

@@ -21,14 +21,17 @@ export class ConnectionLimit {
    */
   add(socket: Socket): void {
     this.#unauthenticated.add(socket);
-    socket.once('close', () => {
-      this.#unauthenticated.delete(socket);
-      this.#authenticated.delete(socket);
-    });
+    socket.once('close', () => this.remove(socket));
     if (this.#unauthenticated.size + this.#authenticated.size <= this.#max) return;
     const victim = this.#victim() ?? socket;
     this.#unauthenticated.delete(victim);
     victim.destroy();
+  }
+
+  /** Stops counting a connection. */
+  remove(socket: Socket): void {
+    this.#unauthenticated.delete(socket);
+    this.#authenticated.delete(socket);
   }
 
   /** Protects a connection from eviction. */

@@ -6,6 +6,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { Address, Micros } from '../../../actors/ports.js';
+import { acceptTunnel, type ClientAcceptor } from '../gateway/client-tunnel.js';
 import type { GatewayStats } from '../gateway/gateway.js';
 import type { FromGateway, ToGateway } from '../gateway/gateway-protocol.js';
 import { IdentityFile } from '../gateway/identity-file.js';
@@ -121,6 +122,18 @@ export class Servers {
 
   /** Answers questions from callers that need not be members; see `questions.ts`. */
   answerer: Answerer;
+
+  /**
+   * Takes the connections of remote clients. They are closed while it is undefined.
+   *
+   * @internal
+   */
+  acceptClient: ClientAcceptor | undefined;
+
+  /** @internal */
+  get peerNames(): Iterable<string> {
+    return this.#peers.keys();
+  }
 
   /** The port on which this server listens for its peers. */
   get port(): number {
@@ -330,6 +343,10 @@ export class Servers {
         break;
       case 'asked':
         void this.#answer(message.id, message.question);
+        break;
+      case 'client':
+        if (this.acceptClient === undefined) message.tunnel.close();
+        else acceptTunnel(message.tunnel, this.acceptClient);
         break;
       case 'met':
         this.#met(message);

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import {
-  CLIENTS_FOLDER,
+  CLIENT_FOLDERS,
   makeAuthority,
   makeClientCertificate,
   makeServerCertificate,
@@ -18,7 +18,8 @@ import type { CertInvocation } from './commands/cert.js';
 
 const AUTHORITY_DAYS = 3650;
 const CERTIFICATE_DAYS = 365;
-const FORMS = "'cert ca', 'cert server HOST', 'cert client NAME' or 'cert rotate STEP'";
+const FORMS =
+  "'cert ca', 'cert server HOST', 'cert client NAME', 'cert app NAME' or 'cert rotate STEP'";
 const COPY = 'copy each folder to its server or client';
 
 export async function runCert(invocation: CertInvocation): Promise<ExitCode> {
@@ -36,12 +37,12 @@ export async function runCert(invocation: CertInvocation): Promise<ExitCode> {
     await makeServerCertificate(dir, folder, { hosts: words, days });
     output.report({ folder });
     output.print(`${done}; copy this folder to that server and pass it as --certs`);
-  } else if (what === 'client' && first !== undefined && words.length === 1) {
-    const folder = join(dir, CLIENTS_FOLDER, first);
-    const done = outcomeFor(folder, 'client.key');
-    await makeClientCertificate(dir, folder, { name: first, days });
+  } else if ((what === 'client' || what === 'app') && first !== undefined && words.length === 1) {
+    const folder = join(dir, CLIENT_FOLDERS[what], first);
+    const done = outcomeFor(folder, `${what}.key`);
+    await makeClientCertificate(dir, folder, { name: first, days }, what);
     output.report({ folder });
-    output.print(`${done}; give the client its ca.crt, client.crt and client.key`);
+    output.print(`${done}; give the client its ca.crt, ${what}.crt and ${what}.key`);
   } else if (what === 'rotate' && words.length <= 1) {
     const [folders, next] = await rotate(first, invocation);
     output.report({ folder: dir, folders });
