@@ -6,8 +6,8 @@
  */
 
 export * from './entry/common.js';
-export { startDurable } from './entry/durable.js';
-export { startKvServer, startReplicated, startStore } from './services/kv/index.js';
+export { connectDurable, startDurable } from './entry/durable.js';
+export { connectStore, startKvServer, startReplicated, startStore } from './services/kv/index.js';
 export { mapReduce } from './services/mapreduce/job/job.js';
 export { recover } from './services/recovery/recover.js';
 export { startServer } from './services/redis/index.js';

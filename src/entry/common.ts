@@ -28,6 +28,7 @@ export { writeTrace } from '../runtime/system/trace-writer.js';
 export type { StateValue, TraceBody, TraceEvent } from '../runtime/trace/record.js';
 export type {
   Clerk,
+  ConnectOptions,
   KvServer,
   KvServerOptions,
   KvStore,
@@ -75,4 +76,4 @@ export {
 } from '../tools/checker/public.js';
 export { type VisualizeOptions, type Visualizer, visualize } from '../tools/live/visualize.js';
 export type { SimulateOptions, SimulationResult } from '../tools/sim/index.js';
-export type { Durable, DurableOptions, DurableRef } from './durable.js';
+export type { ConnectDurableOptions, Durable, DurableOptions, DurableRef } from './durable.js';

@@ -8,9 +8,11 @@
  */
 import type { Machines } from '../services/durable/options.js';
 import {
+  type ConnectDurableOptions,
   type Durable,
   type DurableOptions,
   openDurable,
+  openDurableClient,
 } from '../services/durable/start-durable.js';
 import { openVisualizer } from '../tools/live/durable-visualizer.js';
 
@@ -22,6 +24,7 @@ export type { DeployReport, InstanceCounts } from '../services/durable/queries.j
 export { idempotencyKeyOf, instanceRef, isShutdown } from '../services/durable/references.js';
 export type {
   CloseOptions,
+  ConnectDurableOptions,
   CreateOptions,
   Durable,
   DurableOptions,
@@ -49,4 +52,19 @@ export type {
  */
 export function startDurable<M extends Machines>(options: DurableOptions<M>): Promise<Durable<M>> {
   return openDurable(options, openVisualizer);
+}
+
+/**
+ * Like `startDurable`, but uses the replicas of other processes, such as those of
+ * `conclave serve --durable`. Rejects with `UNREACHABLE` or `REFUSED`.
+ *
+ * @example
+ * const durable = await connectDurable({ servers: ['127.0.0.1:6370'], machines: { order } });
+ * await durable.get('order', '42').send({ type: 'pay' });
+ * await durable.close();
+ */
+export function connectDurable<M extends Machines>(
+  options: ConnectDurableOptions<M>,
+): Promise<Durable<M>> {
+  return openDurableClient(options, openVisualizer);
 }

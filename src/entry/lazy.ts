@@ -25,6 +25,10 @@ export const startStore: typeof Conclave.startStore = lazily(
   async () => (await import('../services/kv/start-store.js')).startStore,
 );
 
+export const connectStore: typeof Conclave.connectStore = lazily(
+  async () => (await import('../services/kv/start-store.js')).connectStore,
+);
+
 export const startKvServer: typeof Conclave.startKvServer = lazily(
   async () => (await import('../services/kv/start-kv-server.js')).startKvServer,
 );
@@ -68,3 +72,7 @@ export const simulate: typeof Conclave.simulate = (options) => {
 export const startDurable = lazily(
   async () => (await import('./durable.js')).startDurable,
 ) as typeof Conclave.startDurable;
+
+export const connectDurable = lazily(
+  async () => (await import('./durable.js')).connectDurable,
+) as typeof Conclave.connectDurable;

@@ -1,17 +1,23 @@
 /** The public methods that the services of a store have in common. */
+
 import type { Network } from '../runtime/router/network.js';
 import type { Abortable } from '../runtime/support/aborted.js';
 import type { BackupInfo } from './backup/backup-file.js';
 import type { BackupDestination } from './backup/save-backup.js';
 import { backUp } from './backup/take-backup.js';
 import type { Store } from './store.js';
+import type { StoreAccess } from './store-access.js';
 
 export class StoreHandle {
-  readonly #store: Store;
+  readonly #access: Store | StoreAccess;
 
   /** @internal */
-  constructor(store: Store) {
-    this.#store = store;
+  constructor(access: Store | StoreAccess) {
+    this.#access = access;
+  }
+
+  get #store(): Store {
+    return 'local' in this.#access ? this.#access.local() : this.#access;
   }
 
   /** The names of the replicas. In a sharded store they include the controller's replicas. */
@@ -25,12 +31,12 @@ export class StoreHandle {
   }
 
   /** Kills a replica at once, without a flush. Accepts a promise, as in `kill(leader())`. */
-  kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+  async kill(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return this.#store.replicas.kill(node, options);
   }
 
   /** Restarts a replica from its data on disk. Rejects with `USAGE` without a `dataDir`. */
-  restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+  async restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
     return this.#store.replicas.restart(node, options);
   }
 
@@ -42,7 +48,7 @@ export class StoreHandle {
    * @example
    * await store.backup('store.backup');
    */
-  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
+  async backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
     return backUp(this.#store.backupSubject, destination, options);
   }
 
@@ -51,7 +57,7 @@ export class StoreHandle {
    * after it has handed its leaderships to the others. Idempotent.
    */
   close(): Promise<void> {
-    return this.#store.close();
+    return this.#access.close();
   }
 
   /** Calls `close()`, for `await using`. */

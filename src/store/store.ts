@@ -39,7 +39,7 @@ export type OpenStoreOptions = Omit<ShardedOptions, 'replicas'> &
   };
 
 /** A service's part in the shutdown. The store waits for each step. */
-interface ShutdownSteps {
+export interface ShutdownSteps {
   /** Runs while the service's clients are still open. */
   beforeHandOver?(): Promise<unknown> | undefined;
   /** Runs when other servers have taken over the leaderships, before the replicas stop. */

@@ -1,4 +1,5 @@
 /** Idle groups sleep, on worker threads. A status request does not wake a group. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BroadcastChannel } from 'node:worker_threads';
 import { t as file, type Test, test } from 'tap';
@@ -6,6 +7,7 @@ import { startReplicated } from '../../src/index.js';
 import type { Network } from '../../src/runtime/router/network.js';
 import { KvStore } from '../../src/services/kv/start-store.js';
 import { openStore } from '../../src/store/store.js';
+import { localAccess } from '../../src/store/store-access.js';
 import { until } from '../bootstrap/fleet.js';
 import { STALL_CHANNEL } from '../fixtures/stalling-machine.js';
 
@@ -27,7 +29,7 @@ function untilAsleep(network: Network): Promise<void> {
 async function sleepingStore(t: Test) {
   const module = new URL('../../src/services/kv/kv-replica.js', import.meta.url);
   const store = await openStore({ name: 'kv', module }, { options }, async (it) => it);
-  const kv = new KvStore(store, await store.started);
+  const kv = new KvStore(localAccess(store, await store.started));
   t.teardown(() => kv.close());
   const clerk = kv.clerk();
   await clerk.put('k', 'v');

@@ -2,6 +2,7 @@ import { t as file, test } from 'tap';
 import type { ActorSystem } from '../../src/runtime/system/actor-system.js';
 import { KvStore } from '../../src/services/kv/start-store.js';
 import { openStore } from '../../src/store/store.js';
+import { localAccess } from '../../src/store/store-access.js';
 
 file.setTimeout(0);
 
@@ -34,7 +35,7 @@ async function untilQuiet(system: ActorSystem): Promise<string> {
 
 test('shards: an idle store sends no requests, and still follows the controller', async (t) => {
   const [store, system] = await openStore(KV, { groups: 2, shards: 4, replicas: 1 }, async (it) => {
-    return [new KvStore(it, await it.started), it.replicas.system] as const;
+    return [new KvStore(localAccess(it, await it.started)), it.replicas.system] as const;
   });
   t.teardown(() => store.close());
   const [admin, clerk] = [store.admin(), store.clerk()];

@@ -134,8 +134,7 @@ function publish(directory: string, name: string, owner: Owner): void {
 }
 
 function lockedError(directory: string, who: string): ConclaveError {
-  const message = `${directory} is in use by ${who}, or use another directory`;
-  return new ConclaveError('DATA_LOCKED', message);
+  return new ConclaveError('DATA_LOCKED', `${directory} is in use by ${who}`);
 }
 
 function describeHolder(pid: number, isSelf: boolean): string {

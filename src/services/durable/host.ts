@@ -62,7 +62,12 @@ export class Host implements InstanceOwner {
   }
 
   get claimedMachines(): readonly string[] {
-    return this.pool.isDraining ? [] : this.machines;
+    return this.pool.isDraining ? [] : this.currentMachines;
+  }
+
+  /** The machines that no hot reload has replaced. */
+  get currentMachines(): readonly string[] {
+    return this.machines.filter((it) => !this.ports.isSuperseded?.(it));
   }
 
   get freeCapacity(): number {

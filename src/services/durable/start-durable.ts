@@ -1,6 +1,5 @@
-/** `startDurable()`: starts the replicas on worker threads, and a host in the calling thread. */
+/** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
-import { stringOf } from '../../../actors/codec/byte-strings.js';
 import { idOf, type View } from '../../../actors/durable/protocol.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
@@ -11,12 +10,19 @@ import { sleep } from '../../runtime/support/timers.js';
 import type { BackupInfo } from '../../store/backup/backup-file.js';
 import type { BackupDestination } from '../../store/backup/save-backup.js';
 import { type RequestOptions, TIMEOUT_MS_MAX } from '../../store/clients/base-client.js';
-import type { CapacityMonitor } from '../../store/replicas/capacity.js';
-import type { Replicas } from '../../store/replicas/replicas.js';
-import { openStore, type Store } from '../../store/store.js';
+import { directoryIdOf } from '../../store/remote/attach-port.js';
+import {
+  CONNECT_OPTIONS,
+  type ConnectOptions,
+  connectToServers,
+} from '../../store/remote/connect.js';
+import { ownOrAttach } from '../../store/remote/shared-store.js';
+import type { ReplicaHealth } from '../../store/replicas/replica-health.js';
+import type { StoreAccess } from '../../store/store-access.js';
 import { KvStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import { inEmptyContext, withEmptyContext } from './async-context.js';
 import { FAILED, indexPathsOf, RETRYING, type StatePath, SUSPENDED } from './definition.js';
+import { DURABLE_CONTENT } from './durable-content.js';
 import { durableMetrics } from './durable-metrics.js';
 import { type Backend, CALL_OPTIONS, call, checkTimeout, DurableRef } from './durable-ref.js';
 import { Host } from './host.js';
@@ -29,11 +35,13 @@ import {
 } from './options.js';
 import type { HostPorts, HostSettings } from './ports.js';
 import { countsOf, type DeployReport, dryRun, type InstanceCounts, viewsOf } from './queries.js';
+import { registerStart } from './reloads.js';
 import { Sweeper } from './sweeper.js';
 import { copyOf } from './values.js';
 
-const CONTENT = { name: 'durable', module: new URL('./durable-replica.js', import.meta.url) };
-const DURABLE_OPTIONS = { ...STORE_OPTIONS, ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
+const HOST_OPTIONS = { ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
+const DURABLE_OPTIONS = { ...STORE_OPTIONS, ...HOST_OPTIONS };
+const CLIENT_OPTIONS = { ...CONNECT_OPTIONS, ...HOST_OPTIONS, worker: 0 };
 const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, failed: 0, suspended: 0, retrying: 0 };
 const ENDPOINT = 'durable-host';
 /** `close()` waits this long for the store to end the leases. After that, they expire. */
@@ -49,6 +57,15 @@ export interface DurableOptions<M extends Machines = Machines>
   readonly timeoutMs?: number;
   /** Serves the visualizer on 127.0.0.1, at `port` or else at a free port; default false. */
   readonly visualize?: boolean | { readonly port?: number };
+}
+
+/** The options of `connectDurable`. */
+export interface ConnectDurableOptions<M extends Machines = Machines>
+  extends MachineOptions<M>,
+    ConnectOptions,
+    Pick<DurableOptions, 'timeoutMs' | 'visualize'> {
+  /** If false, this process only calls, and workers run the timers and promises; default true. */
+  readonly worker?: boolean;
 }
 
 /** The options of `Durable.create`. `input` is required if the machine requires an input. */
@@ -90,26 +107,52 @@ export interface DurableVisualizer {
   close(): Promise<void>;
 }
 
+type OpenVisualizer = (option: unknown) => Promise<DurableVisualizer | undefined>;
+
 /** Implements `startDurable`. The entry point supplies the visualizer. */
 export async function openDurable<M extends Machines>(
   options: DurableOptions<M>,
-  openVisualizer?: (option: unknown) => Promise<DurableVisualizer | undefined>,
+  openVisualizer?: OpenVisualizer,
 ): Promise<Durable<M>> {
-  const given = (options ?? {}) as DurableOptions;
-  refuseMisspelt('startDurable', given, DURABLE_OPTIONS);
-  const settings = settingsOf(given);
-  checkTimeout(given.timeoutMs);
+  const given = options ?? {};
+  refuseMisspelt('startDurable', given as DurableOptions, DURABLE_OPTIONS);
   const forStore = Object.entries(given).filter(([name]) => Object.hasOwn(STORE_OPTIONS, name));
-  return abortableStart('startDurable', signalOf(given), async () => {
+  const open = () => ownOrAttach(DURABLE_CONTENT, 'worker', Object.fromEntries(forStore));
+  return startHost('startDurable', given, open, openVisualizer);
+}
+
+/** Implements `connectDurable`. */
+export async function openDurableClient<M extends Machines>(
+  options: ConnectDurableOptions<M>,
+  openVisualizer: OpenVisualizer,
+): Promise<Durable<M>> {
+  const given = options ?? {};
+  refuseMisspelt('connectDurable', given as ConnectDurableOptions, CLIENT_OPTIONS);
+  const { worker = true } = given;
+  if (typeof worker !== 'boolean') throw usage(`worker must be a boolean, not ${typeof worker}`);
+  const open = () => connectToServers(DURABLE_CONTENT.name, worker ? 'worker' : 'caller', given);
+  return startHost('connectDurable', { ...given, attach: false }, open, openVisualizer);
+}
+
+function startHost<M extends Machines>(
+  where: string,
+  options: DurableOptions<M>,
+  open: () => Promise<StoreAccess>,
+  openVisualizer: OpenVisualizer | undefined,
+): Promise<Durable<M>> {
+  const settings = settingsOf(options as DurableOptions);
+  checkTimeout(options.timeoutMs);
+  return abortableStart(where, signalOf(options), async () => {
     // Open the port first, so that a port in use fails the start before it creates any files.
-    const visualizer = await openVisualizer?.(given.visualize);
-    const create = async (store: Store) => {
-      return new Durable(store, await store.started, settings, options, visualizer);
-    };
-    return openStore(CONTENT, Object.fromEntries(forStore), create).catch(async (error) => {
-      await visualizer?.close();
+    const visualizer = await openVisualizer?.(options.visualize);
+    let store: StoreAccess | undefined;
+    try {
+      store = await open();
+      return new Durable(store, settings, options, visualizer);
+    } catch (error) {
+      await Promise.allSettled([store?.close(), visualizer?.close()]);
       throw error;
-    });
+    }
   });
 }
 
@@ -124,7 +167,7 @@ export async function openDurable<M extends Machines>(
 export class Durable<M extends Machines = Machines> {
   /** The machines that this process runs. */
   readonly machines: M;
-  /** Controls the replicas, like the result of `startStore`. */
+  /** Controls the replicas, like the result of `startStore`. In a client it fails with `USAGE`. */
   readonly store: Pick<KvStore, 'nodes' | 'network' | 'admin' | 'leader' | 'kill' | 'restart'>;
   /** The URL of the visualizer, with the option `visualize`. It contains a secret token. */
   readonly visualizerAddress: string | undefined;
@@ -134,48 +177,53 @@ export class Durable<M extends Machines = Machines> {
 
   /** @internal */
   constructor(
-    store: Store,
-    capacity: CapacityMonitor,
+    store: StoreAccess,
     settings: HostSettings,
-    { machines, timeoutMs, onError }: DurableOptions<M>,
+    { machines, timeoutMs, onError, attach, dataDir = '' }: DurableOptions<M>,
     visualizer: DurableVisualizer | undefined,
   ) {
-    const { replicas, shards } = store;
     const client = store.client();
-    const endpoint = replicas.system.endpoint(ENDPOINT);
+    const start = attach
+      ? registerStart({ store: `${directoryIdOf(dataDir)}`, machines: Object.keys(machines) })
+      : undefined;
+    let health: ReplicaHealth | undefined;
     const ports: HostPorts = {
       loop: { ...THREAD_LOOP, elapsedMs },
-      address: replicas.system.addressOf(ENDPOINT),
-      shards,
+      address: store.listen(ENDPOINT, (ticket) => host.notified(Number.parseInt(ticket, 10))),
+      shards: store.shards,
+      isSuperseded: start?.isSuperseded,
       request: (shard, kind, bytes, done) => {
         client.shard(shard).requestWithin(kind, bytes, undefined, done);
       },
-      clusterVersion: () => replicas.system.clusterVersion,
+      clusterVersion: () => store.clusterVersion(),
       startJob: (job, checkLease) => job.start(checkLease),
-      onError: errorReporter(onError, replicas),
+      onError: errorReporter(onError, () => health),
     };
     const host = new Host(withEmptyContext(ports), settings);
     const forgetResume = processClock.onResume(() => host.heartbeat());
-    endpoint.onMessage = ({ payload }) => host.notified(Number.parseInt(stringOf(payload), 10));
     this.machines = machines;
-    this.#store = new KvStore(store, capacity);
+    this.#store = new KvStore(store);
     this.store = this.#store;
     this.#backend = {
       host,
       timeoutMs,
-      assertCapacity: capacity.assert,
-      onTimeout: () => replicas.health.callFailed('TIMEOUT'),
+      assertCapacity: store.assertCapacity,
+      onTimeout: () => health?.callFailed('TIMEOUT'),
     };
     const backend = this.#backend;
     this.#sweeper = inEmptyContext(() => new Sweeper(backend, settings));
     const metrics = durableMetrics(host, (machine, options) =>
       countsOf({ backend, machine, options }),
     );
-    replicas.health.collectors.push(metrics);
+    store.withHealth((it) => {
+      health = it;
+      it.collectors.push(metrics);
+    });
     this.visualizerAddress = visualizer?.address;
     visualizer?.show(this as Durable<Machines>);
     const endLeases = async (): Promise<void> => {
       const ended = new AbortController();
+      start?.end();
       this.#sweeper.close();
       inEmptyContext(() => host.close(() => ended.abort()));
       await sleep(LEAVE_MS_MAX, ended);
@@ -261,7 +309,7 @@ export class Durable<M extends Machines = Machines> {
     next: MachineOptions<Next>,
     options?: RequestOptions,
   ): Promise<DeployReport> {
-    refuseMisspelt('checkDeploy', next ?? {}, DURABLE_OPTIONS);
+    refuseMisspelt('checkDeploy', next ?? {}, { ...DURABLE_OPTIONS, ...CLIENT_OPTIONS });
     warnOfUnknownOptions('checkDeploy', options, CALL_OPTIONS);
     return dryRun(this.#backend, settingsOf((next ?? {}) as MachineOptions), options);
   }
@@ -326,7 +374,7 @@ function listed<Snapshot>(host: Host, view: View): { id: string; readonly snapsh
 /** Wraps the user's `onError`, so that an error in that function cannot stop the host. */
 function errorReporter(
   onError: DurableOptions['onError'],
-  replicas: Replicas,
+  health: () => ReplicaHealth | undefined,
 ): HostPorts['onError'] {
   const warned = new Set<string>();
   const warn = ({ code, message }: Pick<ConclaveError, 'code' | 'message'>): void => {
@@ -340,7 +388,7 @@ function errorReporter(
     const { code, machine } = error;
     const message = `an instance reported the error ${code}; onError has the details`;
     const logged = { event: 'statechart_failed', level: 'warn', source: 'durable' } as const;
-    replicas.health.report({ ...logged, message, fields: { code, ...(machine && { machine }) } });
+    health()?.report({ ...logged, message, fields: { code, ...(machine && { machine }) } });
     try {
       (onError ?? warn)(error);
     } catch (thrown) {

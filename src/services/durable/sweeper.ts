@@ -125,7 +125,7 @@ export class Sweeper {
   }
 
   async #announce(): Promise<void> {
-    const { machines, leaseMs } = this.#backend.host;
+    const { currentMachines: machines, leaseMs } = this.#backend.host;
     const unused = await this.#unused;
     const { nowMicros } = await this.#change((deploys, view) => {
       for (const machine of machines) {

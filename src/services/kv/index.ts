@@ -12,6 +12,7 @@ export type { ApplyContext, ReadContext } from '../../../actors/rsm/state-machin
 export type { ShardConfiguration } from '../../../machines/shards/configuration.js';
 export type { Abortable } from '../../runtime/support/aborted.js';
 export type { RequestOptions } from '../../store/clients/base-client.js';
+export type { ConnectOptions } from '../../store/remote/connect.js';
 export type { ReplicaGroupOptions } from '../../store/replicas/options.js';
 export type { MeasuredServer } from '../../store/topology/server-report.js';
 export type {
@@ -38,6 +39,7 @@ export type { CampaignOptions, Election, Leader, Leadership } from './election.j
 export type { AcquireOptions, HeldLock, Lock } from './lock.js';
 export { type KvServer, type KvServerOptions, startKvServer } from './start-kv-server.js';
 export {
+  connectStore,
   type KvStore,
   type StoreClerkOptions,
   type StoreOptions,

@@ -3,17 +3,14 @@
  * released and the waiters leave their queues, so that other clients need not wait for an expiry.
  */
 import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
-import { stringOf } from '../../../actors/codec/byte-strings.js';
 import { performance, sleep } from '../../runtime/support/timers.js';
-import type { ActorSystem } from '../../runtime/system/actor-system.js';
+import type { Notifications } from '../../store/store-access.js';
 
 /** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
 const RELEASE_MS_MAX = 2_000;
 /** A set of claims or sessions is not pruned of expired locks while it is smaller than this. */
 const PRUNE_SIZE_MIN = 64;
 const ENDPOINT = 'lock-waiters';
-
-type LockSystem = Pick<ActorSystem, 'endpoint' | 'addressOf' | 'clusterVersion'>;
 
 /** A held lock, or a pending attempt to get one. */
 export interface LockClaim {
@@ -28,14 +25,14 @@ export class LockHub {
   /** The sessions that have claims. */
   readonly sessions = new Set<LockSession>();
   readonly #waiters = new Map<string, () => void>();
-  readonly #system: LockSystem | undefined;
+  readonly #notifications: Notifications | undefined;
   #address: string | undefined;
   #pruneSize = PRUNE_SIZE_MIN;
   #isClosed = false;
 
-  /** Without a system, waiters receive no notifications and rely on their heartbeats. */
-  constructor(system?: LockSystem) {
-    this.#system = system;
+  /** Without notifications, waiters rely on their heartbeats. */
+  constructor(notifications?: Notifications) {
+    this.#notifications = notifications;
   }
 
   get isClosed(): boolean {
@@ -44,15 +41,12 @@ export class LockHub {
 
   /** Whether all replicas know the commands of a lock's queue. Those of release 0.1.0 do not. */
   get canQueue(): boolean {
-    return this.#system?.clusterVersion !== CLUSTER_VERSION_1;
+    return this.#notifications?.clusterVersion() !== CLUSTER_VERSION_1;
   }
 
   /** Where the leader sends notifications. The endpoint is opened for the first waiter. */
   get address(): string {
-    if (this.#address === undefined && this.#system !== undefined) {
-      this.#system.endpoint(ENDPOINT).onMessage = ({ payload }) => this.wake(stringOf(payload));
-      this.#address = this.#system.addressOf(ENDPOINT);
-    }
+    this.#address ??= this.#notifications?.listen(ENDPOINT, (ticket) => this.wake(ticket));
     return this.#address ?? '';
   }
 

@@ -11,6 +11,7 @@ import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
+import { notificationsOf } from '../../store/store-access.js';
 import { Clerk, type ClerkOptions } from './clerk.js';
 import { groupRouter } from './key-router.js';
 import type { SingleInput } from './kv-single.js';
@@ -66,7 +67,7 @@ export class KvServer {
 
   constructor(system: ActorSystem, sessionTtlMicros: number) {
     this.#system = system;
-    this.#locks = new LockHub(system);
+    this.#locks = new LockHub(notificationsOf(system));
     this.#sessionTtlMicros = sessionTtlMicros;
   }
 

@@ -3,20 +3,24 @@
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
-import type { CapacityMonitor } from '../../store/replicas/capacity.js';
+import {
+  CONNECT_OPTIONS,
+  type ConnectOptions,
+  connectToServers,
+} from '../../store/remote/connect.js';
+import { ownOrAttach } from '../../store/remote/shared-store.js';
 import {
   type CapacityOptions,
   GROUP_OPTIONS,
   type ReplicaGroupOptions,
 } from '../../store/replicas/options.js';
-import { openStore, type Store } from '../../store/store.js';
+import type { StoreAccess } from '../../store/store-access.js';
 import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
 import { Clerk, type ClerkOptions } from './clerk.js';
 import { type KeyRouter, shardRouter } from './key-router.js';
+import { KV_CONTENT } from './kv-content.js';
 import { LockHub } from './lock-session.js';
-
-const CONTENT = { name: 'kv', module: new URL('./kv-replica.js', import.meta.url) };
 
 /** The options of `startStore`. */
 export interface StoreOptions
@@ -42,6 +46,11 @@ export interface StoreOptions
    * 8. Replicas of one group never share a thread, so there may be more.
    */
   readonly threads?: number;
+  /**
+   * Shares `dataDir` among the processes of one OS user. The first runs the replicas. The others
+   * are its clients, and one of them takes over when it exits. Default false.
+   */
+  readonly attach?: boolean;
 }
 
 export const STORE_OPTIONS: NamesOf<StoreOptions> = {
@@ -50,6 +59,7 @@ export const STORE_OPTIONS: NamesOf<StoreOptions> = {
   shards: 0,
   balanceMs: 0,
   threads: 0,
+  attach: 0,
   diskSpace: 0,
   maxMemory: 0,
   ...JOIN_OPTIONS,
@@ -68,8 +78,24 @@ export const STORE_OPTIONS: NamesOf<StoreOptions> = {
  */
 export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
   refuseMisspelt('startStore', options, STORE_OPTIONS);
-  return abortableStart('startStore', signalOf(options), () => {
-    return openStore(CONTENT, options, async (store) => new KvStore(store, await store.started));
+  return abortableStart('startStore', signalOf(options), async () => {
+    return new KvStore(await ownOrAttach(KV_CONTENT, 'caller', options));
+  });
+}
+
+/**
+ * Connects to servers that run `startStore` with `join`. This process runs no replicas, so the
+ * methods that control them fail with `USAGE`. Rejects with `UNREACHABLE` or `REFUSED`.
+ *
+ * @example
+ * const store = await connectStore({ servers: ['a:6370', 'b:6370'], certs: 'certs/apps/shop' });
+ * await store.clerk().put('k', 'v');
+ * await store.close();
+ */
+export async function connectStore(options: ConnectOptions): Promise<KvStore> {
+  refuseMisspelt('connectStore', options, CONNECT_OPTIONS);
+  return abortableStart('connectStore', signalOf(options), async () => {
+    return new KvStore(await connectToServers(KV_CONTENT.name, 'caller', options ?? {}));
   });
 }
 
@@ -93,17 +119,17 @@ export interface StoreClerkOptions extends ClerkOptions {
  * await store.close();
  */
 export class KvStore extends StoreHandle {
-  readonly #store: Store;
+  readonly #store: StoreAccess;
   readonly #host: { readonly assertCapacity: () => void; readonly locks: LockHub };
   /** The router that all clerks share, except those with their own endpoint. */
   #shared: KeyRouter | undefined;
 
   /** @internal */
-  constructor(store: Store, capacity: CapacityMonitor) {
+  constructor(store: StoreAccess) {
     super(store);
-    const locks = new LockHub(store.replicas.system);
+    const locks = new LockHub(store);
     this.#store = store;
-    this.#host = { assertCapacity: capacity.assert, locks };
+    this.#host = { assertCapacity: store.assertCapacity, locks };
     const releaseLocks = () => {
       const [hasLocks, released] = [locks.sessions.size > 0, locks.close()];
       return hasLocks ? released : undefined;
@@ -129,14 +155,14 @@ export class KvStore extends StoreHandle {
    * Throws `USAGE` if the store is not sharded.
    */
   admin(options: AdminOptions = {}): ShardAdmin {
-    return this.#store.admin(options);
+    return this.#store.local().admin(options);
   }
 
   /** The name of a group's leader, by default the first group's. Group 0 is the controller. */
   leader(options?: Abortable): Promise<string>;
   leader(gid: number | undefined, options?: Abortable): Promise<string>;
-  leader(first?: number | Abortable, second?: Abortable): Promise<string> {
+  async leader(first?: number | Abortable, second?: Abortable): Promise<string> {
     const [gid, options] = typeof first === 'object' ? [undefined, first] : [first, second];
-    return this.#store.leader(gid, options);
+    return this.#store.local().leader(gid, options);
   }
 }

@@ -81,13 +81,19 @@ export class CapacityMonitor {
   readonly assert = (): void => {
     const failure = this.#options.failure?.();
     if (failure !== undefined) throw failure;
+    const { shortage } = this;
+    if (shortage === undefined) return;
+    this.#options.onRefused?.(shortage.code);
+    throw new ConclaveError(shortage.code, shortage.message);
+  };
+
+  /** Why writes that add data are refused, if they are. */
+  get shortage(): { code: 'MEMORY_FULL' | 'DISK_FULL'; message: string } | undefined {
     const memoryMessage = this.#options.memoryWarning ? undefined : this.#memoryMessage;
     const message = memoryMessage ?? this.#diskMessage;
-    if (message === undefined) return;
-    const code = memoryMessage === undefined ? 'DISK_FULL' : 'MEMORY_FULL';
-    this.#options.onRefused?.(code);
-    throw new ConclaveError(code, message);
-  };
+    if (message === undefined) return undefined;
+    return { code: memoryMessage === undefined ? 'DISK_FULL' : 'MEMORY_FULL', message };
+  }
 
   get remedy(): string | undefined {
     return this.#options.remedy;

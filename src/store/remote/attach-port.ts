@@ -1,0 +1,76 @@
+/**
+ * The loopback port at which other processes attach to the owner of a data directory. The owner
+ * writes the port and two random secrets to a file that only its OS user can read. A client sends
+ * the `token`. The owner answers with the `proof`, because after its crash any program may listen
+ * on that port.
+ */
+import { createHash, randomUUID, timingSafeEqual } from 'node:crypto';
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
+import { writeFileAtomic } from '../../runtime/storage/atomic-file.js';
+import { PRIVATE_FILE } from '../../runtime/storage/file-modes.js';
+import { removeFile } from '../../runtime/storage/held-files.js';
+import { storageError } from '../../runtime/support/errors.js';
+import type { Store } from '../store.js';
+import type { ClientRelay } from './client-relay.js';
+import type { Candidate } from './remote-store.js';
+
+const FILE = 'attach.json';
+const HOST = '127.0.0.1';
+
+/** Differs between a directory and its copy. Undefined if the directory does not exist. */
+export function directoryIdOf(dataDir: string): string | undefined {
+  const stats = statSync(dataDir, { bigint: true, throwIfNoEntry: false });
+  return stats && `${stats.dev}:${stats.ino}`;
+}
+
+/** Listens until the store stops. Rejects with `LISTEN` or `STORAGE`. */
+export async function openAttachPort(
+  store: Store,
+  relay: ClientRelay,
+  dataDir: string,
+): Promise<void> {
+  const [token, proof, path] = [randomUUID(), randomUUID(), join(dataDir, FILE)];
+  const listener = await new SocketTransport(undefined).listen({ host: HOST, port: 0 }, (it) => {
+    return relay.accept(it.connection, (given) => {
+      if (!timingSafeEqual(digestOf(given), digestOf(token))) return undefined;
+      it.admitClient?.();
+      return proof;
+    });
+  });
+  const { lifecycle } = store.replicas;
+  lifecycle.onStateChange(() => {
+    if (lifecycle.state !== 'draining') return;
+    listener.close();
+    try {
+      if (readAttachPort(dataDir)?.token === token) removeFile(path);
+    } catch {
+      // A stale file is harmless, as after a crash.
+    }
+  });
+  const content = { port: listener.port, token, proof, directory: directoryIdOf(dataDir) };
+  try {
+    writeFileAtomic(path, [Buffer.from(JSON.stringify(content))], PRIVATE_FILE);
+  } catch (cause) {
+    throw storageError(`${path} cannot be written`, cause);
+  }
+}
+
+/** The port of the directory's last owner, if this OS user may use it. */
+export function readAttachPort(dataDir: string): Candidate | undefined {
+  try {
+    const path = join(dataDir, FILE);
+    const { uid } = statSync(path);
+    const { port, token, proof, directory } = JSON.parse(readFileSync(path, 'utf8'));
+    const isOwn = directory === directoryIdOf(dataDir) && uid === (process.geteuid?.() ?? uid);
+    if (!isOwn || port !== (port & 0xffff)) return undefined;
+    return { host: HOST, port, token: String(token), proof: String(proof) };
+  } catch {
+    return undefined;
+  }
+}
+
+function digestOf(text: string): Buffer {
+  return createHash('sha256').update(text).digest();
+}

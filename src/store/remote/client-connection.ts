@@ -1,0 +1,129 @@
+/** A server's end of one client's connection. It holds all that the server keeps for the client. */
+import { createHash } from 'node:crypto';
+import { clientAddress } from '../../../actors/client-address.js';
+import { MalformedMessage } from '../../../actors/codec/fields.js';
+import type { Address } from '../../../actors/ports.js';
+import { UNSENT_BYTES_MAX } from '../../runtime/gateway/client-tunnel.js';
+import { BadFrame, FrameReader } from '../../runtime/gateway/frames.js';
+import type { Connection, ConnectionHandler } from '../../runtime/gateway/transport.js';
+import {
+  CLIENT_PROTOCOL,
+  clientFrame,
+  messageIn,
+  type RelayedCall,
+  TO_CLIENT,
+  TO_SERVER,
+  type ToClient,
+  type ToServer,
+} from './client-protocol.js';
+
+/** A larger frame closes the connection. The largest command has 15 MiB. */
+const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
+/** A call beyond these limits on the calls in flight gets an empty reply, and is sent again. */
+const CALLS_MAX = 1_024;
+const CALL_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
+/** A client that sends nothing for this many heartbeats is disconnected. */
+const SILENT_TICKS_MAX = 20;
+const NO_REPLY = new Uint8Array(0);
+
+export interface ConnectionOwner {
+  /** Returns a `welcome` or a refusal. */
+  greet(address: Address, token: string): ToClient;
+  /** Calls `done` once, or throws `MalformedMessage`. */
+  relay(call: RelayedCall, address: Address, done: (reply?: Uint8Array) => void): void;
+  closed(): void;
+}
+
+export class ClientConnection implements ConnectionHandler {
+  /** Set while the client is accepted. */
+  address: Address | undefined;
+  readonly #connection: Connection;
+  readonly #owner: ConnectionOwner;
+  readonly #reader = new FrameReader((body) => this.#handle(messageIn(TO_SERVER, body)));
+  readonly #inFlight = { calls: 0, bytes: 0 };
+  #silentTicks = 0;
+  #hasEnded = false;
+
+  constructor(connection: Connection, owner: ConnectionOwner) {
+    this.#connection = connection;
+    this.#owner = owner;
+  }
+
+  received(bytes: Buffer): void {
+    if (this.#hasEnded) return;
+    if (this.address !== undefined) this.#silentTicks = 0;
+    try {
+      this.#reader.read(bytes);
+    } catch (error) {
+      if (!(error instanceof BadFrame || error instanceof MalformedMessage)) throw error;
+      this.#refuse(`it received an invalid request (${error.message})`);
+    }
+  }
+
+  drained(): void {}
+
+  closed(): void {
+    this.address = undefined;
+    this.#owner.closed();
+  }
+
+  /** Does nothing unless the client is accepted. */
+  send(message: ToClient): void {
+    if (this.address === undefined) return;
+    if (this.#connection.waitingBytes > UNSENT_BYTES_MAX) this.destroy();
+    else this.#connection.write([clientFrame(TO_CLIENT, message)]);
+  }
+
+  tick(): void {
+    if (++this.#silentTicks > SILENT_TICKS_MAX) this.destroy();
+  }
+
+  destroy(): void {
+    this.#hasEnded = true;
+    this.address = undefined;
+    this.#connection.destroy();
+  }
+
+  #handle(message: ToServer): void {
+    if (this.#hasEnded) return;
+    if (this.address === undefined) this.#handshake(message);
+    else if (message.type === 'call') this.#call(message, this.address);
+  }
+
+  #handshake(hello: ToServer): void {
+    if (hello.type !== 'hello') throw new BadFrame('expected a hello');
+    if (hello.protocol !== CLIENT_PROTOCOL) throw new BadFrame(`protocol ${hello.protocol}`);
+    const id = createHash('sha256').update(hello.secret).digest('base64url').slice(0, 22);
+    const address = clientAddress(hello.role, id);
+    const greeting = this.#owner.greet(address, hello.token);
+    if (greeting.type === 'welcome') {
+      this.address = address;
+      this.#reader.limitBytes = REQUEST_BYTES_MAX;
+      this.send(greeting);
+    } else this.#end(greeting);
+  }
+
+  #call(call: RelayedCall, address: Address): void {
+    const [inFlight, id, sizeBytes] = [this.#inFlight, call.id, call.payload.length];
+    const done = (payload: Uint8Array = NO_REPLY): void => {
+      inFlight.calls--;
+      inFlight.bytes -= sizeBytes;
+      this.send({ type: 'reply', id, payload });
+    };
+    inFlight.calls++;
+    inFlight.bytes += sizeBytes;
+    if (inFlight.calls > CALLS_MAX || inFlight.bytes > CALL_BYTES_MAX) done();
+    else this.#owner.relay(call, address, done);
+  }
+
+  #refuse(problem: string): void {
+    const reason = `${problem}: use the servers' release of Conclave in the client`;
+    this.#end({ type: 'refused', reason, isFinal: true });
+  }
+
+  #end(last: ToClient): void {
+    if (!this.#hasEnded) this.#connection.end(clientFrame(TO_CLIENT, last));
+    this.#hasEnded = true;
+    this.address = undefined;
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * The messages between a remote client and the server that relays its requests. Each is one frame
+ * of the type `CLIENT`. docs/inside/clients.md describes the protocol.
+ */
+import { ByteWriter } from '../../../actors/codec/bytes.js';
+import { MalformedMessage } from '../../../actors/codec/fields.js';
+import {
+  count,
+  decode,
+  flag,
+  list,
+  oneOf,
+  type Schema,
+  struct,
+  text,
+  u32,
+  union,
+  type ValueOf,
+  view,
+} from '../../../actors/codec/schema.js';
+import { BadFrame, CLIENT, LENGTH_BYTES } from '../../runtime/gateway/frames.js';
+
+/** Raise this when a client of this release could no longer work with the servers. */
+export const CLIENT_PROTOCOL = 1;
+/** Both ends send a message at this interval, so that each can detect a dead connection. */
+export const HEARTBEAT_MS = 500;
+
+export const TO_SERVER = union('a client message', {
+  /** The client's address is a hash of `secret`. Only an attach port asks for `token`. */
+  hello: [0, struct({ protocol: u32, role: oneOf('worker', 'caller'), secret: text, token: text })],
+  ping: [1, struct({})],
+  call: [
+    2,
+    struct({
+      id: count,
+      to: text,
+      kind: oneOf('rsmSubmit', 'rsmRead'),
+      timeoutMs: count,
+      payload: view,
+    }),
+  ],
+});
+
+const WELCOME = struct({
+  address: text,
+  /** An attach port's proof that it belongs to the owner of the data directory. */
+  proof: text,
+  cluster: text,
+  content: text,
+  shards: u32,
+  isSharded: flag,
+  sessionTtlMicros: count,
+});
+
+const STATUS = struct({
+  /** The replicas of the controller, or of an unsharded store. */
+  nodes: list(text),
+  clusterVersion: u32,
+  /** Has one item while writes that add data are refused. */
+  shortages: list(struct({ code: oneOf('MEMORY_FULL', 'DISK_FULL'), message: text })),
+});
+
+export const TO_CLIENT = union('a server message', {
+  /** `isFinal` says that another attempt would be refused too. */
+  refused: [0, struct({ reason: text, isFinal: flag })],
+  welcome: [1, struct({ welcome: WELCOME, status: STATUS })],
+  status: [2, struct({ status: STATUS })],
+  /** An empty payload means that the replica did not reply. */
+  reply: [3, struct({ id: count, payload: view })],
+  notification: [4, struct({ ticket: text })],
+});
+
+export type ToServer = ValueOf<typeof TO_SERVER>;
+export type ToClient = ValueOf<typeof TO_CLIENT>;
+export type RelayedCall = Extract<ToServer, { type: 'call' }>;
+export type Welcome = ValueOf<typeof WELCOME>;
+export type ServerStatus = ValueOf<typeof STATUS>;
+
+export function clientFrame<T>(schema: Schema<T>, message: NoInfer<T>): Uint8Array {
+  const writer = new ByteWriter().u32(0).u8(CLIENT);
+  schema.write(writer, message);
+  const frame = writer.finishInPlace();
+  new ByteWriter(frame).u32(frame.length - LENGTH_BYTES);
+  return frame;
+}
+
+/** Decodes a frame's body. Throws `BadFrame`. */
+export function messageIn<T>(schema: Schema<T>, body: Buffer): T {
+  if (body[0] !== CLIENT) throw new BadFrame(`a frame of type ${body[0]}`);
+  try {
+    // This copies the body. Decoders rely on `slice` to copy, which that of a Buffer does not.
+    return decode(schema, new Uint8Array(body.subarray(1)));
+  } catch (error) {
+    throw error instanceof MalformedMessage ? new BadFrame(error.message) : error;
+  }
+}

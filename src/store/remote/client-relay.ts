@@ -1,0 +1,171 @@
+/**
+ * Serves remote clients on the main thread. It relays their checked requests to the replicas, and
+ * the leaders' notifications to the clients. Sessions and retries stay in the client, so a client
+ * can continue at any other server.
+ */
+import { ALL_WORKERS, CLIENTS, isCaller } from '../../../actors/client-address.js';
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
+import type { Address, Envelope } from '../../../actors/ports.js';
+import type { Connection, ConnectionHandler } from '../../runtime/gateway/transport.js';
+import type { Endpoint } from '../../runtime/host/endpoint.js';
+import { serverAddress, splitAddress } from '../../runtime/router/server-address.js';
+import { clearInterval, queueMicrotask, setInterval } from '../../runtime/support/timers.js';
+import type { Store } from '../store.js';
+import { ClientConnection } from './client-connection.js';
+import {
+  HEARTBEAT_MS,
+  type RelayedCall,
+  type ServerStatus,
+  type ToClient,
+} from './client-protocol.js';
+import { type CallTarget, checkedPayload, type OperationCheck } from './request-check.js';
+
+/** A server with this many clients refuses the next one, which then tries another server. */
+const CLIENTS_MAX = 10_000;
+const CALL_TIMEOUT_MS_MAX = 120_000;
+
+/** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
+type Authenticate = (token: string) => string | undefined;
+
+export class ClientRelay {
+  /** Receives the notifications for `ALL_WORKERS`, in a process that is a worker itself. */
+  onWork: (ticket: string) => void = () => {};
+  readonly #store: Store;
+  readonly #check: OperationCheck;
+  readonly #endpoint: Endpoint;
+  readonly #clients = new Set<ClientConnection>();
+  /** It runs only while a client is connected. */
+  #heartbeat: NodeJS.Timeout | undefined;
+  #whyCutOff: string | undefined;
+  #wasShort = false;
+
+  constructor(store: Store, check: OperationCheck) {
+    const { replicas } = store;
+    const { events } = replicas;
+    this.#store = store;
+    this.#check = check;
+    this.#endpoint = replicas.system.endpoint(CLIENTS);
+    this.#endpoint.onMessage = (message) => this.#notify(message);
+    replicas.addDeathListener(this.#endpoint);
+    replicas.health.collectors.push({
+      collect: (add) => add('remote_clients', this.#clients.size),
+    });
+    events.on('cutOff', (reason) => {
+      this.#whyCutOff = reason;
+      if (reason !== undefined) this.#disconnectAll();
+    });
+    // The monitor emits these events just before it decides whether to refuse writes.
+    const checkCapacity = (): void => queueMicrotask(() => this.#reportShortage());
+    events.on('memory', checkCapacity).on('disk', checkCapacity);
+    replicas.lifecycle.onStateChange(() => {
+      if (replicas.lifecycle.isStopping) this.#disconnectAll();
+    });
+  }
+
+  accept(connection: Connection, authenticate: Authenticate = () => ''): ConnectionHandler {
+    const client: ClientConnection = new ClientConnection(connection, {
+      greet: (address, token) => this.#greet(address, authenticate(token)),
+      relay: (call, address, done) => this.#relay(call, address, done),
+      closed: () => {
+        this.#clients.delete(client);
+        if (this.#clients.size === 0) clearInterval(this.#heartbeat);
+      },
+    });
+    if (this.#clients.size === 0) this.#heartbeat = setInterval(() => this.#tick(), HEARTBEAT_MS);
+    this.#clients.add(client);
+    return client;
+  }
+
+  #greet(address: Address, proof: string | undefined): ToClient {
+    const reason = this.#whyUnavailable();
+    if (proof === undefined) return { type: 'refused', reason: 'wrong token', isFinal: false };
+    if (reason !== undefined) return { type: 'refused', reason, isFinal: false };
+    const { cluster = '', ...description } = this.#store.topology.description;
+    const { sessionTtlMicros } = this.#store.replicas.rsm;
+    const welcome = { ...description, cluster, address, proof, sessionTtlMicros };
+    return { type: 'welcome', welcome, status: this.#status() };
+  }
+
+  #whyUnavailable(): string | undefined {
+    const { system, lifecycle } = this.#store.replicas;
+    if (lifecycle.isStopping) return 'it is stopping';
+    if (this.#clients.size > CLIENTS_MAX) return `it already has ${CLIENTS_MAX} clients`;
+    if (system.clusterVersion > CLUSTER_VERSION_2) return lifecycle.conflict ?? this.#whyCutOff;
+    return 'its cluster has not finished upgrading: upgrade every server first';
+  }
+
+  #status(): ServerStatus {
+    const { layout, system, capacity } = this.#store.replicas;
+    return {
+      nodes: (layout.controllers ?? layout.nodes).map(layout.addressOf),
+      clusterVersion: system.clusterVersion,
+      shortages: capacity?.shortage ? [capacity.shortage] : [],
+    };
+  }
+
+  #tick(): void {
+    for (const client of this.#clients) client.tick();
+    if (this.#store.replicas.lifecycle.conflict === undefined) this.#sendStatus();
+    else this.#disconnectAll();
+  }
+
+  #reportShortage(): void {
+    const isShort = this.#store.replicas.capacity?.shortage !== undefined;
+    if (isShort !== this.#wasShort) this.#sendStatus();
+    this.#wasShort = isShort;
+  }
+
+  #sendStatus(): void {
+    const status = this.#status();
+    for (const client of this.#clients) client.send({ type: 'status', status });
+  }
+
+  #disconnectAll(): void {
+    for (const client of this.#clients) client.destroy();
+  }
+
+  #relay(call: RelayedCall, address: Address, done: (reply?: Uint8Array) => void): void {
+    const { to, kind } = call;
+    const { replicas, shards } = this.#store;
+    const target = this.#targetOf(to);
+    if (target === undefined || replicas.isDead(to)) {
+      done();
+      return;
+    }
+    const payload = checkedPayload(call, target, { address, shards }, this.#check);
+    const timeoutMs = Math.min(call.timeoutMs, CALL_TIMEOUT_MS_MAX);
+    this.#endpoint.call(
+      { to, kind, payload, timeoutMs },
+      { resolve: (reply) => done(reply.payload), reject: () => done() },
+    );
+  }
+
+  /** Undefined for anything but a replica. A client may still know one that has been removed. */
+  #targetOf(to: Address): CallTarget | undefined {
+    const { controllers, nodes, addressOf } = this.#store.replicas.layout;
+    const node = nodes.find((it) => addressOf(it) === to);
+    if (node === undefined) return undefined;
+    if (controllers === undefined) return 'unsharded';
+    return controllers.includes(node) ? 'controller' : 'group';
+  }
+
+  /** The leader's server passes a notification to the other servers, unless it has the client. */
+  #notify({ from, kind, payload }: Envelope): void {
+    const text = stringOf(payload);
+    const [to = ''] = text.split(' ', 1);
+    const ticket = text.slice(to.length + 1);
+    const isForAll = to === ALL_WORKERS;
+    if (isForAll) this.onWork(ticket);
+    const receivers = [...this.#clients].filter(({ address = '' }) => {
+      return isForAll ? !isCaller(address) : address === to;
+    });
+    for (const client of receivers) client.send({ type: 'notification', ticket });
+    const { replicas, topology } = this.#store;
+    if (topology.description.cluster === undefined || splitAddress(from)?.name === CLIENTS) return;
+    if (!isForAll && receivers.length > 0) return;
+    for (const peer of replicas.system.servers.peerNames) {
+      this.#endpoint.send({ to: CLIENTS + serverAddress(peer), kind, payload: bytesOf(text) });
+    }
+  }
+}

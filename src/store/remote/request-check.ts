@@ -1,0 +1,113 @@
+/**
+ * Validates the requests of remote clients. Replicas trust their senders, so a server relays only
+ * operations on the content of a shard, and the query for the newest shard configuration.
+ */
+import { randomBytes } from 'node:crypto';
+import { MalformedMessage } from '../../../actors/codec/fields.js';
+import type { Address } from '../../../actors/ports.js';
+import { SECRET_SESSIONS } from '../../../actors/rsm/sessions.js';
+import {
+  checkEntry,
+  decodeQueries,
+  encodeCommands,
+  encodeOpenSecretSession,
+  readEntry,
+} from '../../../actors/rsm/wire.js';
+import { encodeQuery, NEWEST } from '../../../actors/shards/controller-commands.js';
+import {
+  decodeGroupCommand,
+  decodeGroupQuery,
+  encodeOperate,
+} from '../../../actors/shards/group-commands.js';
+import type { RelayedCall } from './client-protocol.js';
+
+/** The sender of a command or query, and the shard that it is for. */
+export interface RequestOrigin {
+  readonly address: Address;
+  readonly shard: number;
+  readonly shards: number;
+}
+
+/** Checks one command or query of a content. Throws `MalformedMessage`. */
+export type OperationCheck = (bytes: Uint8Array, origin: RequestOrigin) => void;
+
+/** The kind of replica that a call is for. */
+export type CallTarget = 'controller' | 'group' | 'unsharded';
+
+const CONFIGURATION_QUERY = Buffer.from(encodeQuery(NEWEST));
+
+/** Throws `MalformedMessage` with this description unless the condition holds. */
+export function ensure(condition: boolean, problem: string): asserts condition {
+  if (!condition) throw new MalformedMessage(problem);
+}
+
+/** Returns the payload to relay. Throws `MalformedMessage`. */
+export function checkedPayload(
+  { kind, payload }: Pick<RelayedCall, 'kind' | 'payload'>,
+  target: CallTarget,
+  sender: Omit<RequestOrigin, 'shard'>,
+  check: OperationCheck,
+): Uint8Array {
+  const checkFor = (shard: number): ((bytes: Uint8Array) => void) => {
+    ensure(shard < sender.shards, `there is no shard ${shard}`);
+    const origin = { ...sender, shard };
+    return (bytes) => check(bytes, origin);
+  };
+  if (kind === 'rsmSubmit') {
+    ensure(target !== 'controller', 'a command for the controller');
+    const entry =
+      target === 'group' ? groupEntry(payload, checkFor) : shardEntry(payload, checkFor(0));
+    checkEntry(entry);
+    return entry;
+  }
+  for (const bytes of decodeQueries(payload)) {
+    if (target === 'controller') ensure(CONFIGURATION_QUERY.equals(bytes), 'an admin query');
+    else if (target === 'unsharded') checkFor(0)(bytes);
+    else {
+      const query = decodeGroupQuery(bytes);
+      ensure(query.type === 'ask', 'an admin query');
+      decodeQueries(query.queries).forEach(checkFor(query.shard));
+    }
+  }
+  return payload;
+}
+
+function groupEntry(
+  entry: Uint8Array,
+  checkFor: (shard: number) => (command: Uint8Array) => void,
+): Uint8Array {
+  const commands: [number, Uint8Array][] = [];
+  readEntry(entry, {
+    begin: () => {},
+    open: () => {},
+    batch: () => true,
+    command: (_, bytes) => {
+      const it = decodeGroupCommand(bytes);
+      ensure(it.type === 'operate', 'an admin command');
+      commands.push([0, encodeOperate(it.shard, shardEntry(it.entry, checkFor(it.shard)))]);
+    },
+  });
+  ensure(commands.length > 0, 'an entry without commands');
+  return encodeCommands({ session: 0, first: 0, commands });
+}
+
+/** A client gets only sessions with random ids, so it cannot use the session of another. */
+function shardEntry(entry: Uint8Array, check: (command: Uint8Array) => void): Uint8Array {
+  let checked: Uint8Array | undefined;
+  readEntry(entry, {
+    begin: (timeMicros) => ensure(timeMicros === 0, 'an entry with a timestamp'),
+    open: () => {
+      checked = encodeOpenSecretSession(Number(randomBytes(8).readBigUInt64LE() >> 12n));
+    },
+    batch: (session) => {
+      ensure(session === 0 || session >= SECRET_SESSIONS, "a server's session");
+      return true;
+    },
+    command: (_, command) => {
+      check(command);
+      checked = entry;
+    },
+  });
+  ensure(checked !== undefined, 'an entry without commands');
+  return checked;
+}

@@ -1,0 +1,114 @@
+/**
+ * Opens a store that other processes may use: through the peer port of a cluster member, or with
+ * the option `attach`. The lock of the data directory decides which process runs the replicas.
+ */
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import type { ClientRole } from '../../../actors/client-address.js';
+import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
+import { VERSION_FILE } from '../../runtime/storage/data-directory.js';
+import { signalOf } from '../../runtime/support/aborted.js';
+import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
+import { performance } from '../../runtime/support/timers.js';
+import type { Content } from '../replicas/options.js';
+import { type OpenStoreOptions, openStore, type Store } from '../store.js';
+import { localAccess, type StoreAccess } from '../store-access.js';
+import { directoryIdOf, openAttachPort, readAttachPort } from './attach-port.js';
+import { ClientRelay } from './client-relay.js';
+import { backOff, CONNECT_TIMEOUT_MS, RemoteStore } from './remote-store.js';
+import type { OperationCheck } from './request-check.js';
+
+/** A content that remote clients can use. */
+export interface SharedContent extends Content {
+  readonly check: OperationCheck;
+}
+
+type SharedOptions = OpenStoreOptions & { readonly attach?: boolean };
+
+/** Starts the replicas in this process, and serves clients. Rejects like `openStore`. */
+export function ownStore(content: SharedContent, options: SharedOptions): Promise<StoreAccess> {
+  return openStore(content, options, async (store) => {
+    const isMember = options.join !== undefined;
+    if (!isMember && !options.attach) return localAccess(store, await store.started);
+    const relay = new ClientRelay(store, content.check);
+    // An attached process has no other server to try, so it may connect during the start.
+    if (options.attach) await openAttachPort(store, relay, resolve(options.dataDir as string));
+    const access = localAccess(store, await store.started);
+    if (isMember) store.replicas.system.servers.acceptClient = (it) => relay.accept(it);
+    const listen: StoreAccess['listen'] = (name, listener) => {
+      relay.onWork = listener;
+      return access.listen(name, listener);
+    };
+    return { ...access, listen };
+  });
+}
+
+/** Like `ownStore`. With `attach`, a locked directory makes this process a client of its owner. */
+export async function ownOrAttach(
+  content: SharedContent,
+  role: ClientRole,
+  given: SharedOptions,
+): Promise<StoreAccess> {
+  const { attach = false } = given;
+  if (typeof attach !== 'boolean') throw usage(`attach must be a boolean, not ${typeof attach}`);
+  if (!attach) return ownStore(content, given).catch(withAttachAdvice);
+  if (typeof given.dataDir !== 'string')
+    throw usage('attach needs the dataDir to share: set dataDir');
+  const dataDir = resolve(given.dataDir);
+  const options = { ...given, dataDir };
+  let directoryId: string | undefined;
+  const remote = new RemoteStore({
+    content: content.name,
+    role,
+    transport: new SocketTransport(undefined),
+    candidates: () => {
+      if (directoryId !== undefined) assertSameDirectory(dataDir, directoryId);
+      return [readAttachPort(dataDir) ?? []].flat();
+    },
+    takeOver: (signal) => takeOver(content, { ...options, signal }),
+  });
+  const signal = signalOf(options);
+  const endMs = performance.now() + CONNECT_TIMEOUT_MS;
+  for (let round = 0; ; round++) {
+    const failure = await remote.connect(signal);
+    if (failure === undefined) break;
+    signal?.throwIfAborted();
+    try {
+      return await ownStore(content, options);
+    } catch (error) {
+      // The owner may be about to open its attach port, or to release the directory.
+      if (!hasCode(error, 'DATA_LOCKED') || performance.now() > endMs) withAttachAdvice(error);
+    }
+    if (failure.code === 'REFUSED') throw failure;
+    await backOff(round, signal);
+  }
+  directoryId = directoryIdOf(dataDir);
+  return remote;
+}
+
+function withAttachAdvice(cause: unknown): never {
+  if (!hasCode(cause, 'DATA_LOCKED')) throw cause;
+  const remedy =
+    'or share the store: pass attach: true in every start, as one OS user; ' +
+    'if that process is a cluster server, use connectDurable or connectStore';
+  throw new ConclaveError('DATA_LOCKED', `${messageOf(cause)}, ${remedy}`, { cause });
+}
+
+async function takeOver(
+  content: SharedContent,
+  options: SharedOptions,
+): Promise<Store | undefined> {
+  try {
+    return (await ownStore(content, options)).local();
+  } catch (error) {
+    if (hasCode(error, 'DATA_LOCKED')) return undefined;
+    throw error;
+  }
+}
+
+/** A takeover must not continue with a new, empty store. */
+function assertSameDirectory(dataDir: string, id: string): void {
+  if (directoryIdOf(dataDir) === id && existsSync(join(dataDir, VERSION_FILE))) return;
+  const message = `${dataDir} was deleted or replaced while in use: restart this process`;
+  throw new ConclaveError('DATA_MISSING', message);
+}

@@ -1,0 +1,47 @@
+/** The parts of a store that clerks and durable statecharts use, with or without local replicas. */
+import { stringOf } from '../../actors/codec/byte-strings.js';
+import type { ActorSystem } from '../runtime/system/actor-system.js';
+import type { CapacityMonitor } from './replicas/capacity.js';
+import type { ReplicaHealth } from './replicas/replica-health.js';
+import type { Store } from './store.js';
+
+/** Receives the hints that leaders send to the waiters of locks and to durable hosts. */
+export interface Notifications {
+  clusterVersion(): number;
+  /** Returns the listener's address. `name` names its endpoint, if it needs one. */
+  listen(name: string, listener: (ticket: string) => void): string;
+}
+
+export interface StoreAccess
+  extends Notifications,
+    Pick<Store, 'shards' | 'client' | 'onClose' | 'close'> {
+  /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
+  readonly assertCapacity: () => void;
+  /** The store whose replicas run in this process. Throws `USAGE` if there is none. */
+  local(): Store;
+  /** Calls `use` once this process has replicas, and thus logs and metrics. */
+  withHealth(use: (health: ReplicaHealth) => void): void;
+}
+
+export function notificationsOf(system: ActorSystem): Notifications {
+  return {
+    clusterVersion: () => system.clusterVersion,
+    listen: (name, listener) => {
+      system.endpoint(name).onMessage = ({ payload }) => listener(stringOf(payload));
+      return system.addressOf(name);
+    },
+  };
+}
+
+export function localAccess(store: Store, capacity: CapacityMonitor): StoreAccess {
+  return {
+    ...notificationsOf(store.replicas.system),
+    shards: store.shards,
+    assertCapacity: capacity.assert,
+    client: () => store.client(),
+    onClose: (steps) => store.onClose(steps),
+    close: () => store.close(),
+    local: () => store,
+    withHealth: (use) => use(store.replicas.health),
+  };
+}
