@@ -48,9 +48,9 @@ export class ServerProcess {
     });
   }
 
-  /** Its Redis port, once it serves. */
+  /** Its Redis port, or its admin port with `--durable`, once it serves. */
   get port(): number {
-    return Number(/resp=[\d.]+:(\d+)/.exec(this.stdout)?.[1] ?? 0);
+    return Number(/(?:resp|admin)=[\d.]+:(\d+)/.exec(this.stdout)?.[1] ?? 0);
   }
 
   get hasEnded(): boolean {

@@ -22,6 +22,7 @@ const http: OptionSpec<boolean> = {
 };
 
 export const serveOptions = {
+  durable: toggle('--durable', 'serve durable statecharts to connectDurable, instead of Redis'),
   groups: integer('--groups <n>', {
     text: 'number of replica groups, 1 to 64',
     min: 1,

@@ -16,6 +16,7 @@ import {
   startServer,
 } from '../../services/redis/server/serve-redis.js';
 import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../../store/replicas/options.js';
+import type { Store } from '../../store/store.js';
 import { assertPortFree, DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
 import { exhibitOf } from '../live/redis-exhibit.js';
 import { feedPages } from '../live/server-feed.js';
@@ -23,6 +24,7 @@ import type { ExitCode } from './command.js';
 import { passwordIn, readInputText } from './input-text.js';
 import { longFlag } from './options.js';
 import type { Output } from './output.js';
+import { checkDurableFlags, startDurableServer } from './serve-durable.js';
 import { openLog } from './serve-log.js';
 import { serveOptions as options, type ServeInvocation } from './serve-options.js';
 
@@ -33,6 +35,7 @@ const DATA = './conclave-data';
 export async function runServer(invocation: ServeInvocation): Promise<ExitCode> {
   const { output, signal } = invocation;
   const values = withFile(invocation.values, invocation.given);
+  if (values.durable) return runDurableServer(invocation, values);
   const telemetry = openLog(invocation, values);
   // Aborted if the Redis front end's thread fails and will not be restarted.
   const frontEnd = new AbortController();
@@ -74,6 +77,30 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
   } finally {
     await opening.then((page) => page?.close()).catch(() => {});
     await Promise.resolve(server?.close()).finally(() => telemetry.close());
+  }
+}
+
+async function runDurableServer(invocation: ServeInvocation, values: Values): Promise<ExitCode> {
+  const { output, signal } = invocation;
+  const telemetry = openLog(invocation, values);
+  checkDurableFlags(values);
+  const options = { ...serverOptions(values), signal, telemetry };
+  let store: Store | undefined;
+  try {
+    if (values.healthPort !== undefined) {
+      await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
+    }
+    const server = await startDurableServer(options);
+    store = server.store;
+    const addresses = { ...server.addresses, ...defined({ health: telemetry.address }) };
+    output.write(readyLine(addresses, output.settings.json));
+    await Promise.race([untilAborted(signal), store.stopped, store.replicas.lost]);
+    return 0;
+  } catch (error) {
+    if (signal.aborted) return 0;
+    throw error;
+  } finally {
+    await Promise.resolve(store?.close()).finally(() => telemetry.close());
   }
 }
 

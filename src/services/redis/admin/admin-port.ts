@@ -1,0 +1,119 @@
+/**
+ * The port for `conclave admin` on a server without a Redis port. It listens on loopback, and
+ * serves only the server's own OS user; see `admin-token.ts`.
+ */
+import { createServer, type Server, type Socket } from 'node:net';
+import { shardsOf } from '../../../../machines/shards/configuration.js';
+import { ConnectionLimit } from '../../../runtime/platform/connection-limit.js';
+import { hostAndPort } from '../../../runtime/support/addresses.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import {
+  listenAt,
+  listenError,
+  listenFailure,
+  portOf,
+} from '../../../runtime/support/listening.js';
+import type { Store } from '../../../store/store.js';
+import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
+import { Refusal, RequestParser } from '../protocol/request-parser.js';
+import {
+  type AdminToken,
+  createAdminToken,
+  isTokenProof,
+  removeAdminToken,
+  TOKEN_FILE_VERB,
+} from './admin-token.js';
+import { ServerAdmin } from './server-admin.js';
+
+export const ADMIN_HOST = '127.0.0.1';
+const CONNECTIONS_MAX = 64;
+/** `status` must also answer while the controller has no leader. */
+const CONTROLLER_TIMEOUT_MS = 1_000;
+
+type Execute = (words: readonly string[]) => Promise<string>;
+
+/** Listens until the store stops, and resolves with the address. Rejects with `LISTEN`. */
+export async function openAdminPort(
+  store: Store<ShardedTopology>,
+  dataDir: string,
+  port: number,
+): Promise<string> {
+  const admin = new ServerAdmin(store, async () => {});
+  const execute: Execute = (words) =>
+    words[0] === 'status' ? statusOf(store) : admin.execute(words);
+  const token = createAdminToken(dataDir);
+  store.onClose({ afterHandOver: async () => removeAdminToken(token) });
+  const limit = new ConnectionLimit(CONNECTIONS_MAX);
+  const accept = (socket: Socket): void => {
+    limit.add(socket.unref().on('error', () => {}));
+    serve(socket, token, limit, execute).catch(() => socket.destroy());
+  };
+  const [server] = await listenAt(ADMIN_HOST, port, () => createServer(accept)).catch((error) => {
+    throw listenError(ADMIN_HOST, listenFailure(port, error));
+  });
+  store.onClose({ afterHandOver: async () => server?.close() });
+  return hostAndPort(ADMIN_HOST, portOf(server as Server));
+}
+
+async function serve(
+  socket: Socket,
+  token: AdminToken,
+  limit: ConnectionLimit,
+  execute: Execute,
+): Promise<void> {
+  const parser = new RequestParser();
+  parser.isUnauthenticated = true;
+  const client = hostAndPort(socket.remoteAddress ?? '', socket.remotePort ?? 0);
+  const ends = { client, server: hostAndPort(ADMIN_HOST, socket.localPort ?? 0) };
+  const answer: Execute = async ([command, ...words]) => {
+    if (command === 'AUTH' && isTokenProof(Buffer.from(words[1] ?? ''), token.secret, ends)) {
+      parser.isUnauthenticated = false;
+      limit.markAuthenticated(socket);
+      return 'OK';
+    }
+    if (command !== 'CONCLAVE.ADMIN') {
+      throw new Error("ERR this port serves only 'conclave admin', without a password");
+    }
+    if (words[0] === TOKEN_FILE_VERB) return token.file;
+    if (parser.isUnauthenticated) throw new Error("NOAUTH run this as the server's OS user");
+    return execute(words);
+  };
+  for await (const chunk of socket) {
+    parser.push(chunk);
+    for (let request = parser.next(); request !== undefined; request = parser.next()) {
+      if (request instanceof Refusal) return;
+      const reply = await answer(request.map((it) => Buffer.from(it).toString())).then(
+        (text) => `$${Buffer.byteLength(text)}\r\n${text}`,
+        (error: unknown) => {
+          const code = error instanceof ConclaveError ? `${error.code} ` : '';
+          return `-${code}${messageOf(error).replace(/[\r\n]/g, ' ')}`;
+        },
+      );
+      await new Promise((resolve) => socket.write(`${reply}\r\n`, resolve));
+    }
+  }
+}
+
+async function statusOf(store: Store<ShardedTopology>): Promise<string> {
+  const { topology, replicas } = store;
+  const admin = store.admin({ timeoutMs: CONTROLLER_TIMEOUT_MS });
+  const configuration = await admin.query().catch(() => undefined);
+  const groups = topology.groups.map(async ({ gid, nodes }) => {
+    const { answers, leader } = await replicas.survey(nodes);
+    return {
+      group: gid,
+      shards: configuration ? shardsOf(configuration, gid) : [],
+      replicas: nodes.map((node) => {
+        const commitIndex = answers.get(node)?.commitIndex ?? null;
+        return { node, isAlive: answers.has(node), isLeader: node === leader?.id, commitIndex };
+      }),
+    };
+  });
+  return JSON.stringify({
+    ...topology.summary(),
+    configuration: configuration?.number ?? null,
+    disk: { isShort: replicas.capacity?.shortage?.code === 'DISK_FULL' },
+    groups: await Promise.all(groups),
+    servers: await topology.peers?.measure(),
+  });
+}
