@@ -29,6 +29,7 @@ const DECLARATIONS = new Declarations(ROOT, [
   'src/services/redis/port/port-thread-protocol.ts',
   'src/services/redis/server/serve-redis.ts',
   'src/services/redis/server/tls-option.ts',
+  'src/store/remote/connect.ts',
   'src/store/replicas/options.ts',
   'src/services/replicated/start-replicated.ts',
   'src/store/topology/sharded-topology.ts',
