@@ -39,9 +39,6 @@ test('connectStore: clerks, locks and elections follow shard moves and a failove
   await ann.close();
   t.match(await next, { value: 'bob', token: 2 });
   const clerk = bob.clerk();
-  await clerk.put('large', new Uint8Array(14 * 2 ** 20));
-  t.equal((await clerk.getBytes('large'))?.length, 14 * 2 ** 20);
-  await clerk.delete('large');
   let [isOver, rounds] = [false, 0];
   const changes = stores[0]
     ?.admin()
@@ -93,6 +90,8 @@ test('connectStore: a server limits its clients, and forgets them when they go',
   await until(() => hasClients(0));
   const clerk = (await open(t, servers)).clerk();
   t.equal((await clerk.get('k'))?.length, 300);
+  await clerk.put('large', new Uint8Array(14 * 2 ** 20));
+  t.equal((await clerk.getBytes('large'))?.length, 14 * 2 ** 20);
   space.freeBytes = 0;
   await t.rejects(
     until(() => clerk.put('k', 'v').then(() => false)),
