@@ -8,7 +8,7 @@ import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Request, Result } from './batch.js';
 import { type Commit, PLAIN_COMMIT } from './commit.js';
 import type { Definition } from './definition.js';
-import { suspended } from './instance-errors.js';
+import { loadFailure, suspended } from './instance-errors.js';
 import type { HostSettings } from './ports.js';
 import {
   ERROR_CHARS_MAX,
@@ -113,7 +113,13 @@ export class LoadGuard {
       failed('busy');
       return;
     }
-    const commit = this.#commitOf(view, loading);
+    let commit: Commit;
+    try {
+      commit = this.#commitOf(view, loading);
+    } catch (error) {
+      failed(loadFailure(view.key, error));
+      return;
+    }
     this.#host.link(shardOf(view.key, this.#host.ports.shards)).request(COMMIT, commit, (reply) => {
       if (reply instanceof ConclaveError || reply.status !== 'done') failed('busy');
       else next({ ...view, record: commit.record, version: reply.version });
