@@ -107,6 +107,14 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
   await page.locator('.durable-summary', { hasText: 'failed in sending: smtp down' }).waitFor();
 
   await durable.get('mail', 'slow').send({ type: 'soon' });
+  const mark = page.locator('[data-state="sending"] .suspension', { hasText: /JSON.*1 suspended/ });
+  const row = page.locator('[data-id="slow"]', { hasText: /suspended in sending.*JSON/ });
+  await page.getByRole('button', { name: 'All states', exact: true }).click();
+  await row.waitFor();
+  await page.locator('[data-id="bad"]', { hasText: 'smtp down' }).waitFor();
+  await mark.click();
+  await page.locator('[data-id="bad"]').waitFor({ state: 'detached' });
+  t.equal(await row.count(), 1, 'the list of a state includes its suspended instances');
   await page.getByRole('button', { name: '1 suspended', exact: true }).click();
   await page.locator('[data-id="slow"]').click();
   await page.locator('.durable-summary', { hasText: /is suspended in sending: .*JSON/ }).waitFor();
@@ -118,6 +126,8 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
     states: {},
   });
   t.same(await idsOf({ suspended: true }), ['slow']);
+  await durable.get('mail', 'slow').skip();
+  await mark.waitFor({ state: 'detached' });
   await page.close();
 });
 

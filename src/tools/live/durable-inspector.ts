@@ -16,11 +16,13 @@ import { overviewSvg } from '../charts/overview-svg.js';
 import {
   countOf,
   FAILED_FILTER,
+  isActiveIn,
   LISTED_MAX,
   type ListedInstance,
   type ShownInstance,
   type StateCounts,
   SUSPENDED_FILTER,
+  type SuspendedState,
 } from '../viz/live/durable-protocol.js';
 
 /** The part of a `Durable` that the inspector reads. */
@@ -28,14 +30,19 @@ export interface Inspected {
   readonly machines: Machines;
   get(machine: string, id: string): DurableRef;
   count(machine: string, options: RequestOptions): Promise<StateCounts>;
-  list(
-    machine: string,
-    options: RequestOptions & {
-      readonly state?: string;
-      readonly failed?: boolean;
-      readonly suspended?: boolean;
-    },
-  ): AsyncIterable<{ readonly id: string; readonly snapshot: AnyMachineSnapshot }>;
+  list(machine: string, options: RequestOptions & ListFilter): AsyncIterable<StoredInstance>;
+}
+
+interface ListFilter {
+  readonly state?: string;
+  readonly failed?: boolean;
+  readonly suspended?: boolean;
+}
+
+interface StoredInstance {
+  readonly id: string;
+  /** Reading it throws if the instance does not fit the machine. */
+  readonly snapshot: AnyMachineSnapshot;
 }
 
 /** With the server's rate limit, this timeout bounds the number of pending queries. */
@@ -43,6 +50,8 @@ const TIMEOUT = { timeoutMs: 5_000 } as const;
 /** A list is read again only after this many times the duration of its last reading. */
 const LIST_BACKOFF = 10;
 const LISTS_MAX = 100;
+/** The most suspended instances that are read in order to mark their states in the chart. */
+const SUSPENDED_MAX = 1_000;
 const CONTEXT_CHARS_MAX = 64 * 1024;
 const ERROR_CHARS_MAX = 1_000;
 const TIMERS_MAX = 100;
@@ -51,7 +60,7 @@ const WIDE = { width: 760, height: 520 };
 const NARROW = { width: 360, height: 480 };
 
 interface CachedList {
-  readonly instances: Promise<readonly ListedInstance[]>;
+  readonly items: Promise<readonly unknown[]>;
   staleAtMs: number;
 }
 
@@ -74,7 +83,10 @@ export class Inspector {
     if (name === undefined) throw usage(`unknown machine; the machines are: ${names.join(', ')}`);
     if (type === 'chart') return this.#chart(name, isNarrow === true);
     if (type === 'count') return this.#durable.count(name, TIMEOUT);
-    if (type === 'list' && typeof state === 'string') return this.#list(name, state);
+    if (type === 'suspended') return this.#cached(name, () => this.#readSuspendedStates(name));
+    if (type === 'list' && typeof state === 'string') {
+      return this.#cached(`${name}/${state}`, () => this.#readList(name, state));
+    }
     if (type === 'instance' && typeof id === 'string') return this.#instance(name, id);
     throw usage('the query is malformed; reload the visualizer');
   }
@@ -87,34 +99,69 @@ export class Inspector {
     return chart;
   }
 
-  #list(machine: string, state: string): Promise<readonly ListedInstance[]> {
-    const key = `${machine}/${state}`;
+  #cached(key: string, read: () => CachedList['items']): CachedList['items'] {
     const startMs = performance.now();
     const cached = this.#lists.get(key);
-    if (cached !== undefined && startMs < cached.staleAtMs) return cached.instances;
+    if (cached !== undefined && startMs < cached.staleAtMs) return cached.items;
     if (this.#lists.size >= LISTS_MAX) this.#lists.clear();
     const list: CachedList = {
       staleAtMs: Infinity,
-      instances: this.#readList(machine, state).finally(() => {
+      items: read().finally(() => {
         list.staleAtMs = startMs + LIST_BACKOFF * (performance.now() - startMs);
       }),
     };
     this.#lists.set(key, list);
-    return list.instances;
+    return list.items;
   }
 
   async #readList(machine: string, state: string): Promise<readonly ListedInstance[]> {
-    const count = countOf(await this.#durable.count(machine, TIMEOUT), state);
+    const counts = await this.#durable.count(machine, TIMEOUT);
+    const failed = state === FAILED_FILTER;
+    const filter = failed || state === SUSPENDED_FILTER || state === '' ? {} : { state };
+    const suspendedMax = failed ? 0 : Math.min(counts.suspended, LISTED_MAX);
+    const found = await this.#scan(machine, { ...filter, suspended: true }, suspendedMax);
+    const suspended = await Promise.all(
+      found.map(async (it) => {
+        return { ...it, status: 'suspended', error: await this.#suspension(machine, it.id) };
+      }),
+    );
+    if (state === SUSPENDED_FILTER) return suspended;
+    const othersMax = Math.min(countOf(counts, state), LISTED_MAX);
+    const others = await this.#scan(machine, { ...filter, failed }, othersMax);
+    const ids = new Set(suspended.map(({ id }) => id));
+    return [...suspended, ...others.filter(({ id }) => !ids.has(id))].slice(0, LISTED_MAX);
+  }
+
+  async #readSuspendedStates(machine: string): Promise<readonly SuspendedState[]> {
+    const { suspended } = await this.#durable.count(machine, TIMEOUT);
+    const found = await this.#scan(
+      machine,
+      { suspended: true },
+      Math.min(suspended, SUSPENDED_MAX),
+    );
+    const paths = new Set(found.flatMap(({ leaves }) => leaves));
+    const states = [...paths].map(async (path) => {
+      const instances = found.filter(({ leaves }) => isActiveIn(leaves, path));
+      const error = await this.#suspension(machine, instances[0]?.id as string);
+      return { path, count: instances.length, isPartial: suspended > SUSPENDED_MAX, error };
+    });
+    return Promise.all(states);
+  }
+
+  /** Reads at most `max` of the instances that match the filter. */
+  async #scan(machine: string, filter: ListFilter, max: number): Promise<ListedInstance[]> {
     const instances: ListedInstance[] = [];
-    if (count === 0) return instances;
-    const [failed, suspended] = [state === FAILED_FILTER, state === SUSPENDED_FILTER];
-    const filter = failed || suspended ? { failed, suspended } : state !== '' && { state };
-    const options = { ...TIMEOUT, ...filter };
-    for await (const { id, snapshot } of this.#durable.list(machine, options)) {
-      instances.push({ id, leaves: leavesOf(snapshot.value), status: snapshot.status });
-      if (instances.length === Math.min(count, LISTED_MAX)) break;
+    if (max === 0) return instances;
+    for await (const it of this.#durable.list(machine, { ...TIMEOUT, ...filter })) {
+      if (instances.push(summaryOf(it)) === max) break;
     }
     return instances;
+  }
+
+  /** The instance may have been continued or deleted since it was listed. */
+  async #suspension(machine: string, id: string): Promise<string> {
+    const reason = await this.#durable.get(machine, id).suspension(TIMEOUT).catch(messageOf);
+    return (reason ?? '').slice(0, ERROR_CHARS_MAX);
   }
 
   async #instance(machine: string, id: string): Promise<ShownInstance> {
@@ -136,6 +183,17 @@ export class Inspector {
         return { event: event.type, remainingMs };
       }),
     };
+  }
+}
+
+function summaryOf(instance: StoredInstance): ListedInstance {
+  const { id } = instance;
+  const clipped = (error: unknown): string => messageOf(error).slice(0, ERROR_CHARS_MAX);
+  try {
+    const { value, status, error } = instance.snapshot;
+    return { id, leaves: leavesOf(value), status, error: status === 'error' ? clipped(error) : '' };
+  } catch (error) {
+    return { id, leaves: [], status: 'incompatible', error: clipped(error) };
   }
 }
 

@@ -18,7 +18,11 @@ interface DurableQueries {
     readonly result: string;
   };
   readonly count: { readonly query: { readonly machine: string }; readonly result: StateCounts };
-  /** An empty `state` lists the instances in all states. */
+  readonly suspended: {
+    readonly query: { readonly machine: string };
+    readonly result: readonly SuspendedState[];
+  };
+  /** An empty `state` lists the instances in all states. Suspended instances come first. */
   readonly list: {
     readonly query: { readonly machine: string; readonly state: string };
     readonly result: readonly ListedInstance[];
@@ -42,7 +46,22 @@ export interface StateCounts {
   readonly states: Readonly<Record<string, number>>;
 }
 
-/** The number of instances that a `list` query with this `state` selects. */
+/** A leaf state that has suspended instances. */
+export interface SuspendedState {
+  readonly path: string;
+  readonly count: number;
+  /** True if there were too many suspended instances to read, so `count` is a lower bound. */
+  readonly isPartial: boolean;
+  /** The error of one of the instances. */
+  readonly error: string;
+}
+
+/** Whether the state at `path` is one of the leaf states, or contains one. */
+export function isActiveIn(leaves: readonly string[], path: string): boolean {
+  return leaves.some((leaf) => leaf === path || leaf.startsWith(`${path}.`));
+}
+
+/** The number of instances that a filter selects. A state's count omits the suspended instances. */
 export function countOf({ total, failed, suspended, states }: StateCounts, state: string): number {
   if (state === '') return total;
   if (state === FAILED_FILTER) return failed;
@@ -55,11 +74,11 @@ export interface ListedInstance {
   /** The paths of the active leaf states. */
   readonly leaves: readonly string[];
   readonly status: string;
+  /** The message of the error that ended or suspended the instance, or an empty string. */
+  readonly error: string;
 }
 
 export interface ShownInstance extends ListedInstance {
-  /** The message of the error that ended or suspended the instance, or an empty string. */
-  readonly error: string;
   /** The context, formatted for reading. */
   readonly context: string;
   readonly timers: readonly { readonly event: string; readonly remainingMs: number }[];

@@ -1,5 +1,5 @@
 /** The chart of a durable machine, with the number of instances in each state. */
-import type { StateCounts } from '../live/durable-protocol.js';
+import { isActiveIn, type StateCounts, type SuspendedState } from '../live/durable-protocol.js';
 import { h, s, set, setText } from './dom.js';
 
 /** A chart that does not fit at this scale scrolls, so that its text stays readable. */
@@ -9,6 +9,7 @@ const SCALE_MAX = 1.35;
 export class DurableChart {
   readonly element = h('div', { class: 'durable-chart' });
   #states: { readonly path: string; readonly group: Element; readonly count: Element }[] = [];
+  #marked = '';
 
   /** `choose` receives the path of a state that the user has selected. */
   constructor(choose: (path: string) => void) {
@@ -27,6 +28,7 @@ export class DurableChart {
     const parsed = new DOMParser().parseFromString(text, 'text/html');
     const svg = parsed.querySelector('svg') as SVGSVGElement;
     this.element.replaceChildren(svg);
+    this.#marked = '';
     const width = Number(svg.getAttribute('width'));
     const height = Number(svg.getAttribute('height'));
     svg.style.minWidth = `${SCALE_MIN * width}px`;
@@ -49,10 +51,36 @@ export class DurableChart {
       set(group, 'aria-label', `${path || 'all states'}: ${instances}`);
       set(group, 'aria-pressed', String(path === chosen && path !== ''));
       group.classList.toggle('occupied', instances > 0);
-      const isActive = leaves.some((leaf) => leaf === path || leaf.startsWith(`${path}.`));
-      group.classList.toggle('active', isActive);
+      group.classList.toggle('active', isActiveIn(leaves, path));
     }
   }
+
+  /** Labels each state that has suspended instances. The label's tooltip has one of the errors. */
+  markSuspended(states: readonly SuspendedState[]): void {
+    const marked = JSON.stringify(states);
+    if (marked === this.#marked) return;
+    this.#marked = marked;
+    for (const { path, group } of this.#states) {
+      const found = states.find((it) => it.path === path);
+      group.querySelector(':scope > .suspension')?.remove();
+      group.classList.toggle('suspended', found !== undefined);
+      if (found !== undefined) group.append(suspensionLabel(group, found));
+    }
+  }
+}
+
+/** The label sits on the bottom edge of the state. */
+function suspensionLabel(group: Element, { count, isPartial, error }: SuspendedState): Element {
+  const { x, y, width, height } = (group.firstElementChild as SVGGraphicsElement).getBBox();
+  const text = `${count.toLocaleString('en-US')}${isPartial ? '+' : ''} suspended`;
+  const half = 4 + 3 * text.length;
+  return s(
+    'g',
+    { class: 'suspension', transform: `translate(${x + width / 2} ${y + height})` },
+    s('title', {}, error),
+    s('rect', { x: -half, y: -4, width: 2 * half, height: 15, rx: 7 }),
+    s('text', { y: 7 }, text),
+  );
 }
 
 /** A state with children has no space for badges, so its count goes in its top right corner. */

@@ -10,6 +10,7 @@ import {
   type ShownInstance,
   type StateCounts,
   SUSPENDED_FILTER,
+  type SuspendedState,
 } from '../live/durable-protocol.js';
 import { button, byId, h, set, setText } from './dom.js';
 import { DurableChart } from './durable-chart.js';
@@ -92,6 +93,7 @@ export class DurableView {
   #drawn = '';
   #listed = '';
   #counts = NO_COUNTS;
+  #suspended: readonly SuspendedState[] = [];
   #leaves: readonly string[] = [];
 
   /** `token` is the part of the URL after `#durable=`. */
@@ -183,6 +185,9 @@ export class DurableView {
       setText(this.#showSuspended, `${counts.suspended.toLocaleString('en-US')} suspended`);
       this.#showSuspended.hidden = counts.suspended === 0;
       this.#chart.show(counts, this.#state, this.#leaves);
+      const hasSuspended = counts.suspended > 0;
+      this.#suspended = hasSuspended ? await this.#connection.ask('suspended', { machine }) : [];
+      this.#chart.markSuspended(this.#suspended);
     } catch (error) {
       setText(this.#alert, messageOf(error));
     }
@@ -197,7 +202,8 @@ export class DurableView {
       const instances = await this.#connection.ask('list', { machine, state });
       if (selection !== this.#selection) return;
       this.#showList(instances);
-      const more = countOf(this.#counts, state) - instances.length;
+      const suspended = this.#suspended.find(({ path }) => path === state)?.count ?? 0;
+      const more = countOf(this.#counts, state) + suspended - instances.length;
       const note = more > 0 ? `${more.toLocaleString('en-US')} more are not listed.` : '';
       setText(this.#listNote, instances.length === 0 ? 'No instances.' : note);
     } catch (error) {
@@ -211,14 +217,15 @@ export class DurableView {
     if (listed === this.#listed) return;
     this.#listed = listed;
     const focused = document.activeElement?.getAttribute('data-id');
-    const rows = instances.map(({ id, leaves, status }) => {
+    const rows = instances.map(({ id, leaves, status, error }) => {
       const attributes = { 'data-id': id, 'aria-pressed': String(id === this.#id) };
       const row = button('', () => this.#open(id), attributes);
-      const state =
-        status === 'error'
-          ? h('span', { class: 'failed' }, `failed${whereText(leaves)}`)
-          : h('span', {}, leaves.join(', '));
+      const problem = status === 'error' ? 'failed' : status;
+      const state = ['failed', 'suspended'].includes(problem)
+        ? h('span', { class: 'failed' }, `${problem}${whereText(leaves)}`)
+        : h('span', {}, leaves.join(', '));
       row.append(h('b', {}, id), state);
+      if (error !== '') row.append(h('small', { title: error }, error));
       return row;
     });
     this.#list.replaceChildren(...rows);
@@ -246,6 +253,7 @@ export class DurableView {
     const where = whereText(leaves);
     const summary = status === 'error' ? 'has failed' : `is ${status}`;
     setText(this.#summary, `${id} ${summary}${where}${error && `: ${error}`}`);
+    this.#summary.classList.toggle('failed', error !== '');
     setText(this.#context, context);
     const rows = timers.map(({ event, remainingMs }) => {
       const name = timerText(event);
