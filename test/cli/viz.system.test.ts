@@ -10,6 +10,7 @@ import { SimulationSession } from '../../src/tools/sim/index.js';
 import { ask } from '../live/browser-line.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
+import { served } from './served.js';
 
 interface Served {
   readonly address: URL;
@@ -111,4 +112,24 @@ test('viz: a trace is shown in the page, and has a secret address', inChromium, 
   t.equal(await page.locator('.node').count(), 3);
   await page.keyboard.press('End');
   await page.locator('.node.down[data-actor="n2"]').waitFor();
+});
+
+test('serve: the URL of a restarted server works in the same tab', inChromium, async (t) => {
+  // `openPage` would fail the test when the page tries to reconnect to the stopped server.
+  const page = await (await openBrowser(t)).newPage();
+  const start = async (port: string) => {
+    const server = await served(['--memory', '--port', '0', '--http-port', port]);
+    t.teardown(() => server.child.kill('SIGKILL'));
+    return { server, url: new URL(/http=(\S+)/.exec(server.line)?.[1] ?? '') };
+  };
+  const first = await start('0');
+  await page.goto(first.url.href);
+  await page.locator('.node.leader').first().waitFor();
+  await first.server.stop('SIGTERM');
+  const second = await start(first.url.port);
+  await page.locator('#status.shown', { hasText: 'token changes at each start' }).waitFor();
+  await page.goto(second.url.href);
+  await page.locator('#status.shown').waitFor({ state: 'detached' });
+  await page.locator('.node.leader').first().waitFor();
+  await page.close();
 });

@@ -61,6 +61,14 @@ export class Player extends Playback {
     return this.#session.phase === 'over' || this.recording.length >= EVENTS_MAX;
   }
 
+  /** Explains why the run cannot continue. Undefined if it can. */
+  get endReason(): string | undefined {
+    if (!this.isOver) return undefined;
+    if (this.#session.phase === 'over') return 'The run is over: its scenario has finished.';
+    const limit = EVENTS_MAX.toLocaleString('en-US');
+    return `The run stopped at the limit of ${limit} events, which bounds the browser’s memory use.`;
+  }
+
   override get title(): string {
     const { scenario, seed, isCalm, bug } = this.setup;
     const faults = isCalm === true ? '' : ' · faults on';

@@ -13,6 +13,7 @@ import type { Chosen } from '../model/shared-moment.js';
 import { checkHistories, type Verdict } from '../model/verdict.js';
 import { type Broken, brokenAt } from '../model/violation.js';
 import type { Going, StoryRun } from '../stories/story-run.js';
+import { button } from './dom.js';
 
 export type Selection =
   | Exclude<Chosen, { type: 'message' }>
@@ -25,6 +26,13 @@ export interface View {
   drawThrottled?(app: App): void;
   /** Called when a different run is opened. */
   reset?(app: App): void;
+}
+
+interface NoticeOptions {
+  /** A button for the action that the message suggests. */
+  readonly offer?: HTMLElement;
+  /** Keeps the message until the next one replaces it. */
+  readonly isPersistent?: boolean;
 }
 
 const THROTTLE_MS = 90;
@@ -112,7 +120,6 @@ export class App {
   /** Handles the outcome of advancing the story. */
   onStoryProgress(how: Going | undefined): void {
     if (how === 'there' || how === 'lost') this.isPlaying = false;
-    if (how === 'lost') this.notify('The run no longer matches the story. Restart the story.');
     this.changed();
   }
 
@@ -171,7 +178,8 @@ export class App {
       if (simulated?.isAtEnd === false) {
         const { setup, session, position, time } = simulated;
         this.#before = { setup, driven: session.driven, position, time };
-        this.notify('The run branches from here. Press U to undo.');
+        const offer = button('Undo', () => this.undo(), { key: 'U' });
+        this.notify('The run branches from here.', { offer });
       }
       this.player.act(action);
       this.changed();
@@ -220,13 +228,14 @@ export class App {
   }
 
   /** Shows a message in the status line for a few seconds. Screen readers announce it. */
-  notify(text: string): void {
-    this.#status.textContent = text;
+  notify(text: string, { offer, isPersistent = false }: NoticeOptions = {}): void {
+    this.#status.replaceChildren(text, offer ?? '');
     // The message goes above the playback controls, whose height depends on the window's width.
     const top = document.getElementById('transport')?.getBoundingClientRect().top ?? innerHeight;
     this.#status.style.marginBottom = `${Math.max(0, innerHeight - top)}px`;
     this.#status.classList.add('shown');
     window.clearTimeout(this.#statusTimer);
+    if (isPersistent) return;
     this.#statusTimer = window.setTimeout(() => this.#status.classList.remove('shown'), 4500);
   }
 
@@ -289,7 +298,7 @@ export class App {
     this.#isThrottledDirty = true;
     if (!player.isOver || !player.isAtEnd || player.time > before) return;
     this.isPlaying = false;
-    // A violation has its own banner.
-    if (this.broken === undefined) this.notify('The run is over.');
+    // `runEndView` explains the end of a simulated run.
+    if (this.simulated === undefined) this.notify('This is the end of the trace.');
   }
 }

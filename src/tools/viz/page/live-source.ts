@@ -13,6 +13,9 @@ import type { App } from './app.js';
 const RECONNECT_MS = 1_000;
 /** The close code for a wrong token; see `CLOSED_FOR`. */
 const WRONG_TOKEN = 4401;
+const STALE_URL =
+  'The server refused the token in this URL. The token changes at each start, so open the URL ' +
+  'that the server printed last.';
 
 export class LiveSource implements LiveConnection {
   refusal: string | undefined = 'Not connected to the system.';
@@ -110,7 +113,9 @@ export class LiveSource implements LiveConnection {
     }
     this.#waiting.clear();
     if (code === WRONG_TOKEN) {
-      this.#app.notify('The token in this URL is wrong. Open the URL that the server printed.');
+      this.refusal = STALE_URL;
+      this.#app.notify(STALE_URL, { isPersistent: true });
+      this.#app.changed();
       return;
     }
     this.#app.notify('Not connected to the system. Retrying.');

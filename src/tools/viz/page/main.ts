@@ -19,6 +19,7 @@ import { LogsView } from './logs-view.js';
 import { showMoment } from './moment.js';
 import { installEnlarging } from './panes.js';
 import { installPointerFocus } from './pointer-focus.js';
+import { runEndView } from './run-end-view.js';
 import { loadServedTrace, SetupView } from './setup-view.js';
 import { ShardsView } from './shards-view.js';
 import { SpaceTimeView } from './space-time-view.js';
@@ -30,6 +31,9 @@ import { TopicsView } from './topics-view.js';
 import { Transport } from './transport.js';
 import { BrokenView } from './violation-view.js';
 import { whyView } from './why-view.js';
+
+/** Matches a URL whose fragment has the token of a server. */
+const WITH_TOKEN = /#(t|trace|durable)=/;
 
 function openRun(status: HTMLElement): Player {
   try {
@@ -69,10 +73,11 @@ function start(): void {
   installTheme(byId('theme'), () => app.changed());
   installTabs(byId('tabs'), () => app.changed());
   const stories = new StoryView(app, byId('story'), byId('stories'));
+  const setup = new SetupView(app, byId('run'));
   app.add(
     stories,
     new TopicsView(app, byId('topics')),
-    new SetupView(app, byId('run')),
+    setup,
     new BrokenView(byId('broken')),
     new ClusterView(app, byId('cluster')),
     whyView(byId('cluster'), byId('logs')),
@@ -87,6 +92,7 @@ function start(): void {
     new ShardsView(byId('panel-shards'), byId('tab-shards')),
     new SpaceTimeView(app, byId('space-time')),
     new Transport(app, byId('transport')),
+    runEndView(byId('transport'), () => setup.open(app)),
     new Answers(),
   );
   const panes = document.querySelectorAll<HTMLElement>('main > .pane:not(.story)');
@@ -115,12 +121,15 @@ function start(): void {
   Object.assign(window, { conclave: app });
 }
 
+// A restarted server has a new token. If the user opens its URL in the same tab, only the fragment
+// changes, so the browser does not load the page again by itself.
+window.addEventListener('hashchange', (event) => {
+  if (!WITH_TOKEN.test(event.oldURL) && !WITH_TOKEN.test(event.newURL)) return;
+  event.stopImmediatePropagation();
+  location.reload();
+});
 const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
 if (durableToken === undefined) start();
-else {
-  new DurableView(durableToken);
-  // A restarted application has a new token, which the user may paste into the same tab.
-  window.addEventListener('hashchange', () => location.reload());
-}
+else new DurableView(durableToken);
 document.documentElement.dataset['ready'] = 'true';
 performance.mark('ready');

@@ -25,7 +25,7 @@ export class SetupView implements View {
 
   constructor(app: App, parent: HTMLElement) {
     const onshare = () => void share(app);
-    this.#share = button('Share', onshare, { title: 'Copy a link to this moment' });
+    this.#share = button('Share', onshare, { class: 'share', title: 'Copy a link to this moment' });
     const file = h('input', {
       type: 'file',
       accept: '.jsonl,.json,.txt',
@@ -36,7 +36,7 @@ export class SetupView implements View {
         file.value = '';
       },
     });
-    this.#title.addEventListener('click', () => this.#open(app));
+    this.#title.addEventListener('click', () => this.open(app));
     parent.append(
       this.#title,
       this.#share,
@@ -57,7 +57,8 @@ export class SetupView implements View {
     setText(this.#title, app.player.title);
   }
 
-  #open(app: App): void {
+  /** Opens the dialog for a new run. */
+  open(app: App): void {
     this.#fill(app, app.simulated?.setup ?? DEFAULT_SETUP);
     this.#dialog.showModal();
   }
@@ -179,10 +180,11 @@ async function loadTrace(app: App, file: File): Promise<void> {
 export async function loadServedTrace(app: App, token: string): Promise<void> {
   try {
     const response = await fetch(`trace-${token}.jsonl`);
+    if (!response.ok) throw new Error(response.statusText);
     const text = await response.text();
     app.attempt(() => openTrace(app, text));
   } catch {
-    app.notify('Cannot load the trace. Check that conclave viz is still running.');
+    app.notify('Cannot load the trace. Run conclave viz again, and open the URL that it prints.');
   }
 }
 

@@ -8,6 +8,7 @@ import { button, dialogButtons, h } from './dom.js';
 import { showMoment } from './moment.js';
 
 const DEFAULT_SPEED = 0.1;
+const DIVERGED = 'Your actions changed the run, so it no longer matches the story.';
 
 export class StoryView implements View {
   readonly #pane: HTMLElement;
@@ -41,7 +42,7 @@ export class StoryView implements View {
     const named = storyFrom(hash.slice(1));
     const story = STORIES.find((it) => it.id === named?.story);
     if (story === undefined) return false;
-    if (momentFrom(hash.slice(1)) === undefined) this.open(app, story);
+    if (named?.part === 0 && momentFrom(hash.slice(1)) === undefined) this.open(app, story);
     else {
       app.attempt(() => {
         const run = new StoryRun(story);
@@ -75,7 +76,7 @@ export class StoryView implements View {
     const { story: run } = app;
     if (run === undefined) return;
     const claims = run.claims();
-    const key = JSON.stringify([run.story.id, run.at, run.isGoing, claims]);
+    const key = JSON.stringify([run.story.id, run.at, run.isGoing, run.hasDiverged, claims]);
     if (key === this.#drawn) return;
     const isNew = !this.#drawn.startsWith(JSON.stringify([run.story.id, run.at]).slice(0, -1));
     this.#drawn = key;
@@ -120,6 +121,7 @@ export class StoryView implements View {
       ),
       h('p', { class: 'source' }, `${story.source} · part ${run.at + 1} of ${story.parts.length}`),
       h('ol', { class: 'beats', 'aria-live': 'polite' }, ...parts),
+      ...(run.hasDiverged ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
       h('div', { class: 'story-buttons' }, back, this.#forwardButton(app, run)),
     ];
   }
@@ -127,7 +129,7 @@ export class StoryView implements View {
   #forwardButton(app: App, run: StoryRun): HTMLElement {
     const attributes = { class: 'primary', id: 'story-next' };
     if (run.isGoing) return button('Skip ahead', () => this.#skip(app), attributes);
-    if (run.hasNext) return button('Next', () => this.#next(app), attributes);
+    if (run.hasNext && !run.hasDiverged) return button('Next', () => this.#next(app), attributes);
     return button('Restart story', () => this.open(app, run.story), attributes);
   }
 

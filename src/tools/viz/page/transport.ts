@@ -64,17 +64,13 @@ export class Transport implements View {
       h('div', { class: 'scrubber' }, this.#strip, this.#scrub),
       this.#time,
       h(
-        'div',
-        { class: 'more' },
-        h(
-          'label',
-          { class: 'group' },
-          h('span', { class: 'word' }, 'speed'),
-          this.#speed,
-          this.#speedText,
-        ),
-        h('div', { class: 'group jumps' }, ...JUMPS.map((kind) => jumpButtons(app, kind))),
+        'label',
+        { class: 'group' },
+        h('span', { class: 'word' }, 'speed'),
+        this.#speed,
+        this.#speedText,
       ),
+      h('div', { class: 'group jumps' }, ...JUMPS.map((kind) => jumpButtons(app, kind))),
     );
   }
 

@@ -50,6 +50,11 @@ export class StoryRun {
     return this.#step !== undefined;
   }
 
+  /** True if the current part ended with a false claim, because the user has changed the run. */
+  get hasDiverged(): boolean {
+    return this.#at >= 0 && !this.isGoing && this.#played[this.#at] === undefined;
+  }
+
   get hasNext(): boolean {
     return this.#at + 1 < this.story.parts.length;
   }
