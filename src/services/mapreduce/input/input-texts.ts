@@ -22,11 +22,11 @@ import { detectCompression } from '../../../runtime/text/compression.js';
 import {
   COMPRESSION_LAYERS_MAX,
   CompressedError,
-  decoderOf,
   detectEncoding,
   HEAD_BYTES,
   NotTextError,
-} from '../../../runtime/text/text-encoding.js';
+} from '../../../runtime/text/detect-encoding.js';
+import { decoderOf } from '../../../runtime/text/text-encoding.js';
 import { BadInputError } from '../attempt-errors.js';
 import { inputChanged, requireUnchanged, takeFingerprint } from './input-fingerprint.js';
 import type { InputFile } from './inputs.js';
