@@ -1,7 +1,7 @@
 /** `--compare`: reads earlier results and reports the changes that exceed the noise. */
-import { readFileSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../../src/runtime/support/errors.js';
 import { hanging } from '../../src/tools/cli/hanging.js';
+import { readSavedJson } from '../../src/tools/cli/input-text.js';
 import type { BenchmarkDocument } from './document.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
 import { counted, differs, formatNumber } from './statistics.js';
@@ -14,15 +14,13 @@ const CHANGE_MIN = 0.1;
 export function readResults(file: string): BenchmarkDocument {
   const failure = (reason: string): ConclaveError => {
     const advice = "Create the file with 'conclave bench NAME --json > FILE'.";
-    return new ConclaveError('INPUT', `cannot read results from '${file}': ${reason}. ${advice}`);
+    return new ConclaveError('INPUT', `${reason}. ${advice}`);
   };
   let document: BenchmarkDocument | null;
   try {
-    const text = readFileSync(file, 'utf8');
-    // `npm run` prints a banner before the output of the script.
-    document = JSON.parse(text.replace(/^(\s*>.*\n)+/, ''));
+    document = readSavedJson('results', file) as BenchmarkDocument | null;
   } catch (error) {
-    throw failure(error instanceof SyntaxError ? 'it is not JSON' : messageOf(error));
+    throw failure(messageOf(error));
   }
   const areNumbers = (list: unknown) => Array.isArray(list) && list.every(Number.isFinite);
   const isRow = (row: ReportedRow | null): boolean =>
@@ -30,7 +28,7 @@ export function readResults(file: string): BenchmarkDocument {
   const isReport = (report: BenchmarkReport | null): boolean =>
     typeof report?.name === 'string' && Array.isArray(report.rows) && report.rows.every(isRow);
   if (Array.isArray(document?.benchmarks) && document.benchmarks.every(isReport)) return document;
-  throw failure('it does not contain benchmark results');
+  throw failure(`'${file}' does not contain benchmark results`);
 }
 
 export interface Change {

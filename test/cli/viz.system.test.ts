@@ -10,6 +10,7 @@ import { SimulationSession } from '../../src/tools/sim/index.js';
 import { ask } from '../live/browser-line.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
+import { savedForms } from './saved-forms.js';
 import { served } from './served.js';
 
 interface Served {
@@ -112,6 +113,12 @@ test('viz: a trace is shown in the page, and has a secret address', inChromium, 
   t.equal(await page.locator('.node').count(), 3);
   await page.keyboard.press('End');
   await page.locator('.node.down[data-actor="n2"]').waitFor();
+
+  for (const [name, buffer] of savedForms(readFileSync(file, 'utf8'))) {
+    await page.evaluate("conclave.notify('')");
+    await page.setInputFiles('input[type="file"]', { name, buffer, mimeType: 'text/plain' });
+    t.match(await page.locator('#status', { hasText: /./ }).textContent(), 'events match', name);
+  }
 });
 
 test('serve: the URL of a restarted server works in the same tab', inChromium, async (t) => {

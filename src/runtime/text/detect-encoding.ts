@@ -1,4 +1,4 @@
-/** Detects the encoding of a text file from its first bytes. */
+/** Detects the encoding of a text file from its first bytes. It also runs in the browser. */
 
 /** The number of leading bytes that are used to detect a file's format. */
 export const HEAD_BYTES = 8192;
@@ -56,7 +56,9 @@ const MAGIC_BYTES_MAX = 10;
  * binary data unless an encoding is named.
  */
 export function detectEncoding(head: Uint8Array, named?: string): DetectedEncoding {
-  const magic = Buffer.from(head.subarray(0, MAGIC_BYTES_MAX)).toString('hex');
+  const magic = [...head.subarray(0, MAGIC_BYTES_MAX)]
+    .map((byte) => byte.toString(16).padStart(2, '0'))
+    .join('');
   const [, format, command] = COMPRESSED.find(([pattern]) => pattern.test(magic)) ?? [];
   if (format !== undefined) {
     throw new CompressedError(`it is compressed with ${format}: decompress it with ${command}`);

@@ -8,9 +8,11 @@ import { isIP } from 'node:net';
 import { basename } from 'node:path';
 import { checkServerIdentity, createSecureContext } from 'node:tls';
 import { ConclaveError, codeOf, messageOf } from '../support/errors.js';
+import { decodeText } from '../text/text-encoding.js';
 
 const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
 const PEM_START = /-----BEGIN (TRUSTED )?CERTIFICATE-----/g;
+const PEM_BYTES_MAX = 64 * 2 ** 20;
 const WARNING_MS = 30 * 86_400_000;
 
 /** Plain data, so that it can be passed to another thread. */
@@ -184,7 +186,9 @@ export function assertPath(path: string): void {
 function readPem(path: string): Buffer {
   assertPath(path);
   try {
-    return readFileSync(path);
+    // Naming UTF-8 tolerates other bytes, which the comments around a PEM block may contain.
+    const text = decodeText(readFileSync(path), { encoding: 'utf-8', bytesMax: PEM_BYTES_MAX });
+    return Buffer.from(text);
   } catch (cause) {
     const isMissing = codeOf(cause) === 'ENOENT';
     const why = isMissing ? 'does not exist' : `cannot be read (${messageOf(cause)})`;

@@ -25,6 +25,18 @@ export function readInputText(what: string, file: string, encoding?: string): st
   }
 }
 
+/** Reads the saved `--json` output of a command, and skips any banner that npm printed first. */
+export function readSavedJson(what: string, file: string): unknown {
+  const text = readInputText(what, file);
+  try {
+    return JSON.parse(text.slice(Math.max(0, text.search(/^[{[]/m))));
+  } catch (cause) {
+    throw new ConclaveError('INPUT', `cannot read the ${what} '${file}': it is not JSON`, {
+      cause,
+    });
+  }
+}
+
 /**
  * Reads a password from the first line of a file, which keeps it out of the process list. Throws
  * `INPUT` if the file cannot be read, and `USAGE` if the line is empty or ends in whitespace.

@@ -2,8 +2,8 @@
  * Reads earlier results for the proof report: the output of `sim --json` (also with `--coverage` or
  * `--bug all`) and of the mutation tester. This lets a long measurement be split into shorter runs.
  */
-import { readFileSync } from 'node:fs';
-import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { ConclaveError } from '../../../runtime/support/errors.js';
+import { readSavedJson } from '../input-text.js';
 import { plural, tally } from '../quantities.js';
 import { joinRuns, type ScenarioRuns } from '../seed-runs.js';
 import type { BugResult } from '../sim-bugs.js';
@@ -46,20 +46,10 @@ export function readDocuments(files: readonly string[]): Partial<Parts> {
 }
 
 function read(file: string): Document {
-  let document: unknown;
-  try {
-    document = JSON.parse(withoutBanner(readFileSync(file, 'utf8')));
-  } catch (cause) {
-    throw new ConclaveError('INPUT', `'${file}': ${messageOf(cause)}`, { cause });
-  }
+  const document = readSavedJson('results', file);
   if (isMeant(document)) return document;
   const wanted = 'sim --json (without --bug, or with --bug all) or npm run mutants -- --json';
   throw new ConclaveError('INPUT', `'${file}' is not the output of ${wanted}`);
-}
-
-/** Skips the banner that `npm start` prints on standard output before the JSON. */
-function withoutBanner(text: string): string {
-  return text.slice(Math.max(0, text.search(/^[{[]/m)));
 }
 
 function isMeant(document: unknown): document is Document {

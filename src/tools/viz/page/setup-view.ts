@@ -2,6 +2,7 @@
  * The header controls: the dialog for a new run, the share button, and saving and opening traces.
  */
 
+import { messageOf } from '../../../runtime/support/errors.js';
 import { isSameEvent } from '../../../runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
 import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
@@ -9,12 +10,10 @@ import { LivePlayer } from '../model/live-player.js';
 import { DEFAULT_SETUP, type Setup } from '../model/player.js';
 import type { App, View } from './app.js';
 import { button, checkbox, dialogButtons, h, setText } from './dom.js';
+import { readFileText } from './file-text.js';
 import { share } from './moment.js';
 import { wordsOf } from './setting-labels.js';
 
-const MEGABYTE = 1024 * 1024;
-/** The largest trace file that the visualizer opens. */
-const FILE_BYTES_MAX = 64 * MEGABYTE;
 const NODES_MAX = 9;
 
 export class SetupView implements View {
@@ -28,7 +27,7 @@ export class SetupView implements View {
     this.#share = button('Share', onshare, { class: 'share', title: 'Copy a link to this moment' });
     const file = h('input', {
       type: 'file',
-      accept: '.jsonl,.json,.txt',
+      accept: '.jsonl,.json,.txt,.gz',
       hidden: true,
       onchange: () => {
         const [chosen] = file.files ?? [];
@@ -168,12 +167,11 @@ function saveTrace(app: App): void {
 }
 
 async function loadTrace(app: App, file: File): Promise<void> {
-  if (file.size > FILE_BYTES_MAX) {
-    app.notify(`The file is too large: the limit is ${FILE_BYTES_MAX / MEGABYTE} MiB.`);
-    return;
+  try {
+    openTrace(app, await readFileText(file));
+  } catch (error) {
+    app.notify(`Cannot open ${file.name}: ${messageOf(error)}`);
   }
-  const text = await file.text();
-  app.attempt(() => openTrace(app, text));
 }
 
 /** Loads the trace that `conclave viz --replay` serves along with the visualizer. */
