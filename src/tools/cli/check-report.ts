@@ -1,6 +1,7 @@
 /** Prints a linearizability violation: the operations, and where every ordering of them fails. */
 import { describeOperation } from '../checker/describe.js';
 import type { Failure, LinearizedStep, Operation } from '../checker/public.js';
+import { visibleJson, visibleText } from '../checker/visible-text.js';
 import type { Output } from './output.js';
 import { plural } from './quantities.js';
 import { type Columns, renderTable } from './table.js';
@@ -12,7 +13,7 @@ const STEPS_MAX = 20;
 
 export function printFailure(failure: Failure, output: Output): void {
   const { key, operations, core, failing } = failure;
-  output.print(`\nkey ${JSON.stringify(key)}, ${plural(operations.length, 'operation')}:`);
+  output.print(`\nkey ${visibleJson(key)}, ${plural(operations.length, 'operation')}:`);
   output.print(operationTable(operations, failing, output));
   if (core.length < operations.length) {
     output.print(`\nthe smallest failing subset, ${plural(core.length, 'operation')}:`);
@@ -24,7 +25,9 @@ export function printFailure(failure: Failure, output: Output): void {
       'shown in order with the state after each:',
   );
   output.print(steps(longestPrefix));
-  output.print(`\nno order explains ${describeOperation(failing)} of ${failing.client}`);
+  output.print(
+    `\nno order explains ${describeOperation(failing)} of ${visibleText(failing.client)}`,
+  );
   if (corePrefixes.length === 0 || core.length === operations.length) return;
   output.print('\nlinearizable prefixes of the smallest failing subset:');
   const shown = [...corePrefixes].sort((a, b) => b.length - a.length).slice(0, PREFIXES_MAX);
@@ -56,7 +59,7 @@ function operationTable(
     .map((operation) => [
       String(operation.call),
       String(operation.return ?? 'open'),
-      operation.client,
+      visibleText(operation.client),
       `${describeOperation(operation)}${isSame(operation, failing) ? '   <- fails' : ''}`,
     ]);
   const lines = renderTable(COLUMNS, rows, colours).split('\n');
@@ -72,12 +75,10 @@ const isSame = (a: Operation, b: Operation): boolean =>
 function steps(prefix: readonly LinearizedStep[]): string {
   if (prefix.length === 0) return '  (none)';
   const first = Math.max(0, prefix.length - STEPS_MAX);
-  const lines = prefix
-    .slice(first)
-    .map(
-      ({ operation, state }) =>
-        `  ${operation.client}: ${describeOperation(operation)}  => ${state}`,
-    );
+  const lines = prefix.slice(first).map(({ operation, state }) => {
+    const client = visibleText(operation.client);
+    return `  ${client}: ${describeOperation(operation)}  => ${visibleText(state)}`;
+  });
   if (first > 0) lines.unshift(`  … ${plural(first, 'operation')} before`);
   return lines.join('\n');
 }
@@ -86,5 +87,5 @@ function inline(prefix: readonly LinearizedStep[]): string {
   const shown = prefix.slice(-STEPS_MAX).map(({ operation }) => describeOperation(operation));
   if (shown.length < prefix.length) shown.unshift('…');
   const state = prefix.at(-1)?.state;
-  return state === undefined ? '(nothing)' : `${shown.join(', ')}  => ${state}`;
+  return state === undefined ? '(nothing)' : `${shown.join(', ')}  => ${visibleText(state)}`;
 }

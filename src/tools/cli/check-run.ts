@@ -16,6 +16,7 @@ import {
   withMissing,
 } from '../checker/public.js';
 import { examine, explainBudget } from '../checker/verify.js';
+import { visibleJson, visibleText } from '../checker/visible-text.js';
 import { printFailure } from './check-report.js';
 import type { ExitCode } from './command.js';
 import type { CheckInvocation, CheckValues } from './commands/check.js';
@@ -74,7 +75,7 @@ function readHistory(file: string, model: Model<never>, encoding?: string): Oper
     return parseHistory(text, (operation) => model.refuse?.(operation));
   } catch (cause) {
     if (!(cause instanceof HistoryError)) throw cause;
-    throw new ConclaveError('INPUT', `${file}: ${cause.message}`, { cause });
+    throw new ConclaveError('INPUT', `${file}: ${visibleText(cause.message)}`, { cause });
   }
 }
 
@@ -89,7 +90,7 @@ function verdictOf(result: CheckResult, { model, timeoutMs }: CheckValues): stri
   }
   const keys = result.undecidedKeys;
   const limit = `within ${formatCount(timeoutMs)} ms`;
-  const names = `${JSON.stringify(keys[0])}${keys.length > 1 ? ', …' : ''}`;
+  const names = `${visibleJson(keys[0])}${keys.length > 1 ? ', …' : ''}`;
   return (
     `unknown: ${plural(keys.length, 'key')} of ${size} not decided ${limit}: ${names}\n` +
     'raise --timeout, or record fewer concurrent operations'
@@ -137,8 +138,8 @@ function adviceOnFailed(failed: readonly Operation[]): readonly string[] {
   if (first === undefined) return [];
   const more = failed.length > 1 ? ` and ${failed.length - 1} more` : '';
   return [
-    `the violation assumes that ${describeOperation(first)} of ${first.client}${more} had no ` +
-      'effect, because it is recorded as failed',
+    `the violation assumes that ${describeOperation(first)} of ${visibleText(first.client)}` +
+      `${more} had no effect, because it is recorded as failed`,
     'if the outcome is unknown, as after a timeout, record "error": "maybe" (Jepsen: :info)',
   ];
 }

@@ -8,6 +8,7 @@ import { describeState, type Model, outcomeIn } from '../model.js';
 import type { Operation } from '../operation.js';
 import { byCall } from '../timeline.js';
 import type { Examination } from '../verify.js';
+import { visibleText } from '../visible-text.js';
 
 /** Limits the operations in a report so that it opens quickly. Failing keys are included first. */
 const OPERATIONS_MAX = 60_000;
@@ -109,13 +110,13 @@ function keyOf<State>(
     name,
     steps: replay(model, part, order).map(({ state }, n) => [
       placeOf.get(order[n] as number) as number,
-      clip(state),
+      clip(visibleText(state)),
     ]),
   });
   return {
-    name: part.name,
+    name: visibleText(part.name),
     outcome,
-    clients,
+    clients: clients.map(visibleText),
     operations: sorted.map((op) =>
       operationOf(model, part.operations[op] as Operation, { clients, isInCore: core.has(op) }),
     ),
@@ -126,7 +127,7 @@ function keyOf<State>(
         named(`smallest part, order ${n + 1}`, prefix),
       ),
     ],
-    initial: clip(describeState(model, model.init())),
+    initial: clip(visibleText(describeState(model, model.init()))),
     failing: reasons === undefined ? null : (placeOf.get(reasons.failing) as number),
   };
 }
