@@ -8,13 +8,23 @@ import {
   type ServerAddress,
   withServer,
 } from '../../services/redis/admin/admin-client.js';
-import { parseAdminRequest, WITH_WARNINGS } from '../../services/redis/admin/admin-request.js';
+import {
+  type ADMIN_VERBS,
+  parseAdminRequest,
+  WITH_WARNINGS,
+} from '../../services/redis/admin/admin-request.js';
 import type { MeasuredServer } from '../../store/topology/server-report.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import { passwordIn } from './input-text.js';
 import type { Output } from './output.js';
+import { plural } from './quantities.js';
 import { renderTable } from './table.js';
+
+type ChangeVerb = Exclude<
+  (typeof ADMIN_VERBS)[number]['verb'],
+  'status' | 'servers' | 'query' | 'backup'
+>;
 
 const READ_ONLY: readonly string[] = ['status', 'servers', 'query'];
 const CONTINUES = 'a change that has begun continues: repeat the command to wait for it again';
@@ -54,8 +64,40 @@ async function runChange(
   const warnings: readonly string[] = text === 'OK' ? [] : JSON.parse(text);
   for (const warning of warnings) output.warn(warning);
   output.report({ ok: true, ...(warnings.length > 0 && { warnings }) });
-  output.print('done');
+  // Scripts may compare the output with `done`, and take any text on standard error as a warning.
+  const isForPerson = process.stdout.isTTY === true || output.settings.verbose;
+  output.print(isForPerson ? `done: ${describeChange(operands)}` : 'done');
   return 0;
+}
+
+/** Describes the state after a change. A repeated change may have found that state already. */
+function describeChange([verb = '', ...words]: readonly string[]): string {
+  const [first = '', second] = words;
+  const subject = (noun: string, names: readonly string[]): string =>
+    names.length === 1 ? `${noun} ${names[0]} is` : `${noun}s ${names.join(', ')} are`;
+  const groups = subject(
+    'group',
+    words.map((word) => word.replace(/:.*/, '')),
+  );
+  const group = first === '0' ? 'the controller' : `group ${first}`;
+  const replicas =
+    second === undefined ? 'a new replica' : `at least ${plural(Number(second), 'replica')}`;
+  const descriptions: Record<ChangeVerb, string> = {
+    join: `${groups} now in the store; 'conclave admin status' shows the shards of each group`,
+    leave: `${groups} no longer in the store, and the other groups have all shards`,
+    move: `${subject('shard', first.split(','))} now in group ${second}`,
+    transfer: `${second} is now the leader of ${group}`,
+    'add-replica': `${group} now has ${replicas}`,
+    'remove-replica': `${second} is no longer a replica of ${group}`,
+    snapshot: `this server's replicas of ${group} have written snapshots`,
+    drain: `server ${first} is drained: its replicas are on the other servers`,
+    undrain: `server ${first} is no longer draining`,
+    remove: `server ${first} is no longer in the cluster`,
+    replace: `server ${first} is ${first === second ? 'rebuilt' : `replaced by ${second}`}`,
+    'finish-upgrade': 'the rolling upgrade is finished',
+    stop: 'the server is stopping',
+  };
+  return descriptions[verb.toLowerCase() as ChangeVerb];
 }
 
 /** Reads the connection options, and warns if they would send the password in clear text. */
