@@ -4,7 +4,7 @@
  * escaped unless a rule here keeps it. The escapes are JSON's, so a quoted value stays valid JSON.
  */
 
-/** An existing escape, a word, a space that is easy to overlook, or any other non-ASCII character. */
+/** An existing escape, a word, a space that is easy to miss, or another non-ASCII character. */
 const TOKEN = /\\(?:u[0-9a-f]{4}|[ -~])|\p{L}[\p{L}\p{M}]*|^ | $|(?<= ) |[^ -~]/gu;
 const NEEDS_REVIEW = /[^ -~]|^ | $| {2}/;
 const INVISIBLE = /\p{Default_Ignorable_Code_Point}/u;
@@ -13,9 +13,10 @@ const OF_SCRIPTS = SCRIPTS.replace(/(\w+) ?/g, '\\p{Script=$1}');
 /** The letters in everyday use. Rare alphabets and phonetic letters have many lookalikes. */
 const KEPT_LETTER = new RegExp(`[A-Za-zÀ-ďđ-ķĹ-žȘ-țƠơƯưẠ-ỹΆ-ώЀ-џҐґー${OF_SCRIPTS}]`, 'u');
 const KEPT_SYMBOL = /[\p{Emoji_Presentation}€£¥§©®°±«»¿、。]/u;
-/** Greek, Cyrillic, Hebrew and Arabic letters that look like Latin letters or like each other. */
-const LOOKALIKE =
-  /[ΑΒΓΕΖΗΙΚΜΝΟΠΡΤΥΦΧαγικνορυχόЀЁЅІЇЈАВЕЗКМНОРСТУХЬабгеорсухьѐёѕіїј\u05d5\u05df\u05e1\u0627\u0647]/u;
+/** Letters that look like Latin letters or like each other. */
+const GREEK_AND_CYRILLIC = 'ΑΒΓΕΖΗΙΚΜΝΟΠΡΤΥΦΧαγικνορυχόЀЁЅІЇЈАВЕЗКМНОРСТУХЬабгеорсухьѐёѕіїј';
+const HEBREW_AND_ARABIC = '\u05d5\u05df\u05e1\u0627\u0647';
+const LOOKALIKE = new RegExp(`[${GREEK_AND_CYRILLIC}${HEBREW_AND_ARABIC}]`, 'u');
 
 export function visibleText(text: string): string {
   if (!NEEDS_REVIEW.test(text)) return text;
@@ -24,7 +25,8 @@ export function visibleText(text: string): string {
   const looksLatin = letters.every((it) => LOOKALIKE.test(it));
   return text.replace(TOKEN, (token) => {
     if (/^\p{L}/u.test(token)) return visibleWord(token, looksLatin);
-    return token.startsWith('\\') || KEPT_SYMBOL.test(token) ? token : escaped(token);
+    const isKept = KEPT_SYMBOL.test(token) && token === token.normalize('NFKC');
+    return token.startsWith('\\') || isKept ? token : escaped(token);
   });
 }
 
