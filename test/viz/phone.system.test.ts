@@ -41,9 +41,7 @@ for (const size of [PORTRAIT, LANDSCAPE]) {
       await page.goto(`${PAGE}#story=${id}`);
       for (let part = 1; part <= parts.length; part++) {
         if (part > 1) await page.dispatchEvent('#story-next', 'click');
-        await page.waitForFunction(
-          `${JSON.stringify([title, `part ${part} of`])}.every((it) => story.innerText.includes(it))`,
-        );
+        await page.locator('.story', { hasText: title }).getByText(`part ${part} of`).waitFor();
         const shown = `${CONTROLS}, .beat.now p, .story button`;
         t.same(await obscured(page, shown), [], `${id}, part ${part}`);
       }

@@ -66,7 +66,7 @@ export class Player extends Playback {
     if (!this.isOver) return undefined;
     if (this.#session.phase === 'over') return 'The run is over: its scenario has finished.';
     const limit = EVENTS_MAX.toLocaleString('en-US');
-    return `The run stopped at the limit of ${limit} events, which bounds the browser’s memory use.`;
+    return `The run stopped at the limit of ${limit} events, to bound the browser’s memory use.`;
   }
 
   override get title(): string {
