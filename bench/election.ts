@@ -58,6 +58,8 @@ const SERVE = { minMs: ELECTION_MS[0], maxMs: ELECTION_MS[1], nodes: 3 };
 const TRANSFER_SHARE = 0.1;
 /** The upper ends of the ranges that `--quick` shows: the shortest, the usual and a narrow one. */
 const QUICK_RANGES = [24, 300, 155];
+/** The smallest sample that has a p99. */
+const TRIALS_MIN = 100;
 const CDF_POINTS = 40;
 const PAPER_SERIES = 'Raft paper, as published';
 
@@ -158,7 +160,7 @@ function secondsOf({ option, isSet }: RunContext): number {
 
 /** The overview needs 100 trials for a p99, and has no time for more. */
 function trialsOf({ option, isSet, isOverview }: RunContext): number {
-  return isOverview && !isSet('trials') ? 100 : option('trials');
+  return isOverview && !isSet('trials') ? TRIALS_MIN : option('trials');
 }
 
 /** Experiments that run at the same time, each on `clusters` clusters. */
@@ -424,7 +426,22 @@ function plotsOf(context: RunContext): PlotSpec[] {
   ];
 }
 
-function notesOf(context: RunContext, rows: readonly Pick<Row, 'name'>[]): string[] {
+/** Lost messages and split votes slow down only some elections, so a small sample can miss them. */
+function sampleSizeNotes(
+  experiments: readonly Experiment[],
+  rows: readonly Pick<Row, 'name' | 'samples'>[],
+): string[] {
+  const small = experiments
+    .map(({ name }) => rows.find((row) => row.name === `${name}, median`)?.samples?.length ?? 0)
+    .filter((count) => count < TRIALS_MIN);
+  if (small.length === 0) return [];
+  return [
+    `Too few trials for a conclusion in ${small.length} of ${experiments.length} cases ` +
+      `(as few as ${Math.min(...small)}). Each needs ${TRIALS_MIN}: raise --duration.`,
+  ];
+}
+
+function notesOf(context: RunContext, rows: readonly Pick<Row, 'name' | 'samples'>[]): string[] {
   const { option } = context;
   const has = (name: string): boolean => rows.some((row) => row.name === name);
   const experiments = experimentsOf(context);
@@ -438,9 +455,7 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name'>[]): strin
   return [
     `${serve} A killed thread is detected at once.`,
     `paper setup: ${PAPER_NODES} nodes, ${variant}, on threads. The paper's broadcasts took 15 ms.`,
-    ...(experiments.every(({ name }) => has(`${name}, p99`))
-      ? []
-      : ['A p99 needs 100 trials. For more trials, raise --duration.']),
+    ...sampleSizeNotes(experiments, rows),
     ...(unfinished.length === 0
       ? []
       : [
@@ -452,13 +467,8 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name'>[]): strin
 
 function validate({ option }: RunContext): void {
   const [from, to] = [option('from'), option('to')];
-  if (from + to > 0 && (from < 2 || to < from)) {
-    throw usage(
-      `the timeout range ${from}-${to} must start at 2 ms or more, with the minimum first`,
-    );
-  }
-  if ([1, 2].includes(option('nodes'))) {
-    throw usage('--nodes must be at least 3, so that a majority survives the leader');
+  if (to < from || (from === 0 && to > 0)) {
+    throw usage(`the timeout range ${from}-${to} needs both ends, with the minimum first`);
   }
   const maxMs = to || RECOMMENDED.maxMs;
   if (2 * option('latency') < maxMs) return;
@@ -485,7 +495,8 @@ export const election: Benchmark = {
       name: 'nodes',
       unit: 'nodes',
       value: 0,
-      range: [0, 15],
+      // A majority must survive the leader.
+      range: [3, 15],
       description: "cluster size; 0 keeps 3 for serve and 5 for the paper's setup",
     },
     ...TIMEOUT_OPTIONS,

@@ -281,7 +281,7 @@ export const failover: Benchmark = {
       description: 'trials per case',
     },
     { name: 'nodes', unit: 'nodes', value: 3, range: [3, 9], description: 'replicas' },
-    ...TIMEOUT_OPTIONS,
+    ...TIMEOUT_OPTIONS.map((it) => ({ ...it, range: [50, 60_000] as const })),
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,
@@ -290,9 +290,9 @@ export const failover: Benchmark = {
   comparisons: [goal('SIGKILL', 1 / 20), goal('SIGTERM', 1), goal('SIGSTOP', 0.6)],
   validate({ option }) {
     const [from, to] = [option('from'), option('to')];
-    if (from + to === 0 || (to === 2 * from && Number.isInteger(from) && from >= 50)) return;
+    if (to === 2 * from && Number.isInteger(from)) return;
     throw usage(
-      'in failover, --timeout must run from a whole number of at least 50 ms to twice that, ' +
+      'in failover, --timeout must run from a whole number of ms to twice that, ' +
         'such as 200-400, because servers accept only such ranges',
     );
   },

@@ -6,6 +6,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { CLIENTS_RANGE } from './framework/options.js';
 import { SimulatedGroups } from './peers/simulated-groups.js';
 
 const GROUPS = [1, 2, 4, 8, 16, 32, 64] as const;
@@ -82,7 +83,13 @@ export const groupsBenchmark: Benchmark = {
   name: 'groups',
   description: 'write throughput by number of groups, with one simulated machine per replica',
   options: [
-    { name: 'clients', unit: 'clients', value: 128, description: 'clients per group' },
+    {
+      name: 'clients',
+      unit: 'clients',
+      value: 128,
+      range: CLIENTS_RANGE,
+      description: 'clients per group',
+    },
     { name: 'spread', unit: 'shards', value: 2, description: 'shards that each client writes to' },
     { name: 'turn', unit: 'µs', value: 9, description: 'CPU time per wake-up' },
     { name: 'message', unit: 'µs', value: 3, description: 'CPU time per message sent or received' },

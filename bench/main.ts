@@ -194,7 +194,7 @@ function plan(
   checkNames({ chosen, all }, flags, options);
   const named = namedPeers(request.against, output);
   const jobs = chosen.map((benchmark): Job => {
-    const values = optionsFor(benchmark, flags, options);
+    const values = optionsFor(benchmark, flags, options, chosen);
     // Faults cannot be injected into the other systems.
     const isAutomatic = isOverview && !values['loss'] && !values['latency'];
     const settings: RunSettings = {

@@ -96,7 +96,17 @@ export const mapReduceBenchmark: Benchmark = {
   name: 'mapreduce',
   description:
     'word count on a generated corpus, compared with tr | sort | uniq and a plain script',
-  options: [{ name: 'size', unit: 'MB', value: 200, quick: 20, description: 'size of the corpus' }],
+  options: [
+    {
+      name: 'size',
+      unit: 'MB',
+      value: 200,
+      quick: 20,
+      range: [0.001, 1_000_000],
+      isFractional: true,
+      description: 'size of the corpus',
+    },
+  ],
   runs: { full: 3, quick: 1 },
   comparisons: [
     { of: SHELL, to: ENGINE, atLeast: 3 },

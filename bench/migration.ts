@@ -12,6 +12,7 @@ import { decodeChanged, encodeChange } from '../actors/shards/controller-command
 import { openStore, type Store } from '../src/store/store.js';
 import type { ShardedOptions, ShardedTopology } from '../src/store/topology/sharded-topology.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { CLIENTS_RANGE, SECONDS_RANGE } from './framework/options.js';
 import { ShardLoad } from './peers/shard-load.js';
 
 const MB = 1024 * 1024;
@@ -138,7 +139,13 @@ export const migration: Benchmark = {
       quick: 10,
       description: 'total data in the moving shards',
     },
-    { name: 'clients', unit: 'writes', value: 64, description: 'concurrent writes' },
+    {
+      name: 'clients',
+      unit: 'writes',
+      value: 64,
+      range: CLIENTS_RANGE,
+      description: 'concurrent writes',
+    },
     {
       name: 'rate',
       unit: 'MB/s',
@@ -152,6 +159,7 @@ export const migration: Benchmark = {
       unit: 's',
       value: 8,
       quick: 3,
+      ...SECONDS_RANGE,
       description: 'duration of the load before the move, and of each throughput test',
     },
   ],

@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
+import { SECONDS_RANGE } from './framework/options.js';
 import { supports } from './framework/statistics.js';
 import { Chromium, type ChromiumPage } from './peers/chromium.js';
 import { isInstalled } from './systems/installed.js';
@@ -117,6 +118,7 @@ export const pageBenchmark: Benchmark = {
       unit: 's',
       value: 10,
       quick: 5,
+      ...SECONDS_RANGE,
       description: 'how long to measure frames',
     },
   ],

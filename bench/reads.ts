@@ -5,6 +5,7 @@
  * machine.
  */
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { VALUE_BYTES_RANGE } from './framework/options.js';
 import { kvClerks } from './peers/kv-clerks.js';
 import {
   CLIENTS_OPTION,
@@ -49,7 +50,13 @@ export const reads: Benchmark = {
     },
     CLIENTS_OPTION,
     REPLICAS_OPTION,
-    { name: 'size', unit: 'bytes', value: 256, description: 'value size' },
+    {
+      name: 'size',
+      unit: 'bytes',
+      value: 256,
+      range: VALUE_BYTES_RANGE,
+      description: 'value size',
+    },
     FSYNC_OPTION,
   ],
   runs: { full: 5, quick: 2 },

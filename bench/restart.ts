@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
+import { VALUE_BYTES_RANGE } from './framework/options.js';
 import { fillKeys } from './peers/fill-keys.js';
 import { ask } from './peers/resp-ask.js';
 import { isInstalled } from './systems/installed.js';
@@ -99,7 +100,13 @@ export const restart: Benchmark = {
   description: 'time from server start to first reply, by number of keys, compared with Redis',
   options: [
     { name: 'keys', unit: 'keys', value: -1, description: '-1 runs 0, 100,000 and 1,000,000 keys' },
-    { name: 'size', unit: 'bytes', value: 256, description: 'value size' },
+    {
+      name: 'size',
+      unit: 'bytes',
+      value: 256,
+      range: VALUE_BYTES_RANGE,
+      description: 'value size',
+    },
   ],
   runs: { full: 3, quick: 1 },
   warmUp: false,

@@ -6,6 +6,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { CLIENTS_RANGE } from './framework/options.js';
 import { ask } from './peers/resp-ask.js';
 import { startRedis, startServe } from './systems/deployments.js';
 import { isInstalled } from './systems/installed.js';
@@ -66,7 +67,13 @@ export const scriptsBenchmark: Benchmark = {
       quick: 20_000,
       description: 'operations per load',
     },
-    { name: 'clients', unit: 'clients', value: 50, description: 'redis-benchmark clients' },
+    {
+      name: 'clients',
+      unit: 'clients',
+      value: 50,
+      range: CLIENTS_RANGE,
+      description: 'redis-benchmark clients',
+    },
     { name: 'keys', unit: 'keys', value: 10_000, description: 'rate-limited keys' },
   ],
   runs: { full: 3, quick: 1 },

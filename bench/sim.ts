@@ -109,8 +109,21 @@ export const simBenchmark: Benchmark = {
       value: 40,
       quick: 8,
     },
-    { name: 'nodes', unit: 'nodes', description: 'nodes in the simulated system', value: 5 },
-    { name: 'duration', unit: 's', description: 'simulated time with faults', value: 30 },
+    {
+      name: 'nodes',
+      unit: 'nodes',
+      range: [1, 64],
+      description: 'nodes in the simulated system',
+      value: 5,
+    },
+    {
+      name: 'duration',
+      unit: 's',
+      range: [0, 86_400],
+      isFractional: true,
+      description: 'simulated time with faults',
+      value: 30,
+    },
     { name: 'proposals', unit: '1/s', description: 'proposal rate of the steady load', value: 50 },
     {
       name: 'steady',

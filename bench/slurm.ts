@@ -92,7 +92,17 @@ export const slurmBenchmark: Benchmark = {
   name: 'slurm',
   description:
     'word count on a local two-node Slurm cluster, compared with the same job on threads',
-  options: [{ name: 'size', unit: 'MB', value: 200, quick: 20, description: 'size of the input' }],
+  options: [
+    {
+      name: 'size',
+      unit: 'MB',
+      value: 200,
+      quick: 20,
+      range: [0.001, 1_000_000],
+      isFractional: true,
+      description: 'size of the input',
+    },
+  ],
   runs: { full: 3, quick: 1 },
   // No warm-up is needed: every process is new, and the input is already in the page cache.
   warmUp: false,

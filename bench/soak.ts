@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { CLIENTS_RANGE, SECONDS_RANGE, VALUE_BYTES_RANGE } from './framework/options.js';
 import { Clients } from './peers/closed-loop.js';
 import { kvClerks } from './peers/kv-clerks.js';
 
@@ -98,15 +99,23 @@ export const soak: Benchmark = {
       unit: 's',
       value: 600,
       quick: 20,
+      ...SECONDS_RANGE,
       description: 'duration of the load',
     },
     {
       name: 'clients',
       unit: 'clients',
       value: 64,
+      range: CLIENTS_RANGE,
       description: 'clients, each with its own clerk',
     },
-    { name: 'size', unit: 'bytes', value: 256, description: 'value size' },
+    {
+      name: 'size',
+      unit: 'bytes',
+      value: 256,
+      range: VALUE_BYTES_RANGE,
+      description: 'value size',
+    },
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,

@@ -333,9 +333,6 @@ function validate(context: RunContext): void {
   if (hasFaults(context) && (servers > 1 || against.length > 0)) {
     throw usage('--loss and --latency work only within one process: remove --against and servers');
   }
-  if (option('latency') > 100 || option('loss') > 30) {
-    throw usage('throughput needs a stable leader: use at most --latency 100ms and --loss 30%');
-  }
   if (option('port') === 0 && (servers > 1 || option('raft') + option('kv') === 0)) {
     throw usage('these options leave nothing to measure: remove port=0');
   }
@@ -389,8 +386,9 @@ export const throughput: Benchmark = {
       range: [1, 1_000_000],
       description: 'arrival rate of the fixed-rate case',
     },
-    LOSS_OPTION,
-    LATENCY_OPTION,
+    // With more loss or latency, the group has no stable leader.
+    { ...LOSS_OPTION, range: [0, 30] },
+    { ...LATENCY_OPTION, range: [0, 100] },
     {
       name: 'servers',
       unit: 'processes',

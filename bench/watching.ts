@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { CLIENTS_RANGE } from './framework/options.js';
 import { summarise } from './framework/statistics.js';
 import { Chromium } from './peers/chromium.js';
 import { redisLoad } from './peers/port-load.js';
@@ -109,7 +110,13 @@ export const watching: Benchmark = {
       quick: 3,
       description: 'turns with the visualizer, and as many without',
     },
-    { name: 'clients', unit: 'clients', value: 50, description: 'redis-benchmark clients' },
+    {
+      name: 'clients',
+      unit: 'clients',
+      value: 50,
+      range: CLIENTS_RANGE,
+      description: 'redis-benchmark clients',
+    },
     { name: 'pipeline', unit: 'writes', value: 16, description: 'writes in flight per client' },
     {
       name: 'browser',

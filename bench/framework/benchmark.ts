@@ -43,7 +43,7 @@ export interface BenchmarkOption {
   readonly quick?: number;
   /** The allowed values. If omitted, any number is accepted. */
   readonly choices?: readonly number[];
-  /** The lowest and highest allowed value. */
+  /** The lowest and highest allowed value, apart from `value`. An option with a flag needs it. */
   readonly range?: readonly [min: number, max: number];
   /** True if an option with a `range` also accepts fractions. */
   readonly isFractional?: boolean;
@@ -151,7 +151,7 @@ export interface Benchmark {
   /** The heading of the table. Default: `description`. */
   title?(context: RunContext): string;
   /** Sentences that are printed below the table, such as how the compared systems differ. */
-  notes?(context: RunContext, rows: readonly Pick<Row, 'name'>[]): readonly string[];
+  notes?(context: RunContext, rows: readonly Pick<Row, 'name' | 'samples'>[]): readonly string[];
   run(context: RunContext): Promise<readonly Row[]> | readonly Row[];
 }
 

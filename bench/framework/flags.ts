@@ -8,42 +8,43 @@ export type Flags = Readonly<Partial<Record<Flag, string | undefined>>>;
 type Options = Readonly<Record<string, number>>;
 
 interface Syntax {
-  /** Describes the accepted arguments in an error message. */
-  readonly wanted: string;
+  /** Names the kind of argument in an error message. Default: a number. */
+  readonly noun?: string;
+  /** Follows the range in an error message. */
+  readonly hint?: string;
   /** The accepted suffixes, each with its factor to the option's unit. */
   readonly units?: Readonly<Record<string, number>>;
-  accepts(value: number): boolean;
 }
 
 const MILLISECONDS = { ms: 1, s: 1000, us: 0.001, µs: 0.001 };
 const BYTES = { b: 1, k: 1024, kb: 1024, kib: 1024, m: 2 ** 20, mb: 2 ** 20, mib: 2 ** 20 };
-const MEGABYTES = { m: 1, mb: 1, g: 1000, gb: 1000 };
-const isCount = (value: number): boolean => Number.isInteger(value) && value >= 1;
-const COUNT: Syntax = { wanted: 'a whole number of at least 1', accepts: isCount };
+const MEGABYTES: Syntax = {
+  noun: 'a size',
+  hint: ' MB, such as 200 or 1GB',
+  units: { m: 1, mb: 1, g: 1000, gb: 1000 },
+};
 
+/** How each flag is written. Only the option's `range` defines which values are allowed. */
 const SYNTAX: Readonly<Record<Flag, Syntax>> = {
-  nodes: COUNT,
-  clients: COUNT,
-  groups: COUNT,
-  rate: { ...COUNT, units: { '/s': 1, k: 1000 } },
-  size: { wanted: 'a size above 0, such as 256 or 4KB', accepts: (size) => size > 0 },
-  loss: {
-    wanted: 'a percentage from 0% to 99%, such as 5%',
-    units: { '%': 1 },
-    accepts: (percent) => percent <= 99,
-  },
-  latency: { wanted: 'a time such as 10ms', units: MILLISECONDS, accepts: (ms) => ms >= 0 },
+  nodes: {},
+  clients: {},
+  groups: {},
+  rate: { units: { '/s': 1, k: 1000 } },
+  size: { hint: ' bytes, such as 256 or 4KB', units: BYTES },
+  loss: { noun: 'a percentage', hint: ', such as 5%', units: { '%': 1 } },
+  latency: { noun: 'a time', hint: ' ms, such as 10ms', units: MILLISECONDS },
   timeout: {
-    wanted: 'a range in ms with the minimum first, such as 50-100',
+    noun: 'two times',
+    hint: ' ms with the minimum first, such as 50-100',
     units: MILLISECONDS,
-    accepts: (ms) => ms > 0,
   },
   duration: {
-    wanted: 'a time above 0, such as 30s or 2m',
+    noun: 'a time',
+    hint: ' s, such as 30s or 2m',
     units: { ms: 0.001, s: 1, m: 60, min: 60, h: 3600 },
-    accepts: (seconds) => seconds > 0,
   },
 };
+const DEFAULT_RANGE = [0, Number.MAX_SAFE_INTEGER] as const;
 
 /** Returns the flag that sets an option, if there is one. */
 export function flagOf({ name, flag, unit }: BenchmarkOption): Flag | undefined {
@@ -57,20 +58,22 @@ export function hasFlag({ options }: Benchmark, flag: string): boolean {
   return options.some((option) => flagOf(option) === flag);
 }
 
+/** Returns NaN if the text is malformed. */
 function parseFlag(flag: Flag, text: string, option: BenchmarkOption): number {
-  const { wanted, accepts, units = option.unit === 'MB' ? MEGABYTES : BYTES } = SYNTAX[flag];
-  const suffixes: Syntax['units'] = SYNTAX[flag] === COUNT ? {} : units;
+  const { units = {} } = syntaxOf(flag, option);
   const parts = flag === 'timeout' ? text.split(/[-–]|\.\./) : [text];
   const values = parts.map((part) => {
     const [, digits, suffix = ''] = /^(\d+\.?\d*|\.\d+)\s*(\D*)$/.exec(part.toLowerCase()) ?? [];
-    return Number(digits) * (suffix === '' ? 1 : (suffixes[suffix] ?? Number.NaN));
+    return Number(digits) * (suffix === '' ? 1 : (units[suffix] ?? Number.NaN));
   });
   // A single timeout means "from this value to twice it", like `serve --election`.
   const [min = Number.NaN, max = 2 * min] = values;
-  if (values.length <= 2 && values.every(accepts) && min <= max) {
-    return option.name === 'to' ? max : min;
-  }
-  throw usage(`--${flag} must be ${wanted}, not '${text}'`);
+  if (values.length > 2 || !(min <= max)) return Number.NaN;
+  return option.name === 'to' ? max : min;
+}
+
+function syntaxOf(flag: Flag, { unit }: BenchmarkOption): Syntax {
+  return unit === 'MB' ? MEGABYTES : SYNTAX[flag];
 }
 
 /** Throws `USAGE` if none of the chosen benchmarks has one of the flags or options. */
@@ -93,30 +96,61 @@ export function checkNames(
   }
 }
 
-/** Returns the options that the user set for one benchmark. `--option` overrides a flag. */
-export function optionsFor(benchmark: Benchmark, flags: Flags, options: Options): Options {
+/**
+ * Returns the options that the user set for one benchmark. `--option` overrides a flag. A flag must
+ * suit all `chosen` benchmarks, so its error gives the range that they share.
+ */
+export function optionsFor(
+  benchmark: Benchmark,
+  flags: Flags,
+  options: Options,
+  chosen: readonly Benchmark[] = [benchmark],
+): Options {
   const values: Record<string, number> = {};
   for (const option of benchmark.options) {
     const flag = flagOf(option);
-    const text = flag === undefined ? undefined : flags[flag];
-    const flagged = text === undefined ? undefined : parseFlag(flag as Flag, text, option);
-    const value = options[option.name] ?? flagged;
+    const text = flag && flags[flag];
+    if (flag && text !== undefined) values[option.name] = flagValue(flag, text, option, chosen);
+    const value = options[option.name];
     if (value === undefined) continue;
-    const wanted = violatedRule(option, value);
+    // A default outside the range, such as 0, lets the benchmark choose the value.
+    const wanted = value === option.value ? undefined : violatedRule(option, value);
     if (wanted !== undefined) {
-      const label = option.name in options ? option.name : `--${flag}`;
-      throw usage(`${label} must be ${wanted} for ${benchmark.name}, not ${value}`);
+      throw usage(`${option.name} must be ${wanted} for ${benchmark.name}, not ${value}`);
     }
     values[option.name] = value;
   }
   return values;
 }
 
-function violatedRule(option: BenchmarkOption, value: number): string | undefined {
-  const { choices, range, isFractional = false } = option;
+function flagValue(
+  flag: Flag,
+  text: string,
+  option: BenchmarkOption,
+  chosen: readonly Benchmark[],
+): number {
+  const syntax = syntaxOf(flag, option);
+  const isAlike = (it: BenchmarkOption) => flagOf(it) === flag && syntaxOf(flag, it) === syntax;
+  const affected = chosen.filter(({ options }) => options.some(isAlike));
+  const ranges = affected.map(({ options }) => options.find(isAlike)?.range ?? DEFAULT_RANGE);
+  const min = Math.max(...ranges.map(([lowest]) => lowest));
+  const max = Math.min(...ranges.map(([, highest]) => highest));
+  const value = parseFlag(flag, text, option);
+  const wanted = violatedRule({ ...option, range: [min, max] }, value, syntax);
+  if (wanted === undefined) return value;
+  const names = affected.map(({ name }) => name).join(', ');
+  throw usage(`for ${names}, --${flag} must be ${wanted}, not '${text}'`);
+}
+
+function violatedRule(
+  option: BenchmarkOption,
+  value: number,
+  syntax: Syntax = {},
+): string | undefined {
+  const { choices, range, isFractional = range === undefined } = option;
   if (choices?.includes(value) === false) return `one of ${choices.join(', ')}`;
-  if (range === undefined) return undefined;
-  const [min, max] = range;
+  const [min, max] = range ?? DEFAULT_RANGE;
   if (value >= min && value <= max && (isFractional || Number.isInteger(value))) return undefined;
-  return `${isFractional ? 'a number' : 'a whole number'} from ${min} to ${max}`;
+  const { noun = isFractional ? 'a number' : 'a whole number', hint = '' } = syntax;
+  return `${noun} from ${min} to ${max}${hint}`;
 }

@@ -2,6 +2,10 @@
 import { type LinkSettings, PLAIN_LINK } from '../../src/runtime/router/link-settings.js';
 import type { BenchmarkOption, RunContext } from './benchmark.js';
 
+export const CLIENTS_RANGE = [1, 100_000] as const;
+export const VALUE_BYTES_RANGE = [1, 512 * 2 ** 20] as const;
+export const SECONDS_RANGE = { range: [0.001, 30 * 86_400], isFractional: true } as const;
+
 export const LOSS_OPTION: BenchmarkOption = {
   name: 'loss',
   unit: '%',
@@ -25,7 +29,7 @@ export const TIMEOUT_OPTIONS: readonly BenchmarkOption[] = ['from', 'to'].map((n
   name,
   unit: 'ms',
   value: 0,
-  range: [0, 60_000],
+  range: [2, 60_000],
   isFractional: true,
   flag: 'timeout',
   description: `${name === 'from' ? 'minimum' : 'maximum'} election timeout; 0 keeps the defaults`,

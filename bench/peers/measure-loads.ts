@@ -96,7 +96,7 @@ export const CLIENTS_OPTION: BenchmarkOption = {
   name: 'clients',
   unit: '(0: all)',
   value: 0,
-  range: [0, 4000],
+  range: [1, 4000],
   description: `only this many clients, instead of ${LOADS.map(([clients]) => clients).join(', ')}`,
 };
 

@@ -113,7 +113,7 @@ test('bench: bad input is refused before anything runs', async (t) => {
   });
   const cases: [Partial<BenchRequest>, RegExp][] = [
     [{ flags: { nodes: '0' } }, /--nodes must be a whole number/],
-    [{ flags: { nodes: '2' } }, /at least 3/],
+    [{ flags: { nodes: '2' } }, /from 3 to 15/],
     [{ flags: { nodes: '99' } }, /--nodes must be .* to 15/],
     [{ flags: { loss: '200%' } }, /--loss must be a percentage/],
     [{ flags: { timeout: '100-50' } }, /minimum first/],
@@ -173,4 +173,19 @@ test('bench: if time is up, every case gets one round and no more', async (t) =>
     [...results.values()].map(({ rates }) => rates.length),
     [1, 1],
   );
+});
+
+test('bench election: says when a case has too few trials for a conclusion', async (t) => {
+  const election = BENCHMARKS.find(({ name }) => name === 'election') as Benchmark;
+  const context = { option: (name: string) => (name === 'loss' ? 5 : 0) } as RunContext;
+  const names = ['serve, leader killed', 'serve, leader frozen', '150–300 ms'];
+  const notesWith = (trials: number) => {
+    const rows = names.flatMap((name) => [
+      { name: `${name}, median`, samples: Array(100).fill(1) },
+      { name: `${name}, 5% loss, median`, samples: Array(trials).fill(1) },
+    ]);
+    return election.notes?.(context, rows).join();
+  };
+  t.match(notesWith(7), 'Too few trials for a conclusion in 3 of 6 cases (as few as 7)');
+  t.notMatch(notesWith(100), 'Too few');
 });

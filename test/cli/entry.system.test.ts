@@ -50,6 +50,6 @@ test('bench: lists, and refuses what it does not know before it measures', async
   t.match(value, {
     code: 2,
     stdout: '',
-    stderr: /^error: clients must be .* 0 to 4000 .*, not 7000/,
+    stderr: /^error: clients must be .* 1 to 4000 .*, not 7000/,
   });
 });

@@ -11,7 +11,7 @@ export interface OptionSpec<T> {
    * `--combine` and `--no-combine`.
    */
   readonly flags: readonly string[];
-  /** One line of help. For numbers, include the unit and the range. */
+  /** One line of help. For numbers, include the unit; the constructor adds the range. */
   readonly text: string;
   /** The default as shown in the help. */
   readonly shown: string;
@@ -70,7 +70,7 @@ export function integer<T extends number | undefined = undefined>(
   flags: string,
   options: NumberOptions<T>,
 ): OptionSpec<number | T> {
-  const wanted = `a whole number from ${options.min} to ${options.max}`;
+  const wanted = { noun: 'a whole number' };
   return numeric(flags, options, wanted, (text) => Number(/^[+-]?\d+$/.exec(text)?.[0]));
 }
 
@@ -87,7 +87,7 @@ export function decimal<T extends number | undefined = undefined>(
   flags: string,
   options: NumberOptions<T>,
 ): OptionSpec<number | T> {
-  const wanted = `a number from ${options.min} to ${options.max}`;
+  const wanted = { noun: 'a number' };
   return numeric(flags, options, wanted, (text) => Number(DECIMAL.exec(text)?.[0]));
 }
 
@@ -99,8 +99,11 @@ export function bytes<T extends number | undefined = undefined>(
   flags: string,
   options: NumberOptions<T>,
 ): OptionSpec<number | T> {
-  const range = `from ${compactBytes(options.min)} to ${compactBytes(options.max)}`;
-  const wanted = `a size in bytes ${range}, such as 1048576 or 64M`;
+  const wanted = {
+    noun: 'a size in bytes',
+    example: ', such as 1048576 or 64M',
+    format: compactBytes,
+  };
   return numeric(flags, options, wanted, (text) => {
     const [, digits, unit] = /^(\d+(?:\.\d+)?)\s*([kmg]?)(?:i?b)?$/i.exec(text) ?? [];
     const value = Number(digits) * (UNITS[(unit ?? '?').toLowerCase()] ?? Number.NaN);
@@ -117,14 +120,23 @@ function compactBytes(size: number): string {
   return String(size);
 }
 
+interface NumberWording {
+  readonly noun: string;
+  readonly example?: string;
+  readonly format?: (value: number) => string;
+}
+
 /** `read` returns NaN for text that is not a number. */
 function numeric<T extends number | undefined>(
   flags: string,
   options: NumberOptions<T>,
-  wanted: string,
+  { noun, example = '', format = String }: NumberWording,
   read: (text: string) => number,
 ): OptionSpec<number | T> {
-  return parsed(flags, options, wanted, (text) => {
+  const range = `${format(options.min)} to ${format(options.max)}`;
+  // The range follows the first clause of the help text.
+  const help = options.text.replace(/(?=;)|$/, `, ${range}`);
+  return parsed(flags, { ...options, text: help }, `${noun} from ${range}${example}`, (text) => {
     const value = read(text);
     return value >= options.min && value <= options.max ? value : undefined;
   });
@@ -182,7 +194,7 @@ export function assignments(
     ...options,
     initial: {},
     parse: (value, previous) => {
-      const [, name, number] = /^([^=]+)=(\d+(?:\.\d+)?)$/.exec(value) ?? [];
+      const [, name, number] = /^([^=]+)=(-?\d+(?:\.\d+)?)$/.exec(value) ?? [];
       if (name !== undefined) return { ...previous, [name]: Number(number) };
       throw refused(flags, 'name=number, such as size=50', value);
     },

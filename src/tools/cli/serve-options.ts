@@ -24,19 +24,19 @@ const http: OptionSpec<boolean> = {
 export const serveOptions = {
   durable: toggle('--durable', 'serve durable statecharts to connectDurable, instead of Redis'),
   groups: integer('--groups <n>', {
-    text: 'number of replica groups, 1 to 64',
+    text: 'number of replica groups',
     min: 1,
     max: 64,
     shown: '1; with --cluster, 2 or one per server',
   }),
   replicas: integer('--replicas <n>', {
-    text: 'replicas per group, 1 to 9',
+    text: 'replicas per group',
     min: 1,
     max: 9,
     shown: '3',
   }),
   shards: integer('--shards <n>', {
-    text: 'number of shards, 1 to 1024; fixed when the store is created',
+    text: 'number of shards; fixed when the store is created',
     min: 1,
     max: 1024,
     shown: '16',
@@ -46,7 +46,7 @@ export const serveOptions = {
     shown: '127.0.0.1',
   }),
   port: port('--port <port>', {
-    text: 'the Redis port, 0 to 65535; 0 picks a free port',
+    text: 'the Redis port; 0 picks a free port',
     shown: '6380',
   }),
   data: text('--data <dir>', {
@@ -55,7 +55,7 @@ export const serveOptions = {
   }),
   memory: toggle('--memory', 'keep data in memory only; it is lost when the process exits'),
   maxMemory: bytes('--max-memory <size>', {
-    text: 'memory limit for the data of all replicas together, such as 512mb or 2gb',
+    text: 'memory limit for the data of all replicas together; for example 512mb or 2gb',
     min: 2 ** 20,
     max: 2 ** 40,
     shown: 'half of the available memory',
@@ -87,7 +87,7 @@ export const serveOptions = {
     'let any loopback client, including a proxy, run admin commands without the password',
   ),
   httpPort: port('--http-port <port>', {
-    text: 'the port of the visualizer, on 127.0.0.1 only; 0 picks a free port',
+    text: 'the port of the visualizer; on 127.0.0.1 only; 0 picks a free port',
     shown: '8080',
   }),
   httpSocket: text('--http-socket <file>', {
@@ -121,7 +121,7 @@ export const serveOptions = {
     shown: 'conclave,mymaster',
   }),
   balance: integer('--balance <ms>', {
-    text: 'measure load at this interval, and move busy shards automatically',
+    text: 'measure load and move busy shards at this interval',
     min: 100,
     max: 3_600_000,
     shown: 'off',
@@ -140,7 +140,7 @@ export const serveOptions = {
     text: "this server's folder from 'conclave cert'; required for non-loopback peers",
   }),
   peerPort: port('--peer-port <port>', {
-    text: 'the port for connections from other servers, 1 to 65535',
+    text: 'the port for connections from other servers',
     min: 1,
     shown: '6370',
   }),
@@ -153,7 +153,7 @@ export const serveOptions = {
     shown: 'its entry in --join, or the host name',
   }),
   election: integer('--election <ms>', {
-    text: 'election timeout: followers wait between this value and twice it',
+    text: 'election timeout; followers wait between this value and twice it',
     min: 50,
     max: 60_000,
     shown: '300, or 600 with --join',

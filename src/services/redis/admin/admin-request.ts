@@ -130,7 +130,7 @@ function groupOrController(word: string): GroupId {
 function groupId(word: string): GroupId {
   const gid = whole(word, 'a group');
   if (gid >= 1 && gid <= GROUP_ID_MAX) return gid;
-  throw usage(`'${word}' is not a valid group: groups are numbered from 1`);
+  throw usage(`'${word}' is not a valid group: groups are numbered from 1 to ${GROUP_ID_MAX}`);
 }
 
 function shardNumber(word: string): Shard {

@@ -69,13 +69,13 @@ export const bench = defineCommand({
       text: 'also write a self-contained HTML report with plots',
     }),
     runs: integer('--runs <n>', {
-      text: 'measured runs per benchmark, 1 to 1000',
+      text: 'measured runs per benchmark',
       min: 1,
       max: 1000,
       shown: 'depends on the benchmark',
     }),
     seed: integer('--seed <n>', {
-      text: 'seed for the generated workload, 0 to 4294967295',
+      text: 'seed for the generated workload',
       min: 0,
       max: 2 ** 32 - 1,
       initial: 1,

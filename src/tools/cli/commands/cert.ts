@@ -8,7 +8,7 @@ const options = {
     initial: 'certs',
   }),
   days: integer('--days <n>', {
-    text: 'validity period in days, 1 to 36500',
+    text: 'validity period in days',
     min: 1,
     max: 36_500,
     shown: '3650 for a CA, 365 for a server or client',

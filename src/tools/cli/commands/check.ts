@@ -14,7 +14,7 @@ const options = {
     mayBeEmpty: true,
   }),
   timeoutMs: integer('--timeout <ms>', {
-    text: 'time limit for the check in milliseconds, 1 to 86400000',
+    text: 'time limit for the check in milliseconds',
     min: 1,
     max: 86_400_000,
     initial: 60_000,

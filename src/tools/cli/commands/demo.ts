@@ -14,11 +14,11 @@ export const demo = {
       'keep the Redis server and the visualizer running afterwards, until Ctrl-C',
     ),
     port: port('--port <port>', {
-      text: 'with --keep: the Redis server port, 0 to 65535; 0 picks a free port',
+      text: 'with --keep: the Redis server port; 0 picks a free port',
       shown: '6380, or a free port',
     }),
     httpPort: port('--http-port <port>', {
-      text: 'with --keep: the visualizer port, on 127.0.0.1 only; 0 picks a free port',
+      text: 'with --keep: the visualizer port; on 127.0.0.1 only; 0 picks a free port',
       shown: '8080, or a free port',
     }),
   },

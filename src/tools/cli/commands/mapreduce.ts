@@ -14,13 +14,13 @@ import {
 const options = {
   out: text('--out <dir>', { text: 'output directory', initial: './mr-out' }),
   reduces: integer('--reduces <n>', {
-    text: 'number of reduce tasks and of output files, 1 to 10000',
+    text: 'number of reduce tasks and of output files',
     min: 1,
     max: 10_000,
     initial: 10,
   }),
   workers: integer('--workers <n>', {
-    text: 'number of workers, each on its own thread, 1 to 64',
+    text: 'number of workers, each on its own thread',
     min: 1,
     max: 64,
     shown: 'one per core',
@@ -32,7 +32,7 @@ const options = {
     initial: 10_000,
   }),
   maxAttempts: integer('--max-attempts <n>', {
-    text: 'fail the job after this many failed attempts at one task, 1 to 1000',
+    text: 'fail the job after this many failed attempts at one task',
     min: 1,
     max: 1000,
     initial: 10,
@@ -96,7 +96,7 @@ const options = {
     words: ['map', 'reduce'],
   }),
   number: integer('--number <n>', {
-    text: 'with --task: the number of the task, starting at 0',
+    text: 'with --task: the number of the task',
     min: 0,
     max: 10_000_000,
     shown: 'the index in the array job',

@@ -36,7 +36,7 @@ export function seedRange<T extends SeedRange | undefined = undefined>(
 }
 
 export const seedJobs = integer('--jobs <n>', {
-  text: 'number of threads that run seeds in parallel, 1 to 256',
+  text: 'number of threads that run seeds in parallel',
   min: 1,
   max: 256,
   initial: 1,
@@ -49,7 +49,7 @@ const options = {
     initial: 'swarm',
   }),
   seed: integer('--seed <n>', {
-    text: `run this one seed, 0 to ${SEED_MAX}`,
+    text: 'run this one seed',
     min: 0,
     max: SEED_MAX,
     shown: 'random, printed first',
@@ -59,13 +59,13 @@ const options = {
     shown: 'one seed',
   }),
   nodes: integer('--nodes <n>', {
-    text: 'number of simulated nodes, 1 to 64',
+    text: 'number of simulated nodes',
     min: 1,
     max: 64,
     shown: '5; for raft, 1 to 7 depending on the seed',
   }),
   durationSeconds: decimal('--duration <seconds>', {
-    text: 'simulated seconds of faults before the recovery phase, 0 to 86400',
+    text: 'simulated seconds of faults before the recovery phase',
     min: 0,
     max: 86_400,
     initial: 30,

@@ -9,7 +9,7 @@ const options = {
     shown: 'raft-lab, which has no faults',
   }),
   seed: integer('--seed <n>', {
-    text: `the seed of the run, 0 to ${Number.MAX_SAFE_INTEGER}`,
+    text: 'the seed of the run',
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
     shown: '7',
@@ -24,7 +24,7 @@ const options = {
     text: 'write the visualizer to a self-contained HTML file and exit',
   }),
   port: port('--port <p>', {
-    text: 'the port to listen on, on 127.0.0.1 only; 0 picks a free port',
+    text: 'the port to listen on; on 127.0.0.1 only; 0 picks a free port',
     initial: 8090,
   }),
   open: choiceOfTwo('open', {
