@@ -3,7 +3,7 @@ import { type LinkSettings, PLAIN_LINK } from '../../src/runtime/router/link-set
 import type { BenchmarkOption, RunContext } from './benchmark.js';
 
 export const CLIENTS_RANGE = [1, 100_000] as const;
-export const VALUE_BYTES_RANGE = [1, 512 * 2 ** 20] as const;
+export const VALUE_BYTES_RANGE = [0, 512 * 2 ** 20] as const;
 export const SECONDS_RANGE = { range: [0.001, 30 * 86_400], isFractional: true } as const;
 
 export const LOSS_OPTION: BenchmarkOption = {
