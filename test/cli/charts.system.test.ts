@@ -107,7 +107,6 @@ test('charts: explains why a module cannot be drawn', async (t) => {
     'empty.mjs': 'export const answer = 42;',
     'throws.mjs': "throw new Error('no database');",
     'old.mjs': `import x from '${old}'; export const old = x.createMachine({ predictableActionArguments: true });`,
-    // Node.js cannot strip the types of a decorator, so no version runs this file.
     'typed.ts': '@sealed export class Order { id: string }',
   });
   const messages = {
@@ -115,7 +114,7 @@ test('charts: explains why a module cannot be drawn', async (t) => {
     'empty.mjs': /exports no XState machine \(it exports answer\)/,
     'throws.mjs': /failed to load: no database/,
     'old.mjs': /'old' is an XState 4 machine; migrate/,
-    'typed.ts': /compile it to JavaScript first/,
+    'typed.ts': /sealed is not defined\n {2}at typed\.ts:1/,
   };
   for (const [file, message] of Object.entries(messages)) {
     const { code, stderr } = await conclave(['charts', file], { cwd });

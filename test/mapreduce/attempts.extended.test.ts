@@ -15,7 +15,7 @@ import type {
 } from '../../machines/mapreduce/job-spec.js';
 import type { AttemptEvent } from '../../machines/mapreduce/mr-worker.js';
 import { PiscinaTasks } from '../../src/services/mapreduce/attempt/piscina-tasks.js';
-import { prepareApp } from '../../src/services/mapreduce/job/job-plan.js';
+import { prepareApp } from '../../src/services/mapreduce/prepare-app.js';
 import { makeJob, scratchDirectory } from './engine.js';
 
 file.setTimeout(0);
@@ -402,7 +402,7 @@ test('apps: what is no app is refused before the job begins', async (t) => {
   await refused(write('b.mjs', REDUCE), {}, 'USAGE', /exports no function map/);
   await refused(write('c.mjs', 'throw new Error("at load")'), {}, 'APP', /at load/);
   await refused(write('d.mjs', 'export const = 5'), {}, 'APP', /failed to load/);
-  await refused(write('e.mjs', 'process.exit(0)'), {}, 'APP', /ended its thread/);
+  await refused(write('e.mjs', 'process.exit(0)'), {}, 'APP', /called process\.exit\(0\)/);
   const app = write('f.mjs', `export function map() {} export const splittable = true; ${REDUCE}`);
   const traits = { splittable: true, combines: false, sorts: false, takesWholeTexts: false };
   t.same((await prepareApp(app, {})).traits, traits);

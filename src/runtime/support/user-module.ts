@@ -10,8 +10,8 @@ import { withoutSlashBeforeDrive } from '../platform/system.js';
 import { codeOf, messageOf } from './errors.js';
 
 const RELATIVE = /^\.\.?[\\/]/;
-const MODULE_FILE = /\.[cm]?[jt]s$/;
-const TYPESCRIPT_FILE = /\.([cm]?ts|tsx)$/;
+export const MODULE_FILE = /\.([cm]?[jt]s|tsx)$/;
+export const TYPESCRIPT_FILE = /\.([cm]?ts|tsx)$/;
 /** The URL escapes for `%`, `?` and `#`. */
 const ESCAPED = /%(25|3F|23)/g;
 /** The maximum depth of nested default exports. */

@@ -1,14 +1,20 @@
 /**
  * Finds and loads apps: built-in apps by name, and user modules by path. `findApp` validates an app
  * without running user code. A job calls `loadApp` for a user module only in an isolated thread
- * (attempt/attempt-worker.ts).
+ * (attempt/attempt-worker.ts) or process (app-inspector.ts).
  */
 import { existsSync, statSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { AppOptions, AppReference } from '../../../machines/mapreduce/job-spec.js';
+import { loadModule } from '../../runtime/loader/load.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
-import { localPath, moduleUrl, UserModule } from '../../runtime/support/user-module.js';
+import {
+  localPath,
+  MODULE_FILE,
+  moduleUrl,
+  type UserModule,
+} from '../../runtime/support/user-module.js';
 import type { App } from './app.js';
 import { makeGrep } from './apps/grep.js';
 import * as indexer from './apps/indexer.js';
@@ -17,8 +23,6 @@ import * as wc from './apps/wc.js';
 import { AppError, WrongExportsError } from './attempt-errors.js';
 
 const BUILTIN_APPS = ['wc', 'indexer', 'grep', 'sort'] as const;
-
-const MODULE = /\.[cm]?[jt]s$/;
 
 /**
  * Resolves `app`, which is a built-in name or the path or URL of a module. Throws `USAGE` if it is
@@ -45,7 +49,7 @@ export function findApp(app: string | URL, options: AppOptions): AppReference {
 function pathOf(app: string | URL): string | undefined {
   const text = String(app);
   if (text.startsWith('file:')) return localPath(text);
-  return MODULE.test(text)
+  return MODULE_FILE.test(text)
     ? localPath(moduleUrl(isAbsolute(text) ? text : resolve(text)))
     : undefined;
 }
@@ -69,7 +73,7 @@ export async function loadApp(reference: AppReference, options: AppOptions): Pro
   const path = fileURLToPath(reference.url);
   let module: UserModule;
   try {
-    module = await UserModule.load(reference.url);
+    module = await loadModule(reference.url);
     const isMade = ['map', 'mapBytes', 'reduce'].some((name) => module.named(name) !== undefined);
     if (!isMade) module = await module.made();
   } catch (cause) {

@@ -48,16 +48,22 @@ export async function drawMachine(
   machine: AnyStateMachine,
   { format = 'svg', view = 'overview', name }: DrawOptions = {},
 ): Promise<string> {
+  return drawModel(chartModel(name === undefined ? machine : { name, machine }), { format, view });
+}
+
+export async function drawModel(
+  model: ChartModel,
+  { format = 'svg', view = 'overview' }: Omit<DrawOptions, 'name'>,
+): Promise<string> {
   const formats: Readonly<Record<string, Drawer>> = {
     svg: chosen('view', view, VIEWS),
-    html: (model) => toGallery([model]),
+    html: (it) => toGallery([it]),
     mermaid: toMermaid,
     scxml: toScxml,
     json: toJson,
     dot: toDot,
   };
-  const draw = chosen('format', format, formats);
-  return draw(chartModel(name === undefined ? machine : { name, machine }));
+  return chosen('format', format, formats)(model);
 }
 
 function chosen(option: string, value: string, drawers: Readonly<Record<string, Drawer>>): Drawer {

@@ -3,13 +3,15 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { CHARTS } from '../../../machines/charts.js';
 import { makeDirectories } from '../../runtime/storage/make-directories.js';
-import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
-import { chartModel, drawMachine, exportNotes, toGallery } from '../charts/index.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { drawModel } from '../charts/draw.js';
+import { exportNotes, toGallery } from '../charts/index.js';
 import { distinctNames } from '../charts/names.js';
-import { chartsNamed, isBuiltIn, type NamedMachine } from './chart-sources.js';
+import { chartsNamed, isPath, type NamedChart } from './chart-sources.js';
 import type { ExitCode } from './command.js';
 import type { ChartsInvocation } from './commands/charts.js';
 import { hanging } from './hanging.js';
+import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
 
 type Format = ChartsInvocation['values']['format'];
@@ -20,25 +22,26 @@ const GALLERY_FILE = 'index.html';
 const MAIN_CHARTS = ['raft', 'task', 'shard'];
 const FILE_NAME_LENGTH_MAX = 60;
 
-export async function runCharts({
-  operands,
-  values,
-  output,
-  signal,
-}: ChartsInvocation): Promise<ExitCode> {
+export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode> {
+  const { operands, values, given, output, signal } = invocation;
+  if (values.watch) return await (await import('./watch/run-watch.js')).runWatch(invocation);
+  if (given.has('port') || values.open !== undefined) {
+    throw usage('--port and --open apply only to the page of --watch; add --watch');
+  }
   const { format, view, out } = values;
   if (view !== undefined && format !== 'svg') {
     const message = `--view applies only to svg, because ${format} has all details; remove --view`;
     throw new ConclaveError('USAGE', message);
   }
-  const charts = operands.length === 0 ? CHARTS : await chartsNamed(operands);
+  const names = operands.length === 0 ? CHARTS.map(({ name }) => name) : operands;
+  const charts = await chartsNamed(names, signal);
   if (values.list) return list(charts, output);
-  const draw = ({ name, machine }: NamedMachine): Promise<string> => {
-    if (format !== 'svg' && format !== 'html' && !isBuiltIn(machine)) {
-      const notes = exportNotes(chartModel({ name, machine }), format);
+  const draw = ({ name, model, isBuiltIn }: NamedChart): Promise<string> => {
+    if (format !== 'svg' && format !== 'html' && !isBuiltIn) {
+      const notes = exportNotes(model, format);
       for (const note of notes) output.warn(`${name}: ${note}`);
     }
-    return drawMachine(machine, { name, format, ...(view && { view }) });
+    return drawModel(model, { format, ...(view && { view }) });
   };
   const [only] = charts;
   if (out === undefined && charts.length === 1 && only !== undefined && only.name === operands[0]) {
@@ -50,10 +53,10 @@ export async function runCharts({
   const directory = out ?? DEFAULT_DIRECTORY;
   if (format === 'html') {
     const file = resolve(directory, GALLERY_FILE);
-    const rank = ({ name }: NamedMachine): number => MAIN_CHARTS.indexOf(name) + 1 || Infinity;
+    const rank = ({ name }: NamedChart): number => MAIN_CHARTS.indexOf(name) + 1 || Infinity;
     const ordered = charts.toSorted((a, b) => rank(a) - rank(b) || 0);
     output.note('Drawing the gallery. Open this file in a browser:');
-    writeDrawing(file, await toGallery(ordered.map((chart) => chartModel(chart))), format);
+    writeDrawing(file, await toGallery(ordered.map(({ model }) => model)), format);
     output.print(file);
     output.report({ format, files: charts.map(({ name }) => ({ name, file })) });
     return 0;
@@ -63,6 +66,9 @@ export async function runCharts({
   for (const [at, chart] of charts.entries()) {
     signal.throwIfAborted();
     const file = join(directory, `${stems[at]}.${format === 'mermaid' ? 'mmd' : format}`);
+    if (existsSync(file) && operands.some((it) => isPath(it) && isSameFile(it, file))) {
+      throw usage(`the output would overwrite the input '${file}'; choose another --out`);
+    }
     writeDrawing(file, await draw(chart), format);
     files.push({ name: chart.name, file });
     output.print(file);
@@ -109,10 +115,10 @@ export function writeDrawing(file: string, text: string, format: Format): void {
   }
 }
 
-function list(charts: readonly NamedMachine[], output: Output): ExitCode {
-  const rows = charts.map(({ name, machine }) => ({
+function list(charts: readonly NamedChart[], output: Output): ExitCode {
+  const rows = charts.map(({ name, model }) => ({
     name,
-    description: machine.root.description ?? '',
+    description: model.root.description,
   }));
   output.report({ charts: rows });
   const indent = Math.max(...rows.map(({ name }) => name.length)) + 2;

@@ -46,11 +46,20 @@ export async function runFilter(invocation: MapReduceInvocation): Promise<ExitCo
     write: resultWriter(signal),
     warn: (message) => output.warn(message),
   };
-  if (which === 'map') {
-    const file = FILE_VARIABLES.map((name) => process.env[name]).find(Boolean);
-    await filterMap(options, file ?? '-');
-  } else {
-    await filterReduce(options, linesOf(process.stdin));
+  // The app runs in this process, and an exit code of 0 would pass off partial output as complete.
+  const onExit = (code: number): void => {
+    if (code !== 0) return;
+    const message = `${app} called process.exit(0) before the end of its input; remove the call`;
+    output.fail(new ConclaveError('APP', message));
+    process.exitCode = 1;
+  };
+  process.on('exit', onExit);
+  const file = FILE_VARIABLES.map((name) => process.env[name]).find(Boolean);
+  try {
+    if (which === 'map') await filterMap(options, file ?? '-');
+    else await filterReduce(options, linesOf(process.stdin));
+  } finally {
+    process.off('exit', onExit);
   }
   return 0;
 }

@@ -1,8 +1,10 @@
 /** Loads the workflow of `conclave sim MODULE`, and runs its seeds on worker threads. */
 
-import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { pathToFileURL } from 'node:url';
+import { loadModule } from '../../runtime/loader/load.js';
+import { flushOutput, redirectOutput } from '../../runtime/loader/thread-output.js';
 import { isNear } from '../../runtime/support/misspelt.js';
-import { moduleUrl, UserModule } from '../../runtime/support/user-module.js';
+import type { UserModule } from '../../runtime/support/user-module.js';
 import type { Machines } from '../../services/durable/options.js';
 import { isMachine } from '../../services/durable/xstate/internals.js';
 import { durableScenario, WORKFLOW_FIELDS } from '../durable-sim/scenario.js';
@@ -10,14 +12,15 @@ import type { Workflow } from '../durable-sim/workflow.js';
 import type { Scenario } from '../sim/index.js';
 import runSeed, { type SeedOutcome, type SeedTask } from './sim-worker.js';
 
-/** Rejects with `APP` if the module cannot be loaded, or does not describe a workflow. */
-export async function loadScenario(path: string): Promise<Scenario> {
-  try {
-    const module = await UserModule.load(moduleUrl(path));
-    return { ...durableScenario(workflowOf(module)), name: path };
-  } catch (cause) {
-    throw new ConclaveError('APP', `cannot simulate '${path}': ${messageOf(cause)}`, { cause });
-  }
+redirectOutput();
+
+/** The entry point for `inspectModule`. Rejects if the module does not describe a workflow. */
+export async function inspect(url: string): Promise<void> {
+  await loadScenario(url);
+}
+
+async function loadScenario(url: string): Promise<Scenario> {
+  return durableScenario(workflowOf(await loadModule(url)));
 }
 
 /** The workflow is the default export, or its fields are the named exports. */
@@ -44,6 +47,11 @@ function refuseMisspeltExports(module: UserModule): void {
 
 /** The worker's entry point. The task's `scenario` is the path of the module. */
 export default async function runModuleSeed(task: SeedTask): Promise<SeedOutcome> {
-  const scenario = await loadScenario(task.scenario);
-  return runSeed({ ...task, nodes: task.nodes ?? scenario.defaultNodes }, undefined, scenario);
+  const name = task.scenario;
+  try {
+    const scenario = { ...(await loadScenario(pathToFileURL(name).href)), name };
+    return runSeed({ ...task, nodes: task.nodes ?? scenario.defaultNodes }, undefined, scenario);
+  } finally {
+    await flushOutput();
+  }
 }

@@ -2,6 +2,8 @@
 import { randomInt } from 'node:crypto';
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { inspectModule } from '../../runtime/loader/inspect.js';
 import { isPlainFile } from '../../runtime/storage/plain-file.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { TraceHash } from '../../runtime/trace/hash.js';
@@ -28,6 +30,7 @@ const ALL_BUGS = 'all';
 const RANDOM_SEED_MAX = 2 ** 32;
 /** A run of at least this many seeds is expected to reach every rare state. */
 const SEEDS_TO_REACH_ALL = 1000;
+const EXIT_MESSAGE = 'the module called process.exit($1) during a run; throw an error instead';
 
 export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const { zoo, bug } = given.values;
@@ -39,7 +42,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   if (values.list) return list(output);
   const streams = [values.trace, values.history].map((file) => output.reserve(file));
   const [module] = invocation.operands;
-  if (module !== undefined) await checkModule(module, values);
+  if (module !== undefined) await checkModule(module, values, signal);
   const scenario = module ?? scenarioFor(values);
   const isAllBugs = values.zoo === ALL_BUGS;
   const range = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
@@ -73,7 +76,9 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
     await runSeeds({ ...range, jobs, signal }, runSeed, (outcome) => run.add(outcome));
   } catch (error) {
     run.printResumeHint();
-    throw error;
+    if (module === undefined || error instanceof ConclaveError) throw error;
+    const why = messageOf(error).replace(/^worker exited with code: (\d+)/, EXIT_MESSAGE);
+    throw new ConclaveError('APP', `cannot simulate '${module}': ${why}`, { cause: error });
   } finally {
     await pool.destroy();
     output.close();
@@ -82,7 +87,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
 }
 
 /** Loads a user's workflow before the first seed, so that a mistake in it is reported once. */
-async function checkModule(module: string, values: SimValues): Promise<void> {
+async function checkModule(module: string, values: SimValues, signal: AbortSignal): Promise<void> {
   const { scenario, zoo, coverage, history } = values;
   if (scenario !== 'swarm' || coverage || (zoo ?? history) !== undefined) {
     throw usage('--scenario, --bug, --coverage and --history cannot be combined with a module');
@@ -90,7 +95,12 @@ async function checkModule(module: string, values: SimValues): Promise<void> {
   if (!existsSync(module)) {
     throw usage(`there is no file '${module}'; to run a built-in scenario, use --scenario`);
   }
-  await (await import('./sim-module.js')).loadScenario(module);
+  await inspectModule(pathToFileURL(module).href, {
+    inspector: new URL('./sim-module.js', import.meta.url),
+    prefix: `cannot simulate '${module}'`,
+    code: () => 'APP',
+    signal,
+  });
 }
 
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */

@@ -9,7 +9,7 @@ import type { AttemptFailure } from '../../../../machines/mapreduce/job-spec.js'
 import { NoThreadError, TaskPool } from '../../../runtime/host/task-pool.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { failureOf } from '../attempt-errors.js';
-import { baseHeapMebibytes, HEAP_MIB_MIN } from '../input/text-limit.js';
+import { baseHeapMebibytes } from '../input/text-limit.js';
 import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
 
 const MEBIBYTE = 1 << 20;
@@ -75,7 +75,7 @@ export class AttemptPool implements AttemptRunner {
     const controller = new AbortController();
     const reply = pool
       .run(
-        { type: 'attempt', attempt, progress, alive: port2 },
+        { attempt, progress, alive: port2 },
         { transferList: [port2], signal: controller.signal },
       )
       .catch((error: unknown): WorkerReply => {
@@ -89,12 +89,6 @@ export class AttemptPool implements AttemptRunner {
       return result;
     });
     return { ended, kill: () => controller.abort() };
-  }
-
-  async inspect(request: Extract<WorkerRequest, { type: 'inspect' }>): Promise<WorkerReply> {
-    this.#heapMebibytes = HEAP_MIB_MIN;
-    const reply = this.#open().run(request, {});
-    return await reply.catch((error: unknown) => replyOf(error, 'the app ran out of memory'));
   }
 
   async close(): Promise<void> {

@@ -10,12 +10,12 @@ import { STOP_SIGNALS } from '../../../runtime/platform/system.js';
 import { clearInterval, setInterval } from '../../../runtime/support/timers.js';
 import { AttemptPool } from './attempt-pool.js';
 import { makeProgressBuffer, reportMillis } from './attempt-progress.js';
-import type { WorkerReply, WorkerRequest } from './attempt-worker.js';
+import type { WorkerReply } from './attempt-worker.js';
 
 /** A request to the process, which handles one at a time. */
-export type ProcessRequest =
-  | { readonly type: 'attempt'; readonly attempt: TaskAttempt }
-  | Extract<WorkerRequest, { type: 'inspect' }>;
+export interface ProcessRequest {
+  readonly attempt: TaskAttempt;
+}
 
 export type ProcessMessage =
   /** The process has started. */
@@ -33,9 +33,7 @@ function send(message: ProcessMessage): void {
   process.send?.(message, undefined, undefined, () => {});
 }
 
-async function handle(request: ProcessRequest): Promise<WorkerReply> {
-  if (request.type === 'inspect') return await pool.inspect(request);
-  const { attempt } = request;
+async function handle({ attempt }: ProcessRequest): Promise<WorkerReply> {
   const buffer = makeProgressBuffer();
   const shared = new Float64Array(buffer);
   let last = shared.slice();

@@ -8,41 +8,33 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { TaskAttempt } from '../../../../actors/mapreduce/tasks-port.js';
 import type {
-  AppOptions,
-  AppReference,
   AttemptFailure,
   Counters,
   JobSpec,
   ResultFile,
 } from '../../../../machines/mapreduce/job-spec.js';
+import { flushOutput, redirectOutput } from '../../../runtime/loader/thread-output.js';
 import { threadCpuMicros } from '../../../runtime/platform/cpu-wait.js';
 import { removeFile, removeTree } from '../../../runtime/storage/held-files.js';
 import { performance } from '../../../runtime/support/timers.js';
-import { type App, type AppTraits, traitsOf } from '../app.js';
+import type { App } from '../app.js';
 import { loadApp } from '../app-loader.js';
-import { failureOf, WrongExportsError } from '../attempt-errors.js';
+import { failureOf } from '../attempt-errors.js';
 import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { ProgressWriter } from './attempt-progress.js';
 import { BackgroundWork } from './background-work.js';
 import { type AttemptContext, runMapAttempt } from './map-attempt.js';
 import { runReduceAttempt } from './reduce-attempt.js';
 
-// Standard output is reserved for the command's result, so user code prints to standard error.
-process.stdout.write = process.stderr.write.bind(process.stderr) as typeof process.stdout.write;
+redirectOutput();
 
 /** A request to the thread. */
-export type WorkerRequest =
-  | {
-      readonly type: 'attempt';
-      readonly attempt: TaskAttempt;
-      readonly progress: SharedArrayBuffer;
-      /**
-       * Closes when the attempt ends or the thread dies. After that the attempt writes no files.
-       */
-      readonly alive: MessagePort;
-    }
-  /** Loads the app and returns its traits. */
-  | { readonly type: 'inspect'; readonly app: AppReference; readonly options: AppOptions };
+export interface WorkerRequest {
+  readonly attempt: TaskAttempt;
+  readonly progress: SharedArrayBuffer;
+  /** Closes when the attempt ends or the thread dies. After that the attempt writes no files. */
+  readonly alive: MessagePort;
+}
 
 export type WorkerReply =
   | {
@@ -51,9 +43,6 @@ export type WorkerReply =
       readonly counters: Counters;
     }
   | { readonly type: 'failed'; readonly failure: AttemptFailure }
-  | { readonly type: 'traits'; readonly traits: AppTraits }
-  /** The module loaded, but does not have the exports of an app. */
-  | { readonly type: 'wrongExports'; readonly message: string }
   /** No thread or process could be started, so nothing has run. */
   | { readonly type: 'notStarted'; readonly message: string };
 
@@ -73,27 +62,13 @@ function loadOnce(job: JobSpec): Promise<App> {
 /** The entry point that Piscina calls. */
 export default async function run(request: WorkerRequest): Promise<WorkerReply> {
   try {
-    if (request.type === 'attempt') {
-      return await runAttempt(request.attempt, new ProgressWriter(request.progress));
-    }
-    return { type: 'traits', traits: traitsOf(await loadApp(request.app, request.options)) };
+    return await runAttempt(request.attempt, new ProgressWriter(request.progress));
   } catch (error) {
-    if (request.type === 'inspect' && error instanceof WrongExportsError) {
-      return { type: 'wrongExports', message: error.message };
-    }
     return { type: 'failed', failure: failureOf(error) };
   } finally {
-    if (request.type === 'attempt') request.alive.close();
+    request.alive.close();
     await flushOutput();
   }
-}
-
-/** Flushes the output of user code, because the owner may terminate the thread after the reply. */
-async function flushOutput(): Promise<void> {
-  if (process.stderr.writableLength === 0) return;
-  await new Promise<void>((resolve) => {
-    process.stderr.write('', () => resolve());
-  });
 }
 
 async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promise<WorkerReply> {

@@ -40,7 +40,7 @@ export class ProcessPool implements AttemptRunner {
     const process = this.#process;
     const memory = memoryMessage(heapMebibytes(attempt));
     const cells = new Float64Array(progress);
-    const ended = process.request({ type: 'attempt', attempt }, memory, cells).then((reply) => {
+    const ended = process.request({ attempt }, memory, cells).then((reply) => {
       if (process.isDead) readPosition(attempt, cells);
       return reply;
     });
@@ -60,7 +60,7 @@ interface PendingRequest {
   readonly settle: (reply: WorkerReply) => void;
 }
 
-export class AttemptProcess {
+class AttemptProcess {
   readonly #child: ChildProcess;
   readonly #exited: Promise<void>;
   #pending: PendingRequest | undefined;

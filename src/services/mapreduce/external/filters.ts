@@ -11,14 +11,14 @@ import { removeTree } from '../../../runtime/storage/held-files.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { requireEncoding } from '../../../runtime/text/text-encoding.js';
 import { type App, traitsOf, valueKind } from '../app.js';
-import { findApp, loadApp } from '../app-loader.js';
+import { loadApp } from '../app-loader.js';
 import { makeProgressBuffer, ProgressWriter } from '../attempt/attempt-progress.js';
 import { BackgroundWork } from '../attempt/background-work.js';
 import { type AttemptContext, runMapAttempt } from '../attempt/map-attempt.js';
-import { WrongExportsError } from '../attempt-errors.js';
 import { textsOf } from '../input/input-texts.js';
 import { requireWholeTexts } from '../input/text-limit.js';
 import { asText, quoted, requireText } from '../output-line.js';
+import { prepareApp } from '../prepare-app.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
 import { reportStatusToHadoop } from './hadoop-status.js';
@@ -102,10 +102,9 @@ async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'sc
     ...(pattern !== undefined && { pattern }),
     ...(encoding !== undefined && { encoding: requireEncoding(encoding) }),
   };
-  const reference = findApp(options.app, appOptions);
+  const { reference } = await prepareApp(options.app, appOptions, options.signal, process.execArgv);
   const app = await loadApp(reference, appOptions).catch((cause: unknown) => {
-    const code = cause instanceof WrongExportsError ? 'USAGE' : 'APP';
-    throw new ConclaveError(code, messageOf(cause), { cause });
+    throw new ConclaveError('APP', messageOf(cause), { cause });
   });
   const { combines, splittable } = traitsOf(app);
   if (options.combine === true && !combines) {

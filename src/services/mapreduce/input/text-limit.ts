@@ -34,7 +34,7 @@ export function requireWholeTexts(inputs: readonly InputFile[]): void {
 }
 
 /** The minimum heap limit of an attempt's thread. */
-export const HEAP_MIB_MIN = 256;
+const HEAP_MIB_MIN = 256;
 
 /** Returns the heap limit for reduces, and for the maps of a splittable app. */
 export function baseHeapMebibytes(job: JobSpec): number {

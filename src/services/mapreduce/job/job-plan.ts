@@ -5,17 +5,10 @@
  */
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import type {
-  AppOptions,
-  AppReference,
-  JobSpec,
-  MapTask,
-} from '../../../../machines/mapreduce/job-spec.js';
-import { ConclaveError, usage } from '../../../runtime/support/errors.js';
+import type { AppOptions, JobSpec, MapTask } from '../../../../machines/mapreduce/job-spec.js';
+import { usage } from '../../../runtime/support/errors.js';
 import { requireEncoding } from '../../../runtime/text/text-encoding.js';
-import { type AppTraits, traitsOf } from '../app.js';
-import { findApp, loadApp } from '../app-loader.js';
-import { AttemptProcess } from '../attempt/process-pool.js';
+import type { AppTraits } from '../app.js';
 import { textsOf } from '../input/input-texts.js';
 import { findInputs, type InputFile } from '../input/inputs.js';
 import { sampleBounds } from '../input/sample.js';
@@ -23,6 +16,7 @@ import { planMapTasks } from '../input/splits.js';
 import { requireWholeTexts } from '../input/text-limit.js';
 import type { MapReduceOptions } from '../options.js';
 import { newJobId, OutputDirectory } from '../output-directory.js';
+import { prepareApp } from '../prepare-app.js';
 
 const DEFAULT_OUT = './mr-out';
 const DEFAULT_REDUCES = 10;
@@ -56,7 +50,7 @@ export async function planJob(options: MapReduceOptions): Promise<JobPlan> {
     ...(pattern !== undefined && { pattern }),
     ...(encoding !== undefined && { encoding }),
   };
-  const { reference, traits } = await prepareApp(options.app, appOptions);
+  const { reference, traits } = await prepareApp(options.app, appOptions, signal);
   const appName = reference.type === 'builtin' ? reference.name : fileURLToPath(reference.url);
   requireTraits({ name: appName, isModule: reference.type === 'module' }, options, traits);
   const out = options.out ?? DEFAULT_OUT;
@@ -158,42 +152,4 @@ function requireTraits(
       `${name} takes whole files, so it cannot skip records: remove --skip-bad-records${remedy}`,
     );
   }
-}
-
-// Finds an app and determines its traits before a job starts. A user module is loaded in a child
-// process, so it cannot exit, block or modify the calling process.
-
-/** The timeout for loading a module. */
-const LOAD_MILLIS_MAX = 30_000;
-
-/**
- * Throws `USAGE` for an unknown app, a module with missing or invalid exports, or `grep` without a
- * pattern. Throws `APP` if the module throws while it loads.
- */
-export async function prepareApp(
-  app: string | URL,
-  options: AppOptions,
-): Promise<{ reference: AppReference; traits: AppTraits }> {
-  const reference = findApp(app, options);
-  if (reference.type === 'builtin') {
-    return { reference, traits: traitsOf(await loadApp(reference, options)) };
-  }
-  return { reference, traits: await inspectModule(reference, options) };
-}
-
-async function inspectModule(reference: AppReference, options: AppOptions): Promise<AppTraits> {
-  const child = new AttemptProcess();
-  const timeout = AbortSignal.timeout(LOAD_MILLIS_MAX);
-  timeout.addEventListener('abort', () => void child.kill(), { once: true });
-  const request = { type: 'inspect', app: reference, options } as const;
-  const reply = await child
-    .request(request, 'the app ran out of memory', new Float64Array(0))
-    .finally(() => child.kill());
-  if (reply.type === 'traits') return reply.traits;
-  if (reply.type === 'wrongExports') throw usage(reply.message);
-  let reason = 'could not be inspected';
-  if (timeout.aborted) reason = `did not finish loading within ${LOAD_MILLIS_MAX / 1000} s`;
-  else if (reply.type === 'failed') reason = reply.failure.message;
-  else if (reply.type === 'notStarted') reason = reply.message;
-  throw new ConclaveError('APP', `the app cannot be loaded: ${reason}`);
 }

@@ -1,6 +1,6 @@
 /** `conclave charts`: exports the statecharts as diagrams or documents. */
 import type { CommandHelp, Invocation } from '../command.js';
-import { oneOf, text, toggle, type ValuesOf } from '../options.js';
+import { choiceOfTwo, oneOf, port, text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
   list: toggle('--list', 'list the charts'),
@@ -18,6 +18,15 @@ const options = {
     text: 'output directory; without it, a single named chart goes to standard output',
     shown: './charts',
   }),
+  watch: toggle('--watch', 'serve a page that redraws the files after each save'),
+  port: port('--port <p>', {
+    text: 'for --watch: the port to listen on, on 127.0.0.1 only; 0 picks a free port',
+    initial: 0,
+  }),
+  open: choiceOfTwo('open', {
+    text: 'for --watch: open a browser',
+    shown: 'on if there is a display',
+  }),
 };
 
 export type ChartsInvocation = Invocation<ValuesOf<typeof options>>;
@@ -27,7 +36,7 @@ export const charts = {
   summary: "draw the system's statecharts, or your own XState machines",
   usage: '[name…] [options]',
   operands: {
-    '[name...]': 'built-in charts, or modules that export machines (default: all built-in charts)',
+    '[name...]': 'built-in charts, or .js, .ts or .json files (default: all built-in charts)',
   },
   options,
   notes: [
@@ -38,6 +47,7 @@ export const charts = {
     { line: 'charts', does: 'draw every chart into ./charts' },
     { line: 'charts --format html', does: 'write one page with all charts' },
     { line: 'charts ./order.js', does: 'draw the XState 5 machines that a module exports' },
+    { line: 'charts ./order.ts --watch', does: 'redraw them in a browser after each save' },
     { line: 'charts raft --format mermaid', does: 'print one chart as Mermaid text' },
     { line: 'charts --list', does: 'list the charts' },
   ],

@@ -1,17 +1,17 @@
 /** Runs `conclave viz`: serves the visualizer and opens a browser, or exports it to a file. */
 
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { pathToFileURL } from 'node:url';
-import { browserCommand, hasDisplay } from '../../../runtime/platform/system.js';
+import { hasDisplay } from '../../../runtime/platform/system.js';
 import { untilAborted } from '../../../runtime/support/aborted.js';
-import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { readPage } from '../../live/page-file.js';
-import { type Content, PageServer } from '../../live/page-server.js';
+import type { Content } from '../../live/page-server.js';
 import { findScenario, LABS, usualNodes } from '../../sim/index.js';
 import type { ExitCode } from '../command.js';
 import type { VizInvocation } from '../commands/viz.js';
 import { readTraceFile } from '../replay-run.js';
+import { openBrowser, servePage } from '../serve-page.js';
 
 export async function runViz({ values, output, signal }: VizInvocation): Promise<ExitCode> {
   const { replay, port, live } = values;
@@ -26,16 +26,8 @@ export async function runViz({ values, output, signal }: VizInvocation): Promise
   if (trace !== undefined) {
     contents.set(`/trace-${token}.jsonl`, { type: 'application/jsonl', body: trace });
   }
-  const server = await PageServer.listen({ port, contents }).catch((cause: unknown) => {
-    const message = `port ${port} cannot be used: ${messageOf(cause)}`;
-    throw new ConclaveError('LISTEN', `${message}; choose another one with --port`, { cause });
-  });
-  const hash = trace === undefined ? chosen : `#trace=${token}`;
-  const address = `${server.address}${hash}`;
-  output.report({ address });
-  output.print(address);
-  output.note('Press Ctrl-C to stop.');
-  if (values.open ?? hasDisplay()) openBrowser(address);
+  const path = trace === undefined ? chosen : `#trace=${token}`;
+  const server = await servePage({ port, open: values.open, contents, path }, output);
   await untilAborted(signal);
   await server.close();
   return 0;
@@ -95,12 +87,4 @@ function hashOf({ scenario, seed, replay }: VizInvocation['values']): string {
   const nodes = usualNodes(name, seed ?? 7);
   if (nodes !== undefined) parts.set('nodes', String(nodes));
   return `#${parts}`;
-}
-
-/** Tries to open a browser. Failure is ignored, because the address is also printed. */
-function openBrowser(address: string): void {
-  const [command, ...words] = browserCommand(address);
-  const child = spawn(command, words, { stdio: 'ignore', detached: true });
-  child.on('error', () => {});
-  child.unref();
 }

@@ -1,0 +1,30 @@
+/** Loads the JavaScript or TypeScript module of `charts`, `sim` or `mapreduce` in this thread. */
+import { fileURLToPath } from 'node:url';
+import { codeOf } from '../support/errors.js';
+import { TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
+
+/** Node.js throws these errors for an imported TypeScript file, before it runs any module. */
+const NEEDS_COMPILER = ['ERR_UNKNOWN_FILE_EXTENSION', 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX'];
+
+const loaded = new Map<string, Promise<UserModule>>();
+
+/** Runs the module at a `file:` URL, once per thread. Call `inspectModule` for it first. */
+export function loadModule(url: string): Promise<UserModule> {
+  const module = loaded.get(url) ?? load(url);
+  loaded.set(url, module);
+  return module;
+}
+
+async function load(url: string): Promise<UserModule> {
+  const path = fileURLToPath(url);
+  if (!TYPESCRIPT_FILE.test(path)) {
+    try {
+      return await UserModule.load(url);
+    } catch (error) {
+      if (!NEEDS_COMPILER.includes(codeOf(error) ?? '')) throw error;
+    }
+  }
+  const { jitiFor } = await import('./typescript.js');
+  const exports = await jitiFor(path).import<{ __esModule?: true } | null>(path);
+  return UserModule.of(exports?.__esModule ? exports : { default: exports });
+}

@@ -1,0 +1,114 @@
+/** Parses a module and the files of its project that it imports, without running them. */
+
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import type { Jiti } from 'jiti';
+import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.js';
+import { jitiFor } from './typescript.js';
+
+const CONCLAVE_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+
+export interface SourceFile {
+  readonly path: string;
+  /** The lines with a top-level `await`. */
+  readonly awaitLines: number[];
+  /** The imports that cannot be resolved, each with a function that tries again. */
+  readonly unresolved: { readonly line: number; resolve(): string | undefined }[];
+  syntaxErrorLine?: number;
+}
+
+/** The parts of Babel's syntax tree that this file reads. */
+interface SyntaxNode {
+  readonly type: string;
+  readonly name?: string;
+  readonly value?: unknown;
+  readonly importKind?: string;
+  readonly source?: SyntaxNode | null;
+  readonly callee?: SyntaxNode;
+  readonly expression?: SyntaxNode;
+  readonly arguments?: readonly SyntaxNode[];
+  readonly loc: { readonly start: { readonly line: number } };
+  body?: unknown;
+}
+
+interface SyntaxPath {
+  readonly node: SyntaxNode;
+  getFunctionParent(): SyntaxPath | null;
+  traverse(visitor: { enter(path: SyntaxPath): void }): void;
+}
+
+/** Whether a file belongs to an installed package or to Conclave. */
+export function isLibrary(path: string): boolean {
+  return path.startsWith(CONCLAVE_ROOT) || /[\\/]node_modules[\\/]/.test(path);
+}
+
+/** Returns the module and its imports, except for libraries. `onPath` runs before each read. */
+export function sourcesOf(entry: string, onPath: (path: string) => void = () => {}): SourceFile[] {
+  const jiti = jitiFor(entry);
+  const paths = new Set([entry]);
+  const files: SourceFile[] = [];
+  for (const path of paths) {
+    onPath(path);
+    if (!MODULE_FILE.test(path)) continue;
+    const file: SourceFile = { path, awaitLines: [], unresolved: [] };
+    files.push(file);
+    parse(jiti, file, (specifier, line) => {
+      if (isBuiltin(specifier)) return;
+      const options = { parentURL: pathToFileURL(realpathSync(path)), try: true } as const;
+      const resolve = (): string | undefined => {
+        const found = localPath(jiti.esmResolve(specifier, options) ?? '');
+        if (found === undefined || existsSync(found)) return found;
+        // Node.js remembers where it found a file, even after the file was deleted.
+        return undefined;
+      };
+      const imported = resolve();
+      if (imported === undefined) file.unresolved.push({ line, resolve });
+      else if (!isLibrary(imported)) paths.add(imported);
+    });
+  }
+  return files;
+}
+
+function parse(
+  jiti: Jiti,
+  file: SourceFile,
+  onImport: (specifier: string, line: number) => void,
+): void {
+  const enter = (path: SyntaxPath): void => {
+    const { type, loc } = path.node;
+    const specifier = importedBy(path.node)?.value;
+    if (typeof specifier === 'string') onImport(specifier, loc.start.line);
+    if (type === 'AwaitExpression' && path.getFunctionParent() === null) {
+      file.awaitLines.push(loc.start.line);
+    }
+  };
+  const pre = ({ path }: { path: SyntaxPath }): void => {
+    path.traverse({ enter });
+    // Leave nothing to compile.
+    path.node.body = [];
+  };
+  const result = jiti.options.transform?.({
+    source: sourceText(file.path),
+    filename: file.path,
+    ts: TYPESCRIPT_FILE.test(file.path),
+    jsx: file.path.endsWith('x'),
+    babel: { plugins: [{ pre }] },
+  });
+  if (result?.error?.loc !== undefined) file.syntaxErrorLine = result.error.loc.line;
+}
+
+function importedBy(node: SyntaxNode): SyntaxNode | null | undefined {
+  if (node.callee?.type === 'Import' || node.callee?.name === 'require') return node.arguments?.[0];
+  if (node.type === 'TSExternalModuleReference') return node.expression;
+  return node.importKind === 'type' ? undefined : node.source;
+}
+
+/** Returns an empty text for a file that cannot be read. Loading the module reports that error. */
+export function sourceText(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * Configures jiti, which compiles and runs TypeScript. Its option `interopDefault` wraps modules in
+ * proxies that return stale values for `export let` and in circular imports. This file turns the
+ * proxies off, and uses Babel's `__esModule` convention instead.
+ */
+import { isModuleNamespaceObject } from 'node:util/types';
+import { createJiti, type Jiti, type JitiOptions } from 'jiti';
+
+type Exports = Record<string, unknown>;
+type Import = (...given: unknown[]) => Promise<Exports>;
+type Transform = NonNullable<JitiOptions['transform']>;
+
+const WRAPPER = 'conclave:wrap-import';
+/** Compiled code calls `jitiImport` for each import. This text must not add a line. */
+const PRELUDE = `"use strict";jitiImport = require("${WRAPPER}")(jitiImport);`;
+
+/** Returns the loader for the project that contains this file. */
+export function jitiFor(path: string): Jiti {
+  const compile = createJiti(path, { fsCache: false }).options.transform as Transform;
+  const options: JitiOptions = {
+    // The cache would be in a temporary directory to which other users can write.
+    fsCache: false,
+    // A compiled second copy of these packages would have its own classes and state.
+    nativeModules: ['conclave', 'xstate'],
+    jsx: { runtime: 'automatic' },
+    interopDefault: false,
+    virtualModules: { [WRAPPER]: wrapImport },
+    transform: (input) => {
+      const result = compile({ ...input, interopDefault: true });
+      return { ...result, code: PRELUDE + result.code.replace(/^#!/, '//') };
+    },
+  };
+  try {
+    return createJiti(path, { ...options, tsconfigPaths: true });
+  } catch {
+    // tsconfig.json may extend a package that is not installed here. Most modules need no `paths`.
+    return createJiti(path, options);
+  }
+}
+
+function wrapImport(load: Import): Import {
+  return async (...given) => {
+    const exports = await load(...given);
+    return isModuleNamespaceObject(exports) ? asCompiled(exports) : exports;
+  };
+}
+
+/** Gives a module that Node.js has loaded the shape of a compiled module, with live bindings. */
+function asCompiled(namespace: Exports): Exports {
+  // For CommonJS this is `module.exports`, of whose names Node.js detects only some.
+  const inner: Exports = Object(namespace['default']);
+  const exports: Exports = Object.create(null, { __esModule: { value: true } });
+  const expose = (owner: Exports, keys: string[], enumerable: boolean): void => {
+    for (const key of keys.filter((it) => !(it in exports))) {
+      Object.defineProperty(exports, key, { get: () => owner[key], enumerable });
+    }
+  };
+  if (inner['__esModule'] === true) expose(inner, Object.keys(inner), true);
+  expose(namespace, Object.keys(namespace), true);
+  expose(inner, Object.keys(inner), false);
+  return exports;
+}

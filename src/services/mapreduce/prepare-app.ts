@@ -1,0 +1,34 @@
+/** Finds an app and determines its traits, without running a user's module in this process. */
+import type { AppOptions, AppReference } from '../../../machines/mapreduce/job-spec.js';
+import { inspectModule } from '../../runtime/loader/inspect.js';
+import { typescriptFlags } from '../../runtime/support/user-module.js';
+import { type AppTraits, traitsOf } from './app.js';
+import { findApp, loadApp } from './app-loader.js';
+
+/** An app may read data while it loads, and may be on a slow network disk. */
+const LOAD_SECONDS = 30;
+
+/**
+ * Throws `USAGE` for an unknown app, a module with missing or invalid exports, or `grep` without a
+ * pattern. Throws `APP` if the module fails to load.
+ */
+export async function prepareApp(
+  app: string | URL,
+  options: AppOptions,
+  signal?: AbortSignal,
+  flags: readonly string[] = typescriptFlags(),
+): Promise<{ reference: AppReference; traits: AppTraits }> {
+  const reference = findApp(app, options);
+  if (reference.type === 'builtin') {
+    return { reference, traits: traitsOf(await loadApp(reference, options)) };
+  }
+  const traits = await inspectModule<AppTraits>(reference.url, {
+    inspector: new URL('./app-inspector.js', import.meta.url),
+    prefix: `cannot run '${String(app)}'`,
+    code: (thrown) => thrown ?? 'APP',
+    seconds: LOAD_SECONDS,
+    flags,
+    signal,
+  });
+  return { reference, traits };
+}
