@@ -68,6 +68,7 @@ try {
 }
 
 const flushes = [process.stdout, process.stderr].map((stream) => stream.write.bind(stream, ''));
+send?.({ isLoading: true }, undefined, undefined, () => {});
 const outcome = await loadModule(url).then(runInspector, loadFailure);
 for (const flush of flushes) await new Promise((resolve) => flush('utf8', resolve));
 reply(outcome);

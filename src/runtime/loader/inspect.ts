@@ -9,6 +9,7 @@ import { interrupted, onAbort } from '../support/aborted.js';
 import { ConclaveError, type ErrorCode, usage } from '../support/errors.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
 import {
+  type InspectMessage,
   type InspectReply,
   type InspectRequest,
   REPORT_MS,
@@ -19,7 +20,7 @@ import {
 export interface InspectOptions {
   /** A module whose export `inspect(url)` returns plain data about the loaded module. */
   readonly inspector: URL;
-  /** The start of an error's message, such as `cannot draw 'order.ts'`. */
+  /** The start of an error's message, such as `cannot draw FILE`. */
   readonly prefix: string;
   /** Returns an error's code, given the code that the inspector threw. */
   readonly code: (thrown: ErrorCode | undefined) => ErrorCode;
@@ -32,6 +33,8 @@ export interface InspectOptions {
 
 const SECONDS = 10;
 const SECONDS_MAX = 86_400;
+/** The time for the process to start, which does not count towards the module's timeout. */
+const STARTUP_MS = 20_000;
 /** How long to wait for a dead process's output. Its own children may keep the pipes open. */
 const OUTPUT_MS = 200;
 
@@ -73,13 +76,15 @@ function runProcess(request: InspectRequest, options: InspectOptions): Promise<I
     reply ??= first;
     child.kill('SIGKILL');
   };
-  // Under `node --watch`, Node.js sends its own messages on this channel.
-  child.on(
-    'message',
-    ({ inspected }: { inspected?: InspectReply }) => inspected && stop(inspected),
-  );
   const { timeoutMs } = request;
-  const timer = setTimeout(() => stop(timedOut(timeoutMs, '')), timeoutMs + REPORT_MS);
+  const expire = (): void => stop(timedOut(timeoutMs, ''));
+  let timer = setTimeout(expire, timeoutMs + STARTUP_MS);
+  child.on('message', ({ isLoading, inspected }: InspectMessage) => {
+    if (inspected !== undefined) stop(inspected);
+    if (isLoading !== true) return;
+    clearTimeout(timer);
+    timer = setTimeout(expire, timeoutMs + REPORT_MS);
+  });
   const unsubscribe = onAbort(options.signal, stop);
   child.once('exit', () => {
     for (const pipe of pipes) setTimeout(() => pipe?.destroy(), OUTPUT_MS).unref();

@@ -19,8 +19,14 @@ export interface LoadFailure {
 
 export type InspectReply = { readonly type: 'result'; readonly result: unknown } | LoadFailure;
 
+/** Under `node --watch`, Node.js also sends messages, which have neither field. */
+export interface InspectMessage {
+  readonly isLoading?: true;
+  readonly inspected?: InspectReply;
+}
+
 /** After the timeout, the process has this long to report its position before it is killed. */
-export const REPORT_MS = 3_000;
+export const REPORT_MS = 5_000;
 export const TIMEOUT_VARIABLE = 'CONCLAVE_LOAD_SECONDS';
 /** The event of `process` that the watchdog emits on the main thread. */
 export const TIMEOUT_EVENT = 'conclave:timeout';
