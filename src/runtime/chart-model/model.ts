@@ -136,7 +136,13 @@ export interface TransitionModel {
  * const paths = statesOf(model.root).map((state) => state.path);
  */
 export function statesOf(state: StateModel): StateModel[] {
-  return [state, ...state.states.flatMap(statesOf)];
+  const states: StateModel[] = [];
+  const visit = (it: StateModel): void => {
+    states.push(it);
+    it.states.forEach(visit);
+  };
+  visit(state);
+  return states;
 }
 
 /** Returns the paths of all targets of a transition. */

@@ -35,8 +35,8 @@ export function toDot({ name, root }: ChartModel): string {
   ];
   const arrows = arrowsOf(root);
   const used = new Set(arrows.flatMap(({ tail, head }) => [tail.node, head.node]));
-  lines.push(...bodyLines(root, used), ...arrows.map((arrow) => `  ${drawn(arrow)};`), '}');
-  return `${lines.join('\n')}\n`;
+  const edges = arrows.map((arrow) => `  ${drawn(arrow)};`);
+  return `${[...lines, ...bodyLines(root, used), ...edges, '}'].join('\n')}\n`;
 }
 
 /**

@@ -74,7 +74,9 @@ function arrowLines(state: StateModel, all: readonly StateModel[], ids: Ids): st
     targetsOf(transition).map((target) => {
       // Mermaid cannot draw an arrow between a state and its own descendant.
       const any = isInside(target, state.path) ? 'any' : '';
-      const ancestor = all.find(({ path }) => path === target && isInside(state.path, path));
+      const ancestor = isInside(state.path, target)
+        ? all.find(({ path }) => path === target)
+        : undefined;
       const to = ancestor === undefined ? target : firstIn(ancestor);
       const label = describedLines(transition).map(escaped).join('<br>');
       return `${ids.get(state.path)}${any} --> ${ids.get(to)} : ${label}`;

@@ -70,6 +70,9 @@ function scxmlNotes(root: StateModel): string[] {
   const note = noteFor(root);
   const endless = endlessTransitions(root);
   const events = statesOf(root).flatMap((it) => it.transitions.map(({ event = '' }) => event));
+  const prefixes = new Set<string | undefined>(
+    events.flatMap((it) => [...it.matchAll(/\./g)].map(({ index }) => it.slice(0, index))),
+  );
   return [
     ...note(
       'SCXML cannot run XState actors, so each <invoke> only names its actor',
@@ -83,7 +86,7 @@ function scxmlNotes(root: StateModel): string[] {
     ),
     ...note(
       'An SCXML event name also matches longer names, as "a" matches "a.b"',
-      anyTransition(({ event }) => events.some((it) => it.startsWith(`${event}.`))),
+      anyTransition(({ event }) => prefixes.has(event)),
     ),
     ...note(
       'SCXML event names have no spaces, so underscores replace them',
