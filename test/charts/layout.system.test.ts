@@ -5,19 +5,19 @@ import { CHARTS } from '../../machines/charts.js';
 import { moverMachine } from '../../machines/shards/mover.js';
 import { transitionLabel } from '../../src/runtime/chart-model/labels.js';
 import { targetsOf } from '../../src/runtime/chart-model/model.js';
-import { boundsOf, encloses, inflated, passesThrough } from '../../src/tools/charts/geometry.js';
+import { boundsOf, encloses } from '../../src/tools/charts/geometry.js';
 import {
   type ChartLayout,
   chartModel,
   drawMachine,
   layoutChart,
   layoutOverview,
-  type OverviewLayout,
   overviewOf,
   overviewSvg,
   statesOf,
   toSvg,
 } from '../../src/tools/charts/index.js';
+import { hiddenIn, hiddenInFullView } from './layout-defects.js';
 import { ring, SAMPLES } from './sample-machines.js';
 
 const DOCS = new URL('../../../docs/charts/', import.meta.url);
@@ -47,7 +47,7 @@ for (const model of [...CHARTS, ...SAMPLES].map((it) => chartModel(it))) {
         .sort(),
       'every state has its place',
     );
-    t.same(overlaps(layout), []);
+    t.same(hiddenInFullView(layout), []);
     if (CHARTS.some(({ name }) => name === model.name)) t.same(crossed(layout), []);
     const drawn = layout.edges.flatMap(({ label }) => label?.lines ?? []);
     const leaving = statesOf(model.root).flatMap(({ transitions }) =>
@@ -92,22 +92,6 @@ test('charts: an arrow between two children stays inside their parent', async (t
     t.ok(encloses(frame, boundsOf([...points, label])), id);
 });
 
-/** Lists the states and labels that are covered, crossed by an arrow or outside the picture. */
-function hiddenIn({ states, chips, arrows, origin, width, height }: OverviewLayout): string[] {
-  const boxes = [
-    ...[...states, ...chips].filter((it) => !it.isFrame).map((box) => ({ id: box.path, box })),
-    ...arrows.map(({ id, label }) => ({ id, box: label })),
-  ];
-  return boxes.flatMap(({ id, box }, at) => {
-    const covering = boxes.slice(at + 1).filter((it) => overlap(box, it.box));
-    const crossing = arrows.filter(
-      (it) => it.id !== id && passesThrough(it.points, inflated(box, -2)),
-    );
-    const outside = encloses({ ...origin, width, height }, box) ? [] : [{ id: 'the border' }];
-    return [...covering, ...crossing, ...outside].map((it) => `${id} and ${it.id}`);
-  });
-}
-
 test('charts: the documentation has pictures of charts that exist, and no others', async (t) => {
   const names = readdirSync(DOCS).filter((name) => name.endsWith('.svg'));
   t.same(names.sort(), CHARTS.map(({ name }) => `${name}.svg`).sort());
@@ -128,22 +112,6 @@ function uncoloured(svg: string): string[] {
 
 function elementsOf(element: Element): Element[] {
   return [element, ...((element.elements ?? []) as Element[]).flatMap(elementsOf)];
-}
-
-/** Pairs that lie on each other: labels on labels, labels on states, states on states. */
-function overlaps({ states, edges }: ChartLayout): string[] {
-  const boxes = new Map<string, Rectangle>();
-  for (const it of states) if (it.state.states.length === 0) boxes.set(it.state.path, it);
-  for (const { from, to, label } of edges) {
-    if (label !== undefined) boxes.set(`the label of ${from} → ${to}`, label);
-  }
-  const all = [...boxes];
-  return all.flatMap(([name, box], at) =>
-    all
-      .slice(at + 1)
-      .filter(([, other]) => overlap(box, other))
-      .map(([other]) => `${name} and ${other}`),
-  );
 }
 
 /** Groups whose words an edge goes through. */

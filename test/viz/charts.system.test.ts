@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { ActorSystem, visualize, writeTrace } from '../../src/index.js';
-import { chartModel } from '../../src/tools/charts/index.js';
-import { large, MARKUP } from '../charts/sample-machines.js';
+import { type ChartModel, chartModel } from '../../src/tools/charts/index.js';
+import { machineOf, SHAPES } from '../charts/large-machines.js';
+import { large, MARKUP, player } from '../charts/sample-machines.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 
 const TEXT_PIXELS_MIN = 11;
@@ -173,7 +174,7 @@ test('a version 1 trace opens, with markup as text and any chart', inChromium, a
   t.equal(await page.locator('.gantt .attempt').getAttribute('data-task'), MARKUP);
   t.equal(await page.locator('img').count(), 0);
 
-  // A chart of this size does not fit on the grid, so the browser has to load ELK.
+  // A chart of this size does not fit on the grid, so the browser uses the row layout.
   const chart = JSON.stringify(chartModel(large));
   const actor = {
     ...state,
@@ -187,6 +188,36 @@ test('a version 1 trace opens, with markup as text and any chart', inChromium, a
   await openTrace(page, [{ ...header, version: 2, options: {} }, actor]);
   await badge(page, 's0.a', 'user').waitFor();
 });
+
+test(
+  'a shared transition is highlighted, and too large a chart is refused',
+  inChromium,
+  async (t) => {
+    const page = await open(t);
+    const show = (model: ChartModel, values: readonly string[]): Promise<void> => {
+      const header = { trace: 'conclave', version: 1, host: 'threads', seed: null, scenario: null };
+      const state = { type: 'state', incarnation: 1, context: {}, actor: 'user' };
+      const chart = { machine: model.name, chart: JSON.stringify(model) };
+      const events = values.map((value, seq) => ({ ...state, ...chart, value, seq, at: seq }));
+      return openTrace(page, [{ ...header, version: 2, options: {} }, ...events]);
+    };
+    await show(chartModel(machineOf('wizard', SHAPES.wizard(100))), ['step40', 'cancelled']);
+    await caption(page, 'step40 → cancelled (CANCEL)');
+    t.same(await page.locator('.chart .arrow.taken').allTextContents(), ['CANCEL']);
+    await page.locator('.chart .arrow.taken .label').click();
+    t.equal(await page.locator('.chart-details h3').textContent(), '98 states → cancelled');
+    await click(page, 'full view');
+    t.equal(await page.locator('.chart .label.taken').textContent(), 'CANCEL');
+
+    await show(chartModel(machineOf('chain', SHAPES.chain(501))), ['s0']);
+    await page.getByText('the machine has 501 states, and the limit is 500').waitFor();
+
+    // The browser loads ELK for the full view of a small chart.
+    await show(chartModel(player), ['off', 'off']);
+    await page.locator('.chart:not(.overview) .state.active[data-state="off"]').waitFor();
+    t.equal(await page.evaluate('typeof ELK'), 'function');
+  },
+);
 
 async function openTrace(page: Page, lines: readonly object[]): Promise<void> {
   const buffer = Buffer.from(lines.map((it) => `${JSON.stringify(it)}\n`).join(''));

@@ -9,7 +9,7 @@ import {
   wrap,
 } from '../../runtime/chart-model/labels.js';
 import type { StateModel, TransitionModel } from '../../runtime/chart-model/model.js';
-import { columnsOf } from './text-width.js';
+import { columnsOf, withShortWords } from './text-width.js';
 
 /** A character's width as a fraction of the font size, slightly above that of common fonts. */
 const ADVANCE = 0.612;
@@ -22,6 +22,7 @@ export const BOX_PADDING = 10;
 /** The height of the divider between a state's description and its actions. */
 const RULE_HEIGHT = 9;
 const STATE_COLUMNS = 44;
+export const ANY_STATE = { width: 70, height: 20 };
 
 /** The text in a state's box, and the size in pixels that it needs. */
 export interface Box {
@@ -38,9 +39,12 @@ export interface Label {
   readonly height: number;
 }
 
-export function boxOf(state: StateModel): Box {
-  const description = wrap(state.description, STATE_COLUMNS);
-  const lines = [...behaviourLines(state), ...internalLines(state)];
+/** Wraps the lines of actions that are longer than `columns`. */
+export function boxOf(state: StateModel, columns: number = Infinity): Box {
+  const description = wrap(withShortWords(state.description), STATE_COLUMNS);
+  const lines = [...behaviourLines(state), ...internalLines(state)].flatMap((it) =>
+    hanging(it, columns),
+  );
   const tags = state.tags.length === 0 ? '' : `  #${state.tags.join(' #')}`;
   const title = `${state.key}${tags}`;
   const width = Math.max(
@@ -60,7 +64,20 @@ export function boxOf(state: StateModel): Box {
 
 /** Builds an edge's label. The transitions between two states share an edge, one per line. */
 export function labelOf(transitions: readonly TransitionModel[]): Label {
-  const lines = transitions.map(transitionLabel);
+  return measured(transitions.map(transitionLabel));
+}
+
+export function wrappedLabel(text: string, columns: number): Label {
+  return measured(text.split('\n').flatMap((line) => hanging(line, columns)));
+}
+
+/** Wraps a line, and indents the continuation lines. */
+function hanging(line: string, columns: number): string[] {
+  if (line.length <= columns) return [line];
+  return wrap(withShortWords(line), columns).map((it, at) => (at === 0 ? it : `  ${it}`));
+}
+
+function measured(lines: readonly string[]): Label {
   return {
     lines,
     width: Math.ceil(textWidth(lines, TEXT_SIZE)) + 8,

@@ -6,6 +6,7 @@ import { toDot } from './dot.js';
 import { toGallery } from './gallery.js';
 import { toJson } from './json.js';
 import { layoutChart } from './layout.js';
+import { checkDrawable } from './limits.js';
 import { toMermaid } from './mermaid.js';
 import { overviewOf } from './overview.js';
 import { layoutOverview } from './overview-layout.js';
@@ -30,15 +31,21 @@ export interface DrawOptions {
 
 type Drawer = (model: ChartModel) => string | Promise<string>;
 
+export async function drawOverview(model: ChartModel, expand: boolean): Promise<string> {
+  checkDrawable(model);
+  return overviewSvg(await layoutOverview(overviewOf(model, { expand })));
+}
+
 const VIEWS: Readonly<Record<string, Drawer>> = {
-  overview: async (model) => overviewSvg(await layoutOverview(overviewOf(model))),
-  expanded: async (model) => overviewSvg(await layoutOverview(overviewOf(model, { expand: true }))),
+  overview: (model) => drawOverview(model, false),
+  expanded: (model) => drawOverview(model, true),
   full: async (model) => toSvg(await layoutChart(model)),
 };
 
 /**
  * Draws any XState 5 machine, without starting it. The text ends with a newline. Rejects with a
- * `TypeError` if the value is not such a machine, or if the format or view is unknown.
+ * `TypeError` if the value is not such a machine, or if the format or view is unknown. The formats
+ * `svg` and `html` reject with `INPUT` if the machine has more than 500 states.
  *
  * @example
  * const machine = createMachine({ initial: 'a', states: { a: { after: { 2000: 'b' } }, b: {} } });

@@ -11,10 +11,10 @@ import {
   targetsOf,
 } from '../../runtime/chart-model/model.js';
 import { isInside, isWithin } from '../../runtime/chart-model/paths.js';
-import { boxOf, type Label, labelOf } from './boxes.js';
+import { ANY_STATE, boxOf, type Label, labelOf } from './boxes.js';
 import { runElk } from './elk.js';
 import { centreOf, type Point, type Rect, type Size } from './geometry.js';
-import type { ChartLayout, PlacedEdge } from './placed.js';
+import type { Placed, PlacedEdge } from './placed.js';
 
 /** A set of layout options. No set suits every chart, so `layout.ts` tries several. */
 export interface Variant {
@@ -22,11 +22,10 @@ export interface Variant {
   readonly cycleBreaking: 'DEPTH_FIRST' | 'GREEDY';
 }
 
-const ANY_STATE: Size = { width: 70, height: 20 };
 const DOT: Size = { width: 10, height: 10 };
 const ROOT = 'chart';
 
-export const ELK_OPTIONS = {
+const ELK_OPTIONS = {
   'elk.algorithm': 'layered',
   'elk.hierarchyHandling': 'INCLUDE_CHILDREN',
   'elk.edgeRouting': 'ORTHOGONAL',
@@ -63,8 +62,6 @@ export async function placeState(root: StateModel, variant: Variant): Promise<Pl
   };
   return readLayout(root, edges, await runElk(graph));
 }
-
-export type Placed = Omit<ChartLayout, 'name'>;
 
 interface Edge extends Pick<PlacedEdge, 'from' | 'to' | 'transitions'> {
   readonly id: string;
@@ -155,7 +152,7 @@ function readLayout(root: StateModel, given: readonly Edge[], answer: ElkNode): 
   };
 }
 
-export function pointsOf({ sections = [] }: ElkExtendedEdge): Point[] {
+function pointsOf({ sections = [] }: ElkExtendedEdge): Point[] {
   return sections.flatMap((it) => [it.startPoint, ...(it.bendPoints ?? []), it.endPoint]);
 }
 

@@ -95,8 +95,8 @@ for (const section of document.querySelectorAll('section')) {
     aside.classList.remove('open');
   };
   const choose = (target) => {
-    const { state, arrow, from, to } = target.dataset;
-    let key = 'edge ' + from + '>' + to;
+    const { state, arrow, from, sources, to } = target.dataset;
+    let key = 'edge ' + (sources ?? from) + '>' + to;
     if (state !== undefined) key = 'state ' + state;
     if (arrow !== undefined) key = 'arrow ' + arrow;
     const data = target.closest('.view').querySelector('script').textContent;

@@ -15,6 +15,14 @@ export interface Size {
 
 export type Rect = Point & Size;
 
+/** The widest drawing that is readable at the width of a documentation page. */
+export const PAGE_WIDTH = 880;
+
+/** True if a drawing is wider than a page, and more than twice as wide as it is high. */
+export function isTooWide({ width, height }: Size): boolean {
+  return width > Math.max(PAGE_WIDTH, 2 * height);
+}
+
 export function distance(a: Point, b: Point): number {
   return Math.sqrt((a.x - b.x) * (a.x - b.x) + (a.y - b.y) * (a.y - b.y));
 }

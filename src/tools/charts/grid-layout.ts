@@ -4,7 +4,7 @@
  */
 
 import { isInside } from '../../runtime/chart-model/paths.js';
-import { boundsOf, inflated, type Point, type Rect, type Size } from './geometry.js';
+import { boundsOf, inflated, isTooWide, type Point, type Rect, type Size } from './geometry.js';
 import { DEFECT, routeArrows, startOf } from './grid-arrows.js';
 import { type Assignment, type Cells, searchCells } from './grid-cells.js';
 import type { OverviewArrow } from './overview.js';
@@ -18,19 +18,24 @@ import {
 
 /** The search is too slow for larger overviews, and rarely finds a drawing without defects. */
 const STATES_MAX = 16;
-const ARROWS_MAX = 32;
+const FRAMES_MAX = 6;
+const ARROWS_MAX = 26;
+/** The number of arrows beyond one for each state. More arrows cross too often. */
+const EXTRA_ARROWS_MAX = 13;
 const ASSIGNMENTS_MAX = 12;
 /** Converts the cost of an assignment to the unit of the routing cost. */
 const CELL_COST = 25;
 /** The best few drawings get this many rerouting attempts for each arrow. */
 const FINALISTS = 3;
 const RETRIES_PER_ARROW = 4;
+/** Rerouting is slow, and rarely repairs a drawing with more defects. */
+const REPAIRABLE_COST = 6 * DEFECT;
 /** The smallest and largest useful gaps between columns and between rows. */
 const GAP = { xMin: 96, xMax: 270, yMin: 62, yMax: 150 };
 /** If text is hidden, the gaps grow by these factors. */
 const SPREADS = [1, 1.35, 1.8];
 
-/** Returns the best drawing for a pane, or undefined if the search finds none without defects. */
+/** Returns the best drawing for a pane, or undefined if the search finds no good one. */
 export function layoutOnGrid(
   nodes: readonly Node[],
   arrows: readonly OverviewArrow[],
@@ -38,6 +43,8 @@ export function layoutOnGrid(
 ): Drawing | undefined {
   const leaves = nodes.filter(({ isFrame }) => !isFrame);
   if (leaves.length > STATES_MAX || arrows.length > ARROWS_MAX) return undefined;
+  if (nodes.length - leaves.length > FRAMES_MAX) return undefined;
+  if (arrows.length - leaves.length > EXTRA_ARROWS_MAX) return undefined;
   const assignments = searchCells(nodes, arrows, pane.height > pane.width).slice(
     0,
     ASSIGNMENTS_MAX,
@@ -63,10 +70,11 @@ export function layoutOnGrid(
       .map((it) => attempt(it, 0))
       .sort((a, b) => a.total - b.total)
       .slice(0, FINALISTS)
+      .filter(({ total }) => total < REPAIRABLE_COST)
       .map((it) => attempt(it, RETRIES_PER_ARROW * arrows.length))
       .sort((a, b) => a.total - b.total);
     const best = finalists.find(({ drawing }) => drawing !== undefined);
-    if (best !== undefined) return best.drawing;
+    if (best?.drawing) return isTooWide(extentOf(best.drawing)) ? undefined : best.drawing;
   }
   return undefined;
 }

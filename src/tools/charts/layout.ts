@@ -1,4 +1,7 @@
-/** Lays out the full view of a chart. It tries several variants and picks the most compact. */
+/**
+ * Lays out the full view of a chart. For a small chart it tries several variants of ELK's layout
+ * and picks the most compact. Any other chart is laid out in rows.
+ */
 
 import {
   allTargets,
@@ -8,12 +11,16 @@ import {
 } from '../../runtime/chart-model/model.js';
 import { isInside } from '../../runtime/chart-model/paths.js';
 import { boxOf } from './boxes.js';
-import { type Placed, placeState, type Variant } from './elk-graph.js';
-import type { Point } from './geometry.js';
-import type { ChartLayout, PlacedState } from './placed.js';
+import { placeState, type Variant } from './elk-graph.js';
+import { hasSharedTransitions, placeInRows } from './full-rows.js';
+import { isTooWide, PAGE_WIDTH, type Point } from './geometry.js';
+import { checkDrawable } from './limits.js';
+import type { ChartLayout, Placed, PlacedState } from './placed.js';
 
-/** The widest drawing that is readable at the width of a documentation page. */
-const PAGE_WIDTH = 880;
+/** ELK's running time and recursion depth grow quickly with the size of a chart. */
+const ELK_MAX = { states: 20, edges: 36 };
+/** ELK does not wrap a chain, so it can produce a strip. */
+const HEIGHT_PER_WIDTH_MAX = 3;
 const LATE_COST = 250;
 /** The penalty, in pixels, for a root whose initial state is not at the top. */
 const LATE_FIRST_COST = 900;
@@ -25,14 +32,42 @@ const VARIANTS: readonly Variant[] = (['DOWN', 'RIGHT'] as const).flatMap((direc
 );
 
 /**
- * Computes the layout of a chart's full view, which `toSvg` can then draw.
+ * Computes the layout of a chart's full view, which `toSvg` can then draw. Rejects with `INPUT` if
+ * the chart has more than 500 states.
  *
  * @example
  * const layout = await layoutChart(model);
  * console.log(layout.width, layout.height);
  */
-export async function layoutChart({ name, root }: ChartModel): Promise<ChartLayout> {
-  const placed = hasIndependentRegions(root) ? await placeRegions(root) : await placeBest(root);
+export async function layoutChart(model: ChartModel): Promise<ChartLayout> {
+  const placed = suitsElk(model.root) ? await placeWithElk(model.root) : undefined;
+  return placed === undefined ? layoutChartInRows(model) : withMargin(model.name, placed);
+}
+
+/** Lays out the full view without ELK, in bounded time. */
+export async function layoutChartInRows(model: ChartModel): Promise<ChartLayout> {
+  checkDrawable(model);
+  return withMargin(model.name, placeInRows(model.root));
+}
+
+export function suitsElk(root: StateModel): boolean {
+  const states = statesOf(root);
+  if (states.length > ELK_MAX.states) return false;
+  const edges = states.flatMap((state) => [...new Set(allTargets([state]))]);
+  return edges.length <= ELK_MAX.edges && !hasSharedTransitions(root);
+}
+
+/** Returns undefined if ELK fails, as it does for some nested graphs, or draws a long strip. */
+async function placeWithElk(root: StateModel): Promise<Placed | undefined> {
+  const place = hasIndependentRegions(root) ? placeRegions : placeBest;
+  const placed = await place(root).catch(() => undefined);
+  if (placed === undefined || isTooWide(placed)) return undefined;
+  return placed.height > Math.max(PAGE_WIDTH, HEIGHT_PER_WIDTH_MAX * placed.width)
+    ? undefined
+    : placed;
+}
+
+function withMargin(name: string, placed: Placed): ChartLayout {
   const framed = moved(placed, { x: MARGIN, y: MARGIN });
   const width = placed.width + 2 * MARGIN;
   return { name, ...framed, width, height: placed.height + 2 * MARGIN };

@@ -5,7 +5,9 @@
 import type { Chart } from '../../../machines/chart.js';
 import { chartModel } from '../../runtime/chart-model/extract.js';
 import type { StateModel, TransitionModel } from '../../runtime/chart-model/model.js';
-import { hasIndependentRegions, layoutChart } from './layout.js';
+import { groupsOf } from './groups.js';
+import { hasIndependentRegions, layoutChart, layoutChartInRows, suitsElk } from './layout.js';
+import { checkDrawable } from './limits.js';
 import type { ChartLayout } from './placed.js';
 
 /** A blank line that reserves space in each state for the visualizer's actor badges. */
@@ -20,11 +22,13 @@ const BADGE_SPACE = '\u00a0'.repeat(19);
  */
 export async function layoutOutline(chart: Chart): Promise<readonly ChartLayout[]> {
   const { name, root } = chartModel(chart);
+  checkDrawable({ name, root });
   const outline = outlineOf(root);
   // The root's own transitions are not drawn, so they do not join its regions.
   const isApart = hasIndependentRegions({ ...outline, transitions: [] });
   const roots = isApart ? outline.states : [outline];
-  return Promise.all(roots.map((part) => layoutChart({ name, root: part })));
+  const layout = suitsElk(outline) ? layoutChart : layoutChartInRows;
+  return Promise.all(roots.map((part) => layout({ name, root: part })));
 }
 
 function outlineOf(state: StateModel): StateModel {
@@ -42,9 +46,8 @@ function outlineOf(state: StateModel): StateModel {
 
 /** Merges the transitions to each target into one, labelled with all their events. */
 function mergedTransitions({ transitions }: StateModel): TransitionModel[] {
-  const targets = new Set(transitions.flatMap(({ target }) => target ?? []));
-  return [...targets].map((target) => {
-    const ways = transitions.filter((it) => it.target === target);
+  const leaving = transitions.filter(({ target }) => target !== undefined);
+  return [...groupsOf(leaving, ({ target }) => target)].map(([target, ways]) => {
     const names = ways.map(({ event, guard }) => event ?? `[${guard ?? 'always'}]`);
     const event = [...new Set(names)].join(', ');
     return { event, guard: undefined, actions: [], target, reenter: false };

@@ -1,6 +1,7 @@
 /** The parts of an overview's drawing, and their sizes in pixels. */
 import type { Point, Rect, Size } from './geometry.js';
 import type { Overview, OverviewState } from './overview.js';
+import type { SourceMarker } from './shared.js';
 import { sansWidth, wrapSans } from './text-width.js';
 
 export const NAME_SIZE = 14;
@@ -12,12 +13,15 @@ export const BADGES: Size = { width: 112, height: 16 };
 export const FRAME_PADDING = 14;
 /** Bold text is about this much wider than regular text. */
 export const BOLD = 1.09;
+const MARKER_WIDTH = 200;
 
 /** A state with its size. A frame's size is that of its heading, because it grows to fit. */
 export interface Node extends Size {
   readonly state: OverviewState;
   /** True if the state is drawn around its children. */
   readonly isFrame: boolean;
+  /** True for the marker of a shared transition. The state's key is then the marker's text. */
+  readonly isMarker?: true;
 }
 
 export interface PlacedNode extends Rect {
@@ -33,6 +37,8 @@ export interface Phrase extends Size {
 
 export interface PlacedArrow {
   readonly id: string;
+  /** Present if many states share the arrow: the text of the marker at which it starts. */
+  readonly sharedBy?: string;
   /** SVG path data. */
   readonly path: string;
   /** Points along the path, from its start to its tip. */
@@ -71,6 +77,17 @@ export function nodeOf(state: OverviewState, isFrame: boolean, badges: Size | un
   };
 }
 
+/** Returns a node for a marker, which layouts place like a state. */
+export function markerNodeOf({ path, parent, text }: SourceMarker): Node {
+  const { width, height } = markerPhraseOf(text);
+  const state = { ...loneRootOf({ name: text, description: '', details: [] }), path, parent };
+  return { state, isFrame: false, isMarker: true, width: width + 16, height: height + 12 };
+}
+
+export function markerPhraseOf(text: string): Phrase {
+  return phraseOf(text, MARKER_WIDTH);
+}
+
 /** Measures a phrase that is wrapped to a width. */
 export function phraseOf(text: string, width: number): Phrase {
   const lines = wrapSans(text, PHRASE_SIZE, width);
@@ -79,7 +96,11 @@ export function phraseOf(text: string, width: number): Phrase {
 }
 
 /** Returns the state that stands for the root of a machine without states. */
-export function loneRootOf({ name: key, description, details }: Overview): OverviewState {
+export function loneRootOf({
+  name: key,
+  description,
+  details,
+}: Pick<Overview, 'name' | 'description' | 'details'>): OverviewState {
   const flags = { isCollapsed: false, isInitial: false, isRegion: false };
   return { path: '', key, parent: '', type: 'atomic', description, details, notes: [], ...flags };
 }

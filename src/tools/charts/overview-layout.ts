@@ -1,17 +1,24 @@
 /** Computes the positions of everything in an overview. */
 import type { Point, Rect, Size } from './geometry.js';
 import { extentOf, layoutOnGrid } from './grid-layout.js';
-import { layoutInLayers } from './layered-layout.js';
-import type { Overview, OverviewState } from './overview.js';
+import { groupsOf } from './groups.js';
+import { checkStateCount } from './limits.js';
+import type { Overview, OverviewArrow, OverviewState } from './overview.js';
 import {
   BADGES,
   type Drawing,
   headingOf,
   loneRootOf,
+  markerNodeOf,
+  markerPhraseOf,
   nodeOf,
+  type Phrase,
   type PlacedNode,
   phraseOf,
 } from './overview-boxes.js';
+import { overviewInRows } from './overview-rows.js';
+import { mergeShared, sharedIdOf } from './shared.js';
+import { StateNames } from './state-names.js';
 
 /**
  * An overview with positions in pixels, as plain data.
@@ -25,6 +32,8 @@ export interface OverviewLayout extends Drawing, Size {
   readonly origin: Point;
   /** The collapsed regions of the root, which are drawn in a row under the other states. */
   readonly chips: readonly PlacedNode[];
+  /** The markers at which the arrows of shared transitions start. */
+  readonly markers?: readonly (Phrase & Point)[];
 }
 
 export interface OverviewLayoutOptions {
@@ -41,7 +50,8 @@ const CHIP_HEIGHT = 22;
 const CHIP_GAP = 10;
 
 /**
- * Computes the layout of an overview, which `overviewSvg` can then draw.
+ * Computes the layout of an overview, which `overviewSvg` can then draw. Rejects with `INPUT` if
+ * the overview has more than 500 states.
  *
  * @example
  * const layout = await layoutOverview(overviewOf(model));
@@ -51,6 +61,7 @@ export async function layoutOverview(
   overview: Overview,
   { badges = false, size = PANE }: OverviewLayoutOptions = {},
 ): Promise<OverviewLayout> {
+  checkStateCount(overview.name, overview.states.length);
   const { drawn, chips } = partsOf(overview);
   const space = badges === true ? BADGES : badges || undefined;
   const nodes = drawn.map((state) => {
@@ -59,15 +70,28 @@ export async function layoutOverview(
   });
   const chipsHeight = chips.length === 0 ? 0 : CHIP_HEIGHT + CHIP_GAP;
   const pane = { width: size.width - 2 * MARGIN, height: size.height - 2 * MARGIN - chipsHeight };
-  const { arrows } = overview;
-  const drawing = layoutOnGrid(nodes, arrows, pane) ?? (await layoutInLayers(nodes, arrows));
+  const names = new StateNames(overview.name, overview.states);
+  const { markers, arrows: merged } = mergeShared(overview.arrows, names);
+  const sharedBy = new Map<string, { readonly sharedBy: string }>();
+  const arrows = merged.map((arrow) => {
+    const marker = markers.get(arrow.from);
+    if (marker === undefined) return arrow;
+    sharedBy.set(sharedIdOf(arrow), { sharedBy: marker.text });
+    return { ...arrow, id: sharedIdOf(arrow) };
+  });
+  nodes.push(...[...markers.values()].map(markerNodeOf));
+  const drawing = layoutOnGrid(nodes, arrows, pane) ?? overviewInRows(nodes, arrows, pane, names);
   const extent = extentOf(drawing);
   const placedChips = placeChips(chips, extent);
   const all = extentOf({ ...drawing, states: [...drawing.states, ...placedChips] });
   return {
     overview,
     ...drawing,
-    states: drawing.states.map((node) => withBadges(node, space)),
+    states: drawing.states.slice(0, drawn.length).map((node) => withBadges(node, space)),
+    arrows: drawing.arrows.map((it) => ({ ...it, ...sharedBy.get(it.id) })),
+    markers: drawing.states.slice(drawn.length).map(({ path, x, y, width, height }) => {
+      return { ...markerPhraseOf(markers.get(path)?.text ?? ''), x, y, width, height };
+    }),
     chips: placedChips,
     origin: { x: Math.floor(all.x) - MARGIN, y: Math.floor(all.y) - MARGIN },
     width: Math.ceil(all.width) + 2 * MARGIN,
@@ -75,14 +99,23 @@ export async function layoutOverview(
   };
 }
 
+/** Returns, for each arrow of a layout, the overview's arrows that it stands for. */
+export function arrowsDrawn({
+  overview,
+  arrows,
+}: OverviewLayout): [OverviewArrow, ...OverviewArrow[]][] {
+  const drawn = new Set(arrows.map(({ id }) => id));
+  const groups = groupsOf(overview.arrows, (it) => (drawn.has(it.id) ? it.id : sharedIdOf(it)));
+  return arrows.map(({ id }) => groups.get(id) as [OverviewArrow]);
+}
+
 /** Separates the collapsed regions from the rest. A single remaining region needs no frame. */
 function partsOf(overview: Overview): Record<'drawn' | 'chips', readonly OverviewState[]> {
   const { states, arrows } = overview;
   if (states.length === 0) return { drawn: [loneRootOf(overview)], chips: [] };
   const regions = states.filter(({ parent, isRegion }) => parent === '' && isRegion);
-  const unlinked = regions.filter(({ path }) => {
-    return !arrows.some(({ from, to }) => from === path || to === path);
-  });
+  const ends = new Set(arrows.map(({ from }) => from).concat(arrows.map(({ to }) => to)));
+  const unlinked = regions.filter(({ path }) => !ends.has(path));
   const chips = unlinked.filter(({ isCollapsed }) => isCollapsed);
   if (chips.length === regions.length) return { drawn: states, chips: [] };
   const isAlone = chips.length > 0 && regions.length === chips.length + 1;

@@ -15,9 +15,9 @@ import {
   type PlacedNode,
   type Start,
 } from './overview-boxes.js';
-import type { OverviewLayout } from './overview-layout.js';
+import { arrowsDrawn, type OverviewLayout } from './overview-layout.js';
 import { look } from './styles.js';
-import { buttonAttributes, drawTip, headOf } from './svg-parts.js';
+import { buttonAttributes, drawMarker, drawTip, headOf } from './svg-parts.js';
 import { SANS_FONTS, sansWidth } from './text-width.js';
 import { escapeXml } from './xml.js';
 
@@ -39,11 +39,12 @@ export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOpt
   const { overview, origin, width, height } = layout;
   const states = new Map(overview.states.map((state) => [state.path, state]));
   const keyOf = (path: string): string => states.get(path)?.key ?? overview.name;
-  const sentence = ({ from, to, phrase }: OverviewArrow): string => {
-    return `${keyOf(from)} to ${keyOf(to)}: ${phrase}`;
+  const arrows = arrowsDrawn(layout).map(([first]) => first);
+  const sentence = ({ from, to, phrase }: OverviewArrow, at: number): string => {
+    return `${layout.arrows[at]?.sharedBy ?? keyOf(from)} to ${keyOf(to)}: ${phrase}`;
   };
   const button = (label: string): string => (embedded ? buttonAttributes(label) : '');
-  const [role, head] = headOf(overview.name, overview.arrows.map(sentence).join('. '), embedded);
+  const [role, head] = headOf(overview.name, arrows.map(sentence).join('. '), embedded);
   const lines = [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="${origin.x} ${origin.y} ${width} ${height}"`,
     `  width="${width}" height="${height}" ${role} class="chart overview"`,
@@ -57,10 +58,11 @@ export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOpt
     ...layout.chips.map((node) => {
       return drawChip(node, states.get(node.path) as OverviewState, button(keyOf(node.path)));
     }),
+    ...(layout.markers ?? []).map((it) => drawMarker(it, it.lines, PHRASE_HEIGHT)),
     ...layout.starts.map(drawStart),
     ...layout.arrows.map((placed, at) => {
-      const arrow = overview.arrows[at] as OverviewArrow;
-      return drawArrow(placed, arrow, button(sentence(arrow)));
+      const arrow = arrows[at] as OverviewArrow;
+      return drawArrow(placed, arrow, button(sentence(arrow, at)));
     }),
     '</svg>',
   ];
@@ -126,7 +128,7 @@ function drawArrow(placed: PlacedArrow, arrow: OverviewArrow, attributes: string
     return `<text${style} ${place}>${escapeXml(line)}</text>`;
   });
   return [
-    `<g class="arrow" data-arrow="${escapeXml(arrow.id)}" data-from="${escapeXml(arrow.from)}"`,
+    `<g class="arrow" data-arrow="${escapeXml(placed.id)}" data-from="${escapeXml(arrow.from)}"`,
     ` data-to="${escapeXml(arrow.to)}"${attributes}>`,
     `<path class="hit" fill="none" stroke-width="12" pointer-events="stroke" d="${path}"/>`,
     `<path class="edge"${look('edge')} d="${path}"/>`,

@@ -21,7 +21,7 @@ import {
   type TransitionModel,
   targetsOf,
 } from '../../runtime/chart-model/model.js';
-import { isInside, isWithin } from '../../runtime/chart-model/paths.js';
+import { isInside } from '../../runtime/chart-model/paths.js';
 
 /**
  * The states and arrows of a chart's overview. Parents come before their children in `states`.
@@ -114,9 +114,9 @@ export function overviewOf({ name, root }: ChartModel, options: OverviewOptions 
   return {
     name,
     description: root.description,
-    details: stateDetails(root, root),
+    details: ownLines(root),
     states: tree.visible.map((state) => {
-      const parent = ancestorsOf(root, state).at(-1) as StateModel;
+      const parent = tree.parentOf(state) as StateModel;
       const isCollapsed = state.states.length > 0 && !tree.isOpen(state);
       const hidden = isCollapsed ? statesOf(state).slice(1) : [];
       return {
@@ -130,25 +130,14 @@ export function overviewOf({ name, root }: ChartModel, options: OverviewOptions 
         isRegion: parent.type === 'parallel' && state.type !== 'history',
         notes: noteLines(state),
         details: [
-          ...stateDetails(root, state),
+          ...ownLines(state),
+          ...tree.inheritedLines(state),
           ...hidden.flatMap((it) => ownLines(it).map((line) => `in ${it.key}: ${line}`)),
         ],
       };
     }),
     arrows: [...arrowsOf(links), ...defaults],
   };
-}
-
-/** Lists a state's behaviour, its transitions and the transitions it inherits, one per line. */
-export function stateDetails(root: StateModel, state: StateModel): string[] {
-  const inherited = ancestorsOf(root, state)
-    .reverse()
-    .flatMap((owner) =>
-      owner.transitions
-        .filter((transition) => firingStates(owner, transition).some((it) => holds(state, it)))
-        .map((transition) => `${transitionLine(transition)} (from ${owner.key})`),
-    );
-  return [...ownLines(state), ...inherited];
 }
 
 function ownLines(state: StateModel): string[] {
@@ -161,16 +150,38 @@ function transitionLine(transition: TransitionModel): string {
   return `${transitionLabel(transition)}${arrow}${transition.reenter ? ' (reenter)' : ''}`;
 }
 
+/** A state's position in the tree. Its subtree has the preorder indexes from `start` to `end`. */
+interface Place {
+  readonly parent: StateModel | undefined;
+  readonly start: number;
+  end: number;
+  readonly inherited: string[];
+}
+
 /** The part of a chart's tree that the overview shows. */
 class VisibleTree {
   readonly visible: readonly StateModel[];
   readonly #root: StateModel;
   readonly #expand: boolean | readonly string[];
+  readonly #places = new Map<StateModel, Place>();
+  readonly #shown = new Map<string, StateModel>();
+  /** The coverage of each transition of a state with children. */
+  readonly #coverages = new Map<TransitionModel, Coverage>();
 
   constructor(root: StateModel, expand: boolean | readonly string[]) {
     this.#root = root;
     this.#expand = expand;
-    this.visible = this.#below(root);
+    this.#index(root, undefined, root);
+    this.visible = [...new Set(this.#shown.values())].slice(1);
+  }
+
+  parentOf(state: StateModel): StateModel | undefined {
+    return this.#places.get(state)?.parent;
+  }
+
+  /** Lists the ancestors' transitions that can fire in a state, innermost first. */
+  inheritedLines(state: StateModel): readonly string[] {
+    return this.#places.get(state)?.inherited ?? [];
   }
 
   isOpen({ path, states, meta }: StateModel): boolean {
@@ -181,7 +192,7 @@ class VisibleTree {
 
   /** Returns the state at a path, or the collapsed state that hides it. */
   shownAs(path: string): StateModel {
-    return this.visible.findLast((it) => isWithin(path, it.path)) ?? this.#root;
+    return this.#shown.get(path) ?? this.#root;
   }
 
   linksOf(owner: StateModel, transition: TransitionModel): Link[] {
@@ -189,7 +200,8 @@ class VisibleTree {
       const shown = this.shownAs(target);
       return this.#sources(owner, transition, shown).flatMap((from) => {
         // An arrow cannot point at a box around its start, so it points at the initial state.
-        const ends = from !== shown && holds(shown, from) ? this.#entered(shown, from) : [shown];
+        const ends =
+          from !== shown && this.#holds(shown, from) ? this.#entered(shown, from) : [shown];
         // An inherited transition to the current state, or one between hidden states, is no change.
         const isLoop = transition.reenter || (from === owner && this.isOpen(owner));
         const isVisible = this.shownAs(owner.path) === owner;
@@ -201,8 +213,25 @@ class VisibleTree {
     });
   }
 
-  #below(state: StateModel): StateModel[] {
-    return this.isOpen(state) ? state.states.flatMap((it) => [it, ...this.#below(it)]) : [];
+  #index(state: StateModel, parent: StateModel | undefined, shown: StateModel): void {
+    const place: Place = { parent, start: this.#places.size, end: 0, inherited: [] };
+    this.#places.set(state, place);
+    this.#shown.set(state.path, shown);
+    for (const child of state.states) this.#index(child, state, this.isOpen(shown) ? child : shown);
+    place.end = this.#places.size;
+    if (!this.isOpen(shown)) return;
+    for (const transition of state.transitions) {
+      const coverage = coverageOf(state, transition);
+      const line = `${transitionLine(transition)} (from ${state.key})`;
+      this.#coverages.set(transition, coverage);
+      for (const it of coverage.keys())
+        if (it !== state) this.#places.get(it)?.inherited.push(line);
+    }
+  }
+
+  #holds(ancestor: StateModel, state: StateModel): boolean {
+    const [outer, inner] = [this.#places.get(ancestor), this.#places.get(state)] as [Place, Place];
+    return outer.start <= inner.start && inner.start < outer.end;
   }
 
   /**
@@ -212,49 +241,60 @@ class VisibleTree {
   #sources(owner: StateModel, transition: TransitionModel, target: StateModel): StateModel[] {
     const shown = this.shownAs(owner.path);
     if (!this.isOpen(shown)) return [shown];
-    const firing = firingStates(owner, transition);
-    const cover = (state: StateModel): StateModel[] => {
-      const leaves = leavesOf(state);
-      if (!leaves.some((it) => firing.includes(it))) return [];
-      if (!this.isOpen(state)) return [state];
-      const isAround = state.path === '' || isInside(target.path, state.path);
-      const isEverywhere = leaves.every((it) => firing.includes(it) || it.type === 'final');
-      if (!isAround && (isEverywhere || transition.trigger?.type === 'stateDone')) return [state];
-      const region = state.type === 'parallel' && state.states.find((it) => holds(it, target));
-      if (region === target) return region.states.length > 0 ? region.states.flatMap(cover) : [];
-      return (region ? [region] : state.states).flatMap(cover);
+    const coverage = this.#coverages.get(transition) as Coverage;
+    const sources: StateModel[] = [];
+    const cover = (state: StateModel): void => {
+      if (!coverage.has(state)) return;
+      const isAround = state.path === '' || (state !== target && this.#holds(state, target));
+      const isWhole = coverage.get(state) === 'all' || transition.trigger?.type === 'stateDone';
+      const region =
+        state.type === 'parallel' && state.states.find((it) => this.#holds(it, target));
+      if (!this.isOpen(state) || (isWhole && !isAround)) sources.push(state);
+      else if (region === target) region.states.forEach(cover);
+      else (region ? [region] : state.states).forEach(cover);
     };
-    return cover(owner);
+    cover(owner);
+    return sources;
   }
 
   /** Returns the visible state that replaces `from` when its ancestor `state` is entered. */
   #entered(state: StateModel, from: StateModel): StateModel[] {
-    if (state === from || !holds(state, from)) return [state];
+    if (state === from || !this.#holds(state, from)) return [state];
     const next = state.states.filter((it) => {
-      return state.type === 'parallel' ? holds(it, from) : it.key === state.initial;
+      return state.type === 'parallel' ? this.#holds(it, from) : it.key === state.initial;
     });
     return next.flatMap((it) => this.#entered(it, from));
   }
 }
 
-/** Returns the atomic states, at or below `owner`, in which one of its transitions can fire. */
-function firingStates(owner: StateModel, transition: TransitionModel): StateModel[] {
+/** The states in which a transition can fire: in all their non-final atomic states, or in some. */
+type Coverage = ReadonlyMap<StateModel, 'all' | 'some'>;
+
+/** `owner` must have children. */
+function coverageOf(owner: StateModel, transition: TransitionModel): Coverage {
   const declared = transition.meta?.['from'];
-  const search = (state: StateModel): StateModel[] => {
-    if (state.type === 'history') return [];
-    if (state !== owner && overrides(state, transition)) return [];
-    if (state.states.length === 0) return [state];
-    return state.states.flatMap(search);
-  };
-  if (owner.states.length === 0) return [owner];
-  if (transition.trigger?.type === 'stateDone') {
-    const finals = leavesOf(owner).filter(({ type }) => type === 'final');
-    return finals.filter((it) => owner.type === 'parallel' || owner.states.includes(it));
-  }
+  const isDone = transition.trigger?.type === 'stateDone';
   // The machine stops in a final child of the root.
   const running = owner.states.filter(({ type }) => type !== 'final' || owner.path !== '');
   const listed = running.filter(({ key }) => Array.isArray(declared) && declared.includes(key));
-  return (listed.length > 0 ? listed : running).flatMap(search);
+  const children = new Set(listed.length > 0 ? listed : running);
+  const reaches = (parent: StateModel, child: StateModel): boolean => {
+    if (isDone) return child.states.length > 0 ? owner.type === 'parallel' : child.type === 'final';
+    if (child.type === 'history' || (parent === owner && !children.has(child))) return false;
+    return !overrides(child, transition);
+  };
+  const coverage = new Map<StateModel, 'all' | 'some'>();
+  /** Returns true if the transition can fire in all non-final atomic states of `state`. */
+  const visit = (state: StateModel, isReached: boolean): boolean => {
+    const isLeaf = state.states.length === 0;
+    let isAll = !isLeaf || isReached || state.type === 'final' || state.type === 'history';
+    const before = coverage.size;
+    for (const it of state.states) isAll = visit(it, isReached && reaches(state, it)) && isAll;
+    if (isLeaf ? isReached : coverage.size > before) coverage.set(state, isAll ? 'all' : 'some');
+    return isAll;
+  };
+  visit(owner, true);
+  return coverage;
 }
 
 /** True if the state takes the event whenever its ancestor's transition would. */
@@ -278,33 +318,23 @@ export function matches(descriptor: string | undefined, event: string | undefine
 function arrowsOf(links: readonly Link[]): OverviewArrow[] {
   const arrows = new Map<string, OverviewArrow & { transitions: OverviewTransition[] }>();
   const isSecondary = ({ transition }: Link): boolean => transition.meta?.['secondary'] === true;
+  const hasSecondary = links.some(isSecondary);
+  /** The first arrow between each pair of states. */
+  const firsts: typeof arrows = new Map();
   for (const link of [...links.filter((it) => !isSecondary(it)), ...links.filter(isSecondary)]) {
     const { from, to, owner, transition } = link;
     const phrase = transition.description ?? causeText(transition);
     const id = `${from}>${to}:${phrase}`;
-    const parallel = [...arrows.values()].find((it) => it.from === from && it.to === to);
-    const shared = arrows.get(id) ?? (isSecondary(link) ? parallel : undefined);
+    const ends = hasSecondary ? `${from}>${to}` : '';
+    const shared = arrows.get(id) ?? (isSecondary(link) ? firsts.get(ends) : undefined);
     const arrow = shared ?? { id, from, to, phrase, transitions: [] };
     const { event, guard, actions } = transition;
     const line = transitionLabel(transition);
     arrows.set(arrow.id, arrow);
+    if (!firsts.has(ends)) firsts.set(ends, arrow);
     // A transition with several hidden targets gives the same link more than once.
     if (arrow.transitions.some((it) => it.source === owner.path && it.line === line)) continue;
     arrow.transitions.push({ source: owner.path, event, guard, actions, phrase, line });
   }
   return [...arrows.values()];
-}
-
-function leavesOf(state: StateModel): StateModel[] {
-  return statesOf(state).filter(({ states, type }) => states.length === 0 && type !== 'history');
-}
-
-/** Returns the ancestors of a state, starting with the root. */
-function ancestorsOf(root: StateModel, state: StateModel): StateModel[] {
-  const next = root.states.find((it) => holds(it, state));
-  return next === undefined ? [] : [root, ...ancestorsOf(next, state)];
-}
-
-function holds(ancestor: StateModel, state: StateModel): boolean {
-  return isWithin(state.path, ancestor.path);
 }

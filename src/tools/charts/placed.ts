@@ -14,6 +14,8 @@ export interface PlacedState extends Point, Size {
 export interface PlacedEdge {
   /** The path of the source state. Undefined for the arrow to an initial state. */
   readonly from: string | undefined;
+  /** For a transition that many states share: all its sources. `from` is the first of them. */
+  readonly sources?: readonly string[];
   readonly to: string;
   readonly transitions: readonly TransitionModel[];
   readonly points: readonly Point[];
@@ -34,6 +36,11 @@ export interface ChartLayout extends Size {
   readonly edges: readonly PlacedEdge[];
   /** The dots from which the arrows to initial states start. */
   readonly dots: readonly Point[];
-  /** The "any state" markers. Their edges apply in every child of the enclosing state. */
-  readonly anyStates: readonly (Point & Size)[];
+  /**
+   * The "any state" markers. Their edges apply in every child of the enclosing state, or in the
+   * states that `lines` describes.
+   */
+  readonly anyStates: readonly (Point & Size & { readonly lines?: readonly string[] })[];
 }
+
+export type Placed = Omit<ChartLayout, 'name'>;

@@ -1,5 +1,5 @@
 /** SVG fragments that the overview and the full view share. */
-import { between, distance, type Point, pair } from './geometry.js';
+import { between, distance, n, type Point, pair, type Rect } from './geometry.js';
 import { DARK_STYLE, look } from './styles.js';
 import { escapeXml } from './xml.js';
 
@@ -12,6 +12,23 @@ export function drawTip(from: Point, to: Point): string {
   const [dx, dy] = [(to.y - base.y) * share, (base.x - to.x) * share];
   const corners = [1, -1].map((side) => pair({ x: base.x + side * dx, y: base.y + side * dy }));
   return `<path class="tip"${look('tip')} d="M${pair(to)}L${corners.join('L')}z"/>`;
+}
+
+/** Draws the dashed box that stands for several source states. */
+export function drawMarker(
+  { x, y, width, height }: Rect,
+  lines: readonly string[],
+  lineHeight: number,
+): string {
+  const texts = lines.map((line, at) => {
+    const baseline = height / 2 + 4 + (at - (lines.length - 1) / 2) * lineHeight;
+    const place = `x="${n(width / 2)}" y="${n(baseline)}"`;
+    return `<text${look('anyText')} ${place}>${escapeXml(line.trim())}</text>`;
+  });
+  return (
+    `<g class="any" transform="translate(${n(x)} ${n(y)})">` +
+    `<rect${look('any')} width="${n(width)}" height="${n(height)}" rx="10"/>${texts.join(' ')}</g>`
+  );
 }
 
 /** Returns the attributes that let the keyboard select an element, with a leading space. */

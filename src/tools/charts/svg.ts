@@ -1,15 +1,15 @@
 /**
  * Renders the full view of a chart as SVG with selectable text and light and dark themes. Elements
  * carry their state's path (`data-state`) or their edge's ends (`data-from`, `data-to`), so that
- * a web page can highlight them.
+ * a web page can highlight them. The edge of a shared transition also has `data-sources`.
  */
 
 import type { StateModel } from '../../runtime/chart-model/model.js';
 import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
-import { n, type Point, roundedPath, type Size } from './geometry.js';
+import { n, type Point, roundedPath } from './geometry.js';
 import type { ChartLayout, PlacedEdge, PlacedState } from './placed.js';
 import { look } from './styles.js';
-import { buttonAttributes, drawTip, headOf } from './svg-parts.js';
+import { buttonAttributes, drawMarker, drawTip, headOf } from './svg-parts.js';
 import { escapeXml } from './xml.js';
 
 const RADIUS = 8;
@@ -100,12 +100,11 @@ function drawWords({ state, box, x, y, width, wordsY }: PlacedState): string {
   ].join('');
 }
 
-function drawAnyState({ x, y, width, height }: Point & Size): string {
-  return (
-    `<g class="any" transform="translate(${n(x)} ${n(y)})">` +
-    `<rect${look('any')} width="${width}" height="${height}" rx="${height / 2}"/>` +
-    `<text${look('anyText')} x="${width / 2}" y="${height / 2 + 4}">any state</text></g>`
-  );
+function drawAnyState({
+  lines = ['any state'],
+  ...rect
+}: ChartLayout['anyStates'][number]): string {
+  return drawMarker(rect, lines, LINE_HEIGHT);
 }
 
 function drawDot({ x, y }: Point): string {
@@ -117,15 +116,20 @@ function textAt(kind: 'title' | 'about' | 'does', y: number, text: string): stri
   return `<text class="${kind}"${look(kind)} ${place}>${escapeXml(text)}</text>`;
 }
 
-function drawEdge({ from, to, points }: PlacedEdge): string {
+function sourcesAttribute(sources: PlacedEdge['sources']): string {
+  return sources === undefined ? '' : ` data-sources="${escapeXml(JSON.stringify(sources))}"`;
+}
+
+function drawEdge({ from, to, points, sources }: PlacedEdge): string {
   const source = from === undefined ? '' : ` data-from="${escapeXml(from)}"`;
   return (
     `<path class="edge"${look('edge')}${source} data-to="${escapeXml(to)}"` +
+    sourcesAttribute(sources) +
     ` d="${roundedPath(points)}"/>${drawTip(points.at(-2) as Point, points.at(-1) as Point)}`
   );
 }
 
-function drawLabel({ label, from, to }: PlacedEdge, attributes: string): string {
+function drawLabel({ label, from, to, sources }: PlacedEdge, attributes: string): string {
   if (label === undefined) return '';
   const { x, y, width, height, lines } = label;
   const texts = lines.map((line, i) => {
@@ -134,7 +138,7 @@ function drawLabel({ label, from, to }: PlacedEdge, attributes: string): string 
   });
   return [
     `<g class="label" data-from="${escapeXml(from ?? '')}" data-to="${escapeXml(to)}"`,
-    `${attributes}>`,
+    `${sourcesAttribute(sources)}${attributes}>`,
     `<rect${look('label')} x="${n(x)}" y="${n(y)}" width="${width}" height="${height}" rx="3"/>`,
     ...texts,
     '</g>',

@@ -37,25 +37,44 @@ export function columnsOf(text: string): number {
   return [...text].reduce((sum, it) => sum + (WIDE.test(it) ? 2 : 1), 0);
 }
 
-/** Wraps text into lines of similar length. A line exceeds `width` only if a single word does. */
-export function wrapSans(text: string, size: number, width: number): string[] {
-  let lines = fillLines(text, size, width);
-  while (lines.length > 1) {
-    const widest = Math.max(...lines.map((line) => sansWidth(line, size)));
-    const narrower = fillLines(text, size, widest - 1);
-    if (narrower.length > lines.length || narrower.join('\n') === lines.join('\n')) break;
-    if (narrower.some((line) => sansWidth(line, size) >= widest)) break;
-    lines = narrower;
-  }
-  return lines;
+/** Splits each word of more than 48 characters, so that it can wrap. */
+export function withShortWords(text: string): string {
+  return text.replaceAll(/\S{48}(?=\S)/gu, '$& ');
 }
 
-function fillLines(text: string, size: number, width: number): string[] {
-  const lines: string[] = [];
-  for (const word of text.trim().split(/\s+/)) {
-    const longer = `${lines.at(-1)} ${word}`;
-    if (lines.length > 0 && sansWidth(longer, size) <= width) lines[lines.length - 1] = longer;
-    else lines.push(word);
+/** Wraps text into lines of similar length. A line exceeds `width` only if a single word does. */
+export function wrapSans(text: string, size: number, width: number): string[] {
+  const words = withShortWords(text)
+    .trim()
+    .split(/\s+/)
+    .map((it): Run => ({ text: it, width: sansWidth(it, size) }));
+  const space = sansWidth(' ', size);
+  const widestOf = (runs: readonly Run[]): number => Math.max(...runs.map((it) => it.width));
+  let lines = fillLines(words, space, width);
+  while (lines.length > 1) {
+    const narrower = fillLines(words, space, widestOf(lines) - 1);
+    if (narrower.length > lines.length || widestOf(narrower) >= widestOf(lines)) break;
+    lines = narrower;
+  }
+  return lines.map((it) => it.text);
+}
+
+/** A word or a line with its width. */
+interface Run {
+  text: string;
+  width: number;
+}
+
+function fillLines(words: readonly Run[], space: number, max: number): Run[] {
+  const lines: Run[] = [];
+  for (const { text, width } of words) {
+    const last = lines.at(-1);
+    if (last === undefined || last.width + space + width > max) {
+      lines.push({ text, width });
+    } else {
+      last.text += ` ${text}`;
+      last.width += space + width;
+    }
   }
   return lines;
 }

@@ -10,6 +10,7 @@ import type { DurableRef } from '../../services/durable/durable-ref.js';
 import type { Machines } from '../../services/durable/options.js';
 import { addressOf, replaced } from '../../services/durable/values.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
+import { checkDrawable } from '../charts/limits.js';
 import { overviewOf } from '../charts/overview.js';
 import { layoutOverview } from '../charts/overview-layout.js';
 import { overviewSvg } from '../charts/overview-svg.js';
@@ -198,7 +199,9 @@ function summaryOf(instance: StoredInstance): ListedInstance {
 }
 
 async function draw(name: string, machine: AnyStateMachine, isNarrow: boolean): Promise<string> {
-  const overview = overviewOf(chartModel({ name, machine }), { expand: true });
+  const model = chartModel({ name, machine });
+  checkDrawable(model);
+  const overview = overviewOf(model, { expand: true });
   const size = isNarrow ? NARROW : WIDE;
   const layout = await layoutOverview(overview, { badges: COUNT_BADGE, size });
   return overviewSvg(layout, { embedded: true });

@@ -16,7 +16,7 @@ export function detailsOfState({ states }: Overview, path: string): Details | un
   return { title: state.key, description: state.description, lines };
 }
 
-/** Lists the transitions of arrows that join the same two states. */
+/** Lists the transitions of arrows that are drawn as one. */
 export function detailsOfArrows(
   { states }: Overview,
   arrows: Overview['arrows'],
@@ -30,7 +30,9 @@ export function detailsOfArrows(
     code,
     note: phrase === code ? '' : phrase,
   }));
-  return { title: `${keyOf(first.from)} → ${keyOf(first.to)}`, description: '', lines };
+  const sources = new Set(arrows.map(({ from }) => from)).size;
+  const from = sources === 1 ? keyOf(first.from) : `${sources} states`;
+  return { title: `${from} → ${keyOf(first.to)}`, description: '', lines };
 }
 
 export class DetailsCard {

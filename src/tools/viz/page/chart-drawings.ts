@@ -5,6 +5,7 @@
 
 import type { ChartModel } from '../../../runtime/chart-model/model.js';
 import { layoutChart } from '../../charts/layout.js';
+import { checkDrawable } from '../../charts/limits.js';
 import { type Overview, overviewOf } from '../../charts/overview.js';
 import { layoutOverview } from '../../charts/overview-layout.js';
 import { overviewSvg } from '../../charts/overview-svg.js';
@@ -21,7 +22,7 @@ export interface Drawing {
   readonly overview: Overview;
 }
 
-/** Rejects if the chart is malformed, which is possible in a trace file. */
+/** Rejects if the chart is too large, or malformed, which is possible in a trace file. */
 export async function drawingOf(
   source: ChartSource,
   detail: Detail,
@@ -32,6 +33,7 @@ export async function drawingOf(
     return dataset['chart'] === source.id && (source.text ?? dataset['model']) === dataset['model'];
   });
   const model = JSON.parse(source.text ?? built?.dataset['model'] ?? '') as ChartModel;
+  checkDrawable(model);
   const isFull = detail === 'full';
   const overview = overviewOf(model, { expand: isFull || detail });
   const [full, wide, narrow] = built?.content.children ?? [];

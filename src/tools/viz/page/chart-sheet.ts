@@ -5,6 +5,7 @@
 
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { Overview, OverviewArrow } from '../../charts/overview.js';
+import { sharedIdOf } from '../../charts/shared.js';
 import { activePaths } from '../../charts/taken.js';
 import { Attempts } from '../model/attempts.js';
 import { type Scene, type Subject, sceneOf } from '../model/chart-scene.js';
@@ -206,7 +207,7 @@ export class ChartSheet {
       if (this.#subject?.type === 'actor') this.#app.select({ type: 'actor', actor: name });
       return;
     }
-    const arrows = overview.arrows.filter((arrow) => isDrawnBy(arrow, element));
+    const arrows = overview.arrows.filter(isDrawnBy(element));
     const details =
       state === undefined ? detailsOfArrows(overview, arrows) : detailsOfState(overview, state);
     if (details === undefined) return;
@@ -230,10 +231,12 @@ export class ChartSheet {
 }
 
 /** An edge of the full view has no id, and starts at the state that declares the transition. */
-function isDrawnBy(arrow: OverviewArrow, { dataset }: SVGElement): boolean {
-  const { arrow: id, from, to } = dataset;
-  if (id !== undefined) return arrow.id === id;
-  return arrow.to === to && arrow.transitions.some(({ source }) => source === from);
+function isDrawnBy({ dataset }: SVGElement): (arrow: OverviewArrow) => boolean {
+  const { arrow: id, from, to, sources } = dataset;
+  if (id !== undefined)
+    return (arrow) => arrow.id === id || (arrow.from !== to && sharedIdOf(arrow) === id);
+  const owners = new Set<unknown>(sources === undefined ? [from] : JSON.parse(sources));
+  return (arrow) => arrow.to === to && arrow.transitions.some(({ source }) => owners.has(source));
 }
 
 /** Marks the active states and the last arrow taken. Returns a description of that transition. */
@@ -247,10 +250,7 @@ function highlight({ svg, overview }: Drawing, { instances, changes }: Scene): s
   placeBadges(svg, instances);
   const { arrows, text } = lastTaken(overview, changes);
   for (const element of svg.querySelectorAll<SVGElement>('[data-from]')) {
-    element.classList.toggle(
-      'taken',
-      arrows.some((arrow) => isDrawnBy(arrow, element)),
-    );
+    element.classList.toggle('taken', arrows.some(isDrawnBy(element)));
   }
   return text;
 }

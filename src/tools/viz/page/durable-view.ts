@@ -171,11 +171,6 @@ export class DurableView {
       }
       const [machine, isNarrow] = [this.#machine, this.#narrow.matches];
       const counts = await this.#connection.ask('count', { machine });
-      if (this.#drawn !== `${machine}/${isNarrow}`) {
-        this.#chart.draw(await this.#connection.ask('chart', { machine, isNarrow }));
-        this.#drawn = `${machine}/${isNarrow}`;
-      }
-      setText(this.#alert, '');
       if (machine !== this.#machine) return;
       this.#counts = counts;
       const total = counts.total.toLocaleString('en-US');
@@ -184,9 +179,18 @@ export class DurableView {
       this.#showFailed.hidden = counts.failed === 0;
       setText(this.#showSuspended, `${counts.suspended.toLocaleString('en-US')} suspended`);
       this.#showSuspended.hidden = counts.suspended === 0;
-      this.#chart.show(counts, this.#state, this.#leaves);
       const hasSuspended = counts.suspended > 0;
       this.#suspended = hasSuspended ? await this.#connection.ask('suspended', { machine }) : [];
+      // The chart comes last, because a machine can be too large to draw.
+      if (this.#drawn !== `${machine}/${isNarrow}`) {
+        this.#drawn = '';
+        this.#chart.element.replaceChildren();
+        this.#chart.draw(await this.#connection.ask('chart', { machine, isNarrow }));
+        this.#drawn = `${machine}/${isNarrow}`;
+      }
+      setText(this.#alert, '');
+      if (machine !== this.#machine) return;
+      this.#chart.show(counts, this.#state, this.#leaves);
       this.#chart.markSuspended(this.#suspended);
     } catch (error) {
       setText(this.#alert, messageOf(error));
