@@ -5,11 +5,12 @@ import { CHARTS } from '../../../machines/charts.js';
 import { makeDirectories } from '../../runtime/storage/make-directories.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { drawModel } from '../charts/draw.js';
-import { exportNotes, toGallery } from '../charts/index.js';
+import { exportNotes } from '../charts/index.js';
 import { distinctNames } from '../charts/names.js';
 import { chartsNamed, isPath, type NamedChart } from './chart-sources.js';
 import type { ExitCode } from './command.js';
 import type { ChartsInvocation } from './commands/charts.js';
+import { drawOnThread } from './draw-thread.js';
 import { hanging } from './hanging.js';
 import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
@@ -37,11 +38,13 @@ export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode>
   const charts = await chartsNamed(names, signal);
   if (values.list) return list(charts, output);
   const draw = ({ name, model, isBuiltIn }: NamedChart): Promise<string> => {
-    if (format !== 'svg' && format !== 'html' && !isBuiltIn) {
+    if (format === 'html') return drawOnThread([model], 'gallery', signal);
+    if (format === 'svg') return drawOnThread([model], view ?? 'overview', signal);
+    if (!isBuiltIn) {
       const notes = exportNotes(model, format);
       for (const note of notes) output.warn(`${name}: ${note}`);
     }
-    return drawModel(model, { format, ...(view && { view }) });
+    return drawModel(model, { format });
   };
   const [only] = charts;
   if (out === undefined && charts.length === 1 && only !== undefined && only.name === operands[0]) {
@@ -56,7 +59,8 @@ export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode>
     const rank = ({ name }: NamedChart): number => MAIN_CHARTS.indexOf(name) + 1 || Infinity;
     const ordered = charts.toSorted((a, b) => rank(a) - rank(b) || 0);
     output.note('Drawing the gallery. Open this file in a browser:');
-    writeDrawing(file, await toGallery(ordered.map(({ model }) => model)), format);
+    const models = ordered.map(({ model }) => model);
+    writeDrawing(file, await drawOnThread(models, 'gallery', signal), format);
     output.print(file);
     output.report({ format, files: charts.map(({ name }) => ({ name, file })) });
     return 0;

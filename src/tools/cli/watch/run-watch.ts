@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto';
 import { dirname, join, resolve } from 'node:path';
 import { sourcesOf } from '../../../runtime/loader/sources.js';
 import { messageOf, usage } from '../../../runtime/support/errors.js';
-import { toGallery } from '../../charts/index.js';
 import type { Content } from '../../live/page-server.js';
 import { chartsNamed, isPath, requireFile } from '../chart-sources.js';
 import type { ExitCode } from '../command.js';
 import type { ChartsInvocation } from '../commands/charts.js';
+import { drawOnThread } from '../draw-thread.js';
 import { servePage } from '../serve-page.js';
 import { FileChanges } from './file-changes.js';
 import { type WatchStatus, watchPage } from './watch-page.js';
@@ -31,7 +31,7 @@ export async function runWatch(invocation: ChartsInvocation): Promise<ExitCode> 
     publish('Drawing…');
     try {
       const models = (await chartsNamed(operands, outdated)).map(({ model }) => model);
-      const body = await toGallery(models);
+      const body = await drawOnThread(models, 'gallery', outdated);
       outdated.throwIfAborted();
       contents.set(`/${path}gallery`, { type: HTML, body });
       version++;
