@@ -27,7 +27,7 @@ const STATE = fc.record({
   transitions: fc.array(
     fc.record({
       event: fc.constantFrom(...EVENTS),
-      /** The distance to the target. Null targets the last state, which gives shared transitions. */
+      /** The distance to the target. Null is the last state, which gives shared transitions. */
       step: fc.oneof(fc.nat(2), fc.nat(100), fc.constant(null)),
     }),
     { maxLength: 4 },

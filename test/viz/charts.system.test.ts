@@ -189,35 +189,28 @@ test('a version 1 trace opens, with markup as text and any chart', inChromium, a
   await badge(page, 's0.a', 'user').waitFor();
 });
 
-test(
-  'a shared transition is highlighted, and too large a chart is refused',
-  inChromium,
-  async (t) => {
-    const page = await open(t);
-    const show = (model: ChartModel, values: readonly string[]): Promise<void> => {
-      const header = { trace: 'conclave', version: 1, host: 'threads', seed: null, scenario: null };
-      const state = { type: 'state', incarnation: 1, context: {}, actor: 'user' };
-      const chart = { machine: model.name, chart: JSON.stringify(model) };
-      const events = values.map((value, seq) => ({ ...state, ...chart, value, seq, at: seq }));
-      return openTrace(page, [{ ...header, version: 2, options: {} }, ...events]);
-    };
-    await show(chartModel(machineOf('wizard', SHAPES.wizard(100))), ['step40', 'cancelled']);
-    await caption(page, 'step40 → cancelled (CANCEL)');
-    t.same(await page.locator('.chart .arrow.taken').allTextContents(), ['CANCEL']);
-    await page.locator('.chart .arrow.taken .label').click();
-    t.equal(await page.locator('.chart-details h3').textContent(), '98 states → cancelled');
-    await click(page, 'full view');
-    t.equal(await page.locator('.chart .label.taken').textContent(), 'CANCEL');
+test('a shared transition is highlighted in both views', inChromium, async (t) => {
+  const page = await open(t);
+  const show = (model: ChartModel, values: readonly string[]): Promise<void> => {
+    const header = { trace: 'conclave', version: 1, host: 'threads', seed: null, scenario: null };
+    const state = { type: 'state', incarnation: 1, context: {}, actor: 'user' };
+    const chart = { machine: model.name, chart: JSON.stringify(model) };
+    const events = values.map((value, seq) => ({ ...state, ...chart, value, seq, at: seq }));
+    return openTrace(page, [{ ...header, version: 2, options: {} }, ...events]);
+  };
+  await show(chartModel(machineOf('wizard', SHAPES.wizard(60))), ['step40', 'cancelled']);
+  await caption(page, 'step40 → cancelled (CANCEL)');
+  t.same(await page.locator('.chart .arrow.taken').allTextContents(), ['CANCEL']);
+  await page.locator('.chart .arrow.taken .label').click();
+  t.equal(await page.locator('.chart-details h3').textContent(), '58 states → cancelled');
+  await click(page, 'full view');
+  t.equal(await page.locator('.chart .label.taken').textContent(), 'CANCEL');
 
-    await show(chartModel(machineOf('chain', SHAPES.chain(501))), ['s0']);
-    await page.getByText('the machine has 501 states, and the limit is 500').waitFor();
-
-    // The browser loads ELK for the full view of a small chart.
-    await show(chartModel(player), ['off', 'off']);
-    await page.locator('.chart:not(.overview) .state.active[data-state="off"]').waitFor();
-    t.equal(await page.evaluate('typeof ELK'), 'function');
-  },
-);
+  // The browser loads ELK for the full view of a small chart.
+  await show(chartModel(player), ['off']);
+  await page.locator('.chart:not(.overview) .state.active[data-state="off"]').waitFor();
+  t.equal(await page.evaluate('typeof ELK'), 'function');
+});
 
 async function openTrace(page: Page, lines: readonly object[]): Promise<void> {
   const buffer = Buffer.from(lines.map((it) => `${JSON.stringify(it)}\n`).join(''));

@@ -23,7 +23,9 @@ const SCALE = { overviewMin: 0.7, openedMin: 0.8, max: 1.35 } as const;
 const ZOOM = { step: 1.3, min: 0.15, max: 3 } as const;
 /** A pane below this width and width-to-height ratio gets the narrow layout of an overview. */
 const NARROW = { width: 570, ratio: 1.5 } as const;
-const NO_CHART = 'This trace has no statechart for the actor. Record the trace again to add it.';
+const NO_CHART =
+  'This trace has no statechart for the actor. Record the trace again to add it. If the machine ' +
+  'is too large for a trace (about 100 states), draw it with "conclave charts".';
 
 export class ChartSheet {
   readonly element: HTMLElement;
