@@ -1,5 +1,5 @@
 /** A server whose latest writes are only in its journals, as after a power failure. */
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { recover } from '../../src/index.js';
@@ -46,12 +46,21 @@ test('journal: the logs get back the writes that they had not synced', async (t)
   t.equal(await countKeys(bare), 0, 'the logs alone do not have them');
 
   const corrupt = copy('corrupt');
-  const segment = join(corrupt, 'actors', 'journal.2', '00000001.log');
+  const segment = join(corrupt, 'actors', 'journal.0', '00000001.log');
   writeFileSync(segment, readFileSync(segment).fill(7, 550, 560));
-  await t.rejects(serve(corrupt), /journal\.2.* is corrupt at byte 512.*conclave recover/);
+  await t.rejects(serve(corrupt), /journal\.0.* is corrupt at byte 512.*conclave recover/);
   const { report } = await recover({ dataDir: corrupt, confirm: () => true });
-  t.match(report?.warnings.join(), /journal\.2 is corrupt/);
+  t.match(report?.warnings.join(), /journal\.0 is corrupt/);
   t.equal(await countKeys(corrupt), KEYS.length, 'recovery uses the other journals');
+
+  await recover({ dataDir: data, output: join(root, 'backup') });
+  for (const { path, bytes } of logs)
+    t.ok(readFileSync(path).equals(bytes), 'an export only reads');
+
+  const linked = copy('linked');
+  rmSync(join(linked, 'actors', 'g1n1'), { recursive: true });
+  symlinkSync(join(root, 'unmounted'), join(linked, 'actors', 'g1n1'));
+  await t.rejects(serve(linked), /g1n1 is a broken link/);
 
   t.equal(await countKeys(data, '--threads', '5'), KEYS.length, 'with any number of threads');
   t.same(journalsOf(data), [], 'a clean shutdown leaves no journal');

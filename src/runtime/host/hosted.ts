@@ -251,12 +251,12 @@ export class Hosted {
     const fsync = boot.fsync ? 'always' : 'never';
     // A power failure can only have happened before the first incarnation in this process.
     const where = incarnation === 1 ? repairIfInDoubt(storageDir, fsync) : undefined;
-    if (where !== undefined) {
-      const line = { type: 'log', actor: name, at: now(), level: 'warn' } as const;
-      onLog({ ...line, message: `${CUT_LOG} ${where}`, fields: undefined });
-    }
+    const warn = (message: string): void => {
+      onLog({ type: 'log', actor: name, at: now(), level: 'warn', message, fields: undefined });
+    };
+    if (where !== undefined) warn(`${CUT_LOG} ${where}`);
     this.#files = new NodeFiles(storageDir);
-    const journal = this.#journal?.join(storageDir, !isMostlyIdle);
+    const journal = this.#journal?.join(storageDir, !isMostlyIdle, warn);
     return openDiskLog({ directory: storageDir, fsync, files: this.#files, journal });
   }
 }

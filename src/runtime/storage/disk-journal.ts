@@ -2,7 +2,7 @@
  * The journals of a data directory on a real disk: one for each shared thread that hosts several
  * groups. A journal exists only while its thread runs, and after a crash.
  */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ConclaveError, storageError } from '../support/errors.js';
@@ -12,6 +12,7 @@ import { openDiskLog } from './disk-log.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';
 import { removeTree, renameDirectory } from './held-files.js';
 import { Journal, replayJournal } from './journal.js';
+import type { SegmentFile } from './log-files.js';
 import { CorruptLogError } from './log-recovery.js';
 import { makeDirectories } from './make-directories.js';
 import { NodeFiles } from './node-files.js';
@@ -36,8 +37,17 @@ export function journalsIn(actors: string): string[] {
 
 /** See `replayJournal`. Throws `DATA_CORRUPT` or `STORAGE`. */
 export function replayDiskJournal(path: string, actor?: string): void {
+  const actors = new NodeFiles(dirname(path));
+  const open = (segment: string): SegmentFile => {
+    const directory = join(actors.path, dirname(segment));
+    // Unlike a deleted directory, this one may come back, and would then lack the copies.
+    if (!existsSync(directory) && lstatSync(directory, { throwIfNoEntry: false })) {
+      throw new Error(`${directory} is a broken link; mount its disk, or delete the link`);
+    }
+    return actors.open(segment);
+  };
   try {
-    replayJournal({ files: new NodeFiles(path), crc: crc32 }, new NodeFiles(dirname(path)), actor);
+    replayJournal({ files: new NodeFiles(path), crc: crc32 }, { open }, actor);
   } catch (cause) {
     if (!(cause instanceof CorruptLogError)) throw storageError(`cannot replay ${path}`, cause);
     throw new ConclaveError(
@@ -65,6 +75,7 @@ export class ThreadJournal {
   /** The open logs by directory name. The value is false for an actor that rarely writes. */
   readonly #logs = new Map<string, boolean>();
   #open: { readonly journal: Journal; readonly files: readonly NodeFiles[] } | undefined;
+  #hasWarned = false;
   #timer: NodeJS.Timeout | undefined;
   #checkpoint: Promise<void> = Promise.resolve();
 
@@ -75,7 +86,7 @@ export class ThreadJournal {
   }
 
   /** Call before the log in `directory` is opened. Throws `DATA_CORRUPT` or `STORAGE`. */
-  join(directory: string, isBusy: boolean): LogJournal {
+  join(directory: string, isBusy: boolean, warn: (message: string) => void): LogJournal {
     const actor = basename(directory);
     // A journal that is kept, or whose thread has died, stays until the next start of the process.
     const isLeftOver = this.#open?.journal.mustKeep ?? existsSync(this.#path);
@@ -86,6 +97,10 @@ export class ThreadJournal {
       commit: (batch, done) => {
         const isWanted = batch.bytes.length <= COPY_BYTES_MAX && this.#isAllowed();
         if (this.#open === undefined || !isWanted) return done(false);
+        if (this.#open.journal.hasStopped && !this.#hasWarned) {
+          this.#hasWarned = true;
+          warn(`${this.#path} is off after a disk error; writes are slower until the next start`);
+        }
         this.#timer ??= setTimeout(this.#startCheckpoint, CHECKPOINT_MS).unref();
         this.#open.journal.commit(actor, batch, done);
       },
@@ -121,6 +136,7 @@ export class ThreadJournal {
     } catch {
       // The logs work without a journal, and report a full or faulty disk themselves.
       files.close();
+      removeTree(directory);
     }
   }
 

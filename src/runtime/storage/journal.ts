@@ -10,6 +10,7 @@
  *     segment seed 4 · offset 4 · path length 2 · path (ASCII, `ACTOR/SEGMENT`) · batch
  */
 import { codeOf } from '../support/errors.js';
+import { longTask } from '../support/long-task.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentSeed } from './log-format.js';
 import { type Disk, type OpenSegment, openSegments, recoverRecords } from './log-recovery.js';
@@ -52,7 +53,7 @@ export class Journal {
   /** The size of the copies that no finished checkpoint covers. */
   #backlogBytes = 0;
   #isSyncing = false;
-  /** The journal takes no more copies, and the logs sync their own segments. */
+  /** The journal's own log has failed. */
   #hasFailed = false;
   #mustKeep = false;
 
@@ -66,6 +67,11 @@ export class Journal {
   /** A segment's sync has failed, so the journal may hold the only copy of a batch. */
   get mustKeep(): boolean {
     return this.#mustKeep;
+  }
+
+  /** The journal takes no more copies. */
+  get hasStopped(): boolean {
+    return this.#hasFailed || this.#mustKeep;
   }
 
   /** Sets `mustKeep`. The journal then neither grows nor shrinks. */
@@ -111,7 +117,7 @@ export class Journal {
   }
 
   #append(actor: string, { segment, offset, bytes }: WrittenBatch): boolean {
-    if (this.#hasFailed || this.#mustKeep || this.#backlogBytes > BACKLOG_BYTES_MAX) return false;
+    if (this.hasStopped || this.#backlogBytes > BACKLOG_BYTES_MAX) return false;
     try {
       const { header, view } = this.#current.get(segment) ?? this.#open(actor, segment);
       view.setUint32(OFFSET_AT, offset, true);
@@ -204,6 +210,7 @@ export function replayJournal(journal: Disk, segments: Segments, actor?: string)
   const options = { durable: false, isNew: false, clearedBytesMax: 0 };
   try {
     for (const record of recoverRecords(journal, own, options)) {
+      longTask.progress();
       const view = new DataView(record.buffer, record.byteOffset, record.byteLength);
       const batchAt = PATH_AT + view.getUint16(PATH_LENGTH_AT, true);
       const path = decoder.decode(record.subarray(PATH_AT, batchAt));

@@ -67,6 +67,7 @@ export class SyncThread {
     });
     // If the thread dies, the outcome of its pending syncs is unknown, so they fail.
     worker.on('error', (error) => {
+      if (this.#worker === worker) this.close();
       for (const done of this.#waiting.splice(0)) done(error);
     });
     return worker;

@@ -4,7 +4,6 @@
  */
 
 import { statSync } from 'node:fs';
-import { join } from 'node:path';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { newestCopies } from '../../../actors/rsm/backup-protocol.js';
@@ -13,12 +12,10 @@ import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { ApplyContext, StateMachine } from '../../../actors/rsm/state-machine.js';
 import type { CreateContent } from '../../../actors/shards/group-machine.js';
 import { lastTerm } from '../../../machines/raft/log-metadata.js';
-import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
-import { journalsIn, replayDiskJournal } from '../../runtime/storage/disk-journal.js';
+import { actorPath } from '../../runtime/storage/data-directory.js';
 import {
   ConclaveError,
   environmentCodeOf,
-  hasCode,
   messageOf,
   storageError,
   usage,
@@ -82,7 +79,7 @@ export async function readStoppedStore(
   dataDir: string,
   stateMachine: string | URL | undefined,
 ): Promise<StoppedStore> {
-  const warnings = replayJournals(dataDir);
+  const warnings: string[] = [];
   const { description, groups, hadCode, machineOf } = readStoredLayout(dataDir, () => {
     if (stateMachine !== undefined || hasCodeRecord(dataDir)) return USER_CONTENT;
     warnings.push(
@@ -146,19 +143,6 @@ export async function readStoppedStore(
   return { report, backup };
 }
 
-/** Completes the logs as a start would, but keeps the journals. Returns the warnings. */
-function replayJournals(dataDir: string): string[] {
-  return journalsIn(join(dataDir, ACTORS)).flatMap((path) => {
-    try {
-      replayDiskJournal(path);
-      return [];
-    } catch (error) {
-      if (!hasCode(error, 'DATA_CORRUPT')) throw error;
-      return [`${path} is corrupt, so the last writes before a power failure may be lost.`];
-    }
-  });
-}
-
 async function contentFactory(
   dataDir: string,
   content: string,
@@ -219,6 +203,10 @@ function replayBest(
     for (const { node, disk } of newestFirst) {
       if (disk.corruptAt !== undefined) {
         warnings.push(`The log of ${node} is corrupt at ${disk.corruptAt}; the rest is lost.`);
+      }
+      for (const path of disk.corruptJournals) {
+        const warning = `${path} is corrupt, so the last writes before the crash may be lost.`;
+        if (!warnings.includes(warning)) warnings.push(warning);
       }
       if (disk.state.log.lastIndex === 0) continue;
       const [replicated] = attempt(node, () => disk.replay(newMachine()));

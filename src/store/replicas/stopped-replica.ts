@@ -1,6 +1,6 @@
 /** Rebuilds the state of a stopped replica from its snapshot and its log. No file is changed. */
 import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { LogCache } from '../../../actors/log-cache.js';
 import { commandOf } from '../../../actors/raft/entries.js';
@@ -10,6 +10,8 @@ import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
+import { journalsIn } from '../../runtime/storage/disk-journal.js';
+import { replayJournal } from '../../runtime/storage/journal.js';
 import type { SegmentFile } from '../../runtime/storage/log-files.js';
 import {
   CorruptLogError,
@@ -18,6 +20,7 @@ import {
 } from '../../runtime/storage/log-recovery.js';
 import { NodeFiles, SEGMENT_NAME } from '../../runtime/storage/node-files.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
+import { codeOf } from '../../runtime/support/errors.js';
 
 const PIECE_BYTES = 1024 * 1024;
 
@@ -64,10 +67,40 @@ class ReadOnlyFiles extends NodeFiles {
   override syncDirectory(): void {}
 }
 
+/** Keeps the writes to a log's segments in memory, where later reads see them. */
+class PatchedFiles extends ReadOnlyFiles {
+  readonly #patches = new Map<string, { readonly at: number; readonly bytes: Uint8Array }[]>();
+
+  override open(name: string): SegmentFile {
+    const file = super.open(name);
+    const patches = this.#patches.get(name) ?? [];
+    this.#patches.set(name, patches);
+    return {
+      ...file,
+      sizeBytes: () =>
+        patches.reduce(
+          (size, { at, bytes }) => Math.max(size, at + bytes.length),
+          file.sizeBytes(),
+        ),
+      write: (at, bytes) => void patches.push({ at, bytes: bytes.slice() }),
+      read: (offset, length) => {
+        const result = file.read(offset, length);
+        for (const { at, bytes } of patches) {
+          const [from, to] = [Math.max(at, offset), Math.min(at + bytes.length, offset + length)];
+          if (from < to) result.set(bytes.subarray(from - at, to - at), from - offset);
+        }
+        return result;
+      },
+    };
+  }
+}
+
 export class StoppedReplica {
   readonly state: Recovered;
   /** The position of corruption in the log. The entries after it are not read. */
   corruptAt: string | undefined;
+  /** The journals that could not be read to their end. */
+  readonly corruptJournals: string[] = [];
   readonly #cache = new LogCache();
   readonly #snapshots: SnapshotStore;
 
@@ -110,8 +143,23 @@ export class StoppedReplica {
     (this.#snapshots.latest?.source as { close?(): void } | undefined)?.close?.();
   }
 
+  #withJournals(directory: string): PatchedFiles {
+    const files = new PatchedFiles(directory, SEGMENT_NAME);
+    const segments = { open: (path: string) => files.open(basename(path)) };
+    for (const path of journalsIn(dirname(directory))) {
+      try {
+        const journal = { files: new ReadOnlyFiles(path, SEGMENT_NAME), crc: crc32 };
+        replayJournal(journal, segments, basename(directory));
+      } catch (error) {
+        if (!(error instanceof CorruptLogError) && codeOf(error) !== 'EIO') throw error;
+        this.corruptJournals.push(path);
+      }
+    }
+    return files;
+  }
+
   *#records(directory: string): Generator<Uint8Array> {
-    const disk = { files: new ReadOnlyFiles(directory, SEGMENT_NAME), crc: crc32 };
+    const disk = { files: this.#withJournals(directory), crc: crc32 };
     const segments = openSegments(disk);
     if (segments.length === 0) return;
     try {

@@ -51,7 +51,9 @@ export class ReplicaThreads {
    */
   place(node: string, gid: GroupId): ThreadOptions {
     if (!this.#isShared) return { limits: LIMITS };
-    this.remove(node);
+    // A restarted replica stays on its thread, whose journal may hold its latest writes.
+    const earlier = this.#placed.get(node);
+    if (earlier) return { sharedThread: { index: earlier.index, limits: this.#limits } };
     const placed = [...this.#placed.values()];
     const taken = placed.filter((it) => it.gid === gid).map((it) => it.index);
     const all = Array.from({ length: Math.max(this.count, taken.length + 1) }, (_, at) => at);
