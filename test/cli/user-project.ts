@@ -60,6 +60,10 @@ import nothing from './second';
 import compiled from 'compiled';
 assert.deepEqual([viaSecond(), nothing, compiled], [first, null, 1]);
 assert.equal((await import('node:assert')).default, assert);
+const tables = [data, require('./data.json'), (await import('./data.json')).default];
+for (const table of tables) assert.deepEqual(Reflect.ownKeys(table), ['n']);
+const both = await Promise.all([import('./left'), import('./right')]);
+assert.deepEqual(both.map((it) => it.copy), [1, 1]);
 assert.equal(count, 0);
 increment();
 assert.deepEqual([count, again.count, aliased, computed, data.n], [1, 1, 1, 1, 1]);
@@ -78,6 +82,9 @@ export const TYPESCRIPT: Files = {
   'first.ts': "#!/usr/bin/env node\nexport { viaSecond } from './second'; export default 7;",
   'second.ts': "import it from './first'; export const viaSecond = () => it; export default null;",
   'node_modules/compiled/index.js': 'exports.__esModule = true; exports.default = 1;',
+  'left.ts': "import { n } from './both'; export const copy = n;",
+  'right.ts': "import { n } from './both.js'; export const copy = n;",
+  'both.ts': 'await new Promise(setImmediate); export const n = 1;',
   'data.json': '{ "n": 1 }',
   'node_modules/common/index.js': "exports['comp' + 'uted'] = 1;",
   'tsconfig.json': '{ "extends": "./base.json", /* a comment */ }',

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { codeOf } from '../support/errors.js';
 import { TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
 
-/** Node.js throws these errors for an imported TypeScript file, before it runs any module. */
+/** Node.js throws these errors for an imported TypeScript file. */
 const NEEDS_COMPILER = ['ERR_UNKNOWN_FILE_EXTENSION', 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX'];
 
 const loaded = new Map<string, Promise<UserModule>>();

@@ -3,16 +3,21 @@
  * proxies that return stale values for `export let` and in circular imports. This file turns the
  * proxies off, and uses Babel's `__esModule` convention instead.
  */
+import { createRequire } from 'node:module';
 import { isModuleNamespaceObject } from 'node:util/types';
 import { createJiti, type Jiti, type JitiOptions } from 'jiti';
+import { localPath } from '../support/user-module.js';
+import { importInOrder } from './import-order.js';
 
 type Exports = Record<string, unknown>;
 type Import = (...given: unknown[]) => Promise<Exports>;
 type Transform = NonNullable<JitiOptions['transform']>;
 
-const WRAPPER = 'conclave:wrap-import';
+const WRAPPER = 'conclave:wrap-loaders';
 /** Compiled code calls `jitiImport` for each import. This text must not add a line. */
-const PRELUDE = `"use strict";jitiImport = require("${WRAPPER}")(jitiImport);`;
+const PRELUDE =
+  '"use strict";[jitiImport, require] = ' +
+  `require("${WRAPPER}")(module.filename, jitiImport, require);`;
 
 /** Returns the loader for the project that contains this file. */
 export function jitiFor(path: string): Jiti {
@@ -24,7 +29,7 @@ export function jitiFor(path: string): Jiti {
     nativeModules: ['conclave', 'xstate'],
     jsx: { runtime: 'automatic' },
     interopDefault: false,
-    virtualModules: { [WRAPPER]: wrapImport },
+    virtualModules: { [WRAPPER]: wrapLoaders },
     transform: (input) => {
       const result = compile({ ...input, interopDefault: true });
       return { ...result, code: PRELUDE + result.code.replace(/^#!/, '//') };
@@ -38,11 +43,22 @@ export function jitiFor(path: string): Jiti {
   }
 }
 
-function wrapImport(load: Import): Import {
-  return async (...given) => {
-    const exports = await load(...given);
+function wrapLoaders(importer: string, load: Import, require: Jiti): [Import, Jiti] {
+  const pathOf = (id: string): string =>
+    localPath(require.esmResolve(id, { try: true }) ?? '') ?? id;
+  // jiti would add a field `default` to the data, which a lookup in a table would then find.
+  const requireJson = createRequire(importer);
+  const importModule: Import = async (id, ...rest) => {
+    const path = pathOf(String(id));
+    if (path.endsWith('.json')) return requireJson(path);
+    const exports = await importInOrder(importer, path, () => load(id, ...rest));
     return isModuleNamespaceObject(exports) ? asCompiled(exports) : exports;
   };
+  const apply = (_require: Jiti, _this: unknown, [id]: [string]): unknown => {
+    const path = pathOf(id);
+    return path.endsWith('.json') ? requireJson(path) : require(id);
+  };
+  return [importModule, new Proxy(require, { apply })];
 }
 
 /** Gives a module that Node.js has loaded the shape of a compiled module, with live bindings. */
