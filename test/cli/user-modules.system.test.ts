@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
+import { conclave } from './child.js';
 import { type Files, moduleWith, projectWith, runAll, TYPESCRIPT } from './user-project.js';
 
 const WORKING: Readonly<Record<string, Files>> = {
@@ -31,3 +32,20 @@ for (const [name, files] of Object.entries(WORKING)) {
     t.equal(readFileSync(join(cwd, 'mr-out/mr-out-0'), 'utf8'), 'paid 1\n');
   });
 }
+
+test('modules: a filter runs its module once, and names the line of a load failure', async (t) => {
+  const cwd = projectWith(t, {
+    'app.mjs': moduleWith("console.log('loaded');"),
+    'throws.mjs': "\nthrow new Error('no table');",
+    'waits.mjs': '\nawait new Promise(() => {});',
+  });
+  const options = { cwd, stdin: 'a\t1\n', env: { CONCLAVE_LOAD_SECONDS: '0.001' } };
+  const ended = await conclave(['mapreduce', 'reduce', 'app.mjs'], options);
+  t.has(ended, { code: 0, stderr: 'loaded\n' });
+  for (const file of ['throws.mjs', 'waits.mjs']) {
+    const { code, stderr } = await conclave(['mapreduce', 'reduce', file], options);
+    t.not(code, 0);
+    t.match(stderr, `at ${file}:2`);
+    t.notMatch(stderr, 'process.exit');
+  }
+});

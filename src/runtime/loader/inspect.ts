@@ -25,13 +25,12 @@ export interface InspectOptions {
   /** Returns an error's code, given the code that the inspector threw. */
   readonly code: (thrown: ErrorCode | undefined) => ErrorCode;
   readonly signal: AbortSignal | undefined;
-  /** The timeout, unless the environment sets one. */
-  readonly seconds?: number;
   /** The flags for Node.js. By default, the child inherits all but those of the debugger. */
   readonly flags?: readonly string[];
 }
 
-const SECONDS = 10;
+/** The default timeout. It includes compiling TypeScript, and any data that the module reads. */
+const SECONDS = 30;
 const SECONDS_MAX = 86_400;
 /** The time for the process to start, which does not count towards the module's timeout. */
 const STARTUP_MS = 20_000;
@@ -43,8 +42,8 @@ const OUTPUT_MS = 200;
  * module's output goes to standard error.
  */
 export async function inspectModule<Result>(url: string, options: InspectOptions): Promise<Result> {
-  const { inspector, prefix, signal, seconds = SECONDS } = options;
-  const request = { url, inspector: inspector.href, timeoutMs: timeoutSeconds(seconds) * 1000 };
+  const { inspector, prefix, signal } = options;
+  const request = { url, inspector: inspector.href, timeoutMs: timeoutSeconds() * 1000 };
   const reply = signal?.aborted ? undefined : await runProcess(request, options);
   if (reply === undefined || signal?.aborted) throw interrupted('loading was aborted', signal);
   if (reply.type === 'result') return reply.result as Result;
@@ -54,9 +53,9 @@ export async function inspectModule<Result>(url: string, options: InspectOptions
   throw new ConclaveError(options.code(reply.code), message, { cause });
 }
 
-function timeoutSeconds(initial: number): number {
+function timeoutSeconds(): number {
   const given = process.env[TIMEOUT_VARIABLE];
-  const seconds = Number(given || initial);
+  const seconds = Number(given || SECONDS);
   if (seconds > 0 && seconds <= SECONDS_MAX) return seconds;
   throw usage(`${TIMEOUT_VARIABLE} is '${given}'; give a positive number up to ${SECONDS_MAX}`);
 }

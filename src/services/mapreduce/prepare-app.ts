@@ -5,9 +5,6 @@ import { typescriptFlags } from '../../runtime/support/user-module.js';
 import { type AppTraits, traitsOf } from './app.js';
 import { findApp, loadApp } from './app-loader.js';
 
-/** An app may read data while it loads, and may be on a slow network disk. */
-const LOAD_SECONDS = 30;
-
 /**
  * Throws `USAGE` for an unknown app, a module with missing or invalid exports, or `grep` without a
  * pattern. Throws `APP` if the module fails to load.
@@ -16,7 +13,6 @@ export async function prepareApp(
   app: string | URL,
   options: AppOptions,
   signal?: AbortSignal,
-  flags: readonly string[] = typescriptFlags(),
 ): Promise<{ reference: AppReference; traits: AppTraits }> {
   const reference = findApp(app, options);
   if (reference.type === 'builtin') {
@@ -26,8 +22,7 @@ export async function prepareApp(
     inspector: new URL('./app-inspector.js', import.meta.url),
     prefix: `cannot run '${String(app)}'`,
     code: (thrown) => thrown ?? 'APP',
-    seconds: LOAD_SECONDS,
-    flags,
+    flags: typescriptFlags(),
     signal,
   });
   return { reference, traits };

@@ -46,20 +46,23 @@ export async function runFilter(invocation: MapReduceInvocation): Promise<ExitCo
     write: resultWriter(signal),
     warn: (message) => output.warn(message),
   };
+  let problem = 'called process.exit(0) before the end of its input; remove the call';
+  const onIdle = (): void => {
+    problem = 'awaits a promise that never settles; make the promise resolve or reject';
+  };
   // The app runs in this process, and an exit code of 0 would pass off partial output as complete.
   const onExit = (code: number): void => {
     if (code !== 0) return;
-    const message = `${app} called process.exit(0) before the end of its input; remove the call`;
-    output.fail(new ConclaveError('APP', message));
+    output.fail(new ConclaveError('APP', `${app} ${problem}`));
     process.exitCode = 1;
   };
-  process.on('exit', onExit);
+  process.on('beforeExit', onIdle).on('exit', onExit);
   const file = FILE_VARIABLES.map((name) => process.env[name]).find(Boolean);
   try {
     if (which === 'map') await filterMap(options, file ?? '-');
     else await filterReduce(options, linesOf(process.stdin));
   } finally {
-    process.off('exit', onExit);
+    process.off('beforeExit', onIdle).off('exit', onExit);
   }
   return 0;
 }

@@ -11,16 +11,16 @@ import { removeTree } from '../../../runtime/storage/held-files.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { requireEncoding } from '../../../runtime/text/text-encoding.js';
 import { type App, traitsOf, valueKind } from '../app.js';
-import { loadApp } from '../app-loader.js';
+import { findApp } from '../app-loader.js';
 import { makeProgressBuffer, ProgressWriter } from '../attempt/attempt-progress.js';
 import { BackgroundWork } from '../attempt/background-work.js';
 import { type AttemptContext, runMapAttempt } from '../attempt/map-attempt.js';
 import { textsOf } from '../input/input-texts.js';
 import { requireWholeTexts } from '../input/text-limit.js';
 import { asText, quoted, requireText } from '../output-line.js';
-import { prepareApp } from '../prepare-app.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
+import { loadFilterApp } from './filter-app.js';
 import { reportStatusToHadoop } from './hadoop-status.js';
 import { groupsOf, lineOfPair } from './pair-lines.js';
 
@@ -102,10 +102,8 @@ async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'sc
     ...(pattern !== undefined && { pattern }),
     ...(encoding !== undefined && { encoding: requireEncoding(encoding) }),
   };
-  const { reference } = await prepareApp(options.app, appOptions, options.signal, process.execArgv);
-  const app = await loadApp(reference, appOptions).catch((cause: unknown) => {
-    throw new ConclaveError('APP', messageOf(cause), { cause });
-  });
+  const reference = findApp(options.app, appOptions);
+  const app = await loadFilterApp(reference, appOptions, warn);
   const { combines, splittable } = traitsOf(app);
   if (options.combine === true && !combines) {
     throw new ConclaveError('USAGE', `${options.app} has no combiner: remove --combine`);
