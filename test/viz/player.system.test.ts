@@ -1,4 +1,5 @@
 import { test } from 'tap';
+import { simulate } from '../../src/tools/sim/index.js';
 import { Player, type Setup } from '../../src/tools/viz/model/player.js';
 import { raftNodeOf } from '../../src/tools/viz/model/raft-node.js';
 import { fromHash, toHash } from '../../src/tools/viz/model/share.js';
@@ -204,4 +205,16 @@ test('player: clients stand in the order of their numbers, whoever came first', 
   const first = player.recording.events.find(({ actor }) => actor.startsWith('client'))?.actor;
   t.same([first, player.recording.endpoints], ['client-2', ['client-1', 'client-2']]);
   t.end();
+});
+
+test('player: a run without faults continues beyond one simulated day, and replays', async (t) => {
+  const setup = { ...LAB, nodes: 1 };
+  const player = new Player(setup);
+  player.act({ type: 'kill', actor: 'n1' });
+  player.advance(86_400 * SECOND);
+  player.act({ type: 'restart', actor: 'n1' });
+  player.advance(SECOND);
+  t.same(player.session.violations, []);
+  t.equal(player.time, 86_401 * SECOND);
+  t.same(simulate({ ...setup, driven: player.session.driven }).violations, []);
 });

@@ -90,7 +90,7 @@ export class PreparedRun {
       order: options.order ?? (stream(seed, 'order').chance(1, 5) ? 'fifo' : 'random'),
       recorder: options.recorder,
       crc: options.crc,
-      ...(options.watchdogs && { watchdogs: options.watchdogs }),
+      watchdogs: { ...(options.isOpen && { simMicros: Infinity }), ...options.watchdogs },
       ...scenario.network,
       capacity: Math.max(scenario.namesMax ?? 64, 4 * this.nodes),
     });
