@@ -38,3 +38,16 @@ test('charts: a machine of 501 states is not drawn, but can be exported', async 
   }
   t.match(await drawMachine(machine, { format: 'dot' }), '"s499" -> "s500"');
 });
+
+test('charts: a short arrow from a parent names the parent', async (t) => {
+  const keys = Array.from({ length: 21 }, (_, at) => `s${at}`);
+  const menu = {
+    initial: 's0',
+    on: Object.fromEntries(keys.map((key) => [key.toUpperCase(), `.${key}`])),
+    states: Object.fromEntries(keys.map((key) => [key, {}])),
+  };
+  const machine = machineOf('m', { initial: 'off', states: { off: {}, menu } });
+  const texts = textsOf(await drawMachine(machine, { view: 'full' }));
+  t.ok(texts.includes('S9 (from any state in menu)'));
+  t.notMatch(texts.join(), '(from any state)');
+});

@@ -52,7 +52,9 @@ export function placeInRows(root: StateModel): Placed {
     const { from, to } = bundle[0];
     // An edge to a descendant starts at an "any state" marker.
     const id = isInside(to, from) ? `${from}\\any` : from;
-    if (id !== from) anyStates.set(id, { ...markerOf(id, from, 'any state'), ...ANY_STATE });
+    // A connector shows this name at its target, where no frame indicates the scope.
+    const name = `any state in ${names.nameOf(from)}`;
+    if (id !== from) anyStates.set(id, { ...markerOf(id, from, name), ...ANY_STATE });
     return { from: id, to, text: bundle.map(({ phrase }) => phrase).join('\n') };
   });
   const nodes = boxes.map(({ state: { path: id, states }, box: { width, height } }): RowNode => {
@@ -87,7 +89,10 @@ export function placeInRows(root: StateModel): Placed {
     states: boxes.map((it) => ({ ...it, ...at(it.state.path), wordsY: 0 })),
     edges: [...starts, ...drawn],
     dots: [...initials].map((path) => startOf(at(path)).from),
-    anyStates: [...anyStates].map(([id, { name }]) => ({ ...at(id), lines: measure(name).lines })),
+    anyStates: [...anyStates].map(([id, { name }]) => ({
+      ...at(id),
+      ...(markers.has(id) && { lines: measure(name).lines }),
+    })),
   };
 }
 
