@@ -69,6 +69,8 @@ function parseFlag(flag: Flag, text: string, option: BenchmarkOption): number {
   // A single timeout means "from this value to twice it", like `serve --election`.
   const [min = Number.NaN, max = 2 * min] = values;
   if (values.length > 2 || !(min <= max)) return Number.NaN;
+  // A size such as 0.1MB is not a whole number of bytes.
+  if (units === BYTES && min >= 1) return Math.floor(min);
   return option.name === 'to' ? max : min;
 }
 

@@ -1,5 +1,6 @@
 import { test } from 'tap';
-import { flagOf } from '../../bench/framework/flags.js';
+import { flagOf, optionsFor } from '../../bench/framework/flags.js';
+import { reads } from '../../bench/reads.js';
 import { BENCHMARKS } from '../../bench/registry.js';
 import { messageOf } from '../../src/runtime/support/errors.js';
 import { COMMANDS } from '../../src/tools/cli/commands.js';
@@ -47,4 +48,8 @@ test('numeric flags: every benchmark option with a flag has a range', async (t) 
     options.filter((it) => flagOf(it) && it.range === undefined),
     [],
   );
+});
+
+test('numeric flags: a size is rounded down to whole bytes', async (t) => {
+  t.same(optionsFor(reads, { size: '0.1MB' }, {}), { size: 104_857 });
 });
