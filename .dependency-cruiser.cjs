@@ -10,7 +10,7 @@ const LAYERS = ['runtime', 'store', 'services', 'tools'];
 const PURE = [
   '^(machines|actors)/',
   '^src/runtime/(random|router|storage|trace)/',
-  '^src/runtime/text/detect-encoding[.]',
+  '^src/runtime/text/(detect-encoding|line-endings)[.]',
   '^src/store/(bootstrap/introduction|identity/(rules|peer-watch)|replicas/lifecycle)[.]',
   '^src/services/redis/(store|lua)/',
   '^src/tools/(sim|checker|viz)/',

@@ -5,6 +5,7 @@ import { rootCertificates } from 'node:tls';
 import { test } from 'tap';
 import { readResults } from '../../bench/framework/compare.js';
 import { readCertificates, readPrivateKey } from '../../src/runtime/tls/tls-files.js';
+import { parseHistory } from '../../src/tools/checker/public.js';
 import { passwordIn } from '../../src/tools/cli/input-text.js';
 import { readDocuments } from '../../src/tools/cli/proof/documents.js';
 import { savedForms } from './saved-forms.js';
@@ -30,5 +31,18 @@ test('input files: every saved form gives the same result as plain UTF-8', async
       writeFileSync(file, bytes);
       t.same(read(file), expected, `${name}: ${form}`);
     }
+  }
+});
+
+test('input files: a history in any format may have CR line endings', async (t) => {
+  const json =
+    '{"client":"a","op":"put","key":"k","value":"v","result":null,"call":0,"return":null}';
+  const edn = (type: string): string => `{:process 0 :type :${type} :f :write :value 1}`;
+  for (const lines of [
+    [json, json],
+    ['; a comment', edn('invoke'), edn('ok')],
+    ['0 :invoke :write 1', '0 :ok :write 1', '0 :invoke :read nil'],
+  ]) {
+    t.same(parseHistory(lines.join('\r')), parseHistory(lines.join('\n')));
   }
 });

@@ -7,6 +7,7 @@ export function savedForms(text: string): [name: string, bytes: Buffer][] {
     ['UTF-8 with a byte order mark', Buffer.from(windows)],
     ['UTF-16LE', Buffer.from(windows, 'utf16le')],
     ['UTF-16BE', Buffer.from(windows, 'utf16le').swap16()],
+    ['CR line endings', Buffer.from(text.replaceAll('\n', '\r'))],
     ['gzip', gzipSync(text)],
   ];
 }

@@ -188,7 +188,8 @@ function readPem(path: string): Buffer {
   try {
     // Naming UTF-8 tolerates other bytes, which the comments around a PEM block may contain.
     const text = decodeText(readFileSync(path), { encoding: 'utf-8', bytesMax: PEM_BYTES_MAX });
-    return Buffer.from(text);
+    // OpenSSL needs line feeds, and a bundle may join files with different line endings.
+    return Buffer.from(text.replaceAll(/\r+\n?/g, '\n'));
   } catch (cause) {
     const isMissing = codeOf(cause) === 'ENOENT';
     const why = isMissing ? 'does not exist' : `cannot be read (${messageOf(cause)})`;

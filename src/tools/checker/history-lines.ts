@@ -2,6 +2,7 @@
  * Parses a history file: JSON lines with one operation each, a JSON array of operations, or a
  * Jepsen history. The operations may be in any order.
  */
+import { withLineFeeds } from '../../runtime/text/line-endings.js';
 import { isJepsen, parseJepsen } from './jepsen.js';
 import {
   HistoryError,
@@ -25,6 +26,10 @@ type Refuse = ((operation: Operation) => string | undefined) | undefined;
  * console.log(checkLinearizable(history, models.kv).verdict);
  */
 export function parseHistory(text: string, refuse?: Refuse): Operation[] {
+  return parseAnyFormat(withLineFeeds(text), refuse);
+}
+
+function parseAnyFormat(text: string, refuse: Refuse): Operation[] {
   if (isJepsen(text)) {
     return parseJepsen(text).map(([operation, line]) => accepted(operation, refuse, line));
   }

@@ -1,6 +1,7 @@
 /** Reads the files that the user names on the command line. */
 import { fstatSync, readFileSync, statSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { withLineFeeds } from '../../runtime/text/line-endings.js';
 import { decodeText } from '../../runtime/text/text-encoding.js';
 
 /** A larger file would exceed the maximum length of a JavaScript string. */
@@ -18,7 +19,7 @@ export function readInputText(what: string, file: string, encoding?: string): st
     const source = file === '-' ? STANDARD_INPUT : file;
     const { size } = source === STANDARD_INPUT ? fstatSync(source) : statSync(source);
     if (size > FILE_BYTES_MAX) throw new RangeError(`it is larger than ${FILE_BYTES_MAX} bytes`);
-    return decodeText(readFileSync(source), { encoding, bytesMax: FILE_BYTES_MAX });
+    return withLineFeeds(decodeText(readFileSync(source), { encoding, bytesMax: FILE_BYTES_MAX }));
   } catch (cause) {
     const message = `cannot read the ${what} '${file}': ${messageOf(cause)}`;
     throw new ConclaveError('INPUT', message, { cause });

@@ -1,9 +1,11 @@
 /** Reads a file that the user has chosen, and detects its encoding as the command line does. */
+
 import {
   COMPRESSION_LAYERS_MAX,
   detectEncoding,
   HEAD_BYTES,
 } from '../../../runtime/text/detect-encoding.js';
+import { withLineFeeds } from '../../../runtime/text/line-endings.js';
 
 const MEBIBYTES_MAX = 64;
 
@@ -17,7 +19,7 @@ export async function readFileText(file: Blob): Promise<string> {
   }
   const { encoding } = detectEncoding(bytes.subarray(0, HEAD_BYTES));
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    return withLineFeeds(new TextDecoder(encoding, { fatal: true }).decode(bytes));
   } catch (cause) {
     throw new Error(`it is not valid ${encoding}: save it as UTF-8`, { cause });
   }
