@@ -99,3 +99,14 @@ test('attach: a client closes instead of taking over a deleted directory', async
   await kill(owner);
   await t.rejects(durable.create('ledger', '1'), { code: 'CLOSED' });
 });
+
+test('attach: a process that would replay the log with another session TTL is refused', async (t) => {
+  const options = { dataDir: t.testdir(), attach: true, replicas: 1 };
+  const owner = await startStore(options);
+  t.teardown(() => owner.close());
+  const attach = async (sessionTtlMs: number) => {
+    await (await startStore({ ...options, sessionTtlMs })).close();
+  };
+  await t.rejects(attach(100), { code: 'USAGE', message: /sessionTtlMs: 3600000/ });
+  await t.resolves(attach(3_600_000));
+});

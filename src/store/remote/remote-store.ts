@@ -91,6 +91,10 @@ export class RemoteStore implements StoreAccess {
     return this.#welcome.shards;
   }
 
+  get sessionTtlMicros(): number {
+    return this.#welcome.sessionTtlMicros;
+  }
+
   clusterVersion(): number {
     return this.#status.clusterVersion;
   }

@@ -10,7 +10,7 @@ import { VERSION_FILE } from '../../runtime/storage/data-directory.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
-import type { Content } from '../replicas/options.js';
+import { type Content, rsmOptions } from '../replicas/options.js';
 import { type OpenStoreOptions, openStore, type Store } from '../store.js';
 import { localAccess, type StoreAccess } from '../store-access.js';
 import { directoryIdOf, openAttachPort, readAttachPort } from './attach-port.js';
@@ -56,6 +56,7 @@ export async function ownOrAttach(
     throw usage('attach needs the dataDir to share: set dataDir');
   const dataDir = resolve(given.dataDir);
   const options = { ...given, dataDir };
+  const { sessionTtlMicros } = rsmOptions(options);
   let directoryId: string | undefined;
   const remote = new RemoteStore({
     content: content.name,
@@ -81,6 +82,12 @@ export async function ownOrAttach(
     }
     if (failure.code === 'REFUSED') throw failure;
     await backOff(round, signal);
+  }
+  // A takeover replays the log. With another TTL, it would skip or add commands.
+  if (remote.sessionTtlMicros !== sessionTtlMicros) {
+    await remote.close();
+    const option = `sessionTtlMs: ${remote.sessionTtlMicros / 1000}`;
+    throw usage(`the owner of ${dataDir} uses ${option}; pass the same value in every start`);
   }
   directoryId = directoryIdOf(dataDir);
   return remote;
