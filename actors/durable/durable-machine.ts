@@ -12,7 +12,15 @@ import { getOrAdd } from '../get-or-add.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
-import { ABANDONED, CLAIMED, FINISHED, InstanceTable, ROW, type Row } from './instance-table.js';
+import {
+  ABANDONED,
+  bytesOfAll,
+  CLAIMED,
+  FINISHED,
+  InstanceTable,
+  ROW,
+  type Row,
+} from './instance-table.js';
 import { bytesOfView, LEASE, type Lease, Leases } from './leases.js';
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
@@ -161,7 +169,8 @@ export class DurableMachine implements StateMachine {
   memoryUse(): MemoryUse {
     const { size, heapBytes } = this.#table;
     const keys = this.#table.get(DEPLOYS_KEY) === undefined ? size : size - 1;
-    return { keys, heapBytes: heapBytes + this.#outbox.sizeBytes, bufferBytes: 0 };
+    const waitingBytes = this.#outbox.sizeBytes + this.#leases.heldBytes;
+    return { keys, heapBytes: heapBytes + waitingBytes, bufferBytes: 0 };
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -268,7 +277,9 @@ export class DurableMachine implements StateMachine {
   }
 
   /** The commit that ends a lock cannot be refused, so the lock is refused in its place. */
-  #lacksCapacity({ messages, record }: Commit): boolean {
+  #lacksCapacity({ key, jobs, events, messages, record }: Commit): boolean {
+    const addsEvents = jobs === 'kept' && (events.length > 0 || isLocked(record));
+    if (addsEvents && !this.#leases.canHoldEvents(key)) return true;
     return this.#outbox.isFull && (messages.length > 0 || isLocked(record));
   }
 
@@ -276,7 +287,7 @@ export class DurableMachine implements StateMachine {
   #holdEvents({ key, jobs, events }: Commit, before: Row | undefined, row: Row | undefined): void {
     if (awaitsWorker(before?.owner) && (jobs !== 'kept' || !row)) this.#leases.takeEvents(key);
     if (!awaitsWorker(row?.owner) || events.length === 0) return;
-    this.#leases.holdEvents(this.#view(key, '', this.#nowMicros), events);
+    this.#leases.holdEvents(key, events);
   }
 
   #reserve({ host, key }: RequestOf<typeof RESERVE>): View {
@@ -360,7 +371,9 @@ export class DurableMachine implements StateMachine {
       // A takeover does not become due again, so a notice repeats it in case this reply is lost.
       if (row.hasJobs && row.owner === '') this.#leases.addNotice(lease, view, NONE);
       if (awaitsWorker(row.owner)) {
-        this.#leases.addNotice(lease, view, [row.owner, ...this.#leases.takeEvents(row.key)]);
+        const events = this.#leases.takeEvents(row.key);
+        this.#leases.addNotice(lease, view, [row.owner, ...events]);
+        bytes += bytesOfAll(events);
       }
       bytes += bytesOfView(view);
       if (bytes >= REPLY_BYTES) break;

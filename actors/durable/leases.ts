@@ -1,5 +1,6 @@
 /** The hosts that run jobs or watch instances in one shard, with their leases and notices. */
 import { amount, list, struct, text, type ValueOf } from '../codec/schema.js';
+import { getOrAdd } from '../get-or-add.js';
 import { bytesOfAll } from './instance-table.js';
 import { NOTICE, type Notice, type View } from './protocol.js';
 
@@ -23,23 +24,33 @@ export interface Lease {
 /** Above this size, a host's notices are replaced by one notice that reports the loss. */
 const NOTICES_BYTES_MAX = 4 * 1024 * 1024;
 const VIEW_BYTES = 256;
-const HELD_EVENTS = '#held';
+/** A snapshot stores held events as a lease, whose name is this prefix and the instance's key. */
+const HELD = '#held ';
+/** When an instance's held events have this size, calls that may add to them are refused. */
+const HELD_BYTES_MAX = 1024 * 1024;
 
 export class Leases {
   readonly #leases = new Map<string, Lease>();
+  readonly #held = new Map<string, Lease>();
   readonly #nextNumber: () => number;
+  #heldBytes = 0;
 
   constructor(nextNumber: () => number, stored: readonly StoredLease[] = []) {
     this.#nextNumber = nextNumber;
     for (const { host, untilMicros, watched, notices } of stored) {
-      const lease = { host, untilMicros, watched: new Set(watched), notices: [], noticeBytes: 0 };
+      if (host.startsWith(HELD)) {
+        for (const { events } of notices) this.holdEvents(host.slice(HELD.length), events);
+        continue;
+      }
+      const lease = { ...emptyLease(host, untilMicros), watched: new Set(watched) };
       this.#leases.set(host, lease);
       keep(lease, notices);
     }
   }
 
   get stored(): readonly StoredLease[] {
-    return [...this.all()].map((lease) => ({ ...lease, watched: [...lease.watched] }));
+    const leases = [...this.all(), ...this.#held.values()];
+    return leases.map((lease) => ({ ...lease, watched: [...lease.watched] }));
   }
 
   all(): Iterable<Lease> {
@@ -50,7 +61,7 @@ export class Leases {
   renew(host: string, untilMicros: number): Lease {
     let lease = this.#leases.get(host);
     if (lease === undefined) {
-      lease = { host, untilMicros, watched: new Set(), notices: [], noticeBytes: 0 };
+      lease = emptyLease(host, untilMicros);
       this.#leases.set(host, lease);
       this.#loseNotices(lease);
     }
@@ -69,23 +80,30 @@ export class Leases {
     lease.noticeBytes += bytesOfNotice(notice);
   }
 
-  /** Keeps the events for jobs that await a worker, as the notices of a lease that never ends. */
-  holdEvents(view: View, events: readonly string[]): void {
-    const onlyKey = { ...view, record: '', inbox: [], idempotencyKeys: [] };
-    this.addNotice(this.renew(HELD_EVENTS, Infinity), onlyKey, events);
+  /** The size of the events that are held for all instances. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  canHoldEvents(key: string): boolean {
+    return (this.#held.get(HELD + key)?.noticeBytes ?? 0) < HELD_BYTES_MAX;
+  }
+
+  /** Keeps the events for an instance's jobs until a worker claims them. */
+  holdEvents(key: string, events: readonly string[]): void {
+    const held = getOrAdd(this.#held, HELD + key, () => emptyLease(HELD + key, Infinity));
+    const bytes = VIEW_BYTES + bytesOfAll(events);
+    held.notices.push({ number: 0, views: [], events });
+    held.noticeBytes += bytes;
+    this.#heldBytes += bytes;
   }
 
   /** Removes and returns the events that are held for an instance. */
   takeEvents(key: string): readonly string[] {
-    const lease = this.#leases.get(HELD_EVENTS);
-    const isTaken = ({ views }: Notice): boolean => views[0]?.key === key;
-    const taken = lease?.notices.filter(isTaken) ?? [];
-    if (lease && taken.length > 0)
-      keep(
-        lease,
-        lease.notices.filter((it) => !isTaken(it)),
-      );
-    return taken.flatMap(({ events }) => events);
+    const { notices = [], noticeBytes = 0 } = this.#held.get(HELD + key) ?? {};
+    this.#held.delete(HELD + key);
+    this.#heldBytes -= noticeBytes;
+    return notices.flatMap(({ events }) => events);
   }
 
   confirmNotices(lease: Lease, last: number): void {
@@ -98,6 +116,10 @@ export class Leases {
   #loseNotices(lease: Lease): void {
     keep(lease, [{ number: this.#nextNumber(), views: [], events: [] }]);
   }
+}
+
+function emptyLease(host: string, untilMicros: number): Lease {
+  return { host, untilMicros, watched: new Set(), notices: [], noticeBytes: 0 };
 }
 
 function keep(lease: Lease, notices: readonly Notice[]): void {

@@ -7,12 +7,13 @@ import { TestCluster } from './test-cluster.js';
 
 const CALLER = clientAddress('caller', 'test');
 
-function machineOf(name: string, log: string[]) {
+function machineOf(name: string, log: string[], version = '1') {
   const src = fromCallback<{ type: 'say'; n: number }>(({ receive }) => {
     log.push(`${name} starts`);
     receive((event) => log.push(`${name} gets ${event.n}`));
   });
   return createMachine({
+    version,
     invoke: { id: 'job', src },
     after: { 50: { actions: () => void log.push(`${name} fires`) } },
     on: { say: { actions: [forwardTo('job'), emit({ type: 'said' })] } },
@@ -49,4 +50,41 @@ test('call-only: a worker that listens and sends before its claim sees each even
   await ref.send({ type: 'say', n: 2 });
   await cluster.advance(10);
   t.same(log.sort(), ['said', 'said', 'worker gets 1', 'worker gets 2', 'worker starts']);
+});
+
+test('call-only: too many waiting events refuse a call, and none is dropped', async (t) => {
+  const [cluster, log] = [new TestCluster(), [] as string[]];
+  const caller = cluster.start(machineOf('caller', log), {}, CALLER);
+  const event = { type: 'say', n: 1, text: 'x'.repeat(600_000) };
+  for (const id of 'abcde') {
+    const ref = await caller.create(id);
+    await ref.send(event);
+    await ref.send(event);
+  }
+  cluster.store.move(0);
+  await t.rejects(caller.get('a').send(event), { code: 'LIMIT', message: /worker/ });
+  cluster.start(machineOf('worker', log));
+  await cluster.advance();
+  t.equal(log.filter((it) => it === 'worker gets 1').length, 10);
+  await t.resolves(caller.get('a').send(event));
+});
+
+test('call-only: a worker that must migrate the instance delivers its events', async (t) => {
+  const [cluster, log] = [new TestCluster(), [] as string[]];
+  const ref = await cluster.start(machineOf('caller', log), {}, CALLER).create('1');
+  await ref.send({ type: 'say', n: 1 });
+  cluster.start(machineOf('worker', log, '2'), { migrate: { m: (it) => it } });
+  await cluster.advance(20_000);
+  t.same(log, ['worker starts', 'worker gets 1', 'worker fires']);
+});
+
+test('call-only: a host with an outdated machine suspends no instance', async (t) => {
+  const cluster = new TestCluster();
+  cluster.sweeps = true;
+  const worker = cluster.start(createMachine({ initial: 'new', states: { new: {} } }));
+  await worker.create('1');
+  worker.kill();
+  const caller = cluster.start(createMachine({ initial: 'old', states: { old: {} } }), {}, CALLER);
+  await cluster.advance(20_000);
+  t.same([(await caller.count()).suspended, cluster.errors], [0, []]);
 });

@@ -120,3 +120,44 @@ test('processes that keep disagreeing about a machine warn once each', async (t)
     [true, true],
   );
 });
+
+test('a process that cannot load an instance leaves its jobs to one that can', async (t) => {
+  let starts = 0;
+  const invoke = { src: fromCallback(() => void starts++) };
+  const machine = claim({ invoke }, { context: () => ({ fail }) });
+  const options = { constants: { fail } };
+  const cluster = await stored(machine, ['1'], options);
+  cluster.start(machine);
+  await cluster.advance(100);
+  await cluster.start(machine, options).get('1').getSnapshot();
+  await cluster.advance(100);
+  t.equal(starts, 2);
+});
+
+test('a process stops its callback when it gives up an instance that it cannot load', async (t) => {
+  let running = 0;
+  const src = fromCallback(() => {
+    running++;
+    return () => running--;
+  });
+  const on = { keep: { actions: assign(() => ({ fail })) } };
+  const machine = claim({ invoke: { src }, after: { 1000: {} }, on });
+  const [cluster, options] = [new TestCluster(), { constants: { fail } }];
+  await cluster.start(machine).create('1');
+  const newer = cluster.start(machine, options);
+  await newer.get('1').send({ type: 'keep' });
+  newer.kill();
+  await cluster.advance(10 * LEASE_MS);
+  await cluster.start(machine, options).get('1').getSnapshot();
+  await cluster.advance(2 * LEASE_MS);
+  t.equal(running, 1);
+});
+
+test('at cluster version 2, retry() commits a migration together with its steps', async (t) => {
+  const cluster = await stored(claim({}));
+  cluster.clusterVersion = 2;
+  const process = cluster.start(claim({ invoke: { src: createMachine({}) } }), KEEP);
+  const before = cluster.requests.once;
+  await process.get('1').retry();
+  t.equal(cluster.requests.once - before, 1, 'an older process cannot take a deferred step');
+});

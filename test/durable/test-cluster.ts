@@ -6,6 +6,7 @@ import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { keyOf } from '../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../src/runtime/support/errors.js';
 import type { EventLoop } from '../../src/runtime/support/event-loop.js';
+import { DURABLE_CONTENT } from '../../src/services/durable/durable-content.js';
 import { call, DurableRef } from '../../src/services/durable/durable-ref.js';
 import { Host } from '../../src/services/durable/host.js';
 import { type MachineOptions, settingsOf } from '../../src/services/durable/options.js';
@@ -81,6 +82,8 @@ export class TestCluster {
         request: (shard, kind, bytes, done) => {
           if (life.isOver) return;
           if (held?.push(() => host.ports.request(shard, kind, bytes, done))) return;
+          // Any host may be a remote client, whose requests a server validates.
+          DURABLE_CONTENT.check(bytes, { address, shard, shards: this.store.shards });
           this.requests[kind]++;
           const result = this.store.execute(shard, kind, bytes);
           this.stall(this.replyDelayMs);

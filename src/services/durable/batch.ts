@@ -275,7 +275,9 @@ export class Batch {
       if (deadline <= this.#view.nowMicros) continue;
       this.nextTimerMicros = Math.min(this.nextTimerMicros, deadline);
     }
-    const completes = purpose === 'run' && !isBlocked(this.#stored);
+    // The hosts of an older release cannot take a deferred step.
+    const isOld = this.draft.mode === 'postpone';
+    const completes = (purpose === 'run' || isOld) && !isBlocked(this.#stored);
     const error = (tree?.isUpgraded || isRevived) && this.draft.migrate(completes);
     if (error) return error;
     if (tree?.isUpgraded) this.#renumberTimers(tree);

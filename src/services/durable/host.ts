@@ -192,19 +192,22 @@ export class Host implements InstanceOwner {
       this.loads.upgrade(view, false, (outcome) => {
         this.#guarded--;
         if (outcome instanceof ConclaveError) this.ports.onError(outcome);
-        else if (outcome === 'busy' && isTakeover) this.#retry(() => this.#resumeTakeover(key));
+        else if (outcome === 'busy') {
+          if (isTakeover) this.#retry(() => this.#resumeTakeover(update));
+        } else if (update.events.length > 0 && !this.isClosed) this.#activate(key).update(update);
       });
     }
   }
 
   /** The shard does not repeat a takeover while this host has its lease. */
-  #resumeTakeover(key: string): void {
+  #resumeTakeover(update: Update): void {
+    const { key } = update.view;
     const link = this.link(shardOf(key, this.ports.shards));
     const { term } = link;
     link.request(READ, { host: this.name, key }, (view) => {
-      if (view instanceof ConclaveError) this.#retry(() => this.#resumeTakeover(key));
+      if (view instanceof ConclaveError) this.#retry(() => this.#resumeTakeover(update));
       else if (view.isOwner && !this.isClosed)
-        this.update({ view, term, cause: 'claim', events: [] });
+        this.update({ ...update, view, term, cause: 'claim' });
     });
   }
 

@@ -47,8 +47,8 @@ export function backingOff(key: string, reason: string): ConclaveError {
 }
 
 export function outboxFull(key: string): ConclaveError {
-  const problem = `too many messages between instances are undelivered, so ${key} is unchanged`;
-  const advice = 'retry later, and check that their recipients have a process';
+  const problem = `too many messages or events for actors are undelivered, so ${key} is unchanged`;
+  const advice = 'retry later, and check that their recipients have a worker process';
   return instanceError(key, 'LIMIT', `${problem}; ${advice}`);
 }
 

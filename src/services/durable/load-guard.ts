@@ -86,15 +86,15 @@ export class LoadGuard {
     if (attempts > attemptsMax) {
       const error = `${attemptsMax} processes stopped or hung during its migration; fix 'migrate'`;
       const fatal = { ...(progressOf(view.record).loading as Loading), error, isFatal: true };
-      this.#store(view, fatal, done, () => done(suspended(key, error)));
+      this.#release(view, fatal, suspended(key, error), done);
       return;
     }
-    this.#store(view, loading, done, (counted) => {
+    this.#store(view, loading, 'kept', done, (counted) => {
       this.#load(key, (outcome) => {
         const isLast = isAgreed || attempts === attemptsMax;
-        if (typeof outcome === 'string' || !isLast) return done(outcome);
-        const error = outcome.message.slice(0, ERROR_CHARS_MAX);
-        this.#store(counted, { ...loading, error }, done, () => done(outcome));
+        if (typeof outcome === 'string' || !(isLast || counted.isOwner)) return done(outcome);
+        const suspension = isLast && { error: outcome.message.slice(0, ERROR_CHARS_MAX) };
+        this.#release(counted, { ...loading, ...suspension }, outcome, done);
       });
     });
   }
@@ -108,26 +108,47 @@ export class LoadGuard {
     });
   }
 
-  #store(view: View, loading: Loading, failed: Done, next: (stored: View) => void): void {
+  /** Leaves the jobs without an owner, so that the next host to load the instance runs them. */
+  #release(view: View, loading: Loading, error: ConclaveError, done: Done): void {
+    this.#store(view, loading, 'none', done, (stored) => {
+      // The shard sends no notice of a host's own commit, but this host must stop its callbacks.
+      this.#host.update({ view: stored, term: 0, cause: 'notice', events: [] });
+      done(error);
+    });
+  }
+
+  #store(
+    view: View,
+    loading: Loading,
+    jobs: Commit['jobs'],
+    failed: Done,
+    next: (stored: View) => void,
+  ): void {
     if (this.#host.isClosed) {
       failed('busy');
       return;
     }
     let commit: Commit;
     try {
-      commit = this.#commitOf(view, loading);
+      commit = this.#commitOf(view, loading, jobs);
     } catch (error) {
       failed(loadFailure(view.key, error));
       return;
     }
     this.#host.link(shardOf(view.key, this.#host.ports.shards)).request(COMMIT, commit, (reply) => {
-      if (reply instanceof ConclaveError || reply.status !== 'done') failed('busy');
-      else next({ ...view, record: commit.record, version: reply.version });
+      if (reply instanceof ConclaveError || reply.status !== 'done') return failed('busy');
+      const { version, isOwner, nowMicros } = reply;
+      const { record } = commit;
+      next({ ...view, record, version, isOwner, nowMicros, committedMicros: nowMicros });
     });
   }
 
   /** Unless it is suspended, the instance becomes due after a lease, for the next attempt. */
-  #commitOf({ key, record, version, committedMicros }: View, loading: Loading): Commit {
+  #commitOf(
+    { key, record, version, committedMicros }: View,
+    loading: Loading,
+    jobs: Commit['jobs'],
+  ): Commit {
     const { snapshot, hasJobs, state } = outlineOf(record, committedMicros);
     const progress = { ...progressOf(record), loading };
     // A lock counts from the last commit, and this commit must not renew an expired lock.
@@ -140,7 +161,7 @@ export class LoadGuard {
       ...{ host: this.#host.name, leaseMicros, key, expected: version, isFinished },
       record: recordOf(progress, state),
       state: indexedStateOf(snapshot, progress),
-      jobs: hasJobs && !isIdle ? 'kept' : 'none',
+      jobs: hasJobs && !isFinished ? jobs : 'none',
       timerInMicros: isIdle ? Infinity : leaseMicros,
     };
   }

@@ -5,6 +5,7 @@
  * and only then does the sweep run. It needs cluster version 3, because older hosts cannot object.
  */
 
+import { isCaller } from '../../../actors/client-address.js';
 import {
   COMMIT,
   COUNT,
@@ -66,8 +67,8 @@ export class Sweeper {
   /** By machine: when its fingerprint was first seen unconfirmed, or Infinity after the warning. */
   readonly #disputedMicros = new Map<string, number>();
   #nextRecheckMicros = 0;
-  /** By shard and machine: the time up to which the suspended instances have been rechecked. */
-  readonly #recheckedMicros = new Map<string, number>();
+  /** By shard and machine: the versions of the suspended instances that have been rechecked. */
+  readonly #rechecked = new Map<string, ReadonlySet<number>>();
 
   constructor(backend: Backend, settings: HostSettings) {
     const { host } = backend;
@@ -98,6 +99,7 @@ export class Sweeper {
   /** Runs a task unless it is running. If a request fails, the next heartbeat starts it again. */
   #start(task: 'announce' | 'sweep', run: () => Promise<void>): void {
     if (this.#running.has(task) || isOldCluster(this.#backend.host.ports)) return;
+    if (task === 'sweep' && isCaller(this.#backend.host.name)) return;
     this.#running.add(task);
     const end = (): void => void this.#running.delete(task);
     run().then(end, end);
@@ -169,16 +171,16 @@ export class Sweeper {
     const backend = this.#backend;
     const counts = await query(backend, shard, COUNT, { machine }, {});
     if (!counts.some(({ state }) => state.startsWith(SUSPENDED))) return;
-    const { nowMicros } = await query(backend, shard, READ, { host: '', key: '' }, {});
     const name = `${shard} ${machine}`;
-    const sinceMicros = this.#recheckedMicros.get(name) ?? 0;
+    const [before, versions] = [this.#rechecked.get(name), new Set<number>()];
     for (let cursor = 0; cursor < Infinity; ) {
       const page = await query(backend, shard, LIST, { machine, states: [SUSPENDED], cursor }, {});
-      const recent = page.views.filter((it) => it.committedMicros >= sinceMicros);
-      await this.#upgradeAll(recent.filter((it) => progressOf(it.record).loading));
+      const unloadable = page.views.filter((it) => progressOf(it.record).loading);
+      await this.#upgradeAll(unloadable.filter((it) => !before?.has(it.version)));
+      for (const { version } of unloadable) versions.add(version);
       cursor = page.cursor;
     }
-    this.#recheckedMicros.set(name, nowMicros);
+    this.#rechecked.set(name, versions);
   }
 
   /** Hosts may sweep the same page, which is harmless. The stored position only advances. */
