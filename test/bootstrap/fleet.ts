@@ -200,14 +200,33 @@ export async function askOn(wire: WireClient, words: readonly string[]): Promise
 
 /** Below those that a kernel gives away, as it may while their server is not running. */
 const PORTS = { first: 21_000, count: 11_000 };
-let portTurn = Math.floor(Math.random() * PORTS.count);
+const BLOCK_PORTS = 50;
+/** The unused ports of the blocks that this process has reserved. */
+const reserved: number[] = [];
+
+/**
+ * A port is also free while its server is down, so two test files could both choose it. Each
+ * process therefore reserves a block of ports, by listening on the first one until it exits.
+ */
+function reserveBlock(): Promise<void> {
+  const first = PORTS.first + BLOCK_PORTS * Math.floor((Math.random() * PORTS.count) / BLOCK_PORTS);
+  return new Promise((resolve) => {
+    const guard = createServer().once('error', () => resolve());
+    guard.listen(first, '127.0.0.1', () => {
+      guard.unref();
+      for (let at = 1; at < BLOCK_PORTS; at++) reserved.push(first + at);
+      resolve();
+    });
+  });
+}
 
 /** Nobody listens at them, and no earlier call has given them. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {
-    const port = PORTS.first + (portTurn++ % PORTS.count);
-    if (await isFree(port)) ports.push(port);
+    const port = reserved.shift();
+    if (port === undefined) await reserveBlock();
+    else if (await isFree(port)) ports.push(port);
   }
   return ports;
 }
