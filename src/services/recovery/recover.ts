@@ -32,6 +32,7 @@ import {
   writePendingRestore,
 } from '../../store/backup/pending-restore.js';
 import { type BackupDestination, saveBackup, saveToFile } from '../../store/backup/save-backup.js';
+import { SESSIONS_FILE } from '../../store/replicas/session-ttl.js';
 import { hasStore } from '../../store/stored-layout.js';
 import { assertOthersStopped } from './old-members.js';
 import { type RecoveryReport, readStoppedStore } from './stopped-store.js';
@@ -40,7 +41,7 @@ const KEPT_PREFIX = 'before-recovery-';
 /** The files of the old cluster. Other files, such as certificates, stay where they are. */
 const OLD_FILES = [
   ...Object.values(LAYOUT_FILES),
-  ...[ACTORS, 'retired', CLUSTER_FILE, 'server.json', 'state-machine.json'],
+  ...[ACTORS, 'retired', CLUSTER_FILE, SESSIONS_FILE, 'server.json', 'state-machine.json'],
 ];
 
 /**

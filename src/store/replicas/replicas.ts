@@ -71,6 +71,7 @@ import {
 } from './options.js';
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
 import { noticeOf, ReplicaHealth } from './replica-health.js';
+import { pinSessionTtl } from './session-ttl.js';
 import type { DiskSpace, MemorySpace } from './shortage.js';
 
 /**
@@ -226,6 +227,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     });
     try {
       made = new Replicas(system, await openLayout(), given);
+      if (dataDir !== undefined) pinSessionTtl(dataDir, made.rsm.sessionTtlMicros);
       // A group that spans servers always runs with fsync, so it needs no recovery.
       for (const nodes of made.layout.voters) {
         if (dataDir === undefined || !nodes.every(made.layout.isHere)) continue;
