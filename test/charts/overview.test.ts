@@ -89,3 +89,11 @@ test('overview: the arrows of a step include the eventless ones that follow', as
     ['leader hands over', 'wins majority'],
   );
 });
+
+test('overview: no arrow leaves a whole region if another region can block it', async (t) => {
+  const track = { initial: 'idle', states: { idle: {}, busy: { on: { FAULT: {} } } } };
+  const sound = { initial: 'loud', states: { loud: {}, muted: {} } };
+  const on = { type: 'parallel', on: { FAULT: 'error' }, states: { track, sound } } as const;
+  const machine = createMachine({ initial: 'on', states: { on, error: {} } });
+  t.same(arrowsOf(machine), ['on.track.idle > error: FAULT']);
+});

@@ -251,7 +251,7 @@ class VisibleTree {
         state.type === 'parallel' && state.states.find((it) => this.#holds(it, target));
       if (!this.isOpen(state) || (isWhole && !isAround)) sources.push(state);
       else if (region === target) region.states.forEach(cover);
-      else (region ? [region] : state.states).forEach(cover);
+      else (region ? [region] : decidingChildren(state, coverage)).forEach(cover);
     };
     cover(owner);
     return sources;
@@ -269,6 +269,15 @@ class VisibleTree {
 
 /** The states in which a transition can fire: in all their non-final atomic states, or in some. */
 type Coverage = ReadonlyMap<StateModel, 'all' | 'some'>;
+
+/**
+ * An override in one region blocks an inherited transition for all regions. Its arrows therefore
+ * start in the regions that have such overrides, if there are any.
+ */
+function decidingChildren({ type, states }: StateModel, coverage: Coverage): readonly StateModel[] {
+  const partial = type === 'parallel' ? states.filter((it) => coverage.get(it) === 'some') : [];
+  return partial.length > 0 ? partial : states;
+}
 
 /** `owner` must have children. */
 function coverageOf(owner: StateModel, transition: TransitionModel): Coverage {
