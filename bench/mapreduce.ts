@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { HAS_PROC } from '../src/runtime/platform/system.js';
 import { usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { CORPUS_SIZE_OPTION } from './framework/options.js';
 import { makeCorpus, repeated } from './mapreduce-corpus.js';
 import { measureProcess } from './process-tree.js';
 
@@ -96,17 +97,7 @@ export const mapReduceBenchmark: Benchmark = {
   name: 'mapreduce',
   description:
     'word count on a generated corpus, compared with tr | sort | uniq and a plain script',
-  options: [
-    {
-      name: 'size',
-      unit: 'MB',
-      value: 200,
-      quick: 20,
-      range: [0.001, 1_000_000],
-      isFractional: true,
-      description: 'size of the corpus',
-    },
-  ],
+  options: [CORPUS_SIZE_OPTION],
   runs: { full: 3, quick: 1 },
   comparisons: [
     { of: SHELL, to: ENGINE, atLeast: 3 },

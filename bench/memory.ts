@@ -6,7 +6,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
-import { VALUE_BYTES_RANGE } from './framework/options.js';
+import { VALUE_SIZE_OPTION } from './framework/options.js';
 import { fillKeys } from './peers/fill-keys.js';
 import { ask } from './peers/resp-ask.js';
 import { startRedis, startServe } from './systems/deployments.js';
@@ -86,13 +86,7 @@ export const memory: Benchmark = {
       quick: 50_000,
       description: 'keys, each written once',
     },
-    {
-      name: 'size',
-      unit: 'bytes',
-      value: 256,
-      range: VALUE_BYTES_RANGE,
-      description: 'value size',
-    },
+    VALUE_SIZE_OPTION,
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,

@@ -5,7 +5,7 @@
  * machine.
  */
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
-import { VALUE_BYTES_RANGE } from './framework/options.js';
+import { VALUE_SIZE_OPTION } from './framework/options.js';
 import { kvClerks } from './peers/kv-clerks.js';
 import {
   CLIENTS_OPTION,
@@ -50,13 +50,7 @@ export const reads: Benchmark = {
     },
     CLIENTS_OPTION,
     REPLICAS_OPTION,
-    {
-      name: 'size',
-      unit: 'bytes',
-      value: 256,
-      range: VALUE_BYTES_RANGE,
-      description: 'value size',
-    },
+    VALUE_SIZE_OPTION,
     FSYNC_OPTION,
   ],
   runs: { full: 5, quick: 2 },

@@ -15,7 +15,7 @@ import type { BaseClient } from '../src/store/clients/base-client.js';
 import type { Replicas } from '../src/store/replicas/replicas.js';
 import { openStore, type Store } from '../src/store/store.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
-import { VALUE_BYTES_RANGE } from './framework/options.js';
+import { VALUE_SIZE_OPTION } from './framework/options.js';
 import { GARBAGE, SYNC, TIMES, type TimedInput, TURN } from './peers/timed-replica.js';
 
 const REPLICA = { module: new URL('./peers/timed-replica.js', import.meta.url), name: 'kv' };
@@ -167,13 +167,7 @@ export const recovery: Benchmark = {
       choices: [0, ...SIZES_MB],
       description: `total size of the values; one of ${SIZES_MB.join(', ')}`,
     },
-    {
-      name: 'size',
-      unit: 'bytes',
-      value: 4096,
-      range: VALUE_BYTES_RANGE,
-      description: 'value size',
-    },
+    { ...VALUE_SIZE_OPTION, value: 4096 },
   ],
   runs: { full: 3, quick: 1 },
   warmUp: false,

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
-import { VALUE_BYTES_RANGE } from './framework/options.js';
+import { VALUE_SIZE_OPTION } from './framework/options.js';
 import { fillKeys } from './peers/fill-keys.js';
 import { ask } from './peers/resp-ask.js';
 import { isInstalled } from './systems/installed.js';
@@ -100,13 +100,7 @@ export const restart: Benchmark = {
   description: 'time from server start to first reply, by number of keys, compared with Redis',
   options: [
     { name: 'keys', unit: 'keys', value: -1, description: '-1 runs 0, 100,000 and 1,000,000 keys' },
-    {
-      name: 'size',
-      unit: 'bytes',
-      value: 256,
-      range: VALUE_BYTES_RANGE,
-      description: 'value size',
-    },
+    VALUE_SIZE_OPTION,
   ],
   runs: { full: 3, quick: 1 },
   warmUp: false,

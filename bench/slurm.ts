@@ -12,6 +12,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { CORPUS_SIZE_OPTION } from './framework/options.js';
 import { makeCorpus, repeated } from './mapreduce-corpus.js';
 import { lacksSlurm, Slurm } from './peers/slurm.js';
 import { notingUsage, usageIn } from './peers/usage.js';
@@ -92,17 +93,7 @@ export const slurmBenchmark: Benchmark = {
   name: 'slurm',
   description:
     'word count on a local two-node Slurm cluster, compared with the same job on threads',
-  options: [
-    {
-      name: 'size',
-      unit: 'MB',
-      value: 200,
-      quick: 20,
-      range: [0.001, 1_000_000],
-      isFractional: true,
-      description: 'size of the input',
-    },
-  ],
+  options: [{ ...CORPUS_SIZE_OPTION, description: 'size of the input' }],
   runs: { full: 3, quick: 1 },
   // No warm-up is needed: every process is new, and the input is already in the page cache.
   warmUp: false,

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
-import { CLIENTS_RANGE, SECONDS_RANGE, VALUE_BYTES_RANGE } from './framework/options.js';
+import { CLIENTS_RANGE, SECONDS_RANGE, VALUE_SIZE_OPTION } from './framework/options.js';
 import { Clients } from './peers/closed-loop.js';
 import { kvClerks } from './peers/kv-clerks.js';
 
@@ -109,13 +109,7 @@ export const soak: Benchmark = {
       range: CLIENTS_RANGE,
       description: 'clients, each with its own clerk',
     },
-    {
-      name: 'size',
-      unit: 'bytes',
-      value: 256,
-      range: VALUE_BYTES_RANGE,
-      description: 'value size',
-    },
+    VALUE_SIZE_OPTION,
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,

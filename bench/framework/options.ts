@@ -3,8 +3,25 @@ import { type LinkSettings, PLAIN_LINK } from '../../src/runtime/router/link-set
 import type { BenchmarkOption, RunContext } from './benchmark.js';
 
 export const CLIENTS_RANGE = [1, 100_000] as const;
-export const VALUE_BYTES_RANGE = [0, 512 * 2 ** 20] as const;
 export const SECONDS_RANGE = { range: [0.001, 30 * 86_400], isFractional: true } as const;
+
+export const VALUE_SIZE_OPTION: BenchmarkOption = {
+  name: 'size',
+  unit: 'bytes',
+  value: 256,
+  range: [0, 512 * 2 ** 20],
+  description: 'value size',
+};
+
+export const CORPUS_SIZE_OPTION: BenchmarkOption = {
+  name: 'size',
+  unit: 'MB',
+  value: 200,
+  quick: 20,
+  range: [0.001, 1_000_000],
+  isFractional: true,
+  description: 'size of the corpus',
+};
 
 export const LOSS_OPTION: BenchmarkOption = {
   name: 'loss',
