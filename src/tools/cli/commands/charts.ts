@@ -20,7 +20,7 @@ const options = {
   }),
   watch: toggle('--watch', 'serve a page that redraws the files after each save'),
   port: port('--port <p>', {
-    text: 'for --watch: the port to listen on, on 127.0.0.1 only; 0 picks a free port',
+    text: 'for --watch: the port to listen on; on 127.0.0.1 only; 0 picks a free port',
     initial: 0,
   }),
   open: choiceOfTwo('open', {
