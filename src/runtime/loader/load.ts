@@ -1,5 +1,6 @@
 /** Loads the JavaScript or TypeScript module of `charts`, `sim` or `mapreduce` in this thread. */
 import { fileURLToPath } from 'node:url';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import { codeOf } from '../support/errors.js';
 import { TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
 
@@ -10,9 +11,7 @@ const loaded = new Map<string, Promise<UserModule>>();
 
 /** Runs the module at a `file:` URL, once per thread. Call `inspectModule` for it first. */
 export function loadModule(url: string): Promise<UserModule> {
-  const module = loaded.get(url) ?? load(url);
-  loaded.set(url, module);
-  return module;
+  return getOrAdd(loaded, url, () => load(url));
 }
 
 async function load(url: string): Promise<UserModule> {

@@ -4,10 +4,11 @@
  * the `token`. The owner answers with the `proof`, because after its crash any program may listen
  * on that port.
  */
-import { createHash, randomUUID, timingSafeEqual } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
+import { isSameSecret } from '../../runtime/platform/same-secret.js';
 import { writeFileAtomic } from '../../runtime/storage/atomic-file.js';
 import { PRIVATE_FILE } from '../../runtime/storage/file-modes.js';
 import { removeFile } from '../../runtime/storage/held-files.js';
@@ -34,7 +35,7 @@ export async function openAttachPort(
   const [token, proof, path] = [randomUUID(), randomUUID(), join(dataDir, FILE)];
   const listener = await new SocketTransport(undefined).listen({ host: HOST, port: 0 }, (it) => {
     return relay.accept(it.connection, (given) => {
-      if (!timingSafeEqual(digestOf(given), digestOf(token))) return undefined;
+      if (!isSameSecret(given, token)) return undefined;
       it.admitClient?.();
       return proof;
     });
@@ -69,8 +70,4 @@ export function readAttachPort(dataDir: string): Candidate | undefined {
   } catch {
     return undefined;
   }
-}
-
-function digestOf(text: string): Buffer {
-  return createHash('sha256').update(text).digest();
 }

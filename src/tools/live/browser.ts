@@ -4,8 +4,8 @@
  * and counted, so the browser never slows down the server and the send buffer stays bounded.
  */
 
-import { createHash, timingSafeEqual } from 'node:crypto';
 import { type ServerOptions, WebSocket } from 'ws';
+import { isSameSecret } from '../../runtime/platform/same-secret.js';
 import {
   clearInterval,
   clearTimeout,
@@ -138,7 +138,7 @@ export class Browser {
     if (message === undefined) {
       socket.close(CLOSED_FOR.nonsense, 'invalid message');
     } else if (!this.#hasToken) {
-      const isRight = message.type === 'token' && isSame(message.token, token);
+      const isRight = message.type === 'token' && isSameSecret(message.token, token);
       if (!isRight) {
         socket.close(CLOSED_FOR.token, 'wrong token');
         return;
@@ -169,10 +169,4 @@ export class Browser {
     if (this.#missedPings++ >= MISSED_PINGS_MAX) socket.terminate();
     else if (socket.readyState === WebSocket.OPEN) socket.ping();
   }
-}
-
-/** Compares tokens in constant time. */
-function isSame(given: string, token: string): boolean {
-  const digest = (text: string) => createHash('sha256').update(text).digest();
-  return timingSafeEqual(digest(given), digest(token));
 }
