@@ -22,12 +22,20 @@ import {
   type Row,
 } from './instance-table.js';
 import { bytesOfView, LEASE, type Lease, Leases } from './leases.js';
+import {
+  convertTimes,
+  createsRecipient,
+  mergeByTime,
+  sentMicrosOf,
+  VIEW_INBOX_BYTES,
+} from './messages.js';
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
   awaitsWorker,
   COMMIT,
   COMMIT_BEFORE,
   COUNT,
+  CREATING,
   DELIVER,
   DEPLOYS_KEY,
   HEADER,
@@ -40,6 +48,9 @@ import {
   LIST,
   type Operation,
   ORPHANED,
+  PEEK,
+  PLACEHOLDER,
+  PLAIN_COMMIT,
   POLL,
   READ,
   RESERVE,
@@ -69,8 +80,7 @@ const CHUNK_BYTES = 64 * 1024;
 
 /** While all inboxes together exceed this size, messages wait in their senders' outboxes. */
 const INBOXES_BYTES_MAX = 64 * 1024 * 1024;
-/** The approximate size of the inbox in a view, and of the views in a reply. */
-const VIEW_INBOX_BYTES = 16 * 1024;
+/** The approximate size of the views in a reply. */
 const REPLY_BYTES = 512 * 1024;
 /** The most rows that one `LIST` examines, and that one entry deletes because they expired. */
 const SCAN_ROWS_MAX = 2_000;
@@ -117,7 +127,7 @@ export class DurableMachine implements StateMachine {
       case TRACKED_SYNC.code:
         return serve(TRACKED_SYNC, command, (request) => this.#trackedSync(request));
       case DELIVER.code:
-        return serve(DELIVER, command, (request) => this.#deliver(request));
+        return serve(DELIVER, command, (it) => this.#deliver(convertTimes(it, this.#nowMicros)));
       case LEAVE.code:
         return serve(LEAVE, command, ({ host }) => this.#endLease(host));
       default:
@@ -134,6 +144,10 @@ export class DurableMachine implements StateMachine {
       case TRACKED_POLL.code:
         return serve(TRACKED_POLL, query, (request) => {
           return { dueInMicros: this.#dueIn(request, nowMicros), full: this.#table.full };
+        });
+      case PEEK.code:
+        return serve(PEEK, query, ({ destination, next }) => {
+          return this.#outbox.peek(this.#shard, destination, next, nowMicros);
         });
       case LIST.code:
         return serve(LIST, query, (request) => this.#list(request, nowMicros));
@@ -253,12 +267,15 @@ export class DurableMachine implements StateMachine {
     if (commit.isRefusable && this.#lacksCapacity(commit)) {
       return { ...REFUSED, status: 'full' };
     }
-    const isDiscarded = commit.record === '' && before?.record.startsWith(HEADER);
+    const isDeleted = commit.record === '';
+    const kept = isDeleted ? inboxAfterFailedCreation(before, commit) : NONE;
+    const isDiscarded = isDeleted && kept.length === 0 && before?.record.startsWith(HEADER);
     const views = isDiscarded ? [this.#view(key, host, nowMicros)] : NONE;
     const version = ++this.#counter;
-    const row = commit.record === '' ? undefined : rowAfter(before, commit, version, nowMicros);
+    const row = isDeleted ? undefined : rowAfter(before, commit, version, nowMicros);
     if (row !== undefined) this.#table.set(row);
     else if (before !== undefined) this.#table.delete(before);
+    if (kept.length > 0) this.#receive(this.#placeholder(key), kept);
     for (const message of messages) this.#outbox.add(message, nowMicros);
     for (const lease of this.#leases.all()) {
       if (lease.host === host) continue;
@@ -435,18 +452,33 @@ export class DurableMachine implements StateMachine {
     for (const { key, body } of fresh) getOrAdd(bodies, key, () => []).push(body);
     const missing: string[] = [];
     for (const [key, added] of bodies) {
-      const row = this.#table.get(key);
+      let row = this.#table.get(key);
+      if (added.some(createsRecipient)) row ??= this.#placeholder(key);
       if (row === undefined) missing.push(key);
-      if (row === undefined || ignoresMessages(row)) continue;
-      // If the inbox is not empty, the instance is due already, or a host has claimed it.
-      const wakeMicros = Math.min(
-        row.wakeMicros,
-        row.inbox.length > 0 || isHeld(row) ? Infinity : this.#nowMicros,
-      );
-      this.#table.set({ ...row, inbox: row.inbox.concat(added), wakeMicros });
+      else if (!ignoresMessages(row)) this.#receive(row, added);
     }
     this.#received.set(from, next + fresh.length);
     return { next: next + fresh.length, missing };
+  }
+
+  #placeholder(key: string): Row {
+    const fields = { key, host: '', expected: 0, record: PLACEHOLDER, state: CREATING };
+    return rowAfter(undefined, { ...PLAIN_COMMIT, ...fields }, ++this.#counter, this.#nowMicros);
+  }
+
+  #receive(row: Row, added: readonly string[]): void {
+    const last = row.inbox.at(-1);
+    // If the inbox is not empty, the instance is due already, or a host has claimed it.
+    const wakes = last === undefined && !isHeld(row);
+    const wakeMicros = Math.min(row.wakeMicros, wakes ? this.#nowMicros : Infinity);
+    // The order between senders matters only if a timer may have to fire between their messages.
+    const isLate = last !== undefined && sentMicrosOf(added[0] as string) < sentMicrosOf(last);
+    const sorts = isLate && (isHeld(row) || row.timerMicros <= sentMicrosOf(last));
+    // The pending steps of a held instance refer to messages from before its last commit.
+    const fixedMicros = isHeld(row) ? row.committedMicros : 0;
+    const inbox = sorts ? mergeByTime(row.inbox, added, fixedMicros) : row.inbox.concat(added);
+    // A commit consumes messages by their position, so a new order needs a new version.
+    this.#table.set({ ...row, inbox, wakeMicros, version: sorts ? ++this.#counter : row.version });
   }
 
   #list(request: RequestOf<typeof LIST>, nowMicros: number): ReplyOf<typeof LIST> {
@@ -477,6 +509,14 @@ export class DurableMachine implements StateMachine {
       isOwner: row?.owner === host,
     };
   }
+}
+
+/** A creation that fails or is skipped must not drop a message that can create the instance. */
+function inboxAfterFailedCreation(row: Row | undefined, { consumed }: Commit): readonly string[] {
+  if (row === undefined) return NONE;
+  const hasFailed = consumed > 0 || (row.state === CREATING && !isFailing(row.record));
+  const inbox = hasFailed ? row.inbox.slice(consumed) : NONE;
+  return inbox.some(createsRecipient) ? inbox : NONE;
 }
 
 /** A held instance becomes due only at the time that its commit has named. */

@@ -48,7 +48,7 @@ const ROW_BYTES = 320;
 const STRING_BYTES = 24;
 /** An index is rebuilt when it has this many entries more than twice the number of rows. */
 const STALE_ENTRIES_MIN = 1024;
-/** Hosts send no further messages to a failing instance whose inbox has this size. */
+/** Hosts refuse calls that send messages to a failing instance whose inbox has this size. */
 const FAILING_INBOX_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The instances of one machine. */

@@ -4,7 +4,8 @@
  */
 import { amount, list, struct, type ValueOf } from '../codec/schema.js';
 import { getOrAdd } from '../get-or-add.js';
-import { MESSAGE, type Message, type Transfer } from './protocol.js';
+import { convertTimes, withTime } from './messages.js';
+import { MESSAGE, type Message, type PEEK, type ReplyOf, type Transfer } from './protocol.js';
 
 export const LANE = struct({
   to: amount,
@@ -56,7 +57,8 @@ export class Outbox {
     return this.lanes.reduce((earliest, lane) => Math.min(earliest, lane.wakeMicros), Infinity);
   }
 
-  add(message: Message, nowMicros: number): void {
+  add(given: Message, nowMicros: number): void {
+    const message = { ...given, body: withTime(given.body, nowMicros) };
     const to = message.shard;
     const lane = getOrAdd(this.#lanes, to, () => ({ to, first: 0, wakeMicros: 0, messages: [] }));
     if (lane.messages.push(message) === 1) lane.wakeMicros = nowMicros;
@@ -68,9 +70,16 @@ export class Outbox {
     const due = [...this.#lanes.values()].filter((lane) => lane.wakeMicros <= nowMicros);
     return due.map((lane) => {
       lane.wakeMicros = untilMicros;
-      const messages = prefixOf(lane.messages, TRANSFER_BYTES, bytesOf);
-      return { from, to: lane.to, first: lane.first, messages };
+      return this.peek(from, lane.to, 0, nowMicros).transfer;
     });
+  }
+
+  peek(from: number, to: number, next: number, nowMicros: number): ReplyOf<typeof PEEK> {
+    const lane = this.#lanes.get(to) ?? { first: 0, messages: [] };
+    const first = Math.max(next, lane.first);
+    const messages = prefixOf(lane.messages.slice(first - lane.first), TRANSFER_BYTES, bytesOf);
+    const transfer = convertTimes({ from, to, first, messages }, nowMicros);
+    return { transfer, end: lane.first + lane.messages.length, nowMicros };
   }
 
   /** Removes the messages before the sequence number `next`. */

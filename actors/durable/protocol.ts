@@ -62,6 +62,11 @@ export const HEADERS = {
   failed: `${HEADER}f`,
 } as const;
 
+/** The record of an instance that a message in its inbox will create: an empty header. */
+export const PLACEHOLDER = `${HEADERS.open}00000000`;
+/** The `state` of an instance whose creation is not complete. Queries omit it. */
+export const CREATING = '#creating';
+
 /** Whether a host is running the instance's plain actions. */
 export function isLocked(record: string): boolean {
   return record.startsWith(HEADERS.locked);
@@ -177,6 +182,22 @@ export const COMMIT = {
   }),
 };
 
+/** The fields of a commit that stores only a record. */
+export const PLAIN_COMMIT = {
+  leaseMicros: 0,
+  conflicts: 0,
+  state: '',
+  jobs: 'none',
+  timerAtMicros: Infinity,
+  timerInMicros: Infinity,
+  isFinished: false,
+  idempotencyKeys: [],
+  consumed: 0,
+  messages: [],
+  isRefusable: false,
+  events: [],
+} as const;
+
 /**
  * A `COMMIT` that is a conflict once the shard's time has reached `beforeMicros`, the deadline of a
  * timer that the host has not fired. It needs cluster version 3.
@@ -249,6 +270,17 @@ export const DELIVER = {
   request: TRANSFER,
   /** `missing` lists the recipients that do not exist. Their messages were dropped. */
   reply: struct({ next: amount, missing: list(text) }),
+};
+
+/**
+ * Reads the outbox's messages for one shard from the sequence number `next`, even if a host
+ * has claimed them. `end` is the number after the last message. It needs cluster version 3.
+ */
+export const PEEK = {
+  code: 20,
+  isQuery: true,
+  request: struct({ destination: amount, next: amount }),
+  reply: struct({ transfer: TRANSFER, end: amount, nowMicros: amount }),
 };
 
 /** Ends a host's lease, so that other hosts take over its jobs at once. */

@@ -18,7 +18,12 @@ import { openVisualizer } from '../tools/live/durable-visualizer.js';
 
 export { ConclaveError } from '../runtime/support/errors.js';
 export type { Migrate, StatePath, StoredState } from '../services/durable/definition.js';
-export type { DurableRef, PendingTimer, SendOptions } from '../services/durable/durable-ref.js';
+export type {
+  DurableRef,
+  PendingTimer,
+  SendOptions,
+  SendOrCreateOptions,
+} from '../services/durable/durable-ref.js';
 export type { MachineOptions, Machines } from '../services/durable/options.js';
 export type { DeployReport, InstanceCounts } from '../services/durable/queries.js';
 export { idempotencyKeyOf, instanceRef, isShutdown } from '../services/durable/references.js';

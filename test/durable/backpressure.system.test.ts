@@ -61,26 +61,30 @@ test('a recipient that keeps failing causes backpressure, and a fix loses no mes
   await t.resolves(fixed.get('sender').send({ type: 'forward', to: 'other', number: 0 }));
 });
 
-test('a full inbox stops timers and plain actions in another shard, and loses nothing', async (t) => {
-  const cluster = new TestCluster(5);
-  t.not(shardOf('s/sender', 5), shardOf('m/recipient', 5));
-  let sent = 0;
-  const message = { type: 'message', payload: PAYLOAD };
-  const actions = [() => sent++, sendTo(instanceRef('m', 'recipient'), message)];
-  const next = { guard: () => sent < 150, target: 'a', reenter: true, actions };
-  const s = createMachine({ initial: 'a', states: { a: { after: { 10: next } } } } as never);
-  const broken = cluster.start(s, { machines: { s, m: relay(true) }, maxAttempts: 1 });
-  await broken.create('recipient');
-  const sender = await broken.create('sender', undefined, 's');
-  await cluster.advance(4 * LEASE_MS);
-  t.ok(sent < 100, `${sent} messages`);
-  t.equal(await sender.suspension(), undefined);
-  await broken.close();
-  const recipient = cluster.start(s, { machines: { s, m: relay(false) } }).get('recipient');
-  await recipient.retry();
-  await cluster.advance(3 * LEASE_MS);
-  t.equal((await recipient.getSnapshot()).context.received.length, 150);
-});
+for (const isFull of [false, true]) {
+  const claim = isFull ? 'stops its senders in a full store' : 'does not delay its senders';
+  test(`a full inbox ${claim}, and loses nothing`, async (t) => {
+    const cluster = new TestCluster(5);
+    cluster.isFull = isFull;
+    t.not(shardOf('s/sender', 5), shardOf('m/recipient', 5));
+    let sent = 0;
+    const message = { type: 'message', payload: PAYLOAD };
+    const actions = [() => sent++, sendTo(instanceRef('m', 'recipient'), message)];
+    const next = { guard: () => sent < 150, target: 'a', reenter: true, actions };
+    const s = createMachine({ initial: 'a', states: { a: { after: { 10: next } } } } as never);
+    const broken = cluster.start(s, { machines: { s, m: relay(true) }, maxAttempts: 1 });
+    await broken.create('recipient');
+    const sender = await broken.create('sender', undefined, 's');
+    await cluster.advance(4 * LEASE_MS);
+    t.ok(isFull ? sent < 100 : sent === 150, `${sent} messages`);
+    t.equal(await sender.suspension(), undefined);
+    await broken.close();
+    const recipient = cluster.start(s, { machines: { s, m: relay(false) } }).get('recipient');
+    await recipient.retry();
+    await cluster.advance(3 * LEASE_MS);
+    t.equal((await recipient.getSnapshot()).context.received.length, 150);
+  });
+}
 
 test('a subscriber whose process misses too many changes gets the latest snapshot', async (t) => {
   const counter = createMachine({

@@ -99,6 +99,9 @@ for (const call of ['create', 'send']) {
     const rejected = t.rejects(sent, { code: 'TIMEOUT' });
     const other = cluster.start(machine).get('1');
     await cluster.advance(2 * LEASE_MS);
+    const advice = call === 'send' ? /or skip\(\).*the event 'go'/ : /or delete\(\).*its creation/;
+    t.match(cluster.errors, [{ message: advice }]);
+    await t.rejects(other.send({ type: 'go' }), advice);
     await (call === 'send' ? other.skip() : other.delete());
     first.reconnect();
     await rejected;
@@ -166,7 +169,9 @@ async function interrupted() {
 
 test('two operators who skip the same step drop only that step', async (t) => {
   const { cluster, machine, get } = await interrupted();
+  t.match(await get().suspension(), "the event 'crash'");
   await Promise.all([get().skip(), cluster.start(machine).get('1').skip()]);
+  t.match(await get().suspension(), "the event 'add'");
   t.equal((await get().retry()).context.n, 2);
 });
 

@@ -33,10 +33,11 @@ function asking(ask: (id: string) => unknown, actions: unknown = []) {
     states: {
       asking: {
         invoke: {
+          id: 'ask',
           src: fromPromise(async ({ input }) => ask(input as string)),
           input: ({ self }) => self.id,
           onDone: { target: 'answered', actions: actions as never },
-          onError: 'sorry',
+          onError: { target: 'sorry', actions: assign(({ event }) => ({ error: event.error })) },
         },
       },
       answered: {},
@@ -68,6 +69,7 @@ test('a failing timer backs off, is suspended, and lets no event overtake it', a
   await t.rejects(ref.send({ type: 'bid' }), { code: 'SUSPENDED', machine: 'm', id: '1' });
   t.match(await process.count(), { suspended: 1, retrying: 0 });
   await t.rejects(ref.retry(), /a bug/);
+  t.match(await process.count(), { suspended: 1, retrying: 0 }, 'a failed retry() changes nothing');
   close.isFixed = true;
   t.equal((await ref.retry()).value, 'closed');
 });
@@ -110,6 +112,7 @@ test('skip() drops a bad message, and keeps the later ones in order', async (t) 
   const { once } = cluster.requests;
   await cluster.advance(2 * LEASE_MS);
   t.equal(cluster.requests.once, once, 'a suspended instance causes no commands');
+  t.match(await shop.suspension(), "a message ('memo')");
   await shop.skip();
   await cluster.advance();
   t.equal((await shop.getSnapshot()).context.all, 'abc');
@@ -135,9 +138,12 @@ test('a result whose step fails is kept, so a restart does not repeat the promis
   first.kill();
   const second = cluster.start(machine);
   await cluster.advance(2 * LEASE_MS);
+  t.match(await second.get('1').suspension(), "the result of the actor 'ask'");
   step.isFixed = true;
   t.equal((await second.get('1').retry()).value, 'answered');
   t.equal((await second.get('2').skip()).value, 'sorry');
+  const { error } = (await second.get('2').getSnapshot()).context;
+  t.match(error.message, /^the actor 'ask' succeeded, but skip\(\) has dropped its result/);
   t.same(calls, ['1', '2']);
 });
 
@@ -186,6 +192,7 @@ test('a timer whose assign crashes its process is suspended alone', async (t) =>
   for (const id of ['bad', 'good']) await process.create(id);
   await cluster.advance(30 * LEASE_MS);
   t.equal(crashes, 5);
+  t.match(await process.get('bad').suspension(), /a timer.*after\.100/);
   t.same(
     cluster.errors.map(({ code, id }) => [code, id]),
     [['SUSPENDED', 'bad']],

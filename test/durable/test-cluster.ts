@@ -45,6 +45,9 @@ export class TestCluster {
   dropsHints = false;
   /** Whether new processes upgrade instances in the background. */
   sweeps = false;
+  isFull = false;
+  /** This shard answers no request. */
+  unavailableShard: number | undefined;
   clusterVersion = CLUSTER_VERSION;
   /** The time that passes between the execution of a request and its reply. */
   replyDelayMs = 0;
@@ -80,7 +83,7 @@ export class TestCluster {
         address,
         shards: this.store.shards,
         request: (shard, kind, bytes, done) => {
-          if (life.isOver) return;
+          if (life.isOver || shard === this.unavailableShard) return;
           if (held?.push(() => host.ports.request(shard, kind, bytes, done))) return;
           // Any host may be a remote client, whose requests a server validates.
           DURABLE_CONTENT.check(bytes, { address, shard, shards: this.store.shards });
@@ -97,6 +100,9 @@ export class TestCluster {
           });
         },
         clusterVersion: () => this.clusterVersion,
+        assertCapacity: () => {
+          if (this.isFull) throw new Error('the store is full');
+        },
         startJob: (job, checkLease) => job.start(checkLease),
         onError: (error) => this.errors.push(error),
       },

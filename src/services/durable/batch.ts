@@ -1,11 +1,13 @@
 /**
- * Chooses the steps of one commit: the pending steps, the timers that are due, the inbox, and then
+ * Chooses the steps of one commit: the backlog of pending steps, due timers and messages, and then
  * the queued calls. It also decides what follows a failed step. Only a batch in the mode `run` has
  * side effects, so any other batch that loses a conflict can run again on the newer record.
  */
 import type { AnyMachineSnapshot } from 'xstate';
+import { createsRecipient, isTruncated } from '../../../actors/durable/messages.js';
 import type { View } from '../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
+import { backlogOf, describeActor, describeSignal, describeStep } from './backlog.js';
 import type { Signal } from './definition.js';
 import {
   type ActionMode,
@@ -21,11 +23,18 @@ import {
   eventLost,
   instanceError,
   loadFailure,
+  messageDropped,
   notFound,
   suspended,
   unhandledFailure,
 } from './instance-errors.js';
-import { decodeCall, encodeCall, encodeRejection, type StepRequest } from './pending-calls.js';
+import {
+  creationOf,
+  decodeCall,
+  encodeCall,
+  encodeRejection,
+  type StepRequest,
+} from './pending-calls.js';
 import {
   backoffFactor,
   ERROR_CHARS_MAX,
@@ -62,7 +71,7 @@ export type Request =
   | { readonly type: 'skip'; readonly failureId: string | undefined }
   | { readonly type: 'delete' | 'retry' };
 
-/** The snapshot after a request. It is undefined after a delete, or a signal that was ignored. */
+/** The snapshot after a request. Undefined after a delete, or an ignored create or signal. */
 export type Result = AnyMachineSnapshot | undefined | ConclaveError;
 
 export interface BatchOptions extends DraftOptions {
@@ -74,9 +83,8 @@ export interface BatchOptions extends DraftOptions {
 
 /** A blocked instance keeps this many events of its actors, and reports further ones as errors. */
 const PENDING_MAX = 1_000;
-const INTERRUPTED = 'a process stopped during a step whose plain actions may have run';
+const NO_FAILURES = { attempts: 0, isLastAttempt: false, hold: undefined };
 const SEPARATE = new Set<Request['type']>(['delete', 'retry', 'skip', 'abandoned', 'upgrade']);
-const MESSAGE: PendingStep = { type: 'message' };
 
 export class Batch {
   readonly draft: Draft;
@@ -94,6 +102,10 @@ export class Batch {
   firstNewNumber = 0;
   /** The earliest deadline of the stored timers that the view does not show as due. */
   nextTimerMicros = Infinity;
+  /** The batch has done nothing, because undelivered messages may precede a timer that is due. */
+  needsFlush = false;
+  /** The rest of the backlog needs another batch. */
+  #endsEarly = false;
   readonly #options: BatchOptions;
   readonly #view: View;
   readonly #stored: Progress;
@@ -110,13 +122,14 @@ export class Batch {
     cached: ActorTree | undefined,
     requests: readonly Request[],
     mode: Exclude<ActionMode, 'run'>,
+    settledMicros: number,
   ): Batch {
     // Steps rarely fail, so first try to save the record only once.
     let savesEachStep = requests.length + view.inbox.length <= 1;
     for (let tree = cached; ; tree = undefined) {
       const draft = new Draft(options, view, tree, mode, savesEachStep);
       try {
-        return new Batch(options, view, draft).#run(requests);
+        return new Batch(options, view, draft).#run(requests, settledMicros);
       } catch (thrown) {
         if (thrown === NEEDS_LOCK) {
           const unchanged = new Draft(options, view, undefined, mode, true);
@@ -144,7 +157,7 @@ export class Batch {
     this.progress = this.#stored;
   }
 
-  #run(requests: readonly Request[]): this {
+  #run(requests: readonly Request[], settledMicros = Infinity): this {
     const first = requests[0]?.type;
     // A delete must work even if the record cannot be loaded.
     if (first === 'delete') {
@@ -154,7 +167,8 @@ export class Batch {
       this.results.push(this.record === '' ? undefined : notFound(this.#options.key));
       return this;
     }
-    const refusal = this.#open(first === 'retry' ? 'retry' : 'run');
+    const refusal = this.#open(first === 'retry' ? 'retry' : 'run', settledMicros);
+    if (this.needsFlush) return this;
     if (refusal !== undefined) return this.#refuse(requests, refusal);
     if (first === 'retry' || first === 'skip') {
       const [request] = requests;
@@ -218,7 +232,8 @@ export class Batch {
   /** Sets the record, if there is anything to commit. A lock is always released. */
   #seal(): this {
     const { draft } = this;
-    const isChanged = draft.snapshots.length > 0 || this.progress !== this.#stored;
+    const isChanged =
+      draft.snapshots.length > 0 || this.progress !== this.#stored || this.consumed > 0;
     if (!isChanged && draft.mode !== 'run') return this;
     const state = draft.save();
     const { recovery, hold, pending } = this.progress;
@@ -238,7 +253,8 @@ export class Batch {
   /** Pending steps are committed one by one, so that a crash counts against the right step. */
   get #isFull(): boolean {
     const left = this.progress.pending.length;
-    return this.draft.isFull || (left > 0 && left < this.#stored.pending.length);
+    const hasAdvanced = left > 0 && left < this.#stored.pending.length;
+    return this.draft.isFull || this.#endsEarly || hasAdvanced;
   }
 
   /** A failed instance keeps its waiting steps for `retry()`. */
@@ -256,7 +272,7 @@ export class Batch {
   }
 
   /** Loads and migrates the instance. Returns an error if that fails. */
-  #open(purpose: 'run' | 'retry' | 'lock'): ConclaveError | undefined {
+  #open(purpose: 'run' | 'retry' | 'lock', settledMicros = Infinity): ConclaveError | undefined {
     const { beforeFailure, hold, pending, loading } = this.progress;
     const isRevived = purpose === 'retry' && beforeFailure !== undefined;
     let tree: ActorTree | undefined;
@@ -272,9 +288,11 @@ export class Batch {
     else this.firstNewNumber = tree?.nextNumber ?? 0;
     for (const timer of tree?.timers ?? []) {
       const deadline = deadlineOf(timer);
-      if (deadline <= this.#view.nowMicros) continue;
-      this.nextTimerMicros = Math.min(this.nextTimerMicros, deadline);
+      if (deadline > this.#view.nowMicros) {
+        this.nextTimerMicros = Math.min(this.nextTimerMicros, deadline);
+      } else if (deadline > settledMicros && purpose === 'run') this.needsFlush = true;
     }
+    if (this.needsFlush) return undefined;
     // The hosts of an older release cannot take a deferred step.
     const isOld = this.draft.mode === 'postpone';
     const completes = (purpose === 'run' || isOld) && !isBlocked(this.#stored);
@@ -302,44 +320,50 @@ export class Batch {
   /** It is unknown which actions ran and whether they threw, so the steps cannot just continue. */
   #breakLock(token: string, interrupted: number): void {
     const { repeatActions, maxAttempts } = this.#options;
-    const { attempts } = this.progress;
+    const { attempts, isLastAttempt } = this.progress;
     this.#update({ hold: undefined, attempts: attempts + 1 });
-    if (!repeatActions || attempts + 1 >= maxAttempts) {
-      this.#suspend({ error: INTERRUPTED, token, interrupted });
+    if (!repeatActions || isLastAttempt || attempts + 1 >= maxAttempts) {
+      this.#suspend({ error: this.#interruption(), token, interrupted });
     }
+  }
+
+  #interruption(): string {
+    const what = this.#describe(this.progress.pending[0]);
+    return `a process stopped during the step of ${what}, whose plain actions may have run`;
+  }
+
+  #describe(step: PendingStep | undefined): string {
+    return step ? describeStep(this.#codec, step, this.#view.inbox[this.consumed]) : 'an event';
+  }
+
+  #suspension(reason: string): ConclaveError {
+    return suspended(this.#options.key, reason, this.draft.load() !== undefined);
   }
 
   #suspend(hold: Omit<Extract<Hold, { type: 'suspended' }>, 'type' | 'version'>): void {
     this.#update({ hold: { type: 'suspended', version: this.#view.version, ...hold } });
-    this.#blocker = suspended(this.#options.key, hold.error);
+    this.#blocker = this.#suspension(hold.error);
     this.errors.push(this.#blocker);
   }
 
-  /** The steps that must precede any new event. */
   #backlog(): PendingStep[] {
-    const { pending } = this.progress;
-    const steps = [...pending];
-    const tree = this.draft.load();
-    if (tree === undefined) return steps;
-    for (const number of tree.dueTimers(this.#view.nowMicros)) {
-      const isPending = pending.some((it) => it.type === 'timer' && it.number === number);
-      if (!isPending) steps.push({ type: 'timer', number });
-    }
-    let messages = this.#view.inbox.length - this.consumed;
-    for (const { type } of pending) if (type === 'message') messages--;
-    for (; messages > 0; messages--) steps.push(MESSAGE);
-    return steps;
+    const { inbox, nowMicros } = this.#view;
+    return backlogOf(this.draft.load(), this.progress, inbox.slice(this.consumed), nowMicros);
   }
 
   #catchUp(requests: readonly Request[]): void {
     const { key } = this.#options;
     const { hold } = this.progress;
-    if (hold?.type === 'suspended') this.#blocker = suspended(key, hold.error);
+    if (hold?.type === 'suspended') this.#blocker = this.#suspension(hold.error);
     else if (this.#isEarly(hold) && (hold.mustWait || !requests.some(triesEarly))) {
       this.#blocker = backingOff(key, hold.error);
     }
     if (this.#blocker !== undefined) return;
+    const { inbox } = this.#view;
     for (const step of this.#backlog()) {
+      // The messages that did not fit into the view may precede the timer.
+      const hasTakenAll = step.type === 'timer' && this.consumed === inbox.length;
+      if (hasTakenAll && isTruncated(inbox)) this.#endsEarly = true;
       if (this.#isFull || this.#hasFailed) break;
       const failure = this.#take(step);
       if (failure !== undefined) {
@@ -348,7 +372,8 @@ export class Batch {
       }
       const { pending } = this.progress;
       if (pending.length === 0) continue;
-      this.#update({ pending: pending.slice(1), attempts: 0, hold: undefined });
+      if (step === pending[0]) this.#update({ ...NO_FAILURES, pending: pending.slice(1) });
+      else this.#endsEarly = true;
     }
   }
 
@@ -364,11 +389,10 @@ export class Batch {
       const at = timers.findIndex(({ number }) => number === step.number);
       const timer = timers[at];
       // An earlier step may have cancelled the timer.
-      return timer && draft.step(`a timer ('${timer.event.type}')`, (it) => it.fire(at));
+      return timer && draft.step(this.#describe(step), (it) => it.fire(at));
     }
     if (step.type === 'message') {
-      const body = this.#view.inbox[this.consumed] as string;
-      const failure = draft.step('a message from another instance', (it) => it.receive(body));
+      const failure = this.#receive(step, this.#view.inbox[this.consumed] as string);
       if (failure === undefined) this.consumed++;
       return failure;
     }
@@ -381,14 +405,29 @@ export class Batch {
     return undefined;
   }
 
-  /** The actions of a lost call may have run, so only `skip()` or `repeatActions` drops it. */
-  #lost(): StepFailure | undefined {
-    const error = eventLost(this.#options.key);
-    if (!this.#options.repeatActions) {
-      error.message += ' after skip()';
-      return { error, ranActions: true };
+  #receive(step: PendingStep, body: string): StepFailure | undefined {
+    if (this.draft.load() === undefined) {
+      if (!createsRecipient(body)) return void this.errors.push(messageDropped(this.#options.key));
+      const failure = this.#create((it) => it.startFor(body));
+      if (failure !== undefined) return failure;
     }
-    this.errors.push(error);
+    return this.draft.step(this.#describe(step), (it) => it.receive(body));
+  }
+
+  #create(start: (tree: ActorTree) => void): StepFailure | undefined {
+    this.draft.tree = new ActorTree(this.#options, this.#options.randomName());
+    return this.draft.step(CREATION, start);
+  }
+
+  /** The actions of a lost call may have run, so only an operator or `repeatActions` drops it. */
+  #lost(): StepFailure | undefined {
+    const { key, repeatActions } = this.#options;
+    const [advice, drop] = this.draft.load()
+      ? ['send the event again', 'skip()']
+      : ['create the instance again', 'delete()'];
+    if (!repeatActions)
+      return { error: eventLost(key, `${advice} after ${drop}`), ranActions: true };
+    this.errors.push(eventLost(key, advice));
     return undefined;
   }
 
@@ -402,8 +441,9 @@ export class Batch {
     this.errors.push(cause);
     if (this.draft.mode === 'postpone') return;
     const attempts = isBackpressure ? 0 : this.progress.attempts + 1;
-    this.#update({ attempts, pending: pending.length > 0 ? pending : [step] });
-    if (attempts >= maxAttempts || (ranActions && !repeatActions)) this.#suspend({ error });
+    this.#update({ attempts, pending: step === pending[0] ? pending : [step, ...pending] });
+    const isLast = attempts >= (this.progress.isLastAttempt ? 1 : maxAttempts);
+    if (isLast || (ranActions && !repeatActions)) this.#suspend({ error });
     else {
       const untilMicros = this.#view.nowMicros + 1000 * leaseMs * backoffFactor(attempts || 1);
       this.#update({ hold: { type: 'backoff', error, untilMicros, mustWait: ranActions } });
@@ -415,11 +455,13 @@ export class Batch {
     const { type } = request;
     const tree = draft.load();
     let error: ConclaveError | undefined;
+    draft.hasCaller = type === 'send' || type === 'create';
     if (tree === undefined) {
-      if (type === 'signal' || type === 'wake') return undefined;
-      error = this.#blocker;
-      error ??= type === 'create' ? this.#apply(request)?.error : notFound(this.#options.key);
-    } else if (type === 'signal') error = this.#handleSignal(tree, request.signal);
+      if (type === 'wake' || (type === 'signal' && !request.signal.create)) return undefined;
+      const isStep = type === 'create' || type === 'send' || type === 'signal';
+      error = this.#blocker ?? (isStep ? this.#apply(request)?.error : notFound(this.#options.key));
+    } else if (type === 'create') return undefined;
+    else if (type === 'signal') error = this.#handleSignal(tree, request.signal);
     else if (type === 'send' && !this.#isDuplicate(request)) {
       error = this.#blocker ?? this.#apply(request)?.error;
     } else if (type === 'check') error = this.#blocker;
@@ -452,12 +494,10 @@ export class Batch {
 
   #apply(request: StepRequest): StepFailure | undefined {
     const { draft } = this;
-    const tree = draft.load();
-    if (request.type === 'create') {
-      if (tree !== undefined) return undefined;
-      draft.tree = new ActorTree(this.#options, this.#options.randomName());
-      return draft.step(CREATION, (it) => it.start(request.input));
-    }
+    const creation = draft.load() === undefined ? creationOf(request) : undefined;
+    const refusal = creation && this.#create((it) => it.start(creation.input));
+    if (refusal !== undefined || request.type === 'create') return refusal;
+    const { tree } = draft;
     if (tree === undefined) return { error: notFound(this.#options.key), ranActions: false };
     if (request.type === 'signal') return this.#signal(request.signal);
     if (this.#isDuplicate(request)) return undefined;
@@ -477,7 +517,8 @@ export class Batch {
       tree.signal(signal);
     };
     const isOutput = signal.isResult && !isRejection(signal);
-    const failure = draft.step('an event from an actor', run, isOutput ? signal : undefined);
+    const what = describeSignal(this.#codec, signal);
+    const failure = draft.step(what, run, isOutput ? signal : undefined);
     if (isOutput && failure?.isUnstorable && !failure.ranActions) {
       // Another attempt would fail in the same way, so the job fails instead.
       this.errors.push(failure.error);
@@ -502,9 +543,11 @@ export class Batch {
     const pending = this.#backlog();
     if (pending.length === 0 || (hold !== undefined && hold.type !== 'backoff')) return;
     const attempts = this.progress.attempts + 1;
-    const error = `${attempts} attempts at a timer or message failed or stopped their process`;
+    const what = this.#describe(pending[0]);
+    const error = `${attempts} attempts at ${what} failed or stopped their process`;
     this.#update({ attempts, pending, hold: undefined });
-    if (attempts > restartsMax(this.#options.maxAttempts)) this.#suspend({ error });
+    const isLast = this.progress.isLastAttempt || attempts > restartsMax(this.#options.maxAttempts);
+    if (isLast) this.#suspend({ error });
     else if (attempts > 1) {
       const untilMicros = this.#view.nowMicros + this.#jitterMicros(attempts - 1);
       this.#update({ hold: { type: 'backoff', error, untilMicros, mustWait: true } });
@@ -541,17 +584,22 @@ export class Batch {
       return instanceError(key, 'FINISHED', `${key} has failed; ${advice}`);
     }
     if (hold === undefined || hold.type === 'locked') return tree?.snapshot;
-    this.#update({ hold: undefined, attempts: 0, recovery: undefined });
-    if (command === 'skip' && tree === undefined) this.progress = NO_PROGRESS;
-    if (command === 'retry' || tree === undefined) return tree?.snapshot;
-    if (recovery?.phase === 'exhausted' && this.#stored.attempts === 0) {
+    const isLastAttempt = command === 'retry' && hold.type === 'suspended' && pending.length > 0;
+    this.#update({ ...NO_FAILURES, isLastAttempt, recovery: undefined });
+    if (command === 'retry') return tree?.snapshot;
+    if (tree && recovery?.phase === 'exhausted' && this.#stored.attempts === 0) {
       const rejections = tree.jobs.map(({ number }) => encodeRejection(tree, number, hold.error));
       this.#update({ pending: [...this.#backlog(), ...rejections] });
     } else if (pending[0] !== undefined) {
-      this.#update({ pending: [...pending.slice(1), ...this.#drop(tree, pending[0], hold.error)] });
+      this.#update({
+        pending: [...pending.slice(1), ...this.#drop(this.#codec, pending[0], hold.error)],
+      });
     }
     if (hold.type === 'suspended' && hold.interrupted !== undefined && hold.interrupted > 1) {
-      this.#update({ attempts: 1, hold: { ...hold, interrupted: hold.interrupted - 1 } });
+      this.#update({
+        attempts: 1,
+        hold: { ...hold, error: this.#interruption(), interrupted: hold.interrupted - 1 },
+      });
     }
     return tree?.snapshot;
   }
@@ -567,7 +615,8 @@ export class Batch {
       const { job } = step;
       const request = decodeCall(tree, step);
       const isError = request?.type === 'signal' && isRejection(request.signal);
-      if (!isError) return [encodeRejection(tree, job, reason)];
+      const dropped = `${describeActor(tree, job)} succeeded, but skip() has dropped its result`;
+      if (!isError) return [encodeRejection(tree, job, `${dropped}; the cause was: ${reason}`)];
       this.draft.step('skip()', () => tree.stopJob(job));
     }
     return [];

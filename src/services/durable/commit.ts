@@ -1,4 +1,5 @@
 /** Describes the outcome of a batch to the shard, which cannot decode the record. */
+import { withEnvelope } from '../../../actors/durable/messages.js';
 import {
   type COMMIT,
   type Message,
@@ -7,27 +8,12 @@ import {
   type View,
 } from '../../../actors/durable/protocol.js';
 import type { Batch } from './batch.js';
+import { isOldCluster } from './ports.js';
 import { indexedStateOf, runnable } from './progress.js';
 import type { LinkOwner } from './shard-link.js';
 import { deadlineOf } from './xstate/actor-tree.js';
 
 export type Commit = RequestOf<typeof COMMIT>;
-
-/** The fields of a commit that stores only a record. */
-export const PLAIN_COMMIT = {
-  leaseMicros: 0,
-  conflicts: 0,
-  state: '',
-  jobs: 'none',
-  timerAtMicros: Infinity,
-  timerInMicros: Infinity,
-  isFinished: false,
-  idempotencyKeys: [],
-  consumed: 0,
-  messages: [],
-  isRefusable: false,
-  events: [],
-} as const;
 
 export function commitOf(
   host: LinkOwner,
@@ -53,7 +39,9 @@ export function commitOf(
   const messages: Message[] = [];
   for (const effect of effects) {
     if (effect.type !== 'message') continue;
-    const { key, body } = effect;
+    const { key, creates } = effect;
+    const from = shardOf(view.key, host.ports.shards);
+    const body = isOldCluster(host.ports) ? effect.body : withEnvelope(effect.body, from, creates);
     messages.push({ shard: shardOf(key, host.ports.shards), key, body });
   }
   const jobs = runnable(tree?.jobs ?? [], batch.progress);

@@ -8,6 +8,7 @@ import type {
   StateValueFrom,
 } from 'xstate';
 import type { Constants } from './constants.js';
+import type { Creation } from './values.js';
 
 /**
  * The stored state of a machine that has changed, as `migrate` receives it.
@@ -75,6 +76,8 @@ type PathsOf<Value> = string extends Value
 export interface Definition {
   readonly machine: AnyStateMachine;
   readonly migrate: Migrate | undefined;
+  /** The time after which a call of `migrate` is terminated. */
+  readonly migrateTimeoutMs: number;
   /** Names for the actor logic that no `setup()` names. */
   readonly actors: ReadonlyMap<string, AnyActorLogic>;
   /** The names of all machines of the process. `actors` includes them. */
@@ -92,12 +95,18 @@ export interface Signal {
   readonly event: AnyEventObject;
   /** The event carries a job's result, so it must not be dropped. */
   readonly isResult?: boolean;
+  readonly create?: Creation | undefined;
 }
 
 /** Work that a step asks for. It takes place only if the step is committed. */
 export type Effect =
   | { readonly type: 'action'; readonly run: () => void }
-  | { readonly type: 'message'; readonly key: string; readonly body: string }
+  | {
+      readonly type: 'message';
+      readonly key: string;
+      readonly body: string;
+      readonly creates: boolean;
+    }
   /** A plain action has subscribed to an actor. The subscription ends if the step is undone. */
   | { readonly type: 'subscription'; readonly undo: () => void }
   | LocalEvent;
@@ -143,8 +152,6 @@ export const FAILED = '#failed';
 export const SUSPENDED = '#suspended';
 /** An instance in backoff has this path in addition to the paths of its states. */
 export const RETRYING = '#retrying';
-/** The path of an instance whose initial plain actions are running. Queries omit it. */
-export const CREATING = '#creating';
 
 /** The paths under which the store counts and lists the instances in a state. */
 export function indexPathsOf(value: StateValue, prefix: string | false): readonly string[] {

@@ -10,8 +10,9 @@ import { loadTree, saveTree } from './xstate/record.js';
 
 export interface DraftOptions extends TreeOptions {
   readonly maxRecordBytes: number;
-  /** The keys of the instances that must receive no further messages. */
-  fullInboxes(): readonly string[];
+  /** The keys of the instances to which a step must send no message. */
+  fullInboxes(hasCaller: boolean): readonly string[];
+  isOldCluster?(): boolean;
 }
 
 /**
@@ -48,6 +49,8 @@ export class Draft {
   readonly mode: ActionMode;
   /** The output of a job that the mode `detect` has found storable. It needs no further trial. */
   storable: Signal | undefined;
+  /** Whether a caller receives the error of the next step, so that a refusal blocks nothing. */
+  hasCaller = false;
   readonly #options: DraftOptions;
   readonly #view: View;
   /** A rollback needs the state after every step. Otherwise a failed step throws. */
@@ -101,7 +104,7 @@ export class Draft {
     // Plain actions must not run in a step whose outcome will be refused.
     if (this.mode === 'run' && what !== CREATION) {
       const isUnchecked = output !== undefined && output !== this.storable;
-      const needsTrial = isUnchecked || this.#options.fullInboxes().length > 0;
+      const needsTrial = isUnchecked || this.#options.fullInboxes(this.hasCaller).length > 0;
       const trial = needsTrial ? this.#trial(what, run) : undefined;
       if (trial?.isBackpressure || (isUnchecked && trial?.isUnstorable)) return trial;
     }
@@ -147,12 +150,17 @@ export class Draft {
     const { observers: _, ...options } = this.#options;
     const copy = new Draft(options, this.#view, undefined, 'postpone', true);
     copy.#saved = this.#saved;
+    copy.hasCaller = this.hasCaller;
     return copy.step(what, run);
   }
 
   #checkRecipients(effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (effect.type !== 'message' || !this.#options.fullInboxes().includes(effect.key)) continue;
+      if (effect.type !== 'message') continue;
+      if (effect.creates && this.#options.isOldCluster?.()) {
+        throw new Error(`a message cannot create ${effect.key} until all servers are upgraded`);
+      }
+      if (!this.#options.fullInboxes(this.hasCaller).includes(effect.key)) continue;
       throw new InboxFull(
         `${effect.key} is failing, and has too many undelivered messages; ` +
           'call retry(), skip() or delete() on that instance',

@@ -10,7 +10,7 @@ import { ensure, type RequestOrigin } from '../../store/remote/request-check.js'
 import type { SharedContent } from '../../store/remote/shared-store.js';
 import { progressOf } from './progress.js';
 
-const { DELIVER, DEPLOYS_KEY, shardOf } = protocol;
+const { DEPLOYS_KEY, shardOf } = protocol;
 
 type Fields = Partial<
   protocol.RequestOf<typeof protocol.COMMIT> &
@@ -48,8 +48,7 @@ export const DURABLE_CONTENT: SharedContent = {
       const isOwn = host.slice(0, host.lastIndexOf(' ') + 1) === `${origin.address} `;
       ensure(isOwn && /^[ -~]{1,128}$/.test(host), "another client's name");
     }
-    const carriesMessages = operation.code === DELIVER.code || delivered.length > 0;
-    ensure(!(carriesMessages && isCaller(origin.address)), 'a delivery by a call-only client');
+    ensure(delivered.length === 0 || !isCaller(origin.address), 'a receipt by a call-only client');
     checkFields(fields, origin);
     ensure(hasValidHeader(fields.record ?? ''), 'a record with an invalid header');
   },

@@ -5,6 +5,7 @@ import type {
   AnyStateMachine,
   EmittedFrom,
   EventFromLogic,
+  InputFrom,
   Observer,
   OutputFrom,
   SnapshotFrom,
@@ -34,7 +35,7 @@ import {
   notFound,
   unhandledFailure,
 } from './instance-errors.js';
-import { checkEvent, checkName } from './options.js';
+import { checkEvent, checkedCreation, checkName } from './options.js';
 import { failureIdOf, isVisible, progressOf, stateOf, suspensionOf } from './progress.js';
 import { ADDRESS, type Address, copyOf } from './values.js';
 import { deadlineOf } from './xstate/actor-tree.js';
@@ -43,6 +44,14 @@ import { deadlineOf } from './xstate/actor-tree.js';
 export interface SendOptions extends RequestOptions {
   /** The instance ignores an event whose key is among the last 1,000 keys that it has received. */
   readonly idempotencyKey?: string;
+}
+
+/** The options of a `DurableRef.send` that may create the instance. */
+export interface SendOrCreateOptions<Input> extends SendOptions {
+  /** Creates the instance first if it does not exist, in the same commit; default false. */
+  readonly create?: undefined extends Input
+    ? boolean | { readonly input?: Input }
+    : false | { readonly input: Input };
 }
 
 /**
@@ -74,7 +83,7 @@ export interface Backend {
 }
 
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
-const SEND_OPTIONS = { ...CALL_OPTIONS, idempotencyKey: 0 };
+const SEND_OPTIONS = { ...CALL_OPTIONS, idempotencyKey: 0, create: 0 };
 
 /**
  * One instance of a machine. The handle holds no state, so it is cheap to create. A machine can
@@ -89,6 +98,8 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   /** The name of the machine. */
   readonly machine: string;
   readonly id: string;
+  /** True if this handle is the result of the `create` call that created the instance. */
+  readonly created: boolean;
   readonly [ADDRESS]: Address;
 
   // These declarations make a handle assignable to `ActorRefFrom<Machine>`. They have no values.
@@ -104,7 +115,8 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   readonly #backend: Backend;
   readonly #key: string;
 
-  constructor(backend: Backend, key: string) {
+  constructor(backend: Backend, key: string, created = false) {
+    this.created = created;
     this.machine = machineOf(key);
     this.id = idOf(key);
     this[ADDRESS] = { key, actor: 0 };
@@ -116,16 +128,18 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    * Sends an event, and resolves with the resulting snapshot once a majority has stored it. Rejects
    * with `STEP_FAILED` if the machine throws; the instance is then unchanged.
    */
-  send(event: EventFromLogic<Machine>, options?: SendOptions): Promise<SnapshotFrom<Machine>> {
+  send(
+    event: EventFromLogic<Machine>,
+    options?: SendOrCreateOptions<InputFrom<Machine>>,
+  ): Promise<SnapshotFrom<Machine>> {
     return call(this.#backend, this.#key, options, () => {
       if (options !== undefined) warnOfUnknownOptions('send', options, SEND_OPTIONS);
       checkEvent(event);
       this.#backend.assertCapacity();
-      const request = { type: 'send', event: copyOf(event) } as const;
       const idempotencyKey = options?.idempotencyKey;
-      if (idempotencyKey === undefined) return request;
-      checkName('an idempotency key', idempotencyKey);
-      return { ...request, idempotencyKey };
+      if (idempotencyKey !== undefined) checkName('an idempotency key', idempotencyKey);
+      const create = checkedCreation(options?.create);
+      return { type: 'send', event: copyOf(event), idempotencyKey, create };
     });
   }
 
@@ -167,7 +181,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   async skip(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
     warnOfUnknownOptions('skip', options, CALL_OPTIONS);
     const { record } = await this.#read(options);
-    if (stateOf(record) === '') {
+    if (stateOf(record) === '' && progressOf(record).pending[0]?.type !== 'message') {
       const message = `${this.#key} has no state without its creation; call retry() or delete()`;
       throw instanceError(this.#key, 'USAGE', message);
     }

@@ -277,6 +277,7 @@ export class Host implements InstanceOwner {
       leaseMs: this.leaseMs,
       maxAttempts: this.#settings.maxAttempts,
       fullInboxes: this.#fullInboxes,
+      isOldCluster: this.#isOldCluster,
       repeatActions: this.#settings.repeatActions,
       maxRecordBytes: this.#settings.maxRecordBytes,
       expireAfterMs: this.#settings.expireAfterMs.get(machineOf(key)) ?? Infinity,
@@ -303,10 +304,23 @@ export class Host implements InstanceOwner {
     });
   };
 
-  readonly #fullInboxes = (): readonly string[] => {
+  /** Work without a caller would have to wait, so it ignores the limit until the store is full. */
+  readonly #fullInboxes = (hasCaller: boolean): readonly string[] => {
     const { links } = this;
-    return links.some(({ full }) => full.length > 0) ? links.flatMap(({ full }) => full) : [];
+    const applies = links.some(({ full }) => full.length > 0) && (hasCaller || this.#isStoreFull);
+    return applies ? links.flatMap(({ full }) => full) : [];
   };
+
+  get #isStoreFull(): boolean {
+    try {
+      this.ports.assertCapacity?.();
+      return false;
+    } catch {
+      return true;
+    }
+  }
+
+  readonly #isOldCluster = (): boolean => isOldCluster(this.ports);
 
   readonly #randomName = (): string => {
     const { loop } = this.ports;

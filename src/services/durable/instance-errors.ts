@@ -36,8 +36,10 @@ export function unhandledFailure(key: string, snapshot: AnyMachineSnapshot): Con
   return instanceError(key, 'INSTANCE_FAILED', `${problem}; ${advice}`, { cause });
 }
 
-export function suspended(key: string, reason: string): ConclaveError {
-  const message = `${key} is suspended until you call retry() or skip(): ${reason}`;
+/** An instance cannot continue without its creation or its migration, so neither is skippable. */
+export function suspended(key: string, reason: string, isSkippable = true): ConclaveError {
+  const other = isSkippable ? 'skip()' : 'delete()';
+  const message = `${key} is suspended until you call retry() or ${other}: ${reason}`;
   return instanceError(key, 'SUSPENDED', message);
 }
 
@@ -62,7 +64,7 @@ export function messageDropped(key: string): ConclaveError {
   return instanceError(key, 'NOT_FOUND', message);
 }
 
-export function eventLost(key: string): ConclaveError {
+export function eventLost(key: string, advice: string): ConclaveError {
   const problem = `${key} cannot restore a waiting event that is too large or not storable`;
-  return instanceError(key, 'NOT_FOUND', `${problem}; send the event again`);
+  return instanceError(key, 'NOT_FOUND', `${problem}; ${advice}`);
 }

@@ -6,6 +6,7 @@
 
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { ignoresMessages, withKeys } from '../../../actors/durable/durable-machine.js';
+import { isTruncated } from '../../../actors/durable/messages.js';
 import {
   awaitsWorker,
   COMMIT,
@@ -80,6 +81,10 @@ export class Instance implements Tenant {
   #tree: ActorTree | undefined;
   /** A copy of the committed tree, which jobs read while there is no `#tree`. */
   #copy: { readonly version: number; readonly tree: ActorTree } | undefined;
+  /** The view has the messages that were sent up to this time. A later timer needs a flush. */
+  #settledMicros = 0;
+  /** The newest version that arrived without its notice, whose events are still to come; or 0. */
+  #unnoticedVersion = 0;
   #calls: Call[] = [];
   readonly #updates: Update[] = [];
   readonly #subscribers = new Set<Subscriber>();
@@ -175,14 +180,7 @@ export class Instance implements Tenant {
       else this.#onClosed?.();
       return;
     }
-    for (const update of this.#updates.splice(0)) {
-      if (update.cause === 'abandoned') {
-        const request = { type: 'abandoned', version: update.view.version } as const;
-        this.#calls.unshift({ request, done: () => {} });
-      }
-      if (update.cause !== 'notice') this.#wake();
-      this.#adopt(update.view, update.term, update.events);
-    }
+    this.#takeUpdates(Infinity);
     // The shard notifies the owner without a watch.
     const { isOwner = false, isActive = false } = this.#jobs ?? {};
     const wantsWatch = this.#subscribers.size > 0 || (isActive && !isOwner);
@@ -194,6 +192,23 @@ export class Instance implements Tenant {
     else {
       this.#activity = 'idle';
       if (!isTenant) this.#host.idle(this);
+    }
+  }
+
+  #takeUpdates(belowVersion: number): void {
+    if (this.#updates.length === 0) return;
+    for (const update of this.#updates.splice(0)) {
+      const { view, cause } = update;
+      if (view.version >= belowVersion) {
+        this.#updates.push(update);
+        continue;
+      }
+      if (cause === 'abandoned') {
+        this.#calls.unshift({ request: { type: cause, version: view.version }, done: () => {} });
+      }
+      if (cause !== 'notice') this.#wake();
+      this.#adopt(view, update.term, update.events);
+      if (view.version >= this.#unnoticedVersion) this.#unnoticedVersion = 0;
     }
   }
 
@@ -228,13 +243,19 @@ export class Instance implements Tenant {
     const isOld = isOldCluster(this.#host.ports);
     const requests = calls.map(({ request }) => request);
     const mode = isOld ? 'postpone' : 'detect';
+    const settledMicros = isOld || this.#host.isClosed ? Infinity : this.#settledMicros;
     let batch: Batch;
     try {
-      batch = Batch.run(this.#options, this.#view, this.#tree, requests, mode);
+      batch = Batch.run(this.#options, this.#view, this.#tree, requests, mode, settledMicros);
     } catch (error) {
       // A remote client may have stored a malformed step or message. This process must survive it.
       this.#tree = undefined;
       this.#fail(calls, loadFailure(this.key, error));
+      return;
+    }
+    if (batch.needsFlush) {
+      this.#tree = batch.draft.tree;
+      this.#flush(calls, conflicts);
       return;
     }
     const isCurrent = isFresh || calls.every(isWake);
@@ -251,6 +272,19 @@ export class Instance implements Tenant {
     if (batch.record !== undefined) this.#commit(batch, calls, conflicts, beforeMicros);
     else if (isCurrent) this.#finish(batch, calls);
     else this.#verify(batch, calls);
+  }
+
+  /** Fetches the messages that may precede the timers that are due. */
+  #flush(calls: Call[], conflicts: number): void {
+    this.#link.flush.upTo(this.#view.nowMicros, () => {
+      const { term } = this.#link;
+      this.#link.request(READ, { host: this.#host.name, key: this.key }, (view) => {
+        if (view instanceof ConclaveError) return this.#fail(calls, view);
+        this.#adopt(view, term);
+        this.#settledMicros = this.#view.nowMicros;
+        this.#run(calls, true, conflicts);
+      });
+    });
   }
 
   #requeue(calls: readonly Call[]): void {
@@ -316,10 +350,7 @@ export class Instance implements Tenant {
         // The first copy may have stored the events, and another host may have taken them since.
         this.#run(wasResent ? this.#keepOnly(calls, isIdempotent) : calls, true, conflicts + 1);
       } else if (token !== undefined) this.#runActions(batch, calls, reply);
-      else {
-        this.#committed(batch, commit, reply, term);
-        this.#finish(batch, calls);
-      }
+      else this.#complete(batch, calls, commit, reply, term);
     });
   }
 
@@ -338,8 +369,7 @@ export class Instance implements Tenant {
         if (reply instanceof ConclaveError) return this.#fail([...calls, ...untaken], reply);
         if (reply.status === 'done') {
           this.#requeue(untaken);
-          this.#committed(batch, commit, reply, term);
-          return this.#finish(batch, calls);
+          return this.#complete(batch, calls, commit, reply, term);
         }
         const view = reply.views[0] as View;
         if (tokenOf(view.record) === token) return unlock(view.version);
@@ -385,11 +415,37 @@ export class Instance implements Tenant {
     else this.#link.request(COMMIT_BEFORE, { ...commit, beforeMicros }, replied, renews);
   }
 
+  /** The jobs must first receive the events of the earlier commits of other hosts. */
+  #complete(
+    batch: Batch,
+    calls: Call[],
+    commit: Commit,
+    reply: ReplyOf<typeof COMMIT>,
+    term: number,
+  ): void {
+    const complete = (): void => {
+      this.#committed(batch, commit, reply, term);
+      this.#finish(batch, calls);
+    };
+    const mayLackEvents = this.#jobs?.isOwner
+      ? this.#unnoticedVersion > 0
+      : reply.isOwner && commit.jobs === 'kept';
+    if (!mayLackEvents || commit.events.length === 0) complete();
+    else {
+      this.#link.fetchNotices(() => {
+        if (!this.#host.isClosed) this.#takeUpdates(reply.version);
+        this.#unnoticedVersion = 0;
+        complete();
+      });
+    }
+  }
+
   #committed(batch: Batch, commit: Commit, reply: ReplyOf<typeof COMMIT>, term: number): void {
     const { record, jobs } = commit;
     const { version, nowMicros, isOwner } = reply;
     const { tree, effects, snapshots } = batch.draft;
     const { inbox, idempotencyKeys } = this.#view;
+    if (batch.consumed > 0 && isTruncated(inbox)) this.#settledMicros = 0;
     this.#view = {
       key: this.key,
       version,
@@ -401,7 +457,7 @@ export class Instance implements Tenant {
       inbox: record === '' || ignoresMessages(commit) ? NONE : inbox.slice(batch.consumed),
     };
     // A creation that fails or is skipped may have received messages.
-    if (reply.views.some((it) => it.inbox.length > 0 && stateOf(it.record) === '')) {
+    if (reply.views.some((it) => it.inbox.length > batch.consumed && stateOf(it.record) === '')) {
       this.#host.ports.onError(messageDropped(this.key));
     }
     this.#tree = tree;
@@ -431,6 +487,10 @@ export class Instance implements Tenant {
     const areJobsNew = encodedEvents[0] === UNSTARTED;
     const known = this.#view;
     const isNewer = view.version > known.version;
+    if (view.version >= known.version) {
+      this.#settledMicros = Math.max(this.#settledMicros, this.#link.flush.settledMicros(view));
+      if (isNewer || (view.isOwner && !this.#jobs?.isOwner)) this.#unnoticedVersion = view.version;
+    }
     if (isNewer) {
       this.#view = view;
       this.#tree = undefined;

@@ -3,10 +3,16 @@
  * hang or crash its process, so the store counts each attempt first. An instance that cannot be
  * loaded is suspended until a host loads it. The commits here change only the record's header.
  */
-import { COMMIT, machineOf, shardOf, type View } from '../../../actors/durable/protocol.js';
+import {
+  COMMIT,
+  machineOf,
+  PLAIN_COMMIT,
+  shardOf,
+  type View,
+} from '../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Request, Result } from './batch.js';
-import { type Commit, PLAIN_COMMIT } from './commit.js';
+import type { Commit } from './commit.js';
 import type { Definition } from './definition.js';
 import { loadFailure, suspended } from './instance-errors.js';
 import type { HostSettings } from './ports.js';
@@ -86,7 +92,7 @@ export class LoadGuard {
     if (attempts > attemptsMax) {
       const error = `${attemptsMax} processes stopped or hung during its migration; fix 'migrate'`;
       const fatal = { ...(progressOf(view.record).loading as Loading), error, isFatal: true };
-      this.#release(view, fatal, suspended(key, error), done);
+      this.#release(view, fatal, suspended(key, error, false), done);
       return;
     }
     this.#store(view, loading, 'kept', done, (counted) => {

@@ -5,6 +5,7 @@ import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import type { NamesOf } from '../../runtime/support/misspelt.js';
 import type { Migrate } from './definition.js';
 import type { HostSettings } from './ports.js';
+import { type Creation, copyOf } from './values.js';
 import { catalogOf, constantsOf, isMachine, machinesIn } from './xstate/internals.js';
 import { checkXState } from './xstate/probe.js';
 
@@ -71,6 +72,7 @@ export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
 /** The longest machine name, id and idempotency key, in characters. */
 const NAME_LENGTH_MAX = 256;
 export const ATTEMPTS_MAX = 100;
+const MIGRATE_TIMEOUT_MS_MIN = 1_000;
 const MIB = 1024 * 1024;
 
 /** Throws `USAGE`. */
@@ -113,6 +115,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
     typeof expireAfterMs === 'number'
       ? Object.fromEntries(entries.map(([name]) => [name, expireAfterMs]))
       : expireAfterMs;
+  const leaseMs = integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000);
   return {
     definitions: new Map(
       entries.map(([name, machine]) => [
@@ -123,6 +126,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
           machines: Object.keys(machines),
           constants,
           migrate: migrations.get(name),
+          migrateTimeoutMs: Math.max(MIGRATE_TIMEOUT_MS_MIN, Math.ceil(leaseMs / 2)),
         },
       ]),
     ),
@@ -131,7 +135,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
     }),
     concurrency: concurrencyOf(options.concurrency ?? {}, actors),
     upgradesPerSecond: integer('upgradesPerSecond', options.upgradesPerSecond ?? 1_000, 1, 100_000),
-    leaseMs: integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000),
+    leaseMs,
     maxAttempts: integer('maxAttempts', options.maxAttempts ?? 5, 1, ATTEMPTS_MAX),
     repeatActions,
     cacheSize: integer('cacheSize', options.cacheSize ?? 10_000, 0, 10_000_000),
@@ -197,6 +201,16 @@ export function checkedKey(machine: string, id: string): string {
   checkMachineName(machine);
   checkName('an id', id);
   return keyOf(machine, id);
+}
+
+/** Returns a copy of the option `create`. Throws `USAGE`. */
+export function checkedCreation(create: unknown): Creation | undefined {
+  if (create === undefined || create === false) return undefined;
+  const isObject = typeof create === 'object' && create !== null;
+  if (create === true || (isObject && Object.keys(create).every((it) => it === 'input'))) {
+    return { input: copyOf((create as Creation).input) };
+  }
+  throw usage("the option 'create' must be true, or hold the machine's input: { input }");
 }
 
 export function checkEvent(event: unknown): asserts event is AnyEventObject {

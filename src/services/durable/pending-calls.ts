@@ -2,15 +2,26 @@
 import type { AnyEventObject } from 'xstate';
 import type { Signal } from './definition.js';
 import type { PendingCall } from './progress.js';
-import { decode, encode } from './values.js';
+import { type Creation, decode, encode } from './values.js';
 import type { ActorTree } from './xstate/actor-tree.js';
 import { rejectionOf } from './xstate/jobs.js';
 
 /** A request that makes the machine take a step. */
 export type StepRequest =
   | { readonly type: 'create'; readonly input: unknown }
-  | { readonly type: 'send'; readonly event: AnyEventObject; readonly idempotencyKey?: string }
+  | {
+      readonly type: 'send';
+      readonly event: AnyEventObject;
+      readonly idempotencyKey?: string | undefined;
+      readonly create?: Creation | undefined;
+    }
   | { readonly type: 'signal'; readonly signal: Signal };
+
+/** Undefined unless the request creates a missing instance. */
+export function creationOf(request: StepRequest): Creation | undefined {
+  if (request.type === 'create') return request;
+  return request.type === 'send' ? request.create : request.signal.create;
+}
 
 export function encodeCall(tree: ActorTree, request: StepRequest, bytesMax: number): PendingCall {
   const result = request.type === 'signal' && request.signal.isResult ? request.signal : undefined;

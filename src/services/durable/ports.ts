@@ -14,6 +14,8 @@ export interface HostPorts {
   /** Sends a request to a shard and retries until it has a reply. A command executes once. */
   request(shard: number, kind: 'once' | 'read', bytes: Uint8Array, done: Done): void;
   clusterVersion(): number;
+  /** Throws while the replicas refuse writes that add data. */
+  readonly assertCapacity?: () => void;
   /** Whether a newer host in this process takes the machine's work; see `reloads.ts`. */
   readonly isSuperseded?: ((machine: string) => boolean) | undefined;
   /** See `Job.start`. */

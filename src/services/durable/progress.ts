@@ -3,8 +3,14 @@
  * Most records have no header. A header needs cluster version 3.
  */
 import type { StateValue } from 'xstate';
-import { HEADER, HEADERS, type View } from '../../../actors/durable/protocol.js';
-import { CREATING, FAILED, indexPathsOf, RETRYING, SUSPENDED } from './definition.js';
+import {
+  CREATING,
+  HEADER,
+  HEADERS,
+  PLACEHOLDER,
+  type View,
+} from '../../../actors/durable/protocol.js';
+import { FAILED, indexPathsOf, RETRYING, SUSPENDED } from './definition.js';
 import type { Recovery } from './recovery.js';
 import { decode, encode } from './values.js';
 
@@ -70,6 +76,8 @@ export interface Progress {
   readonly pending: readonly PendingStep[];
   /** The number of failed attempts at the first pending step. */
   readonly attempts: number;
+  /** `retry()` has ended a suspension, so one more failure of that step restores it. */
+  readonly isLastAttempt?: boolean;
   readonly hold?: Hold | undefined;
   readonly recovery?: Recovery | undefined;
   readonly loading?: Loading | undefined;
@@ -97,7 +105,7 @@ export function recordOf(progress: Progress, state: string): string {
 }
 
 export function progressOf(record: string): Progress {
-  if (!record.startsWith(HEADER)) return NO_PROGRESS;
+  if (!record.startsWith(HEADER) || record === PLACEHOLDER) return NO_PROGRESS;
   return decode(record.slice(PROGRESS_AT, headerLengthOf(record))) as Progress;
 }
 

@@ -1,8 +1,8 @@
 /** The queries over all instances of a machine: counts, lists, and the dry run of a deploy. */
-import { COUNT, isInState, LIST, type View } from '../../../actors/durable/protocol.js';
+import { COUNT, CREATING, isInState, LIST, type View } from '../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
-import { CREATING, FAILED, RETRYING, SUSPENDED } from './definition.js';
+import { FAILED, RETRYING, SUSPENDED } from './definition.js';
 import { Draft } from './draft.js';
 import { type Backend, query } from './durable-ref.js';
 import type { Host } from './host.js';

@@ -1,13 +1,15 @@
 /** The functions that a machine's own code may call. */
 import type { ActorRef, AnyEventObject, EventObject, Snapshot } from 'xstate';
 import { usage } from '../../runtime/support/errors.js';
+import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { SHUTDOWN } from './definition.js';
-import { checkedKey } from './options.js';
+import { checkedCreation, checkedKey } from './options.js';
 import { referenceTo } from './xstate/actor-tree.js';
 
 /**
  * A reference to another instance. Use it as the target of `sendTo`, keep it in the context, or put
- * it in an event. The instance receives each event exactly once, in the order of sending.
+ * it in an event. The instance receives each event exactly once, in the order of sending. With
+ * the option `create`, an event first creates the instance if it does not exist.
  *
  * @example
  * const credit = sendTo(
@@ -18,9 +20,12 @@ import { referenceTo } from './xstate/actor-tree.js';
 export function instanceRef<Event extends EventObject = AnyEventObject>(
   machine: string,
   id: string,
+  options: { readonly create?: boolean | { readonly input?: unknown } } = {},
 ): ActorRef<Snapshot<unknown>, Event> {
   const key = checkedKey(machine, id);
-  const reference = referenceTo({ key, actor: 0 }, () => {
+  refuseMisspelt('instanceRef', options, { create: 0 });
+  const create = checkedCreation(options.create);
+  const reference = referenceTo({ key, actor: 0, ...(create && { create }) }, () => {
     throw usage(`cannot call send() on a reference to ${key}; use the action sendTo`);
   });
   return reference as unknown as ActorRef<Snapshot<unknown>, Event>;

@@ -21,6 +21,7 @@ import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { failure } from '../../store/clients/base-client.js';
 import { messageDropped } from './instance-errors.js';
+import { OutboxFlush } from './outbox-flush.js';
 import { type HostPorts, isOldCluster } from './ports.js';
 
 /** A host sends this many heartbeats during one lease. */
@@ -64,6 +65,7 @@ export class ShardLink {
   term = 0;
   /** The shard's failing instances whose inboxes were full at the last heartbeat. */
   full: readonly string[] = [];
+  readonly flush: OutboxFlush;
   readonly #host: LinkOwner;
   readonly #shard: number;
   /** When the host stops relying on its lease, by the local clock. 0 without a lease. */
@@ -75,6 +77,7 @@ export class ShardLink {
   /** Whether the last `SYNC` failed. Its claims may then be waiting as notices. */
   #hasFailed = false;
   #wantsSync = false;
+  readonly #syncWaiters: (() => void)[] = [];
   /** Whether the last `SYNC` left due work unclaimed because the host had no capacity. */
   #isStarved = false;
   #timer: Timer | undefined;
@@ -83,6 +86,7 @@ export class ShardLink {
   constructor(host: LinkOwner, shard: number) {
     this.#host = host;
     this.#shard = shard;
+    this.flush = new OutboxFlush(host, shard);
   }
 
   get hasLease(): boolean {
@@ -137,6 +141,13 @@ export class ShardLink {
     }
   }
 
+  /** Calls `done` once the host has all notices that the shard holds now, or is closed. */
+  fetchNotices(done: () => void): void {
+    this.#syncWaiters.push(done);
+    if (this.#host.isClosed) this.close();
+    else this.sync();
+  }
+
   sync(): void {
     const { name, leaseMs, claimedMachines: machines, freeCapacity, isClosed } = this.#host;
     this.#wantsSync = this.#isSyncing;
@@ -144,6 +155,7 @@ export class ShardLink {
     this.#isSyncing = true;
     this.checkLease();
     const { term } = this;
+    const waiters = this.#syncWaiters.length;
     const claimsMax = Math.min(CLAIMS_MAX, freeCapacity);
     const request = {
       ...{ host: name, leaseMicros: 1000 * leaseMs, machines, claimsMax },
@@ -152,7 +164,10 @@ export class ShardLink {
     const done = (reply: SyncReply | ConclaveError): void => {
       const hasFailed = reply instanceof ConclaveError || this.#host.isClosed;
       this.#hasFailed = hasFailed;
-      if (!hasFailed) this.#synced(reply, term);
+      if (!hasFailed) {
+        this.#synced(reply, term);
+        for (const waiter of this.#syncWaiters.splice(0, waiters)) waiter();
+      }
       this.#isSyncing = false;
       if (hasFailed) return;
       const isStarved = claimsMax === 0 && reply.dueInMicros === 0;
@@ -171,7 +186,18 @@ export class ShardLink {
   }
 
   close(): void {
-    this.#host.ports.loop.cancel(this.#timer);
+    const { loop } = this.#host.ports;
+    loop.cancel(this.#timer);
+    for (const waiter of this.#syncWaiters.splice(0)) loop.gather(waiter);
+  }
+
+  /** Reports the next sequence number, or undefined if the destination has accepted nothing. */
+  deliver(transfer: Transfer, done: (next: number | undefined) => void): void {
+    this.#host.link(transfer.to).request(DELIVER, transfer, (reply) => {
+      if (reply instanceof ConclaveError || reply.next <= transfer.first) return done(undefined);
+      for (const key of reply.missing) this.#host.ports.onError(messageDropped(key));
+      done(reply.next);
+    });
   }
 
   get #nowMs(): number {
@@ -214,12 +240,11 @@ export class ShardLink {
 
   /** If the delivery fails, the shard offers the messages again after a lease. */
   #carry(transfer: Transfer): void {
-    const { to, first } = transfer;
+    const { to } = transfer;
     const destination = this.#host.link(to);
-    destination.request(DELIVER, transfer, (reply) => {
-      if (reply instanceof ConclaveError || reply.next <= first) return;
-      for (const key of reply.missing) this.#host.ports.onError(messageDropped(key));
-      this.#delivered.push({ to, next: reply.next });
+    this.deliver(transfer, (next) => {
+      if (next === undefined) return;
+      this.#delivered.push({ to, next });
       this.sync();
       if (destination !== this) destination.sync();
     });

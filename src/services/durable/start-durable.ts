@@ -196,6 +196,7 @@ export class Durable<M extends Machines = Machines> {
         client.shard(shard).requestWithin(kind, bytes, undefined, done);
       },
       clusterVersion: () => store.clusterVersion(),
+      assertCapacity: store.assertCapacity,
       startJob: (job, checkLease) => job.start(checkLease),
       onError: errorReporter(onError, () => health),
     };
@@ -232,20 +233,24 @@ export class Durable<M extends Machines = Machines> {
     store.onClose({ beforeHandOver: endLeases, afterHandOver: () => visualizer?.close() });
   }
 
-  /** Creates an instance and resolves once it is stored. An existing instance stays as it is. */
+  /**
+   * Creates an instance and resolves once it is stored. An existing instance stays as it is, and
+   * `created` is then false.
+   */
   async create<Name extends keyof M & string>(
     machine: Name,
     id: string,
     ...[options]: CreateArguments<M[Name]>
   ): Promise<DurableRef<M[Name]>> {
-    const ref = this.get(machine, id);
+    this.#checkMachine(machine);
+    const key = checkedKey(machine, id);
     const given = options as (RequestOptions & { readonly input?: unknown }) | undefined;
     warnOfUnknownOptions('create', given, { ...CALL_OPTIONS, input: 0 });
-    await call(this.#backend, checkedKey(machine, id), given, () => {
+    const snapshot = await call(this.#backend, key, given, () => {
       this.#backend.assertCapacity();
       return { type: 'create', input: copyOf(given?.input) };
     });
-    return ref;
+    return new DurableRef(this.#backend, key, snapshot !== undefined);
   }
 
   /** Returns the handle of an instance. Calls to a missing instance reject with `NOT_FOUND`. */

@@ -11,6 +11,7 @@ import {
   COUNT,
   DEPLOYS_KEY,
   LIST,
+  PLAIN_COMMIT,
   READ,
   shardOf,
   type View,
@@ -19,7 +20,6 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
-import { PLAIN_COMMIT } from './commit.js';
 import { SUSPENDED } from './definition.js';
 import { type Backend, query } from './durable-ref.js';
 import { closedError } from './instance-errors.js';

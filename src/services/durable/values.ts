@@ -13,6 +13,12 @@ export interface Address {
   readonly actor: number;
   /** Set for a child, because a new instance with the same key reuses the numbers. */
   readonly incarnation?: string;
+  readonly create?: Creation;
+}
+
+/** Lets an event create its recipient, if that instance does not exist. */
+export interface Creation {
+  readonly input?: unknown;
 }
 
 /** The property that holds the `Address` of an actor, or of a reference to an instance. */
@@ -236,7 +242,7 @@ class Flattener extends Copier {
   protected replace(value: unknown, place: string): unknown {
     const options = this.#options;
     const address = addressOf(value);
-    if (address !== undefined) return { [MARK]: { ...this.#shorten(address) } };
+    if (address !== undefined) return { [MARK]: this.copy({ ...this.#shorten(address) }, place) };
     const name = options.constants.nameOf(value);
     if (name !== undefined) return { [MARK]: 'constant', name };
     if (typeof value === 'symbol' && Symbol.keyFor(value) !== undefined) {
@@ -363,7 +369,7 @@ function addedPropertyOf(value: object): string | symbol | undefined {
 function revived(stored: Fields, options: ReviveOptions, copier: Copier): unknown {
   const { [MARK]: type, name, data } = stored;
   if (type === undefined) return stored;
-  if (typeof type === 'object') return options.resolve(type as Partial<Address>);
+  if (typeof type === 'object') return options.resolve(copier.copy(type) as Partial<Address>);
   const constant = name === undefined ? undefined : options.constants.get(name as string);
   const { prototype } = (constant ?? {}) as Class;
   switch (type) {

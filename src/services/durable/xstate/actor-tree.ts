@@ -12,6 +12,7 @@ import {
   type Subscription,
   toObserver,
 } from 'xstate';
+import { payloadOf } from '../../../../actors/durable/messages.js';
 import { idOf } from '../../../../actors/durable/protocol.js';
 import type { Constants } from '../constants.js';
 import type { Definition, Effect, Job, LocalEvent, Signal } from '../definition.js';
@@ -77,6 +78,14 @@ export interface Timer {
   /** The time of the commit that added the timer. It is undefined until that commit. */
   startMicros: number | undefined;
 }
+
+type StoredMessage = readonly [
+  to: number,
+  event: AnyEventObject,
+  incarnation: string | undefined,
+  sender?: string,
+  input?: unknown,
+];
 
 /** The built-in actions that change only the actor tree. */
 const TREE_ACTIONS = new Set(
@@ -184,9 +193,14 @@ export class ActorTree {
     this.#deliver(this.root, rebind(event, this.resolve));
   }
 
+  /** Starts with the input of a message that creates its recipient. */
+  startFor(body: string): void {
+    this.start((this.#decode(payloadOf(body)) as StoredMessage)[4]);
+  }
+
   /** Handles a message from an inbox. */
   receive(body: string): void {
-    const [to, event, incarnation] = this.#decode(body) as [number, AnyEventObject, string?];
+    const [to, event, incarnation] = this.#decode(payloadOf(body)) as StoredMessage;
     this.signal({ incarnation, to, event });
   }
 
@@ -501,10 +515,17 @@ export class ActorTree {
       this.afterCommit(() => target.send(event));
     } else if (!this.#isStepping) {
       const incarnation = isLocal ? this.incarnation : address.incarnation;
-      this.options.post(address.key, { incarnation, to: address.actor, event });
+      this.options.post(address.key, {
+        incarnation,
+        to: address.actor,
+        event,
+        create: address.create,
+      });
     } else if (!isLocal) {
-      const body = encode(this.flattener()([address.actor, event, address.incarnation]));
-      this.#effects.push({ type: 'message', key: address.key, body });
+      const { key, actor, incarnation, create } = address;
+      const message: StoredMessage = [actor, event, incarnation, this.options.key, create?.input];
+      const body = encode(this.flattener()(message));
+      this.#effects.push({ type: 'message', key, body, creates: create !== undefined });
     } else if (++this.#microsteps <= MICROSTEPS_MAX) this.actors.get(address.actor)?._send(event);
   }
 
@@ -514,6 +535,14 @@ export class ActorTree {
 
   #idempotencyKey(job: Actor): string {
     return `${this.options.key}/${this.incarnation}/${job[ADDRESS].actor}`;
+  }
+}
+
+export function eventTypeOf(body: string): string {
+  try {
+    return (decode(payloadOf(body)) as StoredMessage)[1].type;
+  } catch {
+    return 'unreadable';
   }
 }
 

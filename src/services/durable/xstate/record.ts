@@ -275,7 +275,9 @@ export function checkLoadable({ key, definition }: TreeOptions, record: string):
   const { loading } = progress;
   const reason = suspensionOf(progress);
   const isFatal = loading?.isFatal && loading.migration === migrationOf(definition);
-  if (reason !== undefined && (isFatal || stateOf(record) === '')) throw suspended(key, reason);
+  if (reason !== undefined && (isFatal || stateOf(record) === '')) {
+    throw suspended(key, reason, false);
+  }
 }
 
 /** The facts about a record that need no machine. */

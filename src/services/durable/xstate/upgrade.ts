@@ -33,6 +33,7 @@ import {
 } from './internals.js';
 import { digestOf } from './origins.js';
 import { type SnapshotData, snapshotOf } from './snapshots.js';
+import { timedMigrate } from './timed-migrate.js';
 
 /** The timers and actors that the active states declare. A record stores them for comparison. */
 export interface Declarations {
@@ -122,7 +123,7 @@ export class Upgrade {
       return snapshot;
     }
     const input = { id: idOf(key), path: pathOf(actor), version, value, context, problem };
-    const result = this.#guarded(actor, value, () => definition.migrate?.(input));
+    const result = this.#guarded(actor, value, () => timedMigrate(definition, input));
     if (!result) throw this.#refusal(actor, value, problem ?? `it has the version ${version}`);
     if (result.value && result.context === undefined) {
       throw this.#refusal(actor, value, 'migrate returned no context', 'return { value, context }');
