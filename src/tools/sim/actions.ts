@@ -110,6 +110,10 @@ const PERFORM: Rows = {
   },
   lose: (action, sim) => {
     const { ppm: dropPpm } = action;
+    // A shrunk run would otherwise remove the losses that the user asks for.
+    const { choices } = sim.kernel;
+    const { filter } = choices;
+    choices.filter = filter && ((choice) => choice.source === 'loss' || filter(choice));
     forLinks(sim, action, (from, to) => sim.network.setLink(from, to, { dropPpm }));
   },
   ask: ({ request }, _, run) => {

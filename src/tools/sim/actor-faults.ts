@@ -1,6 +1,7 @@
 /** The fault classes that affect actors: crashes, pauses, clocks, timers, mailboxes and disks. */
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { millis } from './choices.js';
 import type { FaultTools } from './fault-tools.js';
 import type { Crash } from './simulated-disk.js';
 
@@ -29,12 +30,16 @@ export function crashActors(tools: FaultTools, random: Prng): void {
     for (const name of victims) {
       const actor = sim.actor(name);
       const wasAlive = actor.isAlive;
-      if (isLate && wasAlive) actor.killAfterEffects(random.below(6), crash);
+      const effects = isLate && wasAlive ? random.below(6) : undefined;
+      const downMicros = wasAlive ? random.uniform(0, restartMaxMicros) : 0;
+      const text = crash === 'power' ? 'has a power failure' : 'has a process crash';
+      if (!sim.allowsFault('crash', name, effects === undefined ? text : `soon ${text}`)) continue;
+      if (effects !== undefined) actor.killAfterEffects(effects, crash);
       // A power failure also affects dead actors, whose last writes may still be in the cache.
       else actor.kill(crash);
       if (!wasAlive) continue;
       tools.fault(fault, name);
-      tools.later(random.uniform(0, restartMaxMicros), () => tools.revive(name));
+      tools.later(downMicros, () => tools.revive(name));
     }
   });
 }
@@ -63,6 +68,7 @@ export function pauseActors(tools: FaultTools, random: Prng): void {
     });
     const duration = random.uniform(100 * MILLI, 20 * SECOND);
     for (const name of awake) {
+      if (!sim.allowsFault('pause', name, `is paused for ${millis(duration)}`)) continue;
       sim.pause(name);
       tools.fault('pause', name);
       tools.later(duration, () => sim.resume(name));
@@ -74,22 +80,28 @@ export function pauseActors(tools: FaultTools, random: Prng): void {
 /** Makes clocks run up to 5% fast or slow, and start up to an hour apart. */
 export function driftClocks(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;
-  for (const name of targets.actors) {
-    const actor = sim.actor(name);
-    actor.jumpClock(random.uniform(0, 3600) * SECOND);
-    actor.setClockRate(random.uniform(-50_000, 50_000));
-  }
+  const drift = (name: Address, jumpMicros?: number): boolean => {
+    const ratePpm = random.uniform(-50_000, 50_000);
+    const rate = `${(Math.abs(ratePpm) / 10_000).toFixed(1)}% ${ratePpm < 0 ? 'slow' : 'fast'}`;
+    const offset = jumpMicros === undefined ? '' : ` and starts ${jumpMicros / SECOND} s ahead`;
+    if (!sim.allowsFault('drift', name, `has a clock that runs ${rate}${offset}`)) return false;
+    if (jumpMicros !== undefined) sim.actor(name).jumpClock(jumpMicros);
+    sim.actor(name).setClockRate(ratePpm);
+    return true;
+  };
+  for (const name of targets.actors) drift(name, random.uniform(0, 3600) * SECOND);
   tools.repeat(random, 10 * SECOND, () => {
     const name = random.pick(targets.actors);
-    sim.actor(name).setClockRate(random.uniform(-50_000, 50_000));
-    tools.fault('clock', name);
+    if (drift(name)) tools.fault('clock', name);
   });
 }
 
 /** Makes timers fire up to 50 ms late. */
 export function delayTimers({ sim, targets }: FaultTools, random: Prng): void {
   for (const name of targets.actors) {
-    sim.actor(name).setLimits({ latenessMicrosMax: random.uniform(0, 50 * MILLI) });
+    const latenessMicrosMax = random.uniform(0, 50 * MILLI);
+    const text = `has timers that fire up to ${millis(latenessMicrosMax)} late`;
+    if (sim.allowsFault('timers', name, text)) sim.actor(name).setLimits({ latenessMicrosMax });
   }
 }
 
@@ -98,6 +110,8 @@ export function shrinkMailboxes({ sim, targets }: FaultTools, random: Prng): voi
   for (const name of targets.actors) {
     const mailboxCapacity = random.chance(1, 2) ? random.uniform(4, 256) : 65_536;
     const turnInputsMax = random.pick([1, 2, 8, 1024]);
+    const text = `queues at most ${mailboxCapacity} messages, ${turnInputsMax} per turn`;
+    if (!sim.allowsFault('mailbox', name, text)) continue;
     sim.actor(name).setLimits({ mailboxCapacity, turnInputsMax });
   }
 }
@@ -106,31 +120,30 @@ export function shrinkMailboxes({ sim, targets }: FaultTools, random: Prng): voi
 export function degradeDisks(tools: FaultTools, random: Prng): void {
   const { sim, targets } = tools;
   for (const name of targets.actors) {
-    sim.disk(name).setFaults({
+    const slow = {
       syncMicrosMin: random.uniform(100, 10 * MILLI),
       syncMicrosMean: random.uniform(1, 100 * MILLI),
       stallChance: 5000,
       stallMicros: SECOND,
+    };
+    const text = `has disk syncs of about ${millis(slow.syncMicrosMin + slow.syncMicrosMean)}`;
+    sim.disk(name).setFaults({
+      ...(sim.allowsFault('slow-disk', name, text) && slow),
       syncFailureChance: random.chance(1, 2) ? 0 : random.uniform(0, 20_000),
       writeFailureChance: random.chance(1, 2) ? 0 : random.uniform(0, 10_000),
     });
   }
-  tools.repeat(random, 15 * SECOND, () => {
+  const block = (state: string, flag: 'isFull' | 'isHung'): void => {
     const name = random.pick(targets.actors);
-    sim.disk(name).setFaults({ isFull: true });
-    tools.fault('disk full', name);
-    tools.later(random.uniform(SECOND, 20 * SECOND), () => {
-      sim.disk(name).setFaults({ isFull: false });
-    });
-  });
-  tools.repeat(random, 30 * SECOND, () => {
-    const name = random.pick(targets.actors);
-    sim.disk(name).setFaults({ isHung: true });
-    tools.fault('disk hung', name);
-    tools.later(random.uniform(SECOND, 20 * SECOND), () => {
-      sim.disk(name).setFaults({ isHung: false });
-    });
-  });
+    const micros = random.uniform(SECOND, 20 * SECOND);
+    if (!sim.allowsFault(`disk-${state}`, name, `has a ${state} disk for ${millis(micros)}`))
+      return;
+    sim.disk(name).setFaults({ [flag]: true });
+    tools.fault(`disk ${state}`, name);
+    tools.later(micros, () => sim.disk(name).setFaults({ [flag]: false }));
+  };
+  tools.repeat(random, 15 * SECOND, () => block('full', 'isFull'));
+  tools.repeat(random, 30 * SECOND, () => block('hung', 'isHung'));
   // Restart actors that a disk error killed, as a supervisor would.
   tools.repeat(random, SECOND, () => {
     for (const name of targets.actors) if (!sim.actor(name).isAlive) tools.revive(name);
@@ -148,7 +161,8 @@ export function rotDisks(tools: FaultTools, random: Prng): void {
   tools.repeat(random, 10 * SECOND, () => {
     const name = random.pick(bad);
     const actor = sim.actor(name);
-    if (!actor.isAlive || !actor.disk.rot()) return;
+    const text = 'gets a flipped bit in the synced part of its log';
+    if (!actor.isAlive || !sim.allowsFault('rot', name, text) || !actor.disk.rot()) return;
     tools.fault('rot', name);
     actor.kill(random.pick(['power', 'process'] as const));
     tools.later(random.uniform(0, SECOND), () => tools.revive(name));

@@ -27,6 +27,13 @@ const SECOND = 1_000_000;
  */
 const QUIET_PERIOD = 7;
 
+const PERMANENT_FAULTS = {
+  dead: 'goes down permanently',
+  frozen: 'is paused permanently',
+  deaf: 'permanently stops receiving messages',
+  mute: 'permanently loses all messages that it sends',
+} as const;
+
 const BEGIN: Readonly<Record<FaultClass, (tools: FaultTools, random: Prng) => void>> = {
   network: degradeLinks,
   partition: cutLinks,
@@ -67,8 +74,11 @@ export class Chaos {
     this.#quietPhase = this.#plan.below(QUIET_PERIOD);
   }
 
-  /** Chooses the fault classes and starts them. Returns the enabled classes. */
-  start(): readonly FaultClass[] {
+  /**
+   * Chooses the fault classes and starts them. Returns the enabled classes. A `variant` above 0
+   * keeps the classes, and changes all later random values of the simulation.
+   */
+  start(variant = 0): readonly FaultClass[] {
     const allowed = this.#targets.classes ?? FAULT_CLASSES;
     // Generate a random value for every class, even one that is not allowed, so that disallowing a
     // class does not change which other classes are enabled.
@@ -77,6 +87,7 @@ export class Chaos {
     const classes = FAULT_CLASSES.filter(
       (name, i) => isOn[i] && allowed.includes(name) && (name !== 'rot' || canRot),
     );
+    this.#sim.kernel.vary(variant);
     const tools = this.#tools();
     for (const name of classes) {
       this.#sim.sometimes(`chaos: ${name}`);
@@ -110,8 +121,14 @@ export class Chaos {
     const gone = [...refused, ...doomed];
     const most = Math.max(0, lossMax - gone.length);
     const count = this.#plan.below(most + 1);
-    const lost = this.#lossOrder(expendable.filter((name) => !gone.includes(name))).slice(0, count);
-    for (const name of lost) this.#lose(name, this.#plan.pick(['dead', 'frozen', 'deaf', 'mute']));
+    const lost: Address[] = [];
+    const candidates = this.#lossOrder(expendable.filter((name) => !gone.includes(name)));
+    for (const name of candidates.slice(0, count)) {
+      const how = this.#plan.pick(['dead', 'frozen', 'deaf', 'mute'] as const);
+      if (!this.#sim.allowsFault('permanent', name, PERMANENT_FAULTS[how])) continue;
+      this.#lose(name, how);
+      lost.push(name);
+    }
     this.#record('healed', '', { lost, refused, doomed });
     return [...lost, ...gone];
   }
@@ -124,7 +141,7 @@ export class Chaos {
     return [first, ...order.filter((name) => name !== first)];
   }
 
-  #lose(name: Address, how: 'dead' | 'frozen' | 'deaf' | 'mute'): void {
+  #lose(name: Address, how: keyof typeof PERMANENT_FAULTS): void {
     const { network } = this.#sim;
     if (how === 'dead') this.#sim.kill(name);
     if (how === 'frozen') this.#sim.pause(name);

@@ -274,6 +274,14 @@ export class SimDisk {
       random: this.#random,
       faults,
       segmentSizes: SEGMENT_SIZES,
+      allowsFailure: (what) => {
+        return this.#kernel.choices.allows(
+          'fault',
+          'disk-error',
+          this.#name,
+          `fails a disk ${what}`,
+        );
+      },
       misused: (what) => this.#kernel.violate('S28', what),
       ...(crc !== undefined && { crc }),
       ...(files !== undefined && { files }),

@@ -294,6 +294,7 @@ export class Incarnation {
     if (kernel.recorder === undefined) return observe === undefined ? {} : { observe };
     return {
       observe: (observation) => {
+        kernel.narrator?.step(name, observation);
         observe?.(observation);
         const { before, event, after } = observation;
         const from = before === undefined ? null : stateValue(before);

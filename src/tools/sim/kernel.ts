@@ -6,11 +6,13 @@
  * explore different interleavings. With `order: 'fifo'` they run in the order of scheduling.
  */
 
+import type { Observation } from '../../../actors/actor.js';
 import { BinaryHeap } from '../../../actors/binary-heap.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { type Prng, type Seed, stream } from '../../runtime/random/prng.js';
 import { TraceHash } from '../../runtime/trace/hash.js';
 import type { Recorder, TraceBody } from '../../runtime/trace/record.js';
+import { Choices } from './choices.js';
 
 /**
  * Limits that stop a runaway simulation. Reaching one is a violation named `watchdog.<field>`.
@@ -78,11 +80,20 @@ export interface ScheduledEvent {
  */
 export type Invariant = () => string | undefined;
 
+/** Receives the details that a story needs and a trace does not have. */
+export interface Narrator {
+  step(actor: Address, observation: Observation): void;
+  say(actor: Address, text: string): void;
+}
+
 export class Kernel {
   readonly seed: Seed;
   readonly hash = new TraceHash();
   readonly recorder: Recorder | undefined;
   readonly violations: Violation[] = [];
+  readonly choices = new Choices();
+  /** It receives steps only if the run also has a recorder. */
+  narrator: Narrator | undefined;
   /**
    * The events that are due soon. They have their own small heap, separate from the many long
    * timeouts.
@@ -93,7 +104,8 @@ export class Kernel {
   readonly #watchdogs: Watchdogs;
   readonly #invariants: { readonly name: string; readonly check: Invariant }[] = [];
   readonly #sometimes = new Map<string, number>();
-  readonly #streams = new Set<string>();
+  readonly #streams = new Map<string, Prng>();
+  #variant = 0;
   #now: Micros = 0;
   #sequence = 0;
   #steps = 0;
@@ -122,8 +134,20 @@ export class Kernel {
    */
   stream(name: string): Prng {
     if (this.#streams.has(name)) throw new Error(`the stream '${name}' is in use`);
-    this.#streams.add(name);
-    return stream(this.seed, name, this.tap(name));
+    const random = stream(this.seed, name, this.tap(name));
+    this.#streams.set(name, random);
+    this.#reseed(random);
+    return random;
+  }
+
+  /** Gives all present and future streams other values. Variant 0 changes nothing. */
+  vary(variant: number): void {
+    this.#variant = variant;
+    for (const random of this.#streams.values()) this.#reseed(random);
+  }
+
+  #reseed(random: Prng): void {
+    if (this.#variant > 0) random.seek(random.uint32(), random.uint32(), this.#variant);
   }
 
   /** Returns a callback that adds a stream's random values to the trace hash. */

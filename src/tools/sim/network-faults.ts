@@ -3,6 +3,7 @@ import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { type LinkSettings, PLAIN_LINK } from '../../runtime/router/link-settings.js';
 import { PRESETS } from '../../runtime/router/presets.js';
+import { millis } from './choices.js';
 import type { FaultTools } from './fault-tools.js';
 import type { Simulation } from './simulation.js';
 
@@ -11,6 +12,8 @@ const SECOND = 1_000_000;
 
 /** Adds loss, duplication, delay, reordering and bandwidth limits for the whole fault phase. */
 export function degradeLinks({ sim, targets }: FaultTools, random: Prng): void {
+  // Each lost or duplicated message counts as a further fault.
+  if (!sim.allowsFault('slow-network', '', 'the network delays and reorders messages')) return;
   if (random.chance(1, 5)) {
     const preset = random.pick(['labs-unreliable', 'labs-long-reordering', 'labs-chaos'] as const);
     sim.network.setAll(PRESETS[preset]);
@@ -45,9 +48,11 @@ export function cutLinks(tools: FaultTools, random: Prng): void {
   tools.repeat(random, meanMicros, () => {
     const names = random.shuffle(targets.network);
     const shape = random.pick(SHAPES);
-    CUT[shape](sim, names, random);
-    tools.fault(`partition ${shape}`);
+    const size = shape === 'split' ? random.uniform(1, Math.max(1, names.length - 1)) : 0;
     const duration = SECOND / 2 + random.exponential(random.uniform(SECOND, 10 * SECOND));
+    if (!sim.allowsFault('partition', '', 'network partition')) return;
+    CUT[shape](sim, names, size);
+    tools.fault(`partition ${shape}`);
     tools.later(Math.floor(duration), () => {
       sim.network.heal();
       tools.fault('partition healed');
@@ -57,11 +62,11 @@ export function cutLinks(tools: FaultTools, random: Prng): void {
 
 const SHAPES = ['split', 'isolated', 'one-way', 'bridge', 'ring', 'chain', 'link'] as const;
 
-type Cut = (sim: Simulation, names: readonly Address[], random: Prng) => void;
+/** `size` is the number of names on the first side of a split. */
+type Cut = (sim: Simulation, names: readonly Address[], size: number) => void;
 
 const CUT: Readonly<Record<(typeof SHAPES)[number], Cut>> = {
-  split: ({ network }, names, random) => {
-    const size = random.uniform(1, Math.max(1, names.length - 1));
+  split: ({ network }, names, size) => {
     network.partition([names.slice(0, size), names.slice(size)]);
   },
   isolated: ({ network }, [first = '']) => network.disconnect(first),
@@ -102,7 +107,10 @@ export function clogLinks(tools: FaultTools, random: Prng): void {
   const meanMicros = random.uniform(1, 5 * SECOND);
   tools.repeat(random, 3 * SECOND, () => {
     const [from = '', to = from] = random.shuffle(targets.network);
-    sim.clog(from, to, sim.now + random.exponential(meanMicros));
+    const micros = random.exponential(meanMicros);
+    const text = `messages from ${from} to ${to} are held for ${millis(micros)}`;
+    if (!sim.allowsFault('clog', '', text)) return;
+    sim.clog(from, to, sim.now + micros);
     tools.fault('link clogged', from);
   });
   tools.repeat(random, 15 * SECOND, () => {
@@ -115,6 +123,8 @@ export function clogLinks(tools: FaultTools, random: Prng): void {
     for (const [i, name] of names.entries()) {
       const until = start + (1 + freed.indexOf(name)) * gap;
       tools.later(i * gap, () => {
+        const text = `has its messages held in both directions for ${millis(until - sim.now)}`;
+        if (!sim.allowsFault('swizzle', name, text)) return;
         for (const other of targets.network) {
           sim.clog(name, other, until);
           sim.clog(other, name, until);

@@ -9,6 +9,7 @@ import type { Crc32 } from '../../runtime/storage/crc32.js';
 import type { NamesOf } from '../../runtime/support/misspelt.js';
 import { type Recorder, TRACE_VERSIONS, type TraceHeader } from '../../runtime/trace/record.js';
 import { type DrivenRun, type PlacedAction, perform } from './actions.js';
+import { parseKeep } from './choices.js';
 import type { Watchdogs } from './kernel.js';
 import { RunPhases } from './run-phases.js';
 import type { Scenario, ScenarioRun, Setting, World } from './scenario.js';
@@ -34,6 +35,10 @@ export interface RunOptions {
   readonly isCalm?: boolean;
   /** Overrides for the scenario's settings. */
   readonly settings?: Readonly<Record<string, Setting>> | undefined;
+  /** The faults and operations to keep, as `--shrink` prints them; default: all. */
+  readonly keep?: string | undefined;
+  /** Selects another schedule of faults with the seed's configuration; default 0. */
+  readonly variant?: number | undefined;
   /** Manual actions to replay, and the position at which to stop. */
   readonly driven?: DrivenRun | undefined;
   /** Limits on events and virtual time that stop a runaway simulation. */
@@ -51,6 +56,8 @@ export const RUN_OPTIONS: NamesOf<RunOptions> = {
   order: 0,
   isCalm: 0,
   settings: 0,
+  keep: 0,
+  variant: 0,
   driven: 0,
   watchdogs: 0,
   crc: 0,
@@ -94,13 +101,15 @@ export class PreparedRun {
       ...scenario.network,
       capacity: Math.max(scenario.namesMax ?? 64, 4 * this.nodes),
     });
+    if (options.keep !== undefined) this.sim.kernel.choices.filter = parseKeep(options.keep);
     options.watch?.(this.sim);
     this.run = scenario.start(this.#world());
-    const { isOpen, isCalm = false } = options;
+    const { isOpen, isCalm = false, variant = 0 } = options;
     this.phases = new RunPhases(this.sim, this.run, {
       durationMicros: this.durationMicros,
       isCalm,
       isOpen,
+      variant,
     });
   }
 
@@ -135,7 +144,7 @@ export class PreparedRun {
 
   /** Returns the options that a replay needs in addition to the seed and the scenario. */
   #traceOptions(driven: DrivenRun | undefined): Readonly<Record<string, unknown>> {
-    const { bug, order, isCalm, settings } = this.#options;
+    const { bug, order, isCalm, settings, keep, variant } = this.#options;
     return {
       nodes: this.nodes,
       durationMicros: this.durationMicros,
@@ -143,6 +152,8 @@ export class PreparedRun {
       ...(order !== undefined && { order }),
       ...(isCalm !== undefined && { isCalm }),
       ...(settings !== undefined && { settings }),
+      ...(keep !== undefined && { keep }),
+      ...(variant !== undefined && { variant }),
       ...(driven !== undefined && { driven }),
     };
   }
@@ -180,8 +191,16 @@ function checkOptions(
   scenario: Scenario,
   nodes: number,
   durationMicros: Micros,
-  { bug, settings = {} }: RunOptions,
+  { bug, settings = {}, keep = 'none', variant = 0 }: RunOptions,
 ): void {
+  if (typeof keep !== 'string' || parseKeep(keep) === undefined) {
+    throw new RangeError(
+      `keep must be 'none' or a list such as 'crash:2,call:1-3+7', not '${keep}'`,
+    );
+  }
+  if (!Number.isSafeInteger(variant) || variant < 0) {
+    throw new RangeError(`the variant must be a whole number, not ${variant}`);
+  }
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > 64) {
     throw new RangeError(`nodes must be a whole number from 1 to 64, not ${nodes}`);
   }

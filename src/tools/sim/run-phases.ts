@@ -16,6 +16,8 @@ export interface PhaseOptions {
   readonly isCalm: boolean;
   /** The fault phase never ends, and the caller decides when to stop. */
   readonly isOpen: boolean;
+  /** See `RunOptions.variant`. */
+  readonly variant: number;
 }
 
 export class RunPhases {
@@ -34,7 +36,7 @@ export class RunPhases {
     this.#options = options;
     this.#endsAt = sim.now + options.durationMicros;
     this.#chaos = options.isCalm ? undefined : new Chaos(sim, run.faults);
-    this.faults = this.#chaos?.start() ?? [];
+    this.faults = this.#chaos?.start(options.variant) ?? [];
   }
 
   /** The result of the scenario's `isDone()` after the last event. */

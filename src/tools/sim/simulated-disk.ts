@@ -58,6 +58,8 @@ export type Crash = 'process' | 'power';
 export type Failure = 'write' | 'sync' | 'directory';
 
 export interface SimulatedDiskOptions {
+  /** Called before a random failure. Returning false prevents the failure. */
+  readonly allowsFailure?: (what: Failure) => boolean;
   /** The disk's name in messages. */
   readonly name: string;
   readonly random: Prng;
@@ -213,7 +215,8 @@ export class SimulatedDisk {
       return true;
     }
     const { writeFailureChance, syncFailureChance } = this.faults;
-    return this.#happens(what === 'write' ? writeFailureChance : syncFailureChance);
+    const fails = this.#happens(what === 'write' ? writeFailureChance : syncFailureChance);
+    return fails && this.#options.allowsFailure?.(what) !== false;
   }
 
   /** The random stream, for this disk's files. */

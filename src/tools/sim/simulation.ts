@@ -281,6 +281,25 @@ export class Simulation {
     this.kernel.sometimes(what);
   }
 
+  /**
+   * Call this before injecting a fault, and skip the fault if it returns false. That happens only
+   * in a shrunk run. `source` names the kind of fault in `--keep`, and `text` appears in the story.
+   * Generate the fault's random values first, so that skipping it does not change later values.
+   */
+  allowsFault(source: string, actor: Address, text: string): boolean {
+    return this.kernel.choices.allows('fault', source, actor, text);
+  }
+
+  /** Like `allowsFault`, for a request of a client or an operator. */
+  allowsOperation(source: string, client: Address, text: string): boolean {
+    return this.kernel.choices.allows('operation', source, client, text);
+  }
+
+  /** Adds a line to the story of a failure, such as the reply that a client received. */
+  narrate(actor: Address, text: string): void {
+    this.kernel.narrator?.say(actor, text);
+  }
+
   /** Adds an annotation to the trace. */
   mark(text: string): void {
     this.kernel.record('', { type: 'mark', text });

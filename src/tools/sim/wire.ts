@@ -160,6 +160,7 @@ export class Wire implements Directory {
 
   /** Delivers an earlier message again. */
   repeat({ message, envelope }: Flight, delayMicros: Micros): void {
+    if (!this.#allows('redelivery', envelope, 'will be delivered again')) return;
     this.#kernel.sometimes('net: old message again');
     const { from, to } = envelope;
     this.#carry(delayMicros, this.idOf(from), this.idOf(to), message, envelope, undefined);
@@ -206,15 +207,23 @@ export class Wire implements Directory {
     const fate = this.#policyOf(lane).fate(fromId, toId, size, rpc, now, true, message.kind);
     const id = this.#messageCount++;
     this.#record('send', from, id, envelope);
-    if (fate.copies === 0) {
+    const isLost =
+      fate.copies === 0 &&
+      (!this.table.isUp(fromId, toId) || this.#allows('loss', envelope, 'is lost'));
+    if (isLost) {
       this.#lose(fate, fromId, toId, id, envelope);
       return;
     }
     this.#carry(fate.delayMicros, fromId, toId, id, envelope, lane);
-    if (fate.copies === 2) {
+    if (fate.copies === 2 && this.#allows('duplicate', envelope, 'is duplicated')) {
       this.#kernel.sometimes('net: duplicate');
       this.#carry(fate.duplicateDelayMicros, fromId, toId, id, envelope, undefined);
     }
+  }
+
+  #allows(source: string, { from, to, kind }: Envelope, outcome: string): boolean {
+    const text = `a ${kind} message from ${from} to ${to} ${outcome}`;
+    return this.#kernel.choices.allows('fault', source, '', text);
   }
 
   #lose(fate: Fate, fromId: number, toId: number, id: number, envelope: Envelope): void {
