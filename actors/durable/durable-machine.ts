@@ -33,7 +33,7 @@ import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
   awaitsWorker,
   COMMIT,
-  COMMIT_BEFORE,
+  TRACKED_COMMIT,
   COUNT,
   CREATING,
   DELIVER,
@@ -116,8 +116,8 @@ export class DurableMachine implements StateMachine {
     switch (command[0]) {
       case COMMIT.code:
         return serve(COMMIT, command, (request) => this.#commit(request));
-      case COMMIT_BEFORE.code:
-        return serve(COMMIT_BEFORE, command, (it) => this.#commit(it, it.beforeMicros));
+      case TRACKED_COMMIT.code:
+        return serve(TRACKED_COMMIT, command, (it) => this.#commit(it, it.beforeMicros));
       case RESERVE.code:
         return serve(RESERVE, command, (request) => this.#reserve(request));
       case WATCH.code:

@@ -202,7 +202,7 @@ export const PLAIN_COMMIT = {
  * A `COMMIT` that is a conflict once the shard's time has reached `beforeMicros`, the deadline of a
  * timer that the host has not fired. It needs cluster version 3.
  */
-export const COMMIT_BEFORE = {
+export const TRACKED_COMMIT = {
   ...COMMIT,
   code: 10,
   request: struct({ ...COMMIT_FIELDS, beforeMicros: amount }),

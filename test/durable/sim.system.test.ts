@@ -5,7 +5,7 @@ import { assign, enqueueActions, fromCallback, fromPromise, sendTo, setup } from
 import { ByteReader, ByteWriter } from '../../actors/codec/bytes.js';
 import {
   COMMIT,
-  COMMIT_BEFORE,
+  TRACKED_COMMIT,
   DELIVER,
   decodeReply,
   encodeRequest,
@@ -208,7 +208,7 @@ function tamperingCommits(change: {
 }): Bug {
   return (ports, run) => {
     const inner = { ...ports, ...tampering(COMMIT, change)(ports, run) };
-    return tampering(COMMIT_BEFORE, change)(inner, run);
+    return tampering(TRACKED_COMMIT, change)(inner, run);
   };
 }
 
@@ -240,7 +240,7 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
   [
     'a commit ignores the deadline of a timer',
     /overtook/,
-    tampering(COMMIT_BEFORE, { request: (it) => ({ ...it, beforeMicros: Infinity }) }),
+    tampering(TRACKED_COMMIT, { request: (it) => ({ ...it, beforeMicros: Infinity }) }),
   ],
   [
     'a lease never expires',

@@ -10,7 +10,7 @@ import { isTruncated } from '../../../actors/durable/messages.js';
 import {
   awaitsWorker,
   COMMIT,
-  COMMIT_BEFORE,
+  TRACKED_COMMIT,
   isLocked,
   READ,
   RESERVE,
@@ -412,7 +412,7 @@ export class Instance implements Tenant {
     };
     const renews = commit.jobs !== 'none';
     if (beforeMicros === Infinity) this.#link.request(COMMIT, commit, replied, renews);
-    else this.#link.request(COMMIT_BEFORE, { ...commit, beforeMicros }, replied, renews);
+    else this.#link.request(TRACKED_COMMIT, { ...commit, beforeMicros }, replied, renews);
   }
 
   /** The jobs must first receive the events of the earlier commits of other hosts. */

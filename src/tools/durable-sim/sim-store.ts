@@ -6,7 +6,7 @@ import { ByteReader, concatenate } from '../../../actors/codec/bytes.js';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import {
   COMMIT,
-  COMMIT_BEFORE,
+  TRACKED_COMMIT,
   decodeReply,
   encodeRequest,
   type Operation,
@@ -39,7 +39,7 @@ export class SimStore {
     const context = { index: 0, timeMicros, nowMicros: timeMicros };
     if (kind === 'read') return machine.read(bytes, context);
     const result = machine.apply(bytes, context);
-    const isCommit = bytes[0] === COMMIT.code || bytes[0] === COMMIT_BEFORE.code;
+    const isCommit = bytes[0] === COMMIT.code || bytes[0] === TRACKED_COMMIT.code;
     if (isCommit && decodeReply(COMMIT, result).status === 'done') {
       this.#options.committed(COMMIT.request.read(new ByteReader(bytes.subarray(1))));
     }
