@@ -13,6 +13,15 @@ import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
 import {
+  emptyHistory,
+  type History,
+  type HistoryChange,
+  historyAfter,
+  matchesTimes,
+  stepsOf,
+  UNRECORDED_UPDATE,
+} from './history.js';
+import {
   ABANDONED,
   bytesOfAll,
   CLAIMED,
@@ -20,6 +29,7 @@ import {
   InstanceTable,
   ROW,
   type Row,
+  UNTRACKED_ROW,
 } from './instance-table.js';
 import { bytesOfView, LEASE, type Lease, Leases } from './leases.js';
 import {
@@ -33,12 +43,12 @@ import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
   awaitsWorker,
   COMMIT,
-  TRACKED_COMMIT,
   COUNT,
   CREATING,
   DELIVER,
   DEPLOYS_KEY,
   HEADER,
+  HISTORY,
   IDEMPOTENCY_KEYS_MAX,
   isFailing,
   isInState,
@@ -57,6 +67,8 @@ import {
   type ReplyOf,
   type RequestOf,
   SYNC,
+  TRACKED_COMMIT,
+  TRACKED_LIST,
   TRACKED_POLL,
   TRACKED_SYNC,
   type Transfer,
@@ -67,7 +79,9 @@ import {
 
 type Commit = RequestOf<typeof COMMIT>;
 
-const SNAPSHOT_VERSION = 1;
+/** A shard writes the older version, which has no histories, until its first `TRACKED_COMMIT`. */
+const UNTRACKED_SNAPSHOT = 1;
+const TRACKED_SNAPSHOT = 2;
 /** A snapshot is its version, this head, and then the rows. */
 const HEAD = struct({
   counter: amount,
@@ -104,6 +118,9 @@ export class DurableMachine implements StateMachine {
   #received = new Map<number, number>();
   /** The time of the last entry. Only `dueMicros` uses it between entries. */
   #nowMicros = 0;
+  /** Unix time minus the shard's time, for the entry that is being applied. */
+  #offsetMicros = 0;
+  #snapshotVersion = UNTRACKED_SNAPSHOT;
 
   /** `notify` is called when a host has a new notice. It must not change the state. */
   constructor(shard: number, notify: (host: string) => void) {
@@ -117,7 +134,9 @@ export class DurableMachine implements StateMachine {
       case COMMIT.code:
         return serve(COMMIT, command, (request) => this.#commit(request));
       case TRACKED_COMMIT.code:
-        return serve(TRACKED_COMMIT, command, (it) => this.#commit(it, it.beforeMicros));
+        return serve(TRACKED_COMMIT, command, (it) =>
+          this.#commit(it, it.beforeMicros, it.history),
+        );
       case RESERVE.code:
         return serve(RESERVE, command, (request) => this.#reserve(request));
       case WATCH.code:
@@ -135,7 +154,8 @@ export class DurableMachine implements StateMachine {
     }
   }
 
-  read(query: Uint8Array, { nowMicros }: ReadContext): Uint8Array {
+  read(query: Uint8Array, context: ReadContext): Uint8Array {
+    const { nowMicros, offsetMicros } = context;
     switch (query[0]) {
       case READ.code:
         return serve(READ, query, ({ key, host }) => this.#view(key, host, nowMicros));
@@ -150,7 +170,19 @@ export class DurableMachine implements StateMachine {
           return this.#outbox.peek(this.#shard, destination, next, nowMicros);
         });
       case LIST.code:
-        return serve(LIST, query, (request) => this.#list(request, nowMicros));
+        return serve(LIST, query, (request) => {
+          const { items, cursor } = this.#list(request, context);
+          return { views: items.map(({ view }) => view), cursor };
+        });
+      case TRACKED_LIST.code:
+        return serve(TRACKED_LIST, query, (request) => this.#list(request, context));
+      case HISTORY.code:
+        return serve(HISTORY, query, ({ key, limit }) => {
+          const row = this.#table.get(key);
+          if (row === undefined) return NONE;
+          const history = historyOf(row, offsetMicros);
+          return [{ state: row.state, times: history, steps: stepsOf(history, limit) }];
+        });
       case COUNT.code:
         return serve(COUNT, query, ({ machine }) => this.#table.counts(machine));
       default:
@@ -159,7 +191,8 @@ export class DurableMachine implements StateMachine {
   }
 
   /** Deletes the finished instances that have expired. */
-  advance({ timeMicros }: ApplyContext): void {
+  advance({ timeMicros, offsetMicros = 0 }: ApplyContext): void {
+    this.#offsetMicros = offsetMicros;
     this.#nowMicros = timeMicros;
     for (let left = SCAN_ROWS_MAX; left > 0; left--) {
       const row = this.#table.earliest(FINISHED);
@@ -188,7 +221,7 @@ export class DurableMachine implements StateMachine {
   }
 
   snapshot(): Iterable<Uint8Array> {
-    const head = new ByteWriter().u8(SNAPSHOT_VERSION);
+    const head = new ByteWriter().u8(this.#snapshotVersion);
     HEAD.write(head, {
       counter: this.#counter,
       leases: this.#leases.stored,
@@ -197,7 +230,7 @@ export class DurableMachine implements StateMachine {
       rows: this.#table.size,
     });
     const rows = this.#table.freeze();
-    return closing(chunksOf(head, rows), () => rows.return());
+    return closing(chunksOf(head, this.#rowSchema, rows), () => rows.return());
   }
 
   restore(bytes: Uint8Array): void {
@@ -211,7 +244,7 @@ export class DurableMachine implements StateMachine {
     this.#table = table;
     return itemsRestoring(
       (reader) => this.#readHead(reader),
-      (reader) => table.set(ROW.read(reader)),
+      (reader) => table.set(this.#rowSchema.read(reader)),
     );
   }
 
@@ -240,13 +273,18 @@ export class DurableMachine implements StateMachine {
     return counts;
   }
 
+  get #rowSchema(): typeof ROW {
+    return this.#snapshotVersion === TRACKED_SNAPSHOT ? ROW : UNTRACKED_ROW;
+  }
+
   /** Returns the number of rows that follow. */
   #readHead(reader: ByteReader): number {
     const version = reader.u8();
-    if (version !== SNAPSHOT_VERSION) {
+    if (version !== UNTRACKED_SNAPSHOT && version !== TRACKED_SNAPSHOT) {
       throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
     const head = HEAD.read(reader);
+    this.#snapshotVersion = version;
     this.#counter = head.counter;
     this.#leases = new Leases(() => ++this.#counter, head.leases);
     this.#outbox = new Outbox(head.lanes);
@@ -254,7 +292,7 @@ export class DurableMachine implements StateMachine {
     return head.rows;
   }
 
-  #commit(commit: Commit, beforeMicros = Infinity): ReplyOf<typeof COMMIT> {
+  #commit(commit: Commit, beforeMicros = Infinity, change?: HistoryChange): ReplyOf<typeof COMMIT> {
     const { key, host, messages } = commit;
     const nowMicros = this.#nowMicros;
     const before = this.#table.get(key);
@@ -272,7 +310,9 @@ export class DurableMachine implements StateMachine {
     const isDiscarded = isDeleted && kept.length === 0 && before?.record.startsWith(HEADER);
     const views = isDiscarded ? [this.#view(key, host, nowMicros)] : NONE;
     const version = ++this.#counter;
-    const row = isDeleted ? undefined : rowAfter(before, commit, version, nowMicros);
+    if (change !== undefined) this.#snapshotVersion = TRACKED_SNAPSHOT;
+    const history = this.#historyAfter(before, change);
+    const row = isDeleted ? undefined : rowAfter(before, commit, version, nowMicros, history);
     if (row !== undefined) this.#table.set(row);
     else if (before !== undefined) this.#table.delete(before);
     if (kept.length > 0) this.#receive(this.#placeholder(key), kept);
@@ -291,6 +331,15 @@ export class DurableMachine implements StateMachine {
     this.#holdEvents(commit, before, row);
     const isOwner = row?.owner === host;
     return { status: 'done', version, nowMicros, isOwner, dueInMicros, views };
+  }
+
+  /** A `COMMIT` has no `change`. It must not start a history, which older replicas would lack. */
+  #historyAfter(row: Row | undefined, change: HistoryChange | undefined): History | undefined {
+    if (change === undefined && row?.history === undefined) return undefined;
+    const nowMs = unixMsOf(this.#nowMicros, this.#offsetMicros);
+    const isNew = row === undefined || row.record === PLACEHOLDER;
+    const before = isNew ? emptyHistory(nowMs, true) : historyOf(row, this.#offsetMicros);
+    return historyAfter(before, change ?? UNRECORDED_UPDATE, nowMs);
   }
 
   /** The commit that ends a lock cannot be refused, so the lock is refused in its place. */
@@ -481,19 +530,26 @@ export class DurableMachine implements StateMachine {
     this.#table.set({ ...row, inbox, wakeMicros, version: sorts ? ++this.#counter : row.version });
   }
 
-  #list(request: RequestOf<typeof LIST>, nowMicros: number): ReplyOf<typeof LIST> {
-    const views: View[] = [];
+  #list(
+    request: RequestOf<typeof LIST | typeof TRACKED_LIST>,
+    { nowMicros, offsetMicros }: ReadContext,
+  ): ReplyOf<typeof TRACKED_LIST> {
+    const items: ReplyOf<typeof TRACKED_LIST>['items'][number][] = [];
+    const filter = 'limit' in request ? request : undefined;
     let [scanned, bytes] = [0, 0];
     for (const row of this.#table.createdAfter(request.machine, request.cursor)) {
-      if (request.states.every((state) => isInState(row.state, state))) {
+      const times = historyOf(row, offsetMicros);
+      const isInRange = filter === undefined || matchesTimes(times, filter);
+      if (isInRange && request.states.every((state) => isInState(row.state, state))) {
         const view = { ...row, nowMicros, isOwner: false, inbox: NONE, idempotencyKeys: NONE };
-        views.push(view);
+        items.push({ view, times, position: row.created });
         bytes += bytesOfView(view);
       }
-      if (++scanned === SCAN_ROWS_MAX || bytes >= REPLY_BYTES)
-        return { views, cursor: row.created };
+      if (++scanned === SCAN_ROWS_MAX || bytes >= REPLY_BYTES || items.length === filter?.limit) {
+        return { items, cursor: row.created };
+      }
     }
-    return { views, cursor: Infinity };
+    return { items, cursor: Infinity };
   }
 
   #view(key: string, host: string, nowMicros: number): View {
@@ -519,6 +575,14 @@ function inboxAfterFailedCreation(row: Row | undefined, { consumed }: Commit): r
   return inbox.some(createsRecipient) ? inbox : NONE;
 }
 
+function historyOf({ history, committedMicros }: Row, offsetMicros = 0): History {
+  return history ?? emptyHistory(unixMsOf(committedMicros, offsetMicros), false);
+}
+
+function unixMsOf(timeMicros: number, offsetMicros: number): number {
+  return Math.max(0, Math.floor((timeMicros + offsetMicros) / 1000));
+}
+
 /** A held instance becomes due only at the time that its commit has named. */
 function isHeld({ record }: { readonly record: string }): boolean {
   return isLocked(record) || isFailing(record);
@@ -532,7 +596,13 @@ export function ignoresMessages({
   return isFinished && !isRevivable(record);
 }
 
-function rowAfter(before: Row | undefined, commit: Commit, version: number, now: number): Row {
+function rowAfter(
+  before: Row | undefined,
+  commit: Commit,
+  version: number,
+  now: number,
+  history?: History,
+): Row {
   const { isFinished, jobs, consumed } = commit;
   // A commit to a finished instance does not postpone the expiry.
   const expiryMicros = isFinished && before?.isFinished ? before.timerMicros : Infinity;
@@ -563,6 +633,7 @@ function rowAfter(before: Row | undefined, commit: Commit, version: number, now:
     reservedMicros: keepsReservation ? before.reservedMicros : 0,
     idempotencyKeys: withKeys(before?.idempotencyKeys ?? NONE, commit.idempotencyKeys),
     inbox,
+    history,
   };
 }
 
@@ -599,11 +670,12 @@ function serve<Request, Reply>(
 
 function* chunksOf(
   head: ByteWriter,
+  schema: typeof ROW,
   rows: Iterable<readonly [key: string, row: Row]>,
 ): Generator<Uint8Array, void, Uint8Array | undefined> {
   let writer = head;
   for (const [, row] of rows) {
-    ROW.write(writer, row);
+    schema.write(writer, row);
     if (writer.sizeBytes < CHUNK_BYTES) continue;
     writer = ByteWriter.in(yield writer.finishInPlace(), 1.25 * CHUNK_BYTES);
   }

@@ -1,14 +1,24 @@
 /** The instances of one shard, with indexes by deadline, state, owner and order of creation. */
 
 import { BinaryHeap } from '../binary-heap.js';
-import { amount, blob, flag, list, struct, text, type ValueOf } from '../codec/schema.js';
+import {
+  amount,
+  blob,
+  flag,
+  list,
+  type Schema,
+  struct,
+  text,
+  type ValueOf,
+} from '../codec/schema.js';
 import { getOrAdd } from '../get-or-add.js';
 import type { ClosingIterator } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
+import { bytesOfHistory, STORED_HISTORY } from './history.js';
 import { isFailing, machineOf } from './protocol.js';
 
 /** A stored instance. `COMMIT` in protocol.ts explains the fields that a host provides. */
-export const ROW = struct({
+const ROW_FIELDS = {
   key: text,
   /** The version of the first commit. */
   created: amount,
@@ -29,8 +39,14 @@ export const ROW = struct({
   reservedMicros: amount,
   idempotencyKeys: list(text),
   inbox: list(blob),
-});
+};
+/** A row has no history until its first `TRACKED_COMMIT`. */
+export const ROW = struct({ ...ROW_FIELDS, history: STORED_HISTORY });
 export type Row = ValueOf<typeof ROW>;
+
+const OMITTED: Schema<Row['history']> = { write: () => {}, read: () => undefined };
+/** A row in the snapshots of cluster version 2. */
+export const UNTRACKED_ROW = struct({ ...ROW_FIELDS, history: OMITTED });
 
 /** Without a reservation, `reservedFor` may mark one or more claims that no commit has followed. */
 export const CLAIMED = '#claimed';
@@ -219,7 +235,9 @@ function failingInboxBytesOf(row: Row | undefined): number {
 }
 
 function bytesOfRow(row: Row | undefined): number {
-  return row === undefined ? 0 : ROW_BYTES + row.record.length + bytesOfAll(row.idempotencyKeys);
+  if (row === undefined) return 0;
+  const { record, idempotencyKeys, history } = row;
+  return ROW_BYTES + record.length + bytesOfAll(idempotencyKeys) + bytesOfHistory(history);
 }
 
 export function bytesOfAll(strings: readonly string[] = []): number {

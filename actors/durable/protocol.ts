@@ -2,7 +2,8 @@
  * The commands and queries that hosts send to a shard of durable statecharts, and the replies.
  * Commands are stored in logs: never change the fields of an operation, but add a new operation.
  *
- * Times are in microseconds on the shard's clock. Infinity means never.
+ * Times are in microseconds on the shard's clock. Infinity means never. Fields whose names end in
+ * `Ms` hold Unix times in milliseconds, which are comparable between shards.
  */
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import {
@@ -15,11 +16,16 @@ import {
   type Schema,
   struct,
   text,
+  u32,
   type ValueOf,
 } from '../codec/schema.js';
 
 /** The number of idempotency keys that an instance remembers. The oldest are forgotten first. */
 export const IDEMPOTENCY_KEYS_MAX = 1_000;
+
+/** A shard lowers the limits that a commit sets for a history to these values. */
+export const HISTORY_STEPS_MAX = 10_000;
+export const HISTORY_BYTES_MAX = 1024 * 1024;
 
 /** The key of an instance. A machine's name contains no slash. */
 export function keyOf(machine: string, id: string): string {
@@ -196,16 +202,30 @@ export const PLAIN_COMMIT = {
   messages: [],
   isRefusable: false,
   events: [],
+  beforeMicros: Infinity,
+  history: { isUpdate: false, steps: [], stepsMax: 0, bytesMax: 0 },
 } as const;
 
 /**
  * A `COMMIT` that is a conflict once the shard's time has reached `beforeMicros`, the deadline of a
- * timer that the host has not fired. It needs cluster version 3.
+ * timer that the host has not fired. It also maintains the instance's times and history. It needs
+ * cluster version 3.
  */
 export const TRACKED_COMMIT = {
   ...COMMIT,
   code: 10,
-  request: struct({ ...COMMIT_FIELDS, beforeMicros: amount }),
+  request: struct({
+    ...COMMIT_FIELDS,
+    beforeMicros: amount,
+    history: struct({
+      /** Whether the instance has handled an event, which sets its update time. */
+      isUpdate: flag,
+      /** The steps to append. If there are any, the oldest steps beyond the limits are dropped. */
+      steps: list(blob),
+      stepsMax: u32,
+      bytesMax: u32,
+    }),
+  }),
 };
 
 /**
@@ -308,13 +328,55 @@ export const TRACKED_POLL = {
   reply: struct({ dueInMicros: amount, full: list(text) }),
 };
 
+const LIST_FIELDS = { machine: text, states: list(text), cursor: amount };
+
 /** Returns a page of the instances that are in all of `states`, in the order of creation. */
 export const LIST = {
   code: 8,
   isQuery: true,
-  request: struct({ machine: text, states: list(text), cursor: amount }),
+  request: struct(LIST_FIELDS),
   /** The cursor is Infinity after the last page. */
   reply: struct({ views: list(VIEW), cursor: amount }),
+};
+
+export const TIME_FIELDS = {
+  /** Unless `isCreationKnown`, it is an upper bound: the last commit before cluster version 3. */
+  createdMs: amount,
+  isCreationKnown: flag,
+  updatedMs: amount,
+};
+const TIMES = struct(TIME_FIELDS);
+export type Times = ValueOf<typeof TIMES>;
+
+/** A `LIST` with a limit and with filters on times. It needs cluster version 3. */
+export const TRACKED_LIST = {
+  code: 14,
+  isQuery: true,
+  request: struct({
+    ...LIST_FIELDS,
+    limit: amount,
+    createdSinceMs: amount,
+    createdBeforeMs: amount,
+    updatedSinceMs: amount,
+    updatedBeforeMs: amount,
+  }),
+  reply: struct({
+    /** `position` is the cursor that continues after the item. */
+    items: list(struct({ view: VIEW, times: TIMES, position: amount })),
+    cursor: amount,
+  }),
+};
+
+/** A step in a history. The shard does not decode its body. */
+export const STEP = struct({ number: amount, atMs: amount, body: blob });
+export type StoredStep = ValueOf<typeof STEP>;
+
+/** Returns an instance's newest steps, or no item if it is missing. It needs cluster version 3. */
+export const HISTORY = {
+  code: 15,
+  isQuery: true,
+  request: struct({ key: text, limit: amount }),
+  reply: list(struct({ state: text, times: TIMES, steps: list(STEP) })),
 };
 
 /** Returns the number of instances for each value of the commits' `state`. */

@@ -24,6 +24,7 @@ export type {
   SendOptions,
   SendOrCreateOptions,
 } from '../services/durable/durable-ref.js';
+export type { HistoryOptions, HistoryStep } from '../services/durable/history.js';
 export type { MachineOptions, Machines } from '../services/durable/options.js';
 export type { DeployReport, InstanceCounts } from '../services/durable/queries.js';
 export { idempotencyKeyOf, instanceRef, isShutdown } from '../services/durable/references.js';
@@ -33,8 +34,10 @@ export type {
   CreateOptions,
   Durable,
   DurableOptions,
+  ListItem,
   ListOptions,
 } from '../services/durable/start-durable.js';
+export type { InstanceTimes } from '../services/durable/stored-instances.js';
 export { durableScenario } from '../tools/durable-sim/scenario.js';
 export type {
   Script,

@@ -11,7 +11,7 @@ import {
   sendTo,
 } from 'xstate';
 import { CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
-import { COMMIT, HEADER, READ } from '../../actors/durable/protocol.js';
+import { HEADER, READ, TRACKED_COMMIT } from '../../actors/durable/protocol.js';
 import { TestCluster } from './test-cluster.js';
 
 const LEASE_MS = 5_000;
@@ -93,7 +93,7 @@ test('competing processes run each action once, and subscribers see no lock', as
     .get('1')
     .subscribe(({ context }) => seen.push(context.n));
   await cluster.advance();
-  cluster.loseReplyOf = COMMIT.code;
+  cluster.loseReplyOf = TRACKED_COMMIT.code;
   const sent = refs.map(async (ref) => {
     for (let left = 3; left > 0; left--) await ref.send(ADD);
   });

@@ -2,7 +2,7 @@
 
 import { test } from 'tap';
 import { assign, createMachine, sendTo } from 'xstate';
-import { COMMIT } from '../../actors/durable/protocol.js';
+import { TRACKED_COMMIT } from '../../actors/durable/protocol.js';
 import { instanceRef } from '../../src/entry/durable.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
@@ -38,7 +38,7 @@ test('a lock that is resent after another host took its event applies nothing', 
   });
   const first = cluster.start(machine, { repeatActions: true });
   const ref = await first.create('1');
-  cluster.loseReplyOf = COMMIT.code;
+  cluster.loseReplyOf = TRACKED_COMMIT.code;
   cluster.onLostReply = first.disconnect;
   const rejected = t.rejects(ref.send({ type: 'add' }), { code: 'TIMEOUT' });
   cluster.start(machine, { repeatActions: true });

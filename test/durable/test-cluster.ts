@@ -7,7 +7,7 @@ import { keyOf } from '../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../src/runtime/support/errors.js';
 import type { EventLoop } from '../../src/runtime/support/event-loop.js';
 import { DURABLE_CONTENT } from '../../src/services/durable/durable-content.js';
-import { call, DurableRef } from '../../src/services/durable/durable-ref.js';
+import { type Backend, call, DurableRef } from '../../src/services/durable/durable-ref.js';
 import { Host } from '../../src/services/durable/host.js';
 import { type MachineOptions, settingsOf } from '../../src/services/durable/options.js';
 import { countsOf, type InstanceCounts } from '../../src/services/durable/queries.js';
@@ -24,6 +24,7 @@ interface Timer {
 const LOST = { ok: false, error: 'expired', isUnknown: true } as const;
 
 export interface TestProcess {
+  readonly backend: Backend;
   get(id: string, machine?: string): DurableRef;
   create(id: string, input?: unknown, machine?: string): Promise<DurableRef>;
   count(isIndexStale?: boolean): Promise<InstanceCounts>;
@@ -113,6 +114,7 @@ export class TestCluster {
     if (this.sweeps) new Sweeper(backend, settings);
     const get = (id: string, name = 'm') => new DurableRef(backend, keyOf(name, id));
     return {
+      backend,
       get,
       count: (isIndexStale = false) =>
         countsOf({ backend, machine: 'm', options: {}, isIndexStale }),

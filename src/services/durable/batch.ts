@@ -174,6 +174,7 @@ export class Batch {
       const [request] = requests;
       const isLate = request?.type === 'skip' && request.failureId !== failureIdOf(this.#stored);
       this.results.push(isLate ? this.draft.tree?.snapshot : this.#resume(first));
+      if (this.progress !== this.#stored) this.#note(first);
       return this.#seal();
     }
     if (requests[0]?.type === 'abandoned') {
@@ -234,7 +235,7 @@ export class Batch {
     const { draft } = this;
     const isChanged =
       draft.snapshots.length > 0 || this.progress !== this.#stored || this.consumed > 0;
-    if (!isChanged && draft.mode !== 'run') return this;
+    if (!isChanged && !draft.recorder?.steps.length && draft.mode !== 'run') return this;
     const state = draft.save();
     const { recovery, hold, pending } = this.progress;
     if (recovery && !draft.tree?.jobs.some(({ number }) => number < recovery.below)) {
@@ -269,6 +270,10 @@ export class Batch {
 
   #update(change: Partial<Progress>): void {
     this.progress = { ...this.progress, ...change };
+  }
+
+  #note(source: 'suspension' | 'retry' | 'skip', error?: string): void {
+    this.draft.recorder?.note(source, this.draft.load()?.snapshot.value, error);
   }
 
   /** Loads and migrates the instance. Returns an error if that fails. */
@@ -344,6 +349,7 @@ export class Batch {
     this.#update({ hold: { type: 'suspended', version: this.#view.version, ...hold } });
     this.#blocker = this.#suspension(hold.error);
     this.errors.push(this.#blocker);
+    this.#note('suspension', hold.error);
   }
 
   #backlog(): PendingStep[] {
@@ -365,8 +371,12 @@ export class Batch {
       const hasTakenAll = step.type === 'timer' && this.consumed === inbox.length;
       if (hasTakenAll && isTruncated(inbox)) this.#endsEarly = true;
       if (this.#isFull || this.#hasFailed) break;
+      const recorded = this.draft.recorder?.steps.length ?? 0;
       const failure = this.#take(step);
       if (failure !== undefined) {
+        // Otherwise each read during a backoff would add the same failure to the history.
+        const isCounted = !this.#isEarly(this.progress.hold) || failure.ranActions;
+        if (!isCounted) this.draft.recorder?.steps.splice(recorded);
         this.#failed(step, failure);
         break;
       }

@@ -1,10 +1,11 @@
 /** Describes the outcome of a batch to the shard, which cannot decode the record. */
+import { NO_UPDATE, UNRECORDED_UPDATE } from '../../../actors/durable/history.js';
 import { withEnvelope } from '../../../actors/durable/messages.js';
 import {
-  type COMMIT,
   type Message,
   type RequestOf,
   shardOf,
+  type TRACKED_COMMIT,
   type View,
 } from '../../../actors/durable/protocol.js';
 import type { Batch } from './batch.js';
@@ -13,7 +14,7 @@ import { indexedStateOf, runnable } from './progress.js';
 import type { LinkOwner } from './shard-link.js';
 import { deadlineOf } from './xstate/actor-tree.js';
 
-export type Commit = RequestOf<typeof COMMIT>;
+export type Commit = RequestOf<typeof TRACKED_COMMIT>;
 
 export function commitOf(
   host: LinkOwner,
@@ -21,7 +22,7 @@ export function commitOf(
   batch: Batch,
   given: Pick<Commit, 'conflicts' | 'isRefusable'> & { readonly expireAfterMs: number },
 ): Commit {
-  const { tree, effects, events } = batch.draft;
+  const { tree, effects, events, recorder, isUpdated } = batch.draft;
   const { hold, pending } = batch.progress;
   const isFinished = tree?.isFinished ?? false;
   let timerAtMicros = Infinity;
@@ -63,5 +64,7 @@ export function commitOf(
     messages,
     isRefusable: given.isRefusable,
     events,
+    beforeMicros: Infinity,
+    history: recorder?.changeOf(isUpdated) ?? (isUpdated ? UNRECORDED_UPDATE : NO_UPDATE),
   };
 }

@@ -3,13 +3,16 @@ import type { AnyMachineSnapshot } from 'xstate';
 import type { View } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { Effect, Signal } from './definition.js';
+import type { HistoryOptions } from './history.js';
 import { about, instanceError } from './instance-errors.js';
 import { stateOf } from './progress.js';
 import type { ActorTree, TreeOptions } from './xstate/actor-tree.js';
 import { loadTree, saveTree } from './xstate/record.js';
+import { StepRecorder } from './xstate/step-recorder.js';
 
 export interface DraftOptions extends TreeOptions {
   readonly maxRecordBytes: number;
+  readonly history?: Required<HistoryOptions> | undefined;
   /** The keys of the instances to which a step must send no message. */
   fullInboxes(hasCaller: boolean): readonly string[];
   isOldCluster?(): boolean;
@@ -47,6 +50,10 @@ export class Draft {
   /** The encoded form of the effects of type `event`. */
   readonly events: string[] = [];
   readonly mode: ActionMode;
+  /** Undefined if history is off, or the cluster cannot store it yet. */
+  readonly recorder: StepRecorder | undefined;
+  /** Whether a step other than a migration has succeeded. */
+  isUpdated = false;
   /** The output of a job that the mode `detect` has found storable. It needs no further trial. */
   storable: Signal | undefined;
   /** Whether a caller receives the error of the next step, so that a refusal blocks nothing. */
@@ -70,11 +77,12 @@ export class Draft {
     this.#view = view;
     this.tree = tree;
     this.mode = mode;
+    if (options.history && mode !== 'postpone') this.recorder = new StepRecorder(options.history);
     this.#savesEachStep = savesEachStep;
   }
 
   get isFull(): boolean {
-    return this.#outputBytes >= BATCH_BYTES;
+    return this.#outputBytes + (this.recorder?.sizeBytes ?? 0) >= BATCH_BYTES;
   }
 
   /** Returns the tree. After a failed step, it restores the tree from the last saved state. */
@@ -95,6 +103,7 @@ export class Draft {
 
   /** Keeps the changes of a load. With `completes`, it also takes the steps that it deferred. */
   migrate(completes: boolean): ConclaveError | undefined {
+    if (this.tree?.isOutdated) this.recorder?.begin('migration', this.tree.storedValue ?? {});
     const error = this.step(MIGRATION, (it) => completes && it.completeUpgrade?.())?.error;
     return error?.cause instanceof ConclaveError ? about(this.#options.key, error.cause) : error;
   }
@@ -113,6 +122,7 @@ export class Draft {
     let effects: readonly Effect[] | undefined;
     try {
       tree.runsActions = this.mode === 'run';
+      tree.recorder = this.recorder;
       run(tree);
       const needsLock = this.mode === 'detect' && tree.plainActions > actionsBefore;
       if (needsLock && output === undefined) throw NEEDS_LOCK;
@@ -124,6 +134,8 @@ export class Draft {
         this.storable = output;
         throw NEEDS_LOCK;
       }
+      this.isUpdated ||= what !== MIGRATION;
+      this.recorder?.end(tree.snapshot.value);
       return undefined;
     } catch (cause) {
       // The step may have failed only because its actions did not run.
@@ -133,6 +145,8 @@ export class Draft {
       this.tree = undefined;
       undo(effects ?? tree.takeEffects());
       const isBackpressure = cause instanceof InboxFull;
+      if (isBackpressure || what === CREATION) this.recorder?.cancel();
+      else this.recorder?.rollBack(cause);
       const isUnstorable = effects !== undefined && !isBackpressure;
       const code = isBackpressure || cause instanceof TooLarge ? 'LIMIT' : 'STEP_FAILED';
       const { key } = this.#options;
@@ -142,6 +156,8 @@ export class Draft {
           : `${key} failed to handle ${what}, and is unchanged`;
       const error = instanceError(key, code, `${message}: ${messageOf(cause)}`, { cause });
       return { error, isUnstorable, isBackpressure, ranActions: hasActions && this.mode === 'run' };
+    } finally {
+      tree.recorder = undefined;
     }
   }
 

@@ -26,6 +26,7 @@ import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { type RequestOptions, TIMEOUT_MS_MAX } from '../../store/clients/base-client.js';
 import type { Request } from './batch.js';
 import { leavesOf } from './definition.js';
+import type { HistoryStep } from './history.js';
 import type { Host } from './host.js';
 import type { Subscriber } from './instance.js';
 import {
@@ -36,7 +37,9 @@ import {
   unhandledFailure,
 } from './instance-errors.js';
 import { checkEvent, checkedCreation, checkName } from './options.js';
+import { isOldCluster } from './ports.js';
 import { failureIdOf, isVisible, progressOf, stateOf, suspensionOf } from './progress.js';
+import { type InstanceTimes, readHistory, type ShardReader } from './stored-instances.js';
 import { ADDRESS, type Address, copyOf } from './values.js';
 import { deadlineOf } from './xstate/actor-tree.js';
 
@@ -197,6 +200,23 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     return view;
   }
 
+  /**
+   * Resolves with the steps that the option `history` has recorded, oldest first. With `limit`, it
+   * returns only that many of the newest steps.
+   */
+  async history(
+    options?: RequestOptions & { readonly limit?: number },
+  ): Promise<readonly HistoryStep[]> {
+    warnOfUnknownOptions('history', options, { ...CALL_OPTIONS, limit: 0 });
+    return (await readHistory(readerOf(this.#backend, options), this.#key, options?.limit)).steps;
+  }
+
+  /** Resolves with the creation and update times. They do not need the option `history`. */
+  async times(options?: RequestOptions): Promise<InstanceTimes> {
+    warnOfUnknownOptions('times', options, CALL_OPTIONS);
+    return (await readHistory(readerOf(this.#backend, options), this.#key, 0)).times;
+  }
+
   /** Resolves with the pending timers of the instance and of its children, earliest first. */
   async timers(options?: RequestOptions): Promise<readonly PendingTimer[]> {
     warnOfUnknownOptions('timers', options, CALL_OPTIONS);
@@ -353,6 +373,15 @@ export function query<Query, Reply>(
       return '';
     };
   });
+}
+
+export function readerOf(backend: Backend, options: RequestOptions | undefined): ShardReader {
+  const { ports } = backend.host;
+  return {
+    shards: ports.shards,
+    isOldCluster: isOldCluster(ports),
+    ask: (shard, operation, request) => query(backend, shard, operation, request, options),
+  };
 }
 
 type Cancel = (isTimeout: boolean) => string;

@@ -279,6 +279,7 @@ export class Host implements InstanceOwner {
       fullInboxes: this.#fullInboxes,
       isOldCluster: this.#isOldCluster,
       repeatActions: this.#settings.repeatActions,
+      history: this.#settings.history,
       maxRecordBytes: this.#settings.maxRecordBytes,
       expireAfterMs: this.#settings.expireAfterMs.get(machineOf(key)) ?? Infinity,
     });

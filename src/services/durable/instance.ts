@@ -10,12 +10,12 @@ import { isTruncated } from '../../../actors/durable/messages.js';
 import {
   awaitsWorker,
   COMMIT,
-  TRACKED_COMMIT,
   isLocked,
   READ,
   RESERVE,
   type ReplyOf,
   shardOf,
+  TRACKED_COMMIT,
   UNSTARTED,
   type View,
   WATCH,
@@ -411,8 +411,9 @@ export class Instance implements Tenant {
       else this.#send(commit, beforeMicros, !this.#host.isClosed, (it) => done(it, true));
     };
     const renews = commit.jobs !== 'none';
-    if (beforeMicros === Infinity) this.#link.request(COMMIT, commit, replied, renews);
-    else this.#link.request(TRACKED_COMMIT, { ...commit, beforeMicros }, replied, renews);
+    const request = beforeMicros === Infinity ? commit : { ...commit, beforeMicros };
+    if (isOldCluster(this.#host.ports)) this.#link.request(COMMIT, commit, replied, renews);
+    else this.#link.request(TRACKED_COMMIT, request, replied, renews);
   }
 
   /** The jobs must first receive the events of the earlier commits of other hosts. */

@@ -4,10 +4,10 @@
  * loaded is suspended until a host loads it. The commits here change only the record's header.
  */
 import {
-  COMMIT,
   machineOf,
   PLAIN_COMMIT,
   shardOf,
+  TRACKED_COMMIT,
   type View,
 } from '../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
@@ -141,7 +141,8 @@ export class LoadGuard {
       failed(loadFailure(view.key, error));
       return;
     }
-    this.#host.link(shardOf(view.key, this.#host.ports.shards)).request(COMMIT, commit, (reply) => {
+    const link = this.#host.link(shardOf(view.key, this.#host.ports.shards));
+    link.request(TRACKED_COMMIT, commit, (reply) => {
       if (reply instanceof ConclaveError || reply.status !== 'done') return failed('busy');
       const { version, isOwner, nowMicros } = reply;
       const { record } = commit;

@@ -1,9 +1,10 @@
 /** The options of durable statecharts, and the validation of options and arguments. */
 import type { AnyActorLogic, AnyEventObject, AnyStateMachine } from 'xstate';
-import { keyOf } from '../../../actors/durable/protocol.js';
+import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX, keyOf } from '../../../actors/durable/protocol.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
-import type { NamesOf } from '../../runtime/support/misspelt.js';
+import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import type { Migrate } from './definition.js';
+import type { HistoryOptions } from './history.js';
 import type { HostSettings } from './ports.js';
 import { type Creation, copyOf } from './values.js';
 import { catalogOf, constantsOf, isMachine, machinesIn } from './xstate/internals.js';
@@ -31,6 +32,8 @@ export interface MachineOptions<M extends Machines = Machines> {
   readonly upgradesPerSecond?: number;
   /** How long finished instances are kept, in general or per machine; default: forever. */
   readonly expireAfterMs?: number | { readonly [Name in keyof M]?: number };
+  /** Keeps the recent steps of each instance, for `ref.history()`; default false. */
+  readonly history?: boolean | HistoryOptions;
   /** A process that is silent for this long loses its jobs to other processes; default 5,000. */
   readonly leaseMs?: number;
   /** An instance is suspended after this many failed attempts at the same work; default 5. */
@@ -58,6 +61,7 @@ export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
   migrate: 0,
   upgradesPerSecond: 0,
   expireAfterMs: 0,
+  history: 0,
   leaseMs: 0,
   maxAttempts: 0,
   repeatActions: 0,
@@ -133,6 +137,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
     expireAfterMs: perMachine('expireAfterMs', expiries, machines, 'a number from 0', (it) => {
       return typeof it === 'number' && it >= 0;
     }),
+    history: historyOf(options.history ?? false),
     concurrency: concurrencyOf(options.concurrency ?? {}, actors),
     upgradesPerSecond: integer('upgradesPerSecond', options.upgradesPerSecond ?? 1_000, 1, 100_000),
     leaseMs,
@@ -142,6 +147,22 @@ export function settingsOf(options: MachineOptions): HostSettings {
     maxInstances: integer('maxInstances', options.maxInstances ?? 50_000, 1, 10_000_000),
     maxPending: integer('maxPending', options.maxPending ?? 100_000, 1, 100_000_000),
     maxRecordBytes: integer('maxRecordBytes', options.maxRecordBytes ?? MIB, 1, 4 * MIB),
+  };
+}
+
+function historyOf(option: boolean | HistoryOptions): HostSettings['history'] {
+  if (option === false) return undefined;
+  const given: HistoryOptions = option === true ? {} : option;
+  if (typeof given !== 'object' || Array.isArray(option)) {
+    throw usage('history must be a boolean, or an object such as { maxSteps: 100 }');
+  }
+  refuseMisspelt('history', given, { maxSteps: 0, maxBytes: 0, eventData: 0 });
+  const { maxSteps = 100, maxBytes = 64 * 1024, eventData = true } = given;
+  if (typeof eventData !== 'boolean') throw usage('history.eventData must be a boolean');
+  return {
+    maxSteps: integer('history.maxSteps', maxSteps, 1, HISTORY_STEPS_MAX),
+    maxBytes: integer('history.maxBytes', maxBytes, 1024, HISTORY_BYTES_MAX),
+    eventData,
   };
 }
 

@@ -1,14 +1,15 @@
 /** The queries over all instances of a machine: counts, lists, and the dry run of a deploy. */
-import { COUNT, CREATING, isInState, LIST, type View } from '../../../actors/durable/protocol.js';
+import { COUNT, CREATING, isInState, type View } from '../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
 import { FAILED, RETRYING, SUSPENDED } from './definition.js';
 import { Draft } from './draft.js';
-import { type Backend, query } from './durable-ref.js';
+import { type Backend, query, readerOf } from './durable-ref.js';
 import type { Host } from './host.js';
 import { loadFailure } from './instance-errors.js';
 import type { HostSettings } from './ports.js';
-import { indexedStateOf, isVisible, progressOf, stateOf } from './progress.js';
+import { indexedStateOf, progressOf, stateOf } from './progress.js';
+import { type ListedView, type ListRangeOptions, listInstances } from './stored-instances.js';
 import { outlineOf } from './xstate/record.js';
 
 /**
@@ -59,22 +60,19 @@ const KEEP_NAME = "instances are stored under that name, so keep it in 'machines
 const NO_HOST = { post: () => {}, fullInboxes: () => [] };
 
 /** The instances that are in all of the given states. */
-export async function* viewsOf(
+export function viewsOf(
   { backend, machine, options, isIndexStale }: MachineQuery,
   paths: readonly string[] = [],
-): AsyncGenerator<View, void> {
-  const [states, unchecked] = isIndexStale ? [[], paths] : [paths, []];
-  for (const shard of backend.host.links.keys()) {
-    for (let cursor = 0; cursor !== Infinity; ) {
-      const page = await query(backend, shard, LIST, { machine, states, cursor }, options);
-      cursor = page.cursor;
-      for (const view of page.views) {
-        if (!isVisible(view.record)) continue;
-        const state = unchecked.length > 0 ? upgradedStateOf(backend.host, view) : '';
-        if (unchecked.every((path) => isInState(state, path))) yield view;
-      }
-    }
+  range: ListRangeOptions = {},
+): AsyncGenerator<ListedView, void> {
+  const reader = readerOf(backend, options);
+  if (!isIndexStale || paths.length === 0) {
+    return listInstances(reader, { machine, states: paths }, range);
   }
+  return listInstances(reader, { machine, states: [] }, range, (view) => {
+    const state = upgradedStateOf(backend.host, view);
+    return paths.every((path) => isInState(state, path));
+  });
 }
 
 export async function countsOf(given: MachineQuery): Promise<InstanceCounts> {
@@ -89,7 +87,7 @@ export async function countsOf(given: MachineQuery): Promise<InstanceCounts> {
     else for (const path of pathsOf(state)) states.set(path, (states.get(path) ?? 0) + count);
   };
   if (given.isIndexStale) {
-    for await (const view of viewsOf(given)) add(upgradedStateOf(backend.host, view), 1);
+    for await (const { view } of viewsOf(given)) add(upgradedStateOf(backend.host, view), 1);
   } else {
     const { links } = backend.host;
     const replies = links.map((_, at) => query(backend, at, COUNT, { machine }, options));
@@ -130,7 +128,7 @@ export async function dryRun(
   const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };
   for (const machine of new Set([...definitions.keys(), ...backend.host.machines])) {
     const definition = definitions.get(machine);
-    for await (const view of viewsOf({ backend, machine, options })) {
+    for await (const { view } of viewsOf({ backend, machine, options })) {
       report.total++;
       try {
         if (definition === undefined)

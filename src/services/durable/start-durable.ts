@@ -1,6 +1,6 @@
 /** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
-import { idOf, type View } from '../../../actors/durable/protocol.js';
+import { idOf } from '../../../actors/durable/protocol.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { type ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
@@ -36,13 +36,26 @@ import {
 import type { HostPorts, HostSettings } from './ports.js';
 import { countsOf, type DeployReport, dryRun, type InstanceCounts, viewsOf } from './queries.js';
 import { registerStart } from './reloads.js';
+import {
+  type InstanceTimes,
+  type ListedView,
+  type ListRangeOptions,
+  RANGE_OPTIONS,
+} from './stored-instances.js';
 import { Sweeper } from './sweeper.js';
 import { copyOf } from './values.js';
 
 const HOST_OPTIONS = { ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
 const DURABLE_OPTIONS = { ...STORE_OPTIONS, ...HOST_OPTIONS };
 const CLIENT_OPTIONS = { ...CONNECT_OPTIONS, ...HOST_OPTIONS, worker: 0 };
-const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, failed: 0, suspended: 0, retrying: 0 };
+const LIST_OPTIONS = {
+  ...CALL_OPTIONS,
+  ...RANGE_OPTIONS,
+  state: 0,
+  failed: 0,
+  suspended: 0,
+  retrying: 0,
+};
 const ENDPOINT = 'durable-host';
 /** `close()` waits this long for the store to end the leases. After that, they expire. */
 const LEAVE_MS_MAX = 2_000;
@@ -80,7 +93,9 @@ type CreateArguments<Machine extends AnyStateMachine> =
     : [options: CreateOptions<Machine>];
 
 /** The options of `Durable.list`. The timeout applies to each page. */
-export interface ListOptions<Machine extends AnyStateMachine> extends RequestOptions {
+export interface ListOptions<Machine extends AnyStateMachine>
+  extends RequestOptions,
+    ListRangeOptions {
   /** Lists only the instances whose snapshot `matches` this state; default: all instances. */
   readonly state?: SnapshotFrom<Machine> extends { matches(state: infer State): boolean }
     ? State
@@ -91,6 +106,20 @@ export interface ListOptions<Machine extends AnyStateMachine> extends RequestOpt
   readonly suspended?: boolean;
   /** If true, lists only the instances that refuse events until a failed step succeeds. */
   readonly retrying?: boolean;
+}
+
+/**
+ * An item of `Durable.list`.
+ *
+ * @example
+ * const page: ListItem<SnapshotFrom<typeof order>>[] = [];
+ * for await (const item of durable.list('order', { limit: 50, cursor })) page.push(item);
+ */
+export interface ListItem<Snapshot> extends InstanceTimes {
+  readonly id: string;
+  readonly snapshot: Snapshot;
+  /** Pass it to `list` in any process to continue after this item. It does not expire. */
+  readonly cursor: string;
 }
 
 /** The options of `Durable.close`. */
@@ -267,7 +296,7 @@ export class Durable<M extends Machines = Machines> {
   async *list<Name extends keyof M & string>(
     machine: Name,
     options?: ListOptions<M[Name]>,
-  ): AsyncGenerator<{ readonly id: string; readonly snapshot: SnapshotFrom<M[Name]> }, void> {
+  ): AsyncGenerator<ListItem<SnapshotFrom<M[Name]>>, void> {
     this.#checkMachine(machine);
     warnOfUnknownOptions('list', options, LIST_OPTIONS);
     const backend = this.#backend;
@@ -285,8 +314,9 @@ export class Durable<M extends Machines = Machines> {
     const states = retrying ? [...paths, RETRYING] : paths;
     const isIndexStale =
       options?.state !== undefined && (await this.#sweeper.isIndexStale(backend, machine, options));
-    for await (const view of viewsOf({ backend, machine, options, isIndexStale }, states)) {
-      yield listed<SnapshotFrom<M[Name]>>(backend.host, view);
+    const found = viewsOf({ backend, machine, options, isIndexStale }, states, options ?? {});
+    for await (const item of found) {
+      yield listed<SnapshotFrom<M[Name]>>(backend.host, item);
     }
   }
 
@@ -362,13 +392,14 @@ export class Durable<M extends Machines = Machines> {
 }
 
 /** An item of `list`. An instance that cannot be loaded must not hide the other instances. */
-function listed<Snapshot>(host: Host, view: View): { id: string; readonly snapshot: Snapshot } {
+function listed<Snapshot>(host: Host, { view, ...fields }: ListedView): ListItem<Snapshot> {
   const id = idOf(view.key);
   try {
-    return { id, snapshot: host.preview(view) as Snapshot };
+    return { id, ...fields, snapshot: host.preview(view) as Snapshot };
   } catch (error) {
     return {
       id,
+      ...fields,
       get snapshot(): never {
         throw error;
       },

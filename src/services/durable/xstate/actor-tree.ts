@@ -49,6 +49,7 @@ import type { Listener, Observers } from './observers.js';
 import { Origins } from './origins.js';
 import { checkXState } from './probe.js';
 import { heldSnapshotOf, isSameState, restoreHeldSnapshot } from './snapshots.js';
+import type { StepRecorder } from './step-recorder.js';
 
 /** A step fails after this many transitions and events, because it is probably an endless loop. */
 const MICROSTEPS_MAX = 100_000;
@@ -110,6 +111,8 @@ export class ActorTree {
   runsActions = false;
   /** The number of plain actions that the steps have reached. */
   plainActions = 0;
+  /** Set during a step that the instance's history records. */
+  recorder: StepRecorder | undefined;
   #runningActions = 0;
   #origins: Origins | undefined;
   #effects: Effect[] = [];
@@ -181,6 +184,7 @@ export class ActorTree {
 
   start(given: unknown): void {
     const { definition, key } = this.options;
+    this.recorder?.begin('create', {}, { type: 'xstate.init', input: given });
     const input = rebind(given, this.resolve);
     this.step(() => this.#newActor(definition.machine, { id: idOf(key), input }).start());
   }
@@ -190,6 +194,7 @@ export class ActorTree {
    * event may come from a snapshot of an earlier tree, so this tree's actors replace them.
    */
   send(event: AnyEventObject): void {
+    this.recorder?.begin('send', this.snapshot.value, event);
     this.#deliver(this.root, rebind(event, this.resolve));
   }
 
@@ -200,7 +205,8 @@ export class ActorTree {
 
   /** Handles a message from an inbox. */
   receive(body: string): void {
-    const [to, event, incarnation] = this.#decode(payloadOf(body)) as StoredMessage;
+    const [to, event, incarnation, sender] = this.#decode(payloadOf(body)) as StoredMessage;
+    this.recorder?.begin('message', this.snapshot.value, event, sender);
     this.signal({ incarnation, to, event });
   }
 
@@ -210,6 +216,8 @@ export class ActorTree {
     const event = rebind(signal.event, this.resolve);
     const target = this.actors.get(signal.to) as Actor;
     const failure = event.type === JOB_UPDATE ? event['snapshot'] : undefined;
+    if (failure !== undefined) this.recorder?.beginJob(this.snapshot.value, target.id, failure);
+    else this.recorder?.begin('actor', this.snapshot.value, event, this.#childId(signal.from));
     this.#deliver(target, event, failure);
   }
 
@@ -221,6 +229,7 @@ export class ActorTree {
   /** Fires the timer at this position in `timers`. */
   fire(at: number): void {
     const { source, target, event, id } = this.timers[at] as Timer;
+    this.recorder?.begin('timer', this.snapshot.value, event, this.#childId(source[ADDRESS].actor));
     this.timers = this.timers.toSpliced(at, 1);
     if (id !== DEFERRED.id) this.#detach(source, id);
     if (event.type === START_CHILD) this.step(() => startChild(target, event['id']));
@@ -354,6 +363,10 @@ export class ActorTree {
     return actor === 0 ? { key, actor } : { key, actor, incarnation: this.incarnation };
   }
 
+  #childId(number = 0): string | undefined {
+    return number === 0 ? undefined : this.actors.get(number)?.id;
+  }
+
   #decode(encoded: string): unknown {
     return this.reviver()(decode(encoded));
   }
@@ -363,9 +376,13 @@ export class ActorTree {
   }
 
   /** XState reports each actor before the actor has a state, and reports each microstep. */
-  readonly #inspect = ({ type, actorRef }: Inspection): void => {
+  readonly #inspect = (inspection: Inspection): void => {
+    const { type, actorRef } = inspection;
     if (type === '@xstate.actor') this.#adopt(actorRef);
     else if (type === '@xstate.microstep') {
+      if (this.recorder && this.#isStepping && actorRef === this.root) {
+        this.recorder.addTransitions(inspection._transitions ?? []);
+      }
       this.#microsteps++;
       this.#checkProgress();
     }

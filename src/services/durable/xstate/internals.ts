@@ -3,6 +3,7 @@
  * is the XState adapter: no other code depends on XState's internals. A machine may come from the
  * user's own copy of XState, so the adapter never uses `instanceof` on XState's classes.
  */
+import type { AnyTransitionDefinition } from 'xstate';
 import {
   type AnyActorLogic,
   type AnyEventObject,
@@ -102,6 +103,8 @@ export interface Origin {
 export interface Inspection {
   readonly type: string;
   readonly actorRef: Actor;
+  /** The transitions of a microstep. */
+  readonly _transitions?: readonly AnyTransitionDefinition[];
 }
 
 export interface System {

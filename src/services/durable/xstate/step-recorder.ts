@@ -1,0 +1,158 @@
+/** Records the steps of one commit for the instance's history, in the format of `history.ts`. */
+import type { AnyEventObject, AnyTransitionDefinition, StateValue } from 'xstate';
+import type { HistoryChange } from '../../../../actors/durable/history.js';
+import { pathOf } from '../../../runtime/chart-model/paths.js';
+import {
+  type HistoryOptions,
+  type HistoryStep,
+  readableJson,
+  type StepDetails,
+  type StoredTransition,
+} from '../history.js';
+import { ERROR_CHARS_MAX } from '../progress.js';
+import type { Snapshot } from './internals.js';
+
+/** A step is truncated above this share of `maxBytes`, so that it cannot evict all other steps. */
+const STEP_SHARE_MAX = 1 / 4;
+const NON_ASCII = /[\x80-\uffff]/;
+const transitionTexts = new WeakMap<AnyTransitionDefinition, string>();
+
+interface OpenStep {
+  readonly source: HistoryStep['source'];
+  readonly event: AnyEventObject;
+  readonly from: StateValue;
+  /** The JSON texts of the transitions, separated by commas. */
+  transitions: string;
+  details: StepDetails | undefined;
+}
+
+export class StepRecorder {
+  readonly steps: string[] = [];
+  sizeBytes = 0;
+  readonly #options: Required<HistoryOptions>;
+  #open: OpenStep | undefined;
+
+  constructor(options: Required<HistoryOptions>) {
+    this.#options = options;
+  }
+
+  changeOf(isUpdate: boolean): HistoryChange {
+    const { maxSteps, maxBytes } = this.#options;
+    return { isUpdate, steps: this.steps, stepsMax: maxSteps, bytesMax: maxBytes };
+  }
+
+  /** Starts a step. Until it ends, further calls belong to the same step and have no effect. */
+  begin(
+    source: OpenStep['source'],
+    from: StateValue,
+    event: AnyEventObject = { type: source },
+    sender?: string,
+  ): void {
+    const details = sender ? { sender } : undefined;
+    this.#open ??= { source, event, from, transitions: '', details };
+  }
+
+  /** Starts the step for a job's new snapshot, with the event that XState gives to the parent. */
+  beginJob(from: StateValue, id: string, snapshot: Snapshot): void {
+    this.begin('actor', from, jobEventOf(id, snapshot), id);
+    if (snapshot.status === 'error') this.#add({ error: this.#clipped(snapshot.error) });
+  }
+
+  addTransitions(transitions: readonly AnyTransitionDefinition[]): void {
+    const step = this.#open;
+    if (step === undefined) return;
+    for (const it of transitions) {
+      if (!it.target?.length) continue;
+      if (step.transitions.length > this.#stepBytesMax) this.#add({ truncated: true });
+      else step.transitions += (step.transitions && ',') + transitionText(it);
+    }
+  }
+
+  /** Ends the step, if one has begun. */
+  end(to: StateValue): void {
+    const step = this.#open;
+    if (step === undefined) return;
+    const { type } = step.event;
+    const event = this.#options.eventData ? eventText(step.event) : JSON.stringify({ type });
+    let body = event && bodyOf(step, event, to);
+    if (body === '' || body.length > this.#stepBytesMax) {
+      const brief = JSON.stringify({ type: this.#clipped(type) });
+      if (brief !== event) this.#add({ truncated: true });
+      body = bodyOf(step, brief, to);
+    }
+    this.#open = undefined;
+    this.steps.push(body);
+    this.sizeBytes += body.length;
+  }
+
+  /** Ends a step that has thrown. */
+  rollBack(cause: unknown): void {
+    if (this.#open === undefined) return;
+    this.#add({ error: this.#clipped(cause), rolledBack: true });
+    this.#open.transitions = '';
+    this.end(this.#open.from);
+  }
+
+  /** Ends the step without recording it. */
+  cancel(): void {
+    this.#open = undefined;
+  }
+
+  /** Records a step in which the machine handles no event. */
+  note(source: OpenStep['source'], value: StateValue = {}, error?: string): void {
+    this.begin(source, value);
+    if (error !== undefined) this.#add({ error: this.#clipped(error) });
+    this.end(value);
+  }
+
+  get #stepBytesMax(): number {
+    return STEP_SHARE_MAX * this.#options.maxBytes;
+  }
+
+  /** A promise may reject with any value, including one that cannot be converted to a string. */
+  #clipped(cause: unknown): string {
+    const given: unknown = Object(cause) === cause ? (cause as Error).message : String(cause);
+    const message = typeof given === 'string' ? given : 'an error without a message';
+    return message.slice(0, Math.min(ERROR_CHARS_MAX, this.#stepBytesMax / 2));
+  }
+
+  #add(details: StepDetails): void {
+    if (this.#open !== undefined) this.#open.details = { ...this.#open.details, ...details };
+  }
+}
+
+function bodyOf(step: OpenStep, event: string, to: StateValue): string {
+  const states = `${JSON.stringify(step.from)},${JSON.stringify(to)}`;
+  const details = step.details === undefined ? '' : `,${JSON.stringify(step.details)}`;
+  const json = `["${step.source}",${event},${states},[${step.transitions}]${details}]`;
+  return NON_ASCII.test(json) ? Buffer.from(json).toString('latin1') : json;
+}
+
+/** Returns an empty string if the event has no JSON form. That must not make the step fail. */
+function eventText(event: AnyEventObject): string {
+  try {
+    // An event that is a class instance may inherit its type, and `toJSON`.
+    return JSON.stringify({ ...event, type: event.type }, readableJson) ?? '';
+  } catch {
+    return '';
+  }
+}
+
+function jobEventOf(id: string, snapshot: Snapshot): AnyEventObject {
+  const { status, output, error } = snapshot;
+  if (status === 'done') return { type: `xstate.done.actor.${id}`, output };
+  if (status === 'error') return { type: `xstate.error.actor.${id}`, error };
+  return { type: `xstate.snapshot.${id}`, snapshot };
+}
+
+function transitionText(transition: AnyTransitionDefinition): string {
+  let text = transitionTexts.get(transition);
+  if (text !== undefined) return text;
+  const { source, eventType, target = [] } = transition;
+  const index = (source.transitions.get(eventType) ?? source.always ?? []).indexOf(transition);
+  const targets = target.map(({ path }) => pathOf(path));
+  const stored: StoredTransition = [pathOf(source.path), eventType, index, ...targets];
+  text = JSON.stringify(stored);
+  transitionTexts.set(transition, text);
+  return text;
+}
