@@ -1,6 +1,6 @@
 /**
  * Measures durable statecharts on three replicas that sync their logs: `send` compared with the
- * store's own `put`, and the cost of idle instances that each have a pending timer.
+ * store's own `put`, the cost of history, and the cost of idle instances that each have a timer.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createMachine } from 'xstate';
@@ -20,6 +20,8 @@ const ROUNDS = 9;
 const WARM_UP_ROUNDS = 6;
 /** About the size of a stored instance of `light`. */
 const VALUE = new Uint8Array(100);
+/** The default of `history.maxSteps`. */
+const HISTORY_STEPS = 100;
 const CREATORS = 2_000;
 const CPU_SAMPLES = 5;
 const CPU_SAMPLE_MS = 400;
@@ -78,7 +80,8 @@ function optionsIn(sandbox: Sandbox) {
 }
 
 async function compare(operations: Record<string, Operation>, context: RunContext): Promise<Row[]> {
-  const ms = (1000 * context.option('duration')) / (4 * (WARM_UP_ROUNDS + ROUNDS));
+  const turns = 2 * Object.keys(operations).length * (WARM_UP_ROUNDS + ROUNDS);
+  const ms = (1000 * context.option('duration')) / turns;
   const results = Object.entries(operations).map(([name, operation]) => {
     return { name, operation, rates: [] as number[], mediansMs: [] as number[] };
   });
@@ -102,23 +105,25 @@ async function compare(operations: Record<string, Operation>, context: RunContex
 }
 
 async function measureSends(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
-  const store = await startStore(optionsIn(sandbox));
-  try {
-    const durable = await startDurable({ machines: { light }, ...optionsIn(sandbox) });
-    try {
-      const ids = Array.from({ length: INSTANCES }, (_, at) => `light-${at}`);
-      const clerk = store.clerk();
-      await Promise.all(ids.flatMap((id) => [durable.create('light', id), clerk.put(id, VALUE)]));
-      const put: Operation = (at) => clerk.put(ids[at] as string, VALUE);
-      const send: Operation = (at) =>
-        durable.get('light', ids[at] as string).send({ type: 'next' });
-      return await compare({ put, send }, context);
-    } finally {
-      await durable.close();
-    }
-  } finally {
-    await store.close();
-  }
+  const machines = { light };
+  await using store = await startStore(optionsIn(sandbox));
+  await using plain = await startDurable({ machines, ...optionsIn(sandbox) });
+  await using recorded = await startDurable({ machines, history: true, ...optionsIn(sandbox) });
+  const ids = Array.from({ length: INSTANCES }, (_, at) => `light-${at}`);
+  const clerk = store.clerk();
+  await Promise.all(ids.map((id) => clerk.put(id, VALUE)));
+  const put: Operation = (at) => clerk.put(ids[at] as string, VALUE);
+  const prepare = async (durable: typeof plain): Promise<Operation> => {
+    const send: Operation = (at) => durable.get('light', ids[at] as string).send({ type: 'next' });
+    await Promise.all(ids.map((id) => durable.create('light', id)));
+    // Fill the histories, so that each measured step also drops one.
+    const goesOn = (number: number): boolean =>
+      number < INSTANCES * HISTORY_STEPS && !context.signal.aborted;
+    await drive(CREATORS, goesOn, (number) => send(Math.floor(number / HISTORY_STEPS)));
+    return send;
+  };
+  const [send, sendRecorded] = [await prepare(plain), await prepare(recorded)];
+  return await compare({ put, send, 'send with history': sendRecorded }, context);
 }
 
 /** The CPU use of the whole process, in percent of one core. */
@@ -162,7 +167,7 @@ export const durableBenchmark: Benchmark = {
   name: 'durable',
   description: 'durable statecharts: send compared with put, and the cost of idle instances',
   options: [
-    { ...durationOption(40, 5), description: 'time for comparing send with put' },
+    { ...durationOption(60, 5), description: 'time for comparing send with put' },
     {
       name: 'idle',
       unit: 'instances',
@@ -177,6 +182,7 @@ export const durableBenchmark: Benchmark = {
   comparisons: [
     { of: 'send, 50 senders', to: 'put, 50 senders', atLeast: 0.5 },
     { of: 'send, 1 sender, p50', to: 'put, 1 sender, p50', atMost: 1.3 },
+    { of: 'send with history, 50 senders', to: 'send, 50 senders', atLeast: 0.85 },
   ],
   notes: ({ option }) => [
     "Memory is one replica's heap and buffers after garbage collection, divided by the " +
