@@ -131,6 +131,64 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
   await page.close();
 });
 
+test(
+  'visualizer: selecting a step highlights the transitions that it took',
+  inChromium,
+  async (t) => {
+    const review = createMachine(
+      {
+        initial: 'open',
+        on: { reset: '.open' },
+        states: {
+          open: {
+            on: {
+              submit: [
+                { guard: 'isLarge', target: 'held' },
+                { guard: 'isNew', target: 'held' },
+              ],
+            },
+          },
+          held: { entry: raise({ type: 'reject' }), on: { reject: 'closed' } },
+          closed: {
+            on: {
+              bug: {
+                target: 'open',
+                actions: () => {
+                  throw new Error(MARKUP);
+                },
+              },
+            },
+          },
+        },
+      },
+      { guards: { isLarge: () => false, isNew: () => true } },
+    );
+    const durable = await startDurable({ machines: { review }, history: true, visualize: true });
+    t.teardown(() => durable.close());
+    const ref = await durable.create('review', 'a');
+    await ref.send({ type: 'submit', note: MARKUP });
+    await t.rejects(ref.send({ type: 'bug' }));
+    const page = await openPage(t, await openBrowser(t), durable.visualizerAddress);
+    const row = (hasText: string) => page.locator('.durable-steps button', { hasText });
+    const taken = async () => (await page.locator('.taken .label').allTextContents()).sort();
+    await page.locator('[data-state="open"]').waitFor();
+    await page.click('[data-id="a"]');
+    await row('open → closed').click();
+    await ref.send({ type: 'reset' });
+    await row('reset').waitFor();
+    t.same(await taken(), ['reject', 'submit [isNew]']);
+    t.equal(await page.locator('[data-state="closed"].active').count(), 1);
+    t.match(await page.textContent('.durable-step pre'), MARKUP);
+    await page.keyboard.press('ArrowUp');
+    t.same([await taken(), await page.textContent('.durable-step .failed')], [[], MARKUP]);
+    await page.keyboard.press('ArrowUp');
+    t.same(await taken(), ['reset']);
+    await row('reset').click();
+    t.same(await taken(), []);
+    await page.close();
+  },
+);
+
 test('visualizer: needs the token, only reads, and closes with the store', async (t) => {
   const durable = await startDurable({ machines: { order }, visualize: { port: 0 } });
   t.teardown(() => durable.close());

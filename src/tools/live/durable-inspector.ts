@@ -2,13 +2,13 @@
 import { inspect } from 'node:util';
 import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { chartModel } from '../../runtime/chart-model/extract.js';
-import { messageOf, usage } from '../../runtime/support/errors.js';
+import { codeOf, messageOf, usage } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
-import { displayNameOf } from '../../services/durable/constants.js';
 import { leavesOf } from '../../services/durable/definition.js';
 import type { DurableRef } from '../../services/durable/durable-ref.js';
+import { type HistoryStep, placeholderOf, readableJson } from '../../services/durable/history.js';
 import type { Machines } from '../../services/durable/options.js';
-import { addressOf, replaced } from '../../services/durable/values.js';
+import { replaced } from '../../services/durable/values.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
 import { checkDrawable } from '../charts/limits.js';
 import { overviewOf } from '../charts/overview.js';
@@ -20,11 +20,14 @@ import {
   isActiveIn,
   LISTED_MAX,
   type ListedInstance,
+  type ShownHistory,
   type ShownInstance,
+  type ShownStep,
   type StateCounts,
   SUSPENDED_FILTER,
   type SuspendedState,
 } from '../viz/live/durable-protocol.js';
+import { StepArrows } from './step-arrows.js';
 
 /** The part of a `Durable` that the inspector reads. */
 export interface Inspected {
@@ -56,9 +59,16 @@ const SUSPENDED_MAX = 1_000;
 const CONTEXT_CHARS_MAX = 64 * 1024;
 const ERROR_CHARS_MAX = 1_000;
 const TIMERS_MAX = 100;
+const STEPS_MAX = 200;
+const EVENT_CHARS_MAX = 4 * 1024;
 const COUNT_BADGE = { width: 72, height: 18 };
 const WIDE = { width: 760, height: 520 };
 const NARROW = { width: 360, height: 480 };
+
+interface Drawing {
+  readonly svg: string;
+  readonly arrows: StepArrows;
+}
 
 interface CachedList {
   readonly items: Promise<readonly unknown[]>;
@@ -67,7 +77,7 @@ interface CachedList {
 
 export class Inspector {
   readonly #durable: Inspected;
-  readonly #charts = new Map<string, Promise<string>>();
+  readonly #charts = new Map<string, Promise<Drawing>>();
   /** Listing a rare state scans all instances, so the browsers share the results. */
   readonly #lists = new Map<string, CachedList>();
 
@@ -82,17 +92,18 @@ export class Inspector {
     if (type === 'machines') return names;
     const name = names.find((it) => it === machine);
     if (name === undefined) throw usage(`unknown machine; the machines are: ${names.join(', ')}`);
-    if (type === 'chart') return this.#chart(name, isNarrow === true);
+    if (type === 'chart') return (await this.#chart(name, isNarrow === true)).svg;
     if (type === 'count') return this.#durable.count(name, TIMEOUT);
     if (type === 'suspended') return this.#cached(name, () => this.#readSuspendedStates(name));
     if (type === 'list' && typeof state === 'string') {
       return this.#cached(`${name}/${state}`, () => this.#readList(name, state));
     }
     if (type === 'instance' && typeof id === 'string') return this.#instance(name, id);
+    if (type === 'history' && typeof id === 'string') return this.#history(name, id);
     throw usage('the query is malformed; reload the visualizer');
   }
 
-  #chart(name: string, isNarrow: boolean): Promise<string> {
+  #chart(name: string, isNarrow: boolean): Promise<Drawing> {
     const key = `${name}/${isNarrow}`;
     const machine = this.#durable.machines[name] as AnyStateMachine;
     const chart = this.#charts.get(key) ?? draw(name, machine, isNarrow);
@@ -165,6 +176,29 @@ export class Inspector {
     return (reason ?? '').slice(0, ERROR_CHARS_MAX);
   }
 
+  async #history(machine: string, id: string): Promise<ShownHistory> {
+    const ref = this.#durable.get(machine, id);
+    // A machine that is too large to draw still has a history.
+    const drawing = await this.#chart(machine, false).catch(() => undefined);
+    try {
+      const [{ createdAt, updatedAt }, steps] = await Promise.all([
+        ref.times(TIMEOUT),
+        ref.history({ ...TIMEOUT, limit: STEPS_MAX + 1 }),
+      ]);
+      const more = steps.length > STEPS_MAX ? `Only the newest ${STEPS_MAX} steps are shown.` : '';
+      return {
+        createdMs: createdAt?.getTime(),
+        updatedMs: updatedAt.getTime(),
+        steps: steps.slice(-STEPS_MAX).map((step) => shownStep(step, drawing?.arrows)),
+        note:
+          steps.length === 0 ? "No steps are recorded. The option 'history' records them." : more,
+      };
+    } catch (error) {
+      if (codeOf(error) === 'NOT_FOUND') throw error;
+      return { steps: [], note: messageOf(error) };
+    }
+  }
+
   async #instance(machine: string, id: string): Promise<ShownInstance> {
     const ref = this.#durable.get(machine, id);
     const [snapshot, timers, suspension] = await Promise.all([
@@ -173,18 +207,38 @@ export class Inspector {
       ref.suspension(TIMEOUT),
     ]);
     const { value, status, context, error } = snapshot as AnyMachineSnapshot;
-    const text = textOf(context);
     return {
       id,
       leaves: leavesOf(value),
       status: suspension === undefined ? status : 'suspended',
       error: (status === 'error' ? messageOf(error) : (suspension ?? '')).slice(0, ERROR_CHARS_MAX),
-      context: text.length > CONTEXT_CHARS_MAX ? `${text.slice(0, CONTEXT_CHARS_MAX)}\n…` : text,
+      context: shortened(textOf(context), CONTEXT_CHARS_MAX),
       timers: timers.slice(0, TIMERS_MAX).map(({ event, remainingMs }) => {
         return { event: event.type, remainingMs };
       }),
     };
   }
+}
+
+function shortened(text: string, charsMax: number): string {
+  return text.length > charsMax ? `${text.slice(0, charsMax)}\n…` : text;
+}
+
+function shownStep(step: HistoryStep, arrows: StepArrows | undefined): ShownStep {
+  const { number, time, source, sender, event, error = '' } = step;
+  const omission = step.truncated ? '\nSome data was not recorded.' : '';
+  return {
+    number,
+    timeMs: time.getTime(),
+    source: sender === undefined ? source : `${source} (${sender})`,
+    type: event.type,
+    event: shortened(textOf(event), EVENT_CHARS_MAX) + omission,
+    from: leavesOf(step.from),
+    to: leavesOf(step.to),
+    error,
+    isRolledBack: step.rolledBack === true,
+    arrows: arrows?.of(step) ?? [],
+  };
 }
 
 function summaryOf(instance: StoredInstance): ListedInstance {
@@ -198,30 +252,20 @@ function summaryOf(instance: StoredInstance): ListedInstance {
   }
 }
 
-async function draw(name: string, machine: AnyStateMachine, isNarrow: boolean): Promise<string> {
+async function draw(name: string, machine: AnyStateMachine, isNarrow: boolean): Promise<Drawing> {
   const model = chartModel({ name, machine });
   checkDrawable(model);
   const overview = overviewOf(model, { expand: true });
   const size = isNarrow ? NARROW : WIDE;
   const layout = await layoutOverview(overview, { badges: COUNT_BADGE, size });
-  return overviewSvg(layout, { embedded: true });
+  return { svg: overviewSvg(layout, { embedded: true }), arrows: new StepArrows(model, overview) };
 }
 
 /** Prefers JSON. Actors and constants appear as their names, and not as their internals. */
 function textOf(context: unknown): string {
-  const named = replaced(context, (it) => {
-    const name = displayNameOf(it);
-    if (name !== undefined) return `[constant ${name}]`;
-    return addressOf(it) === undefined ? it : `[actor ${(it as { id: string }).id}]`;
-  });
-  const replace = (_: string, value: unknown): unknown => {
-    if (value instanceof Map || value instanceof Set) return [...value];
-    if (typeof value === 'bigint') return `${value}n`;
-    const isLost = typeof value === 'number' && !Number.isFinite(value);
-    return isLost || value instanceof Error || value instanceof RegExp ? String(value) : value;
-  };
+  const named = replaced(context, (it) => placeholderOf(it) ?? it);
   try {
-    return JSON.stringify(named, replace, 2) ?? 'undefined';
+    return JSON.stringify(named, readableJson, 2) ?? 'undefined';
   } catch {
     // JSON cannot show a context that contains a cycle.
     return inspect(named, { depth: 4 });

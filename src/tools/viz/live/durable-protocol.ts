@@ -31,6 +31,10 @@ interface DurableQueries {
     readonly query: { readonly machine: string; readonly id: string };
     readonly result: ShownInstance;
   };
+  readonly history: {
+    readonly query: { readonly machine: string; readonly id: string };
+    readonly result: ShownHistory;
+  };
 }
 
 export type QueryType = keyof DurableQueries;
@@ -82,4 +86,29 @@ export interface ShownInstance extends ListedInstance {
   /** The context, formatted for reading. */
   readonly context: string;
   readonly timers: readonly { readonly event: string; readonly remainingMs: number }[];
+}
+
+export interface ShownHistory {
+  readonly createdMs?: number | undefined;
+  readonly updatedMs?: number;
+  /** Oldest first. */
+  readonly steps: readonly ShownStep[];
+  /** Explains why steps are missing, or is empty. */
+  readonly note: string;
+}
+
+export interface ShownStep {
+  readonly number: number;
+  readonly timeMs: number;
+  readonly source: string;
+  /** The type of the event, and the whole event, formatted for reading. */
+  readonly type: string;
+  readonly event: string;
+  /** The paths of the active leaf states. */
+  readonly from: readonly string[];
+  readonly to: readonly string[];
+  readonly error: string;
+  readonly isRolledBack: boolean;
+  /** The chart uses `sharedId` if it has merged the arrow with those of other states. */
+  readonly arrows: readonly { readonly id: string; readonly sharedId: string }[];
 }

@@ -1,5 +1,10 @@
 /** The chart of a durable machine, with the number of instances in each state. */
-import { isActiveIn, type StateCounts, type SuspendedState } from '../live/durable-protocol.js';
+import {
+  isActiveIn,
+  type ShownStep,
+  type StateCounts,
+  type SuspendedState,
+} from '../live/durable-protocol.js';
 import { h, s, set, setText } from './dom.js';
 
 /** A chart that does not fit at this scale scrolls, so that its text stays readable. */
@@ -52,6 +57,19 @@ export class DurableChart {
       set(group, 'aria-pressed', String(path === chosen && path !== ''));
       group.classList.toggle('occupied', instances > 0);
       group.classList.toggle('active', isActiveIn(leaves, path));
+    }
+  }
+
+  markArrows(arrows: ShownStep['arrows']): void {
+    const drawn = [...this.element.querySelectorAll<SVGElement>('.arrow')];
+    const find = (id: string) => drawn.find(({ dataset }) => dataset['arrow'] === id);
+    const taken = new Set(arrows.map(({ id, sharedId }) => find(id) ?? find(sharedId)));
+    for (const arrow of drawn) arrow.classList.toggle('taken', taken.has(arrow));
+  }
+
+  scrollToStep(): void {
+    for (const selector of ['.active[data-badges]', '.taken .label']) {
+      this.element.querySelector(selector)?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     }
   }
 

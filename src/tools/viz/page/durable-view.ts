@@ -1,6 +1,6 @@
 /**
  * The visualizer for durable statecharts: a machine's chart, a list of its instances, and one
- * instance with its context and timers. It replaces the panes of a run.
+ * instance with its context, timers and history. It replaces the panes of a run.
  */
 import { messageOf } from '../../../runtime/support/errors.js';
 import {
@@ -15,6 +15,7 @@ import {
 import { button, byId, h, set, setText } from './dom.js';
 import { DurableChart } from './durable-chart.js';
 import { DurableConnection } from './durable-connection.js';
+import { DurableTimeline, timerText } from './durable-timeline.js';
 import { installTheme } from './theme.js';
 
 const POLL_MS = 500;
@@ -59,6 +60,10 @@ export class DurableView {
   readonly #connection: DurableConnection;
   readonly #narrow = matchMedia('(max-width: 760px)');
   readonly #chart = new DurableChart((path) => this.#filter(path === this.#state ? '' : path));
+  readonly #timeline = new DurableTimeline(() => {
+    this.#markChart();
+    this.#chart.scrollToStep();
+  });
   readonly #alert = h('p', { class: 'durable-alert', role: 'alert' });
   readonly #chartTitle = h('h2');
   readonly #listTitle = h('h2');
@@ -83,6 +88,7 @@ export class DurableView {
     new Poller(() => this.#pollChart()),
     new Poller(() => this.#pollList()),
     new Poller(() => this.#pollInstance()),
+    new Poller(() => this.#pollHistory()),
   ];
   #machine = '';
   /** The state that filters the list, and the id of the open instance. Each may be empty. */
@@ -125,7 +131,12 @@ export class DurableView {
     const main = h(
       'main',
       {},
-      pane('Statechart', [this.#chartTitle], this.#chart.element),
+      h(
+        'div',
+        { class: 'durable-column' },
+        pane('Statechart', [this.#chartTitle], this.#chart.element),
+        this.#timeline.element,
+      ),
       pane('Instances', [this.#listTitle, tools], this.#list, this.#listNote),
       pane('Instance', [h('h2', {}, 'Instance'), form], this.#instanceNote, this.#details),
     );
@@ -158,6 +169,7 @@ export class DurableView {
   #open(id: string): void {
     this.#id = id;
     this.#search.value = id;
+    this.#timeline.show(undefined);
     this.#showInstance(undefined, id === '' ? 'Select an instance, or enter its id.' : 'Loading…');
     this.#refresh();
   }
@@ -190,7 +202,7 @@ export class DurableView {
       }
       setText(this.#alert, '');
       if (machine !== this.#machine) return;
-      this.#chart.show(counts, this.#state, this.#leaves);
+      this.#markChart();
       this.#chart.markSuspended(this.#suspended);
     } catch (error) {
       setText(this.#alert, messageOf(error));
@@ -247,11 +259,27 @@ export class DurableView {
     }
   }
 
+  /** The history is a separate query, because it is readable even if the instance fails to load. */
+  async #pollHistory(): Promise<void> {
+    const [machine, id, selection] = [this.#machine, this.#id, this.#selection];
+    if (id === '') return;
+    // The pane of the instance reports a missing instance or a lost connection.
+    const history = await this.#connection.ask('history', { machine, id }).catch(() => undefined);
+    if (selection === this.#selection) this.#timeline.show(history);
+  }
+
+  /** A selected step replaces the current state of the instance with the state after that step. */
+  #markChart(): void {
+    const step = this.#timeline.selected;
+    this.#chart.show(this.#counts, this.#state, step?.to ?? this.#leaves);
+    this.#chart.markArrows(step?.arrows ?? []);
+  }
+
   #showInstance(instance: ShownInstance | undefined, note: string): void {
     setText(this.#instanceNote, note);
     this.#details.hidden = instance === undefined;
     this.#leaves = instance?.leaves ?? [];
-    this.#chart.show(this.#counts, this.#state, this.#leaves);
+    this.#markChart();
     if (instance === undefined) return;
     const { id, leaves, status, error, context, timers } = instance;
     const where = whereText(leaves);
@@ -265,14 +293,6 @@ export class DurableView {
     });
     this.#timers.replaceChildren(...(rows.length > 0 ? rows : ['None.']));
   }
-}
-
-/** Turns `xstate.after.500.(machine).paying` into `after 500 ms in paying`. */
-function timerText(event: string): string {
-  const [, delay, state] =
-    /^xstate\.after\.(\d+\.\d+|[^.]+)\.(?:\(machine\)\.)?(.+)$/.exec(event) ?? [];
-  if (delay === undefined) return event;
-  return `after ${delay}${Number.isNaN(Number(delay)) ? '' : ' ms'} in ${state}`;
 }
 
 function whereText(leaves: readonly string[]): string {
