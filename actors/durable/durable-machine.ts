@@ -12,15 +12,7 @@ import { getOrAdd } from '../get-or-add.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
-import {
-  emptyHistory,
-  type History,
-  type HistoryChange,
-  historyAfter,
-  matchesTimes,
-  stepsOf,
-  UNRECORDED_UPDATE,
-} from './history.js';
+import { emptyHistory, type History, historyAfter, matchesTimes, stepsOf } from './history.js';
 import {
   ABANDONED,
   bytesOfAll,
@@ -49,6 +41,7 @@ import {
   DEPLOYS_KEY,
   HEADER,
   HISTORY,
+  type HistoryChange,
   IDEMPOTENCY_KEYS_MAX,
   isFailing,
   isInState,
@@ -72,6 +65,7 @@ import {
   TRACKED_POLL,
   TRACKED_SYNC,
   type Transfer,
+  UNRECORDED_UPDATE,
   UNSTARTED,
   type View,
   WATCH,
@@ -214,10 +208,10 @@ export class DurableMachine implements StateMachine {
   }
 
   memoryUse(): MemoryUse {
-    const { size, heapBytes } = this.#table;
+    const { size, heapBytes, bufferBytes } = this.#table;
     const keys = this.#table.get(DEPLOYS_KEY) === undefined ? size : size - 1;
     const waitingBytes = this.#outbox.sizeBytes + this.#leases.heldBytes;
-    return { keys, heapBytes: heapBytes + waitingBytes, bufferBytes: 0 };
+    return { keys, heapBytes: heapBytes + waitingBytes, bufferBytes };
   }
 
   snapshot(): Iterable<Uint8Array> {

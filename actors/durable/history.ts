@@ -1,15 +1,15 @@
 /** The creation time, the update time and the recent steps of a stored instance. */
-import { amount, list, type Schema, struct } from '../codec/schema.js';
+import { ByteReader, ByteWriter } from '../codec/bytes.js';
+import { amount, type Schema, struct, u32, view } from '../codec/schema.js';
 import {
   HISTORY_BYTES_MAX,
   HISTORY_STEPS_MAX,
-  PLAIN_COMMIT,
+  type HistoryChange,
   type RequestOf,
   STEP,
   type StoredStep,
   TIME_FIELDS,
   type Times,
-  type TRACKED_COMMIT,
   type TRACKED_LIST,
 } from './protocol.js';
 
@@ -20,31 +20,25 @@ export interface History extends Times {
 }
 
 /**
- * A window on arrays that only grow. Successive versions of a row share the arrays, so a commit
- * appends without copying, and a snapshot in progress still sees its own window.
+ * A window on a buffer of encoded `STEP`s. Successive versions of a row share the buffer, and write
+ * only after the window. A snapshot in progress therefore still sees its own steps.
  */
 interface StepLog {
-  readonly bodies: string[];
-  /** The number and the time of each step. */
-  readonly stamps: number[];
+  readonly buffer: Uint8Array;
   readonly start: number;
   readonly end: number;
-  /** The size of the bodies in the window, and of those before it. */
-  readonly bytes: number;
-  readonly droppedBytes: number;
+  readonly count: number;
 }
 
-export type HistoryChange = RequestOf<typeof TRACKED_COMMIT>['history'];
-
-export const NO_UPDATE: HistoryChange = PLAIN_COMMIT.history;
-export const UNRECORDED_UPDATE: HistoryChange = { ...NO_UPDATE, isUpdate: true };
-
-/** The approximate heap size of a history without its steps, and of a step without its body. */
+/** The approximate heap size of a history, and of a log without its buffer's contents. */
 const HISTORY_BYTES = 96;
-const STEP_BYTES = 56;
-/** The arrays are copied once the dropped steps exceed this share of the window. */
-const DROPPED_SHARE_MAX = 0.25;
-const NO_STEPS: StepLog = { bodies: [], stamps: [], start: 0, end: 0, bytes: 0, droppedBytes: 0 };
+const LOG_BYTES = 256;
+/** The size of a step's number and time, and of everything that precedes its body. */
+const STAMP_BYTES = 16;
+const STEP_HEAD_BYTES = STAMP_BYTES + 4;
+/** When a buffer is full, its window is copied to a new one of this many times the needed size. */
+const GROWTH = 1.25;
+const NO_STEPS: StepLog = { buffer: new Uint8Array(0), start: 0, end: 0, count: 0 };
 
 /** The history of a new instance, or of one whose last commit preceded cluster version 3. */
 export function emptyHistory(atMs: number, isCreationKnown: boolean): History {
@@ -67,44 +61,43 @@ export function historyAfter(before: History, change: HistoryChange, nowMs: numb
 function logAfter({ log, lastNumber }: History, change: HistoryChange, nowMs: number): StepLog {
   const stepsMax = Math.min(change.stepsMax, HISTORY_STEPS_MAX);
   const bytesMax = Math.min(change.bytesMax, HISTORY_BYTES_MAX);
-  let { bodies, stamps, start, bytes, droppedBytes } = log;
-  if (log === NO_STEPS) [bodies, stamps] = [[], []];
+  let { buffer, start, end, count } = log;
   let number = lastNumber;
   for (const body of change.steps) {
+    const bytes = STEP_HEAD_BYTES + body.length;
     number++;
     // A step that can never fit must not evict the others.
-    if (body.length > bytesMax) continue;
-    bodies.push(body);
-    stamps.push(number, nowMs);
-    bytes += body.length;
+    if (bytes > bytesMax || stepsMax === 0) continue;
+    for (; count >= stepsMax || end - start + bytes > bytesMax; count--) {
+      start += STEP_HEAD_BYTES + new ByteReader(buffer.subarray(start + STAMP_BYTES)).u32();
+    }
+    if (end + bytes > buffer.length) {
+      const kept = buffer.subarray(start, end);
+      buffer = new Uint8Array(Math.ceil(GROWTH * (kept.length + bytes)));
+      buffer.set(kept);
+      [start, end] = [0, kept.length];
+    }
+    new ByteWriter(buffer.subarray(end)).number(number).number(nowMs).bytes(body);
+    end += bytes;
+    count++;
   }
-  while (bodies.length - start > stepsMax || bytes > bytesMax) {
-    const { length } = bodies[start++] as string;
-    bytes -= length;
-    droppedBytes += length;
-  }
-  if (start > DROPPED_SHARE_MAX * stepsMax || droppedBytes > DROPPED_SHARE_MAX * bytes) {
-    [bodies, stamps] = [bodies.slice(start), stamps.slice(2 * start)];
-    [start, droppedBytes] = [0, 0];
-  }
-  return { bodies, stamps, start, end: bodies.length, bytes, droppedBytes };
+  return { buffer, start, end, count };
 }
 
 /** The newest steps, oldest first. */
-export function stepsOf({ log }: History, limit = Infinity): readonly StoredStep[] {
-  const { bodies, stamps, start, end } = log;
-  const steps: StoredStep[] = [];
-  for (let at = Math.max(start, end - Math.floor(limit)); at < end; at++) {
-    const body = bodies[at] as string;
-    steps.push({ number: stamps[2 * at] as number, atMs: stamps[2 * at + 1] as number, body });
-  }
-  return steps;
+export function stepsOf({ log }: History, limit: number): readonly StoredStep[] {
+  if (limit < 1) return [];
+  const reader = new ByteReader(log.buffer.subarray(log.start));
+  return Array.from({ length: log.count }, () => STEP.read(reader)).slice(-limit);
 }
 
-export function bytesOfHistory(history: History | undefined): number {
+export function heapBytesOf(history: History | undefined): number {
   if (history === undefined) return 0;
-  const { end, bytes, droppedBytes } = history.log;
-  return HISTORY_BYTES + STEP_BYTES * end + bytes + droppedBytes;
+  return history.log.count === 0 ? HISTORY_BYTES : HISTORY_BYTES + LOG_BYTES;
+}
+
+export function bufferBytesOf(history: History | undefined): number {
+  return history?.log.buffer.length ?? 0;
 }
 
 /** An unknown creation time matches only if every time that is possible for it would match. */
@@ -118,25 +111,23 @@ export function matchesTimes(times: Times, filter: RequestOf<typeof TRACKED_LIST
   );
 }
 
-const STORED = struct({ ...TIME_FIELDS, lastNumber: amount, steps: list(STEP) });
+const STORED = struct({ ...TIME_FIELDS, lastNumber: amount, count: u32, steps: view });
 
 /** The history of a row in a snapshot. */
 export const STORED_HISTORY: Schema<History | undefined> = {
   write: (writer, history) => {
     writer.u8(history === undefined ? 0 : 1);
-    if (history !== undefined) STORED.write(writer, { ...history, steps: stepsOf(history) });
+    if (history === undefined) return;
+    const { createdMs, isCreationKnown, updatedMs, lastNumber, log } = history;
+    const { buffer, start, end, count } = log;
+    const steps = buffer.subarray(start, end);
+    STORED.write(writer, { createdMs, isCreationKnown, updatedMs, lastNumber, count, steps });
   },
   read: (reader) => {
     if (reader.u8() === 0) return undefined;
-    const { createdMs, isCreationKnown, updatedMs, lastNumber, steps } = STORED.read(reader);
-    return { createdMs, isCreationKnown, updatedMs, lastNumber, log: logOf(steps) };
+    const { createdMs, isCreationKnown, updatedMs, lastNumber, count, steps } = STORED.read(reader);
+    const end = steps.length;
+    const log = count === 0 ? NO_STEPS : { buffer: new Uint8Array(steps), start: 0, end, count };
+    return { createdMs, isCreationKnown, updatedMs, lastNumber, log };
   },
 };
-
-function logOf(steps: readonly StoredStep[]): StepLog {
-  if (steps.length === 0) return NO_STEPS;
-  const bodies = steps.map(({ body }) => body);
-  const stamps = steps.flatMap(({ number, atMs }) => [number, atMs]);
-  const bytes = bodies.reduce((sum, { length }) => sum + length, 0);
-  return { bodies, stamps, start: 0, end: steps.length, bytes, droppedBytes: 0 };
-}

@@ -14,7 +14,7 @@ import {
 import { getOrAdd } from '../get-or-add.js';
 import type { ClosingIterator } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
-import { bytesOfHistory, STORED_HISTORY } from './history.js';
+import { bufferBytesOf, heapBytesOf, STORED_HISTORY } from './history.js';
 import { isFailing, machineOf } from './protocol.js';
 
 /** A stored instance. `COMMIT` in protocol.ts explains the fields that a host provides. */
@@ -85,6 +85,7 @@ export class InstanceTable {
   readonly #owned = new Map<string, Set<string>>();
   readonly #full = new Set<string>();
   #rowBytes = 0;
+  #bufferBytes = 0;
   #inboxBytes = 0;
   #failingInboxBytes = 0;
 
@@ -104,6 +105,10 @@ export class InstanceTable {
 
   get heapBytes(): number {
     return this.#rows.heapBytes + this.#rowBytes + this.#inboxBytes;
+  }
+
+  get bufferBytes(): number {
+    return this.#bufferBytes;
   }
 
   /** The names of the deadline queues. */
@@ -189,6 +194,7 @@ export class InstanceTable {
   #account(index: MachineIndex, before: Row | undefined, after: Row | undefined): void {
     const counter = before && index.states.get(before.state);
     if (counter !== undefined && --counter.count === 0) index.states.delete(counter.state);
+    this.#bufferBytes += bufferBytesOf(after?.history) - bufferBytesOf(before?.history);
     this.#rowBytes += bytesOfRow(after) - bytesOfRow(before);
     if (before?.inbox !== after?.inbox) {
       this.#inboxBytes += bytesOfAll(after?.inbox) - bytesOfAll(before?.inbox);
@@ -237,7 +243,7 @@ function failingInboxBytesOf(row: Row | undefined): number {
 function bytesOfRow(row: Row | undefined): number {
   if (row === undefined) return 0;
   const { record, idempotencyKeys, history } = row;
-  return ROW_BYTES + record.length + bytesOfAll(idempotencyKeys) + bytesOfHistory(history);
+  return ROW_BYTES + record.length + bytesOfAll(idempotencyKeys) + heapBytesOf(history);
 }
 
 export function bytesOfAll(strings: readonly string[] = []): number {

@@ -16,8 +16,8 @@ import {
   type Schema,
   struct,
   text,
-  u32,
   type ValueOf,
+  view,
 } from '../codec/schema.js';
 
 /** The number of idempotency keys that an instance remembers. The oldest are forgotten first. */
@@ -188,6 +188,34 @@ export const COMMIT = {
   }),
 };
 
+export interface HistoryChange {
+  /** Whether the instance has handled an event, which sets its update time. */
+  readonly isUpdate: boolean;
+  /** The steps to append. If there are any, the oldest steps beyond the limits are dropped. */
+  readonly steps: readonly Uint8Array[];
+  readonly stepsMax: number;
+  readonly bytesMax: number;
+}
+
+export const NO_UPDATE: HistoryChange = { isUpdate: false, steps: [], stepsMax: 0, bytesMax: 0 };
+export const UNRECORDED_UPDATE: HistoryChange = { ...NO_UPDATE, isUpdate: true };
+
+const STEP_BODIES = list(view);
+/** Every commit has this field, so reading it allocates nothing unless there are steps. */
+const HISTORY_CHANGE: Schema<HistoryChange> = {
+  write: (writer, { isUpdate, steps, stepsMax, bytesMax }) => {
+    flag.write(writer, isUpdate);
+    STEP_BODIES.write(writer, steps);
+    if (steps.length > 0) writer.u32(stepsMax).u32(bytesMax);
+  },
+  read: (reader) => {
+    const isUpdate = flag.read(reader);
+    const steps = STEP_BODIES.read(reader);
+    if (steps.length === 0) return isUpdate ? UNRECORDED_UPDATE : NO_UPDATE;
+    return { isUpdate, steps, stepsMax: reader.u32(), bytesMax: reader.u32() };
+  },
+};
+
 /** The fields of a commit that stores only a record. */
 export const PLAIN_COMMIT = {
   leaseMicros: 0,
@@ -203,7 +231,7 @@ export const PLAIN_COMMIT = {
   isRefusable: false,
   events: [],
   beforeMicros: Infinity,
-  history: { isUpdate: false, steps: [], stepsMax: 0, bytesMax: 0 },
+  history: NO_UPDATE,
 } as const;
 
 /**
@@ -217,14 +245,7 @@ export const TRACKED_COMMIT = {
   request: struct({
     ...COMMIT_FIELDS,
     beforeMicros: amount,
-    history: struct({
-      /** Whether the instance has handled an event, which sets its update time. */
-      isUpdate: flag,
-      /** The steps to append. If there are any, the oldest steps beyond the limits are dropped. */
-      steps: list(blob),
-      stepsMax: u32,
-      bytesMax: u32,
-    }),
+    history: HISTORY_CHANGE,
   }),
 };
 
@@ -368,7 +389,7 @@ export const TRACKED_LIST = {
 };
 
 /** A step in a history. The shard does not decode its body. */
-export const STEP = struct({ number: amount, atMs: amount, body: blob });
+export const STEP = struct({ number: amount, atMs: amount, body: view });
 export type StoredStep = ValueOf<typeof STEP>;
 
 /** Returns an instance's newest steps, or no item if it is missing. It needs cluster version 3. */

@@ -218,7 +218,7 @@ test('a snapshot ignores later steps, and a deleted history frees its memory', a
   const context = { index: 0, timeMicros: 1_000, nowMicros: 1_000, offsetMicros: 6_000 };
   let expected = 0;
   const commit = (record: string, operation: typeof COMMIT = TRACKED_COMMIT): void => {
-    const history = { isUpdate: true, steps: [record], stepsMax: 8, bytesMax: 10_000 };
+    const history = { isUpdate: true, steps: [Buffer.from(record)], stepsMax: 8, bytesMax: 10_000 };
     const request = { ...PLAIN_COMMIT, host: 'h', key: 'm/1', expected, record, history };
     expected = decodeReply(COMMIT, shard.apply(encodeRequest(operation, request), context)).version;
   };
@@ -229,11 +229,11 @@ test('a snapshot ignores later steps, and a deleted history frees its memory', a
   for (let left = 100; left > 0; left--) commit('b'.repeat(1_000));
   copy.restore(concatenate([...snapshot]));
   const reply = copy.read(encodeRequest(HISTORY, { key: 'm/1', limit: Infinity }), context);
-  t.same(decodeReply(HISTORY, reply)[0]?.steps, [{ number: 1, atMs: 7, body: 'a' }]);
-  const { heapBytes } = shard.memoryUse();
+  t.same(decodeReply(HISTORY, reply)[0]?.steps, [{ number: 1, atMs: 7, body: Uint8Array.of(97) }]);
+  const { bufferBytes } = shard.memoryUse();
+  t.ok(bufferBytes > 8_000 && bufferBytes < 11_000, `${bufferBytes} bytes`);
   commit('');
-  const freed = heapBytes - shard.memoryUse().heapBytes;
-  t.ok(freed > 9_000 && freed < 13_000, `${freed} bytes`);
+  t.equal(shard.memoryUse().bufferBytes, 0);
 });
 
 test('list pages and filters by time across shards, before and after a sweep', async (t) => {

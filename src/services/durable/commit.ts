@@ -1,11 +1,13 @@
 /** Describes the outcome of a batch to the shard, which cannot decode the record. */
-import { NO_UPDATE, UNRECORDED_UPDATE } from '../../../actors/durable/history.js';
+
 import { withEnvelope } from '../../../actors/durable/messages.js';
 import {
   type Message,
+  NO_UPDATE,
   type RequestOf,
   shardOf,
   type TRACKED_COMMIT,
+  UNRECORDED_UPDATE,
   type View,
 } from '../../../actors/durable/protocol.js';
 import type { Batch } from './batch.js';

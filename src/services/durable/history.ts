@@ -68,7 +68,7 @@ type StepBody = [
 ];
 
 export function decodeStep({ number, atMs, body }: StoredStep): HistoryStep {
-  const json = Buffer.from(body, 'latin1').toString();
+  const json = Buffer.from(body).toString();
   const [source, event, from, to, taken, details] = JSON.parse(json) as StepBody;
   const transitions = taken.map(([state, event, index, ...targets]) => {
     return { state, event, index, targets };

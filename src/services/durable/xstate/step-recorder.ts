@@ -1,6 +1,6 @@
 /** Records the steps of one commit for the instance's history, in the format of `history.ts`. */
 import type { AnyEventObject, AnyTransitionDefinition, StateValue } from 'xstate';
-import type { HistoryChange } from '../../../../actors/durable/history.js';
+import type { HistoryChange } from '../../../../actors/durable/protocol.js';
 import { pathOf } from '../../../runtime/chart-model/paths.js';
 import {
   type HistoryOptions,
@@ -14,7 +14,6 @@ import type { Snapshot } from './internals.js';
 
 /** A step is truncated above this share of `maxBytes`, so that it cannot evict all other steps. */
 const STEP_SHARE_MAX = 1 / 4;
-const NON_ASCII = /[\x80-\uffff]/;
 const transitionTexts = new WeakMap<AnyTransitionDefinition, string>();
 
 interface OpenStep {
@@ -27,7 +26,7 @@ interface OpenStep {
 }
 
 export class StepRecorder {
-  readonly steps: string[] = [];
+  readonly steps: Uint8Array[] = [];
   sizeBytes = 0;
   readonly #options: Required<HistoryOptions>;
   #open: OpenStep | undefined;
@@ -74,8 +73,8 @@ export class StepRecorder {
     if (step === undefined) return;
     const { type } = step.event;
     const event = this.#options.eventData ? eventText(step.event) : JSON.stringify({ type });
-    let body = event && bodyOf(step, event, to);
-    if (body === '' || body.length > this.#stepBytesMax) {
+    let body = bodyOf(step, event, to);
+    if (event === '' || body.length > this.#stepBytesMax) {
       const brief = JSON.stringify({ type: this.#clipped(type) });
       if (brief !== event) this.#add({ truncated: true });
       body = bodyOf(step, brief, to);
@@ -121,21 +120,31 @@ export class StepRecorder {
   }
 }
 
-function bodyOf(step: OpenStep, event: string, to: StateValue): string {
+function bodyOf(step: OpenStep, event: string, to: StateValue): Uint8Array {
   const states = `${JSON.stringify(step.from)},${JSON.stringify(to)}`;
   const details = step.details === undefined ? '' : `,${JSON.stringify(step.details)}`;
   const json = `["${step.source}",${event},${states},[${step.transitions}]${details}]`;
-  return NON_ASCII.test(json) ? Buffer.from(json).toString('latin1') : json;
+  return Buffer.from(json);
 }
 
 /** Returns an empty string if the event has no JSON form. That must not make the step fail. */
 function eventText(event: AnyEventObject): string {
   try {
     // An event that is a class instance may inherit its type, and `toJSON`.
-    return JSON.stringify({ ...event, type: event.type }, readableJson) ?? '';
+    const fields = { ...event };
+    fields.type = event.type;
+    return JSON.stringify(fields, needsReplacer(fields) ? readableJson : undefined) ?? '';
   } catch {
     return '';
   }
+}
+
+/** A replacer is slow, and most events have only strings and numbers. */
+function needsReplacer(event: AnyEventObject): boolean {
+  for (const name in event) {
+    if (typeof event[name] !== 'string' && !Number.isFinite(event[name])) return true;
+  }
+  return false;
 }
 
 function jobEventOf(id: string, snapshot: Snapshot): AnyEventObject {
