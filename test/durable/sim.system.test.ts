@@ -51,14 +51,14 @@ const node = setup({
   on: {
     // Some steps have a plain action, so that they need a lock.
     relayed: [
-      { guard: ({ event }) => event['n'] % 4 === 0, actions: ['count', () => {}] },
+      { guard: ({ event }) => event['n'] % 2 === 0, actions: ['count', () => {}] },
       { actions: 'count' },
     ],
     late: { guard: ({ context }) => context.laps === 0, actions: assign({ problem: 'overtook' }) },
     call: {
       actions: [
         'count',
-        enqueueActions(({ event, enqueue }) => event['n'] % 5 === 0 && enqueue(() => {})),
+        enqueueActions(({ event, enqueue }) => event['n'] % 3 === 0 && enqueue(() => {})),
         sendTo(
           ({ event }) => instanceRef('node', event['to']),
           ({ context, event }) => ({
