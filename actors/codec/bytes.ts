@@ -6,6 +6,7 @@
  * On hot paths use `length` instead of `byteLength`, which costs a function call in V8. A write
  * to the store passes about 150 fields through these classes, so each method checks its own bounds.
  */
+import { SHORT_STRING, shortStringOf, stringOf } from './byte-strings.js';
 import { FieldCutOff, MalformedMessage } from './fields.js';
 
 const TEXT_ENCODER = new TextEncoder();
@@ -38,6 +39,8 @@ export function briefBytes(sizeBytes: number): Uint8Array {
 
 /** Longer strings use `TextEncoder`, which has a higher fixed cost per call. */
 const SHORT_TEXT = 64;
+/** The same limit for `TextDecoder`. */
+const SHORT_ASCII = 32;
 
 /** A buffer that grows as needed. `finish()` returns the bytes; do not write after that. */
 export class ByteWriter {
@@ -80,8 +83,7 @@ export class ByteWriter {
   number(value: number): this {
     if (this.#at + 8 > this.#bytes.length) this.#grow(8);
     NUMBER.setFloat64(0, value, true);
-    for (let byte = 0; byte < 8; byte++) this.#bytes[this.#at++] = NUMBER.getUint8(byte);
-    return this;
+    return this.u32(NUMBER.getInt32(0, true)).u32(NUMBER.getInt32(4, true));
   }
 
   /** Writes a length prefix and the bytes. */
@@ -179,15 +181,15 @@ export class ByteReader {
     const at = this.#at;
     this.#at += 4;
     if (this.#at > bytes.length) throw this.#cutOff();
-    const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
-    return (low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24)) >>> 0;
+    return int32At(bytes, at) >>> 0;
   }
 
   number(): number {
     const at = this.#at;
     this.#at += 8;
     if (this.#at > this.#bytes.length) throw this.#cutOff();
-    for (let byte = 0; byte < 8; byte++) NUMBER.setUint8(byte, this.#bytes[at + byte] as number);
+    NUMBER.setInt32(0, int32At(this.#bytes, at), true);
+    NUMBER.setInt32(4, int32At(this.#bytes, at + 4), true);
     return NUMBER.getFloat64(0, true);
   }
 
@@ -220,11 +222,26 @@ export class ByteReader {
     if (this.#at > this.#bytes.length) throw this.#cutOff();
   }
 
+  /** Like `bytes`, but returns a string with one character per byte. */
+  byteString(): string {
+    const start = this.#at + 4;
+    this.skip();
+    const length = this.#at - start;
+    if (length <= SHORT_STRING) return shortStringOf(this.#bytes, start, length);
+    return stringOf(this.#bytes.subarray(start, this.#at));
+  }
+
   text(): string {
+    const bytes = this.#bytes;
+    const start = this.#at + 4;
+    this.skip();
+    const end = this.#at;
+    let isShortAscii = end - start <= SHORT_ASCII;
+    for (let at = start; isShortAscii && at < end; at++) isShortAscii = (bytes[at] as number) < 0x80;
+    if (isShortAscii) return shortStringOf(bytes, start, end - start);
     try {
-      return TEXT_DECODER.decode(this.bytes());
-    } catch (error) {
-      if (error instanceof MalformedMessage) throw error;
+      return TEXT_DECODER.decode(bytes.subarray(start, end));
+    } catch {
       throw new MalformedMessage('invalid UTF-8');
     }
   }
@@ -250,6 +267,11 @@ export class ByteReader {
   #cutOff(): FieldCutOff {
     return new FieldCutOff(this.#at - this.#bytes.length);
   }
+}
+
+function int32At(bytes: Uint8Array, at: number): number {
+  const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+  return low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
 }
 
 /** Copies the parts into one new array. */

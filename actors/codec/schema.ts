@@ -1,6 +1,5 @@
 /** Builds the writer, the reader and the type of a binary message from one description. */
 
-import { stringOf } from './byte-strings.js';
 import { ByteReader, ByteWriter } from './bytes.js';
 import { MalformedMessage } from './fields.js';
 
@@ -78,7 +77,7 @@ export function repeatedText(): Schema<string> {
 /** Bytes, held in a string with one character per byte (`byte-strings.ts`). */
 export const blob: Schema<string> = {
   write: (writer, value) => writer.byteString(value),
-  read: (reader) => stringOf(reader.bytes()),
+  read: (reader) => reader.byteString(),
 };
 
 /** One of a few names. A name's position is its code, so append new names. */
