@@ -237,7 +237,8 @@ export class ByteReader {
     this.skip();
     const end = this.#at;
     let isShortAscii = end - start <= SHORT_ASCII;
-    for (let at = start; isShortAscii && at < end; at++) isShortAscii = (bytes[at] as number) < 0x80;
+    for (let at = start; isShortAscii && at < end; at++)
+      isShortAscii = (bytes[at] as number) < 0x80;
     if (isShortAscii) return shortStringOf(bytes, start, end - start);
     try {
       return TEXT_DECODER.decode(bytes.subarray(start, end));

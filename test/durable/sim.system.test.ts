@@ -5,7 +5,6 @@ import { assign, enqueueActions, fromCallback, fromPromise, sendTo, setup } from
 import { ByteReader, ByteWriter } from '../../actors/codec/bytes.js';
 import {
   COMMIT,
-  TRACKED_COMMIT,
   DELIVER,
   decodeReply,
   encodeRequest,
@@ -13,6 +12,7 @@ import {
   READ,
   type ReplyOf,
   type RequestOf,
+  TRACKED_COMMIT,
   TRACKED_SYNC,
 } from '../../actors/durable/protocol.js';
 import { durableScenario, instanceRef, type Workflow } from '../../src/entry/durable.js';

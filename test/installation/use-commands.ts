@@ -44,6 +44,9 @@ export async function useCommands(t: Test, entry: string, cwd: string): Promise<
   const ended = await whileRunning(serve, { entry, cwd }, (line) => usePorts(t, line, command));
   unused.delete('serve');
   t.equal(ended.code, 0, 'serve', { stderr: ended.stderr });
+  const durable = `serve --durable --data durable --replicas 1 --port 0 --peer-port ${peerPort}`;
+  const list = `instances list order --servers 127.0.0.1:${peerPort}`;
+  await whileRunning(durable, { entry, cwd }, () => command(list));
   for (const line of OFFLINE) await command(line);
   await whileRunning('viz --port 0 --no-open', { entry, cwd }, async (line) => {
     t.match(await textAt(/http:\S+/.exec(line)?.[0] as string), /<html/, 'the port of viz');

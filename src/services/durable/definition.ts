@@ -147,6 +147,9 @@ export interface RunningJob {
 /** The message of the `AbortError` with which `close()` aborts a promise. */
 export const SHUTDOWN = 'The process is shutting down, and the promise will run again';
 
+/** The commands for a machine are stored under this prefix and its name; see `delegation.ts`. */
+export const COMMANDS = '\0commands ';
+
 /** The store indexes a failed instance under this path, as in `#failed.paying`. It is stored. */
 export const FAILED = '#failed';
 export const SUSPENDED = '#suspended';

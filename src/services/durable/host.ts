@@ -9,7 +9,7 @@ import { LEAVE, machineOf, READ, shardOf, type View } from '../../../actors/dura
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import type { Request, Result } from './batch.js';
-import type { Definition, Signal } from './definition.js';
+import { COMMANDS, type Definition, type Signal } from './definition.js';
 import { Instance, type InstanceOwner, type Subscriber } from './instance.js';
 import { about, closedError, instanceError, loadFailure } from './instance-errors.js';
 import { JobPool } from './job-pool.js';
@@ -35,6 +35,8 @@ export class Host implements InstanceOwner {
   readonly machines: readonly string[];
   readonly links: readonly ShardLink[];
   isClosed = false;
+  /** Receives the commands that this host claims. Without it, the host claims none. */
+  onCommand: ((view: View) => void) | undefined;
   readonly #settings: HostSettings;
   /** The instances with calls, jobs or subscribers. */
   readonly #active = new Map<string, Instance>();
@@ -62,7 +64,8 @@ export class Host implements InstanceOwner {
   }
 
   get claimedMachines(): readonly string[] {
-    return this.pool.isDraining ? [] : this.currentMachines;
+    const machines = this.pool.isDraining ? [] : this.currentMachines;
+    return this.onCommand ? machines.flatMap((it) => [it, COMMANDS + it]) : machines;
   }
 
   /** The machines that no hot reload has replaced. */
@@ -181,6 +184,10 @@ export class Host implements InstanceOwner {
   update(update: Update): void {
     const { view, cause } = update;
     const { key } = view;
+    if (key.startsWith(COMMANDS)) {
+      this.onCommand?.(view);
+      return;
+    }
     // An ordinary claim needs no guard: if its load fails, the next claim is `abandoned`.
     const isTakeover = view.isOwner && !this.#active.has(key);
     const isRepeated = cause === 'claim' && progressOf(view.record).loading !== undefined;

@@ -22,6 +22,7 @@ import type { StoreAccess } from '../../store/store-access.js';
 import { KvStore, STORE_OPTIONS, type StoreOptions } from '../kv/start-store.js';
 import { inEmptyContext, withEmptyContext } from './async-context.js';
 import { FAILED, indexPathsOf, RETRYING, type StatePath, SUSPENDED } from './definition.js';
+import { executeCommand } from './delegation.js';
 import { DURABLE_CONTENT } from './durable-content.js';
 import { durableMetrics } from './durable-metrics.js';
 import { type Backend, CALL_OPTIONS, call, checkTimeout, DurableRef } from './durable-ref.js';
@@ -241,6 +242,8 @@ export class Durable<M extends Machines = Machines> {
       onTimeout: () => health?.callFailed('TIMEOUT'),
     };
     const backend = this.#backend;
+    // If the store is unreachable, the command's sender reports a timeout.
+    host.onCommand = (view) => void executeCommand(backend, view).catch(() => {});
     this.#sweeper = inEmptyContext(() => new Sweeper(backend, settings));
     const metrics = durableMetrics(host, (machine, options) =>
       countsOf({ backend, machine, options }),

@@ -105,6 +105,20 @@ export function reviver(options: ReviveOptions): Convert {
   return (value) => copier.copy(value);
 }
 
+/** Copies a flattened value for display. Unlike a reviver, it needs none of the user's code. */
+export function displayed(value: unknown, nameOf: (address: Partial<Address>) => string): unknown {
+  const copier: Copier = new ReplacingCopier((it) => {
+    const { [MARK]: type, name, data } = it as Fields;
+    if (type === undefined) return it;
+    if (typeof type === 'object') return `[actor ${nameOf(type as Partial<Address>)}]`;
+    if (type === 'constant') return `[constant ${name}]`;
+    if (type !== 'error') return copier.copy(data);
+    const [, hidden, fields] = data as [unknown, Fields, Fields];
+    return Error.prototype.toString.call({ ...hidden, ...fields });
+  });
+  return copier.copy(value);
+}
+
 /** Compares two flattened values, and ignores the stack traces of their errors. */
 export function isEquivalent(a: unknown, b: unknown): boolean {
   const copier: Copier = new ReplacingCopier((it) => {

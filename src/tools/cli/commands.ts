@@ -10,6 +10,7 @@ import { cert } from './commands/cert.js';
 import { charts } from './commands/charts.js';
 import { check } from './commands/check.js';
 import { demo } from './commands/demo.js';
+import { instances } from './commands/instances.js';
 import { type MapReduceInvocation, mapreduce } from './commands/mapreduce.js';
 import { proof } from './commands/proof.js';
 import { recover } from './commands/recover.js';
@@ -24,6 +25,10 @@ export const COMMANDS: readonly CommandSpec[] = [
   defineCommand({ ...mapreduce, run: runMapReduceMode }),
   defineCommand({ ...serve, run: async (it) => (await import('./serve-run.js')).runServer(it) }),
   defineCommand({ ...admin, run: async (it) => (await import('./admin-run.js')).runAdmin(it) }),
+  defineCommand({
+    ...instances,
+    run: async (it) => (await import('./instances-run.js')).runInstances(it),
+  }),
   defineCommand({
     ...restore,
     run: async (it) => (await import('./restore-run.js')).runRestore(it),

@@ -5,11 +5,11 @@
  */
 
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
-import { idOf } from '../../../../actors/durable/protocol.js';
+import { idOf, type View } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { suspended } from '../instance-errors.js';
 import { progressOf, stateOf, suspensionOf } from '../progress.js';
-import { ADDRESS, decode, encode, warnOnce } from '../values.js';
+import { ADDRESS, decode, displayed, encode, warnOnce } from '../values.js';
 import { ActorTree, type Timer, type TreeOptions } from './actor-tree.js';
 import { migrationOf } from './fingerprint.js';
 import {
@@ -298,6 +298,29 @@ export function outlineOf(record: string, committedMicros: number): Outline {
     hasJobs: actors.some(([, kind, wasRunning]) => wasRunning && KINDS[kind] === 'job'),
     state: encode((stored as readonly unknown[]).with(4, started)),
   };
+}
+
+/** The contents of a record for display, as they are stored. */
+export interface RecordContents extends Snapshot, Pick<MachineState, 'value'> {
+  readonly context: unknown;
+  readonly timers: readonly {
+    readonly event: { readonly type: string };
+    readonly remainingMs: number;
+  }[];
+}
+
+export function contentsOf({ key, record, committedMicros, nowMicros }: View): RecordContents {
+  if (stateOf(record) === '') return { status: 'active', value: {}, context: null, timers: [] };
+  const [, , , actors, stored] = decode(stateOf(record)) as StoredRecord;
+  const [value, context, , result] = (actors[0] as StoredActor)[3] as StoredMachine;
+  const timers = stored.map(([, , delayMicros, startMicros = committedMicros, type, event]) => {
+    const remainingMs = Math.max(0, startMicros + delayMicros - nowMicros) / 1000;
+    return { event: event ?? { type }, remainingMs };
+  });
+  timers.sort((a, b) => a.remainingMs - b.remainingMs);
+  return displayed({ status: 'active', ...result, value, context, timers }, (address) => {
+    return address.key ?? actors.find(([number]) => number === address.actor)?.[5] ?? key;
+  }) as RecordContents;
 }
 
 function createActor(tree: ActorTree, stored: StoredActor, origin: Origin | undefined): void {

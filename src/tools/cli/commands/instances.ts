@@ -1,0 +1,55 @@
+/** `conclave instances`: inspects and repairs the durable statecharts of a running service. */
+import type { CommandHelp, Invocation } from '../command.js';
+import { integer, oneOf, text, type ValuesOf } from '../options.js';
+
+const options = {
+  servers: text('--servers <list>', {
+    text: "the servers' peer ports, as HOST[:PORT] with commas between them",
+    initial: '127.0.0.1:6370',
+  }),
+  certs: text('--certs <dir>', { text: "the folder from 'conclave cert app'" }),
+  data: text('--data <dir>', { text: 'the dataDir of a local process that has attach: true' }),
+  state: text('--state <path>', { text: 'list: only this state, such as shipping.packed' }),
+  status: oneOf('--status <status>', {
+    text: 'list: only the failed, suspended or retrying instances',
+    words: ['failed', 'suspended', 'retrying'],
+  }),
+  limit: integer('--limit <n>', {
+    text: 'the most instances to list, or steps to show',
+    min: 1,
+    max: 10_000,
+    initial: 100,
+  }),
+  cursor: text('--cursor <cursor>', { text: 'list: continue an earlier list' }),
+  idempotencyKey: text('--idempotency-key <key>', { text: 'send: makes it safe to repeat' }),
+  timeoutMs: integer('--timeout <ms>', {
+    text: 'how long to wait for the store, and for a worker',
+    min: 1,
+    max: 3_600_000,
+    initial: 10_000,
+  }),
+};
+
+export type InstancesInvocation = Invocation<ValuesOf<typeof options>>;
+
+export const instances = {
+  name: 'instances',
+  summary: 'inspect or repair the durable statecharts of a running service',
+  usage: '[options] <verb> <machine> [id] [event]',
+  operands: {
+    '<verb>': 'list, show, send, retry, skip or delete',
+    '<machine>': "the machine's name in the option 'machines'",
+    '[id]': "the instance's id; list takes none",
+    '[event]': "for send: the event's type, or the event as JSON",
+  },
+  options,
+  notes: [
+    'The command does not load your machines. A running process that has the machine executes ' +
+      'send, retry and skip. The other verbs need only the store.',
+  ],
+  examples: [
+    { line: 'instances list order --status suspended --data orders', does: 'find stuck orders' },
+    { line: 'instances show order 42', does: 'print the state, context, timers and history' },
+    { line: 'instances send order 42 cancel', does: 'send an event without data' },
+  ],
+} satisfies CommandHelp;

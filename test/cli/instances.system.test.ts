@@ -1,0 +1,109 @@
+/** `conclave instances` against running services. */
+import { test } from 'tap';
+import { assign, createMachine } from 'xstate';
+import { connectDurable, instanceRef, startDurable } from '../../src/entry/durable.js';
+import { Fleet } from '../bootstrap/fleet.js';
+import { makeCertificates } from '../remote/processes.js';
+import { conclave } from './child.js';
+import { runHere } from './here.js';
+
+function fail(): never {
+  throw new Error('a bug');
+}
+
+const order = createMachine({
+  context: () => {
+    const cycle = new Set<unknown>();
+    return { n: 0, big: 1n, fail, shop: instanceRef('shop', '1'), cycle: cycle.add(cycle) };
+  },
+  initial: 'open',
+  on: { add: { actions: assign({ n: ({ context, event }) => context['n'] + event['n'] }) } },
+  states: {
+    open: { after: { 86400000: {} }, on: { close: 'closing' } },
+    closing: { after: { 0: { actions: assign(fail) } } },
+  },
+});
+const OPTIONS = {
+  machines: { order },
+  constants: { fail },
+  history: true,
+  maxAttempts: 1,
+  onError: () => {},
+};
+
+function commandFor(flags: readonly string[]) {
+  return async (line: string) => {
+    const { code, stdout } = await conclave(['instances', ...line.split(' '), ...flags, '--json']);
+    return { code, ...JSON.parse(stdout) };
+  };
+}
+
+test('instances: every verb works on a shared data directory', async (t) => {
+  const dataDir = t.testdir();
+  const durable = await startDurable({ ...OPTIONS, dataDir, attach: true, replicas: 1 });
+  t.teardown(() => durable.close());
+  const run = commandFor(['--data', dataDir]);
+  const ref = await durable.create('order', '1');
+  await durable.create('order', '\x1b[2J');
+  const send = () => run('send order 1 {"type":"add","n":2} --idempotency-key k');
+  t.match(await send().then(send), { code: 0, context: { n: 2 } });
+  t.match(await run('show order 1'), {
+    value: 'open',
+    context: { big: '1n', fail: '[constant fail]', shop: '[actor shop/1]', cycle: ['[circular]'] },
+    timers: [{ event: { type: /after.86400000/ } }],
+    history: [{ source: 'create' }, { event: { type: 'add', n: 2 } }],
+  });
+  const { cursor } = await run('list order --limit 1');
+  const rest = await conclave([
+    'instances',
+    'list',
+    'order',
+    '--data',
+    dataDir,
+    '--cursor',
+    cursor,
+  ]);
+  t.match(rest.stdout, /^id .*\n\\u001b\[2J +active +open .*\n$/);
+  await ref.send({ type: 'close' });
+  await ref.getSnapshot();
+  t.match(await run('retry order 1'), { code: 1, error: { code: 'SUSPENDED', message: /a bug/ } });
+  const { instances } = await run('list order --status suspended');
+  t.match([instances.length, instances[0]], [1, { id: '1', status: 'suspended', error: /a bug/ }]);
+  t.match(await run('skip order 1'), { code: 0, status: 'active', value: 'closing' });
+  t.match(await run('delete order 1'), { code: 0, status: 'deleted' });
+  t.match(await run('retry order 1'), { code: 1, error: { code: 'NOT_FOUND' } });
+});
+
+test('instances: a send has no effect without a worker, and one effect with two', async (t) => {
+  const fleet = await Fleet.of(t, ['a']);
+  const { server, app } = await makeCertificates(fleet.dataOf('certs'));
+  await fleet.start('a', { words: ['--durable', '--certs', server] }).ready();
+  const connect = async (worker: boolean) => {
+    const durable = await connectDurable({ ...OPTIONS, servers: [fleet.list], certs: app, worker });
+    t.teardown(() => durable.close());
+    return durable;
+  };
+  const ref = await (await connect(false)).create('order', '1');
+  const run = commandFor(['--servers', fleet.list, '--certs', app]);
+  const { error } = await run('send order 1 {"type":"add","n":10} --timeout 3000');
+  t.match(error, { code: 'TIMEOUT', message: /no effect.*worker/ });
+  await Promise.all([connect(true), connect(true)]);
+  t.match(await run('send order 1 {"type":"add","n":1}'), { code: 0 });
+  t.equal((await ref.getSnapshot()).context['n'], 1);
+});
+
+test('instances: bad input is refused with advice', async (t) => {
+  const dataDir = t.testdir();
+  const mistakes = {
+    'drop order 1': /unknown verb/,
+    'show order': /show <machine> <id>/,
+    'send order 1 {type:pay}': /not valid JSON/,
+    'send order 1 {}': /string type/,
+    'delete order 1 --state open': /--state applies only to 'list'/,
+    'list order --certs x': /cannot be combined/,
+    'list order': /attach: true/,
+  };
+  for (const [line, message] of Object.entries(mistakes)) {
+    await t.rejects(runHere(['instances', ...line.split(' '), '--data', dataDir]), message);
+  }
+});
