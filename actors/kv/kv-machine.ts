@@ -38,9 +38,9 @@ import { type Claim, Locks, type Waiter } from './locks.js';
 /** A stored value. The buffer may have spare capacity, so an append copies only the new bytes. */
 interface Item {
   readonly buffer: Uint8Array;
-  readonly length: number;
+  length: number;
   /** The number of writes to the key since it was created, plus the version floor. */
-  readonly version: number;
+  version: number;
 }
 
 export interface KvMachineOptions {
@@ -271,7 +271,11 @@ export class KvMachine implements StateMachine {
     // Reuse the buffer: allocating costs about 25 times as much as copying a few hundred bytes.
     if (item !== undefined && this.#canReuseBuffer(item, length) && this.#items.isOpen(key)) {
       item.buffer.set(value);
-      return this.#set(key, { buffer: item.buffer, length, version }, item);
+      // A new item would outlive the young generation, so the collector would copy it twice.
+      this.#sizeBytes += length - item.length;
+      item.length = length;
+      item.version = version;
+      return item;
     }
     // Copy the value, because the command is a view of the log.
     return this.#set(key, { buffer: value.slice(), length, version }, item);

@@ -32,7 +32,8 @@ export function ttlMicrosOf(ttlMs: number): number {
 }
 
 export function bytesOf(value: Value): Uint8Array {
-  if (typeof value === 'string') return new TextEncoder().encode(wellFormed(value));
+  // Short strings share a pooled buffer. `TextEncoder` would allocate one for each.
+  if (typeof value === 'string') return Buffer.from(wellFormed(value));
   if (value instanceof Uint8Array) return value;
   throw new ConclaveError('USAGE', `a value must be a string or a Uint8Array, not ${typeof value}`);
 }
