@@ -19,6 +19,11 @@ export interface RsmClientOptions {
   readonly pauseMicrosMin: number;
   /** The longest backoff, and the longest interval between probes. */
   readonly pauseMicrosMax: number;
+  /**
+   * Replaces `pauseMicrosMin` in the search for a leader. A client that is notified of elections
+   * can search slowly, which leaves the CPU to the election.
+   */
+  readonly searchMicrosMin?: number;
 }
 
 export interface RsmClientContext extends RsmClientOptions {
@@ -75,7 +80,7 @@ type EventOf<T extends RsmClientEvent['type']> = Extract<RsmClientEvent, { type:
 
 /** The client starts to probe after waiting between once and twice this long for a reply. */
 export const STALL_MICROS = 50_000;
-/** The interval between probes grows by `pauseMicrosMin` after this many rounds. */
+/** The interval between probes grows by `searchMicrosMin` after this many rounds. */
 const PROBES_PER_STEP = 256;
 
 const on = reducerFor<RsmClientContext, RsmClientEvent, RsmClientEffect>();
@@ -132,15 +137,17 @@ function updateNodes(context: RsmClientContext, { nodes }: EventOf<'moved'>): Re
 
 /** The backoff doubles with each round in which every attempt failed. */
 function backOff(context: RsmClientContext): Result {
-  const { failures, nodes, pauseMicrosMin, pauseMicrosMax } = context;
+  const { failures, nodes, overloaded, pauseMicrosMin, pauseMicrosMax } = context;
+  const { searchMicrosMin = pauseMicrosMin } = context;
+  const firstMicros = overloaded === null ? searchMicrosMin : pauseMicrosMin;
   const doublings = Math.min(20, Math.max(0, Math.floor(failures / nodes.length) - 1));
-  return setTimer(context, 'backoff', Math.min(pauseMicrosMax, pauseMicrosMin * 2 ** doublings));
+  return setTimer(context, 'backoff', Math.min(pauseMicrosMax, firstMicros * 2 ** doublings));
 }
 
 function scheduleProbe(context: RsmClientContext): Result {
-  const { probes, pauseMicrosMin, pauseMicrosMax } = context;
+  const { probes, pauseMicrosMin, searchMicrosMin = pauseMicrosMin, pauseMicrosMax } = context;
   const steps = 1 + Math.floor(probes / PROBES_PER_STEP);
-  return setTimer(context, 'progress', Math.min(pauseMicrosMax, pauseMicrosMin * steps));
+  return setTimer(context, 'progress', Math.min(pauseMicrosMax, searchMicrosMin * steps));
 }
 
 function probe(context: RsmClientContext, except: NodeId | null): Result {
@@ -188,9 +195,19 @@ export const rsmClientMachine = setup({
 }).createMachine({
   id: 'rsm-client',
   description: 'A client that finds the leader of a group and retries until it gets a reply.',
-  context: ({ input: { nodes, pauseMicrosMin, pauseMicrosMax } }) => {
+  context: ({
+    input: { nodes, pauseMicrosMin, pauseMicrosMax, searchMicrosMin = pauseMicrosMin },
+  }) => {
     const route = { target: nodes[0] as NodeId, turn: nodes[0] as NodeId, overloaded: null };
-    return { nodes, pauseMicrosMin, pauseMicrosMax, ...route, failures: 0, probes: 0 };
+    return {
+      nodes,
+      pauseMicrosMin,
+      pauseMicrosMax,
+      searchMicrosMin,
+      ...route,
+      failures: 0,
+      probes: 0,
+    };
   },
   initial: 'idle',
   on: {

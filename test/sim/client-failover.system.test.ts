@@ -25,7 +25,13 @@ function* write(lab: KvLab, client: Client): Script<number> {
 
 function* failOver(lab: KvLab, fault: 'pause' | 'kill', isNotified: boolean): Script {
   const { sim } = lab.sim;
-  const backoff = { pauseMicrosMin: PROBE_MICROS, pauseMicrosMax: BACKOFF_MICROS_MAX };
+  // A notified client must not depend on its probes.
+  const searchMicrosMin = isNotified ? BACKOFF_MICROS_MAX : PROBE_MICROS;
+  const backoff = {
+    pauseMicrosMin: PROBE_MICROS,
+    searchMicrosMin,
+    pauseMicrosMax: BACKOFF_MICROS_MAX,
+  };
   const settings = { nodes: lab.names, ...backoff, sessionTtlMicros: 3_600_000_000 };
   const { client } = connectClient(sim, 'client', { settings, requestMicros: CALL_MICROS });
   lab.net.add('client');

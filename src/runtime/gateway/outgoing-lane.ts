@@ -367,6 +367,7 @@ export class OutgoingLane {
     // The quick redials do not count toward the backoff.
     this.#attempts = 0;
     if (delayMs === undefined) this.#probeCount = undefined;
+    else if (delayMs === 0) this.dialNow();
     else this.#probeTimer = setTimeout(() => this.dialNow(), delayMs);
   }
 

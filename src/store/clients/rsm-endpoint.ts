@@ -35,6 +35,8 @@ export interface RsmEndpointOptions {
 }
 
 const BACKOFF = { pauseMicrosMin: 5_000, pauseMicrosMax: 100_000 } as const;
+/** With notices of elections, a search is needed only if a notice is lost. */
+const SLOW_SEARCH = { searchMicrosMin: 50_000 } as const;
 
 /** Sends requests to one shard. */
 class ShardClient extends BaseClient<Request> {
@@ -111,7 +113,8 @@ class ThreadClientHost implements ClientHost {
     const { nodes, sessionTtlMicros, requestTimeoutMs, loop = THREAD_LOOP } = options;
     const timeout =
       requestTimeoutMs === undefined ? {} : { callTimeoutMicros: 1000 * requestTimeoutMs };
-    this.client = new Client({ nodes, sessionTtlMicros, ...BACKOFF, ...timeout }, this);
+    const backoff = { ...BACKOFF, ...(endpoint.onNotice && SLOW_SEARCH) };
+    this.client = new Client({ nodes, sessionTtlMicros, ...backoff, ...timeout }, this);
     this.endpoint = endpoint;
     this.now = now;
     this.requestEnded = options.requestEnded;
