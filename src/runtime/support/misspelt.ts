@@ -53,12 +53,16 @@ export function warnOfUnknownOptions<Options extends object>(
     const list = known === '' ? 'it takes no options' : `its options are: ${known}`;
     const advice = meant === undefined ? list : `did you mean '${meant}'?`;
     const message = `${where} has no option '${name}' and ignores it; ${advice}`;
-    if (warned.has(message) || warned.size >= WARNINGS_MAX) continue;
-    warned.add(message);
-    // The simulator also runs in a browser, which has no `process`.
-    const warning = { type: 'ConclaveWarning', code: 'CONCLAVE_UNKNOWN_OPTION' };
-    globalThis.process?.emitWarning(message, warning);
+    warnOnce('CONCLAVE_UNKNOWN_OPTION', message);
   }
+}
+
+/** Emits a process warning, unless this thread has already emitted the same message. */
+export function warnOnce(code: string, message: string): void {
+  if (warned.has(message) || warned.size >= WARNINGS_MAX) return;
+  warned.add(message);
+  // The simulator also runs in a browser, which has no `process`.
+  globalThis.process?.emitWarning(message, { type: 'ConclaveWarning', code });
 }
 
 function unknownOptions(options: unknown, names: object): UnknownOption[] {

@@ -9,6 +9,7 @@ import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js
 import { TraceHash } from '../../runtime/trace/hash.js';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
+import { retirementNotice } from '../sim/scenarios/retired.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
 import { printCoverage } from './coverage-text.js';
@@ -251,6 +252,7 @@ function scenarioFor({ scenario, zoo }: SimValues): string {
   const candidates = scenario === 'swarm' ? SCENARIOS : [findScenario(scenario)];
   const owner = candidates.find(({ bugs }) => Object.hasOwn(bugs, zoo));
   if (owner !== undefined) return owner.name;
+  if (retirementNotice(candidates[0], zoo) !== undefined) return scenario;
   const known = candidates.flatMap(({ bugs }) => Object.keys(bugs)).join(', ') || 'none';
   throw usage(`unknown bug '${zoo}'; the available bugs are: ${known}`);
 }

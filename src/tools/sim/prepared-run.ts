@@ -6,7 +6,7 @@
 import type { Micros } from '../../../actors/ports.js';
 import { parseSeed, type Seed, stream } from '../../runtime/random/prng.js';
 import type { Crc32 } from '../../runtime/storage/crc32.js';
-import type { NamesOf } from '../../runtime/support/misspelt.js';
+import { type NamesOf, warnOnce } from '../../runtime/support/misspelt.js';
 import { type Recorder, TRACE_VERSIONS, type TraceHeader } from '../../runtime/trace/record.js';
 import { type DrivenRun, type PlacedAction, perform } from './actions.js';
 import { parseKeep } from './choices.js';
@@ -14,6 +14,7 @@ import type { Watchdogs } from './kernel.js';
 import { RunPhases } from './run-phases.js';
 import type { Scenario, ScenarioRun, Setting, World } from './scenario.js';
 import { findScenario, SCENARIOS } from './scenarios/index.js';
+import { retirementNotice } from './scenarios/retired.js';
 import { Simulation } from './simulation.js';
 
 const DEFAULT_DURATION_MICROS = 30_000_000;
@@ -207,7 +208,9 @@ function checkOptions(
   if (!Number.isSafeInteger(durationMicros) || durationMicros < 0) {
     throw new RangeError(`the duration must be whole microseconds, not ${durationMicros}`);
   }
-  if (bug !== undefined && !Object.hasOwn(scenario.bugs, bug)) {
+  const notice = retirementNotice(scenario, bug);
+  if (notice !== undefined) warnOnce('CONCLAVE_RETIRED', notice);
+  else if (bug !== undefined && !Object.hasOwn(scenario.bugs, bug)) {
     const known = Object.keys(scenario.bugs).join(', ') || 'none';
     throw new RangeError(`the scenario '${scenario.name}' has no bug '${bug}'; it has ${known}`);
   }

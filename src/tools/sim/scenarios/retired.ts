@@ -1,0 +1,45 @@
+/**
+ * Injected bugs and scenarios of earlier releases that no longer exist. Their names are still
+ * accepted: a retired bug injects nothing, and a retired scenario checks nothing.
+ */
+import type { Scenario } from '../scenario.js';
+
+/** The reason why each bug was retired. Only a bug that cannot harm a user belongs here. */
+export const RETIRED_BUGS: Readonly<Record<string, string>> = {
+  // Raft.
+
+  // Stores.
+};
+
+/** `drills` ran all component fuzzers, and a name such as `drills/node` ran one of them. */
+const FUZZERS =
+  'charts node mailbox records snapshots pipeline job worker tables sessions slices single ' +
+  'controller group copy move mover load client';
+
+export const RETIRED_SCENARIOS: readonly Scenario[] = [
+  'drills',
+  ...FUZZERS.split(' ').map((name) => `drills/${name}`),
+].map((name) => ({
+  name,
+  description: "Retired. Use 'swarm', which tests the same components in whole clusters.",
+  defaultNodes: 1,
+  bugs: {},
+  start: () => ({
+    faults: { actors: [], servers: [], network: [], classes: [] },
+    livenessMicros: 0,
+    isDone: () => true,
+  }),
+}));
+
+/** Returns a warning for the user if the scenario or the bug is retired. */
+export function retirementNotice(
+  scenario: Scenario | undefined,
+  bug: string | undefined,
+): string | undefined {
+  if (scenario !== undefined && RETIRED_SCENARIOS.includes(scenario)) {
+    return `the scenario '${scenario.name}' is retired and checks nothing; use 'swarm' instead`;
+  }
+  if (bug === undefined || Object.hasOwn(scenario?.bugs ?? {}, bug)) return undefined;
+  if (!Object.hasOwn(RETIRED_BUGS, bug)) return undefined;
+  return `the bug '${bug}' is retired and is not injected: ${RETIRED_BUGS[bug]}`;
+}
