@@ -5,10 +5,10 @@ import { checkJob } from '../../src/tools/sim/scenarios/mapreduce-verdict.js';
 
 const FULL: ClientNews = { type: 'commitFailed', message: 'the disk is full' };
 
-function judge(phase: string, news: ClientNews, more: { failure?: string; twist?: string } = {}) {
-  const { failure = null, twist = 'none' } = more;
+function judge(phase: string, news: ClientNews, more: { failure?: string; variant?: string } = {}) {
+  const { failure = null, variant = 'none' } = more;
   const status = { phase, failure: failure && { message: failure }, report: { skipped: [] } };
-  const job = { twist, inputs: [], plan: [], reduces: 0 } as unknown as SimJob;
+  const job = { variant, inputs: [], plan: [], reduces: 0 } as unknown as SimJob;
   const ending = { job, news, committed: [], sometimes: () => {} };
   return checkJob(status as unknown as JobStatusResult, ending);
 }
@@ -20,7 +20,7 @@ test('mapreduce: a job ends as its user and its input make it end, and in no oth
   t.match(judge('cancelled', { type: 'committed' }), /nobody cancelled/);
   t.equal(judge('failed', FULL, { failure: 'the disk is full' }), undefined);
   t.match(judge('failed', FULL, { failure: 'map task 3 failed' }), /the job failed: map task 3/);
-  t.equal(judge('failed', FULL, { failure: 'map task 3 failed', twist: 'poison' }), undefined);
-  t.match(judge('succeeded', { type: 'committed' }, { twist: 'poison' }), /in spite of a poisoned/);
+  t.equal(judge('failed', FULL, { failure: 'map task 3 failed', variant: 'poison' }), undefined);
+  t.match(judge('succeeded', { type: 'committed' }, { variant: 'poison' }), /in spite of a poisoned/);
   t.end();
 });

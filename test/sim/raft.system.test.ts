@@ -62,7 +62,7 @@ test('raft: every ambush strikes when its moment comes', (t) => {
       const membership = name.includes('joint');
       const options = { ...plan.options, preVote: true, checkQuorum: true };
       const loaded = { ...load, membership, transfers: true };
-      return { ...plan, options, load: loaded, members: nodes, ambushes: [name] };
+      return { ...plan, options, load: loaded, members: nodes, targetedFaults: [name] };
     });
     let strikes = 0;
     for (let seed = 1; strikes === 0 && seed <= 40; seed++) {
@@ -75,11 +75,11 @@ test('raft: every ambush strikes when its moment comes', (t) => {
   t.end();
 });
 
-test('raft: every plot comes to its end', (t) => {
+test('raft: every script comes to its end', (t) => {
   const reached = new Set<string>();
   for (const name of FAULT_SCRIPTS) {
     const scenario = raftScenarioWith(({ random, nodes }) => {
-      return withFaultScript({ ...drawPlan(random, nodes), ambushes: [] }, name);
+      return withFaultScript({ ...drawPlan(random, nodes), targetedFaults: [] }, name);
     });
     const before = reached.size;
     for (let seed = 1; reached.size === before && seed <= 40; seed++) {

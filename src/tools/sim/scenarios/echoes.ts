@@ -10,7 +10,7 @@ import type { Flight } from '../wire.js';
 const KEPT_MAX = 4;
 const DELAY_MICROS_MAX = 2000;
 
-export class Echoes {
+export class Redelivery {
   readonly #sim: Simulation;
   readonly #random: Prng;
   /** By receiver and kind. */
@@ -30,7 +30,7 @@ export class Echoes {
   }
 
   /** It gets one message each of about half of the kinds that it has been sent. */
-  sound(to: string): void {
+  redeliver(to: string): void {
     if (this.#isOver) return;
     const random = this.#random;
     for (const flights of [...(this.#kept.get(to)?.values() ?? [])]) {
@@ -40,10 +40,10 @@ export class Echoes {
   }
 
   /** The same for any of them, again and again, with that mean time between. */
-  soundEvery(meanMicros: number): void {
+  redeliverEvery(meanMicros: number): void {
     if (this.#isOver) return;
-    this.sound(this.#random.pick([...this.#kept.keys()]));
-    this.#sim.after(1 + this.#random.exponential(meanMicros), () => this.soundEvery(meanMicros));
+    this.redeliver(this.#random.pick([...this.#kept.keys()]));
+    this.#sim.after(1 + this.#random.exponential(meanMicros), () => this.redeliverEvery(meanMicros));
   }
 
   #keep(flight: Flight): void {

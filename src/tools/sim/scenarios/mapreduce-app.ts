@@ -7,7 +7,7 @@ import type { MapTask, RecordId } from '../../../../machines/mapreduce/job-spec.
 import type { Prng } from '../../../runtime/random/prng.js';
 
 /** What is special about a seed's job; the rest is a word count. */
-type Twist =
+type Variant =
   | 'none'
   /** Some lines kill every attempt that meets them, and are to be skipped. */
   | 'badRecords'
@@ -23,7 +23,7 @@ export interface Line {
 }
 
 export interface SimJob {
-  readonly twist: Twist;
+  readonly variant: Variant;
   readonly inputs: readonly string[];
   readonly plan: readonly MapTask[];
   readonly reduces: number;
@@ -33,7 +33,7 @@ const WORDS = ['a', 'be', 'sea', 'dusk', 'ember', 'fog', 'gale', 'harbour', 'isl
 const BAD = '!';
 
 export function drawJob(random: Prng): SimJob {
-  const twist = random.pick([
+  const variant = random.pick([
     'none',
     'none',
     'none',
@@ -43,7 +43,7 @@ export function drawJob(random: Prng): SimJob {
     'nondeterministic',
     'poison',
   ] as const);
-  const hasBad = twist === 'badRecords' || twist === 'poison';
+  const hasBad = variant === 'badRecords' || variant === 'poison';
   const inputs: string[] = [];
   const plan: MapTask[] = [];
   const files = random.uniform(1, 6);
@@ -56,7 +56,7 @@ export function drawJob(random: Prng): SimJob {
       plan.push({ kind: 'map', index: plan.length, splits, bytes: end - start });
     }
   }
-  return { twist, inputs, plan, reduces: random.uniform(1, 5) };
+  return { variant, inputs, plan, reduces: random.uniform(1, 5) };
 }
 
 /** Returns a word count without bad records. Each map task reads one input. */
@@ -67,7 +67,7 @@ export function plainJob(random: Prng, maps: number, reduces: number): SimJob {
     const splits = [{ input: index, file, path: file, start: 0, end: length }];
     return { kind: 'map', index, splits, bytes: length };
   });
-  return { twist: 'none', inputs, plan, reduces };
+  return { variant: 'none', inputs, plan, reduces };
 }
 
 function drawText(random: Prng, hasBad: boolean): string {

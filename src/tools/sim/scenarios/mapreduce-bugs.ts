@@ -40,7 +40,7 @@ export const MAPREDUCE_BUGS = {
 
 const on = reducerFor<JobContext, JobEvent, JobEffect>();
 
-const buryAnyLife = on('workerLost', (context, event) => {
+const loseAnyIncarnation = on('workerLost', (context, event) => {
   const { worker } = event.worker;
   const { incarnation } = context.workers[worker] ?? event.worker;
   return loseWorker(context, { ...event, worker: { worker, incarnation } });
@@ -53,7 +53,7 @@ const noteNoProgress = on('progressReported', (context, event) => {
 
 export function coordinatorIn(world: World): typeof coordinatorActor {
   const actions = {
-    ...(world.hasBug('buries-the-next-life') && { loseWorker: buryAnyLife }),
+    ...(world.hasBug('buries-the-next-life') && { loseWorker: loseAnyIncarnation }),
     ...(world.hasBug('progress-unnoted') && { answerProgress: noteNoProgress }),
   };
   if (Object.keys(actions).length === 0) return coordinatorActor;

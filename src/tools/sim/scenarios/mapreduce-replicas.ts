@@ -31,7 +31,7 @@ const SECOND = 1_000_000;
 const SWEEP_MICROS = SECOND / 10;
 const REQUEST_MICROS = SECOND / 2;
 /** Whoever called has given up by then, and calls again. */
-const PATIENCE_MICROS = 5 * SECOND;
+const TIMEOUT_MICROS = 5 * SECOND;
 
 export const REPLICAS: readonly string[] = ['replica-1', 'replica-2', 'replica-3'];
 
@@ -109,6 +109,6 @@ class CoordinatorProxy {
         this.#endpoint.send({ to, correlation, kind, payload: payload.slice(), rpc: 'reply' });
       }
     });
-    this.#sim.after(PATIENCE_MICROS, () => this.#client.giveUp(request));
+    this.#sim.after(TIMEOUT_MICROS, () => this.#client.giveUp(request));
   }
 }

@@ -27,7 +27,7 @@ export interface SimTaskWorld {
   readonly job: SimJob;
   readonly files: SimFiles;
   /** How bad attempts are, drawn per seed; zero once the faults have stopped. */
-  readonly troubles: { failPpm: number; hangPpm: number; slowPpm: number };
+  readonly faultRates: { failPpm: number; hangPpm: number; slowPpm: number };
   readonly meanMicros: number;
   /** How bad records kill: by an exception, or by an endless loop. */
   readonly badRecordHangs: boolean;
@@ -97,18 +97,18 @@ class Run {
 
   /** Decides what will happen, and lets it happen step by step. */
   start(): void {
-    const { troubles, meanMicros } = this.#world;
-    const factor = this.#random.chance(troubles.slowPpm, 1_000_000) ? 20 : 1;
+    const { faultRates, meanMicros } = this.#world;
+    const factor = this.#random.chance(faultRates.slowPpm, 1_000_000) ? 20 : 1;
     const duration = factor * this.#random.uniform(Math.trunc(meanMicros / 4), 2 * meanMicros);
-    const outcome = this.#fate();
+    const outcome = this.#chooseOutcome();
     // In a thread that has yet to start.
     if (this.#late.chance(1, 3)) {
-      this.#tell({ type: 'attemptProgress', progress: { ...this.#at(0), isStarting: true } });
+      this.#report({ type: 'attemptProgress', progress: { ...this.#at(0), isStarting: true } });
     }
     const steps = outcome.type === 'finished' ? STEPS : this.#random.uniform(1, STEPS);
     for (let step = 1; step <= steps; step++) {
       const at = Math.trunc((duration * step) / (STEPS + 1));
-      this.#after(at, () => this.#tell({ type: 'attemptProgress', progress: this.#at(step) }));
+      this.#after(at, () => this.#report({ type: 'attemptProgress', progress: this.#at(step) }));
     }
     const end = Math.trunc((duration * (steps + 1)) / (STEPS + 1));
     this.#after(end, () => this.#end(outcome));
@@ -116,29 +116,29 @@ class Run {
 
   abort(): void {
     for (const cancel of this.#cancels) cancel();
-    if (this.#late.chance(1, 2)) this.#tellLate();
+    if (this.#late.chance(1, 2)) this.#reportLate();
     this.#world.unreported.delete(this.#attempt.id);
     this.#world.files.removeAttempt(this.#attempt.job.directory, this.#attempt.id);
   }
 
   /** What was under way still comes, when the worker may have begun another attempt. */
-  #tellLate(): void {
+  #reportLate(): void {
     const late: readonly WithoutAttempt<AttemptEvent>[] = [
       { type: 'attemptProgress', progress: this.#at(STEPS) },
       { type: 'attemptFailed', failure: { kind: 'exit', message: 'it was ended' } },
       { type: 'attemptFinished', files: [], counters: this.#counters([]) },
     ];
     const event = this.#late.pick(late);
-    this.#context.after(this.#late.uniform(0, LATE_MICROS_MAX), () => this.#tell(event));
+    this.#context.after(this.#late.uniform(0, LATE_MICROS_MAX), () => this.#report(event));
   }
 
   /** Chance first, then what the code itself does with its input. */
-  #fate(): Outcome {
-    const { troubles } = this.#world;
-    if (this.#random.chance(troubles.hangPpm, 1_000_000)) {
+  #chooseOutcome(): Outcome {
+    const { faultRates } = this.#world;
+    if (this.#random.chance(faultRates.hangPpm, 1_000_000)) {
       return { type: 'hangs', progress: this.#at(0) };
     }
-    if (this.#random.chance(troubles.failPpm, 1_000_000)) {
+    if (this.#random.chance(faultRates.failPpm, 1_000_000)) {
       const kind = this.#random.pick(['exception', 'exit', 'memory', 'io'] as const);
       return { type: 'failed', failure: { kind, message: `chance: ${kind}` } };
     }
@@ -148,11 +148,11 @@ class Run {
   #end(outcome: Outcome): void {
     switch (outcome.type) {
       case 'hangs':
-        this.#tell({ type: 'attemptProgress', progress: outcome.progress });
+        this.#report({ type: 'attemptProgress', progress: outcome.progress });
         break;
       case 'failed':
         this.#tear();
-        this.#tell({ type: 'attemptFailed', failure: outcome.failure });
+        this.#report({ type: 'attemptFailed', failure: outcome.failure });
         break;
       case 'finished': {
         // What a reduce reads is read at its end, when it may be gone.
@@ -183,7 +183,7 @@ class Run {
     if (isEarly) for (const { path } of results) files.damage(path);
     this.#after(this.#random.uniform(0, this.#world.meanMicros), () => {
       unreported.delete(id);
-      this.#tell({ type: 'attemptFinished', files: results, counters });
+      this.#report({ type: 'attemptFinished', files: results, counters });
     });
   }
 
@@ -218,14 +218,14 @@ class Run {
   #map(attempt: MapAttempt): Outcome {
     const { job, badRecordHangs } = this.#world;
     const parts = Array.from({ length: job.reduces }, () => [] as string[]);
-    const tag = job.twist === 'nondeterministic' ? attempt.id : undefined;
+    const tag = job.variant === 'nondeterministic' ? attempt.id : undefined;
     for (const { input, start, end } of attempt.task.splits) {
       for (const line of linesOf(job.inputs[input] as string, start, end)) {
         const record = { input, offset: line.offset };
         if (attempt.skip.some((it) => it.input === input && it.offset === line.offset)) continue;
         if (line.isBad) {
           if (badRecordHangs) return { type: 'hangs', progress: { ...this.#at(STEPS), record } };
-          const kind = job.twist === 'poison' && this.#late.chance(1, 4) ? 'badInput' : 'exception';
+          const kind = job.variant === 'poison' && this.#late.chance(1, 4) ? 'badInput' : 'exception';
           return { type: 'failed', failure: { kind, message: 'bad line', record } };
         }
         for (const [key, value] of mapLine(line.text, attempt.task.index, tag)) {
@@ -258,7 +258,7 @@ class Run {
   }
 
   /** An event about this attempt. */
-  #tell(event: WithoutAttempt<AttemptEvent>): void {
+  #report(event: WithoutAttempt<AttemptEvent>): void {
     this.#context.complete(TASKS_PORT, { ...event, attempt: this.#attempt.id });
   }
 }

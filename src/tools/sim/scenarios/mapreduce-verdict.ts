@@ -14,7 +14,7 @@ export interface Ending {
 /** What is wrong, or undefined. */
 export function checkJob(status: JobStatusResult, ending: Ending): string | undefined {
   const { job, news, sometimes } = ending;
-  const isPoisoned = job.twist === 'poison';
+  const isPoisoned = job.variant === 'poison';
   const message = status.failure?.message ?? '';
   if (status.phase === 'cancelled') {
     sometimes('mapreduce: job cancelled');

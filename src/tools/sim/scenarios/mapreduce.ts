@@ -99,11 +99,11 @@ class MapReduceRun {
   readonly #workers: string[] = [];
   readonly #client: Endpoint;
   /** The lives of workers whose end the coordinator was told. */
-  readonly #told = new Map<string, number>();
+  readonly #reported = new Map<string, number>();
   #correlation = 0;
   #news: ClientNews = { type: 'none' };
   /** What its user does or meets: few seeds want it. */
-  #whim: 'none' | 'cancel' | 'commitFailed' = 'none';
+  #userAction: 'none' | 'cancel' | 'commitFailed' = 'none';
   #status: JobStatusResult | undefined;
   /** What stands under the final names. */
   #committed: readonly string[] | undefined;
@@ -127,7 +127,7 @@ class MapReduceRun {
     this.#tasks = {
       job: this.#job,
       files: this.#files,
-      troubles: {
+      faultRates: {
         failPpm: random.chance(1, 2) ? 0 : random.uniform(0, 500_000),
         hangPpm: random.chance(1, 2) ? 0 : random.uniform(0, 100_000),
         slowPpm: random.chance(1, 2) ? 0 : random.uniform(0, 200_000),
@@ -139,11 +139,11 @@ class MapReduceRun {
       unreported: new Map(),
       sometimes: (what) => world.sim.sometimes(what),
       ...(this.#isLab && {
-        troubles: { failPpm: 0, hangPpm: 0, slowPpm: 0 },
+        faultRates: { failPpm: 0, hangPpm: 0, slowPpm: 0 },
         meanMicros: LAB.meanMicros,
       }),
     };
-    this.#client = world.sim.endpoint(CLIENT, (input) => this.#hear(input));
+    this.#client = world.sim.endpoint(CLIENT, (input) => this.#receive(input));
   }
 
   run(): ScenarioRun {
@@ -194,7 +194,7 @@ class MapReduceRun {
   /** Starts the client, and schedules cancellation, lost output and a late worker at random. */
   #startWithRandomEvents(): void {
     const { sim } = this.#world;
-    this.#drawWhim();
+    this.#chooseUserAction();
     this.#poll();
     this.#loseOutput();
     // A stream of its own: whether deaths are told changes nothing else that the seed decides.
@@ -206,17 +206,17 @@ class MapReduceRun {
     });
   }
 
-  #drawWhim(): void {
+  #chooseUserAction(): void {
     const random = this.#world.sim.stream('mapreduce.user');
-    this.#whim = random.chance(1, 6) ? random.pick(['cancel', 'commitFailed']) : 'none';
-    if (this.#whim !== 'cancel') return;
+    this.#userAction = random.chance(1, 6) ? random.pick(['cancel', 'commitFailed']) : 'none';
+    if (this.#userAction !== 'cancel') return;
     this.#world.sim.after(random.uniform(1, 20 * SECOND), () => {
       if (this.#news.type === 'none') this.#news = { type: 'cancel' };
     });
   }
 
   #drawSpec(): JobSpec {
-    const { twist, reduces } = this.#job;
+    const { variant, reduces } = this.#job;
     return {
       jobId: 'sim',
       app: { type: 'builtin', name: 'wc' },
@@ -226,8 +226,8 @@ class MapReduceRun {
       format: 'text',
       combine: false,
       splittable: true,
-      skipBadRecords: twist === 'badRecords',
-      maxAttempts: twist === 'poison' ? this.#random.uniform(1, 10) : MAX_ATTEMPTS,
+      skipBadRecords: variant === 'badRecords',
+      maxAttempts: variant === 'poison' ? this.#random.uniform(1, 10) : MAX_ATTEMPTS,
       taskTimeoutMicros: this.#isLab
         ? LAB.timeoutMicros
         : this.#random.uniform(SECOND, 10 * SECOND),
@@ -254,8 +254,8 @@ class MapReduceRun {
     const { sim } = this.#world;
     for (const worker of this.#workers) {
       const { isAlive, incarnation } = sim.actor(worker);
-      if (isAlive || this.#told.get(worker) === incarnation) continue;
-      this.#told.set(worker, incarnation);
+      if (isAlive || this.#reported.get(worker) === incarnation) continue;
+      this.#reported.set(worker, incarnation);
       const payload = encodeWorkerId({ worker, incarnation });
       this.#client.send({ to: COORDINATOR, kind: 'workerLost', payload });
     }
@@ -277,7 +277,7 @@ class MapReduceRun {
     });
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type !== 'message') return;
     const status = decodeJobStatusResult(input.envelope.payload);
     const wasEnded = (this.#status?.report ?? null) !== null;
@@ -296,7 +296,7 @@ class MapReduceRun {
 
   /** Gives the results their final names. What is not whole must not be seen (S25). */
   #commit(results: readonly ResultFile[]): void {
-    if (this.#whim === 'commitFailed') {
+    if (this.#userAction === 'commitFailed') {
       this.#news = { type: 'commitFailed', message: 'the output directory is full' };
       return;
     }
@@ -313,7 +313,7 @@ class MapReduceRun {
     const { sim } = this.#world;
     if (this.#random.chance(1, 2)) return;
     const mean = this.#random.uniform(SECOND, 10 * SECOND);
-    const strike = () => {
+    const inject = () => {
       if (this.#isHealed) return;
       const maps = this.#last?.context.maps ?? [];
       const files = maps.flatMap((task) => task.context.winner?.files ?? []);
@@ -323,15 +323,15 @@ class MapReduceRun {
         else this.#files.damage(path);
         sim.mark(`lost: ${path}`);
       }
-      sim.after(1 + this.#random.exponential(mean), strike);
+      sim.after(1 + this.#random.exponential(mean), inject);
     };
-    sim.after(1 + this.#random.exponential(mean), strike);
+    sim.after(1 + this.#random.exponential(mean), inject);
   }
 
   #heal(lost: readonly string[]): void {
     this.#isHealed = true;
     this.#lost = new Set(lost);
-    Object.assign(this.#tasks.troubles, { failPpm: 0, hangPpm: 0, slowPpm: 0 });
+    Object.assign(this.#tasks.faultRates, { failPpm: 0, hangPpm: 0, slowPpm: 0 });
     this.#restartOrphans();
   }
 

@@ -29,7 +29,7 @@ export class ProposingClient {
     this.#leader = leader;
     this.#onAcknowledged = onAcknowledged;
     this.#random = sim.stream(`client.${name}`);
-    this.#endpoint = sim.endpoint(name, (input) => this.#hear(input));
+    this.#endpoint = sim.endpoint(name, (input) => this.#receive(input));
   }
 
   /** What a replica answers when it has applied an operation at that index. */
@@ -70,7 +70,7 @@ export class ProposingClient {
     return `${this.#name}:${this.#doneCount + 1}`;
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type !== 'message') {
       this.#propose();
       return;

@@ -16,7 +16,7 @@ const SYNC_MICROS = [300 * MILLI, 2000 * MILLI] as const;
 /** What a sync takes more now and then. */
 const SPREAD_MICROS = 50 * MILLI;
 /** A client that asks again before disks can have answered only gives them more to write. */
-const PATIENCE_MICROS = 10_000 * MILLI;
+const TIMEOUT_MICROS = 10_000 * MILLI;
 /** The scenario's own time is for quick disks. */
 const LONGER = 10;
 
@@ -78,10 +78,10 @@ export const kvOnSlowDisks = onSlowDisks(
     // A lock must outlive the command that takes it, and a session the one that opens it.
     const load = {
       ...plan.load,
-      requestMicros: PATIENCE_MICROS,
-      lockTtlMicros: 2 * PATIENCE_MICROS,
+      requestMicros: TIMEOUT_MICROS,
+      lockTtlMicros: 2 * TIMEOUT_MICROS,
     };
-    const rsm = { ...plan.rsm, sessionTtlMicros: 60 * PATIENCE_MICROS };
+    const rsm = { ...plan.rsm, sessionTtlMicros: 60 * TIMEOUT_MICROS };
     return { ...plan, load, rsm, options: { ...plan.options, ...WIDE } };
   }),
 );

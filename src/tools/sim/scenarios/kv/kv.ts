@@ -107,7 +107,7 @@ class KvRun {
   run(): ScenarioRun {
     const { sim, random } = this.#world;
     if (this.#plan.hasTransfers) {
-      const parts = { sim, oracle: this.#raft, nodes: this.#names, random };
+      const parts = { sim, checker: this.#raft, nodes: this.#names, random };
       const load = { transfers: true, membership: false, readsPercent: 0, commandBytes: 0 };
       this.#operator = new RaftOperator(parts, { ...load, paceMicros: SECOND });
     }
@@ -159,7 +159,7 @@ class KvRun {
         return made;
       });
       const observe = this.#raft.observerOf(name, (step) => {
-        this.#ambushes?.look(step);
+        this.#ambushes?.observe(step);
         this.#hints.observe(name, step.after);
       });
       sim.spawn(name, { definition }, { input, ports: this.#hints.connect(watched), observe });

@@ -162,7 +162,7 @@ export class RaftChecker implements DurableWatcher {
     const { before, after } = step;
     if (before === undefined) {
       this.rare.ended(node);
-      this.#life(step.name, this.sim.actor(step.name).incarnation);
+      this.#incarnationOf(step.name, this.sim.actor(step.name).incarnation);
     }
     node.before = before;
     node.snapshot = after;
@@ -189,13 +189,13 @@ export class RaftChecker implements DurableWatcher {
 
   #checkLeader(context: RaftContext, before: RaftSnapshot | undefined): void {
     const { currentTerm, id, log, leader } = context;
-    const office = before?.context.leader;
-    if (office == null || before?.context.currentTerm !== currentTerm) {
-      this.#takesOffice(context);
-    } else if (office.progress === leader?.progress) return;
+    const previous = before?.context.leader;
+    if (previous == null || before?.context.currentTerm !== currentTerm) {
+      this.#checkNewLeader(context);
+    } else if (previous.progress === leader?.progress) return;
     let at = 0;
     for (const entry of leader?.progress ?? []) {
-      if (office?.progress[at++] === entry) continue;
+      if (previous?.progress[at++] === entry) continue;
       const peer = entry[0];
       const { matchIndex } = entry[1];
       const was = before && progressIn(before.context, peer)?.matchIndex;
@@ -212,7 +212,7 @@ export class RaftChecker implements DurableWatcher {
   }
 
   /** S1, S4 and S29 of a new leader. */
-  #takesOffice(context: RaftContext): void {
+  #checkNewLeader(context: RaftContext): void {
     const { currentTerm, id, log } = context;
     this.noteLeader(currentTerm, id);
     const votes = (name: string) => this.#sent.hasVoted(name, currentTerm, id);
@@ -243,7 +243,7 @@ export class RaftChecker implements DurableWatcher {
     incarnation: number,
     entry: { readonly index: number; readonly term: number; readonly command: Uint8Array | null },
   ): void {
-    const node = this.#life(name, incarnation);
+    const node = this.#incarnationOf(name, incarnation);
     const { index, term, command } = entry;
     if (index !== node.applied + 1) {
       this.fail('S11', `${name} applied ${index} after ${node.applied}`);
@@ -262,7 +262,7 @@ export class RaftChecker implements DurableWatcher {
 
   /** A life takes a snapshot's state, or begins with it (S18). */
   restored(name: string, incarnation: number, index: number, state: number): void {
-    const node = this.#life(name, incarnation);
+    const node = this.#incarnationOf(name, incarnation);
     if (index < node.applied) this.fail('S11', `${name} went from ${node.applied} to ${index}`);
     if (this.#ledger[index]?.state !== state) {
       this.fail('S18', `the snapshot at ${index} that ${name} restored is another state`);
@@ -271,7 +271,7 @@ export class RaftChecker implements DurableWatcher {
     node.state = state;
   }
 
-  #life(name: string, incarnation: number): Watched {
+  #incarnationOf(name: string, incarnation: number): Watched {
     const node = this.of(name);
     if (node.incarnation !== incarnation) {
       node.incarnation = incarnation;
@@ -286,7 +286,7 @@ export class RaftChecker implements DurableWatcher {
     else this.#ledger.push(entry);
     this.#checkQuorumHolds(node, index, entry.term);
     this.#checkLeadersHave(index, entry);
-    this.#checkNobodyWins(node.name, index, entry.term);
+    this.#checkNoRivalCanWin(node.name, index, entry.term);
     this.#configurations.committed(index, entry.term);
   }
 
@@ -319,7 +319,7 @@ export class RaftChecker implements DurableWatcher {
    * Nor could anybody win an election without it: that is what it means to be committed, and what
    * Figure 8 loses (S4). Told from the disks, while the members are those of the beginning.
    */
-  #checkNobodyWins(name: string, index: number, term: number): void {
+  #checkNoRivalCanWin(name: string, index: number, term: number): void {
     const voters = this.#configurations.onlyVoters();
     if (voters === undefined) return;
     const views = voters.map((id) => this.of(id).view);
@@ -360,11 +360,11 @@ export class RaftChecker implements DurableWatcher {
   dropped(name: string, index: number, { term }: DurableEntry): void {
     this.rare.dropped(index, term);
     const { view } = this.of(name);
-    const heardTerm = view.currentTerm;
+    const diskTerm = view.currentTerm;
     this.#dropped.push(() => {
       const entry = this.#ledger[index];
       // Who has not heard of that term may obey a leader of before, who did not have the entry.
-      if (entry?.term !== term || heardTerm < entry.committedIn || view.holds(index, term)) return;
+      if (entry?.term !== term || diskTerm < entry.committedIn || view.holds(index, term)) return;
       this.fail('S6b', `${name} dropped the committed entry ${index} of term ${term}`);
     });
   }

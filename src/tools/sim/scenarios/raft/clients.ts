@@ -25,7 +25,7 @@ const BULK = { count: 140, bytes: 20_000, last: [...Array(12).fill(300_000), 1_1
 
 interface World {
   readonly sim: Simulation;
-  readonly oracle: RaftChecker;
+  readonly checker: RaftChecker;
   readonly nodes: readonly string[];
   readonly random: Prng;
 }
@@ -59,7 +59,7 @@ export class RaftClient {
     this.name = name;
     this.#world = world;
     this.#plan = plan;
-    this.#endpoint = world.sim.endpoint(name, (input) => this.#hear(input));
+    this.#endpoint = world.sim.endpoint(name, (input) => this.#receive(input));
     this.#next();
   }
 
@@ -120,7 +120,7 @@ export class RaftClient {
   }
 
   read(): void {
-    this.#world.oracle.readAsked(this.name, this.#correlation + 1);
+    this.#world.checker.readAsked(this.name, this.#correlation + 1);
     this.#send('raftRead', new Uint8Array());
   }
 
@@ -135,7 +135,7 @@ export class RaftClient {
     this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type === 'noReply') {
       this.#open.delete(input.correlation);
       this.#leader = undefined;
@@ -150,21 +150,21 @@ export class RaftClient {
       const { index, term } = result;
       this.#leader = from;
       this.#admitted.push({ index, term, hash });
-      this.#world.oracle.rare.told(index, term);
+      this.#world.checker.rare.told(index, term);
     } else this.#leader = result.leader ?? undefined;
   }
 
   /** Looks what has become of the proposals; each is done or lost once its index is committed. */
   settle(): void {
-    const { oracle } = this.#world;
+    const { checker } = this.#world;
     if (this.#admitted.length === 0) return;
     const waiting: Admitted[] = [];
     for (const it of this.#admitted) {
-      const entry = oracle.ledgerAt(it.index);
+      const entry = checker.ledgerAt(it.index);
       if (entry === undefined) waiting.push(it);
-      else if (entry.term !== it.term) oracle.rare.lost();
+      else if (entry.term !== it.term) checker.rare.lost();
       else if (entry.hash === it.hash) this.done++;
-      else oracle.fail('S13', `${this.name} was told ${it.index}, which has another command`);
+      else checker.fail('S13', `${this.name} was told ${it.index}, which has another command`);
     }
     this.#admitted = waiting;
   }
@@ -173,7 +173,7 @@ export class RaftClient {
 const ONE = 'n1';
 
 /** Members that cannot be, and a question. */
-const NONSENSE: readonly AdminRequest[] = [
+const INVALID_REQUESTS: readonly AdminRequest[] = [
   { type: 'status' },
   { type: 'change', membership: { voters: [], learners: [ONE] } },
   { type: 'change', membership: { voters: [ONE], learners: [ONE] } },
@@ -195,7 +195,7 @@ export class RaftOperator {
     this.#world = world;
     this.#plan = plan;
     this.#spared = spared;
-    this.#endpoint = world.sim.endpoint('operator', (input) => this.#hear(input));
+    this.#endpoint = world.sim.endpoint('operator', (input) => this.#receive(input));
     this.#next();
   }
 
@@ -212,7 +212,7 @@ export class RaftOperator {
     sim.after(1 + random.exponential(this.#plan.adminMicros ?? ADMIN_MICROS), () => {
       if (this.#isOver) return;
       this.act();
-      if (this.#plan.asksNonsense === true) this.#ask(random.pick(NONSENSE));
+      if (this.#plan.sendsInvalidRequests === true) this.#ask(random.pick(INVALID_REQUESTS));
       this.#next();
     });
   }
@@ -240,12 +240,12 @@ export class RaftOperator {
   }
 
   #drawMembership(): Membership {
-    const { random, nodes, oracle } = this.#world;
+    const { random, nodes, checker } = this.#world;
     const shuffled = random.shuffle(nodes);
     if (random.chance(1, 3)) {
       // One member more or less than now, as operators do.
       const snapshot = nodes
-        .map((name) => oracle.snapshotOf(name))
+        .map((name) => checker.snapshotOf(name))
         .find((it) => it?.context.leader);
       const now = snapshot?.context.log.configurations.at(-1)?.[1];
       if (now !== undefined) {
@@ -265,8 +265,8 @@ export class RaftOperator {
   }
 
   #ask(request: AdminRequest): void {
-    const { sim, random, nodes, oracle } = this.#world;
-    const leader = nodes.find((name) => oracle.snapshotOf(name)?.context.leader);
+    const { sim, random, nodes, checker } = this.#world;
+    const leader = nodes.find((name) => checker.snapshotOf(name)?.context.leader);
     const to = leader === undefined || random.chance(1, 5) ? random.pick(nodes) : leader;
     const correlation = ++this.#correlation;
     this.#open.set(correlation, request.type);
@@ -281,7 +281,7 @@ export class RaftOperator {
     });
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type === 'noReply') this.#open.delete(input.correlation);
     if (input.type !== 'message') return;
     const { correlation, payload } = input.envelope;

@@ -18,7 +18,7 @@ import { PLAIN_LINK } from '../../../../runtime/router/link-settings.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { Endpoint } from '../../simulation.js';
 import { injectedBugs } from '../injected-bugs.js';
-import { right, type Zoo } from './bugs/mutant.js';
+import { right, type RaftBugs } from './bugs/mutant.js';
 import { HintSource, type Tenure } from './hints.js';
 
 const MILLI = 1000;
@@ -35,7 +35,7 @@ const SETTLE_MICROS = 3000 * MILLI;
 const FALSE_HINTS = 10;
 const HINT_SPREAD_MICROS = 5 * MILLI;
 
-const BUGS: Zoo = {
+const BUGS: RaftBugs = {
   'wrong-hint-deposes-leader': {
     what: 'a follower campaigns after a hint although the leader has answered it',
     caughtBy: ['L2'],

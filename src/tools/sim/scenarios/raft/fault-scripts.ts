@@ -23,22 +23,22 @@ export const FAULT_SCRIPT_STATES = [
 
 type FaultScriptState = (typeof FAULT_SCRIPT_STATES)[number];
 
-interface Stage extends Tools {
+interface ScriptTools extends Tools {
   /** A world has come true. */
   reached(what: FaultScriptState): void;
   /** No node hears it, and it hears none; clients reach it. */
   isolate(name: string): void;
   rejoin(name: string): void;
   /** The latest call to campaign that was sent to that node comes once more. */
-  callAgain(name: string): void;
+  repeatTimeoutNow(name: string): void;
   /** So many proposals at once, for that node. */
-  crowd(name: string, count: number): void;
+  burst(name: string, count: number): void;
 }
 
 /** Is given every step, and asks for the next. */
-type Acts<T = void> = Generator<undefined, T, Step>;
+type Script<T = void> = Generator<undefined, T, Step>;
 
-function* until(holds: (step: Step) => boolean): Acts<Step> {
+function* until(holds: (step: Step) => boolean): Script<Step> {
   for (;;) {
     const step = yield undefined;
     if (holds(step)) return step;
@@ -47,10 +47,10 @@ function* until(holds: (step: Step) => boolean): Acts<Step> {
 
 /** The next step of which that holds; undefined if it takes longer than so many time-outs. */
 function* within(
-  { sim, timeoutMicros }: Stage,
+  { sim, timeoutMicros }: ScriptTools,
   timeouts: number,
   holds: (step: Step) => boolean,
-): Acts<Step | undefined> {
+): Script<Step | undefined> {
   const limit = sim.now + timeouts * timeoutMicros;
   for (;;) {
     const step = yield undefined;
@@ -60,32 +60,32 @@ function* within(
 }
 
 /** What comes after must be reached, too. */
-function* rest(stage: Stage): Acts {
-  yield* within(stage, stage.random.uniform(5, 30), () => false);
+function* coolDown(tools: ScriptTools): Script {
+  yield* within(tools, tools.random.uniform(5, 30), () => false);
 }
 
 /** It leads, and the others can do without it, or without one of them. */
-function reigns(context: RaftContext): boolean {
+function isEstablishedLeader(context: RaftContext): boolean {
   const { leader, commitIndex } = context;
   if (leader === null || commitIndex < leader.startIndex) return false;
   return configurationOf(context).voters.length > 2;
 }
 
 /** A voter hears nobody until what it needs next is compacted away. Still cut off in the end. */
-function* leaveBehind(stage: Stage): Acts<string | undefined> {
-  const { random, peerOf } = stage;
-  const { name, after } = yield* until((it) => reigns(it.after.context));
+function* leaveBehind(tools: ScriptTools): Script<string | undefined> {
+  const { random, peerOf } = tools;
+  const { name, after } = yield* until((it) => isEstablishedLeader(it.after.context));
   const { voters } = configurationOf(after.context);
   const behind = random.pick(voters.filter((id) => id !== name));
-  stage.isolate(behind);
+  tools.isolate(behind);
   const isGone = ({ after: { context } }: Step): boolean => {
     const log = peerOf(behind)?.context.log;
     return (
       context.leader !== null && log !== undefined && context.log.firstIndex > log.lastIndex + 1
     );
   };
-  if ((yield* within(stage, 30, isGone)) !== undefined) return behind;
-  stage.rejoin(behind);
+  if ((yield* within(tools, 30, isGone)) !== undefined) return behind;
+  tools.rejoin(behind);
   return undefined;
 }
 
@@ -94,62 +94,62 @@ function* leaveBehind(stage: Stage): Acts<string | undefined> {
  * to campaign is heard: nothing tells it that somebody was elected in spite of its followers'
  * loyalty.
  */
-function* lateCall(stage: Stage): Acts {
-  const { sim, random, timeoutMicros, later } = stage;
+function* lateTimeoutNow(tools: ScriptTools): Script {
+  const { sim, random, timeoutMicros, later } = tools;
   for (;;) {
-    const { name, after } = yield* until(({ after: { context } }) => isCalling(context));
+    const { name, after } = yield* until(({ after: { context } }) => sendsTimeoutNow(context));
     const target = after.context.leader?.transfer?.target ?? '';
     sim.pause(target);
-    const end = yield* within(stage, 3, (it) => {
+    const end = yield* within(tools, 3, (it) => {
       return it.name === name && it.after.context.leader?.transfer == null;
     });
     const leads = end !== undefined && role(end.after) === 'leader';
     if (leads) {
-      stage.isolate(name);
-      later(random.uniform(2, 5) * timeoutMicros, () => stage.rejoin(name));
+      tools.isolate(name);
+      later(random.uniform(2, 5) * timeoutMicros, () => tools.rejoin(name));
     }
     sim.resume(target);
     if (!leads) continue;
-    const heard = yield* within(stage, 1, (it) => {
+    const received = yield* within(tools, 1, (it) => {
       return it.name === target && it.event.type === 'timeoutNow' && role(it.after) === 'candidate';
     });
-    if (heard !== undefined) {
-      stage.reached('called to campaign after the transfer was given up, the old leader cut off');
+    if (received !== undefined) {
+      tools.reached('called to campaign after the transfer was given up, the old leader cut off');
     }
   }
 }
 
-function isCalling({ leader, log }: RaftContext): boolean {
+function sendsTimeoutNow({ leader, log }: RaftContext): boolean {
   if (leader === null || leader.transfer === null) return false;
   return progressOf(leader, leader.transfer.target)?.matchIndex === log.lastIndex;
 }
 
 /** Who sends a snapshot is cut off, or dies, when some of its pieces have come. */
-function* twoAuthors(stage: Stage): Acts {
-  const { sim, random, timeoutMicros, later } = stage;
+function* snapshotFromTwoLeaders(tools: ScriptTools): Script {
+  const { sim, random, timeoutMicros, later } = tools;
   for (;;) {
-    const behind = yield* leaveBehind(stage);
+    const behind = yield* leaveBehind(tools);
     if (behind === undefined) continue;
-    stage.rejoin(behind);
-    const step = yield* within(stage, 10, ({ name, event, after }) => {
+    tools.rejoin(behind);
+    const step = yield* within(tools, 10, ({ name, event, after }) => {
       return name === behind && event.type === 'installSnapshot' && after.context.incoming !== null;
     });
     const author = step?.after.context.incoming?.from;
     if (author === undefined) continue;
     if (random.chance(1, 3)) sim.kill(author);
-    else stage.isolate(author);
+    else tools.isolate(author);
     later(random.uniform(3, 8) * timeoutMicros, () => {
-      stage.revive(author);
-      stage.rejoin(author);
+      tools.revive(author);
+      tools.rejoin(author);
     });
-    const next = yield* within(stage, 10, ({ name, event, before }) => {
+    const next = yield* within(tools, 10, ({ name, event, before }) => {
       const incoming = before?.context.incoming;
       return name === behind && event.type === 'installSnapshot' && incoming?.from !== event.from;
     });
     if (next?.before?.context.incoming != null) {
-      stage.reached('leader lost between two pieces of a snapshot');
+      tools.reached('leader lost between two pieces of a snapshot');
     }
-    yield* rest(stage);
+    yield* coolDown(tools);
   }
 }
 
@@ -157,27 +157,27 @@ function* twoAuthors(stage: Stage): Acts {
  * A leader that is cut off takes many entries that nobody else gets. When it is back, the snapshot
  * that it is sent ends among them; and then the power fails.
  */
-function* replacedTail(stage: Stage): Acts {
-  const { sim, random, timeoutMicros, later } = stage;
+function* replacedTail(tools: ScriptTools): Script {
+  const { sim, random, timeoutMicros, later } = tools;
   for (;;) {
-    const { name, after } = yield* until((it) => reigns(it.after.context));
-    stage.isolate(name);
-    stage.crowd(name, random.uniform(10, 30));
+    const { name, after } = yield* until((it) => isEstablishedLeader(it.after.context));
+    tools.isolate(name);
+    tools.burst(name, random.uniform(10, 30));
     const { lastIndex } = after.context.log;
     // The first that it hears then of the new leader is a snapshot.
-    yield* within(stage, 20, ({ after: { context } }) => {
+    yield* within(tools, 20, ({ after: { context } }) => {
       const { leader, log } = context;
       if (leader === null || log.firstIndex <= lastIndex + 1) return false;
       return progressOf(leader, name)?.mode === 'snapshot';
     });
-    stage.rejoin(name);
-    const step = yield* within(stage, 10, (it) => it.name === name && replacesTail(it));
+    tools.rejoin(name);
+    const step = yield* within(tools, 10, (it) => it.name === name && replacesTail(it));
     if (step === undefined) continue;
-    stage.reached('crash just after a snapshot replaced a tail');
+    tools.reached('crash just after a snapshot replaced a tail');
     if (random.chance(1, 2)) sim.actor(name).killAfterEffects(random.below(4));
     else sim.after(random.below(3000), () => sim.kill(name));
-    later(random.uniform(timeoutMicros >> 3, 3 * timeoutMicros), () => stage.revive(name));
-    yield* rest(stage);
+    later(random.uniform(timeoutMicros >> 3, 3 * timeoutMicros), () => tools.revive(name));
+    yield* coolDown(tools);
   }
 }
 
@@ -194,21 +194,21 @@ function replacesTail({ before, event, after }: Step): boolean {
  * With that loss the one that lags may be needed for each quorum, before it has the snapshot. Best
  * is one that is to become a voter, and learns the log: it will never know enough.
  */
-function* lossInChange(stage: Stage): Acts {
-  const { sim, random, nodes, mayDoom } = stage;
-  while (nodes.some(mayDoom)) {
-    const behind = yield* leaveBehind(stage);
+function* lossInChange(tools: ScriptTools): Script {
+  const { sim, random, nodes, mayLose } = tools;
+  while (nodes.some(mayLose)) {
+    const behind = yield* leaveBehind(tools);
     if (behind === undefined) continue;
-    const isSpare = (name: string) => name !== behind && mayDoom(name);
-    const joins = yield* within(stage, 20, (it) => newcomers(it.after.context).some(isSpare));
-    const changes = joins ?? (yield* within(stage, 10, (it) => isChanging(it.after.context)));
+    const isSpare = (name: string) => name !== behind && mayLose(name);
+    const joins = yield* within(tools, 20, (it) => newcomers(it.after.context).some(isSpare));
+    const changes = joins ?? (yield* within(tools, 10, (it) => isChanging(it.after.context)));
     const joining = joins === undefined ? [] : newcomers(joins.after.context).filter(isSpare);
     const [victim] = [...joining, ...random.shuffle(nodes.filter(isSpare))];
-    if (changes !== undefined && victim !== undefined && stage.doom(victim)) {
+    if (changes !== undefined && victim !== undefined && tools.losePermanently(victim)) {
       sim.after(random.below(3000), () => sim.kill(victim));
-      stage.reached('node lost for good while members change, another behind the log');
+      tools.reached('node lost for good while members change, another behind the log');
     }
-    stage.rejoin(behind);
+    tools.rejoin(behind);
   }
 }
 
@@ -224,88 +224,88 @@ function newcomers(context: RaftContext): readonly string[] {
 }
 
 /** The target dies before it is called, and comes back when the leader has given it up. */
-function* callTheDead(stage: Stage, { name, after }: Step): Acts<string> {
+function* crashTransferTarget(tools: ScriptTools, { name, after }: Step): Script<string> {
   const target = after.context.leader?.transfer?.target ?? '';
-  stage.sim.after(0, () => stage.sim.kill(target));
-  yield* within(stage, 3, (it) => {
+  tools.sim.after(0, () => tools.sim.kill(target));
+  yield* within(tools, 3, (it) => {
     return it.name === name && it.after.context.leader?.transfer == null;
   });
-  stage.revive(target);
+  tools.revive(target);
   return target;
 }
 
 /** A call to campaign comes again when its receiver has no vote any more, in the same term. */
-function* vainCall(stage: Stage): Acts {
-  const isTransfer = ({ after: { context } }: Step): boolean => isCalling(context);
+function* timeoutNowToNonVoter(tools: ScriptTools): Script {
+  const isTransfer = ({ after: { context } }: Step): boolean => sendsTimeoutNow(context);
   for (;;) {
     const begun = yield* until(isTransfer);
     const { currentTerm } = begun.after.context;
-    const target = yield* callTheDead(stage, begun);
+    const target = yield* crashTransferTarget(tools, begun);
     const isIdle = ({ name, after: { context } }: Step): boolean => {
       return name === target && context.currentTerm === currentTerm && !canCampaign(context);
     };
     const isNext = (it: Step): boolean => isIdle(it) || isTransfer(it);
-    let step = yield* within(stage, 20, isNext);
+    let step = yield* within(tools, 20, isNext);
     // No other transfer may end the term.
     while (step !== undefined && !isIdle(step)) {
-      yield* callTheDead(stage, step);
-      step = yield* within(stage, 20, isNext);
+      yield* crashTransferTarget(tools, step);
+      step = yield* within(tools, 20, isNext);
     }
     if (step === undefined) continue;
-    stage.callAgain(target);
-    const heard = yield* within(stage, 1, (it) => it.event.type === 'timeoutNow' && isIdle(it));
-    if (heard !== undefined) stage.reached('node without a vote called to campaign');
+    tools.repeatTimeoutNow(target);
+    const received = yield* within(tools, 1, (it) => it.event.type === 'timeoutNow' && isIdle(it));
+    if (received !== undefined) tools.reached('node without a vote called to campaign');
   }
 }
 
 const ALL = {
-  'the call to campaign comes late': lateCall,
-  'a snapshot has two authors': twoAuthors,
+  'the call to campaign comes late': lateTimeoutNow,
+  'a snapshot has two authors': snapshotFromTwoLeaders,
   'a snapshot replaces a tail': replacedTail,
   'a node is lost while members change': lossInChange,
-  'who has no vote is called to campaign': vainCall,
-} as const satisfies Readonly<Record<string, (stage: Stage) => Acts>>;
+  'who has no vote is called to campaign': timeoutNowToNonVoter,
+} as const satisfies Readonly<Record<string, (tools: ScriptTools) => Script>>;
 
 export type FaultScriptName = keyof typeof ALL;
 
 export const FAULT_SCRIPTS = Object.keys(ALL) as readonly FaultScriptName[];
 
 /** The proposals that come in crowds have an author of their own. */
-const CROWD = 'crowd';
+const BURST_CLIENT = 'burst';
 
 export class FaultScriptRun {
-  readonly #acts: Acts;
+  readonly #script: Script;
   #isOver = false;
 
   constructor(sim: Simulation, name: FaultScriptName, tools: Tools) {
     const { nodes } = tools;
-    const crowd = sim.endpoint(CROWD, () => {});
+    const burst = sim.endpoint(BURST_CLIENT, () => {});
     const calls = new Map<string, Flight>();
     sim.watchFlights((flight) => {
       const { kind, to } = flight.envelope;
       if (kind === 'raftTimeoutNow') calls.set(to, flight);
     });
     let correlation = 0;
-    this.#acts = ALL[name]({
+    this.#script = ALL[name]({
       ...tools,
       random: sim.stream('plot'),
       reached: (what) => sim.sometimes(`raft: ${what}`),
       isolate: (victim) => forLinks(nodes, victim, (from, to) => sim.network.cut(from, to)),
       rejoin: (victim) => forLinks(nodes, victim, (from, to) => sim.network.mend(from, to)),
-      callAgain: (to) => {
+      repeatTimeoutNow: (to) => {
         const call = calls.get(to);
         if (call !== undefined) sim.repeat(call, 0);
       },
-      crowd: (to, count) => {
-        for (let at = 0; at < count; at++) sendProposal(crowd, to, ++correlation);
+      burst: (to, count) => {
+        for (let at = 0; at < count; at++) sendProposal(burst, to, ++correlation);
       },
     });
-    this.#acts.next();
+    this.#script.next();
   }
 
   /** Called after every step, before its effects are performed. */
-  look(step: Step): void {
-    if (!this.#isOver && step.before !== undefined) this.#acts.next(step);
+  observe(step: Step): void {
+    if (!this.#isOver && step.before !== undefined) this.#script.next(step);
   }
 
   /** Nothing more is spoiled. */
@@ -326,9 +326,9 @@ function forLinks(
   }
 }
 
-function sendProposal(crowd: Endpoint, to: string, correlation: number): void {
+function sendProposal(burst: Endpoint, to: string, correlation: number): void {
   const payload = new Uint8Array(12);
   new DataView(payload.buffer).setFloat64(4, correlation);
   const timeoutMicros = 500_000;
-  crowd.send({ to, kind: 'raftPropose', rpc: 'request', correlation, payload, timeoutMicros });
+  burst.send({ to, kind: 'raftPropose', rpc: 'request', correlation, payload, timeoutMicros });
 }

@@ -70,6 +70,6 @@ function planOf(world: World): RaftPlan {
       commandBytes: 0,
     },
     members: Math.max(1, world.nodes - number('spares')),
-    ambushes: [],
+    targetedFaults: [],
   };
 }

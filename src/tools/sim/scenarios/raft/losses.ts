@@ -44,13 +44,13 @@ export function canSpare(
  * Without pre-vote and check-quorum one bad peer may block all others: then nobody is lost.
  */
 export function drawLosses(sim: Simulation, plan: RaftPlan, names: readonly string[]): Losses {
-  const { load, options, ambushes, plot, members } = plan;
+  const { load, options, targetedFaults, script, members } = plan;
   const random = sim.stream('losses');
   if (!options.preVote || names.length < 3) return NOTHING;
   const voters = names.slice(0, members);
   if (plan.isSevered === true) return severed(random, voters, names);
-  const losesOne = plot === 'a node is lost while members change';
-  const doomed = ambushes.includes(RAREST_TARGETED_FAULT) || losesOne ? 1 : 0;
+  const losesOne = script === 'a node is lost while members change';
+  const doomed = targetedFaults.includes(RAREST_TARGETED_FAULT) || losesOne ? 1 : 0;
   const most = Math.floor((names.length - 1) / 2);
   if (!load.membership) {
     return { ...NOTHING, expendable: names, max: most, doomed, rotten: most - doomed };

@@ -6,18 +6,18 @@
 import { roleOf } from '../../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
-import { Echoes } from '../echoes.js';
+import { Redelivery } from '../echoes.js';
 import { isElected, type Step } from './targeted-faults.js';
 
 const MEAN_MICROS = 200_000;
 /** Echoes cause steps, and steps echoes: a run has so many of these. */
 const MOMENTS_MAX = 150;
-const STRANGE = ['custom', 'raftAdmin', 'raftVote', 'raftAppend', 'raftSnapshot'] as const;
+const MALFORMED_KINDS = ['custom', 'raftAdmin', 'raftVote', 'raftAppend', 'raftSnapshot'] as const;
 
 export class Noise {
-  readonly #echoes: Echoes;
+  readonly #redelivery: Redelivery;
   readonly #random: Prng;
-  readonly #stranger: Endpoint;
+  readonly #sender: Endpoint;
   readonly #ask: () => void;
   #momentsLeft = MOMENTS_MAX;
 
@@ -25,27 +25,27 @@ export class Noise {
   constructor(sim: Simulation, nodes: readonly string[], ask: () => void) {
     this.#ask = ask;
     this.#random = sim.stream('noise');
-    this.#stranger = sim.endpoint('stranger', () => {});
-    this.#echoes = new Echoes(sim, nodes);
-    this.#echoes.soundEvery(MEAN_MICROS);
+    this.#sender = sim.endpoint('stranger', () => {});
+    this.#redelivery = new Redelivery(sim, nodes);
+    this.#redelivery.redeliverEvery(MEAN_MICROS);
   }
 
   stop(): void {
     this.#momentsLeft = 0;
-    this.#echoes.stop();
+    this.#redelivery.stop();
   }
 
   /** Called after every step of a node. */
-  look(step: Step): void {
+  observe(step: Step): void {
     const { name, event, before, after } = step;
     if (this.#momentsLeft === 0 || before === undefined) return;
     const random = this.#random;
     const isPiece = event.type === 'installSnapshot' || event.type === 'snapshotResult';
     if (roleOf(before) === roleOf(after) && !(isPiece && random.chance(1, 4))) return;
     this.#momentsLeft--;
-    this.#echoes.sound(name);
+    this.#redelivery.redeliver(name);
     if (isElected(step) && random.chance(1, 2)) this.#ask();
     if (!random.chance(1, 4)) return;
-    this.#stranger.send({ to: name, kind: random.pick(STRANGE), payload: new Uint8Array(1) });
+    this.#sender.send({ to: name, kind: random.pick(MALFORMED_KINDS), payload: new Uint8Array(1) });
   }
 }

@@ -27,7 +27,7 @@ import type { DiskCopy } from '../../disk.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimPortContext } from '../../sim-ports.js';
 import { injectedBugs } from '../injected-bugs.js';
-import { inOffice, right, type Zoo } from './bugs/mutant.js';
+import { changeLeader, right, type RaftBugs } from './bugs/mutant.js';
 import { MOVE_BUGS, MovedCopies } from './moved-copies.js';
 import { foldEntry } from './state-hash.js';
 
@@ -38,13 +38,13 @@ const CATCH_UP_MICROS = 10_000 * MILLI;
 
 const MOVE_FAULTS = ['timers', 'crash', 'pause', 'partition'] as const;
 
-const BUGS: Zoo = {
+const BUGS: RaftBugs = {
   'lost-entries-ignored': {
     what: 'the leader treats every rejection of an acknowledged entry as a delayed one',
     caughtBy: ['L4', 'S5'],
     reducers: {
       countAppendResult: (context, event) => {
-        const unaware = inOffice(context, ({ progress }) => ({
+        const unaware = changeLeader(context, ({ progress }) => ({
           progress: progress.map(([id, it]) => [id, { ...it, matchRound: event.round }] as const),
         }));
         return right.countAppendResult(event.isSuccess ? context : unaware, event);

@@ -24,14 +24,14 @@ export interface RaftPlan {
   readonly load: LoadPlan;
   /** How many of the nodes are members at the start; the others wait to be added. */
   readonly members: number;
-  readonly ambushes: readonly TargetedFaultName[];
-  readonly plot?: FaultScriptName;
+  readonly targetedFaults: readonly TargetedFaultName[];
+  readonly script?: FaultScriptName;
   /** The faults that chaos may choose from; by default all. */
   readonly classes?: readonly FaultClass[];
   /** Nodes may be lost for good also where the members change. */
   readonly losesMembers?: boolean;
   /** Old messages come again when much has happened since. */
-  readonly repeatsOld?: boolean;
+  readonly hasStaleMessages?: boolean;
   /** The nodes receive failure hints; see `hints.ts`. */
   readonly hasHints?: boolean;
   /** See `noise.ts`. */
@@ -49,7 +49,7 @@ export function drawPlan(random: Prng, nodes: number): RaftPlan {
   const isOn = TARGETED_FAULTS.map((name) =>
     random.chance(name === RAREST_TARGETED_FAULT ? 3 : 1, 6),
   );
-  const ambushes = random.chance(1, 4) ? [] : TARGETED_FAULTS.filter((_, at) => isOn[at]);
+  const targetedFaults = random.chance(1, 4) ? [] : TARGETED_FAULTS.filter((_, at) => isOn[at]);
   const rewrittenBytesMax = random.pick([0, 300, DEFAULT_OPTIONS.rewrittenBytesMax] as const);
   const catchUpMicros = random.pick([300, 10_000] as const) * MILLI;
   return {
@@ -57,7 +57,7 @@ export function drawPlan(random: Prng, nodes: number): RaftPlan {
     service,
     load,
     members: load.membership ? some : nodes,
-    ambushes,
+    targetedFaults,
   };
 }
 
@@ -78,7 +78,7 @@ export function steadyPlan(nodes: number, proposalsPerSecond: number): RaftPlan 
       commandBytes: 100,
     },
     members: nodes,
-    ambushes: [],
+    targetedFaults: [],
   };
 }
 
@@ -137,5 +137,5 @@ export interface LoadPlan {
   /** Mean time between two requests of the operator. */
   readonly adminMicros?: number;
   /** The operator also requests impossible changes, and changes that have no effect. */
-  readonly asksNonsense?: boolean;
+  readonly sendsInvalidRequests?: boolean;
 }

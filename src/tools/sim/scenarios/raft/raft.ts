@@ -24,20 +24,20 @@ import { drawPlan, NODES_MAX, type RaftPlan } from './plan.js';
 import { RARE_STATES } from './rare-states.js';
 import { Recovery } from './recovery.js';
 import { slowSomeDisks, withReserve } from './reserve.js';
-import { oracleService, wholeStateIn } from './service.js';
+import { hashService, wholeStateIn } from './service.js';
 import { checkedNode } from './shell/checked-node.js';
 import { SLEEP_STATES, WakeSource, withSleep } from './sleep.js';
-import { OldMail } from './stale-messages.js';
+import { StaleMessages } from './stale-messages.js';
 import { type Step, TargetedFaults } from './targeted-faults.js';
 import { RaftVisitor } from './visitor.js';
-import { withWorld } from './worlds.js';
+import { withConditions } from './worlds.js';
 
 export const raftScenario: Scenario = raftScenarioWith((world) => {
   // Some states of a node come about once in thousands of clusters; a drill has them often.
   const ground = new Ground(stream(world.sim.kernel.seed, 'raft.drill'), undefined);
   for (const row of [NODE_FUZZER, MAILBOX_FUZZER]) playRound(world.sim, ground, row);
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);
-  const plan = withIdleTime(withFailover(withWorld(drawn, world), world), world);
+  const plan = withIdleTime(withFailover(withConditions(drawn, world), world), world);
   const under = RAFT_BUGS[bugOf(world) ?? '']?.under;
   return under === undefined ? plan : { ...plan, options: { ...plan.options, ...under } };
 });
@@ -82,12 +82,12 @@ class RaftRun {
   readonly #world: World;
   readonly #names: readonly string[];
   readonly #plan: RaftPlan;
-  readonly #oracle: RaftChecker;
-  readonly #ambushes: TargetedFaults;
+  readonly #checker: RaftChecker;
+  readonly #targetedFaults: TargetedFaults;
   readonly #clients: readonly RaftClient[];
   readonly #operator: RaftOperator | undefined;
-  readonly #plot: FaultScriptRun | undefined;
-  readonly #oldMail: OldMail | undefined;
+  readonly #script: FaultScriptRun | undefined;
+  readonly #staleMessages: StaleMessages | undefined;
   readonly #noise: Noise | undefined;
   readonly #hints: HintSource;
   readonly #wakes: WakeSource;
@@ -107,18 +107,18 @@ class RaftRun {
     const { severed, expendable, doomed, spared } = this.#losses;
     if (severed !== undefined) sim.sever(...severed);
     const watched = { names: this.#names, initial: configuration, stateIn: wholeStateIn };
-    this.#oracle = new RaftChecker(sim, watched);
-    this.#ambushes = new TargetedFaults(sim, {
-      names: plan.ambushes,
+    this.#checker = new RaftChecker(sim, watched);
+    this.#targetedFaults = new TargetedFaults(sim, {
+      names: plan.targetedFaults,
       nodes: this.#names,
       timeoutMicros: plan.options.electionMaxMicros,
       expendable,
       lossMax: doomed,
-      peerOf: (name) => this.#oracle.snapshotOf(name),
+      peerOf: (name) => this.#checker.snapshotOf(name),
     });
-    if (plan.plot !== undefined)
-      this.#plot = new FaultScriptRun(sim, plan.plot, this.#ambushes.tools);
-    if (plan.repeatsOld === true) this.#oldMail = new OldMail(sim, this.#names);
+    if (plan.script !== undefined)
+      this.#script = new FaultScriptRun(sim, plan.script, this.#targetedFaults.tools);
+    if (plan.hasStaleMessages === true) this.#staleMessages = new StaleMessages(sim, this.#names);
     if (plan.isNoisy === true)
       this.#noise = new Noise(sim, this.#names, () => this.#operator?.act());
     this.#hints = new HintSource(sim);
@@ -130,7 +130,7 @@ class RaftRun {
       this.#spawn(name, members.includes(name) ? configuration : NO_MEMBERS, bug);
     }
     if (plan.options.reserveMicros > 0) slowSomeDisks(sim, this.#names);
-    const parts = { sim, oracle: this.#oracle, nodes: this.#names, random };
+    const parts = { sim, checker: this.#checker, nodes: this.#names, random };
     const clients = plan.load.paceMicros === 0 ? [] : ['client-1', 'client-2'];
     this.#clients = clients.map((name) => new RaftClient(name, parts, plan.load));
     const { transfers, membership } = plan.load;
@@ -147,8 +147,8 @@ class RaftRun {
       expendable,
       lossMax: max,
       ...(rotten > 0 && { rot: { actors: expendable, limit: rotten } }),
-      restart: (name) => this.#ambushes.revive(name),
-      doomed: () => this.#ambushes.doomed,
+      restart: (name) => this.#targetedFaults.revive(name),
+      doomed: () => this.#targetedFaults.doomed,
       favourite: () => this.#names.find((name) => this.#leads(name)),
     };
     return {
@@ -161,7 +161,7 @@ class RaftRun {
       counters: () => this.#counters(),
       ask: (request) => {
         // Nobody has its name in a run where nobody asks.
-        this.#visitor ??= new RaftVisitor(this.#world.sim, this.#oracle);
+        this.#visitor ??= new RaftVisitor(this.#world.sim, this.#checker);
         this.#visitor.ask(request);
       },
     };
@@ -173,44 +173,44 @@ class RaftRun {
     const { definition, files } = raftDefinition(bug);
     sim.spawn(
       name,
-      { definition: checkedNode(definition, this.#oracle, name) },
+      { definition: checkedNode(definition, this.#checker, name) },
       {
         input: { options, configuration },
-        ports: this.#wakes.connect(this.#hints.connect(oracleService(this.#oracle, service))),
-        observe: this.#oracle.observerOf(name, (step) => this.#look(step)),
+        ports: this.#wakes.connect(this.#hints.connect(hashService(this.#checker, service))),
+        observe: this.#checker.observerOf(name, (step) => this.#observe(step)),
         ...(files && { files }),
         meter: RAFT_BUGS[bug ?? '']?.meter,
       },
     );
-    this.#oracle.watchDisk(name);
+    this.#checker.watchDisk(name);
   }
 
-  #look(step: Step): void {
-    this.#ambushes.look(step);
-    this.#plot?.look(step);
-    this.#oldMail?.look(step);
-    this.#noise?.look(step);
+  #observe(step: Step): void {
+    this.#targetedFaults.observe(step);
+    this.#script?.observe(step);
+    this.#staleMessages?.observe(step);
+    this.#noise?.observe(step);
     this.#hints.observe(step.name, step.after);
   }
 
   #leads(name: string): boolean {
-    const snapshot = this.#oracle.snapshotOf(name);
+    const snapshot = this.#checker.snapshotOf(name);
     return snapshot !== undefined && roleOf(snapshot) === 'leader';
   }
 
   #heal(lost: readonly string[]): void {
-    this.#ambushes.stop();
-    this.#plot?.stop();
-    this.#oldMail?.stop();
+    this.#targetedFaults.stop();
+    this.#script?.stop();
+    this.#staleMessages?.stop();
     this.#noise?.stop();
     this.#operator?.stop();
     for (const client of this.#clients) client.stop();
     const { severed } = this.#losses;
     const { membership } = this.#plan.load;
-    this.#oracle.rare.forGood(lost.length, membership, severed !== undefined);
+    this.#checker.rare.forGood(lost.length, membership, severed !== undefined);
     this.#recovery = new Recovery({
       sim: this.#world.sim,
-      oracle: this.#oracle,
+      checker: this.#checker,
       plan: this.#plan,
       clients: this.#clients,
       operator: this.#operator,
@@ -222,7 +222,7 @@ class RaftRun {
   #counters(): Readonly<Record<string, number>> {
     for (const client of this.#clients) client.settle();
     return {
-      'raft.committed': this.#oracle.committed,
+      'raft.committed': this.#checker.committed,
       'raft.proposals': this.#clients.reduce((sum, it) => sum + it.proposals, 0),
       'raft.done': this.#clients.reduce((sum, it) => sum + it.done, 0),
     };

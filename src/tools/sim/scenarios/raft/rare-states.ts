@@ -81,18 +81,18 @@ const TERMS_KEPT = 64;
 
 export class RareStates {
   readonly #sim: Simulation;
-  readonly #oracle: WatchedCluster;
+  readonly #checker: WatchedCluster;
   /** Terms in which somebody asked for votes, since the last leader. */
   readonly #contested = new Set<number>();
   /** Votes on their way: who gave them, in which life. */
   readonly #grants = new Map<string, number>();
   /** By term, the entries that a client knows of. */
-  readonly #told = new Map<number, number[]>();
+  readonly #reported = new Map<number, number[]>();
   #hadLearners = false;
 
-  constructor(sim: Simulation, oracle: WatchedCluster) {
+  constructor(sim: Simulation, checker: WatchedCluster) {
     this.#sim = sim;
-    this.#oracle = oracle;
+    this.#checker = checker;
   }
 
   #count(what: RareState): void {
@@ -138,8 +138,8 @@ export class RareStates {
   }
 
   #isTarget(name: string): boolean {
-    for (const other of this.#oracle.nodes.keys()) {
-      if (this.#oracle.contextOf(other)?.leader?.transfer?.target === name) return true;
+    for (const other of this.#checker.nodes.keys()) {
+      if (this.#checker.contextOf(other)?.leader?.transfer?.target === name) return true;
     }
     return false;
   }
@@ -169,8 +169,8 @@ export class RareStates {
 
   /** A client was told where its command stands. */
   told(index: number, term: number): void {
-    const told = this.#told.get(term);
-    if (told === undefined) this.#told.set(term, [index]);
+    const told = this.#reported.get(term);
+    if (told === undefined) this.#reported.set(term, [index]);
     else told.push(index);
   }
 
@@ -181,7 +181,7 @@ export class RareStates {
 
   dropped(index: number, term: number): void {
     this.#count('entry replaced on disk');
-    if (this.#told.get(term)?.includes(index) === true) {
+    if (this.#reported.get(term)?.includes(index) === true) {
       this.#count('truncated entry had been told to a client');
     }
   }
@@ -223,8 +223,8 @@ export class RareStates {
     if (was === 'preCandidate' && is === 'follower' && b.currentTerm > a.currentTerm) {
       this.#count('pre-candidate caught up with a later term');
     }
-    const stands = is === 'preCandidate' || is === 'candidate';
-    if (stands && !this.#oracle.isMember(name)) this.#count('removed node asks for votes');
+    const becomesCandidate = is === 'preCandidate' || is === 'candidate';
+    if (becomesCandidate && !this.#checker.isMember(name)) this.#count('removed node asks for votes');
   }
 
   #changedLog(a: RaftContext, b: RaftContext, event: RaftEvent): void {

@@ -41,18 +41,18 @@ const DEADLINES = {
  * Without pre-vote a server that was removed goes on deposing leaders (C1): it takes longer, and
  * each promise need only come true once.
  */
-const DISRUPTED = 6;
+const NO_PRE_VOTE_FACTOR = 6;
 
-type Promised = keyof typeof DEADLINES;
+type Goal = keyof typeof DEADLINES;
 
-const PROMISES = Object.keys(DEADLINES) as readonly Promised[];
+const GOALS = Object.keys(DEADLINES) as readonly Goal[];
 
 /** The leader must then keep its office for so many election time-outs (L2). */
 const STABLE_TIMEOUTS = 20;
 
 interface Parts {
   readonly sim: Simulation;
-  readonly oracle: RaftChecker;
+  readonly checker: RaftChecker;
   readonly plan: RaftPlan;
   readonly clients: readonly RaftClient[];
   readonly operator: RaftOperator | undefined;
@@ -73,11 +73,11 @@ export class Recovery {
   #ledBy: string | undefined;
   /** When a leader was last seen to be gone because it is no voter any more. */
   #removedAt = 0;
-  #lookAt = 0;
+  #nextCheckAt = 0;
   #askAt = 0;
   /** Since when all has been well, in which term, and how many messages had been sent by then. */
-  #well: { readonly at: number; readonly term: number; readonly sent: number } | undefined;
-  readonly #kept = new Set<Promised>();
+  #recovered: { readonly at: number; readonly term: number; readonly sent: number } | undefined;
+  readonly #reached = new Set<Goal>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -93,16 +93,16 @@ export class Recovery {
 
   isDone(): boolean {
     const { sim, plan } = this.#parts;
-    if (sim.now < this.#lookAt) return false;
-    this.#lookAt = sim.now + (plan.options.heartbeatMicros >> 1);
+    if (sim.now < this.#nextCheckAt) return false;
+    this.#nextCheckAt = sim.now + (plan.options.heartbeatMicros >> 1);
     this.#watchRemoval();
     this.#watchTimeouts();
     const missing = this.#missing();
-    for (const id of PROMISES) if (!missing.includes(id)) this.#kept.add(id);
-    if (!plan.options.preVote && this.#kept.size === PROMISES.length) return true;
+    for (const id of GOALS) if (!missing.includes(id)) this.#reached.add(id);
+    if (!plan.options.preVote && this.#reached.size === GOALS.length) return true;
     if (missing.length === 0) return this.#isStable();
-    this.#well = undefined;
-    this.#poke();
+    this.#recovered = undefined;
+    this.#proposeIfNeeded();
     this.#checkDeadlines(missing);
     return false;
   }
@@ -114,11 +114,11 @@ export class Recovery {
   }
 
   #watchRemoval(): void {
-    const { sim, oracle } = this.#parts;
+    const { sim, checker } = this.#parts;
     const before = this.#ledBy;
     this.#ledBy = this.#leader()?.id;
     if (before === undefined || this.#ledBy !== undefined) return;
-    const it = oracle.contextOf(before);
+    const it = checker.contextOf(before);
     if (it !== undefined && !configurationOf(it).voters.includes(before)) this.#removedAt = sim.now;
   }
 
@@ -131,13 +131,13 @@ export class Recovery {
     }
   }
 
-  #checkDeadlines(missing: readonly Promised[]): void {
+  #checkDeadlines(missing: readonly Goal[]): void {
     const { sim, plan } = this.#parts;
     const from = Math.max(this.#quietAt, this.#removedAt);
     for (const id of missing) {
-      if (!plan.options.preVote && this.#kept.has(id)) continue;
+      if (!plan.options.preVote && this.#reached.has(id)) continue;
       const [timeouts, micros] = DEADLINES[id];
-      const share = plan.options.preVote ? 1 : DISRUPTED;
+      const share = plan.options.preVote ? 1 : NO_PRE_VOTE_FACTOR;
       if (sim.now <= from + share * timeouts * this.#timeoutMicros + micros) continue;
       sim.violate(`raft.${id}`, this.describe());
       return;
@@ -146,34 +146,34 @@ export class Recovery {
 
   /** The same leader for a while, and nothing but its heartbeats (L2, L11). */
   #isStable(): boolean {
-    const { sim, oracle, plan, live } = this.#parts;
+    const { sim, checker, plan, live } = this.#parts;
     const { currentTerm } = this.#leader() as RaftContext;
-    this.#well ??= { at: sim.now, term: currentTerm, sent: oracle.sentCount };
-    const { at, term, sent } = this.#well;
+    this.#recovered ??= { at: sim.now, term: currentTerm, sent: checker.sentCount };
+    const { at, term, sent } = this.#recovered;
     if (term !== currentTerm) {
-      if (at < this.#quietAt) this.#well = undefined;
+      if (at < this.#quietAt) this.#recovered = undefined;
       else sim.violate('raft.L2', `the term went from ${term} to ${currentTerm} after ${at}`);
       return false;
     }
     if (at < this.#quietAt && sim.now >= this.#quietAt) {
-      this.#well = { at: sim.now, term, sent: oracle.sentCount };
+      this.#recovered = { at: sim.now, term, sent: checker.sentCount };
       return false;
     }
     const micros = sim.now - at;
     if (micros < STABLE_TIMEOUTS * plan.options.electionMaxMicros) return false;
-    const peers = this.#parts.live.length + this.#parts.oracle.nodes.size;
+    const peers = this.#parts.live.length + this.#parts.checker.nodes.size;
     const beats = Math.ceil(micros / plan.options.heartbeatMicros);
     // Who was removed and does not know it asks around, in vain.
     const asking = live.length * 2 * STABLE_TIMEOUTS * peers;
     const most = beats * 2 * peers + asking;
-    const count = oracle.sentCount - sent;
+    const count = checker.sentCount - sent;
     if (count <= most) return true;
     sim.violate('raft.L11', `${count} messages in ${beats} heartbeats, nobody having asked`);
     return false;
   }
 
   /** From time to time a proposal: progress is what must come true. */
-  #poke(): void {
+  #proposeIfNeeded(): void {
     const { sim, plan, clients } = this.#parts;
     if (sim.now < this.#askAt) return;
     this.#askAt = sim.now + plan.options.electionMinMicros;
@@ -190,7 +190,7 @@ export class Recovery {
   }
 
   #contexts(): (RaftContext | undefined)[] {
-    return this.#parts.live.map((name) => this.#parts.oracle.contextOf(name));
+    return this.#parts.live.map((name) => this.#parts.checker.contextOf(name));
   }
 
   #leader(): RaftContext | undefined {
@@ -202,15 +202,15 @@ export class Recovery {
   }
 
   /** The promises that are not true now. */
-  #missing(): readonly Promised[] {
+  #missing(): readonly Goal[] {
     const { clients, operator } = this.#parts;
     const leader = this.#leader();
-    if (leader === undefined || leader.leader === null) return PROMISES;
+    if (leader === undefined || leader.leader === null) return GOALS;
     const members = membersOf(configurationOf(leader));
     const followers = this.#contexts().filter((it) => {
       return it !== undefined && members.includes(it.id) && this.#isReached(leader.id, it.id);
     });
-    const missing: Promised[] = [];
+    const missing: Goal[] = [];
     const isFollowed = followers.every((it) => {
       return it?.leaderId === leader.id && it.currentTerm === leader.currentTerm;
     });
@@ -235,7 +235,7 @@ export class Recovery {
   }
 
   #describeNode(name: string): string {
-    const snapshot = this.#parts.oracle.snapshotOf(name);
+    const snapshot = this.#parts.checker.snapshotOf(name);
     if (snapshot === undefined) return `${name} dead`;
     const { currentTerm, commitIndex, log, leaderId } = snapshot.context;
     const at = `${roleOf(snapshot)} ${currentTerm} of ${leaderId ?? '-'}`;
@@ -246,18 +246,18 @@ export class Recovery {
 
   /** Equal logs are equal states (S19), and what was done is in the ledger for good (S13). */
   finalCheck(): string | undefined {
-    const { oracle, plan } = this.#parts;
+    const { checker, plan } = this.#parts;
     const leader = this.#leader();
     const members =
       leader === undefined || !plan.options.preVote ? [] : membersOf(configurationOf(leader));
     for (const it of this.#contexts()) {
       if (it === undefined) continue;
-      const { applied, state } = oracle.of(it.id);
-      const entry = oracle.ledgerAt(applied);
+      const { applied, state } = checker.of(it.id);
+      const entry = checker.ledgerAt(applied);
       if (entry?.state !== state) return `S19: ${it.id} has another state after ${applied} entries`;
       const isPromised = members.includes(it.id) && this.#isReached(leader?.id ?? it.id, it.id);
-      if (isPromised && applied < oracle.committed) {
-        return `S13: ${it.id} has applied ${applied} of ${oracle.committed}`;
+      if (isPromised && applied < checker.committed) {
+        return `S13: ${it.id} has applied ${applied} of ${checker.committed}`;
       }
     }
     return undefined;
@@ -273,7 +273,7 @@ export class Recovery {
     const isBusy = unsynced.length > 0 || incoming !== null || sim.actor(id).heldCount > 0;
     // The latest snapshot is one.
     if (sim.disk(id).openSnapshotFiles > 1) return true;
-    if (this.#parts.oracle.of(id).service?.files.hasLeftovers === true) return true;
+    if (this.#parts.checker.of(id).service?.files.hasLeftovers === true) return true;
     return isBusy || reads > 0 || isLong;
   }
 }

@@ -25,7 +25,7 @@ interface AskedRead {
 type TermTime = readonly [term: number, at: number];
 
 export class SentMessages {
-  readonly #oracle: WatchedCluster;
+  readonly #checker: WatchedCluster;
   /** By node and term: for whom. */
   readonly #votes = new Map<string, Map<number, string>>();
   readonly #terms = new Map<string, TermTime[]>();
@@ -33,22 +33,22 @@ export class SentMessages {
   readonly #transfers = new Transfers();
   count = 0;
 
-  constructor(oracle: WatchedCluster) {
-    this.#oracle = oracle;
+  constructor(checker: WatchedCluster) {
+    this.#checker = checker;
   }
 
   sent(envelope: Envelope): void {
     const { from, to, kind, payload } = envelope;
     if (kind === 'raftReadResult') this.#readAnswered(envelope);
-    const node = this.#oracle.nodes.get(from);
+    const node = this.#checker.nodes.get(from);
     if (node === undefined) return;
     const message = decodeMessage({ kind, from, payload }, 0);
     if (message === undefined) return;
     this.count++;
     this.#checkTerm(node, message);
     const wrong = node.judge.sent(to, message);
-    if (wrong !== undefined) this.#oracle.fail('S30', `${from}: ${wrong}`);
-    this.#oracle.rare.sent(node, message);
+    if (wrong !== undefined) this.#checker.fail('S30', `${from}: ${wrong}`);
+    this.#checker.rare.sent(node, message);
     switch (message.type) {
       case 'requestVote':
         this.#noteVote(from, message.term, from);
@@ -57,10 +57,10 @@ export class SentMessages {
         if (message.isGranted) this.#granted(node, to, message.term);
         break;
       case 'appendEntries':
-        this.#oracle.noteLeader(message.term, from);
+        this.#checker.noteLeader(message.term, from);
         break;
       case 'installSnapshot':
-        this.#oracle.noteLeader(message.term, from);
+        this.#checker.noteLeader(message.term, from);
         this.#checkTransfer(node, to, message);
         break;
       case 'appendResult':
@@ -79,7 +79,7 @@ export class SentMessages {
     if (type === 'preVote' || (type === 'preVoteResult' && message.isGranted)) return;
     if (term <= view.currentTerm) return;
     const detail = `${name} sent ${type} of term ${term}, its disk has ${view.currentTerm}`;
-    this.#oracle.fail('S30', detail);
+    this.#checker.fail('S30', detail);
   }
 
   #granted({ name, view }: Watched, candidate: string, term: number): void {
@@ -87,7 +87,7 @@ export class SentMessages {
     if (view.currentTerm === term && view.votedFor === candidate) return;
     // An answer may leave late, when the node has gone on.
     if (view.currentTerm > term) return;
-    this.#oracle.fail('S12', `${name} granted a vote of term ${term} that is not on its disk`);
+    this.#checker.fail('S12', `${name} granted a vote of term ${term} that is not on its disk`);
   }
 
   #noteVote(name: string, term: number, candidate: string): void {
@@ -98,7 +98,7 @@ export class SentMessages {
     }
     const before = votes.get(term);
     if (before !== undefined && before !== candidate) {
-      this.#oracle.fail('S8', `${name} voted for ${before} and ${candidate} in term ${term}`);
+      this.#checker.fail('S8', `${name} voted for ${before} and ${candidate} in term ${term}`);
     }
     votes.set(term, candidate);
   }
@@ -106,7 +106,7 @@ export class SentMessages {
   /** Whether it has said so to anybody, or to itself on its disk. */
   hasVoted(name: string, term: number, candidate: string): boolean {
     if (this.#votes.get(name)?.get(term) === candidate) return true;
-    const view = this.#oracle.nodes.get(name)?.view;
+    const view = this.#checker.nodes.get(name)?.view;
     return name === candidate && view?.currentTerm === term && view.votedFor === name;
   }
 
@@ -116,15 +116,15 @@ export class SentMessages {
     // What an older term's answer promises may have been replaced since, by a newer leader.
     if (!isSuccess || term < view.currentTerm) return;
     if (view.lastIndex < matchIndex) {
-      this.#oracle.fail('S12', `${name} acknowledged ${matchIndex}, it has ${view.lastIndex}`);
+      this.#checker.fail('S12', `${name} acknowledged ${matchIndex}, it has ${view.lastIndex}`);
       return;
     }
-    const leader = this.#oracle.contextOf(this.#oracle.leaderOf(term) ?? name);
+    const leader = this.#checker.contextOf(this.#checker.leaderOf(term) ?? name);
     if (leader === undefined || leader.leader === null || leader.currentTerm !== term) return;
     const wanted = termAt(leader.log, matchIndex);
     if (wanted === undefined || view.holds(matchIndex, wanted)) return;
     const place = `${matchIndex} of term ${wanted}`;
-    this.#oracle.fail('S12', `${name} acknowledged ${place}, its disk has another entry there`);
+    this.#checker.fail('S12', `${name} acknowledged ${place}, its disk has another entry there`);
   }
 
   #checkTransfer(
@@ -133,34 +133,34 @@ export class SentMessages {
     message: MessageOf<'installSnapshot'>,
   ): void {
     const { term, offset, lastIndex } = message;
-    const context = this.#oracle.contextOf(name);
+    const context = this.#checker.contextOf(name);
     if (offset > 0 || context?.currentTerm !== term) return;
     // A service that is behind goes on taking snapshots when nothing new is committed.
-    const committed = service?.appliedAt ?? this.#oracle.committed;
-    if (this.#oracle.of(name).judge.isRenewed(to, lastIndex)) this.#transfers.forget(name, to);
+    const committed = service?.appliedAt ?? this.#checker.committed;
+    if (this.#checker.of(name).judge.isRenewed(to, lastIndex)) this.#transfers.forget(name, to);
     const wrong = this.#transfers.begun(context, { to, lastIndex, committed });
-    if (wrong !== undefined) this.#oracle.fail('L5', wrong);
+    if (wrong !== undefined) this.#checker.fail('L5', wrong);
   }
 
   #checkInstalled({ name, view }: Watched, message: MessageOf<'snapshotResult'>): void {
     const { term, isDone, lastIndex } = message;
     if (!isDone || term < view.currentTerm) return;
-    const wanted = this.#oracle.ledgerAt(lastIndex)?.term ?? 0;
+    const wanted = this.#checker.ledgerAt(lastIndex)?.term ?? 0;
     if (view.lastIndex >= lastIndex && view.holds(lastIndex, wanted)) return;
-    this.#oracle.fail('S12', `${name} acknowledged a snapshot at ${lastIndex} too early`);
+    this.#checker.fail('S12', `${name} acknowledged a snapshot at ${lastIndex} too early`);
   }
 
   // ---- reads
 
   readAsked(client: string, correlation: number): void {
-    const asked = { floor: this.#oracle.committed, at: this.#oracle.sim.now };
+    const asked = { floor: this.#checker.committed, at: this.#checker.sim.now };
     this.#reads.set(`${client}.${correlation}`, asked);
   }
 
   /** A disk has entered a term. */
   entersTerm(name: string, term: number): void {
     const times = this.#terms.get(name);
-    const entered = [term, this.#oracle.sim.now] as const;
+    const entered = [term, this.#checker.sim.now] as const;
     if (times === undefined) this.#terms.set(name, [entered]);
     else times.push(entered);
   }
@@ -177,13 +177,13 @@ export class SentMessages {
     this.#reads.delete(key);
     const result = decodeReadResult(payload);
     if (!result.ok || asked === undefined) return;
-    this.#oracle.sim.sometimes('raft: linearizable read');
+    this.#checker.sim.sometimes('raft: linearizable read');
     const { floor, at } = asked;
     if (result.index < floor) {
       const detail = `a read at ${result.index} was answered, ${floor} was committed before`;
-      this.#oracle.fail('S16', detail);
+      this.#checker.fail('S16', detail);
     }
-    const { before, snapshot } = this.#oracle.of(from);
+    const { before, snapshot } = this.#checker.of(from);
     // The step that answered may also have left office, or entered the next configuration.
     const contexts = [before?.context, snapshot?.context].filter((it) => it?.leader != null);
     const isCurrent = contexts.some((it) => {
@@ -195,7 +195,7 @@ export class SentMessages {
     });
     if (isCurrent) return;
     const terms = contexts.map((it) => it?.currentTerm);
-    this.#oracle.fail('S16', `${from} answered a read in term ${terms.at(-1)}, which was over`);
+    this.#checker.fail('S16', `${from} answered a read in term ${terms.at(-1)}, which was over`);
   }
 
   /** When that node went on to a later term. */

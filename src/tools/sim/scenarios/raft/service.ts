@@ -69,16 +69,16 @@ export function wholeStateIn(bytes: Uint8Array): number {
 /** The work of one slice of a paced service, and the time between slices. */
 const SLICE = { chunkBytes: 2000, entries: 21, pauseMicros: 2000 } as const;
 
-export function oracleService(oracle: RaftChecker, plan: ServicePlan): SimPorts {
+export function hashService(checker: RaftChecker, plan: ServicePlan): SimPorts {
   const { pieceBytes = PIECE_BYTES } = plan;
   return (context) => {
     const { name, incarnation } = context;
-    const report = (detail: string) => oracle.fail('S53', `${detail} (${name})`);
+    const report = (detail: string) => checker.fail('S53', `${detail} (${name})`);
     const files = new CheckedFiles(context.openSnapshots(BLOCK_BYTES), report);
     const log = smallLog(context.archive);
     const snapshots = new SnapshotStore({ files, recordBytesMax: RECORD_BYTES_MAX, pieceBytes });
-    const own = new HashService({ oracle, plan, context, snapshots }, files);
-    oracle.of(name).service = own;
+    const own = new HashService({ checker, plan, context, snapshots }, files);
+    checker.of(name).service = own;
     const backlog = new Backlog(log, (...entry) => own.apply(...entry));
     const runSlice = (): void => {
       if (!backlog.isEmpty) backlog.step(SLICE.chunkBytes, SLICE.entries);
@@ -95,12 +95,12 @@ export function oracleService(oracle: RaftChecker, plan: ServicePlan): SimPorts 
     // The oracle hears of everything as the node hands it over.
     const service: RaftService = {
       apply: (index, term, command) => {
-        oracle.applied(name, incarnation, { index, term, command });
+        checker.applied(name, incarnation, { index, term, command });
         if (backlog.isEmpty) own.apply(index, term, command);
         else backlog.add(index, term);
       },
       restore: (index, term, bytes) => {
-        oracle.restored(name, incarnation, index, wholeStateIn(bytes));
+        checker.restored(name, incarnation, index, wholeStateIn(bytes));
         if (plan.isPaced === true) restoreInSlices(index, term);
         else own.restore(index, term, bytes);
       },
@@ -112,7 +112,7 @@ export function oracleService(oracle: RaftChecker, plan: ServicePlan): SimPorts 
 }
 
 interface Parts {
-  readonly oracle: RaftChecker;
+  readonly checker: RaftChecker;
   readonly plan: ServicePlan;
   readonly context: SimPortContext;
   readonly snapshots: SnapshotStore;
@@ -153,12 +153,12 @@ class HashService implements RaftService {
   }
 
   #reach(index: number, term: number, state: number): void {
-    const { oracle, context } = this.#parts;
+    const { checker, context } = this.#parts;
     this.#state = state;
     this.appliedAt = index;
-    const known = oracle.ledgerAt(index);
+    const known = checker.ledgerAt(index);
     if (known?.term === term && known.state === state) return;
-    oracle.fail('S53', `the service of ${context.name} gets something else at ${index}`);
+    checker.fail('S53', `the service of ${context.name} gets something else at ${index}`);
   }
 
   /** A large state goes to disk over a while, as it does on threads. */

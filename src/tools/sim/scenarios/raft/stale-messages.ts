@@ -11,9 +11,9 @@ import { isElected, type Step } from './targeted-faults.js';
 /** For each receiver. */
 const KEPT_MAX = 24;
 /** After some have come again there is peace for so long, on average. */
-const REST_MICROS = 500_000;
+const COOL_DOWN_MICROS = 500_000;
 
-export class OldMail {
+export class StaleMessages {
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #nodes: readonly string[];
@@ -22,7 +22,7 @@ export class OldMail {
   readonly #fresh = new Map<string, number>();
   /** The first message that each node got from its latest leader. */
   readonly #first = new Map<string, Flight>();
-  #restsUntil = 0;
+  #coolDownUntil = 0;
   #isOver = false;
 
   constructor(sim: Simulation, nodes: readonly string[]) {
@@ -51,13 +51,13 @@ export class OldMail {
   }
 
   /** Called after every step of a node. */
-  look(step: Step): void {
+  observe(step: Step): void {
     if (this.#isOver) return;
     const { name } = step;
     if (isElected(step)) this.#fresh.set(name, this.#nodes.length - 1);
-    if (!hasGoneOn(step) || this.#sim.now < this.#restsUntil) return;
+    if (!hasAdvanced(step) || this.#sim.now < this.#coolDownUntil) return;
     const random = this.#random;
-    this.#restsUntil = this.#sim.now + random.exponential(REST_MICROS);
+    this.#coolDownUntil = this.#sim.now + random.exponential(COOL_DOWN_MICROS);
     const old = random.shuffle(this.#kept.get(name) ?? []).slice(0, random.uniform(1, 3));
     const first = this.#first.get(name);
     if (first !== undefined && random.chance(1, 2)) old.push(first);
@@ -66,7 +66,7 @@ export class OldMail {
 }
 
 /** What was right for the node before may be wrong from now on. */
-function hasGoneOn({ before, after: { context } }: Step): boolean {
+function hasAdvanced({ before, after: { context } }: Step): boolean {
   if (before === undefined) return true;
   const was = before.context;
   return (

@@ -44,17 +44,17 @@ function checkBoot(
  * lease can only begin in a step, so that is when to look.
  */
 export class Leases {
-  readonly #oracle: WatchedCluster;
+  readonly #checker: WatchedCluster;
 
-  constructor(oracle: WatchedCluster) {
-    this.#oracle = oracle;
+  constructor(checker: WatchedCluster) {
+    this.#checker = checker;
   }
 
   stepped(step: Step): void {
     const { name, before, after } = step;
     const { leader, options } = after.context;
     if (leader === null || !options.leaseReads) return;
-    if (isReadTooLate(step)) this.#oracle.fail('S29', `${name} reads by a lease that is over`);
+    if (isReadTooLate(step)) this.#checker.fail('S29', `${name} reads by a lease that is over`);
     if (leader.leaseFrom === before?.context.leader?.leaseFrom) return;
     if (this.#holds(name, after)) this.#checkAlone(name, 'holds a lease');
   }
@@ -64,18 +64,18 @@ export class Leases {
   }
 
   #checkAlone(name: string, what: string, term = Number.POSITIVE_INFINITY): void {
-    for (const other of this.#oracle.nodes.keys()) {
+    for (const other of this.#checker.nodes.keys()) {
       if (other === name) continue;
-      const snapshot = this.#oracle.snapshotOf(other);
+      const snapshot = this.#checker.snapshotOf(other);
       if (snapshot === undefined || !this.#holds(other, snapshot)) continue;
       if (snapshot.context.currentTerm > term) continue;
-      this.#oracle.fail('S29', `${name} ${what} while ${other} holds one`);
+      this.#checker.fail('S29', `${name} ${what} while ${other} holds one`);
     }
   }
 
   #holds(name: string, { context }: RaftSnapshot): boolean {
     if (context.leader === null) return false;
-    return holdsLease(context, this.#oracle.sim.actor(name).clock.now());
+    return holdsLease(context, this.#checker.sim.actor(name).clock.now());
   }
 }
 

@@ -32,19 +32,19 @@ export interface Tools {
   /** Runs later, unless the faults have stopped. */
   later(delayMicros: Micros, run: () => void): void;
   /** Whether the system can do without it for ever. */
-  mayDoom(name: string): boolean;
+  mayLose(name: string): boolean;
   /** From now on it is dead, and stays so for ever. False: no more may be lost. */
-  doom(name: string): boolean;
+  losePermanently(name: string): boolean;
   /** Begins a new life, unless it has one, or is to have none. */
   revive(name: string): void;
 }
 
 type TargetedFault = {
   /** Whether this is the moment. */
-  readonly waits: (step: Step, tools: Tools) => boolean;
-  readonly strike: (step: Step, tools: Tools) => void;
+  readonly isTriggered: (step: Step, tools: Tools) => boolean;
+  readonly inject: (step: Step, tools: Tools) => void;
   /** It is only laid, and the next may strike at once. */
-  readonly goesOn?: (step: Step) => boolean;
+  readonly isPreparation?: (step: Step) => boolean;
 };
 
 export const role = (snapshot: RaftSnapshot | undefined) => {
@@ -55,7 +55,7 @@ export const isElected = ({ before, after }: Step) => {
   return role(before) !== 'leader' && role(after) === 'leader';
 };
 
-const stands = ({ before, after }: Step) => {
+const becomesCandidate = ({ before, after }: Step) => {
   return role(before) !== 'candidate' && role(after) === 'candidate';
 };
 
@@ -150,45 +150,45 @@ function leavesGap({ name, after }: Step, { nodes, peerOf }: Tools): boolean {
 }
 
 const ALL = {
-  'new leader crashes': { waits: isElected, strike: (step, tools) => crashSoon(step, tools, 8) },
-  'new leader is cut off': { waits: isElected, strike: cutOff },
+  'new leader crashes': { isTriggered: isElected, inject: (step, tools) => crashSoon(step, tools, 8) },
+  'new leader is cut off': { isTriggered: isElected, inject: cutOff },
   'leader crashes halfway': {
-    waits: isHalfway,
-    strike: (step, tools) => crashSoon(step, tools, 3),
+    isTriggered: isHalfway,
+    inject: (step, tools) => crashSoon(step, tools, 3),
   },
-  'leader is cut off halfway': { waits: isHalfway, strike: cutOff },
+  'leader is cut off halfway': { isTriggered: isHalfway, inject: cutOff },
   'leader sleeps beyond its lease': {
-    waits: ({ event, after: { context } }) => {
+    isTriggered: ({ event, after: { context } }) => {
       return event.type === 'readsRequested' && context.leader !== null;
     },
-    strike: ({ name }, { sim, random, timeoutMicros, later }) => {
+    inject: ({ name }, { sim, random, timeoutMicros, later }) => {
       sim.pause(name);
       later(random.uniform(timeoutMicros >> 1, 4 * timeoutMicros), () => sim.resume(name));
     },
   },
   'answers hang': {
-    waits: ({ event, after: { context } }) => {
+    isTriggered: ({ event, after: { context } }) => {
       return event.type === 'readsRequested' && context.leader !== null;
     },
-    strike: delayAnswers,
+    inject: delayAnswers,
   },
   'power fails after a commit': {
-    waits: ({ before, after: { context } }) => {
+    isTriggered: ({ before, after: { context } }) => {
       if (context.leader === null || before === undefined) return false;
       return context.commitIndex > before.context.commitIndex;
     },
-    strike: failPower,
+    inject: failPower,
   },
   'crash after a vote': {
-    waits: ({ event, before, after }) => {
+    isTriggered: ({ event, before, after }) => {
       if (event.type !== 'requestVote') return false;
       return before?.context.votedFor !== after.context.votedFor;
     },
-    strike: (step, tools) => crashSoon(step, tools, 2),
+    inject: (step, tools) => crashSoon(step, tools, 2),
   },
   'candidate is not heard': {
-    waits: (step) => stands(step),
-    strike: ({ name }, { sim, random, nodes, timeoutMicros, later }) => {
+    isTriggered: (step) => becomesCandidate(step),
+    inject: ({ name }, { sim, random, nodes, timeoutMicros, later }) => {
       const deaf = random.shuffle(nodes).slice(0, random.uniform(1, nodes.length));
       for (const other of deaf) sim.network.cut(name, other);
       later(random.uniform(timeoutMicros >> 1, 3 * timeoutMicros), () => {
@@ -197,31 +197,31 @@ const ALL = {
     },
   },
   'leader crashes in a joint configuration': {
-    waits: ({ before, after: { context } }) => {
+    isTriggered: ({ before, after: { context } }) => {
       if (context.leader === null || before === undefined) return false;
       const { configurations } = context.log;
       return configurations !== before.context.log.configurations;
     },
-    strike: (step, tools) => crashSoon(step, tools, 6),
+    inject: (step, tools) => crashSoon(step, tools, 6),
   },
   'crash in a snapshot': {
-    waits: ({ event }) => event.type === 'installSnapshot' || event.type === 'snapshotTaken',
-    strike: (step, tools) => crashSoon(step, tools, 3),
+    isTriggered: ({ event }) => event.type === 'installSnapshot' || event.type === 'snapshotTaken',
+    inject: (step, tools) => crashSoon(step, tools, 3),
   },
   'crash in a truncation': {
-    waits: ({ before, event }) => {
+    isTriggered: ({ before, event }) => {
       if (event.type !== 'appendEntries' || before === undefined) return false;
       const { log, currentTerm } = before.context;
       if (event.term < currentTerm) return false;
       return firstConflict(log, event.prevIndex + 1, event.runs) !== undefined;
     },
-    strike: (step, tools) => crashSoon(step, tools, 2),
+    inject: (step, tools) => crashSoon(step, tools, 2),
   },
   'transfer target fails': {
-    waits: ({ before, after: { context } }) => {
+    isTriggered: ({ before, after: { context } }) => {
       return context.leader?.transfer != null && before?.context.leader?.transfer == null;
     },
-    strike: ({ after }, { sim, random, timeoutMicros, later }) => {
+    inject: ({ after }, { sim, random, timeoutMicros, later }) => {
       const target = after.context.leader?.transfer?.target ?? '';
       if (random.chance(1, 2)) sim.after(random.below(3000), () => sim.kill(target));
       else {
@@ -231,16 +231,16 @@ const ALL = {
     },
   },
   'leader dies for ever, and leaves a gap': {
-    waits: (step, tools) => {
-      if (!tools.mayDoom(step.name)) return false;
+    isTriggered: (step, tools) => {
+      if (!tools.mayLose(step.name)) return false;
       if (isElected(step)) return leavesGap(step, tools);
-      return stands(step) && bestOther(step, tools) !== undefined;
+      return becomesCandidate(step) && bestOther(step, tools) !== undefined;
     },
-    strike: (step, tools) => {
+    inject: (step, tools) => {
       const { name } = step;
       const { sim, timeoutMicros, later } = tools;
       if (isElected(step)) {
-        if (tools.doom(name)) sim.actor(name).killAfterEffects(0, 'power');
+        if (tools.losePermanently(name)) sim.actor(name).killAfterEffects(0, 'power');
         return;
       }
       // Who could refuse the candidate does not hear of its term.
@@ -248,7 +248,7 @@ const ALL = {
       sim.network.cut(name, best);
       later(4 * timeoutMicros, () => sim.network.mend(name, best));
     },
-    goesOn: (step) => !isElected(step),
+    isPreparation: (step) => !isElected(step),
   },
 } as const satisfies Readonly<Record<string, TargetedFault>>;
 
@@ -262,7 +262,7 @@ export const RAREST_TARGETED_FAULT =
   'leader dies for ever, and leaves a gap' satisfies TargetedFaultName;
 
 /** After one has struck, the system gets so many election time-outs to get up again, on average. */
-const REST_TIMEOUTS = 8;
+const COOL_DOWN_TIMEOUTS = 8;
 
 export interface TargetedFaultOptions {
   readonly names: readonly TargetedFaultName[];
@@ -281,7 +281,7 @@ export class TargetedFaults {
   readonly #expendable: readonly string[];
   readonly tools: Tools;
   readonly #doomed: string[] = [];
-  #restsUntil = 0;
+  #coolDownUntil = 0;
   #isOver = false;
 
   constructor(sim: Simulation, { names, lossMax, expendable = [], ...rest }: TargetedFaultOptions) {
@@ -298,8 +298,8 @@ export class TargetedFaults {
           if (!this.#isOver) run();
         });
       },
-      mayDoom: (name) => this.#mayDoom(name),
-      doom: (name) => this.#doom(name),
+      mayLose: (name) => this.#mayLose(name),
+      losePermanently: (name) => this.#losePermanently(name),
       revive: (name) => this.revive(name),
     };
   }
@@ -315,33 +315,33 @@ export class TargetedFaults {
   }
 
   /** Called after every step, before its effects are performed. */
-  look(step: Step): void {
+  observe(step: Step): void {
     if (this.#isOver || this.#names.length === 0 || step.before === undefined) return;
     // Its moment is so rare that it takes every one.
     if (
       this.#names.includes(RAREST_TARGETED_FAULT) &&
-      ALL[RAREST_TARGETED_FAULT].waits(step, this.tools)
+      ALL[RAREST_TARGETED_FAULT].isTriggered(step, this.tools)
     ) {
-      this.#strike(RAREST_TARGETED_FAULT, step);
+      this.#inject(RAREST_TARGETED_FAULT, step);
       return;
     }
-    if (this.#sim.now < this.#restsUntil) return;
+    if (this.#sim.now < this.#coolDownUntil) return;
     for (const name of this.#names) {
-      if (!ALL[name].waits(step, this.tools)) continue;
+      if (!ALL[name].isTriggered(step, this.tools)) continue;
       // Not always: what comes after must be reached too.
-      if (this.tools.random.chance(1, 2)) this.#strike(name, step);
+      if (this.tools.random.chance(1, 2)) this.#inject(name, step);
       return;
     }
   }
 
-  #strike(name: TargetedFaultName, step: Step): void {
+  #inject(name: TargetedFaultName, step: Step): void {
     const { random, timeoutMicros } = this.tools;
     this.#sim.sometimes(`ambush: ${name}`);
     this.#sim.kernel.record(step.name, { type: 'fault', fault: `ambush: ${name}` });
     const ambush: TargetedFault = ALL[name];
-    ambush.strike(step, this.tools);
-    if (ambush.goesOn?.(step) === true) return;
-    this.#restsUntil = this.#sim.now + random.exponential(REST_TIMEOUTS * timeoutMicros);
+    ambush.inject(step, this.tools);
+    if (ambush.isPreparation?.(step) === true) return;
+    this.#coolDownUntil = this.#sim.now + random.exponential(COOL_DOWN_TIMEOUTS * timeoutMicros);
     this.tools.later(random.uniform(timeoutMicros >> 3, 6 * timeoutMicros), () => this.#revive());
     // A fuse may burn down later.
     this.tools.later(10 * timeoutMicros, () => this.#revive());
@@ -358,13 +358,13 @@ export class TargetedFaults {
     actor.start();
   }
 
-  #mayDoom(name: string): boolean {
+  #mayLose(name: string): boolean {
     const isOne = this.#expendable.includes(name) && !this.#doomed.includes(name);
     return isOne && this.#doomed.length < this.#lossMax;
   }
 
-  #doom(name: string): boolean {
-    if (!this.#mayDoom(name)) return false;
+  #losePermanently(name: string): boolean {
+    if (!this.#mayLose(name)) return false;
     this.#doomed.push(name);
     return true;
   }

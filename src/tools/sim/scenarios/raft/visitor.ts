@@ -26,17 +26,17 @@ type Kind = 'raftPropose' | 'raftRead' | 'raftAdmin';
 
 export class RaftVisitor {
   readonly #sim: Simulation;
-  readonly #oracle: RaftChecker;
+  readonly #checker: RaftChecker;
   readonly #name: string;
   readonly #endpoint: Endpoint;
   readonly #open = new Map<number, string>();
   #correlation = 0;
 
-  constructor(sim: Simulation, oracle: RaftChecker, name = VISITOR) {
+  constructor(sim: Simulation, checker: RaftChecker, name = VISITOR) {
     this.#sim = sim;
-    this.#oracle = oracle;
+    this.#checker = checker;
     this.#name = name;
-    this.#endpoint = sim.endpoint(name, (input) => this.#hear(input));
+    this.#endpoint = sim.endpoint(name, (input) => this.#receive(input));
   }
 
   /**
@@ -52,7 +52,7 @@ export class RaftVisitor {
         break;
       }
       case 'read':
-        this.#oracle.readAsked(this.#name, this.#correlation + 1);
+        this.#checker.readAsked(this.#name, this.#correlation + 1);
         this.#send(to, 'raftRead', 'read', new Uint8Array());
         break;
       case 'transfer': {
@@ -79,27 +79,27 @@ export class RaftVisitor {
   #send(to: string, kind: Kind, what: string, payload: Uint8Array): void {
     const correlation = ++this.#correlation;
     this.#open.set(correlation, what);
-    this.#tell(`asks ${to}: ${what}`, { correlation });
+    this.#report(`asks ${to}: ${what}`, { correlation });
     const timeoutMicros = kind === 'raftAdmin' ? ADMIN_TIMEOUT_MICROS : TIMEOUT_MICROS;
     this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type !== 'message' && input.type !== 'noReply') return;
     const { correlation } = input.type === 'message' ? input.envelope : input;
     const what = this.#open.get(correlation);
     if (what === undefined) return;
     this.#open.delete(correlation);
     const outcome = input.type === 'noReply' ? 'no answer' : outcomeOf(input);
-    this.#tell(`${what}: ${outcome}`, { correlation, outcome });
+    this.#report(`${what}: ${outcome}`, { correlation, outcome });
   }
 
-  #tell(message: string, fields: Readonly<Record<string, unknown>>): void {
+  #report(message: string, fields: Readonly<Record<string, unknown>>): void {
     this.#sim.kernel.record(this.#name, { type: 'log', level: 'info', message, fields });
   }
 
   #node(value: unknown): string {
-    if (typeof value === 'string' && this.#oracle.nodes.has(value)) return value;
+    if (typeof value === 'string' && this.#checker.nodes.has(value)) return value;
     throw new RangeError(`no node has the name ${JSON.stringify(value)}`);
   }
 

@@ -2,15 +2,15 @@
 import { isJoint } from '../../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { configurationOf, type RaftContext } from '../../../../../../machines/raft/state.js';
-import { everywhere, inOffice, right, type Zoo } from './mutant.js';
+import { everywhere, changeLeader, right, type RaftBugs } from './mutant.js';
 
 /** Whoever is asked takes it that the leader wants this election. */
-function asIfAsked(effect: RaftEffect): RaftEffect {
+function asTransferVote(effect: RaftEffect): RaftEffect {
   if (effect.type !== 'send' || effect.message.type !== 'requestVote') return effect;
   return { ...effect, message: { ...effect.message, isTransfer: true } };
 }
 
-function isCallToCampaign(effect: RaftEffect): boolean {
+function isTimeoutNow(effect: RaftEffect): boolean {
   return effect.type === 'send' && effect.message.type === 'timeoutNow';
 }
 
@@ -27,7 +27,7 @@ function cutAfter(context: RaftContext, end: number): RaftContext {
   const configurations = log.configurations.filter(([index]) => index <= end);
   const cut = { ...context, log: { ...log, lastIndex: end, runs, configurations } };
   const known = { ...cut, durableIndex: Math.min(durableIndex, end) };
-  return inOffice(known, ({ progress }) => ({
+  return changeLeader(known, ({ progress }) => ({
     progress: progress.map(([id, it]) => {
       const matchIndex = Math.min(it.matchIndex, end);
       return [id, { ...it, matchIndex, nextIndex: Math.min(it.nextIndex, end + 1) }] as const;
@@ -35,7 +35,7 @@ function cutAfter(context: RaftContext, end: number): RaftContext {
   }));
 }
 
-export const CONDUCT_BUGS: Zoo = {
+export const LIVENESS_BUGS: RaftBugs = {
   'turn-hears-one-answer': {
     what: 'a leader handles only the first reply of each turn',
     caughtBy: ['S53'],
@@ -111,7 +111,7 @@ export const CONDUCT_BUGS: Zoo = {
       },
       campaign: (c, e) => {
         const [next, effects] = right.campaign(c, e);
-        return [next, effects.map(asIfAsked)];
+        return [next, effects.map(asTransferVote)];
       },
     },
   },
@@ -123,10 +123,10 @@ export const CONDUCT_BUGS: Zoo = {
       if (!isForeign || e.type === 'readsRequested') return reduce(c, e);
       // Nothing of its term is committed, as far as changes are concerned.
       const startIndex = c.leader?.startIndex ?? 0;
-      const patient = inOffice(c, () => ({ startIndex: Number.MAX_SAFE_INTEGER }));
-      const [next, effects] = reduce(patient, e);
-      if (next === patient) return [c, effects];
-      return [inOffice(next, () => ({ startIndex })), effects];
+      const blocked = changeLeader(c, () => ({ startIndex: Number.MAX_SAFE_INTEGER }));
+      const [next, effects] = reduce(blocked, e);
+      if (next === blocked) return [c, effects];
+      return [changeLeader(next, () => ({ startIndex })), effects];
     }),
   },
   'E2-transfer-without-end': {
@@ -136,10 +136,10 @@ export const CONDUCT_BUGS: Zoo = {
       ...everywhere((reduce) => (c, e) => {
         const [next, effects] = reduce(c, e);
         const isBegun = c.leader !== null && c.leader.transfer === null;
-        const endless = inOffice(next, ({ transfer }) => ({
+        const endless = changeLeader(next, ({ transfer }) => ({
           transfer: transfer && { ...transfer, deadline: Number.MAX_SAFE_INTEGER },
         }));
-        const silent = effects.filter((it) => !isCallToCampaign(it));
+        const silent = effects.filter((it) => !isTimeoutNow(it));
         return [isBegun && next.leader?.transfer != null ? endless : next, silent];
       }),
     },
@@ -174,7 +174,7 @@ export const CONDUCT_BUGS: Zoo = {
     reducers: {
       sendHeartbeats: (c, e) => {
         const [next, effects] = right.sendHeartbeats(c, e);
-        const all = inOffice(next, ({ progress }) => ({ deferred: progress.map(([id]) => id) }));
+        const all = changeLeader(next, ({ progress }) => ({ deferred: progress.map(([id]) => id) }));
         return [all, effects];
       },
     },
@@ -187,7 +187,7 @@ export const CONDUCT_BUGS: Zoo = {
       countAppendResult: (c, e) => {
         const [next, effects] = right.countAppendResult(c, e);
         const isFound = (next.leader?.deferred.length ?? 0) > (c.leader?.deferred.length ?? 0);
-        return [isFound ? inOffice(next, () => ({ deferred: [] })) : next, effects];
+        return [isFound ? changeLeader(next, () => ({ deferred: [] })) : next, effects];
       },
     },
   },

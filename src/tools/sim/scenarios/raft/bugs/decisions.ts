@@ -7,14 +7,14 @@ import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { confirmRounds } from '../../../../../../machines/raft/reads.js';
 import { chain, configurationOf, type RaftContext } from '../../../../../../machines/raft/state.js';
 import { postponeElection } from '../../../../../../machines/raft/timing.js';
-import { inOffice, right, type Zoo } from './mutant.js';
+import { changeLeader, right, type RaftBugs } from './mutant.js';
 
 /** All followers as if each had answered as that one has. */
-function asOne(context: RaftContext, from: string, what: 'lastReplyAt' | 'round'): RaftContext {
-  return inOffice(context, ({ progress }) => {
-    const heard = progress.find(([id]) => id === from)?.[1];
-    if (heard === undefined) return {};
-    return { progress: progress.map(([id, it]) => [id, { ...it, [what]: heard[what] }] as const) };
+function copyToAllFollowers(context: RaftContext, from: string, what: 'lastReplyAt' | 'round'): RaftContext {
+  return changeLeader(context, ({ progress }) => {
+    const received = progress.find(([id]) => id === from)?.[1];
+    if (received === undefined) return {};
+    return { progress: progress.map(([id, it]) => [id, { ...it, [what]: received[what] }] as const) };
   });
 }
 
@@ -22,7 +22,7 @@ function isLearner(context: RaftContext, id: string): boolean {
   return configurationOf(context).learners.includes(id);
 }
 
-export const DECISION_BUGS: Zoo = {
+export const RULE_BUGS: RaftBugs = {
   'A7-old-leader-obeyed': {
     what: 'a message from the leader of an older term resets the election timer',
     caughtBy: ['S31'],
@@ -60,7 +60,7 @@ export const DECISION_BUGS: Zoo = {
       countAppendResult: (c, e) => {
         const [next, effects] = right.countAppendResult(c, e);
         if (e.isSuccess) return [next, effects];
-        const forgotten = inOffice(next, ({ progress }) => ({
+        const forgotten = changeLeader(next, ({ progress }) => ({
           progress: progress.map(([id, it]) => {
             return [id, id === e.from ? { ...it, matchIndex: 0 } : it] as const;
           }),
@@ -89,7 +89,7 @@ export const DECISION_BUGS: Zoo = {
         if (!e.isSuccess || e.round > known || isChanging) return right.countAppendResult(c, e);
         // Where all is committed there is nothing to count.
         const [next, effects] = right.countAppendResult({ ...c, commitIndex: c.log.lastIndex }, e);
-        return [{ ...next, commitIndex: c.commitIndex }, effects.map(asIn(c))];
+        return [{ ...next, commitIndex: c.commitIndex }, effects.map(withCommitIndexOf(c))];
       },
     },
   },
@@ -106,7 +106,7 @@ export const DECISION_BUGS: Zoo = {
         const [next, effects] = right.propose(c, e);
         const progress = c.leader?.progress ?? [];
         return [
-          inOffice(next, () => ({ progress })),
+          changeLeader(next, () => ({ progress })),
           effects.filter(({ type }) => type !== 'replicate'),
         ];
       },
@@ -142,7 +142,7 @@ export const DECISION_BUGS: Zoo = {
     reducers: {
       countAppendResult: (c, e) => {
         const [next, effects] = right.countAppendResult(c, e);
-        return [isLearner(next, e.from) ? asOne(next, e.from, 'lastReplyAt') : next, effects];
+        return [isLearner(next, e.from) ? copyToAllFollowers(next, e.from, 'lastReplyAt') : next, effects];
       },
     },
   },
@@ -187,7 +187,7 @@ export const DECISION_BUGS: Zoo = {
       countAppendResult: (c, e) => {
         const [next, effects] = right.countAppendResult(c, e);
         if (!isLearner(next, e.from)) return [next, effects];
-        return chain([asOne(next, e.from, 'round'), effects], confirmRounds);
+        return chain([copyToAllFollowers(next, e.from, 'round'), effects], confirmRounds);
       },
     },
   },
@@ -201,6 +201,6 @@ function nowhere(effect: RaftEffect): RaftEffect {
 }
 
 /** What is sent tells the commit index as it is. */
-function asIn({ commitIndex }: RaftContext): (effect: RaftEffect) => RaftEffect {
+function withCommitIndexOf({ commitIndex }: RaftContext): (effect: RaftEffect) => RaftEffect {
   return (effect) => (effect.type === 'replicate' ? { ...effect, commitIndex } : effect);
 }

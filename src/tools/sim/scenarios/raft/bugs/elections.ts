@@ -1,14 +1,14 @@
 /** Injected bugs in terms, votes and elections. */
 import { effectiveConfiguration } from '../../../../../../machines/raft/log-metadata.js';
 import type { RaftContext } from '../../../../../../machines/raft/state.js';
-import { everywhere, hasty, inOffice, right, without, type Zoo } from './mutant.js';
+import { everywhere, sendBeforeSync, changeLeader, right, without, type RaftBugs } from './mutant.js';
 
 /** A vote that is still to be written. */
-interface Indebted extends RaftContext {
+interface WithPendingVote extends RaftContext {
   readonly vote?: string | null;
 }
 
-export const ELECTION_BUGS: Zoo = {
+export const ELECTION_BUGS: RaftBugs = {
   'A1-vote-not-written': {
     what: 'a node grants a vote without persisting it',
     caughtBy: ['S12', 'S30', 'S7', 'S38'],
@@ -17,7 +17,7 @@ export const ELECTION_BUGS: Zoo = {
   'A2-term-before-vote': {
     what: 'a node persists its term and its vote in two separate writes',
     caughtBy: ['S12', 'S38'],
-    reducers: everywhere((reduce) => (c: Indebted, e) => {
+    reducers: everywhere((reduce) => (c: WithPendingVote, e) => {
       const { vote = null, ...rest } = c;
       const token = rest.writtenToken + (vote === null ? 0 : 1);
       const [next, effects] = reduce({ ...rest, writtenToken: token }, e);
@@ -26,16 +26,16 @@ export const ELECTION_BUGS: Zoo = {
       const halves = effects.map((it) => {
         return it.type === 'persistHardState' ? { ...it, votedFor: null } : it;
       });
-      const indebted: Indebted = isSaved ? { ...next, vote: votedFor } : next;
-      if (vote === null || rest.currentTerm !== currentTerm) return [indebted, halves];
-      const debt = { type: 'persistHardState', currentTerm, votedFor: vote, token } as const;
-      return [indebted, [debt, ...halves]];
+      const pending: WithPendingVote = isSaved ? { ...next, vote: votedFor } : next;
+      if (vote === null || rest.currentTerm !== currentTerm) return [pending, halves];
+      const lateWrite = { type: 'persistHardState', currentTerm, votedFor: vote, token } as const;
+      return [pending, [lateWrite, ...halves]];
     }),
   },
   'A3-vote-before-disk': {
     what: 'a node sends a vote before it is durable',
     caughtBy: ['S12', 'S30'],
-    reducers: { answerVote: (c, e) => hasty(right.answerVote(c, e)) },
+    reducers: { answerVote: (c, e) => sendBeforeSync(right.answerVote(c, e)) },
   },
   'A4-vote-forgotten': {
     what: 'a message from the current leader clears the vote',
@@ -88,10 +88,10 @@ export const ELECTION_BUGS: Zoo = {
     caughtBy: ['L1', 'L3', 'L4', 'S34'],
     reducers: {
       sendHeartbeats: (c, e) => {
-        const heard = inOffice(c, ({ progress }) => ({
+        const received = changeLeader(c, ({ progress }) => ({
           progress: progress.map(([id, it]) => [id, { ...it, lastReplyAt: e.now }] as const),
         }));
-        return right.sendHeartbeats(heard, e);
+        return right.sendHeartbeats(received, e);
       },
     },
   },

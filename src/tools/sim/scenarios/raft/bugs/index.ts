@@ -6,26 +6,26 @@ import { defineRaftActor } from '../../../../../../actors/raft/raft-actor.js';
 import { createRaftMachine } from '../../../../../../machines/raft/machine.js';
 import { RAFT_REDUCERS } from '../../../../../../machines/raft/reducers.js';
 import type { LogFiles } from '../../../../../runtime/storage/log-files.js';
-import { CONDUCT_BUGS } from './conduct.js';
-import { DECISION_BUGS } from './decisions.js';
+import { LIVENESS_BUGS } from './conduct.js';
+import { RULE_BUGS } from './decisions.js';
 import { ELECTION_BUGS } from './elections.js';
 import { MEMBERSHIP_BUGS, READ_BUGS, SNAPSHOT_BUGS } from './members-and-reads.js';
-import type { Definition, Zoo } from './mutant.js';
+import type { Definition, RaftBugs } from './mutant.js';
 import { REPLICATION_BUGS } from './replication.js';
 import { SLEEP_BUGS } from './sleeping.js';
 import { STORAGE_BUGS } from './storage.js';
-import { WORLD_BUGS } from './worlds.js';
+import { RARE_BUGS } from './worlds.js';
 
-export const RAFT_BUGS: Zoo = {
+export const RAFT_BUGS: RaftBugs = {
   ...ELECTION_BUGS,
   ...REPLICATION_BUGS,
   ...MEMBERSHIP_BUGS,
   ...SNAPSHOT_BUGS,
   ...STORAGE_BUGS,
   ...READ_BUGS,
-  ...CONDUCT_BUGS,
-  ...DECISION_BUGS,
-  ...WORLD_BUGS,
+  ...LIVENESS_BUGS,
+  ...RULE_BUGS,
+  ...RARE_BUGS,
   ...SLEEP_BUGS,
 };
 
@@ -34,7 +34,7 @@ export function raftDefinition(bug: string | undefined): {
   readonly definition: Definition;
   readonly files: ((right: LogFiles) => LogFiles) | undefined;
 } {
-  const mutant = bug === undefined ? undefined : RAFT_BUGS[bug];
-  const right = defineRaftActor(createRaftMachine({ ...RAFT_REDUCERS, ...mutant?.reducers }));
-  return { definition: mutant?.definition?.(right) ?? right, files: mutant?.files };
+  const injected = bug === undefined ? undefined : RAFT_BUGS[bug];
+  const right = defineRaftActor(createRaftMachine({ ...RAFT_REDUCERS, ...injected?.reducers }));
+  return { definition: injected?.definition?.(right) ?? right, files: injected?.files };
 }

@@ -9,14 +9,14 @@ import {
 import { isSettled } from '../../../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../../../machines/raft/state.js';
 import { shortestTimeout } from '../../../../../../machines/raft/timing.js';
-import { everywhere, inOffice, right, type Zoo } from './mutant.js';
+import { everywhere, changeLeader, right, type RaftBugs } from './mutant.js';
 
 /** Configurations that are in the log and not in force, because they are not committed. */
-interface Hesitant extends RaftContext {
+interface WithHiddenConfigurations extends RaftContext {
   readonly hidden?: readonly PlacedConfiguration[];
 }
 
-export const MEMBERSHIP_BUGS: Zoo = {
+export const MEMBERSHIP_BUGS: RaftBugs = {
   'D1-change-without-commit': {
     what: 'a leader changes the membership before it commits an entry of its term',
     caughtBy: ['S17'],
@@ -24,26 +24,26 @@ export const MEMBERSHIP_BUGS: Zoo = {
       requestChange: (c, e) => {
         const startIndex = c.leader?.startIndex ?? 0;
         const [next, effects] = right.requestChange(
-          inOffice(c, () => ({ startIndex: 0 })),
+          changeLeader(c, () => ({ startIndex: 0 })),
           e,
         );
-        return [inOffice(next, () => ({ startIndex })), effects];
+        return [changeLeader(next, () => ({ startIndex })), effects];
       },
     },
   },
   'D2-in-force-when-committed': {
     what: 'a configuration takes effect when committed instead of when appended',
     caughtBy: ['S17'],
-    reducers: everywhere((reduce) => (c: Hesitant, e) => {
+    reducers: everywhere((reduce) => (c: WithHiddenConfigurations, e) => {
       const { hidden = [], ...context } = c;
       const last = hidden.at(-1)?.[0] ?? 0;
       // Only one on its way at a time, as the right ones have it.
       const startIndex = context.leader?.startIndex ?? 0;
-      const patient = inOffice(context, () => ({ startIndex: Math.max(startIndex, last) }));
-      const [raw, effects] = reduce(patient, e);
-      if (raw === patient) return [c, effects];
-      const isSameOffice = context.leader !== null && last > startIndex;
-      const next = isSameOffice ? inOffice(raw, () => ({ startIndex })) : raw;
+      const blocked = changeLeader(context, () => ({ startIndex: Math.max(startIndex, last) }));
+      const [raw, effects] = reduce(blocked, e);
+      if (raw === blocked) return [c, effects];
+      const isSameLeader = context.leader !== null && last > startIndex;
+      const next = isSameLeader ? changeLeader(raw, () => ({ startIndex })) : raw;
       const all = [...next.log.configurations, ...hidden].sort(([a], [b]) => a - b);
       const isIn = ([index]: PlacedConfiguration) => index <= next.commitIndex;
       const configurations = all.filter((it, at) => at === 0 || isIn(it));
@@ -90,7 +90,7 @@ export const MEMBERSHIP_BUGS: Zoo = {
   },
 };
 
-export const SNAPSHOT_BUGS: Zoo = {
+export const SNAPSHOT_BUGS: RaftBugs = {
   'F1-snapshot-drops-suffix': {
     what: 'installing a snapshot drops the valid entries after it',
     caughtBy: ['S6b', 'S4', 'S6', 'S27', 'S12', 'S41'],
@@ -170,7 +170,7 @@ export const SNAPSHOT_BUGS: Zoo = {
       takeSnapshot: (c, e) => {
         const [next, effects] = right.takeSnapshot(c, e);
         const transfer = { lastIndex: next.log.snapshot.index, offset: 0 };
-        const anew = inOffice(next, ({ progress }) => ({
+        const anew = changeLeader(next, ({ progress }) => ({
           progress: progress.map(([id, it]) => {
             return [id, it.transfer === null ? it : { ...it, transfer }] as const;
           }),
@@ -184,7 +184,7 @@ export const SNAPSHOT_BUGS: Zoo = {
   },
 };
 
-export const READ_BUGS: Zoo = {
+export const READ_BUGS: RaftBugs = {
   'H1-read-without-round': {
     what: 'a leader serves reads without confirming its leadership',
     caughtBy: ['S16', 'S35'],
@@ -202,10 +202,10 @@ export const READ_BUGS: Zoo = {
       askReads: (c, e) => {
         const startIndex = c.leader?.startIndex ?? 0;
         const [next, effects] = right.askReads(
-          inOffice(c, () => ({ startIndex: 0 })),
+          changeLeader(c, () => ({ startIndex: 0 })),
           e,
         );
-        return [inOffice(next, () => ({ startIndex })), effects];
+        return [changeLeader(next, () => ({ startIndex })), effects];
       },
     },
   },
@@ -225,7 +225,7 @@ export const READ_BUGS: Zoo = {
       countAppendResult: (c, e) => {
         const [next, effects] = right.countAppendResult(c, e);
         if (next.leader?.leaseFrom === c.leader?.leaseFrom) return [next, effects];
-        return [inOffice(next, () => ({ leaseFrom: e.now })), effects];
+        return [changeLeader(next, () => ({ leaseFrom: e.now })), effects];
       },
     },
   },
@@ -265,7 +265,7 @@ export const READ_BUGS: Zoo = {
       sendHeartbeats: (c, e) => {
         const [next, effects] = right.sendHeartbeats(c, e);
         const has = next.leader?.leaseFrom != null;
-        return [has ? inOffice(next, () => ({ leaseFrom: e.now })) : next, effects];
+        return [has ? changeLeader(next, () => ({ leaseFrom: e.now })) : next, effects];
       },
     },
   },

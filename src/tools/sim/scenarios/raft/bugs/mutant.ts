@@ -14,7 +14,7 @@ import type { SyncMeter } from '../../../../../runtime/storage/sync-meter.js';
 
 export type Definition = ReturnType<typeof defineRaftActor>;
 
-interface Mutant {
+interface RaftBug {
   readonly what: string;
   /** The invariants of which one must see it, within 200 seeds. */
   readonly caughtBy: readonly string[];
@@ -26,7 +26,7 @@ interface Mutant {
   readonly files?: (right: LogFiles) => LogFiles;
 }
 
-export type Zoo = Readonly<Record<string, Mutant>>;
+export type RaftBugs = Readonly<Record<string, RaftBug>>;
 
 export const right = RAFT_REDUCERS;
 
@@ -41,7 +41,7 @@ export function everywhere(around: (reduce: AnyReducer) => AnyReducer): RaftRedu
 }
 
 /** Everything that a step sends leaves at once. */
-export function hasty([context, effects]: Result): Result {
+export function sendBeforeSync([context, effects]: Result): Result {
   return [context, effects.map((it) => (it.type === 'send' ? { ...it, after: 'now' } : it))];
 }
 
@@ -50,7 +50,7 @@ export function without(type: RaftEffect['type'], [context, effects]: Result): R
 }
 
 /** The office with some of it changed; nothing where there is none. */
-export function inOffice(
+export function changeLeader(
   context: RaftContext,
   change: (leader: LeaderState) => Partial<LeaderState>,
 ): RaftContext {

@@ -5,11 +5,11 @@ import { commitTo } from '../../../../../../machines/raft/append.js';
 import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { quorumIndex } from '../../../../../../machines/raft/leadership.js';
 import { chain, type RaftContext } from '../../../../../../machines/raft/state.js';
-import { hasty, inOffice, right, type Zoo } from './mutant.js';
+import { sendBeforeSync, changeLeader, right, type RaftBugs } from './mutant.js';
 
 function withMatch(context: RaftContext, to: string, matchIndex: number): RaftContext {
   const reached = Math.min(matchIndex, context.log.lastIndex);
-  return inOffice(context, ({ progress }) => ({
+  return changeLeader(context, ({ progress }) => ({
     progress: progress.map(([id, it]) => {
       if (id !== to || it.matchIndex >= reached) return [id, it] as const;
       const nextIndex = Math.max(it.nextIndex, reached + 1);
@@ -18,7 +18,7 @@ function withMatch(context: RaftContext, to: string, matchIndex: number): RaftCo
   }));
 }
 
-export const REPLICATION_BUGS: Zoo = {
+export const REPLICATION_BUGS: RaftBugs = {
   'B1-old-terms-by-counting': {
     what: 'a leader commits entries of earlier terms by counting replicas (Figure 8)',
     caughtBy: ['S4', 'S5', 'S6b', 'S37'],
@@ -102,17 +102,17 @@ export const REPLICATION_BUGS: Zoo = {
     caughtBy: ['S27'],
     reducers: {
       countAppendResult: (c, e) => {
-        const credulous = inOffice(c, ({ progress }) => ({
+        const altered = changeLeader(c, ({ progress }) => ({
           progress: progress.map(([id, it]) => [id, { ...it, matchRound: 0 }] as const),
         }));
-        return right.countAppendResult(e.isSuccess ? c : credulous, e);
+        return right.countAppendResult(e.isSuccess ? c : altered, e);
       },
     },
   },
   'G1-acknowledges-before-disk': {
     what: 'a follower acknowledges entries before they are durable',
     caughtBy: ['S12', 'S36'],
-    reducers: { acceptAppend: (c, e) => hasty(right.acceptAppend(c, e)) },
+    reducers: { acceptAppend: (c, e) => sendBeforeSync(right.acceptAppend(c, e)) },
   },
   'G1-early-answer-says-all': {
     what: 'a reply that skips the disk wait acknowledges entries that are not durable',

@@ -1,9 +1,9 @@
 /** Injected bugs in sleeping and waking (`machines/raft/sleep.ts`). */
-import { inOffice, right, without, type Zoo } from './mutant.js';
+import { changeLeader, right, without, type RaftBugs } from './mutant.js';
 
 const under = { preVote: true, checkQuorum: true };
 
-export const SLEEP_BUGS: Zoo = {
+export const SLEEP_BUGS: RaftBugs = {
   'lease-outlasts-sleep': {
     what: 'a leader that wakes assumes that its lease was renewed while it slept',
     caughtBy: ['S29', 'S35'],
@@ -11,7 +11,7 @@ export const SLEEP_BUGS: Zoo = {
     reducers: {
       wakeUp: (context, event) => {
         const [awake, effects] = right.wakeUp(context, event);
-        return [inOffice(awake, () => ({ leaseFrom: event.now })), effects];
+        return [changeLeader(awake, () => ({ leaseFrom: event.now })), effects];
       },
     },
   },
@@ -22,7 +22,7 @@ export const SLEEP_BUGS: Zoo = {
     reducers: {
       wakeUp: (context, event) => {
         const [awake, effects] = right.wakeUp(context, event);
-        return [inOffice(awake, () => ({ progress: context.leader?.progress ?? [] })), effects];
+        return [changeLeader(awake, () => ({ progress: context.leader?.progress ?? [] })), effects];
       },
     },
   },

@@ -4,7 +4,7 @@ import type { LogFiles, SegmentFile } from '../../../../../runtime/storage/log-f
 import { LOG_ID_BYTES } from '../../../../../runtime/storage/log-format.js';
 import { SegmentedLog } from '../../../../../runtime/storage/segmented-log.js';
 import { SyncMeter } from '../../../../../runtime/storage/sync-meter.js';
-import type { Zoo } from './mutant.js';
+import type { RaftBugs } from './mutant.js';
 
 /** The files of a disk, each with something around it. */
 function withFiles(disk: LogFiles, around: (file: SegmentFile) => Partial<SegmentFile>): LogFiles {
@@ -39,7 +39,7 @@ function withFiles(disk: LogFiles, around: (file: SegmentFile) => Partial<Segmen
   };
 }
 
-export const STORAGE_BUGS: Zoo = {
+export const STORAGE_BUGS: RaftBugs = {
   'G5-pause-as-slow-disk': {
     what: 'a pause of the process during a sync counts as disk latency',
     caughtBy: ['disk.latency'],
@@ -79,14 +79,14 @@ export const STORAGE_BUGS: Zoo = {
     what: 'recovery treats corruption in the middle of the log as a torn tail',
     caughtBy: ['disk.recovery', 'S13'],
     files: (disk) => {
-      while (!cutDamage(disk));
+      while (!truncateAtCorruption(disk));
       return disk;
     },
   },
 };
 
 /** Cuts the log where it is damaged, if it is. Whether it was sound. */
-function cutDamage(files: LogFiles): boolean {
+function truncateAtCorruption(files: LogFiles): boolean {
   try {
     const logId = new Uint8Array(LOG_ID_BYTES);
     const log = new SegmentedLog({ files, crc: crc32, logId });

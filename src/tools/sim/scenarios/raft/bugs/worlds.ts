@@ -1,16 +1,16 @@
 /** Injected bugs that only a fault script or a stale message can expose. */
-import { inOffice, right, type Zoo } from './mutant.js';
+import { changeLeader, right, type RaftBugs } from './mutant.js';
 
-export const WORLD_BUGS: Zoo = {
+export const RARE_BUGS: RaftBugs = {
   'D10-change-without-end': {
     what: 'a membership change waits forever for its new voters',
     caughtBy: ['L6', 'S43'],
     reducers: {
       sendHeartbeats: (c, e) => {
-        const patient = inOffice(c, ({ change }) => ({
+        const blocked = changeLeader(c, ({ change }) => ({
           change: change && { ...change, deadline: Number.MAX_SAFE_INTEGER },
         }));
-        return right.sendHeartbeats(patient, e);
+        return right.sendHeartbeats(blocked, e);
       },
     },
   },
@@ -21,7 +21,7 @@ export const WORLD_BUGS: Zoo = {
       sendHeartbeats: (c, e) => {
         const [next, effects] = right.sendHeartbeats(c, e);
         const isGivenUp = c.leader?.transfer != null && next.leader?.transfer === null;
-        return [isGivenUp ? inOffice(next, () => ({ transferStarted: false })) : next, effects];
+        return [isGivenUp ? changeLeader(next, () => ({ transferStarted: false })) : next, effects];
       },
     },
   },
@@ -31,17 +31,17 @@ export const WORLD_BUGS: Zoo = {
     reducers: {
       sendHeartbeats: (c, e) => {
         // To this beat everybody has just been heard.
-        const hopeful = inOffice(c, ({ progress }) => ({
+        const altered = changeLeader(c, ({ progress }) => ({
           progress: progress.map(([id, it]) => [id, { ...it, lastReplyAt: e.now }] as const),
         }));
-        const [next, effects] = right.sendHeartbeats(hopeful, e);
+        const [next, effects] = right.sendHeartbeats(altered, e);
         const before = new Map(c.leader?.progress);
-        const sober = inOffice(next, ({ progress }) => ({
+        const restored = changeLeader(next, ({ progress }) => ({
           progress: progress.map(([id, it]) => {
             return [id, { ...it, lastReplyAt: (before.get(id) ?? it).lastReplyAt }] as const;
           }),
         }));
-        return [sober, effects];
+        return [restored, effects];
       },
     },
   },

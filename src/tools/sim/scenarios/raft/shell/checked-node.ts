@@ -8,9 +8,9 @@ import { checkInbox, isSignal } from './inbox.js';
 import { checkRecords, type WrittenRecord } from './records.js';
 import { checkReplies, REPLIES, type Reply } from './replies.js';
 
-export function checkedNode(node: Definition, oracle: RaftChecker, name: string): Definition {
+export function checkedNode(node: Definition, checker: RaftChecker, name: string): Definition {
   const report = (wrong: string | undefined): void => {
-    if (wrong !== undefined) oracle.fail('S53', `${wrong} (${name})`);
+    if (wrong !== undefined) checker.fail('S53', `${wrong} (${name})`);
   };
   let sent: Outgoing[] = [];
   let warnings = 0;
