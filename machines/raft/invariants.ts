@@ -36,7 +36,7 @@ export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): strin
   const was = before?.context;
   const isSameLog = was?.log === log && was.currentTerm === context.currentTerm;
   const isSameLeaderState = isSameLog && was?.leader === leader;
-  return (
+  const wrong =
     checkOrder(context) ??
     checkIncoming(context) ??
     (isSameLog ? undefined : checkRuns(context)) ??
@@ -46,26 +46,34 @@ export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): strin
     checkRole(snapshot) ??
     (leader === null || isSameLeaderState
       ? undefined
-      : (checkProgressNames(context, leader, was) ?? checkLeader(context, leader, was)))
-  );
+      : (checkProgressNames(context, leader, was) ?? checkLeader(context, leader, was)));
+  return withSubject(context, wrong);
+}
+
+/** The checks below return sentences without a subject. This inserts the node's name. */
+function withSubject({ id }: RaftContext, wrong: string | undefined): string | undefined {
+  return wrong?.replace(': ', () => `: ${id} `);
 }
 
 /** Checks the change between two states of the same incarnation. */
 export function checkDelta(before: RaftSnapshot, after: RaftSnapshot): string | undefined {
-  const a = before.context;
-  const b = after.context;
+  return withSubject(after.context, checkChange(before.context, after.context));
+}
+
+function checkChange(a: RaftContext, b: RaftContext): string | undefined {
   if (b.currentTerm < a.currentTerm) {
-    return `S7: the term went from ${a.currentTerm} back to ${b.currentTerm}`;
+    return `S7: went back from term ${a.currentTerm} to term ${b.currentTerm}`;
   }
   const isSameTerm = a.currentTerm === b.currentTerm;
   if (isSameTerm && a.votedFor !== null && a.votedFor !== b.votedFor) {
-    return `S8: the vote of term ${a.currentTerm} went from ${a.votedFor} to ${b.votedFor}`;
+    const vote = b.votedFor ?? 'no vote';
+    return `S8: changed its vote in term ${a.currentTerm} from ${a.votedFor} to ${vote}`;
   }
   if (b.commitIndex < a.commitIndex) {
-    return `S9: the commit index went from ${a.commitIndex} back to ${b.commitIndex}`;
+    return `S9: lowered its commit index from ${a.commitIndex} to ${b.commitIndex}`;
   }
   if (b.log.snapshot.index < a.log.snapshot.index) {
-    return `S10: the snapshot went from ${a.log.snapshot.index} back to ${b.log.snapshot.index}`;
+    return `S10: went back from snapshot ${a.log.snapshot.index} to ${b.log.snapshot.index}`;
   }
   if (isSameTerm && a.leader !== null && b.leader !== null) {
     return checkLeaderState(a, b, a.leader, b.leader);
@@ -84,47 +92,61 @@ function checkOrder({ log, commitIndex, durableIndex }: RaftContext): string | u
     durableIndex <= log.lastIndex;
   if (isOrdered) return undefined;
   return (
-    `S10: purged ${purged}, snapshot ${log.snapshot.index}, commit ${commitIndex}, ` +
-    `durable ${durableIndex}, last ${log.lastIndex}`
+    `S10: has its indexes out of order: purged ${purged}, snapshot ${log.snapshot.index}, ` +
+    `commit ${commitIndex}, durable ${durableIndex}, last ${log.lastIndex}`
   );
 }
 
 /** A partly received snapshot must be ahead of the commit index (S26). */
 function checkIncoming({ incoming, commitIndex }: RaftContext): string | undefined {
   if (incoming === null || incoming.lastIndex > commitIndex) return undefined;
-  return `S26: holding chunks of a snapshot at ${incoming.lastIndex}, commit is ${commitIndex}`;
+  const chunks = `chunks of the snapshot at index ${incoming.lastIndex}`;
+  return `S26: still holds ${chunks}, although it has committed entry ${commitIndex}`;
 }
 
 /** Terms never decrease along the log, and the runs cover every entry (S3, S26). */
 function checkRuns({ log, currentTerm }: RaftContext): string | undefined {
-  if (log.runs.length > RUNS_MAX) return `S26: ${log.runs.length} runs of terms`;
-  if (log.sizes.length > SIZES_MAX) return `S26: ${log.sizes.length} marks of sizes`;
+  if (log.runs.length > RUNS_MAX) return `S26: tracks more than ${RUNS_MAX} terms`;
+  if (log.sizes.length > SIZES_MAX) return `S26: tracks more than ${SIZES_MAX} entry sizes`;
   let term = log.baseTerm;
   let from = log.firstIndex - 1;
   for (let at = 0; at < log.runs.length; at++) {
     const run = log.runs[at] as TermRun;
-    if (at === 0 ? run[1] !== log.firstIndex : run[1] <= from) return 'S3: the runs have a hole';
-    if (at === 0 ? run[0] < term : run[0] <= term) return 'S3: terms decrease along the log';
+    if (at === 0 ? run[1] !== log.firstIndex : run[1] <= from) {
+      return `S3: has a gap or an overlap in its log between entries ${from} and ${run[1]}`;
+    }
+    if (at === 0 ? run[0] < term : run[0] <= term) {
+      return `S3: has entry ${run[1]} of term ${run[0]} after an entry of term ${term}`;
+    }
     term = run[0];
     from = run[1];
   }
-  if (from > log.lastIndex) return 'S3: a run starts after the end of the log';
-  if (log.runs.length === 0 && log.lastIndex >= log.firstIndex) return 'S3: entries without term';
-  return term > currentTerm ? `S7: the log has term ${term}, the node ${currentTerm}` : undefined;
+  if (from > log.lastIndex) return `S3: has a term for entry ${from}, after its last entry`;
+  if (log.runs.length === 0 && log.lastIndex >= log.firstIndex) {
+    return `S3: has no term for entry ${log.firstIndex}`;
+  }
+  if (term <= currentTerm) return undefined;
+  return `S7: has an entry of term ${term}, but is only in term ${currentTerm}`;
 }
 
 /** Every configuration is valid, and their indexes ascend within the log (S17). */
 function checkConfigurations({ log }: RaftContext): string | undefined {
   let before = -1;
   for (const [index, configuration] of log.configurations) {
-    if (index <= before) return 'S17: configurations out of order';
-    if (index > log.lastIndex) return `S17: configuration ${index} is past the end of the log`;
+    if (index <= before)
+      return `S17: has the configuration of entry ${index} after entry ${before}`;
+    if (index > log.lastIndex) {
+      return `S17: uses the configuration of entry ${index}, but its log ends at ${log.lastIndex}`;
+    }
     before = index;
     const { voters, outgoing, learners, learnersNext } = configuration;
     const votes = [...voters, ...outgoing];
-    if (learners.some((id) => votes.includes(id))) return 'S17: a voter is a learner too';
-    if (learnersNext.some((id) => !outgoing.includes(id)))
-      return 'S17: a future learner is not an old voter';
+    if (learners.some((id) => votes.includes(id))) {
+      return `S17: has learners [${learners}] that overlap its voters [${votes}]`;
+    }
+    if (learnersNext.some((id) => !outgoing.includes(id))) {
+      return `S17: plans to demote [${learnersNext}], but the old voters are [${outgoing}]`;
+    }
   }
   return undefined;
 }
@@ -133,12 +155,12 @@ function checkRole(snapshot: RaftSnapshot): string | undefined {
   const { context } = snapshot;
   const role = roleOf(snapshot);
   if ((role === 'leader') !== (context.leader !== null))
-    return `S28: wrong leader state for a ${role}`;
+    return `S28: is a ${role} ${context.leader === null ? 'without' : 'with'} a leader's state`;
   const hasCampaigned = role === 'candidate' || role === 'leader';
   if (hasCampaigned && context.votedFor !== context.id)
-    return `S8: a ${role} that voted for another`;
-  if (role === 'leader' && context.leaderId !== context.id) return 'S28: a leader follows another';
-  return undefined;
+    return `S8: is a ${role}, but voted for ${context.votedFor} instead of itself`;
+  if (role !== 'leader' || context.leaderId === context.id) return undefined;
+  return `S28: won the election, but names ${context.leaderId ?? 'no node'} as the leader`;
 }
 
 /** A leader tracks exactly the other members of the latest configuration, in sorted order. */
@@ -155,7 +177,7 @@ function checkProgressNames(
   if (isSame) return undefined;
   const members = membersOf(configurationOf(context)).filter((id) => id !== context.id);
   if (members.join() === progress.map(([id]) => id).join()) return undefined;
-  return 'S17: the followers that the leader tracks differ from its configuration';
+  return `S17: replicates to [${progress.map(([id]) => id)}], but its followers are [${members}]`;
 }
 
 function checkLeader(
@@ -164,11 +186,13 @@ function checkLeader(
   was: RaftContext | undefined,
 ): string | undefined {
   const { log } = context;
-  if (lastTerm(log) !== context.currentTerm) return 'S2: a leader without an entry of its term';
+  if (lastTerm(log) !== context.currentTerm) {
+    return `S2: leads term ${context.currentTerm}, but its log ends in term ${lastTerm(log)}`;
+  }
   // The first configuration comes from the snapshot, so it is committed.
   if (log.configurations.length > 2 && configurationIndex(log) >= leader.startIndex) {
     const uncommitted = log.configurations.filter(([index]) => index > context.commitIndex);
-    if (uncommitted.length > 1) return 'S17: two configurations are uncommitted';
+    if (uncommitted.length > 1) return 'S17: appended a configuration before the last committed';
   }
   const before = was?.leader;
   let at = 0;
@@ -176,22 +200,26 @@ function checkLeader(
     if (entry === before?.progress[at++]) continue;
     const id = entry[0];
     const { matchIndex, nextIndex, mode, transfer } = entry[1];
-    if (matchIndex >= nextIndex) return `S27: ${id} matches ${matchIndex}, next is ${nextIndex}`;
-    if (nextIndex > log.lastIndex + 1)
-      return `S27: ${id} has next index ${nextIndex}, past the log`;
-    if ((mode === 'snapshot') !== (transfer !== null)) return `S28: ${id} is ${mode}`;
+    if (matchIndex >= nextIndex || nextIndex > log.lastIndex + 1) {
+      const range = `${matchIndex + 1} to ${log.lastIndex + 1}`;
+      return `S27: has the next index ${nextIndex} for ${id}, outside the range ${range}`;
+    }
+    if ((mode === 'snapshot') !== (transfer !== null)) {
+      return `S28: has ${id} in ${mode} mode ${transfer ? 'with' : 'without'} a snapshot to send`;
+    }
     const inFlight = nextIndex - 1 - matchIndex;
     if (mode === 'replicate' && inFlight > context.options.windowEntries) {
-      return `S26: ${inFlight} entries are in flight to ${id}`;
+      const limit = context.options.windowEntries;
+      return `S26: has ${inFlight} entries in flight to ${id}, but the limit is ${limit}`;
     }
   }
   const { deferred } = leader;
   const isAsked = (id: string) => !deferred.includes(id);
   const isKnown = deferred === before?.deferred && was?.log.configurations === log.configurations;
   if (deferred.length > 0 && !isKnown && !isQuorum(configurationOf(context), isAsked)) {
-    return `S28: no quorum is left after deferring ${deferred.join(', ')}`;
+    return `S28: delays replication to [${deferred}], so the other nodes are not a majority`;
   }
-  if (leader.rounds.length > ROUNDS_MAX) return `S26: ${leader.rounds.length} rounds`;
+  if (leader.rounds.length > ROUNDS_MAX) return `S26: tracks over ${ROUNDS_MAX} heartbeat rounds`;
   return undefined;
 }
 
@@ -204,10 +232,14 @@ function checkLeaderState(
 ): string | undefined {
   if (a.log !== b.log) {
     const { lastIndex } = a.log;
-    if (b.log.lastIndex < lastIndex) return `S2: the leader dropped entries from ${lastIndex} on`;
+    if (b.log.lastIndex < lastIndex) {
+      return `S2: truncated its own log from ${lastIndex} to ${b.log.lastIndex} entries as leader`;
+    }
     const wasTerm = termAt(a.log, lastIndex);
     const isTerm = termAt(b.log, lastIndex);
-    if (isTerm !== undefined && isTerm !== wasTerm) return `S2: the leader replaced ${lastIndex}`;
+    if (isTerm !== undefined && isTerm !== wasTerm) {
+      return `S2: overwrote its own entry ${lastIndex} of term ${wasTerm} as leader`;
+    }
   }
   if (before.progress === after.progress) return undefined;
   let at = 0;
@@ -217,7 +249,7 @@ function checkLeaderState(
     const { matchIndex } = entry[1];
     const now = progressOf(after, id);
     if (now !== undefined && now.matchIndex < matchIndex) {
-      return `S27: the match of ${id} went from ${matchIndex} back to ${now.matchIndex}`;
+      return `S27: lowered its match index for ${id} from ${matchIndex} to ${now.matchIndex}`;
     }
   }
   return undefined;

@@ -48,7 +48,9 @@ test('newcomer: steps back through Figure 8, by keyboard', inChromium, async (t)
     // Who presses again before the page has answered goes on further, or tells it from the start.
     while ((await story.innerHTML()) === shown) await page.waitForTimeout(20);
   }
-  await page.locator('.claims .true', { hasText: 'invariant violated: prompt commits' }).waitFor();
+  await page
+    .locator('.claims .true', { hasText: 'invariant violated: leader completeness' })
+    .waitFor();
   const position = () => page.evaluate<number>('conclave.player.position');
   const end = await position();
   for (let step = 0; step < 5; step++) await page.keyboard.press('ArrowLeft');

@@ -37,6 +37,6 @@ test('mutants: who judges has the right functions, so half a quorum is caught', 
       if (failure !== undefined) for (const mutant of party) found.set(mutant, failure.invariant);
     }
   }
-  t.match(found.get(1), /^(raft|drills)\.S\d+$/);
+  t.match(found.get(1), /^raft\.S\d+$/);
   t.notOk(found.has(2), 'who only shared its run is not');
 });

@@ -14,8 +14,7 @@ const BUILDERS = [
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^raft\/failover\.ts$/,
   /^(kv|shards)\/(replica|checked-rsm|operations|old-steps|members|operator)\.ts$/,
-  /^(fuzzers|raft\/fuzzers|topology)\//,
-  /^raft\/shell\/(checked-pace|replies)\.ts$/,
+  /^topology\//,
   /^redis\/(anything\.ts$|port\/)/,
 ];
 

@@ -7,7 +7,7 @@ import { SCENARIOS } from '../../src/tools/sim/index.js';
 
 const DIST = fileURLToPath(new URL('../..', import.meta.url));
 
-/** What runs a system: what its owner loads, and what its worker threads load. */
+/** The entry points of the production code, on the main thread and on worker threads. */
 const PRODUCTION = [
   'actors/index.js',
   'machines/index.js',
@@ -17,7 +17,7 @@ const PRODUCTION = [
   'src/services/raft/index.js',
 ];
 
-/** The compiled files that a file imports, at once or later, all the way down. */
+/** Returns the compiled files that the entries import, statically or dynamically, at any depth. */
 function reachedFrom(entries: readonly string[]): ReadonlySet<string> {
   const reached = new Set(entries.map((entry) => join(DIST, entry)));
   for (const file of reached) {
@@ -31,7 +31,7 @@ function reachedFrom(entries: readonly string[]): ReadonlySet<string> {
   return new Set([...reached].map(slashed));
 }
 
-test('zoo: no bug of any zoo is in what runs a system', (t) => {
+test('injected bugs: production code imports none of them', (t) => {
   const reached = reachedFrom(PRODUCTION);
   t.ok(reached.size > 100, `${reached.size} files`);
   t.ok(reached.has(slashed(join(DIST, 'machines/raft/election.js'))));
@@ -43,7 +43,7 @@ test('zoo: no bug of any zoo is in what runs a system', (t) => {
     const found = bugs.filter((bug) => text.includes(`'${bug}'`));
     if (found.length > 0) t.fail(`${file} names ${found}`);
   }
-  // The same walk does find them from where they belong.
+  // The same search does find the bugs from the simulator's entry point.
   t.ok(
     [...reachedFrom(['src/tools/sim/index.js'])].some((file) =>
       file.endsWith('raft/bugs/index.js'),
@@ -52,7 +52,7 @@ test('zoo: no bug of any zoo is in what runs a system', (t) => {
   t.end();
 });
 
-test('zoo: every bug of Raft says which invariants must see it', (t) => {
+test('injected bugs: each one lists the invariants that must catch it', (t) => {
   for (const { bugs, caughtBy } of SCENARIOS) {
     if (caughtBy === undefined) continue;
     t.same(Object.keys(caughtBy), Object.keys(bugs));

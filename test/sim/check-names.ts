@@ -6,21 +6,21 @@ import { pathsBelow } from '../paths-below.js';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** Where a simulated run is judged. Bugs of a zoo name invariants too, and check nothing. */
-const JUDGES = ['machines', 'src/tools/sim', 'src/tools/cli'];
+/** The folders that contain checks. Files of injected bugs name invariants but check nothing. */
+const FOLDERS = ['machines', 'src/tools/sim', 'src/tools/cli'];
 const IS_BUG_FILE = /[/-](zoo|bugs)(\/|\.ts$)/;
 
 /** `fail('S6', …)`, `violate('raft.L2', …)`, `invariant('ledger.once', …)`. */
 const CALLED = /\b(?:fail|violate|invariant)\(\s*['`]([^'`$]+)['`]/g;
 /** `'S17: two configurations …'`, `'L8'`, and the `L1:` of a table of promises. */
 const NUMBERED = /(?:['`.]|^\s+)([SL]\d+[a-z]?)(?=['`:])/gm;
-/** What the run as a whole is judged by. */
+/** The checks of a run as a whole. */
 const GENERAL = /(?:nameOf\(|invariant: )'(final|liveness|determinism|exception)'/g;
 
-/** Name → the files that fail by it. */
+/** Returns the files that report each violation name. */
 export function namesOfChecks(): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
-  for (const folder of JUDGES) {
+  for (const folder of FOLDERS) {
     for (const entry of pathsBelow(join(ROOT, folder))) {
       const file = `${folder}/${entry}`;
       if (!file.endsWith('.ts') || IS_BUG_FILE.test(file) || file === 'src/tools/sim/invariants.ts')

@@ -12,7 +12,7 @@ import { simulate } from '../../src/tools/sim/index.js';
 
 const OPTIONS = { scenario: 'raft', seed: 3, nodes: 3, durationMicros: 3_000_000 };
 
-/** Before anything is counted: what runs here is what runs without `--coverage`. */
+/** This run comes first, so that it uses machines without instrumentation. */
 const plain = simulate(OPTIONS);
 const coverage = new ChartCoverage();
 
@@ -27,7 +27,7 @@ function said(marks: Marks, chart: string): readonly string[] {
   });
 }
 
-test('coverage: both sides of each guard that is asked, and nothing else', (t) => {
+test('coverage: records the result of each evaluated guard, and nothing else', (t) => {
   coverage.take();
   const [pulling] = stepShard(ABSENT, { type: 'gained', number: 1, from: 2 });
   t.equal(pulling.value, 'pulling');
@@ -37,11 +37,11 @@ test('coverage: both sides of each guard that is asked, and nothing else', (t) =
   ]);
   stepShard(ABSENT, { type: 'gained', number: 1, from: NO_GROUP });
   t.same(said(coverage.take(), 'shard'), ['absent gained hasNoSource: taken']);
-  t.same(said(coverage.take(), 'shard'), [], 'once it is told it is forgotten');
+  t.same(said(coverage.take(), 'shard'), [], 'take() clears the marks');
   t.end();
 });
 
-test('coverage: a covered seed is the same run, also of a machine with other reducers', (t) => {
+test('coverage: measuring does not change a run, and includes variants of a machine', (t) => {
   const covered = simulate({
     ...OPTIONS,
     watch: (sim) => sim.watchSpawns(({ definition }) => coverage.watch(definition.machine)),
@@ -56,15 +56,15 @@ test('coverage: a covered seed is the same run, also of a machine with other red
   t.end();
 });
 
-test('coverage: each transition of a chart is one way, by name', (t) => {
+test('coverage: each transition of a chart has a distinct description', (t) => {
   const raft = TRANSITIONS.filter(({ chart }) => chart === 'raft');
   t.match(raft[0], { state: 'role', event: 'preVote', guard: null, actions: ['answerPreVote'] });
   t.equal(new Set(TRANSITIONS.map((way) => JSON.stringify(way))).size, TRANSITIONS.length);
-  t.same(staleReasons(), [], 'a reason is of a way that exists');
+  t.same(staleReasons(), [], 'every reason refers to an existing transition');
   t.end();
 });
 
-test('coverage: only what no run can reach has a reason', (t) => {
+test('coverage: only unreachable code is excluded', (t) => {
   const at = (text: string, within: string | null = null, file = 'machines/raft/append.ts') => {
     return reasonOfCode({ file, text, within });
   };

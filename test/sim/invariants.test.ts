@@ -3,10 +3,10 @@ import { SCENARIOS } from '../../src/tools/sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../../src/tools/sim/invariants.js';
 import { namesOfChecks } from './check-names.js';
 
-/** Oracles that hear of every event, and fail by the name of what they have found. */
+/** These checkers run after every event, and report violations under more specific names. */
 const SILENT = ['raft', 'kv', 'redis', 'shards', 'shards.crashes'];
 
-test('invariants: no check fails by a name that the register does not have', (t) => {
+test('invariants: every check reports a registered invariant', (t) => {
   const checks = namesOfChecks();
   t.ok(checks.size > 50, `${checks.size} names`);
   const unknown = [...checks].filter(([name]) => {
@@ -15,18 +15,18 @@ test('invariants: no check fails by a name that the register does not have', (t)
   t.same(unknown, [], 'src/tools/sim/invariants.ts has a line for each');
   const promised = SCENARIOS.flatMap(({ caughtBy = {} }) => Object.values(caughtBy).flat());
   const missing = promised.filter((name) => invariantIdOf(name) === undefined);
-  t.same(missing, [], 'nor does a bug of a zoo name another');
+  t.same(missing, [], 'injected bugs name only registered invariants');
   t.end();
 });
 
-test('invariants: each that the register has is checked', (t) => {
+test('invariants: every registered invariant has a check', (t) => {
   const checked = new Set([...namesOfChecks().keys()].map(invariantIdOf));
   const idle = [...INVARIANTS.keys()].filter((id) => !checked.has(id));
   t.same(idle, []);
   t.end();
 });
 
-test('invariants: a violation goes by its number, whoever saw it and when', (t) => {
+test('invariants: the id of a violation does not depend on its scenario or phase', (t) => {
   for (const name of ['S14', 'kv.S14', 'final.S14']) t.equal(invariantIdOf(name), 'S14');
   t.equal(invariantIdOf('raft.S6b'), 'S6b');
   t.equal(invariantIdOf('ledger.once'), 'ledger.once');

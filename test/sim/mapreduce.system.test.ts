@@ -2,19 +2,19 @@ import { t as file, test } from 'tap';
 import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
-/** Seeds end, however busy the machine is. */
+/** Every seed terminates, so a timeout could only fail on a busy machine. */
 file.setTimeout(0);
 
 const SEEDS = 100;
 
-/** Rare states that this many seeds reach; a batch that does not has lost its power. */
+/** The rare states that the batch must reach. */
 const REACHED = [
-  'attempt hung for twice the time-out',
+  'attempt hung for twice the timeout',
   'attempt taken back',
   'backup task given',
   'bad record skipped',
-  'death of a worker told',
-  'job failed for good',
+  'worker crash reported',
+  'job failed permanently',
   'late or duplicate completion',
   'map output lost',
   'overtaken call',
@@ -22,10 +22,10 @@ const REACHED = [
   'repeated call',
   'second attempt lost',
   'second attempt won',
-  'task given again after the time-out',
+  'task given again after the timeout',
   'terminate repeated',
   'worker joined late',
-  'worker silent for the time-out',
+  'worker silent for the timeout',
 ];
 
 function run(seed: number, bug?: string) {
@@ -38,7 +38,7 @@ test('mapreduce: under chaos the output is a sequential run’s, byte for byte (
   t.end();
 });
 
-test('mapreduce: a coordinator of replicas outlives them one by one, with the same output', (t) => {
+test('mapreduce: a replicated coordinator survives replica failures with the same output', (t) => {
   const replicated = (seed: number) =>
     simulate({ scenario: 'mapreduce-replicated', seed, nodes: 4 });
   const reached = ['mapreduce: a replica took the coordinator over', 'mapreduce: repeated call'];
@@ -64,7 +64,7 @@ test('mapreduce: without faults a job ends in the time that its work takes', (t)
   t.end();
 });
 
-test('mapreduce: the simulator sees the bugs of its zoo', (t) => {
+test('mapreduce: the simulator catches the injected bugs', (t) => {
   for (const bug of ['reads-unchecked', 'commits-early', 'reports-before-rename']) {
     let caught = 0;
     for (let seed = 1; seed <= 20 && caught === 0; seed++)
@@ -74,7 +74,7 @@ test('mapreduce: the simulator sees the bugs of its zoo', (t) => {
   t.end();
 });
 
-test('mapreduce: a seed is a run: the same trace hash in the first and a later run', (t) => {
+test('mapreduce: the same seed gives the same trace hash after another run', (t) => {
   const first = run(7).traceHash;
   run(8);
   t.equal(run(7).traceHash, first);

@@ -3,10 +3,10 @@ import { SCENARIOS, simulate } from '../../src/tools/sim/index.js';
 import { pipelineScenario } from '../../src/tools/sim/scenarios/pipeline.js';
 import { checkSeeds } from './seed-batch.js';
 
-/** Seeds end, however busy the machine is. */
+/** Every seed terminates, so a timeout could only fail on a busy machine. */
 file.setTimeout(0);
 
-/** Rare states that this many seeds reach; a batch that does not has lost its power. */
+/** The rare states that the batch must reach. */
 const REACHED = [
   'disk: damage refused',
   'disk: torn tail',
@@ -18,7 +18,7 @@ const REACHED = [
   'pipeline: tail cut',
 ];
 
-test('pipeline: what was acknowledged stays, whichever replica dies at whichever instant', (t) => {
+test('pipeline: acknowledged entries survive a crash of any replica at any time', (t) => {
   checkSeeds(t, {
     seeds: 80,
     run: (seed) => simulate({ scenario: 'pipeline', seed }),
@@ -27,7 +27,7 @@ test('pipeline: what was acknowledged stays, whichever replica dies at whichever
   t.end();
 });
 
-test('pipeline: a late answer does not make a follower cut what it has committed', (t) => {
+test('pipeline: a late reply does not make a follower truncate committed entries', (t) => {
   for (const seed of [69, 90, 124]) {
     const { violations } = simulate({ scenario: 'pipeline', seed, nodes: 5 });
     t.same(violations, [], `SEED=${seed}`);
@@ -35,7 +35,7 @@ test('pipeline: a late answer does not make a follower cut what it has committed
   t.end();
 });
 
-test('pipeline: every bug of the zoo is caught within 200 seeds', (t) => {
+test('pipeline: every injected bug is caught within 200 seeds', (t) => {
   for (const bug of Object.keys(pipelineScenario.bugs)) {
     let seed = 1;
     while (simulate({ scenario: 'pipeline', seed, bug }).violations.length === 0) {

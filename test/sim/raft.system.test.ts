@@ -10,13 +10,13 @@ import { withFaultScript } from '../../src/tools/sim/scenarios/raft/worlds.js';
 import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
-/** Seeds end, however busy the machine is. */
+/** Every seed terminates, so a timeout could only fail on a busy machine. */
 file.setTimeout(0);
 
 const SEEDS = 30;
 const DURATION_MICROS = 6_000_000;
 
-/** Rare states that this many seeds reach; a batch that does not has lost its power. */
+/** The rare states that the batch must reach. */
 const REACHED = [
   'asleep',
   'change waits for learners',
@@ -28,11 +28,11 @@ const REACHED = [
   'lease read',
   'linearizable read',
   'pre-candidate caught up with a later term',
-  'pre-vote refused out of loyalty',
+  'pre-vote refused because the leader is alive',
   'snapshot installed',
   'snapshot taken',
   'transfer begun',
-  'truncated entry had been told to a client',
+  'accepted proposal replaced',
   'vote split',
 ];
 
@@ -40,13 +40,13 @@ function run(seed: number, bug?: string) {
   return simulate({ scenario: 'raft', seed, durationMicros: DURATION_MICROS, bug });
 }
 
-test('raft: safe under all faults, and well again after them (S1-S13, S16-S19, S26-S30, L1-L8)', (t) => {
+test('raft: the cluster is safe under all faults and recovers after them', (t) => {
   const reached = REACHED.map((what) => `raft: ${what}`);
   checkSeeds(t, { seeds: SEEDS, run, reached });
   t.end();
 });
 
-test('raft: the seed draws how many nodes there are, unless they are asked for', (t) => {
+test('raft: the seed chooses the number of nodes, unless the caller does', (t) => {
   const sizes = new Set<number>();
   const brief = { scenario: 'raft', durationMicros: 0, watchdogs: { events: 1 } };
   for (let seed = 1; seed <= 60; seed++) sizes.add(simulate({ ...brief, seed }).nodes);
@@ -55,27 +55,27 @@ test('raft: the seed draws how many nodes there are, unless they are asked for',
   t.end();
 });
 
-test('raft: every ambush strikes when its moment comes', (t) => {
+test('raft: every targeted fault is triggered', (t) => {
   for (const name of TARGETED_FAULTS) {
     const scenario = raftScenarioWith(({ random, nodes }) => {
       const { load, ...plan } = drawPlan(random, nodes);
       const membership = name.includes('joint');
       const options = { ...plan.options, preVote: true, checkQuorum: true };
       const loaded = { ...load, membership, transfers: true };
-      return { ...plan, options, load: loaded, members: nodes, targetedFaults: [name] };
+      return { ...plan, options, load: loaded, members: nodes, ambushes: [name] };
     });
-    let strikes = 0;
-    for (let seed = 1; strikes === 0 && seed <= 40; seed++) {
+    let injections = 0;
+    for (let seed = 1; injections === 0 && seed <= 40; seed++) {
       const { counters, violations } = simulate({ scenario, seed, durationMicros: 5_000_000 });
       t.same(violations, [], `${name}, SEED=${seed}`);
-      strikes = counters[`ambush: ${name}`] ?? 0;
+      injections = counters[`targeted: ${name}`] ?? 0;
     }
-    t.ok(strikes > 0, name);
+    t.ok(injections > 0, name);
   }
   t.end();
 });
 
-test('raft: every script comes to its end', (t) => {
+test('raft: every fault script completes', (t) => {
   const reached = new Set<string>();
   for (const name of FAULT_SCRIPTS) {
     const scenario = raftScenarioWith(({ random, nodes }) => {
@@ -94,21 +94,21 @@ test('raft: every script comes to its end', (t) => {
   t.end();
 });
 
-test('raft: snapshots one after another bring a follower on, while a backlog commits (L5)', (t) => {
+test('raft: a follower catches up through successive snapshots while a backlog commits (L5)', (t) => {
   // A leader that compacts each entry at once sends the slowest peer one snapshot after another.
   const { violations } = simulate({ scenario: 'raft', seed: 53, nodes: 5 });
   t.same(violations, []);
-  // A piece that is repeated when the members have changed is no beginning.
+  // A chunk that is resent after a membership change does not begin a transfer.
   t.same(simulate({ scenario: 'raft', seed: 2964, nodes: 6 }).violations, []);
-  // One that starts over for each newer snapshot does not.
+  // A transfer that restarts for each newer snapshot is a violation.
   const bug = 'F11-transfer-starts-over';
   let seed = 1;
   while (run(seed, bug).violations.length === 0 && seed < 40) seed++;
-  t.match(run(seed, bug).violations, [{ invariant: 'raft.L5', detail: /which it never got/ }]);
+  t.match(run(seed, bug).violations, [{ invariant: 'raft.L5', detail: /instead of finishing/ }]);
   t.end();
 });
 
-test('raft: seed 6960, two snapshots are finished before the node hears of the first', (t) => {
+test('raft: seed 6960, two snapshots finish before the node handles the first', (t) => {
   const durationMicros = 10_000_000;
   t.same(simulate({ scenario: 'raft', seed: 6960, nodes: 4, durationMicros }).violations, []);
   t.end();
@@ -124,20 +124,20 @@ test('raft: no old snapshot is kept for a follower that is gone (L12)', (t) => {
   t.end();
 });
 
-test('raft: seed 1215, a leader that is no voter asks a whole quorum (S45)', (t) => {
+test('raft: seed 1215, a leader that is not a voter replicates to a full quorum', (t) => {
   const options = { scenario: 'raft', seed: 1215, nodes: 6, durationMicros: 3_000_000 };
   t.same(simulate(options).violations, []);
   t.end();
 });
 
-test('raft: who leads again is not confirmed by answers to its earlier term (S16, H3)', (t) => {
-  // A follower's refusal bore the round of the old message, and the new term: a leader that had
-  // slept through its deposition answered a read at once.
+test('raft: replies from an earlier term do not confirm a re-elected leader (S16, H3)', (t) => {
+  // A rejection carried the new term with the round of an old message. A leader that had been
+  // deposed during a pause then answered a read immediately.
   t.same(simulate({ scenario: 'raft', seed: 1923, nodes: 3 }).violations, []);
   t.end();
 });
 
-test('raft: the canary: a vote that leaves before it is on disk is seen, by name', (t) => {
+test('raft: a vote that is sent before it is on disk is caught', (t) => {
   let seed = 1;
   while (run(seed, 'A3-vote-before-disk').violations.length === 0 && seed < 20) seed++;
   const [violation] = run(seed, 'A3-vote-before-disk').violations;
@@ -145,7 +145,7 @@ test('raft: the canary: a vote that leaves before it is on disk is seen, by name
   t.end();
 });
 
-test('raft: a seed is a run: the same trace hash in the first and a later run', (t) => {
+test('raft: the same seed gives the same trace hash after another run', (t) => {
   const first = run(5).traceHash;
   run(6);
   t.equal(run(5).traceHash, first);
@@ -153,7 +153,7 @@ test('raft: a seed is a run: the same trace hash in the first and a later run', 
   t.end();
 });
 
-test('raft: seeds 30265 and 1597, sizes are rounded (S40) and a service lags (L5)', (t) => {
+test('raft: seeds 30265 and 1597, entry sizes are rounded and a service lags (L5)', (t) => {
   for (const seed of [30265, 1597]) {
     t.same(simulate({ scenario: 'raft', seed, durationMicros: 1_000_000 }).violations, []);
   }

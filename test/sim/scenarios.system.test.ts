@@ -19,7 +19,6 @@ const BATCHES: Readonly<Record<string, readonly [seeds: number, bug: string]>> =
   redis: [6, 'I4-numbered-executed-again'],
   shards: [2, 'J2-early-copy'],
   servers: [4, 'D13-old-disk-serves'],
-  drills: [1, 'move-unpaced'],
 };
 
 for (const scenario of SCENARIOS) {

@@ -73,7 +73,9 @@ test('why: one click on an entry or a node, one sentence', inChromium, async (t)
 test('broken: the invariant has a name, and both entries are marked', inChromium, async (t) => {
   const page = await open(t, `${PAGE}#story=figure-8-without`);
   for (let part = 1; part < 5; part++) await page.locator('#story-next').click();
-  await page.locator('.broken b', { hasText: 'Invariant violated: prompt commits.' }).waitFor();
+  await page
+    .locator('.broken b', { hasText: 'Invariant violated: leader completeness.' })
+    .waitFor();
   await page.locator('.log-cells .broken[data-actor="n1"][data-index="2"]').waitFor();
   await page.locator('.log-cells .broken[data-actor="n5"][data-index="2"]').waitFor();
   t.same(await page.locator('.node.broken').count(), 2);

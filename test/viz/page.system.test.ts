@@ -174,7 +174,9 @@ test('page: a story is told, step by step, and back', inChromium, async (t) => {
     t.equal(await page.locator('.claims .open').count(), 0, `part ${part}: all claims hold`);
     await next.click();
   }
-  await page.locator('.claims .true', { hasText: 'invariant violated: prompt commits' }).waitFor();
+  await page
+    .locator('.claims .true', { hasText: 'invariant violated: leader completeness' })
+    .waitFor();
   // The strip is drawn seldom.
   await page.locator('.strip .violation').first().waitFor({ state: 'attached' });
   await page.locator('.node.leader[data-actor="n1"]').waitFor();

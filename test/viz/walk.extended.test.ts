@@ -26,7 +26,9 @@ async function tellsWhy(page: Page): Promise<void> {
 async function isSeenByOthers(t: Test, page: Page): Promise<void> {
   await page.waitForFunction("location.hash.includes('event=')");
   const other = await open(t, page.url());
-  await other.locator('.broken b', { hasText: 'Invariant violated: prompt commits.' }).waitFor();
+  await other
+    .locator('.broken b', { hasText: 'Invariant violated: leader completeness.' })
+    .waitFor();
   await other.locator('.story .source', { hasText: 'part 5 of 5' }).waitFor();
   await other.locator('.log-cells .chosen[data-actor="n1"][data-index="2"]').waitFor();
   t.equal(await other.locator('.time').textContent(), await page.locator('.time').textContent());

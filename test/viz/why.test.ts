@@ -156,7 +156,7 @@ test('why: messages speak as the paper does', (t) => {
 test('broken: the invariant has a name, and the two entries that contradict each other', (t) => {
   const player = told('figure-8-without', 5);
   const broken = brokenAt(player);
-  t.equal(broken?.name, 'prompt commits');
+  t.equal(broken?.name, 'leader completeness');
   t.same(broken?.entries, [
     { actor: 'n1', index: 2 },
     { actor: 'n5', index: 2 },

@@ -17,7 +17,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   // Elections.
   S1: ['election safety', 'Each term has at most one leader, elected by a quorum.'],
   S7: ['monotonic terms', "A node's term never decreases, even across crashes."],
-  S8: ['one vote', 'A node votes at most once per term, even across restarts.'],
+  S8: ['one vote per term', 'A node votes at most once per term, even across restarts.'],
   S29: ['lease exclusion', 'While a lease is valid, no other node holds a lease or is elected.'],
 
   // Logs.
@@ -41,45 +41,19 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'overlapping quorums',
     'Quorums of consecutive configurations overlap; one change runs at a time.',
   ],
-  S26: ['bounded state', "All of a node's state is bounded in size."],
+  S26: ['bounded state', "All of a node's state is bounded in size, in memory and on disk."],
   S28: ['no internal errors', "No actor throws, and each node's state is self-consistent."],
-  S30: ['accurate messages', "Every message agrees with its sender's disk and log."],
+  S30: ['term persisted before send', 'A node persists a term before it sends messages in it.'],
 
-  // Single steps of a Raft node.
-  S31: ['term rules', 'A node ignores messages from older terms and adopts newer terms.'],
-  S32: ['leader stickiness', 'A node with a live leader votes or campaigns only in a transfer.'],
-  S33: [
-    'vote rules',
-    'A node votes once per term, for an up-to-date log, and every vote is counted.',
-  ],
-  S34: ['check quorum', 'A leader stays leader exactly as long as a quorum of voters replies.'],
-  S35: [
-    'confirmed reads',
-    'A read waits for a quorum to answer a heartbeat sent after it arrived.',
-  ],
-  S36: ['follower log', 'A follower stores what its leader sends and acknowledges it accurately.'],
-  S37: ['prompt commits', 'A leader commits an entry of its term as soon as a quorum has it.'],
-  S38: ['persisted changes', 'A step persists its changes, and a node knows which are durable.'],
-  S39: ['role timers', 'Each role has exactly its own timers.'],
-  S40: ['replication progress', 'Entries that a follower lacks are being sent to it, unmodified.'],
-  S41: ['snapshot chunks', 'A follower stores the chunks of a single snapshot, in order.'],
-  S42: [
-    'leadership transfer',
-    'A transfer blocks proposals and waits until its target has caught up.',
-  ],
-  S43: [
-    'membership changes',
-    'New voters catch up first, and a joint configuration ends promptly.',
-  ],
+  // Votes, timeouts and reads.
+  S32: ['leader stickiness', "A follower grants no vote during its leader's lease."],
+  S33: ['election restriction', 'A node votes only for a log at least as up to date as its own.'],
+  S34: ['check quorum', 'A leader steps down if no majority of voters replies.'],
+  S35: ['confirmed reads', 'A read needs a new heartbeat to a majority, or a valid lease.'],
+  S39: ['election timeout', 'A voter without a leader starts an election within its timeout.'],
+  S43: ['membership changes', 'New voters catch up first, and a confirmed change is committed.'],
   S44: ['no vote after data loss', 'A node that restarts with an empty or older disk never votes.'],
-  S53: ['accurate ports', "The actor passes its machine's inputs and outputs on unchanged."],
-  S54: ['no wasted work', 'A node sets no unnecessary timer and releases only what it holds.'],
-  S55: ['fast path', 'A fast-path step gives the same result as the XState interpreter.'],
-  S56: ['sleep', 'A node sleeps only in an idle group, and a request or a message wakes it.'],
-  S45: [
-    'thrifty replication',
-    'The fastest followers form the quorum, and the others are deferred.',
-  ],
+  S53: ['leadership notices', 'A service is notified when its node becomes leader or steps down.'],
 
   // Store clients and replicas.
   S13: ['no lost writes', 'An acknowledged write is never lost.'],
@@ -116,60 +90,40 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'The controller runs a command or explains why not; load moves must help.',
   ],
 
-  // Store components in isolation.
-  S70: ['table semantics', 'A table acts as a map, and iterates over a frozen view.'],
-  S71: ['service duties', 'A replica replies, proposes and takes snapshots exactly when required.'],
-  S72: ['group state', "A shard's stage, content and time follow from its group's log."],
-  S73: [
-    'paced moves',
-    'A move finishes within its limits, and a leader reports only measured load.',
-  ],
-
   // MapReduce.
   S24: ['correct result', "A job's output equals that of a sequential run."],
   S25: ['atomic output', 'Partial output is never visible.'],
-  S47: ['worker calls', "A worker's call gets a correct reply, and a stale call changes nothing."],
-  S48: [
-    'attempt scheduling',
-    'Attempts start and end for valid reasons; idle workers get waiting tasks.',
-  ],
-  S49: [
-    'worker reports',
-    'A worker reports its attempt until acknowledged, and cancels obsolete work.',
-  ],
+  S47: ['no worker excluded', 'The coordinator never treats a running worker as dead.'],
+  S48: ['task scheduling', 'Waiting tasks get idle workers; only stalled attempts time out.'],
   'mapreduce.coordinator': [
     'task completion',
     'Each task is completed once, by an assigned attempt.',
   ],
-  'mapreduce.worker': [
-    'worker state',
-    'A worker holds a task only while running it, and gives up in time.',
-  ],
   'mapreduce.early-exit': ['no early exit', 'No worker exits before the output is committed.'],
 
   // The pipeline, a replicated log with a fixed leader.
-  'pipeline.majority': ['majority', 'Every committed entry is durable on a majority.'],
-  'pipeline.matching': ['matching', "A follower's log is a prefix of its leader's log."],
-  'pipeline.one-value': ['one value', 'All replicas apply the same value at each index.'],
-  'pipeline.step': [
-    'correct steps',
-    'A replica accepts, sends and commits every entry that it can, once.',
+  'pipeline.majority': ['durable commit', 'Every committed entry is durable on a majority.'],
+  'pipeline.matching': ['log matching', "A follower's log is a prefix of its leader's log."],
+  'pipeline.one-value': [
+    'state machine safety',
+    'All replicas apply the same value at each index.',
   ],
-  'pipeline.order': ['order', 'Entries are applied in index order.'],
-  'pipeline.acknowledged': ['acknowledged', 'An acknowledged entry stays at its index.'],
+  'pipeline.order': ['applied in order', 'Entries are applied in index order.'],
+  'pipeline.acknowledged': ['no lost writes', 'An acknowledged entry stays at its index.'],
 
   // The `exactly-once` scenario.
   'ledger.once': ['once', 'Each addition is on disk exactly once, in order.'],
   'ledger.acknowledged': ['acknowledged', 'Every acknowledged addition is on disk.'],
 
   // Liveness of Raft.
-  L1: ['one leader', 'All live nodes follow one leader.'],
+  L1: ['leader elected', 'All live nodes follow one leader.'],
   L2: ['stable leader', 'The leader does not change.'],
-  L3: ['progress', 'A new proposal is committed.'],
-  L4: ['agreement', 'All logs and states converge.'],
-  L5: ['few snapshots', 'A lagging follower catches up with few snapshots.'],
+  L3: ['writes resume', 'A new proposal is committed.'],
+  L4: ['logs converge', 'All logs and states converge.'],
+  L5: ['snapshot catch-up', 'A lagging follower catches up with few snapshots.'],
   L6: ['membership settles', 'Every joint configuration ends.'],
   L7: ['transfer settles', 'Every leadership transfer completes or is aborted.'],
+  L16: ['request latency', 'A healthy cluster serves a request in one round trip to a majority.'],
   L11: ['idle traffic', 'An idle cluster sends only heartbeats.'],
   L12: ['no leaks', 'No pending writes, reads, snapshot chunks or waiting clients remain.'],
 
@@ -177,7 +131,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   L8: ['clients finish', 'Every client gets a reply.'],
   L13: ['finished commands', 'Every admin command finishes, and all servers match the layout.'],
   L14: ['cluster resumes', 'Moves, copies and wrong addresses elsewhere never stop a cluster.'],
-  L15: ['failures wake', 'No node stays asleep while its leader or a follower has failed.'],
+  L15: ['wake on failure', 'No node stays asleep while its leader or a follower has failed.'],
   L9: ['shards settle', 'Every shard ends up only in the group that it is assigned to.'],
 
   // All runs.

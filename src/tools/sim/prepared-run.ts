@@ -18,6 +18,8 @@ import { retirementNotice } from './scenarios/retired.js';
 import { Simulation } from './simulation.js';
 
 const DEFAULT_DURATION_MICROS = 30_000_000;
+/** The number of scenarios that `swarm` picked from in version 0.2.0. */
+const RELEASED_SCENARIOS = 9;
 
 export interface RunOptions {
   /** A scenario or its name; default `swarm`, which picks one by the seed. */
@@ -185,7 +187,11 @@ export class PreparedRun {
 
 export function chooseScenario(choice: string | Scenario, seed: bigint): Scenario {
   if (typeof choice !== 'string') return choice;
-  return choice === 'swarm' ? stream(seed, 'swarm').pick(SCENARIOS) : findScenario(choice);
+  if (choice !== 'swarm') return findScenario(choice);
+  // A seed keeps the scenario that it had in earlier releases, unless that scenario is retired.
+  const random = stream(seed, 'swarm');
+  const slot = random.below(Math.max(RELEASED_SCENARIOS, SCENARIOS.length));
+  return SCENARIOS[slot] ?? random.pick(SCENARIOS);
 }
 
 function checkOptions(

@@ -105,7 +105,6 @@ function runs({ runs: { batches, scenarios } }: Evidence): string {
     paragraph(
       '`swarm` picks a scenario at random for each seed. Faults last for `--duration` seconds,',
       'and then the system must recover. A shorter duration is faster but tests less.',
-      '`drills` runs the component fuzzers, which test each component in isolation.',
     ),
     table(
       ['Seeds', 'Scenario', 'Faults, s', 'Commit', 'Node.js', 'Seeds per core-hour'],

@@ -6,7 +6,7 @@ import type { Prng } from '../../../runtime/random/prng.js';
 import type { Simulation } from '../simulation.js';
 import type { Flight } from '../wire.js';
 
-/** So many of each kind are kept for each receiver. */
+/** The number of saved messages per kind and receiver. */
 const KEPT_MAX = 4;
 const DELAY_MICROS_MAX = 2000;
 
@@ -17,7 +17,7 @@ export class Redelivery {
   readonly #kept = new Map<string, Map<string, Flight[]>>();
   #isOver = false;
 
-  /** Keeps what those send each other. */
+  /** Saves messages that the named actors send to each other. */
   constructor(sim: Simulation, names: readonly string[]) {
     this.#sim = sim;
     this.#random = sim.stream('echoes');
@@ -29,7 +29,7 @@ export class Redelivery {
     this.#isOver = true;
   }
 
-  /** It gets one message each of about half of the kinds that it has been sent. */
+  /** Redelivers to `to` one saved message each of about half of the kinds. */
   redeliver(to: string): void {
     if (this.#isOver) return;
     const random = this.#random;
@@ -39,11 +39,13 @@ export class Redelivery {
     }
   }
 
-  /** The same for any of them, again and again, with that mean time between. */
+  /** Redelivers to a random actor repeatedly, with a mean interval of `meanMicros`. */
   redeliverEvery(meanMicros: number): void {
     if (this.#isOver) return;
     this.redeliver(this.#random.pick([...this.#kept.keys()]));
-    this.#sim.after(1 + this.#random.exponential(meanMicros), () => this.redeliverEvery(meanMicros));
+    this.#sim.after(1 + this.#random.exponential(meanMicros), () =>
+      this.redeliverEvery(meanMicros),
+    );
   }
 
   #keep(flight: Flight): void {
@@ -52,7 +54,7 @@ export class Redelivery {
     if (this.#isOver || kinds === undefined || !this.#kept.has(from)) return;
     const kept = kinds.get(kind) ?? [];
     kinds.set(kind, kept);
-    // Each place is renewed more seldom than the one before, so that there are some of all ages.
+    // Each slot is overwritten less often than the previous one, to keep messages of all ages.
     let at = 0;
     while (at < Math.min(kept.length, KEPT_MAX - 1) && this.#random.chance(1, 4)) at++;
     kept[at] = flight;

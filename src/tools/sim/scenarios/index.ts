@@ -2,7 +2,6 @@
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { Scenario } from '../scenario.js';
 import { exactlyOnce } from './exactly-once.js';
-import { fuzzersScenario, SINGLE_FUZZERS } from './fuzzers/fuzzers.js';
 import { identityScenario } from './identity.js';
 import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
@@ -13,6 +12,7 @@ import { raftLab } from './raft/lab.js';
 import { raftWithOldDisk } from './raft/old-disk.js';
 import { raftScenario } from './raft/raft.js';
 import { redisScenario } from './redis/redis.js';
+import { RETIRED_SCENARIOS } from './retired.js';
 import { serversScenario } from './servers.js';
 import { shardsLab } from './shards/lab.js';
 import { shardsScenario } from './shards/shards.js';
@@ -27,7 +27,6 @@ export const SCENARIOS: readonly Scenario[] = [
   redisScenario,
   shardsScenario,
   serversScenario,
-  fuzzersScenario,
 ];
 
 /** Scenarios that `swarm` never picks: the interactive ones, and variants of those above. */
@@ -59,7 +58,7 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
  */
 export function findScenario(name: string): Scenario {
   const meant = name.replace(/^[^/]+/, (head) => ALIASES.get(head) ?? head);
-  const scenario = [...SCENARIOS, ...LABS, ...SINGLE_FUZZERS].find((it) => it.name === meant);
+  const scenario = [...SCENARIOS, ...LABS, ...RETIRED_SCENARIOS].find((it) => it.name === meant);
   if (scenario === undefined) {
     const known = ['swarm', ...[...SCENARIOS, ...LABS].map(({ name }) => name)].join(', ');
     throw new ConclaveError('USAGE', `there is no scenario '${name}'; there are ${known}`);

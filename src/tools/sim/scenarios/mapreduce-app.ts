@@ -6,14 +6,14 @@
 import type { MapTask, RecordId } from '../../../../machines/mapreduce/job-spec.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 
-/** What is special about a seed's job; the rest is a word count. */
+/** How a seed's job differs from a plain word count. */
 type Variant =
   | 'none'
-  /** Some lines kill every attempt that meets them, and are to be skipped. */
+  /** Some lines fail every attempt that reads them, and the job must skip them. */
   | 'badRecords'
-  /** As before, and they may not be skipped: the job must fail. */
+  /** Like `badRecords`, but skipping is disabled, so the job must fail. */
   | 'poison'
-  /** Each attempt at a map makes something else; all output must be of one generation (K5). */
+  /** Each map attempt produces different output. All reduces must use the same attempt (K5). */
   | 'nondeterministic';
 
 export interface Line {
@@ -81,7 +81,7 @@ function drawText(random: Prng, hasBad: boolean): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** Into one to five splits of whole lines. */
+/** Cuts the contents into one to five splits of whole lines. */
 function cut(random: Prng, contents: string): readonly (readonly [number, number])[] {
   const starts = linesOf(contents, 0, contents.length).map((line) => line.offset);
   const chosen = new Set([0]);
@@ -105,7 +105,7 @@ export function linesOf(contents: string, start: number, end: number): readonly 
 
 export type Pair = readonly [key: string, value: string];
 
-/** `tag` is what a nondeterministic map adds: who made it. */
+/** A nondeterministic map also emits `tag`, which identifies its attempt. */
 export function mapLine(text: string, index: number, tag: string | undefined): readonly Pair[] {
   const pairs: Pair[] = text.split(' ').map((word) => [word, '1'] as const);
   if (tag !== undefined) for (const word of WORDS) pairs.push([word, `${index}=${tag}`]);
@@ -140,7 +140,7 @@ export function sequentialRun(job: SimJob): readonly string[] {
   return groups.map((group) => outputOf([...group]));
 }
 
-/** One line a key, by key. */
+/** Formats one line per key, sorted by key. */
 export function outputOf(groups: readonly (readonly [string, readonly string[]])[]): string {
   const sorted = [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
   return sorted.map(([key, values]) => `${reduceKey(key, values)}\n`).join('');

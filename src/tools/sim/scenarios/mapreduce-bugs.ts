@@ -1,6 +1,4 @@
-/**
- * Injected bugs for the `mapreduce` scenario. The statechart bugs do not affect the job's output.
- */
+/** Injected bugs for the `mapreduce` scenario. */
 import { coordinatorActor } from '../../../../actors/mapreduce/coordinator-actor.js';
 import { mrWorkerActor } from '../../../../actors/mapreduce/mr-worker-actor.js';
 import type { JobEffect } from '../../../../machines/mapreduce/effects.js';
@@ -34,7 +32,7 @@ export const MAPREDUCE_BUGS = {
   },
   'any-attempt-is-mine': {
     what: 'a worker treats the late result of an abandoned attempt as the current one',
-    caughtBy: ['S49'],
+    caughtBy: ['S25'],
   },
 };
 

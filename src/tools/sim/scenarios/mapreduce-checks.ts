@@ -1,75 +1,99 @@
-/**
- * Invariants of a MapReduce worker and of the coordinator's response to one event. They depend on
- * time or on a call, so they cannot be checked from the state alone.
- */
+/** Checks the promises of a MapReduce coordinator about workers, timeouts and finished tasks. */
+import type { Observation } from '../../../../actors/actor.js';
 import type { JobSnapshot } from '../../../../machines/mapreduce/invariants.js';
-import type { JobContext, JobEvent } from '../../../../machines/mapreduce/job-state.js';
-import type { MrWorkerContext } from '../../../../machines/mapreduce/mr-worker.js';
-import type { LiveAttempt } from '../../../../machines/mapreduce/task.js';
-import { type EventOf, tasksOf } from './mapreduce-steps/step.js';
+import {
+  type JobContext,
+  type JobEvent,
+  phaseOf,
+} from '../../../../machines/mapreduce/job-state.js';
+import type { TaskContext } from '../../../../machines/mapreduce/task.js';
+import type { Simulation } from '../simulation.js';
 
-export interface MrWorkerSnapshot {
-  readonly value: unknown;
-  readonly context: MrWorkerContext;
-}
+export class CoordinatorChecker {
+  readonly #sim: Simulation;
+  readonly #written: ReadonlySet<string>;
+  /** The most work that each attempt has reported, and the time of that report. */
+  readonly #progress = new Map<string, { readonly work: number; readonly at: number }>();
 
-/** Stated here again, so that a slip in the machine's own constant is seen. */
-export const TRIES_ALLOWED = 10;
-
-/** What is wrong with a worker, or undefined. */
-export function checkWorker({ value, context }: MrWorkerSnapshot): string | undefined {
-  const { assignment, isBeatOut, report, tries } = context;
-  if ((assignment !== null) !== (value === 'running')) return `has ${assignment?.id ?? 'nothing'}`;
-  if (isBeatOut && value !== 'running') return 'waits for news of an attempt that it has not';
-  if (report !== null && value === 'running') return 'runs, and nobody has heard its last report';
-  const isGone = value === 'orphaned' || value === 'dismissed';
-  return tries >= TRIES_ALLOWED && !isGone ? `goes on after ${tries} calls in vain` : undefined;
-}
-
-/** What is wrong with a step of the coordinator, or undefined. */
-export function checkEvent(
-  { context: before }: JobSnapshot,
-  event: { readonly type: string },
-  { context: after }: JobSnapshot,
-): string | undefined {
-  const { type } = event as JobEvent;
-  if (after.ended !== null) return undefined;
-  if (type === 'sweepDue') return checkSweep(before, event as EventOf<'sweepDue'>, after);
-  return type === 'taskAsked'
-    ? checkRepeated(before, event as EventOf<'taskAsked'>, after)
-    : undefined;
-}
-
-/** An attempt ends after twice the time-out without progress, and neither before nor later. */
-function checkSweep(
-  before: JobContext,
-  { now }: EventOf<'sweepDue'>,
-  after: JobContext,
-): string | undefined {
-  const isLate = (it: LiveAttempt) => now - it.progressAt >= 2 * after.spec.taskTimeoutMicros;
-  const tasks = tasksOf(after);
-  for (const [at, { context }] of tasksOf(before).entries()) {
-    const live = tasks[at]?.context.live ?? [];
-    const wrong = context.live.find((it) => isLate(it) === live.some(({ id }) => id === it.id));
-    if (wrong !== undefined) return `${wrong.id} was ended too early, or not in time`;
+  /** `written` holds the attempts that have really written their output. */
+  constructor(sim: Simulation, written: ReadonlySet<string>) {
+    this.#sim = sim;
+    this.#written = written;
   }
-  return undefined;
-}
 
-/** Who asks again has not heard the answer: it keeps what it was given. */
-function checkRepeated(
-  before: JobContext,
-  { call }: EventOf<'taskAsked'>,
-  after: JobContext,
-): string | undefined {
-  const known = before.workers[call.worker];
-  const isRepeated =
-    known?.incarnation === call.incarnation && known.sequence === call.sequence && !known.isGone;
-  if (!isRepeated || known.attempt === null || before.mapsDone < before.maps.length)
-    return undefined;
-  const isLive = (context: JobContext) => {
-    return tasksOf(context).some((it) => it.context.live.some(({ id }) => id === known.attempt));
-  };
-  const isKept = !isLive(before) || isLive(after);
-  return isKept ? undefined : `${call.worker} asked again and lost ${known.attempt}`;
+  observe({ before, event: given, after }: Observation): void {
+    const event = given as JobEvent;
+    const was = (before as JobSnapshot | undefined)?.context;
+    const job = (after as JobSnapshot).context;
+    if (was === undefined || job.ended !== null) return;
+    if (event.type === 'progressReported') {
+      const { attempt, progress } = event.call;
+      const work = progress.bytes + progress.records + progress.pairs;
+      if (work > (this.#progress.get(attempt)?.work ?? 0))
+        this.#progress.set(attempt, { work, at: event.now });
+    }
+    if (event.type === 'sweepDue') this.#checkIdleWorkers(job, event.now);
+    if (was === job) return;
+    this.#checkLiveWorkers(job);
+    const previous = [...was.maps, ...was.reduces];
+    for (const [at, { context }] of [...job.maps, ...job.reduces].entries()) {
+      const old = previous[at]?.context as TaskContext;
+      if (old !== context) this.#checkTask(job, event, old, context);
+    }
+  }
+
+  /** The coordinator ignores a dead worker forever, so a mistake costs the job a worker (S47). */
+  #checkLiveWorkers({ workers }: JobContext): void {
+    for (const [name, { isGone, incarnation }] of Object.entries(workers)) {
+      const actor = this.#sim.actor(name);
+      if (!isGone || !actor.isAlive || actor.incarnation !== incarnation) continue;
+      this.#sim.violate(
+        'mapreduce.S47',
+        `the coordinator treats incarnation ${incarnation} of ${name} as dead, but it is running`,
+      );
+    }
+  }
+
+  /** An unassigned or stalled task must go to a waiting worker (S48; MapReduce §3.3). */
+  #checkIdleWorkers(job: JobContext, now: number): void {
+    const worker = Object.keys(job.workers).find((name) => job.workers[name]?.parked != null);
+    if (worker === undefined) return;
+    for (const { value, context } of phaseOf(job) === 'map' ? job.maps : job.reduces) {
+      const [only, second] = context.live;
+      const isStalled = only !== undefined && now - only.progressAt > job.spec.taskTimeoutMicros;
+      if (value !== 'idle' && !(isStalled && second === undefined)) continue;
+      const task = `${isStalled ? 'stalled' : 'unassigned'} ${context.kind} task ${context.index}`;
+      this.#sim.violate('mapreduce.S48', `the coordinator did not give idle ${worker} the ${task}`);
+      return;
+    }
+  }
+
+  #checkTask(job: JobContext, event: JobEvent, was: TaskContext, is: TaskContext): void {
+    const sim = this.#sim;
+    if (is.winner !== null && !this.#written.has(is.winner.id)) {
+      sim.violate(
+        'mapreduce.S25',
+        `the coordinator accepted attempt ${is.winner.id}, which had not written its output`,
+      );
+    }
+    if (event.type !== 'sweepDue') {
+      const hasFailed = event.type === 'taskAsked' && event.call.previous?.type === 'failed';
+      if (hasFailed || is.failuresCount <= was.failuresCount) return;
+      sim.violate(
+        'mapreduce.S48',
+        `the coordinator counted a failure of ${is.kind} task ${is.index}, but no attempt failed`,
+      );
+      return;
+    }
+    const timeout = job.spec.taskTimeoutMicros;
+    for (const { id, worker, startedAt } of was.live) {
+      const micros = event.now - (this.#progress.get(id)?.at ?? startedAt);
+      if (micros >= timeout || is.live.some((it) => it.id === id)) continue;
+      const ended = `the coordinator ended attempt ${id} on ${worker}`;
+      sim.violate(
+        'mapreduce.S48',
+        `${ended} ${micros} µs after its last progress, but the timeout is ${timeout} µs`,
+      );
+    }
+  }
 }

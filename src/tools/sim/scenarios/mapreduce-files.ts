@@ -4,7 +4,7 @@
  */
 import type { ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 
-/** Ends the names of files that are being written: nobody may read one. */
+/** The suffix of a file that is still being written. */
 const TEMPORARY = '.tmp';
 
 export class SimFiles {
@@ -15,7 +15,7 @@ export class SimFiles {
     this.#contents.set(path + TEMPORARY, contents.slice(0, length));
   }
 
-  /** Writes a file and gives it its name; returns how it is to be reported. */
+  /** Writes a file under its final name, and returns its description for the coordinator. */
   write(path: string, partition: number, contents: string): ResultFile {
     this.#contents.delete(path + TEMPORARY);
     this.#contents.set(path, contents);
@@ -29,7 +29,7 @@ export class SimFiles {
     };
   }
 
-  /** The contents, if the file is there and whole. */
+  /** Returns the contents, or undefined if the file is missing or corrupt. */
   read(file: ResultFile): string | undefined {
     const contents = this.#contents.get(file.path);
     const isWhole = contents?.length === file.bytes && checksumOf(contents) === file.checksum;
@@ -44,13 +44,13 @@ export class SimFiles {
     return this.#contents.delete(path);
   }
 
-  /** Cuts a file short, as a disk that lost its end. */
+  /** Removes the last byte of a file. */
   damage(path: string): void {
     const contents = this.#contents.get(path);
     if (contents !== undefined) this.#contents.set(path, contents.slice(0, -1));
   }
 
-  /** Removes all that an attempt has made, whole or not. */
+  /** Removes all files of an attempt, complete or not. */
   removeAttempt(directory: string, attempt: string): void {
     for (const path of [...this.#contents.keys()]) {
       if (path.startsWith(`${directory}/${attempt}/`)) this.#contents.delete(path);

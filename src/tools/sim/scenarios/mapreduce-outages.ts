@@ -7,7 +7,7 @@ import { Redelivery } from './echoes.js';
 
 const SECOND = 1_000_000;
 
-/** Returns what ends it. Half of the seeds have none of it. */
+/** Starts the faults in half of the seeds. Returns a function that stops them. */
 export function startOutages(
   { sim, isCalm }: World,
   coordinator: string,
@@ -18,14 +18,14 @@ export function startOutages(
   let isOver = false;
   const redelivery = new Redelivery(sim, [coordinator, ...workers]);
   redelivery.redeliverEvery(SECOND / 4);
-  // Beats and questions overtake each other.
+  // Progress reports and task requests can overtake each other.
   sim.splitLinks((_from, _to, kind) => Number(kind.startsWith('taskProgress')));
   for (const worker of workers.slice(1)) {
     const atMicros = random.pick([0, random.below(10 * SECOND)]);
-    const fate = random.below(4);
-    // The coordinator may hear of its death before it hears of it.
+    const isSpared = random.below(4) === 0;
+    // The coordinator may learn of a worker's crash before the worker's first request arrives.
     const inject = (): void => {
-      if (isOver || fate === 0) return;
+      if (isOver || isSpared) return;
       sim.clog(worker, coordinator, sim.now + random.uniform(5 * SECOND, 25 * SECOND));
     };
     if (atMicros === 0) inject();

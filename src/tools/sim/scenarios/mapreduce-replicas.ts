@@ -30,7 +30,7 @@ import { connectClient } from './sim-client.js';
 const SECOND = 1_000_000;
 const SWEEP_MICROS = SECOND / 10;
 const REQUEST_MICROS = SECOND / 2;
-/** Whoever called has given up by then, and calls again. */
+/** By this time, the caller has timed out and retried. */
 const TIMEOUT_MICROS = 5 * SECOND;
 
 export const REPLICAS: readonly string[] = ['replica-1', 'replica-2', 'replica-3'];
@@ -78,7 +78,7 @@ export function spawnReplicas(
   new CoordinatorProxy(sim, coordinator, rsm.sessionTtlMicros);
 }
 
-/** What `src/services/mapreduce/job/replicated-coordinator.ts` is on threads. */
+/** The simulated counterpart of `src/services/mapreduce/job/replicated-coordinator.ts`. */
 class CoordinatorProxy {
   readonly #sim: Simulation;
   readonly #endpoint: Endpoint;

@@ -22,21 +22,23 @@ import type { SimPortContext } from '../sim-ports.js';
 import { linesOf, mapLine, outputOf, partitionOf, type SimJob } from './mapreduce-app.js';
 import type { SimFiles } from './mapreduce-files.js';
 
-/** What all workers of a run share. */
+/** The state that all workers of a run share. */
 export interface SimTaskWorld {
   readonly job: SimJob;
   readonly files: SimFiles;
-  /** How bad attempts are, drawn per seed; zero once the faults have stopped. */
+  /** The probabilities of attempt faults. They become zero when the faults stop. */
   readonly faultRates: { failPpm: number; hangPpm: number; slowPpm: number };
   readonly meanMicros: number;
-  /** How bad records kill: by an exception, or by an endless loop. */
+  /** Whether a bad record causes an endless loop instead of an exception. */
   readonly badRecordHangs: boolean;
   /** Injected bug: readers do not verify that their input is complete. */
   readonly readsUnchecked: boolean;
   /** Injected bug: reduces report before their output is completely written. */
   readonly reportsEarly: boolean;
-  /** Attempts that wrote all their files and have not yet said so. */
+  /** The worker of each attempt that has written its files but has not reported them yet. */
   readonly unreported: Map<string, string>;
+  /** All attempts that have written their files. */
+  readonly written: Set<string>;
   sometimes(what: string): void;
 }
 
@@ -82,7 +84,7 @@ class Run {
   readonly #context: SimPortContext;
   readonly #world: SimTaskWorld;
   readonly #random: Prng;
-  /** A stream of its own: what comes late changes nothing else that the seed decides. */
+  /** A separate random stream, so that late events do not change the seed's other choices. */
   readonly #late: Prng;
   readonly #attempt: TaskAttempt;
   readonly #cancels: (() => void)[] = [];
@@ -95,13 +97,13 @@ class Run {
     this.#attempt = attempt;
   }
 
-  /** Decides what will happen, and lets it happen step by step. */
+  /** Chooses the attempt's outcome, and schedules its progress reports and its end. */
   start(): void {
     const { faultRates, meanMicros } = this.#world;
     const factor = this.#random.chance(faultRates.slowPpm, 1_000_000) ? 20 : 1;
     const duration = factor * this.#random.uniform(Math.trunc(meanMicros / 4), 2 * meanMicros);
     const outcome = this.#chooseOutcome();
-    // In a thread that has yet to start.
+    // Some attempts first wait for their thread to start.
     if (this.#late.chance(1, 3)) {
       this.#report({ type: 'attemptProgress', progress: { ...this.#at(0), isStarting: true } });
     }
@@ -121,7 +123,7 @@ class Run {
     this.#world.files.removeAttempt(this.#attempt.job.directory, this.#attempt.id);
   }
 
-  /** What was under way still comes, when the worker may have begun another attempt. */
+  /** Delivers an event that was in flight. The worker may have started another attempt by then. */
   #reportLate(): void {
     const late: readonly WithoutAttempt<AttemptEvent>[] = [
       { type: 'attemptProgress', progress: this.#at(STEPS) },
@@ -132,7 +134,7 @@ class Run {
     this.#context.after(this.#late.uniform(0, LATE_MICROS_MAX), () => this.#report(event));
   }
 
-  /** Chance first, then what the code itself does with its input. */
+  /** Injects a random fault, or else runs the task on its input. */
   #chooseOutcome(): Outcome {
     const { faultRates } = this.#world;
     if (this.#random.chance(faultRates.hangPpm, 1_000_000)) {
@@ -140,7 +142,7 @@ class Run {
     }
     if (this.#random.chance(faultRates.failPpm, 1_000_000)) {
       const kind = this.#random.pick(['exception', 'exit', 'memory', 'io'] as const);
-      return { type: 'failed', failure: { kind, message: `chance: ${kind}` } };
+      return { type: 'failed', failure: { kind, message: `injected fault: ${kind}` } };
     }
     return isMap(this.#attempt) ? this.#map(this.#attempt) : { type: 'finished', outputs: [] };
   }
@@ -155,7 +157,7 @@ class Run {
         this.#report({ type: 'attemptFailed', failure: outcome.failure });
         break;
       case 'finished': {
-        // What a reduce reads is read at its end, when it may be gone.
+        // A reduce reads its input at the end, so the input can be lost while the reduce runs.
         const attempt = this.#attempt;
         const final = isMap(attempt) ? outcome : this.#reduce(attempt);
         if (final.type === 'finished') this.#write(final.outputs);
@@ -177,8 +179,9 @@ class Run {
     const partition = (i: number) => (task.kind === 'map' ? i : task.index);
     const results = outputs.map((it, i) => files.write(this.#pathOf(i), partition(i), it));
     unreported.set(id, this.#context.name);
+    this.#world.written.add(id);
     const counters = this.#counters(results);
-    // A reduce would notice it of a map's files, and ask for them again.
+    // The bug affects only reduces, because a reduce detects incomplete map output.
     const isEarly = this.#world.reportsEarly && task.kind === 'reduce';
     if (isEarly) for (const { path } of results) files.damage(path);
     this.#after(this.#random.uniform(0, this.#world.meanMicros), () => {
@@ -210,7 +213,7 @@ class Run {
 
   #at(step: number): Progress {
     const all = { bytes: Math.trunc((this.#bytes() * step) / STEPS), records: step, pairs: step };
-    // In some later attempts only one count grows: within a long record, say.
+    // In some retries only one counter grows, as it does within a long record.
     const only = COUNTS[this.#attempt.attempt - 2];
     return only === undefined ? all : { bytes: 0, records: 0, pairs: 0, [only]: all[only] };
   }
@@ -225,7 +228,8 @@ class Run {
         if (attempt.skip.some((it) => it.input === input && it.offset === line.offset)) continue;
         if (line.isBad) {
           if (badRecordHangs) return { type: 'hangs', progress: { ...this.#at(STEPS), record } };
-          const kind = job.variant === 'poison' && this.#late.chance(1, 4) ? 'badInput' : 'exception';
+          const kind =
+            job.variant === 'poison' && this.#late.chance(1, 4) ? 'badInput' : 'exception';
           return { type: 'failed', failure: { kind, message: 'bad line', record } };
         }
         for (const [key, value] of mapLine(line.text, attempt.task.index, tag)) {
@@ -257,7 +261,7 @@ class Run {
     this.#cancels.push(this.#context.after(micros, run));
   }
 
-  /** An event about this attempt. */
+  /** Sends the worker an event about this attempt. */
   #report(event: WithoutAttempt<AttemptEvent>): void {
     this.#context.complete(TASKS_PORT, { ...event, attempt: this.#attempt.id });
   }

@@ -4,24 +4,24 @@ import { badRecords, type SimJob, sequentialRun } from './mapreduce-app.js';
 
 export interface Ending {
   readonly job: SimJob;
-  /** The last that the client told the coordinator. */
+  /** The client's last report to the coordinator. */
   readonly news: ClientNews;
-  /** What stands under the final names. */
+  /** The contents of the committed output files. */
   readonly committed: readonly string[];
   readonly sometimes: (what: string) => void;
 }
 
-/** What is wrong, or undefined. */
+/** Returns a violation, or undefined. */
 export function checkJob(status: JobStatusResult, ending: Ending): string | undefined {
   const { job, news, sometimes } = ending;
   const isPoisoned = job.variant === 'poison';
   const message = status.failure?.message ?? '';
   if (status.phase === 'cancelled') {
     sometimes('mapreduce: job cancelled');
-    return news.type === 'cancel' ? undefined : 'nobody cancelled the job';
+    return news.type === 'cancel' ? undefined : 'the job was cancelled without a request';
   }
   if (status.phase === 'failed') {
-    sometimes('mapreduce: job failed for good');
+    sometimes('mapreduce: job failed permanently');
     if (news.type === 'commitFailed' && message === news.message) return undefined;
     if (!isPoisoned) return `the job failed: ${message}`;
     return /^(map|reduce) task \d+/.test(message) ? undefined : 'the failure names no task';
@@ -32,13 +32,14 @@ export function checkJob(status: JobStatusResult, ending: Ending): string | unde
 }
 
 function checkSkipped({ report }: JobStatusResult, { job, sometimes }: Ending): string | undefined {
-  const told = report?.skipped.map((it) => `${it.input}:${it.offset}`).sort();
+  const skipped = report?.skipped.map((it) => `${it.input}:${it.offset}`).sort();
   const expected = badRecords(job).map((it) => `${it.input}:${it.offset}`);
   if (expected.length > 0) sometimes('mapreduce: bad record skipped');
-  return told?.join() === expected.sort().join() ? undefined : `skipped ${told}, not ${expected}`;
+  if (skipped?.join() === expected.sort().join()) return undefined;
+  return `the job skipped the records [${skipped}], but the bad records are [${expected}]`;
 }
 
-/** S24: byte for byte; with a map that is not deterministic, all of one generation. */
+/** S24: the output equals that of a sequential run, and uses only one attempt of each map. */
 function checkOutput({ job, committed }: Ending): string | undefined {
   const tags = new Map<string, string>();
   const plain = committed.map((text) =>
@@ -50,12 +51,13 @@ function checkOutput({ job, committed }: Ending): string | undefined {
   const maps = [...tags.values()];
   if (new Set(maps).size < maps.length) {
     const mixed = [...tags.keys()].sort().join();
-    return `S24: the output is made of two generations of a map: ${mixed}`;
+    return `S24: the output mixes two attempts of the same map task: ${mixed}`;
   }
   const expected = sequentialRun(job);
   const words = (texts: readonly string[]) =>
     texts.map((text) => text.replaceAll(/^\S+ 0\n/gm, ''));
   const wrong = expected.findIndex((text, i) => text !== words(plain)[i]);
   if (wrong < 0 && committed.length === expected.length) return undefined;
-  return `S24: mr-out-${wrong} is not what a sequential run makes: ${plain[wrong]}`;
+  const [actual, wanted] = [plain[wrong], expected[wrong]].map((it) => JSON.stringify(it ?? ''));
+  return `S24: mr-out-${wrong} contains ${actual}, but a sequential run produces ${wanted}`;
 }

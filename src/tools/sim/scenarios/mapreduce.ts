@@ -30,10 +30,10 @@ import type { Endpoint } from '../simulation.js';
 import { injectedBugs } from './injected-bugs.js';
 import { drawJob, plainJob, type SimJob } from './mapreduce-app.js';
 import { coordinatorIn, MAPREDUCE_BUGS, workerIn } from './mapreduce-bugs.js';
+import { CoordinatorChecker } from './mapreduce-checks.js';
 import { SimFiles } from './mapreduce-files.js';
 import { startOutages } from './mapreduce-outages.js';
 import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
-import { checkCoordinatorStep, workerObserver } from './mapreduce-steps/observers.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
 import { checkJob } from './mapreduce-verdict.js';
 import { WATCHABLE } from './watchable.js';
@@ -42,7 +42,7 @@ const COORDINATOR = 'coordinator';
 const CLIENT = 'client';
 const SECOND = 1_000_000;
 const POLL_MICROS = 200_000;
-/** Chance alone must not make the job fail; a seed with a poisoned record reaches it anyway. */
+/** High enough that random faults alone never fail a job. */
 const MAX_ATTEMPTS = 30;
 
 export const mapReduceScenario: Scenario = {
@@ -72,15 +72,15 @@ export const mapReduceLab: Scenario = {
   start: (world) => new MapReduceRun(world, 'lab').run(),
 };
 
-/** What a tally entry shows when it is above zero. */
+/** The rare state that each counter of the coordinator stands for. */
 const SOMETIMES: Readonly<Partial<Record<keyof Tally, string>>> = {
-  reissues: 'task given again after the time-out',
+  reissues: 'task given again after the timeout',
   backups: 'backup task given',
   backupsWon: 'second attempt won',
   backupsLost: 'second attempt lost',
-  timeouts: 'attempt hung for twice the time-out',
-  lostWorkers: 'death of a worker told',
-  silences: 'worker silent for the time-out',
+  timeouts: 'attempt hung for twice the timeout',
+  lostWorkers: 'worker crash reported',
+  silences: 'worker silent for the timeout',
   revocations: 'attempt taken back',
   rejectedReports: 'late or duplicate completion',
   repeatedCalls: 'repeated call',
@@ -98,20 +98,20 @@ class MapReduceRun {
   readonly #tasks: SimTaskWorld;
   readonly #workers: string[] = [];
   readonly #client: Endpoint;
-  /** The lives of workers whose end the coordinator was told. */
+  /** For each worker, the last incarnation whose crash was reported to the coordinator. */
   readonly #reported = new Map<string, number>();
   #correlation = 0;
   #news: ClientNews = { type: 'none' };
-  /** What its user does or meets: few seeds want it. */
+  /** In a few seeds, the user cancels the job or fails to commit its output. */
   #userAction: 'none' | 'cancel' | 'commitFailed' = 'none';
   #status: JobStatusResult | undefined;
-  /** What stands under the final names. */
+  /** The contents of the committed output files. */
   #committed: readonly string[] | undefined;
   #last: JobSnapshot | undefined;
   #isHealed = false;
-  /** Workers that are frozen, deaf or mute for ever: nobody can dismiss them. */
+  /** The permanently paused or unreachable workers, which the coordinator cannot dismiss. */
   #lost: ReadonlySet<string> = new Set();
-  /** Names of the coordinator's replicas; none when it is alone. */
+  /** The names of the coordinator's replicas, if it is replicated. */
   readonly #replicas: readonly string[];
   /** In the lab, the scenario itself causes no failures and adds no workers. */
   readonly #isLab: boolean;
@@ -137,6 +137,7 @@ class MapReduceRun {
       readsUnchecked: world.hasBug('reads-unchecked'),
       reportsEarly: world.hasBug('reports-before-rename'),
       unreported: new Map(),
+      written: new Set(),
       sometimes: (what) => world.sim.sometimes(what),
       ...(this.#isLab && {
         faultRates: { failPpm: 0, hangPpm: 0, slowPpm: 0 },
@@ -154,9 +155,10 @@ class MapReduceRun {
         this.#checkStep(before, after);
       });
     } else {
+      const checker = new CoordinatorChecker(sim, this.#tasks.written);
       const observe = (observation: Observation): void => {
+        checker.observe(observation);
         this.#checkStep(observation.before, observation.after);
-        checkCoordinatorStep(sim, observation);
       };
       sim.spawn(COORDINATOR, { definition: coordinatorIn(this.#world) }, { input, observe });
     }
@@ -173,8 +175,7 @@ class MapReduceRun {
         actors: [...workers, ...this.#replicas],
         network: [COORDINATOR, CLIENT, ...workers, ...this.#replicas],
         expendable: workers.slice(1),
-        // One clock that leaps an hour ahead takes the log's time along: until the others are there
-        // too, no time-out passes. The replicas of a job share their process's clock.
+        // The replicas of a job share one process's clock, so their clocks cannot differ.
         ...(this.#replicas.length > 0 && {
           classes: FAULT_CLASSES.filter((it) => it !== 'clock'),
         }),
@@ -197,7 +198,7 @@ class MapReduceRun {
     this.#chooseUserAction();
     this.#poll();
     this.#loseOutput();
-    // A stream of its own: whether deaths are told changes nothing else that the seed decides.
+    // A separate random stream, so that crash reports do not change the seed's other choices.
     const deaths = sim.stream('mapreduce.deaths');
     if (deaths.chance(2, 3)) this.#watchWorkers(deaths.uniform(1, SECOND));
     sim.after(this.#random.uniform(SECOND, 20 * SECOND), () => {
@@ -244,12 +245,11 @@ class MapReduceRun {
       {
         input: { coordinator: COORDINATOR },
         ports: (context) => ({ tasks: simTasks(context, this.#tasks) }),
-        observe: workerObserver(this.#world.sim, name),
       },
     );
   }
 
-  /** Tells the coordinator of deaths, over the same network; a fast restart goes unnoticed. */
+  /** Reports crashed workers to the coordinator over the network. It misses a fast restart. */
   #watchWorkers(periodMicros: number): void {
     const { sim } = this.#world;
     for (const worker of this.#workers) {
@@ -262,7 +262,7 @@ class MapReduceRun {
     sim.after(periodMicros, () => this.#watchWorkers(periodMicros));
   }
 
-  /** The client asks how it stands, for ever: answers get lost. */
+  /** Polls the job's status until the job has ended. */
   #poll(): void {
     this.#client.send({
       to: COORDINATOR,
@@ -294,7 +294,7 @@ class MapReduceRun {
     return reduces.flatMap((task) => task.context.winner?.files ?? []);
   }
 
-  /** Gives the results their final names. What is not whole must not be seen (S25). */
+  /** Commits the output files, which must all be complete (S25). */
   #commit(results: readonly ResultFile[]): void {
     if (this.#userAction === 'commitFailed') {
       this.#news = { type: 'commitFailed', message: 'the output directory is full' };
@@ -303,12 +303,18 @@ class MapReduceRun {
     const { sim } = this.#world;
     const contents = results.map((file) => this.#files.read(file));
     const missing = contents.indexOf(undefined);
-    if (missing >= 0) sim.violate('mapreduce.S25', `${results[missing]?.path}`);
+    if (missing >= 0) {
+      const { path, bytes } = results[missing] as ResultFile;
+      sim.violate(
+        'mapreduce.S25',
+        `the client committed ${path} with less than its ${bytes} bytes`,
+      );
+    }
     this.#committed = contents.map((text) => text ?? '');
     this.#news = { type: 'committed' };
   }
 
-  /** Map output that a reduce may still want disappears, or loses its end. */
+  /** In half of the seeds, repeatedly deletes or truncates a map's output file. */
   #loseOutput(): void {
     const { sim } = this.#world;
     if (this.#random.chance(1, 2)) return;
@@ -335,7 +341,7 @@ class MapReduceRun {
     this.#restartOrphans();
   }
 
-  /** A call that was lost under faults may be a worker's last one, and fail after them. */
+  /** Restarts workers that gave up. A worker's last retry can time out after the faults stop. */
   #restartOrphans(): void {
     const { sim } = this.#world;
     for (const name of this.#workers) {
@@ -354,23 +360,23 @@ class MapReduceRun {
     return this.#worker(name)?.value === 'orphaned';
   }
 
-  /** After every step, not after every turn: what one step gave out, the next may have lost. */
+  /** Runs after every step, because the next step of the same turn could hide a violation. */
   #checkStep(before: unknown, after: unknown): void {
     if (before === after && after === this.#last) return;
     const state = after as JobSnapshot;
-    // A replica may be behind the others: what counts is the one that knows most.
-    if (knowledgeOf(state) >= knowledgeOf(this.#last)) this.#last = state;
+    // Keep the state of the most advanced replica.
+    if (progressOf(state) >= progressOf(this.#last)) this.#last = state;
     const delta = before === undefined ? undefined : checkDelta(before as JobSnapshot, state);
     const wrong = checkState(state) ?? delta;
     if (wrong !== undefined) this.#world.sim.violate('mapreduce.coordinator', wrong);
   }
 
-  /** Nobody is sent home before the output stands under its final names, or the job has failed. */
+  /** No worker may exit before the output is committed, unless the job failed or was cancelled. */
   #checkExits(): string | undefined {
     const ended = this.#last?.context.ended;
     if (this.#committed !== undefined || ended === 'failed' || ended === 'cancelled') return;
     const gone = this.#workers.find((name) => this.#worker(name)?.value === 'dismissed');
-    return gone === undefined ? undefined : `${gone} has gone home`;
+    return gone === undefined ? undefined : `${gone} exited before the output was committed`;
   }
 
   #isDone(): boolean {
@@ -405,13 +411,13 @@ class MapReduceRun {
     for (const [name, what] of Object.entries(SOMETIMES)) {
       if (now[name as keyof Tally] > 0) sim.sometimes(`mapreduce: ${what}`);
     }
-    const lives = this.#workers.filter((name) => this.#worker(name) !== undefined).length;
-    if (now.terminations > lives) sim.sometimes('mapreduce: terminate repeated');
+    const running = this.#workers.filter((name) => this.#worker(name) !== undefined).length;
+    if (now.terminations > running) sim.sometimes('mapreduce: terminate repeated');
   }
 }
 
-/** The tally only grows, and the end comes last. */
-function knowledgeOf(state: JobSnapshot | undefined): number {
+/** Returns a number that grows as a job advances, and is highest once the job has ended. */
+function progressOf(state: JobSnapshot | undefined): number {
   if (state === undefined) return -1;
   const { tally, ended } = state.context;
   const events = Object.values(tally).reduce((sum, count) => sum + count, 0);

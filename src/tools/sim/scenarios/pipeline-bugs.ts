@@ -51,7 +51,7 @@ const keepsTail = pipelineMachine.provide({
   },
 });
 
-/** The replica, with that bug. */
+/** Returns the replica actor with the named bug, or the correct actor. */
 export function definitionWith(bug: string | undefined): typeof replicaActor {
   switch (bug) {
     case 'counts-early':

@@ -32,7 +32,7 @@ export class ProposingClient {
     this.#endpoint = sim.endpoint(name, (input) => this.#receive(input));
   }
 
-  /** What a replica answers when it has applied an operation at that index. */
+  /** Encodes a replica's reply for an operation that it applied at `index`. */
   static answer(index: number): Uint8Array {
     return encode([index]);
   }
@@ -45,7 +45,7 @@ export class ProposingClient {
     this.#propose();
   }
 
-  /** Stops when so many more operations are acknowledged. */
+  /** Stops after `count` more operations are acknowledged. */
   finishAfter(count: number): void {
     this.#goal = this.#doneCount + count;
   }
@@ -54,7 +54,7 @@ export class ProposingClient {
     return `${this.#name} had ${this.#doneCount} of ${this.#goal} answers`;
   }
 
-  /** The same operation again gets a new entry: the log does not tell repetitions apart. */
+  /** A retry gets a new entry, because the log does not deduplicate operations. */
   #propose(): void {
     this.#endpoint.send({
       to: this.#leader,

@@ -17,12 +17,12 @@ export class DurableLog {
     this.#records = records;
   }
 
-  /** The operation at that index; undefined when the log ends before. */
+  /** Returns the operation at the index, or undefined if the log is shorter. */
   at(index: number): string | undefined {
     return this.#values[index];
   }
 
-  /** Reads what is new on the disk. Whether entries were cut off. */
+  /** Reads the new records on the disk. Returns true if they truncated the log. */
   read(): boolean {
     const records = this.#records();
     let isCut = false;

@@ -4,7 +4,6 @@
  * leader, so the leader is never lost permanently.
  */
 
-import type { Observation } from '../../../../actors/actor.js';
 import { LogCache } from '../../../../actors/log-cache.js';
 import type {
   ReplicaInput,
@@ -17,7 +16,6 @@ import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import { BUGS, definitionWith } from './pipeline-bugs.js';
 import { ProposingClient } from './pipeline-client.js';
 import { DurableLog, textOf } from './pipeline-logs.js';
-import { checkPipelineStep } from './pipeline-steps.js';
 
 const SECOND: Micros = 1_000_000;
 const HEARTBEAT_MICROS: Micros = 100_000;
@@ -38,12 +36,12 @@ class PipelineRun {
   readonly #replicas: readonly Address[];
   readonly #leader: Address;
   readonly #clients: readonly ProposingClient[];
-  /** The entries in the memory of each replica's present life. */
+  /** The in-memory log of each replica's current incarnation. */
   readonly #logs = new Map<Address, LogCache>();
   readonly #disks: readonly DurableLog[];
-  /** What was applied, by anybody, at each index; `[0]` is not used. */
+  /** The operation that was applied at each index, starting at 1. */
   readonly #applied: string[] = [''];
-  /** What was last seen of each replica. */
+  /** Each replica's state at the previous check. */
   readonly #seen = new Map<Address, PipelineContext>();
   #lost: readonly Address[] = [];
 
@@ -72,11 +70,7 @@ class PipelineRun {
         replicas: this.#replicas,
         heartbeatMicros: HEARTBEAT_MICROS,
       };
-      const observe = (step: Observation): void => {
-        const wrong = checkPipelineStep(step);
-        if (wrong !== undefined) sim.violate('pipeline.step', `${id} ${wrong}`);
-      };
-      sim.spawn(id, { definition, ports: () => this.#ports(id) }, { input, observe });
+      sim.spawn(id, { definition, ports: () => this.#ports(id) }, { input });
     }
     sim.invariant('pipeline.majority', () => this.#checkDisks());
     sim.invariant('pipeline.matching', () => this.#checkLogs());
@@ -112,14 +106,17 @@ class PipelineRun {
     return { log, waiters: new Map<number, Waiter>(), stateMachine };
   }
 
-  /** An index is applied with one value, whoever applies it, in whichever life. */
+  /** All replicas must apply the same value at an index, even across restarts. */
   #apply(name: Address, index: number, entry: Uint8Array): Uint8Array {
     const value = textOf(entry);
     const before = this.#applied[index];
     if (before === undefined && index !== this.#applied.length) {
-      this.#world.sim.violate('pipeline.order', `${name} applied ${index} before the ones below`);
+      this.#world.sim.violate(
+        'pipeline.order',
+        `${name} applied entry ${index} when entry ${this.#applied.length} was next`,
+      );
     } else if (before !== undefined && before !== value) {
-      const detail = `${name} applied '${value}' at ${index}, where '${before}' was applied`;
+      const detail = `${name} applied '${value}' as entry ${index}, but '${before}' was committed`;
       this.#world.sim.violate('pipeline.one-value', detail);
     }
     this.#applied[index] = value;
@@ -128,11 +125,12 @@ class PipelineRun {
 
   #acknowledged(index: number, value: string): void {
     if (this.#applied[index] === value) return;
-    const detail = `'${value}' was acknowledged at ${index}, which has '${this.#applied[index]}'`;
+    const actual = `that entry holds '${this.#applied[index]}'`;
+    const detail = `${this.#leader} acknowledged '${value}' as entry ${index}, but ${actual}`;
     this.#world.sim.violate('pipeline.acknowledged', detail);
   }
 
-  /** What is committed is on the disks of a majority, and stays on the leader's. */
+  /** Every committed entry must be on the disks of a majority. */
   #checkDisks(): string | undefined {
     for (const disk of this.#disks) {
       const cut = disk.read();
@@ -149,12 +147,15 @@ class PipelineRun {
   }
 
   #checkCommit(name: Address, before: number, commitIndex: number): string | undefined {
-    if (commitIndex >= this.#applied.length) return `${name} committed ${commitIndex}, has less`;
+    if (commitIndex >= this.#applied.length) {
+      return `${name} committed ${commitIndex} entries, but applied ${this.#applied.length - 1}`;
+    }
     for (let index = before + 1; index <= commitIndex; index++) {
       const value = this.#applied[index] as string;
       const holders = this.#disks.filter((disk) => disk.at(index) === value).length;
       if (2 * holders <= this.#replicas.length) {
-        return `${name} committed ${index}, which ${holders} disks have`;
+        const disks = `${holders} of ${this.#replicas.length} disks`;
+        return `${name} committed entry ${index}, but only ${disks} had it`;
       }
     }
     return undefined;
@@ -182,7 +183,7 @@ class PipelineRun {
   #checkPrefix(name: Address, from: number, lastIndex: number): string | undefined {
     const leader = this.#logs.get(this.#leader) as LogCache;
     if (lastIndex > leader.lastIndex) {
-      return `${name} has ${lastIndex} entries, the leader ${leader.lastIndex}`;
+      return `${name} has ${lastIndex} entries, but its leader has only ${leader.lastIndex}`;
     }
     const entries: string[] = [];
     leader.forEach(from + 1, lastIndex, (_, entry) => entries.push(textOf(entry)));
@@ -190,7 +191,8 @@ class PipelineRun {
     this.#logs.get(name)?.forEach(from + 1, lastIndex, (index, entry) => {
       const expected = entries[index - from - 1];
       const value = textOf(entry);
-      if (value !== expected) wrong ??= `${name} has '${value}' at ${index}, not '${expected}'`;
+      if (value === expected) return;
+      wrong ??= `${name} has '${value}' as entry ${index}, but its leader has '${expected}'`;
     });
     return wrong;
   }

@@ -7,6 +7,10 @@ import type { Scenario } from '../scenario.js';
 /** The reason why each bug was retired. Only a bug that cannot harm a user belongs here. */
 export const RETIRED_BUGS: Readonly<Record<string, string>> = {
   // Raft.
+  'timer-for-each-heartbeat': 'it only sets a timer more often, with the same deadline',
+  'S45-nobody-in-reserve': 'it only turns thrifty replication off, which is a supported setting',
+  'B19-probe-waits-for-a-beat': 'the follower still catches up, one heartbeat later per probe',
+  'B9-looks-from-the-start': 'the leader only resends data that the follower already has',
 
   // Stores.
 };
@@ -14,7 +18,7 @@ export const RETIRED_BUGS: Readonly<Record<string, string>> = {
 /** `drills` ran all component fuzzers, and a name such as `drills/node` ran one of them. */
 const FUZZERS =
   'charts node mailbox records snapshots pipeline job worker tables sessions slices single ' +
-  'controller group copy move mover load client';
+  'controller group copy move mover load client clocks service traffic';
 
 export const RETIRED_SCENARIOS: readonly Scenario[] = [
   'drills',

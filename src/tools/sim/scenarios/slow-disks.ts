@@ -13,11 +13,11 @@ import { withReserve } from './raft/reserve.js';
 
 const MILLI = 1000;
 const SYNC_MICROS = [300 * MILLI, 2000 * MILLI] as const;
-/** What a sync takes more now and then. */
+/** The mean random delay that is added to each sync. */
 const SPREAD_MICROS = 50 * MILLI;
-/** A client that asks again before disks can have answered only gives them more to write. */
+/** The clients' timeout. Retrying before the disks can finish would only add writes. */
 const TIMEOUT_MICROS = 10_000 * MILLI;
-/** The scenario's own time is for quick disks. */
+/** The factor for the scenario's recovery time limit, which assumes fast disks. */
 const LONGER = 10;
 
 function onSlowDisks(scenario: Scenario): Scenario {
@@ -43,7 +43,7 @@ function onSlowDisks(scenario: Scenario): Scenario {
   };
 }
 
-/** All alike in half of the seeds; else each disk has a speed of its own. */
+/** In half of the seeds all disks have the same speed. Otherwise each has its own. */
 function slowDisks({ sim }: World, actors: readonly string[]): () => void {
   const random = sim.stream('slow-disks');
   const common = random.uniform(...SYNC_MICROS);
@@ -58,7 +58,7 @@ function slowDisks({ sim }: World, actors: readonly string[]): () => void {
   };
 }
 
-/** A window of one entry is one entry a sync: what came under faults would take hours. */
+/** With a window of one entry per sync, catching up after the faults would take hours. */
 const WIDE = {
   windowEntries: DEFAULT_OPTIONS.windowEntries,
   windowBytes: DEFAULT_OPTIONS.windowBytes,

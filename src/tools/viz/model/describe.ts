@@ -97,7 +97,7 @@ export function eventText(event: TraceEvent): string {
   }
 }
 
-/** The invariant's name followed by the details: `prompt commits: it committed 2, …`. */
+/** The invariant's name followed by the details: `leader completeness: n1 committed 2, …`. */
 export function violationText(event: Extract<TraceEvent, { type: 'violation' }>): string {
   return `${invariantName(event.invariant)}: ${event.detail}`;
 }

@@ -20,7 +20,7 @@ interface PlacedEntry {
 export interface Broken {
   /** The position just after the violation event. */
   readonly position: number;
-  /** The invariant's name, such as `prompt commits`. */
+  /** The invariant's name, such as `leader completeness`. */
   readonly name: string;
   /** The rule that the invariant states. */
   readonly rule: string;

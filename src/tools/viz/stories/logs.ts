@@ -153,8 +153,8 @@ export const figure8Broken: Story = {
         'a violation at once, because the entry is not from term 4: n5 could still be elected ' +
         'and overwrite it.',
       act: [{ type: 'cut', from: 'n1', to: 'n3' }],
-      until: [violation('S37')],
-      claims: [committed('n1', 2), violation('S37')],
+      until: [violation('S4')],
+      claims: [committed('n1', 2), violation('S4')],
     },
   ],
 };

@@ -86,7 +86,6 @@ class KvRun {
       names: this.#names,
       initial,
       stateIn,
-      beginTogether: this.#beginTogether,
     });
     this.#kv = new KvChecker(world.sim, rsm);
     world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));

@@ -11,22 +11,22 @@ import {
 } from '../../../../../machines/raft/configuration.js';
 import { type RaftSnapshot, roleOf } from '../../../../../machines/raft/invariants.js';
 import { effectiveConfiguration, termAt } from '../../../../../machines/raft/log-metadata.js';
+import { progressOf } from '../../../../../machines/raft/replication.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import { MICROS_PER_TICK } from '../../../../runtime/storage/sync-meter.js';
 import type { Simulation } from '../../simulation.js';
 import { Configurations } from './configuration-steps.js';
+import { Contacts } from './contacts.js';
 import {
   type DurableEntry,
   DurableView,
   type DurableWatcher,
   type StoredSnapshot,
 } from './durable-view.js';
-import { RareStates } from './rare-states.js';
+import { countRareStates } from './rare-states.js';
 import { SentMessages } from './sent-messages.js';
 import { foldEntry, hashBytes } from './state-hash.js';
 import { checkStep, Leases } from './step-checks.js';
-import { StepChecker } from './steps/checker.js';
-import { progressIn } from './steps/step.js';
 import type { Step } from './targeted-faults.js';
 import type { LedgerEntry, Watched } from './watched.js';
 
@@ -34,27 +34,27 @@ export type { LedgerEntry, Watched } from './watched.js';
 
 export interface RaftCheckerOptions {
   readonly names: readonly string[];
-  /** The members of the beginning. */
+  /** The initial members. */
   readonly initial: Configuration;
-  /** The state that a snapshot holds, as `applied` folds it; without it that is not checked. */
+  /** Extracts the state hash from a snapshot. Without it, snapshot contents are not checked. */
   readonly stateIn?: (bytes: Uint8Array) => number;
-  /** See `RaftSpawnInput`; default false. */
-  readonly beginTogether?: boolean;
 }
 
-type Entry = Pick<DurableEntry, 'term' | 'hash'> & { readonly prevTerm: number | undefined };
+type Entry = DurableEntry & { readonly node: string; readonly prevTerm: number | undefined };
 
 export class RaftChecker implements DurableWatcher {
   readonly sim: Simulation;
   readonly nodes = new Map<string, Watched>();
-  readonly rare: RareStates;
+  readonly #contacts: Contacts;
   readonly #stateIn: RaftCheckerOptions['stateIn'];
   readonly #sent: SentMessages;
   readonly #leases: Leases;
   readonly #configurations: Configurations;
-  /** By index; no holes from 1 to `committed`. */
-  readonly #ledger: LedgerEntry[] = [{ term: 0, hash: 0, state: 0, committedIn: 0 }];
-  /** What stands at an index in a term, wherever it was seen first (S3). */
+  /** The committed entries by index, from 1 to `committed`. */
+  readonly #ledger: LedgerEntry[] = [
+    { term: 0, hash: 0, state: 0, committedIn: 0, committedBy: '' },
+  ];
+  /** For each index, the first entry of each term that reached a disk (S3). */
   readonly #entries: Entry[][] = [];
   readonly #leaders = new Map<number, string>();
   /** Nodes that this event has changed. */
@@ -62,14 +62,11 @@ export class RaftChecker implements DurableWatcher {
   readonly #dropped: (() => void)[] = [];
   #wrong: string | undefined;
 
-  constructor(
-    sim: Simulation,
-    { names, initial, stateIn, beginTogether = false }: RaftCheckerOptions,
-  ) {
+  constructor(sim: Simulation, { names, initial, stateIn }: RaftCheckerOptions) {
     this.sim = sim;
     this.#stateIn = stateIn;
-    this.rare = new RareStates(sim, this);
-    this.#sent = new SentMessages(this);
+    this.#contacts = new Contacts(this);
+    this.#sent = new SentMessages(this, this.#contacts);
     this.#leases = new Leases(this);
     this.#configurations = new Configurations(initial);
     for (const name of names) {
@@ -77,7 +74,6 @@ export class RaftChecker implements DurableWatcher {
       this.nodes.set(name, {
         name,
         view,
-        judge: new StepChecker(view, beginTogether),
         incarnation: 0,
         snapshot: undefined,
         before: undefined,
@@ -89,24 +85,26 @@ export class RaftChecker implements DurableWatcher {
     sim.invariant('raft', () => this.#check());
   }
 
-  /** What a node must be spawned with: the oracle sees its steps, and then somebody else may. */
+  /**
+   * Returns the `observe` option for spawning a node. `then` runs after the checks of each step.
+   */
   observerOf(name: string, then?: (step: Step) => void): (observation: Observation) => void {
     const node = this.of(name);
     return (observation) => {
       const { before, event, after } = observation;
       const step = { name, before, event, after } as Step;
-      this.#stepped(node, step, observation);
+      this.#stepped(node, step);
       then?.(step);
     };
   }
 
-  /** Looks at the disk of a node that has just been spawned. */
+  /** Starts watching the disk of a node that has just been spawned. */
   watchDisk(name: string): void {
     const { view } = this.of(name);
     this.sim.disk(name).watch((record) => view.take(record, this));
   }
 
-  /** The highest index that anybody has committed. */
+  /** The highest index that any node has committed. */
   get committed(): number {
     return this.#ledger.length - 1;
   }
@@ -126,7 +124,7 @@ export class RaftChecker implements DurableWatcher {
     return node;
   }
 
-  /** Undefined when it is dead. */
+  /** Returns the node's machine state, or undefined if the node is down. */
   snapshotOf(name: string): RaftSnapshot | undefined {
     return this.sim.state<RaftSnapshot>(name);
   }
@@ -135,12 +133,12 @@ export class RaftChecker implements DurableWatcher {
     return this.snapshotOf(name)?.context;
   }
 
-  /** Whether it is a member, by what is committed. */
-  isMember(name: string): boolean {
-    return this.#configurations.isMember(name);
+  /** Whether these have been the voters of a committed configuration. */
+  hasCommittedVoters(voters: readonly string[]): boolean {
+    return this.#configurations.hasCommitted(voters);
   }
 
-  /** Who leads that term, or has led it. */
+  /** Returns the node that won the term. */
   leaderOf(term: number): string | undefined {
     return this.#leaders.get(term);
   }
@@ -150,32 +148,29 @@ export class RaftChecker implements DurableWatcher {
     this.#sent.readAsked(client, correlation);
   }
 
-  /** The first is what the failure line shows. */
-  fail(invariant: string, detail: string): void {
-    this.#wrong ??= `${invariant}: ${detail}`;
+  /** Reports a violation, whose message is the joined `phrases`. Only the first one is kept. */
+  fail(invariant: string, ...phrases: readonly string[]): void {
+    this.#wrong ??= `${invariant}: ${phrases.join(' ')}`;
   }
 
   // ---- steps
 
   /** A node's machine has taken a step, and is about to perform its effects. */
-  #stepped(node: Watched, step: Step, observation: Observation): void {
+  #stepped(node: Watched, step: Step): void {
     const { before, after } = step;
     if (before === undefined) {
-      this.rare.ended(node);
       this.#incarnationOf(step.name, this.sim.actor(step.name).incarnation);
     }
     node.before = before;
     node.snapshot = after;
     if (this.#touched.at(-1) !== node) this.#touched.push(node);
-    const wrong =
-      checkStep(step, node.view) ??
-      this.#configurations.check(before?.context, after.context) ??
-      node.judge.judge(observation);
-    if (wrong !== undefined) this.#wrong ??= `${wrong} (${step.name})`;
+    this.#wrong ??=
+      checkStep(step, node.view) ?? this.#configurations.check(before?.context, after.context);
     if (roleOf(after) === 'leader') this.#checkLeader(after.context, before);
     if (step.event.type === 'persisted') this.#checkDiskLatency(after.context);
     this.#leases.stepped(step);
-    this.rare.stepped(step);
+    this.#contacts.observe(step);
+    countRareStates(this.sim, step);
   }
 
   /** A node stretches its timeouts only as far as the true latency of its disk justifies. */
@@ -183,8 +178,8 @@ export class RaftChecker implements DurableWatcher {
     if (slowDisk === null) return;
     const { longestMicros } = this.sim.disk(id).timer;
     if (slowDisk.syncMicros <= 2 * longestMicros + MICROS_PER_TICK) return;
-    const truth = `its slowest took ${longestMicros} µs`;
-    this.sim.violate('disk.latency', `${id} expects syncs of ${slowDisk.syncMicros} µs; ${truth}`);
+    const truth = `but its slowest sync took ${longestMicros} µs`;
+    this.sim.violate('disk.latency', `${id} expects syncs of ${slowDisk.syncMicros} µs, ${truth}`);
   }
 
   #checkLeader(context: RaftContext, before: RaftSnapshot | undefined): void {
@@ -198,30 +193,38 @@ export class RaftChecker implements DurableWatcher {
       if (previous?.progress[at++] === entry) continue;
       const peer = entry[0];
       const { matchIndex } = entry[1];
-      const was = before && progressIn(before.context, peer)?.matchIndex;
+      const was = previous && progressOf(previous, peer)?.matchIndex;
       if (matchIndex === 0 || matchIndex === was) continue;
       const view = this.nodes.get(peer)?.view;
-      // One that has gone on to a later term may have lost it again: then it counts no more.
+      // The leader of a later term may have replaced the follower's entry.
       if (view === undefined || view.currentTerm > currentTerm) continue;
       if (matchIndex <= view.snapshotIndex) continue;
       const term = termAt(log, matchIndex);
       if (term !== undefined && view.termAt(matchIndex) !== term) {
-        this.fail('S27', `${id} takes it that ${peer} has ${matchIndex} of term ${term}`);
+        this.fail(
+          'S27',
+          `leader ${id} counts ${peer} as having entry ${matchIndex} of term ${term},`,
+          `but ${view.describe(matchIndex)}`,
+        );
       }
     }
   }
 
-  /** S1, S4 and S29 of a new leader. */
+  /** A new leader needs a quorum of votes (S1), all committed entries (S4) and no rival lease. */
   #checkNewLeader(context: RaftContext): void {
     const { currentTerm, id, log } = context;
     this.noteLeader(currentTerm, id);
     const votes = (name: string) => this.#sent.hasVoted(name, currentTerm, id);
     if (!isQuorum(effectiveConfiguration(log), votes)) {
-      const from = votersOf(effectiveConfiguration(log)).filter(votes);
-      this.fail('S1', `${id} leads term ${currentTerm} with the votes of [${from}] only`);
+      const voters = votersOf(effectiveConfiguration(log));
+      this.fail(
+        'S1',
+        `${id} became leader of term ${currentTerm} with votes from [${voters.filter(votes)}],`,
+        `which is not a majority of [${voters}]`,
+      );
     }
     const last = this.#ledger[this.committed] as LedgerEntry;
-    if (last.committedIn < currentTerm) this.#checkHas(context, this.committed, last.term);
+    if (last.committedIn < currentTerm) this.#checkHas(context, this.committed, last);
     this.#leases.elected(context);
   }
 
@@ -229,15 +232,15 @@ export class RaftChecker implements DurableWatcher {
     const before = this.#leaders.get(term);
     if (before === undefined) {
       this.#leaders.set(term, name);
-      this.rare.elected(term);
+      if (term > 1 && !this.#leaders.has(term - 1)) this.sim.sometimes('raft: vote split');
     } else if (before !== name) {
-      this.fail('S1', `${before} and ${name} both lead term ${term}`);
+      this.fail('S1', `${name} became leader of term ${term}, which ${before} had already won`);
     }
   }
 
-  // ---- what the services report
+  // ---- state machines
 
-  /** A life applies an entry (S5, S11, S19). */
+  /** Checks an entry that a node applies (S5, S11). */
   applied(
     name: string,
     incarnation: number,
@@ -246,7 +249,7 @@ export class RaftChecker implements DurableWatcher {
     const node = this.#incarnationOf(name, incarnation);
     const { index, term, command } = entry;
     if (index !== node.applied + 1) {
-      this.fail('S11', `${name} applied ${index} after ${node.applied}`);
+      this.fail('S11', `${name} applied entry ${index} when entry ${node.applied + 1} was next`);
     }
     node.applied = index;
     node.state = foldEntry(node.state, index, command);
@@ -254,21 +257,40 @@ export class RaftChecker implements DurableWatcher {
     if (known === undefined) {
       const hash = command === null ? 0 : hashBytes(command);
       const committedIn = node.snapshot?.context.currentTerm ?? 0;
-      this.#commit(node, index, { term, hash, state: node.state, committedIn });
+      this.#commit(node, index, { term, hash, state: node.state, committedIn, committedBy: name });
     } else if (known.term !== term || known.state !== node.state) {
-      this.fail('S5', `${name} applied another entry at ${index} than was committed`);
+      this.fail(
+        'S5',
+        `${name} applied entry ${index} of term ${term},`,
+        `but ${known.committedBy} had committed a different entry ${index}, of term ${known.term}`,
+      );
     }
   }
 
-  /** A life takes a snapshot's state, or begins with it (S18). */
+  /** Checks a snapshot that a node restores, at startup or from the leader (S18). */
   restored(name: string, incarnation: number, index: number, state: number): void {
     const node = this.#incarnationOf(name, incarnation);
-    if (index < node.applied) this.fail('S11', `${name} went from ${node.applied} to ${index}`);
-    if (this.#ledger[index]?.state !== state) {
-      this.fail('S18', `the snapshot at ${index} that ${name} restored is another state`);
+    if (index < node.applied) {
+      this.fail(
+        'S11',
+        `${name} restored a snapshot at index ${index} after it had applied entry ${node.applied}`,
+      );
     }
+    this.#checkSnapshotState(`${name} restored`, index, state);
     node.applied = index;
     node.state = state;
+  }
+
+  #checkSnapshotState(action: string, index: number, state: number): void {
+    const expected = this.#ledger[index]?.state;
+    if (state === expected) return;
+    const content = Number.isNaN(state) ? 'chunks of different snapshots' : `the state ${state}`;
+    const other = this.#ledger.findIndex((it) => it.state === state);
+    this.fail(
+      'S18',
+      `${action} a snapshot for index ${index} that holds`,
+      other < 0 ? `${content} instead of the state ${expected}` : `the state after entry ${other}`,
+    );
   }
 
   #incarnationOf(name: string, incarnation: number): Watched {
@@ -282,42 +304,47 @@ export class RaftChecker implements DurableWatcher {
   }
 
   #commit(node: Watched, index: number, entry: LedgerEntry): void {
-    if (index !== this.#ledger.length) this.fail('S5', `${node.name} left out ${index - 1}`);
-    else this.#ledger.push(entry);
+    const next = this.#ledger.length;
+    if (index === next) this.#ledger.push(entry);
+    else this.fail('S5', `${node.name} committed entry ${index} when entry ${next} was next`);
     this.#checkQuorumHolds(node, index, entry.term);
     this.#checkLeadersHave(index, entry);
     this.#checkNoRivalCanWin(node.name, index, entry.term);
     this.#configurations.committed(index, entry.term);
   }
 
-  /** Some quorum has it on disk, by the disks themselves (S6). */
+  /** A committed entry must be on the disks of a quorum (S6). */
   #checkQuorumHolds({ name, snapshot, before }: Watched, index: number, term: number): void {
     const holds = (id: string) => this.nodes.get(id)?.view.holds(index, term) === true;
-    // The step may have appended the next configuration: the commit was by the one before it.
+    // The step may have committed under one configuration and then appended the next.
     for (const it of [before, snapshot]) {
       if (it !== undefined && isQuorum(effectiveConfiguration(it.context.log), holds)) return;
     }
-    const who = [...this.nodes.keys()].filter(holds);
-    this.fail('S6', `${name} committed ${index} of term ${term}; only [${who}] have it on disk`);
+    const holders = [...this.nodes.keys()].filter(holds);
+    this.fail(
+      'S6',
+      `${name} committed entry ${index} of term ${term},`,
+      `but only [${holders}] had it on disk, which is not a majority`,
+    );
   }
 
-  /** Leaders of later terms have what is committed (S4). */
-  #checkLeadersHave(index: number, { term, committedIn }: LedgerEntry): void {
+  /** The leaders of later terms must have a committed entry (S4). */
+  #checkLeadersHave(index: number, entry: LedgerEntry): void {
     for (const name of this.nodes.keys()) {
       const context = this.contextOf(name);
       if (context == null || context.leader === null) continue;
-      if (context.currentTerm > committedIn) this.#checkHas(context, index, term);
+      if (context.currentTerm > entry.committedIn) this.#checkHas(context, index, entry);
     }
   }
 
-  #checkHas({ id, log, currentTerm }: RaftContext, index: number, term: number): void {
-    if (index <= log.snapshot.index || termAt(log, index) === term) return;
-    this.fail('S4', `${id} leads term ${currentTerm} without entry ${index} of term ${term}`);
+  #checkHas({ id, log, currentTerm }: RaftContext, index: number, entry: LedgerEntry): void {
+    if (index <= log.snapshot.index || termAt(log, index) === entry.term) return;
+    this.fail('S4', `${id} leads term ${currentTerm} without ${describeCommitted(index, entry)}`);
   }
 
   /**
-   * Nor could anybody win an election without it: that is what it means to be committed, and what
-   * Figure 8 loses (S4). Told from the disks, while the members are those of the beginning.
+   * A node that lacks a committed entry must be unable to win an election (S4; Raft Figure 8). This
+   * check compares the disks, and runs only while the voters have never changed.
    */
   #checkNoRivalCanWin(name: string, index: number, term: number): void {
     const voters = this.#configurations.onlyVoters();
@@ -332,11 +359,16 @@ export class RaftChecker implements DurableWatcher {
         if (lastTerm > own || (lastTerm === own && lastIndex >= other.lastIndex)) votes++;
       }
       if (votes <= views.length / 2) continue;
-      this.fail('S4', `${name} committed ${index} of term ${term}; ${view.node} can win without`);
+      this.fail(
+        'S4',
+        `${name} committed entry ${index} of term ${term}`,
+        `in term ${this.#ledger[index]?.committedIn}, but ${view.node}, whose log ends in term`,
+        `${lastTerm}, can still be elected and overwrite it`,
+      );
     }
   }
 
-  // ---- what reaches a disk
+  // ---- disks
 
   stored(node: string, index: number, entry: DurableEntry, prevTerm: number | undefined): void {
     let terms = this.#entries[index];
@@ -346,66 +378,90 @@ export class RaftChecker implements DurableWatcher {
     }
     const known = terms.find(({ term }) => term === entry.term);
     if (known === undefined) {
-      terms.push({ term: entry.term, hash: entry.hash, prevTerm });
+      terms.push({ node, term: entry.term, hash: entry.hash, prevTerm });
       return;
     }
     const isOther =
       known.prevTerm !== undefined && prevTerm !== undefined && known.prevTerm !== prevTerm;
     if (known.hash !== entry.hash || isOther) {
-      this.fail('S3', `${node} has another entry ${index} of term ${entry.term} than others`);
+      const difference = isOther
+        ? `after entries of different terms, ${prevTerm} and ${known.prevTerm}`
+        : 'with different commands';
+      this.fail(
+        'S3',
+        `${node} and ${known.node} stored entry ${index} of term ${entry.term}`,
+        difference,
+      );
     }
   }
 
-  /** Judged after the event: a snapshot's tail is written anew, behind it (S6b). */
+  /** Checks S6b after the event, because a snapshot may rewrite the entries that follow it. */
   dropped(name: string, index: number, { term }: DurableEntry): void {
-    this.rare.dropped(index, term);
+    this.sim.sometimes('raft: entry replaced on disk');
     const { view } = this.of(name);
     const diskTerm = view.currentTerm;
     this.#dropped.push(() => {
       const entry = this.#ledger[index];
-      // Who has not heard of that term may obey a leader of before, who did not have the entry.
+      // A node in an earlier term may follow an earlier leader, which never had the entry.
       if (entry?.term !== term || diskTerm < entry.committedIn || view.holds(index, term)) return;
-      this.fail('S6b', `${name} dropped the committed entry ${index} of term ${term}`);
+      const verb = view.termAt(index) === undefined ? 'deleted' : 'overwrote';
+      this.fail('S6b', `${name} ${verb} ${describeCommitted(index, entry)}`);
     });
   }
 
   hardState(name: string, term: number, votedFor: string | null, before: DurableView): void {
     if (term < before.currentTerm) {
-      this.fail('S7', `${name} wrote term ${term} after ${before.currentTerm}`);
+      this.fail('S7', `${name} wrote term ${term} to its disk after term ${before.currentTerm}`);
     }
     const isChanged = before.votedFor !== null && before.votedFor !== votedFor;
     if (term === before.currentTerm && isChanged) {
-      this.fail('S8', `${name} wrote another vote in term ${term}`);
+      this.fail(
+        'S8',
+        `${name} changed its stored vote in term ${term}`,
+        `from ${before.votedFor} to ${votedFor ?? 'no vote'}`,
+      );
     }
     if (term > before.currentTerm) this.#sent.entersTerm(name, term);
   }
 
   snapshot(name: string, { index, term, members, bytes }: StoredSnapshot): void {
     const known = this.#ledger[index];
-    if (known?.term !== term) this.fail('S18', `${name} wrote a snapshot at ${index}, uncommitted`);
-    else if (bytes !== undefined && (this.#stateIn?.(bytes) ?? known.state) !== known.state) {
-      this.fail('S18', `${name} wrote a snapshot at ${index} of another state`);
+    if (known?.term !== term) {
+      const actual = known === undefined ? 'is not committed' : `is from term ${known.term}`;
+      this.fail(
+        'S18',
+        `${name} saved a snapshot up to entry ${index} of term ${term}, but that entry ${actual}`,
+      );
+    } else if (bytes !== undefined && this.#stateIn !== undefined) {
+      this.#checkSnapshotState(`${name} saved`, index, this.#stateIn(bytes));
     }
     const wrong = this.#configurations.checkSnapshot(index, members);
-    if (wrong !== undefined) this.fail('S17', `${name}: ${wrong}`);
+    if (wrong !== undefined) this.fail('S17', name, wrong);
   }
 
   // ---- after every event
 
   #check(): undefined {
-    // After most events of a system with several groups.
+    // In a system with several groups, most events do not affect this one.
     if (this.#touched.length + this.#dropped.length === 0 && this.#wrong === undefined) return;
     while (this.#touched.length > 0) {
       const { name, applied, service } = this.#touched.pop() as Watched;
       const context = this.contextOf(name);
       if (context === undefined) continue;
-      if (service && service.ledTerm !== (context.leader === null ? 0 : context.currentTerm)) {
-        this.fail('S53', `the service of ${name} is not told of its office`);
+      const ledTerm = context.leader === null ? 0 : context.currentTerm;
+      if (service && service.ledTerm !== ledTerm) {
+        const [actual, expected] = [service.ledTerm, ledTerm].map((it) =>
+          it === 0 ? 'no term' : `term ${it}`,
+        );
+        this.fail('S53', `${name} leads ${expected}, but told its service that it leads ${actual}`);
       }
       if (context.commitIndex === applied) continue;
-      this.fail('S10', `${name} has committed ${context.commitIndex} and applied ${applied}`);
+      this.fail(
+        'S10',
+        `${name} committed up to entry ${context.commitIndex}, but applied up to entry ${applied}`,
+      );
     }
-    if (this.#dropped.length > 0) for (const judge of this.#dropped.splice(0)) judge();
+    if (this.#dropped.length > 0) for (const check of this.#dropped.splice(0)) check();
     if (this.#wrong === undefined) return undefined;
     // A violation has the name of its invariant: `raft.S6`.
     const [, id = 'S28', detail = this.#wrong] = /^([SL]\d+b?): (.*)$/s.exec(this.#wrong) ?? [];
@@ -413,4 +469,8 @@ export class RaftChecker implements DurableWatcher {
     this.sim.violate(`raft.${id}`, detail);
     return undefined;
   }
+}
+
+function describeCommitted(index: number, { committedBy, committedIn }: LedgerEntry): string {
+  return `entry ${index}, which ${committedBy} had committed in term ${committedIn}`;
 }

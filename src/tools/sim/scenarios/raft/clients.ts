@@ -30,7 +30,7 @@ interface World {
   readonly random: Prng;
 }
 
-/** A proposal that a leader took: it is done once the ledger has it there, in that term. */
+/** A proposal that a leader accepted. It succeeds if its index is committed with its term. */
 interface Admitted {
   readonly index: number;
   readonly term: number;
@@ -46,13 +46,13 @@ export class RaftClient {
   #correlation = 0;
   #leader: string | undefined;
   #isOver = false;
-  /** Requests that are out: the hash of what was proposed, 0 for reads. */
+  /** The payload hash of each pending request, by correlation id. */
   readonly #open = new Map<number, number>();
   #admitted: Admitted[] = [];
   /** Each command is its number and zeros; the network copies it. */
   #command = new DataView(new ArrayBuffer(0));
   proposals = 0;
-  /** Proposals that the ledger has where they were admitted. */
+  /** The number of proposals that succeeded. */
   done = 0;
 
   constructor(name: string, world: World, plan: LoadPlan) {
@@ -63,7 +63,7 @@ export class RaftClient {
     this.#next();
   }
 
-  /** No new operations; those that are out still end. */
+  /** Stops sending new requests. Pending requests still complete. */
   stop(): void {
     this.#isOver = true;
   }
@@ -89,7 +89,7 @@ export class RaftClient {
     const { burstMax = 1 } = this.#plan;
     this.propose();
     if (burstMax === 1 || !random.chance(1, 10)) return;
-    // All in one turn of the leader, or while it is busy with those before.
+    // The burst arrives in one turn of the leader, or while the leader writes the first entries.
     const spreadMicros = random.pick([0, 10 * MILLI] as const);
     for (let left = random.below(burstMax); left > 0; left--) {
       sim.after(random.below(spreadMicros + 1), () => this.propose());
@@ -100,7 +100,7 @@ export class RaftClient {
     if (this.#leader === undefined) this.propose();
     else if (this.#admitted.length < BULK.count) this.propose(BULK.bytes);
     else {
-      // Held up, so that they come in one turn.
+      // Pause the leader, so that it receives all proposals in one turn.
       const { sim } = this.#world;
       const leader = this.#leader;
       sim.pause(leader);
@@ -110,7 +110,7 @@ export class RaftClient {
     }
   }
 
-  /** One proposal at the node that is taken for the leader. */
+  /** Sends one proposal to the presumed leader. */
   propose(size = 8 + this.#world.random.below(this.#plan.commandBytes + 1)): void {
     if (size > this.#command.byteLength) this.#command = new DataView(new ArrayBuffer(size));
     const id = (this.#correlation + 1) * 16 + this.name.charCodeAt(this.name.length - 1) - 48;
@@ -126,7 +126,7 @@ export class RaftClient {
 
   #send(kind: 'raftPropose' | 'raftRead', payload: Uint8Array): void {
     const { random, nodes } = this.#world;
-    // Now and then at a node that is not the leader, or is no more.
+    // Some requests go to a random node, which may be a follower or a deposed leader.
     const isGuess = this.#leader === undefined || random.chance(1, 20);
     const to = isGuess ? random.pick(nodes) : (this.#leader as string);
     const correlation = ++this.#correlation;
@@ -150,11 +150,10 @@ export class RaftClient {
       const { index, term } = result;
       this.#leader = from;
       this.#admitted.push({ index, term, hash });
-      this.#world.checker.rare.told(index, term);
     } else this.#leader = result.leader ?? undefined;
   }
 
-  /** Looks what has become of the proposals; each is done or lost once its index is committed. */
+  /** Resolves each accepted proposal whose index is now committed. */
   settle(): void {
     const { checker } = this.#world;
     if (this.#admitted.length === 0) return;
@@ -162,9 +161,15 @@ export class RaftClient {
     for (const it of this.#admitted) {
       const entry = checker.ledgerAt(it.index);
       if (entry === undefined) waiting.push(it);
-      else if (entry.term !== it.term) checker.rare.lost();
+      else if (entry.term !== it.term) checker.sim.sometimes('raft: accepted proposal replaced');
       else if (entry.hash === it.hash) this.done++;
-      else checker.fail('S13', `${this.name} was told ${it.index}, which has another command`);
+      else {
+        checker.fail(
+          'S13',
+          `${this.name} was promised entry ${it.index} of term ${it.term} for command ${it.hash},`,
+          `but ${entry.committedBy} committed command ${entry.hash} there`,
+        );
+      }
     }
     this.#admitted = waiting;
   }
@@ -172,7 +177,7 @@ export class RaftClient {
 
 const ONE = 'n1';
 
-/** Members that cannot be, and a question. */
+/** Requests that must change nothing: a status query and invalid memberships. */
 const INVALID_REQUESTS: readonly AdminRequest[] = [
   { type: 'status' },
   { type: 'change', membership: { voters: [], learners: [ONE] } },
@@ -183,13 +188,13 @@ const INVALID_REQUESTS: readonly AdminRequest[] = [
 export class RaftOperator {
   readonly #world: World;
   readonly #plan: LoadPlan;
-  /** Groups of nodes, without each of which any members must be able to go on. */
+  /** A requested membership must keep a quorum after losing any one of these groups. */
   readonly #spared: readonly (readonly string[])[];
   readonly #endpoint: Endpoint;
   #correlation = 0;
   #isOver = false;
-  /** What was asked for, by its correlation. */
-  readonly #open = new Map<number, AdminRequest['type']>();
+  /** The pending requests, by correlation id. */
+  readonly #open = new Map<number, AdminRequest>();
 
   constructor(world: World, plan: LoadPlan, spared: readonly (readonly string[])[] = []) {
     this.#world = world;
@@ -217,7 +222,7 @@ export class RaftOperator {
     });
   }
 
-  /** One request, now. */
+  /** Sends one random request now. */
   act(): void {
     const request = this.#draw();
     if (request !== undefined) this.#ask(request);
@@ -243,7 +248,7 @@ export class RaftOperator {
     const { random, nodes, checker } = this.#world;
     const shuffled = random.shuffle(nodes);
     if (random.chance(1, 3)) {
-      // One member more or less than now, as operators do.
+      // Add or remove a single member, which is the most common change.
       const snapshot = nodes
         .map((name) => checker.snapshotOf(name))
         .find((it) => it?.context.leader);
@@ -269,7 +274,7 @@ export class RaftOperator {
     const leader = nodes.find((name) => checker.snapshotOf(name)?.context.leader);
     const to = leader === undefined || random.chance(1, 5) ? random.pick(nodes) : leader;
     const correlation = ++this.#correlation;
-    this.#open.set(correlation, request.type);
+    this.#open.set(correlation, request);
     sim.sometimes(`raft: ${request.type} asked`);
     this.#endpoint.send({
       to,
@@ -284,14 +289,22 @@ export class RaftOperator {
   #receive(input: Input): void {
     if (input.type === 'noReply') this.#open.delete(input.correlation);
     if (input.type !== 'message') return;
-    const { correlation, payload } = input.envelope;
-    const type = this.#open.get(correlation);
+    const { from, correlation, payload } = input.envelope;
+    const request = this.#open.get(correlation);
     this.#open.delete(correlation);
-    if (type === 'status') {
+    if (request?.type === 'status') {
       decodeStatus(payload);
       return;
     }
     const outcome = decodeAdminResult(payload);
     this.#world.sim.sometimes(`raft: request ${outcome.ok ? 'done' : outcome.error}`);
+    if (!outcome.ok || request?.type !== 'change') return;
+    const { checker } = this.#world;
+    const { voters } = request.membership;
+    if (checker.hasCommittedVoters(voters)) return;
+    checker.fail(
+      'S43',
+      `${from} confirmed a change to the voters [${voters}] before it was committed`,
+    );
   }
 }

@@ -16,7 +16,7 @@ import {
 } from '../../../../../machines/raft/log-metadata.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 
-/** A configuration where a leader has put it. */
+/** A configuration entry that a leader has appended. */
 interface Placed {
   readonly index: number;
   readonly term: number;
@@ -25,7 +25,7 @@ interface Placed {
 
 export class Configurations {
   readonly #initial: Configuration;
-  /** In the order of their indices; an index may come several times, with other terms. */
+  /** Sorted by index. An index can occur several times, with different terms. */
   readonly #placed: Placed[] = [];
   readonly #committed: Placed[] = [];
   #isFixed = true;
@@ -34,34 +34,35 @@ export class Configurations {
     this.#initial = initial;
   }
 
-  /** The voters, if nobody has ever tried to change them. */
+  /** Returns the voters, or undefined once a leader has started to change them. */
   onlyVoters(): readonly string[] | undefined {
     return this.#isFixed ? this.#initial.voters : undefined;
   }
 
-  /** Whether that node is a member, by what is committed. */
-  isMember(id: string): boolean {
-    const { voters, outgoing, learners } = this.#committed.at(-1)?.configuration ?? this.#initial;
-    return voters.includes(id) || outgoing.includes(id) || learners.includes(id);
+  /** Whether a committed configuration, other than a joint one, has had exactly these voters. */
+  hasCommitted(voters: readonly string[]): boolean {
+    const all = [this.#initial, ...this.#committed.map((it) => it.configuration)];
+    return all.some((it) => !isJoint(it) && it.voters.join() === voters.toSorted().join());
   }
 
-  /** An entry is committed; it may be a configuration. */
+  /** Records a committed entry, if it is a configuration. */
   committed(index: number, term: number): void {
     const placed = this.#placed.find((it) => it.index === index && it.term === term);
     if (placed !== undefined) this.#committed.push(placed);
   }
 
-  /** What is wrong with a step, or undefined. */
+  /** Returns the step's violation, or undefined. */
   check(before: RaftContext | undefined, after: RaftContext): string | undefined {
     const { log } = after;
     if (before?.log === log) return undefined;
     const isOther = before?.log.configurations !== log.configurations;
     if (isOther) {
       this.#note(before, after);
-      const wrong = checkNeighbours(after) ?? checkMoment(before, after);
+      const wrong =
+        checkNeighbours(after) ?? checkMoment(before, after) ?? checkCaughtUp(before, after);
       if (wrong !== undefined) return wrong;
     }
-    // Only a configuration, or what it may have replaced, changes what is in force.
+    // Only a new configuration or a truncation can change the effective configuration.
     const isTruncated = before !== undefined && log.lastIndex <= before.log.lastIndex;
     return isOther || isTruncated ? this.#checkInForce(after) : undefined;
   }
@@ -72,10 +73,10 @@ export class Configurations {
     const right = placed?.configuration ?? this.#initial;
     const wanted = JSON.stringify(fromConfiguration(right));
     if (members === wanted) return undefined;
-    return `the snapshot at ${index} names the members ${members}, they were ${wanted}`;
+    return `saved a snapshot at index ${index} with the members ${members} instead of ${wanted}`;
   }
 
-  /** A leader is the author of what it appends. */
+  /** Records the configurations that a leader has appended in this step. */
   #note(before: RaftContext | undefined, after: RaftContext): void {
     if (after.leader === null && before?.leader == null) return;
     for (const [index, configuration] of after.log.configurations) {
@@ -91,7 +92,7 @@ export class Configurations {
     }
   }
 
-  /** The effective one is the last in the log, or the snapshot's (D2, D4, D5). */
+  /** A node must use the last configuration in its log, or else the snapshot's (D2, D4, D5). */
   #checkInForce({ id, log }: RaftContext): string | undefined {
     const [index, configuration] = log.configurations.at(-1) as PlacedConfiguration;
     const placed = this.#placed.findLast((it) => {
@@ -100,40 +101,57 @@ export class Configurations {
     });
     if (placed === undefined) {
       if (index <= log.snapshot.index) return undefined;
-      return `S17: the configuration at ${index} that is in force in ${id} is not in its log`;
+      return `S17: ${id} still uses the configuration of entry ${index}, which its log has lost`;
     }
     const isRight =
       index === placed.index &&
       votersOf(configuration).join() === votersOf(placed.configuration).join();
     if (isRight) return undefined;
-    const wanted = `its log has one at ${placed.index}`;
-    return `S17: ${id} has the configuration at ${index} in force, ${wanted}`;
+    const wanted = `but the latest one in its log is entry ${placed.index}`;
+    return `S17: ${id} uses the configuration of entry ${index}, ${wanted}`;
   }
 }
 
-function checkNeighbours({ log: { configurations } }: RaftContext): string | undefined {
+function checkNeighbours({ id, log: { configurations } }: RaftContext): string | undefined {
   for (let at = 1; at < configurations.length; at++) {
     const [, from] = configurations[at - 1] as PlacedConfiguration;
     const [index, to] = configurations[at] as PlacedConfiguration;
     if (!meets(from, to)) {
-      return `S17: ${index}: [${votersOf(from)}] and [${votersOf(to)}] have no quorum in common`;
+      const change = `from [${votersOf(from)}] to [${votersOf(to)}] at entry ${index}`;
+      return `S17: ${id} changed the voters ${change} without a matching joint configuration`;
     }
   }
   return undefined;
 }
 
-/** Not before something of the leader's own term is committed (D1). */
+/** A leader must commit an entry of its own term before it appends a configuration (D1). */
 function checkMoment(before: RaftContext | undefined, after: RaftContext): string | undefined {
   const { leader, commitIndex, log } = after;
   if (before === undefined || leader === null || before.leader === null) return undefined;
   const isNew = configurationIndex(log) > before.log.lastIndex;
   if (!isNew || commitIndex >= leader.startIndex) return undefined;
-  return 'S17: a configuration before anything of the term was committed';
+  const change = `leader ${after.id} appended a configuration as entry ${configurationIndex(log)}`;
+  return `S17: ${change} before it had committed entry ${leader.startIndex}, the first of its term`;
 }
 
-/** Old or new alone may decide nothing that the other could undo. */
+/** A new voter must catch up first, because it would otherwise block commits (Raft §6). */
+function checkCaughtUp(before: RaftContext | undefined, after: RaftContext): string | undefined {
+  const { id, leader, log, options } = after;
+  const [index, { voters, outgoing }] = log.configurations.at(-1) as PlacedConfiguration;
+  if (before === undefined || index <= before.log.lastIndex || outgoing.length === 0) return;
+  for (const [name, { matchIndex }] of leader?.progress ?? []) {
+    const lag = index - 1 - matchIndex;
+    if (!voters.includes(name) || outgoing.includes(name) || lag <= options.catchUpEntries)
+      continue;
+    const limit = `but the limit is ${options.catchUpEntries}`;
+    return `S43: leader ${id} made ${name} a voter while its log lagged by ${lag}, ${limit}`;
+  }
+  return undefined;
+}
+
+/** Whether every quorum of `from` overlaps every quorum of `to`. */
 function meets(from: Configuration, to: Configuration): boolean {
-  // A node that joins knows nobody before the first configuration that it is sent.
+  // A joining node has no members until it receives its first configuration.
   if (from.voters.length === 0) return true;
   const same = (a: readonly string[], b: readonly string[]) => a.join() === b.join();
   if (!isJoint(from) && !isJoint(to)) return same(from.voters, to.voters);

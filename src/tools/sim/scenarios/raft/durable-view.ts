@@ -14,14 +14,14 @@ export interface DurableEntry {
   readonly hash: number;
 }
 
-/** Told of every entry that reaches a disk, and of every one that is there no more. */
+/** Receives every change to a disk's contents. */
 export interface DurableWatcher {
   stored(node: string, index: number, entry: DurableEntry, prevTerm: number | undefined): void;
-  /** The log does not have it any more, and no snapshot covers it, as far as is known yet. */
+  /** The entry was removed from the log, and no snapshot covers it yet. */
   dropped(node: string, index: number, entry: DurableEntry): void;
   /** The disk's term and vote change. */
   hardState(node: string, term: number, votedFor: string | null, before: DurableView): void;
-  /** A snapshot's last record is there; `bytes` are all of its pieces. */
+  /** The last record of a snapshot is durable. */
   snapshot(node: string, snapshot: StoredSnapshot): void;
 }
 
@@ -30,7 +30,7 @@ export interface StoredSnapshot {
   readonly term: number;
   /** The members, as JSON of the configuration's four lists. */
   readonly members: string;
-  /** Undefined when they are in a file. */
+  /** Undefined if the snapshot is in a separate file. */
   readonly bytes: Uint8Array | undefined;
 }
 
@@ -38,10 +38,10 @@ const HARD_STATE = 0;
 const ENTRIES = 1;
 const PIECE = 2;
 const MARKER = 3;
-/** Marks a snapshot that leaves the entries behind it where they are. */
+/** Marks a snapshot that does not rewrite the entries after it. */
 const LATE_MARKER = 4;
 
-/** What a marker has behind its index and term. */
+/** The fields of a snapshot marker after its index and term. */
 type Marker = [
   members: unknown,
   sizeBytes: number,
@@ -59,7 +59,7 @@ export class DurableView {
   votedFor: string | null = null;
   snapshotIndex = 0;
   snapshotTerm = 0;
-  /** The entries behind the snapshot, by index; without holes up to `lastIndex`. */
+  /** The entries after the snapshot, by index. */
   readonly #entries: (DurableEntry | undefined)[] = [];
   #lastIndex = 0;
   #pieces: Uint8Array[] = [];
@@ -76,7 +76,7 @@ export class DurableView {
     return this.termAt(this.lastIndex) ?? 0;
   }
 
-  /** Undefined when the disk does not have it; the snapshot's own index it has. */
+  /** Returns undefined if the entry is missing, or is older than the snapshot's last entry. */
   termAt(index: number): number | undefined {
     if (index === this.snapshotIndex) return this.snapshotTerm;
     return this.#entries[index]?.term;
@@ -85,6 +85,13 @@ export class DurableView {
   /** Whether the disk has this very entry, or a snapshot that covers it. */
   holds(index: number, term: number): boolean {
     return index <= this.snapshotIndex || this.#entries[index]?.term === term;
+  }
+
+  /** Describes the disk's entry at an index, for the message of a violation. */
+  describe(index: number): string {
+    const term = this.termAt(index);
+    if (term === undefined) return `the log on ${this.node}'s disk ends at entry ${this.lastIndex}`;
+    return `entry ${index} on ${this.node}'s disk is from term ${term}`;
   }
 
   /** A record has become durable. */

@@ -18,7 +18,7 @@ import { PLAIN_LINK } from '../../../../runtime/router/link-settings.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { Endpoint } from '../../simulation.js';
 import { injectedBugs } from '../injected-bugs.js';
-import { right, type RaftBugs } from './bugs/mutant.js';
+import { type RaftBugs, right } from './bugs/mutant.js';
 import { HintSource, type Tenure } from './hints.js';
 
 const MILLI = 1000;
@@ -118,9 +118,12 @@ class FailoverRun {
     if (context.leader !== null && before?.name === name) this.#leaseEnd = leaseEnd(context) ?? 0;
     if (before === undefined || before !== this.#healthy || before === this.#hints.latest) return;
     if (sim.actor(before.name).clock.now() < this.#leaseEnd) {
-      sim.violate('raft.S29', `${name} is elected while ${before.name} holds a lease`);
+      sim.violate('raft.S29', `${name} was elected while ${before.name} still held its lease`);
     } else {
-      sim.violate('raft.L2', `false hints deposed ${before.name}, the leader of ${before.term}`);
+      sim.violate(
+        'raft.L2',
+        `${name} deposed ${before.name}, the healthy leader of term ${before.term}, after a hint`,
+      );
     }
   }
 
@@ -128,7 +131,7 @@ class FailoverRun {
     const { sim, random } = this.#world;
     const leader = this.#hints.latest;
     if (leader === undefined) {
-      sim.violate('raft.L1', 'no leader was elected');
+      sim.violate('raft.L1', `no leader was elected within ${SETTLE_MICROS / MILLI} ms`);
       return;
     }
     this.#healthy = leader;
@@ -169,7 +172,11 @@ class FailoverRun {
     const leaseMicros = this.#options.leaseReads && !isCertain ? TIMINGS.electionMinMicros : 0;
     sim.after(leaseMicros + FAILOVER_MICROS, () => {
       if (this.#hints.latest === leader) {
-        sim.violate('raft.L1', `no leader has replaced ${leader.name}, despite true hints`);
+        const limit = `${(leaseMicros + FAILOVER_MICROS) / MILLI} ms`;
+        sim.violate(
+          'raft.L1',
+          `no node replaced ${leader.name} within ${limit} of the hint that it had crashed`,
+        );
       }
       sim.sometimes('raft: leader replaced after a hint');
       sim.restart(leader.name);

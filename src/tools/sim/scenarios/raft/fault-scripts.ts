@@ -1,7 +1,7 @@
 /**
- * Fault scripts: sequences of targeted faults that would rarely occur by chance. A script waits for
- * a protocol state, injects a fault, waits for the consequence and injects the next. A seed has at
- * most one script, along with the settings that the script needs (`worlds.ts`).
+ * Fault scripts: sequences of targeted faults that random timing would rarely produce. A script
+ * waits for a protocol state, injects a fault, waits for the consequence and injects the next. A
+ * seed has at most one script, along with the settings that the script needs (`worlds.ts`).
  */
 import { isJoint } from '../../../../../machines/raft/configuration.js';
 import { canCampaign } from '../../../../../machines/raft/election.js';
@@ -10,32 +10,33 @@ import { progressOf } from '../../../../../machines/raft/replication.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
 import type { Flight } from '../../wire.js';
-import { role, type Step, type Tools } from './targeted-faults.js';
+import { isElected, role, type Step, type Tools } from './targeted-faults.js';
 
-/** What only plots reach; a thousand seeds must. */
+/** The states that the scripts aim for. A batch of 1,000 seeds must reach all of them. */
 export const FAULT_SCRIPT_STATES = [
-  'called to campaign after the transfer was given up, the old leader cut off',
+  'timeoutNow arrived after an aborted transfer, with the leader isolated',
   'crash just after a snapshot replaced a tail',
-  'leader lost between two pieces of a snapshot',
-  'node lost for good while members change, another behind the log',
-  'node without a vote called to campaign',
+  'leader lost between two chunks of a snapshot',
+  'node lost during a membership change while another lags',
+  'timeoutNow reached a non-voter',
+  'two leaders in a row isolated',
 ] as const;
 
 type FaultScriptState = (typeof FAULT_SCRIPT_STATES)[number];
 
 interface ScriptTools extends Tools {
-  /** A world has come true. */
+  /** Counts a state that the script has reached. */
   reached(what: FaultScriptState): void;
-  /** No node hears it, and it hears none; clients reach it. */
+  /** Cuts the node off from all other nodes. Clients still reach it. */
   isolate(name: string): void;
   rejoin(name: string): void;
-  /** The latest call to campaign that was sent to that node comes once more. */
+  /** Redelivers the latest `timeoutNow` that was sent to the node. */
   repeatTimeoutNow(name: string): void;
-  /** So many proposals at once, for that node. */
+  /** Sends the node `count` proposals at once. */
   burst(name: string, count: number): void;
 }
 
-/** Is given every step, and asks for the next. */
+/** Each `yield` of a script returns the next step of any node. */
 type Script<T = void> = Generator<undefined, T, Step>;
 
 function* until(holds: (step: Step) => boolean): Script<Step> {
@@ -45,7 +46,7 @@ function* until(holds: (step: Step) => boolean): Script<Step> {
   }
 }
 
-/** The next step of which that holds; undefined if it takes longer than so many time-outs. */
+/** Waits for a matching step. Returns undefined after `timeouts` election timeouts. */
 function* within(
   { sim, timeoutMicros }: ScriptTools,
   timeouts: number,
@@ -59,19 +60,19 @@ function* within(
   }
 }
 
-/** What comes after must be reached, too. */
+/** Gives the cluster time to recover before the script repeats. */
 function* coolDown(tools: ScriptTools): Script {
   yield* within(tools, tools.random.uniform(5, 30), () => false);
 }
 
-/** It leads, and the others can do without it, or without one of them. */
+/** Whether the node is a leader that has committed in its term and has at least three voters. */
 function isEstablishedLeader(context: RaftContext): boolean {
   const { leader, commitIndex } = context;
   if (leader === null || commitIndex < leader.startIndex) return false;
   return configurationOf(context).voters.length > 2;
 }
 
-/** A voter hears nobody until what it needs next is compacted away. Still cut off in the end. */
+/** Isolates a voter until the leader has compacted the entries it needs, and returns its name. */
 function* leaveBehind(tools: ScriptTools): Script<string | undefined> {
   const { random, peerOf } = tools;
   const { name, after } = yield* until((it) => isEstablishedLeader(it.after.context));
@@ -90,9 +91,8 @@ function* leaveBehind(tools: ScriptTools): Script<string | undefined> {
 }
 
 /**
- * The target of a transfer sleeps until that is given up, and the old leader is cut off as the call
- * to campaign is heard: nothing tells it that somebody was elected in spite of its followers'
- * loyalty.
+ * Pauses the target of a leadership transfer until the transfer is aborted, then isolates the
+ * leader. The target wins despite leader stickiness, and the old leader does not notice.
  */
 function* lateTimeoutNow(tools: ScriptTools): Script {
   const { sim, random, timeoutMicros, later } = tools;
@@ -114,7 +114,7 @@ function* lateTimeoutNow(tools: ScriptTools): Script {
       return it.name === target && it.event.type === 'timeoutNow' && role(it.after) === 'candidate';
     });
     if (received !== undefined) {
-      tools.reached('called to campaign after the transfer was given up, the old leader cut off');
+      tools.reached('timeoutNow arrived after an aborted transfer, with the leader isolated');
     }
   }
 }
@@ -124,7 +124,7 @@ function sendsTimeoutNow({ leader, log }: RaftContext): boolean {
   return progressOf(leader, leader.transfer.target)?.matchIndex === log.lastIndex;
 }
 
-/** Who sends a snapshot is cut off, or dies, when some of its pieces have come. */
+/** Isolates or crashes a leader after it has sent only a part of a snapshot. */
 function* snapshotFromTwoLeaders(tools: ScriptTools): Script {
   const { sim, random, timeoutMicros, later } = tools;
   for (;;) {
@@ -147,15 +147,15 @@ function* snapshotFromTwoLeaders(tools: ScriptTools): Script {
       return name === behind && event.type === 'installSnapshot' && incoming?.from !== event.from;
     });
     if (next?.before?.context.incoming != null) {
-      tools.reached('leader lost between two pieces of a snapshot');
+      tools.reached('leader lost between two chunks of a snapshot');
     }
     yield* coolDown(tools);
   }
 }
 
 /**
- * A leader that is cut off takes many entries that nobody else gets. When it is back, the snapshot
- * that it is sent ends among them; and then the power fails.
+ * An isolated leader accepts many entries. When it rejoins, it receives a snapshot that conflicts
+ * with those entries, and then it loses power.
  */
 function* replacedTail(tools: ScriptTools): Script {
   const { sim, random, timeoutMicros, later } = tools;
@@ -164,7 +164,7 @@ function* replacedTail(tools: ScriptTools): Script {
     tools.isolate(name);
     tools.burst(name, random.uniform(10, 30));
     const { lastIndex } = after.context.log;
-    // The first that it hears then of the new leader is a snapshot.
+    // Wait until the new leader can only send a snapshot.
     yield* within(tools, 20, ({ after: { context } }) => {
       const { leader, log } = context;
       if (leader === null || log.firstIndex <= lastIndex + 1) return false;
@@ -191,8 +191,8 @@ function replacesTail({ before, event, after }: Step): boolean {
 }
 
 /**
- * With that loss the one that lags may be needed for each quorum, before it has the snapshot. Best
- * is one that is to become a voter, and learns the log: it will never know enough.
+ * Loses a node permanently during a membership change, so that the quorum may depend on a follower
+ * that still needs a snapshot. The preferred victim is a future voter that is catching up.
  */
 function* lossInChange(tools: ScriptTools): Script {
   const { sim, random, nodes, mayLose } = tools;
@@ -206,7 +206,7 @@ function* lossInChange(tools: ScriptTools): Script {
     const [victim] = [...joining, ...random.shuffle(nodes.filter(isSpare))];
     if (changes !== undefined && victim !== undefined && tools.losePermanently(victim)) {
       sim.after(random.below(3000), () => sim.kill(victim));
-      tools.reached('node lost for good while members change, another behind the log');
+      tools.reached('node lost during a membership change while another lags');
     }
     tools.rejoin(behind);
   }
@@ -217,13 +217,13 @@ function isChanging(context: RaftContext): boolean {
   return leader !== null && (leader.change !== null || isJoint(configurationOf(context)));
 }
 
-/** Who learns the log, to become a voter. */
+/** Returns the nodes that are catching up in order to become voters. */
 function newcomers(context: RaftContext): readonly string[] {
   const { voters = [] } = context.leader?.change?.membership ?? {};
   return voters.filter((id) => !configurationOf(context).voters.includes(id));
 }
 
-/** The target dies before it is called, and comes back when the leader has given it up. */
+/** Crashes the target of a transfer, and restarts it after the leader has aborted the transfer. */
 function* crashTransferTarget(tools: ScriptTools, { name, after }: Step): Script<string> {
   const target = after.context.leader?.transfer?.target ?? '';
   tools.sim.after(0, () => tools.sim.kill(target));
@@ -234,7 +234,7 @@ function* crashTransferTarget(tools: ScriptTools, { name, after }: Step): Script
   return target;
 }
 
-/** A call to campaign comes again when its receiver has no vote any more, in the same term. */
+/** Redelivers a `timeoutNow` in the same term, after its receiver has stopped being a voter. */
 function* timeoutNowToNonVoter(tools: ScriptTools): Script {
   const isTransfer = ({ after: { context } }: Step): boolean => sendsTimeoutNow(context);
   for (;;) {
@@ -254,23 +254,46 @@ function* timeoutNowToNonVoter(tools: ScriptTools): Script {
     if (step === undefined) continue;
     tools.repeatTimeoutNow(target);
     const received = yield* within(tools, 1, (it) => it.event.type === 'timeoutNow' && isIdle(it));
-    if (received !== undefined) tools.reached('node without a vote called to campaign');
+    if (received !== undefined) tools.reached('timeoutNow reached a non-voter');
+  }
+}
+
+/**
+ * Isolates each leader at or soon after its election, and reconnects the previous one. The logs
+ * then diverge over several terms, as in Figures 7 and 8 of the Raft paper.
+ */
+function* leaderChurn(tools: ScriptTools): Script {
+  const { random } = tools;
+  let isolated: string | undefined;
+  for (;;) {
+    const step = yield* within(tools, 5, isElected);
+    const leader = step?.name ?? tools.nodes.find((it) => role(tools.peerOf(it)) === 'leader');
+    for (let replies = random.pick([0, 0, 2, 8, 30]); replies > 0; replies--) {
+      const reply = yield* within(tools, 1, (it) => it.event.type === 'appendResult');
+      if (reply === undefined) break;
+    }
+    if (isolated !== undefined) tools.rejoin(isolated);
+    if (leader !== undefined) tools.isolate(leader);
+    if (isolated !== undefined && step !== undefined)
+      tools.reached('two leaders in a row isolated');
+    isolated = leader;
   }
 }
 
 const ALL = {
-  'the call to campaign comes late': lateTimeoutNow,
-  'a snapshot has two authors': snapshotFromTwoLeaders,
+  'timeoutNow arrives late': lateTimeoutNow,
+  'two leaders send one snapshot': snapshotFromTwoLeaders,
   'a snapshot replaces a tail': replacedTail,
   'a node is lost while members change': lossInChange,
-  'who has no vote is called to campaign': timeoutNowToNonVoter,
+  'timeoutNow reaches a non-voter': timeoutNowToNonVoter,
+  'leaders change rapidly': leaderChurn,
 } as const satisfies Readonly<Record<string, (tools: ScriptTools) => Script>>;
 
 export type FaultScriptName = keyof typeof ALL;
 
 export const FAULT_SCRIPTS = Object.keys(ALL) as readonly FaultScriptName[];
 
-/** The proposals that come in crowds have an author of their own. */
+/** The client that sends the bursts of proposals. */
 const BURST_CLIENT = 'burst';
 
 export class FaultScriptRun {
@@ -308,7 +331,7 @@ export class FaultScriptRun {
     if (!this.#isOver && step.before !== undefined) this.#script.next(step);
   }
 
-  /** Nothing more is spoiled. */
+  /** Stops injecting faults. */
   stop(): void {
     this.#isOver = true;
   }

@@ -18,22 +18,22 @@ export const raftLab: Scenario = {
   name: 'raft-lab',
   description: 'Raft with production settings, slow enough to watch in the visualizer.',
   settings: {
-    /** The shortest election time-out; the longest is twice that. */
+    /** The minimum election timeout. The maximum is twice as long. */
     electionMillis: 300,
     heartbeatMillis: 80,
     preVote: true,
     checkQuorum: true,
     leaseReads: false,
-    /** By both clients together; 0: only what somebody asks for. */
+    /** The total rate of both clients. With 0, only the user sends requests. */
     operationsPerMinute: 120,
     readsPercent: 0,
     /** Each message carries at most one entry, and the next one waits for its answer. */
     oneEntryAMessage: false,
-    /** Nodes that are no members at the start. */
+    /** The number of nodes that are not members at the start. */
     spares: 0,
-    /** A snapshot every so many entries; 0: never. */
+    /** The number of entries between snapshots; 0 disables snapshots. */
     snapshotEvery: 0,
-    /** A snapshot of so many bytes. */
+    /** The size of a snapshot. */
     snapshotBytes: 100,
   },
   network: WATCHABLE,
@@ -48,7 +48,7 @@ function planOf(world: World): RaftPlan {
   return {
     options: {
       ...DEFAULT_OPTIONS,
-      // Who watches sees what the paper draws: all followers hear everything at once.
+      // As in the paper's figures, the leader sends each entry to all followers immediately.
       reserveMicros: 0,
       electionMinMicros,
       electionMaxMicros: 2 * electionMinMicros,

@@ -9,15 +9,15 @@ import type { RaftPlan } from './plan.js';
 import { RAREST_TARGETED_FAULT } from './targeted-faults.js';
 
 export interface Losses {
-  /** Some of these may be lost for ever. */
+  /** The nodes that may be lost permanently. */
   readonly expendable: readonly string[];
-  /** So many of them at most: by an ambush, and by rot. */
+  /** The limits on lost nodes: in total, by targeted faults and by disk corruption. */
   readonly max: number;
   readonly doomed: number;
   readonly rotten: number;
-  /** Nothing that the first sends ever reaches the second. */
+  /** The direction of a link that is cut permanently. */
   readonly severed: readonly [from: string, to: string] | undefined;
-  /** Any members that are asked for must be able to do without each of these groups. */
+  /** A requested membership must keep a quorum after losing any one of these groups. */
   readonly spared: readonly (readonly string[])[];
 }
 
@@ -30,7 +30,7 @@ const NOTHING: Losses = {
   spared: [],
 };
 
-/** Whether these voters are able to decide without any one of the groups. */
+/** Whether a majority of the voters remains after losing any one of the groups. */
 export function canSpare(
   voters: readonly string[],
   groups: readonly (readonly string[])[],
@@ -41,7 +41,8 @@ export function canSpare(
 }
 
 /**
- * Without pre-vote and check-quorum one bad peer may block all others: then nobody is lost.
+ * Chooses the losses. A run without pre-vote has none, because one faulty peer could then block the
+ * cluster.
  */
 export function drawLosses(sim: Simulation, plan: RaftPlan, names: readonly string[]): Losses {
   const { load, options, targetedFaults, script, members } = plan;
@@ -62,7 +63,7 @@ export function drawLosses(sim: Simulation, plan: RaftPlan, names: readonly stri
   return { ...NOTHING, expendable, max, doomed, rotten: max - doomed, spared: [expendable] };
 }
 
-/** Whoever leads, the others are a quorum without the one that is not heard, or does not hear. */
+/** Cuts a random link, if the voters keep a quorum without either of its ends. */
 function severed(random: Prng, voters: readonly string[], names: readonly string[]): Losses {
   const [from = '', to = ''] = random.shuffle(names);
   const spared = [[from], [to]];

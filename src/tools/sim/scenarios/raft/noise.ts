@@ -10,7 +10,7 @@ import { Redelivery } from '../echoes.js';
 import { isElected, type Step } from './targeted-faults.js';
 
 const MEAN_MICROS = 200_000;
-/** Echoes cause steps, and steps echoes: a run has so many of these. */
+/** The limit on bursts per run, because redelivered messages can trigger further bursts. */
 const MOMENTS_MAX = 150;
 const MALFORMED_KINDS = ['custom', 'raftAdmin', 'raftVote', 'raftAppend', 'raftSnapshot'] as const;
 
@@ -21,11 +21,11 @@ export class Noise {
   readonly #ask: () => void;
   #momentsLeft = MOMENTS_MAX;
 
-  /** `ask` has the operator ask for something. */
+  /** `ask` makes the operator send a request. */
   constructor(sim: Simulation, nodes: readonly string[], ask: () => void) {
     this.#ask = ask;
     this.#random = sim.stream('noise');
-    this.#sender = sim.endpoint('stranger', () => {});
+    this.#sender = sim.endpoint('bad-client', () => {});
     this.#redelivery = new Redelivery(sim, nodes);
     this.#redelivery.redeliverEvery(MEAN_MICROS);
   }

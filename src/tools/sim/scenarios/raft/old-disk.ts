@@ -27,7 +27,7 @@ import type { DiskCopy } from '../../disk.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimPortContext } from '../../sim-ports.js';
 import { injectedBugs } from '../injected-bugs.js';
-import { changeLeader, right, type RaftBugs } from './bugs/mutant.js';
+import { changeLeader, type RaftBugs, right } from './bugs/mutant.js';
 import { MOVE_BUGS, MovedCopies } from './moved-copies.js';
 import { foldEntry } from './state-hash.js';
 
@@ -157,7 +157,10 @@ class OldDiskRun {
         state = foldEntry(state ^ term, index, command);
         this.#states[index] ??= state;
         if (this.#states[index] !== state) {
-          this.#world.sim.violate('raft.S5', `${name} replaced the committed entry ${index}`);
+          this.#world.sim.violate(
+            'raft.S5',
+            `${name} applied entry ${index} of term ${term}, but another entry was committed there`,
+          );
         }
         if (index % snapshotEvery !== 0) return;
         complete('service', { type: 'snapshotTaken', index, bytes: encode(state) });
@@ -242,7 +245,10 @@ class OldDiskRun {
       sim.network.heal();
       this.#later(500 * MILLI, () => this.#backUp());
     } else if (sim.now > deadline) {
-      sim.violate('raft.L4', `${episode.victim} stays at commit ${reached}, behind ${index}`);
+      sim.violate(
+        'raft.L4',
+        `${episode.victim} stalled at entry ${reached} on its old disk, but ${index} are committed`,
+      );
     } else this.#later(POLL_MICROS, () => this.#awaitCatchUp(episode, index, deadline));
   }
 

@@ -15,7 +15,7 @@ import {
 
 const MILLI = 1000;
 
-/** The size that a seed draws when nobody asks for one. */
+/** The largest cluster that a seed chooses by itself. */
 export const NODES_MAX = 7;
 
 export interface RaftPlan {
@@ -28,16 +28,18 @@ export interface RaftPlan {
   readonly script?: FaultScriptName;
   /** The faults that chaos may choose from; by default all. */
   readonly classes?: readonly FaultClass[];
-  /** Nodes may be lost for good also where the members change. */
+  /** Allows permanent node losses in a run with membership changes. */
   readonly losesMembers?: boolean;
-  /** Old messages come again when much has happened since. */
+  /** Redelivers old messages; see `stale-messages.ts`. */
   readonly hasStaleMessages?: boolean;
   /** The nodes receive failure hints; see `hints.ts`. */
   readonly hasHints?: boolean;
   /** See `noise.ts`. */
   readonly isNoisy?: boolean;
-  /** One direction of a link is cut for good, if the members can do without it. */
+  /** Cuts one direction of a link permanently, if the cluster can tolerate that. */
   readonly isSevered?: boolean;
+  /** Checks election timeouts and request latency. This needs the default network and disks. */
+  readonly checksTiming?: boolean;
 }
 
 export function drawPlan(random: Prng, nodes: number): RaftPlan {
@@ -45,7 +47,7 @@ export function drawPlan(random: Prng, nodes: number): RaftPlan {
   const service = drawService(random);
   const load = drawLoad(random);
   const some = random.chance(1, 2) ? nodes : random.uniform(1, nodes);
-  // The rarest moment of all gets the most seeds.
+  // The fault with the rarest trigger is enabled most often.
   const isOn = TARGETED_FAULTS.map((name) =>
     random.chance(name === RAREST_TARGETED_FAULT ? 3 : 1, 6),
   );
@@ -61,10 +63,7 @@ export function drawPlan(random: Prng, nodes: number): RaftPlan {
   };
 }
 
-/**
- * The plan of `bench sim`: no faults, the usual settings, and so many proposals a second; snapshots
- * as a service takes them.
- */
+/** The plan of `bench sim`: default options, a steady rate of proposals and no targeted faults. */
 export function steadyPlan(nodes: number, proposalsPerSecond: number): RaftPlan {
   const clients = 2;
   return {
@@ -86,7 +85,7 @@ function drawOptions(random: Prng): RaftOptions {
   const electionMinMicros = random.pick([100, 150, 300, 1000] as const) * MILLI;
   const checkQuorum = random.chance(9, 10);
   const windowEntries = random.pick([1, 3, 16, 65_536] as const);
-  // A message for each entry of a wide window is a storm that shows nothing more.
+  // With a wide window, one message per entry would only slow the run down.
   const appendBytesMin = windowEntries > 16 ? 200 : 1;
   return {
     ...DEFAULT_OPTIONS,
@@ -130,7 +129,7 @@ export interface LoadPlan {
   readonly membership: boolean;
   /** Commands have up to this many bytes. */
   readonly commandBytes: number;
-  /** Now and then up to so many proposals come at once; by default none do. */
+  /** The largest number of proposals in an occasional burst. Default: no bursts. */
   readonly burstMax?: number;
   /** Each client proposes many large commands, then a few huge ones at once, and no more. */
   readonly hasBulk?: boolean;

@@ -6,26 +6,25 @@
  */
 import { NO_MEMBERS, simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import { roleOf } from '../../../../../machines/raft/invariants.js';
-import { stream } from '../../../../runtime/random/prng.js';
 import type { FaultTargets, Scenario, ScenarioRun, World } from '../../scenario.js';
-import { Ground, playRound } from '../fuzzer.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { RAFT_BUGS, raftDefinition } from './bugs/index.js';
 import { SLEEP_BUGS } from './bugs/sleeping.js';
 import { RaftChecker } from './checker.js';
 import { RaftClient, RaftOperator } from './clients.js';
+import { DiskUsage } from './disk-usage.js';
+import { ElectionTimeouts } from './election-timeouts.js';
 import { FaultScriptRun } from './fault-scripts.js';
-import { MAILBOX_FUZZER } from './fuzzers/mailbox.js';
-import { NODE_FUZZER } from './fuzzers/node.js';
+import { HealthyCluster } from './healthy-cluster.js';
 import { HintSource } from './hints.js';
 import { drawLosses, type Losses } from './losses.js';
 import { Noise } from './noise.js';
+import { PendingReplies } from './pending-replies.js';
 import { drawPlan, NODES_MAX, type RaftPlan } from './plan.js';
 import { RARE_STATES } from './rare-states.js';
 import { Recovery } from './recovery.js';
 import { slowSomeDisks, withReserve } from './reserve.js';
 import { hashService, wholeStateIn } from './service.js';
-import { checkedNode } from './shell/checked-node.js';
 import { SLEEP_STATES, WakeSource, withSleep } from './sleep.js';
 import { StaleMessages } from './stale-messages.js';
 import { type Step, TargetedFaults } from './targeted-faults.js';
@@ -33,13 +32,10 @@ import { RaftVisitor } from './visitor.js';
 import { withConditions } from './worlds.js';
 
 export const raftScenario: Scenario = raftScenarioWith((world) => {
-  // Some states of a node come about once in thousands of clusters; a drill has them often.
-  const ground = new Ground(stream(world.sim.kernel.seed, 'raft.drill'), undefined);
-  for (const row of [NODE_FUZZER, MAILBOX_FUZZER]) playRound(world.sim, ground, row);
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);
   const plan = withIdleTime(withFailover(withConditions(drawn, world), world), world);
   const under = RAFT_BUGS[bugOf(world) ?? '']?.under;
-  return under === undefined ? plan : { ...plan, options: { ...plan.options, ...under } };
+  return { ...plan, options: { ...plan.options, ...under }, checksTiming: true };
 });
 
 /** Half of the seeds get failure hints, and a quarter use uniformly random timeouts. */
@@ -60,12 +56,12 @@ function withIdleTime(plan: RaftPlan, world: World): RaftPlan {
   return { ...plan, options, load: { ...plan.load, paceMicros } };
 }
 
-/** The bug that is switched on. */
+/** Returns the name of the injected bug, if there is one. */
 function bugOf(world: World): string | undefined {
   return Object.keys(RAFT_BUGS).find((name) => world.hasBug(name));
 }
 
-/** The scenario with another plan than the seed's own: for benchmarks and tests. */
+/** Returns the scenario with a custom plan, for variants, benchmarks and tests. */
 export function raftScenarioWith(plan: (world: World) => RaftPlan): Scenario {
   return {
     name: 'raft',
@@ -92,6 +88,11 @@ class RaftRun {
   readonly #hints: HintSource;
   readonly #wakes: WakeSource;
   readonly #losses: Losses;
+  readonly #replies: PendingReplies;
+  readonly #diskUsage: DiskUsage;
+  readonly #timeouts: ElectionTimeouts | undefined;
+  #healthy: HealthyCluster | undefined;
+  #live: readonly string[] = [];
   #recovery: Recovery | undefined;
   #visitor: RaftVisitor | undefined;
 
@@ -108,6 +109,9 @@ class RaftRun {
     if (severed !== undefined) sim.sever(...severed);
     const watched = { names: this.#names, initial: configuration, stateIn: wholeStateIn };
     this.#checker = new RaftChecker(sim, watched);
+    this.#replies = new PendingReplies(this.#checker);
+    this.#diskUsage = new DiskUsage(this.#checker);
+    if (plan.checksTiming === true) this.#timeouts = new ElectionTimeouts(this.#checker);
     this.#targetedFaults = new TargetedFaults(sim, {
       names: plan.targetedFaults,
       nodes: this.#names,
@@ -155,12 +159,11 @@ class RaftRun {
       faults,
       heal: (lost) => this.#heal(lost),
       livenessMicros: Recovery.limitMicros(this.#plan),
-      isDone: () => this.#recovery?.isDone() === true,
+      isDone: () => this.#isDone(),
       describe: () => this.#recovery?.describe() ?? '',
-      check: () => this.#recovery?.finalCheck(),
       counters: () => this.#counters(),
       ask: (request) => {
-        // Nobody has its name in a run where nobody asks.
+        // Create the endpoint on first use, so that other runs do not show it.
         this.#visitor ??= new RaftVisitor(this.#world.sim, this.#checker);
         this.#visitor.ask(request);
       },
@@ -173,7 +176,7 @@ class RaftRun {
     const { definition, files } = raftDefinition(bug);
     sim.spawn(
       name,
-      { definition: checkedNode(definition, this.#checker, name) },
+      { definition },
       {
         input: { options, configuration },
         ports: this.#wakes.connect(this.#hints.connect(hashService(this.#checker, service))),
@@ -183,9 +186,12 @@ class RaftRun {
       },
     );
     this.#checker.watchDisk(name);
+    this.#diskUsage.watch(name);
   }
 
   #observe(step: Step): void {
+    this.#diskUsage.observe(step);
+    this.#timeouts?.observe(step);
     this.#targetedFaults.observe(step);
     this.#script?.observe(step);
     this.#staleMessages?.observe(step);
@@ -206,17 +212,29 @@ class RaftRun {
     this.#operator?.stop();
     for (const client of this.#clients) client.stop();
     const { severed } = this.#losses;
-    const { membership } = this.#plan.load;
-    this.#checker.rare.forGood(lost.length, membership, severed !== undefined);
+    this.#live = this.#names.filter((name) => !lost.includes(name));
     this.#recovery = new Recovery({
       sim: this.#world.sim,
       checker: this.#checker,
       plan: this.#plan,
       clients: this.#clients,
       operator: this.#operator,
-      live: this.#names.filter((name) => !lost.includes(name)),
+      live: this.#live,
+      replies: this.#replies,
       severed,
     });
+  }
+
+  #isDone(): boolean {
+    if (this.#healthy !== undefined) return this.#healthy.isDone;
+    if (this.#recovery?.isDone() !== true) return false;
+    this.#recovery.checkFinalState();
+    if (this.#plan.checksTiming !== true) return true;
+    // Without pre-vote, or with a broken link, the leader may change at any time.
+    const isStable = this.#plan.options.preVote && this.#losses.severed === undefined;
+    const leader = isStable ? this.#recovery.leader() : undefined;
+    this.#healthy = new HealthyCluster(this.#checker, this.#live, leader);
+    return false;
   }
 
   #counters(): Readonly<Record<string, number>> {

@@ -14,32 +14,33 @@ import { shortestTimeout } from '../../../../../machines/raft/timing.js';
 import type { Simulation } from '../../simulation.js';
 import type { RaftChecker } from './checker.js';
 import type { RaftClient, RaftOperator } from './clients.js';
+import type { PendingReplies } from './pending-replies.js';
 import type { RaftPlan } from './plan.js';
 import { snapshotEvery } from './service.js';
 
 const SECOND = 1_000_000;
 
-/** Within so many election time-outs, and so many microseconds more. */
+/** The deadline of each goal: a number of election timeouts, plus a number of microseconds. */
 const DEADLINES = {
-  /** All that live follow one leader. */
+  /** All live nodes follow one leader. */
   L1: [10, 0],
-  /** A proposal made since is committed. */
+  /** A new proposal is committed. */
   L3: [20, 0],
-  /** The members are those of one configuration; a change waits for its learners for so long. */
+  /** No membership change is pending. A change may wait 10 s for its learners. */
   L6: [30, 10 * SECOND],
-  /** No transfer is under way. */
+  /** No leadership transfer is pending. */
   L7: [30, 0],
-  /** All requests have ended; an operator's may take 20 s. */
+  /** Every request has been answered. An admin request may take 20 s. */
   L8: [30, 20 * SECOND],
   /** All logs and states are equal. */
   L4: [60, 10 * SECOND],
-  /** Nothing that was begun is left over (S26). */
+  /** No node holds resources that it no longer needs. */
   L12: [60, 10 * SECOND],
 } as const;
 
 /**
- * Without pre-vote a server that was removed goes on deposing leaders (C1): it takes longer, and
- * each promise need only come true once.
+ * Without pre-vote, a removed server keeps deposing leaders (C1). The deadlines are then longer,
+ * and each goal only has to be reached once.
  */
 const NO_PRE_VOTE_FACTOR = 6;
 
@@ -47,7 +48,7 @@ type Goal = keyof typeof DEADLINES;
 
 const GOALS = Object.keys(DEADLINES) as readonly Goal[];
 
-/** The leader must then keep its office for so many election time-outs (L2). */
+/** After recovery, the leader must stay the same for this many election timeouts (L2). */
 const STABLE_TIMEOUTS = 20;
 
 interface Parts {
@@ -56,26 +57,27 @@ interface Parts {
   readonly plan: RaftPlan;
   readonly clients: readonly RaftClient[];
   readonly operator: RaftOperator | undefined;
-  /** The nodes that are not lost for ever. */
+  /** The nodes that are not permanently lost. */
   readonly live: readonly string[];
-  /** What the first sends never reaches the second. */
+  readonly replies: PendingReplies;
+  /** The direction of a link that is cut permanently. */
   readonly severed: readonly [from: string, to: string] | undefined;
 }
 
 export class Recovery {
   readonly #parts: Parts;
-  /** The longest time-out since the faults stopped: they grow with what disks took until then. */
+  /** The longest election timeout since the faults stopped. Slow disks lengthen timeouts. */
   #timeoutMicros: number;
   /** When the last message that was sent under faults has arrived. */
   readonly #quietAt: number;
   readonly #doneBefore: number;
-  /** The leader at the last look. */
+  /** The leader at the previous check. */
   #ledBy: string | undefined;
-  /** When a leader was last seen to be gone because it is no voter any more. */
+  /** When a leader last stepped down because it was no longer a voter. */
   #removedAt = 0;
   #nextCheckAt = 0;
   #askAt = 0;
-  /** Since when all has been well, in which term, and how many messages had been sent by then. */
+  /** The time, the term and the message count when all goals were reached. */
   #recovered: { readonly at: number; readonly term: number; readonly sent: number } | undefined;
   readonly #reached = new Set<Goal>();
 
@@ -86,7 +88,7 @@ export class Recovery {
     this.#doneBefore = this.#done();
   }
 
-  /** It is given up after this time: everything has its own deadline before. */
+  /** The limit for the whole recovery. Each goal has an earlier deadline. */
   static limitMicros({ options }: RaftPlan): number {
     return (200 + STABLE_TIMEOUTS) * options.electionMaxMicros + 600 * SECOND;
   }
@@ -97,7 +99,8 @@ export class Recovery {
     this.#nextCheckAt = sim.now + (plan.options.heartbeatMicros >> 1);
     this.#watchRemoval();
     this.#watchTimeouts();
-    const missing = this.#missing();
+    const problems = this.#problems();
+    const missing = GOALS.filter((id) => problems[id] !== undefined);
     for (const id of GOALS) if (!missing.includes(id)) this.#reached.add(id);
     if (!plan.options.preVote && this.#reached.size === GOALS.length) return true;
     if (missing.length === 0) return this.#isStable();
@@ -107,16 +110,15 @@ export class Recovery {
     return false;
   }
 
-  /** What is not as it should be. */
+  /** Describes the first goal that has not been reached. */
   describe(): string {
-    const nodes = this.#parts.live.map((name) => this.#describeNode(name));
-    return `${this.#missing().join(', ')}: ${nodes.join(', ')}`;
+    return Object.values(this.#problems())[0] ?? 'the leader kept changing';
   }
 
   #watchRemoval(): void {
     const { sim, checker } = this.#parts;
     const before = this.#ledBy;
-    this.#ledBy = this.#leader()?.id;
+    this.#ledBy = this.leader()?.id;
     if (before === undefined || this.#ledBy !== undefined) return;
     const it = checker.contextOf(before);
     if (it !== undefined && !configurationOf(it).voters.includes(before)) this.#removedAt = sim.now;
@@ -139,20 +141,24 @@ export class Recovery {
       const [timeouts, micros] = DEADLINES[id];
       const share = plan.options.preVote ? 1 : NO_PRE_VOTE_FACTOR;
       if (sim.now <= from + share * timeouts * this.#timeoutMicros + micros) continue;
-      sim.violate(`raft.${id}`, this.describe());
+      const millis = Math.round((sim.now - from) / 1000);
+      sim.violate(`raft.${id}`, `${millis} ms after the faults stopped, ${this.#problems()[id]}`);
       return;
     }
   }
 
-  /** The same leader for a while, and nothing but its heartbeats (L2, L11). */
+  /** Whether the leader has stayed the same, and has sent only heartbeats (L2, L11). */
   #isStable(): boolean {
     const { sim, checker, plan, live } = this.#parts;
-    const { currentTerm } = this.#leader() as RaftContext;
+    const { currentTerm } = this.leader() as RaftContext;
     this.#recovered ??= { at: sim.now, term: currentTerm, sent: checker.sentCount };
     const { at, term, sent } = this.#recovered;
     if (term !== currentTerm) {
       if (at < this.#quietAt) this.#recovered = undefined;
-      else sim.violate('raft.L2', `the term went from ${term} to ${currentTerm} after ${at}`);
+      else {
+        const change = `${checker.leaderOf(term)} lost the leadership of term ${term}`;
+        sim.violate('raft.L2', `${change} without any fault, and term ${currentTerm} began`);
+      }
       return false;
     }
     if (at < this.#quietAt && sim.now >= this.#quietAt) {
@@ -163,16 +169,20 @@ export class Recovery {
     if (micros < STABLE_TIMEOUTS * plan.options.electionMaxMicros) return false;
     const peers = this.#parts.live.length + this.#parts.checker.nodes.size;
     const beats = Math.ceil(micros / plan.options.heartbeatMicros);
-    // Who was removed and does not know it asks around, in vain.
+    // A node that does not know of its removal keeps requesting pre-votes.
     const asking = live.length * 2 * STABLE_TIMEOUTS * peers;
     const most = beats * 2 * peers + asking;
     const count = checker.sentCount - sent;
     if (count <= most) return true;
-    sim.violate('raft.L11', `${count} messages in ${beats} heartbeats, nobody having asked`);
+    sim.violate(
+      'raft.L11',
+      `the idle cluster led by ${this.#ledBy} sent ${count} messages ` +
+        `in ${beats} heartbeat intervals, but needs at most ${most}`,
+    );
     return false;
   }
 
-  /** From time to time a proposal: progress is what must come true. */
+  /** Proposes a command once per election timeout, until one is committed. */
   #proposeIfNeeded(): void {
     const { sim, plan, clients } = this.#parts;
     if (sim.now < this.#askAt) return;
@@ -193,7 +203,7 @@ export class Recovery {
     return this.#parts.live.map((name) => this.#parts.checker.contextOf(name));
   }
 
-  #leader(): RaftContext | undefined {
+  leader(): RaftContext | undefined {
     let found: RaftContext | undefined;
     for (const it of this.#contexts()) {
       if (it?.leader != null && it.currentTerm > (found?.currentTerm ?? 0)) found = it;
@@ -201,79 +211,84 @@ export class Recovery {
     return found;
   }
 
-  /** The promises that are not true now. */
-  #missing(): readonly Goal[] {
-    const { clients, operator } = this.#parts;
-    const leader = this.#leader();
-    if (leader === undefined || leader.leader === null) return GOALS;
-    const members = membersOf(configurationOf(leader));
-    const followers = this.#contexts().filter((it) => {
-      return it !== undefined && members.includes(it.id) && this.#isReached(leader.id, it.id);
-    });
-    const missing: Goal[] = [];
-    const isFollowed = followers.every((it) => {
-      return it?.leaderId === leader.id && it.currentTerm === leader.currentTerm;
-    });
-    if (!isFollowed) missing.push('L1');
-    if (this.#done() === this.#doneBefore) missing.push('L3');
-    if (isJoint(configurationOf(leader)) || leader.leader.change !== null) missing.push('L6');
-    if (leader.leader.transfer !== null) missing.push('L7');
+  /** Describes each goal that does not hold now. */
+  #problems(): Partial<Record<Goal, string>> {
+    const { clients, operator, replies, live } = this.#parts;
+    const leader = this.leader();
+    if (leader === undefined || leader.leader === null) {
+      const nodes = live.map((name) => this.#describeNode(name)).join(', ');
+      return Object.fromEntries(GOALS.map((id) => [id, `there was still no leader: ${nodes}`]));
+    }
+    const { id, currentTerm, log } = leader;
+    const { change, transfer } = leader.leader;
+    const found: Partial<Record<Goal, string>> = {};
+    for (const it of this.#reachableMembers(leader)) {
+      if (it.leaderId !== id || it.currentTerm !== currentTerm) {
+        found.L1 = `${this.#describeNode(it.id)} instead of following ${id} in term ${currentTerm}`;
+      }
+      if (it.commitIndex !== log.lastIndex || it.log.lastIndex !== log.lastIndex) {
+        const actual = `${it.id} had committed ${it.commitIndex} of ${it.log.lastIndex} entries`;
+        found.L4 = `${actual}, but leader ${id} had ${log.lastIndex}`;
+      }
+      const leak = this.#leakOf(it);
+      if (leak !== undefined) found.L12 = `${it.id} was idle but still had ${leak}`;
+    }
+    if (this.#done() === this.#doneBefore) found.L3 = `leader ${id} had committed no new proposal`;
+    if (isJoint(configurationOf(leader)))
+      found.L6 = `leader ${id} was still in a joint configuration`;
+    else if (change !== null)
+      found.L6 = `leader ${id} was still waiting for new voters to catch up`;
+    if (transfer !== null)
+      found.L7 = `${id} was still transferring its leadership to ${transfer.target}`;
     const open = clients.reduce((sum, it) => sum + it.openCount, operator?.openCount ?? 0);
-    if (open > 0) missing.push('L8');
-    const isEqual = followers.every((it) => {
-      return it?.commitIndex === leader.log.lastIndex && it.log.lastIndex === leader.log.lastIndex;
-    });
-    if (!isEqual) missing.push('L4');
-    if (followers.some((it) => it !== undefined && this.#leftOver(it))) missing.push('L12');
-    return missing;
+    const unanswered = replies.describeOldest(live);
+    if (unanswered !== undefined || open > 0)
+      found.L8 = unanswered ?? `${open} requests were pending`;
+    return found;
   }
 
-  /** Whether both hear each other. A leader is as good as any other while a quorum hears it. */
-  #isReached(leader: string, id: string): boolean {
-    const [from, to] = this.#parts.severed ?? [];
-    return !(leader === from && id === to) && !(leader === to && id === from);
+  /** Returns the leader and the live members that can exchange messages with it. */
+  #reachableMembers(leader: RaftContext): readonly RaftContext[] {
+    const members = membersOf(configurationOf(leader));
+    const ends: readonly string[] = this.#parts.severed ?? [];
+    const cutOff = ends.includes(leader.id) ? ends.find((it) => it !== leader.id) : undefined;
+    return this.#contexts().filter((it): it is RaftContext => {
+      return it !== undefined && members.includes(it.id) && it.id !== cutOff;
+    });
   }
 
   #describeNode(name: string): string {
     const snapshot = this.#parts.checker.snapshotOf(name);
-    if (snapshot === undefined) return `${name} dead`;
-    const { currentTerm, commitIndex, log, leaderId } = snapshot.context;
-    const at = `${roleOf(snapshot)} ${currentTerm} of ${leaderId ?? '-'}`;
-    const { voters, outgoing } = configurationOf(snapshot.context);
-    const members = [voters, outgoing].map((it) => it.join('+')).join(' after ');
-    return `${name} ${at} ${commitIndex}/${log.lastIndex} [${members}]`;
+    if (snapshot === undefined) return `${name} was down`;
+    return `${name} was a ${roleOf(snapshot)} in term ${snapshot.context.currentTerm}`;
   }
 
-  /** Equal logs are equal states (S19), and what was done is in the ledger for good (S13). */
-  finalCheck(): string | undefined {
-    const { checker, plan } = this.#parts;
-    const leader = this.#leader();
-    const members =
-      leader === undefined || !plan.options.preVote ? [] : membersOf(configurationOf(leader));
-    for (const it of this.#contexts()) {
-      if (it === undefined) continue;
-      const { applied, state } = checker.of(it.id);
-      const entry = checker.ledgerAt(applied);
-      if (entry?.state !== state) return `S19: ${it.id} has another state after ${applied} entries`;
-      const isPromised = members.includes(it.id) && this.#isReached(leader?.id ?? it.id, it.id);
-      if (isPromised && applied < checker.committed) {
-        return `S13: ${it.id} has applied ${applied} of ${checker.committed}`;
-      }
+  /** After recovery, every member must have applied all entries that were ever committed (S13). */
+  checkFinalState(): void {
+    const { sim, checker, plan } = this.#parts;
+    const leader = this.leader();
+    if (leader === undefined || !plan.options.preVote) return;
+    for (const { id, commitIndex } of this.#reachableMembers(leader)) {
+      if (commitIndex >= checker.committed) continue;
+      sim.violate(
+        'final.S13',
+        `${id} ended with ${commitIndex} entries, but ${checker.committed} had been committed`,
+      );
     }
-    return undefined;
   }
 
-  /** Writes, pieces, reads, messages that wait, files, or a log longer than snapshots leave it. */
-  #leftOver({ id, unsynced, incoming, leader, log, options }: RaftContext): boolean {
-    const { sim, plan } = this.#parts;
+  /** Names a resource that an idle node should have released. */
+  #leakOf({ id, unsynced, incoming, leader, log, options }: RaftContext): string | undefined {
+    const { sim, plan, checker } = this.#parts;
+    if (unsynced.length > 0) return 'a write that it considered unsynced';
+    if (incoming !== null) return `chunks of the snapshot at index ${incoming.lastIndex}`;
+    if (sim.actor(id).heldCount > 0) return 'messages that waited for its disk';
+    if (leader !== null && leader.reads.length + leader.early.length > 0) return 'pending reads';
+    if (sim.disk(id).openSnapshotFiles > 1 || checker.of(id).service?.files.hasLeftovers === true) {
+      return 'an old snapshot file in addition to the latest one';
+    }
     const every = snapshotEvery(plan.service, id);
-    const reads = (leader?.reads.length ?? 0) + (leader?.early.length ?? 0);
-    const length = log.lastIndex - log.firstIndex + 1;
-    const isLong = every > 0 && length > every + options.keepEntries;
-    const isBusy = unsynced.length > 0 || incoming !== null || sim.actor(id).heldCount > 0;
-    // The latest snapshot is one.
-    if (sim.disk(id).openSnapshotFiles > 1) return true;
-    if (this.#parts.checker.of(id).service?.files.hasLeftovers === true) return true;
-    return isBusy || reads > 0 || isLong;
+    const [length, limit] = [log.lastIndex - log.firstIndex + 1, every + options.keepEntries];
+    return every > 0 && length > limit ? `${length} log entries instead of ${limit}` : undefined;
   }
 }

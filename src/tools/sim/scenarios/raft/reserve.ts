@@ -5,9 +5,8 @@ import type { Simulation } from '../../simulation.js';
 const MILLI = 1000;
 
 /**
- * The plan with a reserve in a third of the seeds. It is drawn from a stream of its own, so that
- * nothing else moves that a seed draws. The stream's name is one that gives none to the seeds that
- * tests know by the bugs that they found.
+ * Enables thrifty replication in a third of the seeds. It uses a separate random stream, so it does
+ * not change the seed's other choices.
  */
 export function withReserve<P extends { readonly options: RaftOptions }>(
   plan: P,
@@ -20,8 +19,8 @@ export function withReserve<P extends { readonly options: RaftOptions }>(
 }
 
 /**
- * In half of the seeds with a reserve some disks are slower than others, a leader's too: others
- * commit without it then, and it must not count itself among those whom it needs.
+ * Slows some disks down in half of the seeds. If the leader's disk is among them, the followers
+ * form the quorum without the leader.
  */
 export function slowSomeDisks(sim: Simulation, names: readonly string[]): void {
   const random = sim.stream('plan.disks');

@@ -1,7 +1,7 @@
 /**
- * Checks each message as a node sends it, before the network can drop it. The node's disk must back
- * what it says (S12), its content must come from a leader (S30), the node votes once per term even
- * across restarts (S8), and a read reply is never stale (S16).
+ * Checks each message as a node sends it, before the network can drop it. Votes, acknowledgements
+ * (S12) and terms (S30) must be on the sender's disk, a node votes once per term even across
+ * restarts (S8), and a read reply is never stale (S16).
  */
 import type { Envelope } from '../../../../../actors/ports.js';
 import { decodeReadResult } from '../../../../../actors/raft/clients.js';
@@ -10,30 +10,33 @@ import { isQuorum, simpleConfiguration } from '../../../../../machines/raft/conf
 import { effectiveConfiguration, termAt } from '../../../../../machines/raft/log-metadata.js';
 import type { RaftMessage } from '../../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
+import type { Contacts } from './contacts.js';
 import { Transfers } from './transfers.js';
 import type { Watched, WatchedCluster } from './watched.js';
 
 type MessageOf<T extends RaftMessage['type']> = Extract<RaftMessage, { type: T }>;
 
-/** A read under way: what was committed when it was asked for, and when that was. */
+/** A pending read, with the commit index and the time at which the client sent it. */
 interface AskedRead {
   readonly floor: number;
   readonly at: number;
 }
 
-/** When a node's disk first had a term beyond the ones before. */
+/** The time at which a term reached a node's disk. */
 type TermTime = readonly [term: number, at: number];
 
 export class SentMessages {
   readonly #checker: WatchedCluster;
-  /** By node and term: for whom. */
+  /** The candidate that each node voted for, by term. */
   readonly #votes = new Map<string, Map<number, string>>();
   readonly #terms = new Map<string, TermTime[]>();
   readonly #reads = new Map<string, AskedRead>();
   readonly #transfers = new Transfers();
+  readonly #contacts: Contacts;
   count = 0;
 
-  constructor(checker: WatchedCluster) {
+  constructor(checker: WatchedCluster, contacts: Contacts) {
+    this.#contacts = contacts;
     this.#checker = checker;
   }
 
@@ -46,9 +49,6 @@ export class SentMessages {
     if (message === undefined) return;
     this.count++;
     this.#checkTerm(node, message);
-    const wrong = node.judge.sent(to, message);
-    if (wrong !== undefined) this.#checker.fail('S30', `${from}: ${wrong}`);
-    this.#checker.rare.sent(node, message);
     switch (message.type) {
       case 'requestVote':
         this.#noteVote(from, message.term, from);
@@ -73,21 +73,27 @@ export class SentMessages {
     }
   }
 
-  /** No term leaves that a crash could take back; a pre-vote's is nobody's yet. */
+  /** A node must persist a term before it sends it. A pre-vote only proposes a term. */
   #checkTerm({ name, view }: Watched, message: RaftMessage): void {
     const { type, term } = message;
     if (type === 'preVote' || (type === 'preVoteResult' && message.isGranted)) return;
     if (term <= view.currentTerm) return;
-    const detail = `${name} sent ${type} of term ${term}, its disk has ${view.currentTerm}`;
-    this.#checker.fail('S30', detail);
+    this.#checker.fail(
+      'S30',
+      `${name} sent ${type} in term ${term} while its disk still had term ${view.currentTerm}`,
+    );
   }
 
   #granted({ name, view }: Watched, candidate: string, term: number): void {
     this.#noteVote(name, term, candidate);
     if (view.currentTerm === term && view.votedFor === candidate) return;
-    // An answer may leave late, when the node has gone on.
+    // The node may have entered a later term while the reply waited for the disk.
     if (view.currentTerm > term) return;
-    this.#checker.fail('S12', `${name} granted a vote of term ${term} that is not on its disk`);
+    this.#checker.fail(
+      'S12',
+      `${name} granted ${candidate} its vote in term ${term},`,
+      `but the vote on its disk was ${view.votedFor ?? 'empty'}`,
+    );
   }
 
   #noteVote(name: string, term: number, candidate: string): void {
@@ -103,28 +109,34 @@ export class SentMessages {
     votes.set(term, candidate);
   }
 
-  /** Whether it has said so to anybody, or to itself on its disk. */
+  /** Whether the node has sent this vote, or has persisted it as a vote for itself. */
   hasVoted(name: string, term: number, candidate: string): boolean {
     if (this.#votes.get(name)?.get(term) === candidate) return true;
     const view = this.#checker.nodes.get(name)?.view;
     return name === candidate && view?.currentTerm === term && view.votedFor === name;
   }
 
-  /** What is acknowledged is on the disk, and is what the leader has (S12). */
+  /** An acknowledged entry must be on the follower's disk and match the leader's (S12). */
   #checkAnswer({ name, view }: Watched, message: MessageOf<'appendResult'>): void {
     const { term, isSuccess, matchIndex } = message;
-    // What an older term's answer promises may have been replaced since, by a newer leader.
+    // A newer leader may already have replaced the entries that an old reply acknowledges.
     if (!isSuccess || term < view.currentTerm) return;
     if (view.lastIndex < matchIndex) {
-      this.#checker.fail('S12', `${name} acknowledged ${matchIndex}, it has ${view.lastIndex}`);
+      this.#checker.fail(
+        'S12',
+        `${name} acknowledged entry ${matchIndex}, but ${view.describe(matchIndex)}`,
+      );
       return;
     }
     const leader = this.#checker.contextOf(this.#checker.leaderOf(term) ?? name);
     if (leader === undefined || leader.leader === null || leader.currentTerm !== term) return;
     const wanted = termAt(leader.log, matchIndex);
     if (wanted === undefined || view.holds(matchIndex, wanted)) return;
-    const place = `${matchIndex} of term ${wanted}`;
-    this.#checker.fail('S12', `${name} acknowledged ${place}, its disk has another entry there`);
+    this.#checker.fail(
+      'S12',
+      `${name} acknowledged entry ${matchIndex} of term ${wanted} to ${leader.id},`,
+      `but ${view.describe(matchIndex)}`,
+    );
   }
 
   #checkTransfer(
@@ -137,8 +149,8 @@ export class SentMessages {
     if (offset > 0 || context?.currentTerm !== term) return;
     // A service that is behind goes on taking snapshots when nothing new is committed.
     const committed = service?.appliedAt ?? this.#checker.committed;
-    if (this.#checker.of(name).judge.isRenewed(to, lastIndex)) this.#transfers.forget(name, to);
-    const wrong = this.#transfers.begun(context, { to, lastIndex, committed });
+    const now = this.#checker.sim.actor(name).clock.now();
+    const wrong = this.#transfers.begun(context, { to, lastIndex, committed, now });
     if (wrong !== undefined) this.#checker.fail('L5', wrong);
   }
 
@@ -147,7 +159,11 @@ export class SentMessages {
     if (!isDone || term < view.currentTerm) return;
     const wanted = this.#checker.ledgerAt(lastIndex)?.term ?? 0;
     if (view.lastIndex >= lastIndex && view.holds(lastIndex, wanted)) return;
-    this.#checker.fail('S12', `${name} acknowledged a snapshot at ${lastIndex} too early`);
+    this.#checker.fail(
+      'S12',
+      `${name} acknowledged a snapshot up to entry ${lastIndex} of term ${wanted},`,
+      `but ${view.describe(lastIndex)}`,
+    );
   }
 
   // ---- reads
@@ -166,10 +182,9 @@ export class SentMessages {
   }
 
   /**
-   * It must not show less than was committed when it was asked for; and nobody else can have
-   * committed anything since: then some quorum had not gone on to a later term (H3). Of a joint
-   * configuration the old voters are enough: whoever else led needs them too, and a lease from
-   * before the change is theirs alone.
+   * A read must include every entry that was committed before the client sent it. At that time, a
+   * quorum must also have been in the leader's term, or another leader could have committed more
+   * (H3). In a joint configuration the old voters are enough, because any rival needs them too.
    */
   #readAnswered({ from, to, correlation, payload }: Envelope): void {
     const key = `${to}.${correlation}`;
@@ -180,25 +195,40 @@ export class SentMessages {
     this.#checker.sim.sometimes('raft: linearizable read');
     const { floor, at } = asked;
     if (result.index < floor) {
-      const detail = `a read at ${result.index} was answered, ${floor} was committed before`;
-      this.#checker.fail('S16', detail);
+      this.#checker.fail(
+        'S16',
+        `${from} answered a read with the state at entry ${result.index}, but`,
+        `${this.#checker.ledgerAt(floor)?.committedBy} committed entry ${floor} before the read`,
+      );
     }
     const { before, snapshot } = this.#checker.of(from);
-    // The step that answered may also have left office, or entered the next configuration.
-    const contexts = [before?.context, snapshot?.context].filter((it) => it?.leader != null);
-    const isCurrent = contexts.some((it) => {
-      const { currentTerm, log } = it as RaftContext;
-      const stayed = (id: string) => this.#leftAt(id, currentTerm) >= at;
-      const { voters, outgoing } = effectiveConfiguration(log);
-      const needed = outgoing.length > 0 ? outgoing : voters;
-      return isQuorum(simpleConfiguration({ voters: needed, learners: [] }), stayed);
-    });
-    if (isCurrent) return;
-    const terms = contexts.map((it) => it?.currentTerm);
-    this.#checker.fail('S16', `${from} answered a read in term ${terms.at(-1)}, which was over`);
+    // In the same step, the leader may have stepped down or appended a configuration.
+    const contexts = [before?.context, snapshot?.context].filter(
+      (it): it is RaftContext => it?.leader != null,
+    );
+    const hasQuorum = (counts: (leader: RaftContext, id: string) => boolean): boolean => {
+      return contexts.some((leader) => {
+        const { voters, outgoing } = effectiveConfiguration(leader.log);
+        const needed = outgoing.length > 0 ? outgoing : voters;
+        return isQuorum(simpleConfiguration({ voters: needed, learners: [] }), (id) =>
+          counts(leader, id),
+        );
+      });
+    };
+    const answered = `${from} answered a read in term ${before?.context.currentTerm}`;
+    if (!hasQuorum((leader, id) => this.#leftAt(id, leader.currentTerm) >= at)) {
+      this.#checker.fail('S16', `${answered}, but a majority was already in a later term`);
+    } else if (!hasQuorum((leader, id) => this.#contacts.confirmsRead(leader, id, at))) {
+      const hasLeases = before?.context.options.leaseReads === true;
+      const period = hasLeases ? 'within the time of a lease' : 'since the read began';
+      this.#checker.fail(
+        'S35',
+        `${answered}, but no majority of voters had received its heartbeat ${period}`,
+      );
+    }
   }
 
-  /** When that node went on to a later term. */
+  /** Returns the time at which the node entered a term after `term`. */
   #leftAt(name: string, term: number): number {
     const times = this.#terms.get(name) ?? [];
     let left = Number.POSITIVE_INFINITY;

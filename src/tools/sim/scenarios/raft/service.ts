@@ -11,34 +11,34 @@ import type { RaftService } from '../../../../../actors/raft/raft-actor.js';
 import { SnapshotStore, type StoredSnapshot } from '../../../../../actors/raft/snapshot-store.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { smallLog } from '../small-log.js';
+import { CheckedFiles } from './checked-files.js';
 import type { RaftChecker } from './checker.js';
-import { CheckedFiles } from './shell/checked-files.js';
 import { foldEntry, hashBytes } from './state-hash.js';
 
-/** Small, so that the large ones of a run are files of several blocks, and cost little. */
-export const RECORD_BYTES_MAX = 5000;
+/** These limits are small, so that cheap snapshots already become files of several blocks. */
+const RECORD_BYTES_MAX = 5000;
 const BLOCK_BYTES = 6 * 1024;
 const SLICE_BYTES = 4000;
 const PIECE_BYTES = 25_000;
 const SLICE_MICROS = 2000;
-/** So many of the marks in a snapshot are looked at. */
+/** How many bytes of a snapshot's filler are checked. */
 const MARKS_READ = 100;
 const UNEVEN_MAX = 8;
 
 export interface ServicePlan {
   /** A snapshot is taken when that many entries have been applied since the last; 0: never. */
   readonly snapshotEvery: number;
-  /** How large it is made. */
+  /** The size of a snapshot's filler. */
   readonly snapshotBytes: number;
-  /** Followers are sent it in pieces of this size; by default few are larger than one. */
+  /** The size of the chunks that followers receive. By default most snapshots fit into one. */
   readonly pieceBytes?: number;
-  /** Each node waits for some entries more, its own number of them. */
+  /** Gives each node a slightly different snapshot interval. */
   readonly isUneven?: boolean;
-  /** It gets what is committed in slices, as on threads. */
+  /** Restores snapshots and catches up in slices, as on worker threads. */
   readonly isPaced?: boolean;
 }
 
-/** When that node takes a snapshot. */
+/** Returns the number of entries between two snapshots of the node. */
 export function snapshotEvery(plan: ServicePlan, name: string): number {
   const { snapshotEvery: every, isUneven = false } = plan;
   return every === 0 || !isUneven ? every : every + (hashBytes(nameBytes(name)) % UNEVEN_MAX);
@@ -54,8 +54,8 @@ export function stateIn(bytes: Uint8Array): number {
 }
 
 /**
- * The same, of a snapshot that this service has made: no state at all if parts of it are another
- * node's. Two nodes need not have the same bytes for one state.
+ * Like `stateIn`, but returns NaN if the snapshot mixes chunks from different nodes. Each node
+ * fills its snapshots with its own byte.
  */
 export function wholeStateIn(bytes: Uint8Array): number {
   const [state, mark, filler] = decode(bytes) as [number, number, Uint8Array];
@@ -73,7 +73,7 @@ export function hashService(checker: RaftChecker, plan: ServicePlan): SimPorts {
   const { pieceBytes = PIECE_BYTES } = plan;
   return (context) => {
     const { name, incarnation } = context;
-    const report = (detail: string) => checker.fail('S53', `${detail} (${name})`);
+    const report = (detail: string) => checker.fail('S26', name, detail);
     const files = new CheckedFiles(context.openSnapshots(BLOCK_BYTES), report);
     const log = smallLog(context.archive);
     const snapshots = new SnapshotStore({ files, recordBytesMax: RECORD_BYTES_MAX, pieceBytes });
@@ -92,7 +92,7 @@ export function hashService(checker: RaftChecker, plan: ServicePlan): SimPorts {
         end: () => own.restore(index, term, concatenate(chunks)),
       });
     };
-    // The oracle hears of everything as the node hands it over.
+    // The checker receives each entry immediately, even if the service is still catching up.
     const service: RaftService = {
       apply: (index, term, command) => {
         checker.applied(name, incarnation, { index, term, command });
@@ -158,7 +158,11 @@ class HashService implements RaftService {
     this.appliedAt = index;
     const known = checker.ledgerAt(index);
     if (known?.term === term && known.state === state) return;
-    checker.fail('S53', `the service of ${context.name} gets something else at ${index}`);
+    checker.fail(
+      'S19',
+      `${context.name} reached the state ${state} at entry ${index} of term ${term},`,
+      `but the committed state is ${known?.state} in term ${known?.term}`,
+    );
   }
 
   /** A large state goes to disk over a while, as it does on threads. */

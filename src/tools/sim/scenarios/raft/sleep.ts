@@ -98,7 +98,12 @@ export class WakeSource {
       const mark = leader?.round ?? context.contactAt;
       const count = before?.mark === mark ? before.count : 0;
       this.#reports.set(name, { mark, count: count + (isSent ? 1 : 0) });
-      if (count >= REPORTS_MAX) sim.violate('raft.L15', `${name} sleeps, but ${failed} failed`);
+      if (count >= REPORTS_MAX) {
+        sim.violate(
+          'raft.L15',
+          `${name} stayed asleep after ${count} reports that ${failed} failed`,
+        );
+      }
     }
     if (!isSent || (this.#skipsFollowers && leader === null)) return;
     const silentMicros = random.pick([0, 2 * CHECK_MICROS] as const);

@@ -8,9 +8,9 @@ import type { Simulation } from '../../simulation.js';
 import type { Flight } from '../../wire.js';
 import { isElected, type Step } from './targeted-faults.js';
 
-/** For each receiver. */
+/** The number of saved messages per receiver. */
 const KEPT_MAX = 24;
-/** After some have come again there is peace for so long, on average. */
+/** The mean pause between two redeliveries. */
 const COOL_DOWN_MICROS = 500_000;
 
 export class StaleMessages {
@@ -18,7 +18,7 @@ export class StaleMessages {
   readonly #random: Prng;
   readonly #nodes: readonly string[];
   readonly #kept = new Map<string, Flight[]>();
-  /** The next messages of these, so many, are the first of their terms. */
+  /** For each new leader, how many of its first appends are still to be sent. */
   readonly #fresh = new Map<string, number>();
   /** The first message that each node got from its latest leader. */
   readonly #first = new Map<string, Flight>();
@@ -65,7 +65,7 @@ export class StaleMessages {
   }
 }
 
-/** What was right for the node before may be wrong from now on. */
+/** Whether the node has restarted, compacted its log, or changed its term or leadership. */
 function hasAdvanced({ before, after: { context } }: Step): boolean {
   if (before === undefined) return true;
   const was = before.context;

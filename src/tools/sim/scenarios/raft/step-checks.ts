@@ -1,47 +1,62 @@
-/** Invariants checked after every step of a node against the checker's own data: S7, S13, S29. */
+/** Invariants that are checked after every step of a node: restarts, votes and leases. */
 import {
   checkDelta,
   checkState,
   type RaftSnapshot,
 } from '../../../../../machines/raft/invariants.js';
+import { lastTerm } from '../../../../../machines/raft/log-metadata.js';
 import { holdsLease } from '../../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { DurableView } from './durable-view.js';
-import { lastTermOf } from './steps/step.js';
 import type { Step } from './targeted-faults.js';
 import type { WatchedCluster } from './watched.js';
 
-/** What is wrong, with the invariant's number, or undefined. */
-export function checkStep({ before, after }: Step, view: DurableView): string | undefined {
-  const wrong = checkState(after, before);
-  if (wrong !== undefined) return wrong;
-  const { context } = after;
-  if (context.currentTerm < view.currentTerm) {
-    return `S7: it is in term ${context.currentTerm}, its disk in ${view.currentTerm}`;
-  }
-  return before === undefined ? checkBoot(context, view) : checkDelta(before, after);
+/** Returns a violation, prefixed with the invariant's id, or undefined. */
+export function checkStep(step: Step, view: DurableView): string | undefined {
+  const { before, after } = step;
+  if (before === undefined) return checkState(after) ?? checkRestart(after.context, view);
+  return checkDelta(before, after) ?? checkState(after, before) ?? checkVote(step);
 }
 
-/** A life begins with just what its disk has: it may have been acknowledged (S13). */
-function checkBoot(
-  { log, currentTerm, votedFor }: RaftContext,
+/** A node must restart with the term, the vote and the log that it had synced. */
+function checkRestart(
+  { id, log, currentTerm, votedFor }: RaftContext,
   view: DurableView,
 ): string | undefined {
-  const { lastIndex } = log;
-  if (currentTerm === view.currentTerm && votedFor !== view.votedFor) {
-    return `S8: it begins with a vote for ${votedFor}, its disk has one for ${view.votedFor}`;
+  if (currentTerm < view.currentTerm) {
+    return `S7: ${id} restarted in term ${currentTerm}, but had synced term ${view.currentTerm}`;
   }
-  const isSameEnd = lastIndex === view.lastIndex && lastTermOf(log) === view.lastTerm;
-  if (isSameEnd && log.snapshot.index === view.snapshotIndex) return undefined;
-  const own = `${log.snapshot.index} … ${lastIndex}`;
-  return `S13: it begins with ${own}, its disk has ${view.snapshotIndex} … ${view.lastIndex}`;
+  if (currentTerm === view.currentTerm && votedFor !== view.votedFor) {
+    return `S8: ${id} restarted with the vote ${votedFor}, but had synced ${view.votedFor}`;
+  }
+  const actual = describeLog(log.snapshot.index, log.lastIndex, lastTerm(log));
+  const expected = describeLog(view.snapshotIndex, view.lastIndex, view.lastTerm);
+  if (actual === expected) return undefined;
+  return `S13: ${id} restarted with ${actual}, but had synced ${expected}`;
+}
+
+function describeLog(snapshotIndex: number, lastIndex: number, term: number): string {
+  if (lastIndex === 0) return 'an empty log';
+  const snapshot = snapshotIndex === 0 ? '' : ` (snapshot at ${snapshotIndex})`;
+  return `a log up to entry ${lastIndex} of term ${term}${snapshot}`;
+}
+
+/** Election restriction: a candidate's log must be as up to date as the voter's (Raft §5.4.1). */
+function checkVote({ name, before, event, after }: Step): string | undefined {
+  const { log, votedFor, currentTerm } = after.context;
+  if (event.type !== 'requestVote' || votedFor !== event.from) return undefined;
+  const was = before?.context;
+  if (was?.votedFor === votedFor && was.currentTerm === currentTerm) return undefined;
+  if ((event.lastTerm - lastTerm(log) || event.lastIndex - log.lastIndex) >= 0) return undefined;
+  const theirs = describeLog(0, event.lastIndex, event.lastTerm);
+  const own = describeLog(0, log.lastIndex, lastTerm(log));
+  return `S33: ${name} voted for ${votedFor}, which has ${theirs}, although ${name} has ${own}`;
 }
 
 /**
- * S29: in true time, no two nodes believe that they hold a lease, and nobody is elected while
- * another holds one in an earlier term. (In a later one it may be: a candidate that has slept
- * through the next election counts votes of a term that is over, and can commit nothing in it.) A
- * lease can only begin in a step, so that is when to look.
+ * S29: no two nodes hold a lease at the same time, and no node is elected during the lease of an
+ * earlier term. A lease of a later term is allowed: a paused candidate may still win an old term,
+ * in which it can commit nothing.
  */
 export class Leases {
   readonly #checker: WatchedCluster;
@@ -54,13 +69,12 @@ export class Leases {
     const { name, before, after } = step;
     const { leader, options } = after.context;
     if (leader === null || !options.leaseReads) return;
-    if (isReadTooLate(step)) this.#checker.fail('S29', `${name} reads by a lease that is over`);
     if (leader.leaseFrom === before?.context.leader?.leaseFrom) return;
-    if (this.#holds(name, after)) this.#checkAlone(name, 'holds a lease');
+    if (this.#holds(name, after)) this.#checkAlone(name, 'obtained a lease');
   }
 
   elected({ id, options, currentTerm }: RaftContext): void {
-    if (options.leaseReads) this.#checkAlone(id, 'is elected', currentTerm);
+    if (options.leaseReads) this.#checkAlone(id, `won term ${currentTerm}`, currentTerm);
   }
 
   #checkAlone(name: string, what: string, term = Number.POSITIVE_INFINITY): void {
@@ -69,7 +83,11 @@ export class Leases {
       const snapshot = this.#checker.snapshotOf(other);
       if (snapshot === undefined || !this.#holds(other, snapshot)) continue;
       if (snapshot.context.currentTerm > term) continue;
-      this.#checker.fail('S29', `${name} ${what} while ${other} holds one`);
+      this.#checker.fail(
+        'S29',
+        `${name} ${what} while ${other} still held the lease`,
+        `of term ${snapshot.context.currentTerm} and could serve stale reads`,
+      );
     }
   }
 
@@ -77,18 +95,4 @@ export class Leases {
     if (context.leader === null) return false;
     return holdsLease(context, this.#checker.sim.actor(name).clock.now());
   }
-}
-
-/**
- * Whether a read was answered at once when the shortest time-out had passed since the lease began:
- * by the leader's own clock, whatever its disk takes. Without a lease it waits for a round.
- */
-function isReadTooLate({ event, before, after }: Step): boolean {
-  const [was, is] = [before?.context.leader, after.context.leader];
-  if (event.type !== 'readsRequested' || was == null || is === null) return false;
-  const { options, commitIndex } = after.context;
-  if (commitIndex < is.startIndex) return false;
-  const from = was.leaseFrom ?? Number.NEGATIVE_INFINITY;
-  if (event.now < from + options.electionMinMicros) return false;
-  return is.round === was.round && is.reads.length === was.reads.length;
 }

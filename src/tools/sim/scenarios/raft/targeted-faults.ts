@@ -15,35 +15,35 @@ import type { Simulation } from '../../simulation.js';
 /** One step of a node's machine. */
 export interface Step {
   readonly name: string;
-  /** Undefined when a life begins. */
+  /** Undefined for the first step after a start or restart. */
   readonly before: RaftSnapshot | undefined;
   readonly event: RaftEvent;
   readonly after: RaftSnapshot;
 }
 
-/** What an ambush has at hand. */
+/** The operations available to a targeted fault. */
 export interface Tools {
   readonly sim: Simulation;
   readonly random: Prng;
   readonly nodes: readonly string[];
-  /** The longest election time-out. */
+  /** The maximum election timeout. */
   readonly timeoutMicros: Micros;
   peerOf(name: string): RaftSnapshot | undefined;
   /** Runs later, unless the faults have stopped. */
   later(delayMicros: Micros, run: () => void): void;
-  /** Whether the system can do without it for ever. */
+  /** Whether the cluster can tolerate losing the node permanently. */
   mayLose(name: string): boolean;
-  /** From now on it is dead, and stays so for ever. False: no more may be lost. */
+  /** Prevents the node from ever restarting. Returns false if the cluster cannot tolerate that. */
   losePermanently(name: string): boolean;
-  /** Begins a new life, unless it has one, or is to have none. */
+  /** Restarts the node, unless it is running or permanently lost. */
   revive(name: string): void;
 }
 
 type TargetedFault = {
-  /** Whether this is the moment. */
+  /** Whether the step reaches the state that the fault waits for. */
   readonly isTriggered: (step: Step, tools: Tools) => boolean;
   readonly inject: (step: Step, tools: Tools) => void;
-  /** It is only laid, and the next may strike at once. */
+  /** Whether this injection only prepares a later one, which may then follow immediately. */
   readonly isPreparation?: (step: Step) => boolean;
 };
 
@@ -59,13 +59,13 @@ const becomesCandidate = ({ before, after }: Step) => {
   return role(before) !== 'candidate' && role(after) === 'candidate';
 };
 
-/** Dies in this turn or one of the next, between two of its effects. */
+/** Crashes the node between two effects of this turn or of one of the next turns. */
 function crashSoon({ name }: Step, { sim, random }: Tools, effectsMax: number): void {
   const crash = random.chance(2, 3) ? 'power' : 'process';
   sim.actor(name).killAfterEffects(random.below(effectsMax + 1), crash);
 }
 
-/** Cuts one way or both ways, and mends it after some election time-outs. */
+/** Cuts the node's links in one or both directions for a few election timeouts. */
 function cutOff({ name }: Step, { sim, random, nodes, timeoutMicros, later }: Tools): void {
   const isMute = random.chance(2, 3);
   const isDeaf = !isMute || random.chance(1, 2);
@@ -100,8 +100,8 @@ function failPower({ name, after }: Step, { sim, random }: Tools): void {
 }
 
 /**
- * Answers to the leader hang, each follower's for its own while, as the leader loses its followers
- * to another one: what it hears then was said before, when it still led.
+ * Delays each follower's replies and then cuts the leader's outgoing links. The old replies arrive
+ * while the followers elect another leader.
  */
 function delayAnswers({ name }: Step, { sim, random, nodes, timeoutMicros, later }: Tools): void {
   for (const other of nodes) {
@@ -116,7 +116,7 @@ function delayAnswers({ name }: Step, { sim, random, nodes, timeoutMicros, later
   });
 }
 
-/** The other voter with the best log; undefined if nobody's is better than this node's. */
+/** Returns the voter with the most up-to-date log, or undefined if that is this node. */
 function bestOther({ name, after }: Step, { nodes, peerOf }: Tools): string | undefined {
   const { voters } = configurationOf(after.context);
   let [best, log] = [undefined as string | undefined, after.context.log];
@@ -129,8 +129,8 @@ function bestOther({ name, after }: Step, { nodes, peerOf }: Tools): string | un
 }
 
 /**
- * Without this node nobody could be elected who does not learn of a later term first: whoever is in
- * it has too short a log for the others, and the others ask in a term that is over (C2, C5).
+ * Whether, without this node, no candidate can win until it learns of a later term. The nodes in
+ * that term have short logs, and the nodes with long logs are in an older term (C2, C5).
  */
 function leavesGap({ name, after }: Step, { nodes, peerOf }: Tools): boolean {
   const { voters } = configurationOf(after.context);
@@ -150,14 +150,17 @@ function leavesGap({ name, after }: Step, { nodes, peerOf }: Tools): boolean {
 }
 
 const ALL = {
-  'new leader crashes': { isTriggered: isElected, inject: (step, tools) => crashSoon(step, tools, 8) },
+  'new leader crashes': {
+    isTriggered: isElected,
+    inject: (step, tools) => crashSoon(step, tools, 8),
+  },
   'new leader is cut off': { isTriggered: isElected, inject: cutOff },
-  'leader crashes halfway': {
+  'leader crashes during replication': {
     isTriggered: isHalfway,
     inject: (step, tools) => crashSoon(step, tools, 3),
   },
-  'leader is cut off halfway': { isTriggered: isHalfway, inject: cutOff },
-  'leader sleeps beyond its lease': {
+  'leader is cut off during replication': { isTriggered: isHalfway, inject: cutOff },
+  'leader pauses beyond its lease': {
     isTriggered: ({ event, after: { context } }) => {
       return event.type === 'readsRequested' && context.leader !== null;
     },
@@ -186,7 +189,7 @@ const ALL = {
     },
     inject: (step, tools) => crashSoon(step, tools, 2),
   },
-  'candidate is not heard': {
+  'vote requests are lost': {
     isTriggered: (step) => becomesCandidate(step),
     inject: ({ name }, { sim, random, nodes, timeoutMicros, later }) => {
       const deaf = random.shuffle(nodes).slice(0, random.uniform(1, nodes.length));
@@ -230,7 +233,7 @@ const ALL = {
       }
     },
   },
-  'leader dies for ever, and leaves a gap': {
+  'new leader is lost permanently': {
     isTriggered: (step, tools) => {
       if (!tools.mayLose(step.name)) return false;
       if (isElected(step)) return leavesGap(step, tools);
@@ -243,7 +246,7 @@ const ALL = {
         if (tools.losePermanently(name)) sim.actor(name).killAfterEffects(0, 'power');
         return;
       }
-      // Who could refuse the candidate does not hear of its term.
+      // Hide the new term from the voter that would reject the candidate.
       const best = bestOther(step, tools) ?? name;
       sim.network.cut(name, best);
       later(4 * timeoutMicros, () => sim.network.mend(name, best));
@@ -254,21 +257,20 @@ const ALL = {
 
 export type TargetedFaultName = keyof typeof ALL;
 
-/** In the order in which a seed draws them: append, so that seeds stay. */
+/** Only append to this list. Its order determines which faults a seed enables. */
 export const TARGETED_FAULTS = Object.keys(ALL) as readonly TargetedFaultName[];
 
-/** The one that loses a node for ever. */
-export const RAREST_TARGETED_FAULT =
-  'leader dies for ever, and leaves a gap' satisfies TargetedFaultName;
+/** The fault that loses a node permanently. */
+export const RAREST_TARGETED_FAULT = 'new leader is lost permanently' satisfies TargetedFaultName;
 
-/** After one has struck, the system gets so many election time-outs to get up again, on average. */
+/** The mean number of election timeouts for which the cluster may recover after a fault. */
 const COOL_DOWN_TIMEOUTS = 8;
 
 export interface TargetedFaultOptions {
   readonly names: readonly TargetedFaultName[];
   readonly nodes: readonly string[];
   readonly timeoutMicros: Micros;
-  /** The nodes that may be lost for ever, at most `lossMax` of them. */
+  /** The nodes that may be lost permanently, at most `lossMax` of them. */
   readonly expendable?: readonly string[];
   readonly lossMax: number;
   readonly peerOf: (name: string) => RaftSnapshot | undefined;
@@ -304,12 +306,12 @@ export class TargetedFaults {
     };
   }
 
-  /** The nodes that are dead for ever. */
+  /** The permanently lost nodes. */
   get doomed(): readonly string[] {
     return this.#doomed;
   }
 
-  /** No more of them. */
+  /** Stops injecting faults. */
   stop(): void {
     this.#isOver = true;
   }
@@ -317,7 +319,7 @@ export class TargetedFaults {
   /** Called after every step, before its effects are performed. */
   observe(step: Step): void {
     if (this.#isOver || this.#names.length === 0 || step.before === undefined) return;
-    // Its moment is so rare that it takes every one.
+    // This fault's trigger is so rare that it ignores the cool-down.
     if (
       this.#names.includes(RAREST_TARGETED_FAULT) &&
       ALL[RAREST_TARGETED_FAULT].isTriggered(step, this.tools)
@@ -328,7 +330,7 @@ export class TargetedFaults {
     if (this.#sim.now < this.#coolDownUntil) return;
     for (const name of this.#names) {
       if (!ALL[name].isTriggered(step, this.tools)) continue;
-      // Not always: what comes after must be reached too.
+      // Skip half of the triggers, so that the run also reaches the states after them.
       if (this.tools.random.chance(1, 2)) this.#inject(name, step);
       return;
     }
@@ -336,14 +338,14 @@ export class TargetedFaults {
 
   #inject(name: TargetedFaultName, step: Step): void {
     const { random, timeoutMicros } = this.tools;
-    this.#sim.sometimes(`ambush: ${name}`);
-    this.#sim.kernel.record(step.name, { type: 'fault', fault: `ambush: ${name}` });
-    const ambush: TargetedFault = ALL[name];
-    ambush.inject(step, this.tools);
-    if (ambush.isPreparation?.(step) === true) return;
+    this.#sim.sometimes(`targeted: ${name}`);
+    this.#sim.kernel.record(step.name, { type: 'fault', fault: `targeted: ${name}` });
+    const fault: TargetedFault = ALL[name];
+    fault.inject(step, this.tools);
+    if (fault.isPreparation?.(step) === true) return;
     this.#coolDownUntil = this.#sim.now + random.exponential(COOL_DOWN_TIMEOUTS * timeoutMicros);
     this.tools.later(random.uniform(timeoutMicros >> 3, 6 * timeoutMicros), () => this.#revive());
-    // A fuse may burn down later.
+    // A crash that waits for further effects may happen after the first restart.
     this.tools.later(10 * timeoutMicros, () => this.#revive());
   }
 
@@ -351,7 +353,7 @@ export class TargetedFaults {
     for (const name of this.tools.nodes) this.revive(name);
   }
 
-  /** Begins a new life, unless this one is to have none. */
+  /** Restarts the node, unless it is running or permanently lost. */
   revive(name: string): void {
     const actor = this.#sim.actor(name);
     if (actor.isAlive || actor.isRefused || this.#doomed.includes(name)) return;

@@ -8,59 +8,55 @@
 import type { Configuration } from '../../../../../machines/raft/configuration.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
 
-/**
- * The one that there is, the one that was being written, and the one that holds everything: the
- * latter two may come while the one before is on its way.
- */
+/** A follower may need the current snapshot, one that was being written, and a final one. */
 const TRANSFERS_MAX = 3;
+/** A leader may restart a transfer to a follower silent for this many election timeouts. */
+const SILENT_TIMEOUTS = 10;
 
 /** The latest transfer from one node to another. */
 interface Begun {
   readonly term: number;
-  /** A member that left and came back begins anew. */
+  /** A member that is removed and added again starts over. */
   readonly configuration: Configuration;
   readonly lastIndex: number;
-  /** What the leader knew that the follower has. */
+  /** The follower's match index when the transfer began. */
   readonly matchIndex: number;
-  /** What was committed, by anybody. */
+  /** The cluster's commit index when the transfer began. */
   readonly committed: number;
-  /** How many have been begun since. */
+  /** The number of transfers that began at this commit index. */
   readonly count: number;
 }
 
 export class Transfers {
   readonly #latest = new Map<string, Begun>();
 
-  /** The next one may begin although the last has not arrived. */
-  forget(from: string, to: string): void {
-    this.#latest.delete(`${from} ${to}`);
-  }
-
   /**
-   * A leader has sent the beginning of its snapshot at `lastIndex`, perhaps once more. What is
-   * wrong with that, or undefined. One that has left office meanwhile is not judged.
+   * Checks the first chunk of a snapshot, which the leader may be resending. Returns a violation,
+   * or undefined.
    */
   begun(
     leader: RaftContext,
-    sent: { readonly to: string; readonly lastIndex: number; readonly committed: number },
+    sent: Pick<Begun, 'lastIndex' | 'committed'> & { readonly to: string; readonly now: number },
   ): string | undefined {
-    const { to, lastIndex, committed } = sent;
+    const { to, lastIndex, committed, now } = sent;
     const key = `${leader.id} ${to}`;
     const before = this.#latest.get(key);
     const term = leader.currentTerm;
     const configuration = configurationOf(leader);
-    // The same once more, whatever the members are by now: it says nothing about when it began.
+    // A resent chunk does not begin a transfer.
     if (before?.term === term && before.lastIndex === lastIndex) return undefined;
-    const isOngoing = before?.term === term && before.configuration === configuration;
     const progress = leader.leader?.progress.find(([id]) => id === to)?.[1];
     if (progress === undefined) return undefined;
-    const { matchIndex } = progress;
+    const { matchIndex, lastReplyAt } = progress;
+    const isSilent = now - lastReplyAt >= SILENT_TIMEOUTS * leader.options.electionMinMicros;
+    const isOngoing = before?.term === term && before.configuration === configuration && !isSilent;
     const count = isOngoing && before.committed === committed ? before.count + 1 : 1;
     this.#latest.set(key, { term, configuration, lastIndex, matchIndex, committed, count });
     if (isOngoing && matchIndex <= before.matchIndex) {
-      return `${to} is sent ${lastIndex} after ${before.lastIndex}, which it never got`;
+      const restart = `${leader.id} started sending ${to} the snapshot at index ${lastIndex}`;
+      return `${restart} instead of finishing the one at index ${before.lastIndex}`;
     }
     if (count <= TRANSFERS_MAX) return undefined;
-    return `${to} was sent ${count} snapshots while ${committed} stayed the last entry`;
+    return `${leader.id} sent ${to} ${count} snapshots while idle, but ${TRANSFERS_MAX} are enough`;
   }
 }

@@ -68,7 +68,7 @@ export class RaftVisitor {
         break;
       }
       default:
-        throw new RangeError(`nobody knows how to '${request.type}'`);
+        throw new RangeError(`unknown request '${request.type}'`);
     }
   }
 
@@ -104,7 +104,7 @@ export class RaftVisitor {
   }
 
   #nodes(value: unknown): readonly string[] {
-    if (!Array.isArray(value)) throw new RangeError('the members are no list');
+    if (!Array.isArray(value)) throw new RangeError('the members must be a list');
     return value.map((name) => this.#node(name));
   }
 }
@@ -129,7 +129,7 @@ function textOf(value: unknown): string {
   throw new RangeError(`a command is a text of at most ${COMMAND_CHARS} characters`);
 }
 
-/** ASCII; anything else becomes a question mark: commands here are for the eye. */
+/** Encodes text as printable ASCII. Other characters become question marks. */
 function bytesOf(text: string): Uint8Array {
   return Uint8Array.from(text, (char) => {
     const code = char.charCodeAt(0);

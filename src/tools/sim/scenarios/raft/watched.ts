@@ -1,32 +1,30 @@
 /** The Raft checker's data about each node and about the committed entries. */
 import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
-import type { RaftMessage } from '../../../../../machines/raft/messages.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Simulation } from '../../simulation.js';
 import type { DurableView } from './durable-view.js';
-import type { StepChecker } from './steps/checker.js';
 
-/** An entry that was committed: what every node must have applied at its index. */
+/** A committed entry. Every node must apply this entry at its index. */
 export interface LedgerEntry {
   readonly term: number;
-  /** The command's hash; 0 for an entry of the protocol's own. */
+  /** The command's hash, or 0 for a no-op or a configuration. */
   readonly hash: number;
   /** The hash of the state after it. */
   readonly state: number;
-  /** The term of whoever committed it first: leaders of later terms must have it. */
+  /** The term in which the entry was first committed. Leaders of later terms must have it. */
   readonly committedIn: number;
+  readonly committedBy: string;
 }
 
-/** What is known of a node from outside. */
+/** The checker's observations of one node. */
 export interface Watched {
   readonly name: string;
   readonly view: DurableView;
-  readonly judge: StepChecker;
   incarnation: number;
-  /** After and before the latest step of its latest life. */
+  /** The machine states after and before the node's latest step. */
   snapshot: RaftSnapshot | undefined;
   before: RaftSnapshot | undefined;
-  /** What its service knows, where that tells: the term that the node leads, 0 for none. */
+  /** The node's service, in the `raft` scenario. `ledTerm` is 0 unless the node leads. */
   service?: {
     readonly ledTerm: number;
     readonly appliedAt: number;
@@ -41,13 +39,16 @@ export interface WatchedCluster {
   readonly sim: Simulation;
   readonly nodes: ReadonlyMap<string, Watched>;
   readonly committed: number;
-  readonly rare: { sent(node: Watched, message: RaftMessage): void };
   of(name: string): Watched;
   snapshotOf(name: string): RaftSnapshot | undefined;
   contextOf(name: string): RaftContext | undefined;
   ledgerAt(index: number): LedgerEntry | undefined;
-  isMember(name: string): boolean;
   leaderOf(term: number): string | undefined;
   noteLeader(term: number, name: string): void;
-  fail(invariant: string, detail: string): void;
+  fail(invariant: string, ...phrases: readonly string[]): void;
+}
+
+/** Formats a duration for the message of a violation. */
+export function millis(micros: number): string {
+  return `${Math.round(micros / 1000)} ms`;
 }

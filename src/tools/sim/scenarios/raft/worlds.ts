@@ -9,10 +9,10 @@ import type { RaftPlan } from './plan.js';
 const MILLI = 1000;
 const LARGE_BYTES = 64 << 20;
 
-/** What spoils no plot. */
+/** The random faults that do not interrupt a fault script. */
 const FAULTS_DURING_SCRIPT: readonly FaultClass[] = ['clock', 'disk', 'timers', 'mailbox', 'rot'];
 
-/** Snapshots so often that whoever is away for a moment needs one. */
+/** Takes snapshots so often that a follower needs one after a short outage. */
 function withSnapshots({ service, options, ...plan }: RaftPlan): RaftPlan {
   const snapshotEvery = 1 + (service.snapshotEvery % 8);
   return {
@@ -22,12 +22,12 @@ function withSnapshots({ service, options, ...plan }: RaftPlan): RaftPlan {
   };
 }
 
-/** Nobody deposes a leader that works. */
+/** Prevents other nodes from deposing a healthy leader. */
 function withStickyLeader({ options, ...plan }: RaftPlan): RaftPlan {
   return { ...plan, options: { ...options, preVote: true, checkQuorum: true } };
 }
 
-/** Megabytes in a command, a turn and the log: the bounds of records, events and marks are met. */
+/** Uses commands of up to a megabyte, to reach the size limits of log records and batches. */
 function withBulk({ load, options, service, ...plan }: RaftPlan): RaftPlan {
   const rewrittenBytesMax = options.rewrittenBytesMax === 0 ? 0 : LARGE_BYTES;
   return {
@@ -40,9 +40,15 @@ function withBulk({ load, options, service, ...plan }: RaftPlan): RaftPlan {
   };
 }
 
-/** The settings without which a plot could not happen. */
+/** The settings that each fault script needs. */
 const NEEDS: Readonly<Record<FaultScriptName, (plan: RaftPlan) => RaftPlan>> = {
-  'the call to campaign comes late': (plan) => {
+  'leaders change rapidly': ({ options, load, ...rest }) => ({
+    ...rest,
+    // With one entry per message, followers receive old entries before the new leader's own.
+    options: { ...options, windowEntries: 1, appendBytesMax: 1 },
+    load: { ...load, membership: false },
+  }),
+  'timeoutNow arrives late': (plan) => {
     const { options, load, ...rest } = withStickyLeader(plan);
     return {
       ...rest,
@@ -50,13 +56,13 @@ const NEEDS: Readonly<Record<FaultScriptName, (plan: RaftPlan) => RaftPlan>> = {
       load: { ...load, transfers: true, readsPercent: 50 },
     };
   },
-  'a snapshot has two authors': (plan) => {
+  'two leaders send one snapshot': (plan) => {
     const { service, ...rest } = withSnapshots(plan);
     return { ...rest, service: { ...service, snapshotBytes: 500, pieceBytes: 200 } };
   },
   'a snapshot replaces a tail': (plan) => {
     const { options, ...rest } = withSnapshots(plan);
-    // A leader that is cut off stays one, in half of the seeds, until it hears the next.
+    // In half of the seeds, an isolated leader stays leader until its successor contacts it.
     const stays = plan.service.snapshotEvery % 2 === 1;
     const bold = stays ? { checkQuorum: false, preVote: false, leaseReads: false } : {};
     return { ...rest, options: { ...options, ...bold, uncommittedBytesMax: LARGE_BYTES } };
@@ -65,12 +71,12 @@ const NEEDS: Readonly<Record<FaultScriptName, (plan: RaftPlan) => RaftPlan>> = {
     const { load, ...rest } = withStickyLeader(withSnapshots(plan));
     return { ...rest, load: { ...load, membership: true } };
   },
-  'who has no vote is called to campaign': ({ load, ...rest }) => {
+  'timeoutNow reaches a non-voter': ({ load, ...rest }) => {
     return { ...rest, load: { ...load, membership: true, transfers: true } };
   },
 };
 
-/** The plan in which that plot can happen, several times in a run. */
+/** Adjusts the plan so that the script can complete several times in a run. */
 export function withFaultScript(plan: RaftPlan, script: FaultScriptName): RaftPlan {
   const { options, load, ...rest } = NEEDS[script](plan);
   const electionMinMicros = Math.min(options.electionMinMicros, 150 * MILLI);
@@ -90,26 +96,30 @@ export function withFaultScript(plan: RaftPlan, script: FaultScriptName): RaftPl
 }
 
 /**
- * Drawn from a stream of its own, so that nothing else moves that a seed draws. The stream's name
- * is one that gives nothing to the seeds that tests know by the bugs that they found.
+ * Adds the special conditions to a plan. They use separate random streams, so they do not change
+ * the seed's other choices. Renaming a stream would change the runs of the regression seeds.
  */
 export function withConditions(given: RaftPlan, { sim, nodes }: World): RaftPlan {
   const random = sim.stream('plan.extra.58');
+  if (nodes > 2 && sim.stream('plan.churn').chance(1, 8)) {
+    const plan = { ...given, members: nodes, classes: FAULTS_DURING_SCRIPT, isNoisy: true };
+    return withFaultScript(plan, 'leaders change rapidly');
+  }
   if (random.chance(1, 4)) return given;
   const { load, options, service, ...rest } = given;
   const hasScript = random.chance(2, 3);
   const losesMembers = random.chance(1, 2);
   const sendsInvalidRequests = random.chance(1, 2);
-  const script = random.pick(FAULT_SCRIPTS);
+  const script = random.pick(FAULT_SCRIPTS.filter((it) => it !== 'leaders change rapidly'));
   const hasStaleMessages = random.chance(1, 2);
   const isSevered = random.chance(1, 6) && !hasScript;
   const burstMax = random.pick([1, 1, 5, 50] as const);
   const uncommittedBytesMax = random.pick([1000, LARGE_BYTES, LARGE_BYTES] as const);
   const isUneven = random.chance(1, 3);
-  // A large snapshot in many pieces takes for ever.
+  // A large snapshot in small chunks would take too long to send.
   const isLarge = service.snapshotBytes > 1000;
   const pieceBytes = isLarge ? 10_000 : random.pick([50, LARGE_BYTES] as const);
-  // A plot takes its time, and most seeds leave it that.
+  // In most seeds, no crash or partition interrupts the script.
   const classes = hasScript && random.chance(3, 4) ? FAULTS_DURING_SCRIPT : undefined;
   const isNoisy = random.chance(1, 2);
   const isPaced = random.chance(1, 2);
@@ -124,7 +134,7 @@ export function withConditions(given: RaftPlan, { sim, nodes }: World): RaftPlan
     isSevered,
     isNoisy,
   };
-  // Each node more has all these bytes to hash.
+  // Bulk load is too slow to simulate on more than one node.
   if (nodes === 1 && random.chance(1, 6)) return withBulk(plan);
   return hasScript ? withFaultScript(plan, script) : plan;
 }

@@ -2,9 +2,9 @@
 import { isJoint } from '../../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { configurationOf, type RaftContext } from '../../../../../../machines/raft/state.js';
-import { everywhere, changeLeader, right, type RaftBugs } from './mutant.js';
+import { changeLeader, everywhere, type RaftBugs, right } from './mutant.js';
 
-/** Whoever is asked takes it that the leader wants this election. */
+/** Marks a vote request as part of a leadership transfer, which bypasses leader stickiness. */
 function asTransferVote(effect: RaftEffect): RaftEffect {
   if (effect.type !== 'send' || effect.message.type !== 'requestVote') return effect;
   return { ...effect, message: { ...effect.message, isTransfer: true } };
@@ -14,13 +14,13 @@ function isTimeoutNow(effect: RaftEffect): boolean {
   return effect.type === 'send' && effect.message.type === 'timeoutNow';
 }
 
-/** A timer that takes so many times as long. */
+/** Multiplies the delay of a timer. */
 function slower(effect: RaftEffect, times: number): RaftEffect {
   if (effect.type !== 'setTimer') return effect;
   return { ...effect, delayMicros: Math.ceil(effect.delayMicros * times) };
 }
 
-/** The leader's log with nothing behind that entry. */
+/** Truncates the leader's log after the index `end`. */
 function cutAfter(context: RaftContext, end: number): RaftContext {
   const { log, durableIndex } = context;
   const runs = log.runs.filter(([, from]) => from <= end);
@@ -38,7 +38,7 @@ function cutAfter(context: RaftContext, end: number): RaftContext {
 export const LIVENESS_BUGS: RaftBugs = {
   'turn-hears-one-answer': {
     what: 'a leader handles only the first reply of each turn',
-    caughtBy: ['S53'],
+    caughtBy: ['L16'],
     definition: (node) => ({
       ...node,
       receive: (...turn) => {
@@ -50,7 +50,7 @@ export const LIVENESS_BUGS: RaftBugs = {
   },
   'disk-is-not-told': {
     what: 'a node releases old records but never deletes them from its disk',
-    caughtBy: ['S53'],
+    caughtBy: ['S26'],
     definition: (node) => ({
       ...node,
       perform: {
@@ -58,16 +58,6 @@ export const LIVENESS_BUGS: RaftBugs = {
         forgetRecords: ({ snapshotIndex }, { snapshots }) => snapshots.forgetOlder(snapshotIndex),
       },
     }),
-  },
-  'timer-for-each-heartbeat': {
-    what: 'a follower resets its timer on every message from the leader',
-    caughtBy: ['S54'],
-    reducers: {
-      acceptAppend: (context, event) => {
-        const isLed = event.term === context.currentTerm;
-        return right.acceptAppend(isLed ? { ...context, electionTimerAt: null } : context, event);
-      },
-    },
   },
   'A10-office-half-taken': {
     what: 'a new leader still records another node as the leader',
@@ -81,7 +71,7 @@ export const LIVENESS_BUGS: RaftBugs = {
   },
   'B21-writes-not-crossed-out': {
     what: 'a follower keeps waiting for a write that is already durable',
-    caughtBy: ['L12', 'S38'],
+    caughtBy: ['L12'],
     reducers: {
       noteDurable: (c, e) => {
         const [next, effects] = right.noteDurable(c, e);
@@ -104,7 +94,7 @@ export const LIVENESS_BUGS: RaftBugs = {
   },
   'C1-disruptive-server': {
     what: 'nodes treat every pre-vote as granted and bypass leader stickiness',
-    caughtBy: ['L1', 'L2', 'S33'],
+    caughtBy: ['L1', 'L2'],
     reducers: {
       countPreVote: (c, e) => {
         return right.countPreVote(c, { ...e, isGranted: true, term: c.currentTerm + 1 });
@@ -117,11 +107,11 @@ export const LIVENESS_BUGS: RaftBugs = {
   },
   'D8-joint-for-ever': {
     what: 'only the leader that entered a joint configuration can leave it',
-    caughtBy: ['L6', 'S43'],
+    caughtBy: ['L6'],
     reducers: everywhere((reduce) => (c, e) => {
       const isForeign = c.leader?.change === null && isJoint(configurationOf(c));
       if (!isForeign || e.type === 'readsRequested') return reduce(c, e);
-      // Nothing of its term is committed, as far as changes are concerned.
+      // Pretend that no entry of this term is committed, which blocks membership changes.
       const startIndex = c.leader?.startIndex ?? 0;
       const blocked = changeLeader(c, () => ({ startIndex: Number.MAX_SAFE_INTEGER }));
       const [next, effects] = reduce(blocked, e);
@@ -131,7 +121,7 @@ export const LIVENESS_BUGS: RaftBugs = {
   },
   'E2-transfer-without-end': {
     what: 'a leadership transfer to an unreachable node never times out',
-    caughtBy: ['L7', 'L3', 'S42'],
+    caughtBy: ['L7', 'L3'],
     reducers: {
       ...everywhere((reduce) => (c, e) => {
         const [next, effects] = reduce(c, e);
@@ -174,20 +164,10 @@ export const LIVENESS_BUGS: RaftBugs = {
     reducers: {
       sendHeartbeats: (c, e) => {
         const [next, effects] = right.sendHeartbeats(c, e);
-        const all = changeLeader(next, ({ progress }) => ({ deferred: progress.map(([id]) => id) }));
+        const all = changeLeader(next, ({ progress }) => ({
+          deferred: progress.map(([id]) => id),
+        }));
         return [all, effects];
-      },
-    },
-  },
-  'S45-nobody-in-reserve': {
-    what: 'a leader never defers any follower',
-    caughtBy: ['S45'],
-    under: { reserveMicros: 5000 },
-    reducers: {
-      countAppendResult: (c, e) => {
-        const [next, effects] = right.countAppendResult(c, e);
-        const isFound = (next.leader?.deferred.length ?? 0) > (c.leader?.deferred.length ?? 0);
-        return [isFound ? changeLeader(next, () => ({ deferred: [] })) : next, effects];
       },
     },
   },

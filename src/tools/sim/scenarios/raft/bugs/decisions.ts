@@ -1,20 +1,23 @@
-/**
- * Injected bugs that cause harm late or never, such as a slow node or an extra request. Only the
- * step checkers catch them.
- */
+/** Injected bugs that bend one rule of elections, commits, reads or membership changes. */
 import { isJoint } from '../../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { confirmRounds } from '../../../../../../machines/raft/reads.js';
 import { chain, configurationOf, type RaftContext } from '../../../../../../machines/raft/state.js';
 import { postponeElection } from '../../../../../../machines/raft/timing.js';
-import { changeLeader, right, type RaftBugs } from './mutant.js';
+import { changeLeader, type RaftBugs, right } from './mutant.js';
 
-/** All followers as if each had answered as that one has. */
-function copyToAllFollowers(context: RaftContext, from: string, what: 'lastReplyAt' | 'round'): RaftContext {
+/** Copies one field of a follower's progress to all followers. */
+function copyToAllFollowers(
+  context: RaftContext,
+  from: string,
+  what: 'lastReplyAt' | 'round',
+): RaftContext {
   return changeLeader(context, ({ progress }) => {
     const received = progress.find(([id]) => id === from)?.[1];
     if (received === undefined) return {};
-    return { progress: progress.map(([id, it]) => [id, { ...it, [what]: received[what] }] as const) };
+    return {
+      progress: progress.map(([id, it]) => [id, { ...it, [what]: received[what] }] as const),
+    };
   });
 }
 
@@ -25,7 +28,7 @@ function isLearner(context: RaftContext, id: string): boolean {
 export const RULE_BUGS: RaftBugs = {
   'A7-old-leader-obeyed': {
     what: 'a message from the leader of an older term resets the election timer',
-    caughtBy: ['S31'],
+    caughtBy: ['S39'],
     reducers: {
       rejectStaleAppend: (c, e) => {
         const [next, effects] = right.rejectStaleAppend(c, e);
@@ -40,16 +43,6 @@ export const RULE_BUGS: RaftBugs = {
       answerVote: (c, e) => {
         const [next, effects] = right.answerVote(c, e);
         return [e.term > c.currentTerm ? postponeElection(next, e.now) : next, effects];
-      },
-    },
-  },
-  'B19-probe-waits-for-a-beat': {
-    what: 'after a rejected probe, a leader waits for a heartbeat to probe again',
-    caughtBy: ['S40'],
-    reducers: {
-      countAppendResult: (c, e) => {
-        const [next, effects] = right.countAppendResult(c, e);
-        return [next, effects.filter((it) => e.isSuccess || it.type !== 'replicate')];
       },
     },
   },
@@ -69,25 +62,15 @@ export const RULE_BUGS: RaftBugs = {
       },
     },
   },
-  'B9-looks-from-the-start': {
-    what: 'a follower with a conflicting log reports that no entry matches',
-    caughtBy: ['S36'],
-    reducers: {
-      acceptAppend: (c, e) => {
-        const [next, effects] = right.acceptAppend(c, e);
-        return [next, effects.map(nowhere)];
-      },
-    },
-  },
   'B11-commit-waits-for-a-beat': {
     what: 'a leader commits only when a follower replies to a new heartbeat round',
-    caughtBy: ['S37'],
+    caughtBy: ['L16'],
     reducers: {
       countAppendResult: (c, e) => {
         const known = c.leader?.progress.find(([id]) => id === e.from)?.[1].round ?? 0;
         const isChanging = c.leader?.change !== null || isJoint(configurationOf(c));
         if (!e.isSuccess || e.round > known || isChanging) return right.countAppendResult(c, e);
-        // Where all is committed there is nothing to count.
+        // Pretend that the whole log is committed, so that the leader skips the commit rule.
         const [next, effects] = right.countAppendResult({ ...c, commitIndex: c.log.lastIndex }, e);
         return [{ ...next, commitIndex: c.commitIndex }, effects.map(withCommitIndexOf(c))];
       },
@@ -95,12 +78,12 @@ export const RULE_BUGS: RaftBugs = {
   },
   'B22-all-is-on-disk': {
     what: 'a node treats all pending writes as durable when one completes',
-    caughtBy: ['S38'],
+    caughtBy: ['S6', 'S12'],
     reducers: { noteDurable: (c, e) => right.noteDurable(c, { ...e, upTo: c.writtenToken }) },
   },
   'B23-news-waits-for-a-beat': {
     what: 'a leader sends new entries only with the next heartbeat',
-    caughtBy: ['S40'],
+    caughtBy: ['L16'],
     reducers: {
       propose: (c, e) => {
         const [next, effects] = right.propose(c, e);
@@ -114,7 +97,7 @@ export const RULE_BUGS: RaftBugs = {
   },
   'C3-nobody-is-loyal': {
     what: 'a node grants a pre-vote although it has just heard from the leader',
-    caughtBy: ['S32'],
+    caughtBy: ['L2'],
     reducers: {
       answerPreVote: (c, e) => [c, right.answerPreVote({ ...c, contactAt: null }, e)[1]],
     },
@@ -142,7 +125,10 @@ export const RULE_BUGS: RaftBugs = {
     reducers: {
       countAppendResult: (c, e) => {
         const [next, effects] = right.countAppendResult(c, e);
-        return [isLearner(next, e.from) ? copyToAllFollowers(next, e.from, 'lastReplyAt') : next, effects];
+        return [
+          isLearner(next, e.from) ? copyToAllFollowers(next, e.from, 'lastReplyAt') : next,
+          effects,
+        ];
       },
     },
   },
@@ -160,7 +146,7 @@ export const RULE_BUGS: RaftBugs = {
   },
   'E3-called-too-early': {
     what: 'a leader tells a transfer target to campaign before it has caught up',
-    caughtBy: ['S42'],
+    caughtBy: ['L7'],
     reducers: {
       beginTransfer: (c, e) => {
         const [next, effects] = right.beginTransfer(c, e);
@@ -171,7 +157,7 @@ export const RULE_BUGS: RaftBugs = {
   },
   'F15-pieces-of-two': {
     what: 'a follower mixes the snapshot chunks of two leaders',
-    caughtBy: ['S41'],
+    caughtBy: ['S18', 'S28'],
     reducers: {
       acceptSnapshot: (c, e) => {
         const { from, term, lastIndex } = e;
@@ -193,14 +179,7 @@ export const RULE_BUGS: RaftBugs = {
   },
 };
 
-/** A refusal that knows nothing. */
-function nowhere(effect: RaftEffect): RaftEffect {
-  if (effect.type !== 'send' || effect.message.type !== 'appendResult') return effect;
-  if (effect.message.isSuccess) return effect;
-  return { ...effect, message: { ...effect.message, conflictIndex: 0, conflictTerm: 0 } };
-}
-
-/** What is sent tells the commit index as it is. */
+/** Restores the real commit index in outgoing appends. */
 function withCommitIndexOf({ commitIndex }: RaftContext): (effect: RaftEffect) => RaftEffect {
   return (effect) => (effect.type === 'replicate' ? { ...effect, commitIndex } : effect);
 }

@@ -1,9 +1,16 @@
 /** Injected bugs in terms, votes and elections. */
 import { effectiveConfiguration } from '../../../../../../machines/raft/log-metadata.js';
 import type { RaftContext } from '../../../../../../machines/raft/state.js';
-import { everywhere, sendBeforeSync, changeLeader, right, without, type RaftBugs } from './mutant.js';
+import {
+  changeLeader,
+  everywhere,
+  type RaftBugs,
+  right,
+  sendBeforeSync,
+  without,
+} from './mutant.js';
 
-/** A vote that is still to be written. */
+/** A context with a vote that the next step will persist. */
 interface WithPendingVote extends RaftContext {
   readonly vote?: string | null;
 }
@@ -11,12 +18,12 @@ interface WithPendingVote extends RaftContext {
 export const ELECTION_BUGS: RaftBugs = {
   'A1-vote-not-written': {
     what: 'a node grants a vote without persisting it',
-    caughtBy: ['S12', 'S30', 'S7', 'S38'],
+    caughtBy: ['S12', 'S30', 'S7'],
     reducers: { answerVote: (c, e) => without('persistHardState', right.answerVote(c, e)) },
   },
   'A2-term-before-vote': {
     what: 'a node persists its term and its vote in two separate writes',
-    caughtBy: ['S12', 'S38'],
+    caughtBy: ['S12'],
     reducers: everywhere((reduce) => (c: WithPendingVote, e) => {
       const { vote = null, ...rest } = c;
       const token = rest.writtenToken + (vote === null ? 0 : 1);
@@ -49,7 +56,7 @@ export const ELECTION_BUGS: RaftBugs = {
   },
   'A6-votes-counted-twice': {
     what: 'a candidate counts a duplicated vote twice',
-    caughtBy: ['S1', 'S33'],
+    caughtBy: ['S1'],
     reducers: {
       countVote: (c, e) => {
         if (!e.isGranted || !c.votes.includes(e.from)) return right.countVote(c, e);
@@ -68,14 +75,14 @@ export const ELECTION_BUGS: RaftBugs = {
   },
   'C2-old-term-ignored': {
     what: 'a node does not reply to a pre-vote request from an older term',
-    caughtBy: ['L1', 'S33'],
+    caughtBy: ['L1'],
     reducers: {
       answerPreVote: (c, e) => (e.term <= c.currentTerm ? [c, []] : right.answerPreVote(c, e)),
     },
   },
   'C5-refusal-teaches-nothing': {
     what: 'a node ignores the newer term in a pre-vote rejection',
-    caughtBy: ['L1', 'S31'],
+    caughtBy: ['L1'],
     under: { preVote: true, checkQuorum: true },
     reducers: {
       adoptTerm: (c, e: { readonly term: number; readonly type?: string }) => {

@@ -29,7 +29,7 @@ export const RAFT_BUGS: RaftBugs = {
   ...SLEEP_BUGS,
 };
 
-/** The node with that bug; the right one without. */
+/** Returns the Raft actor with the named bug, or the correct actor if `bug` is undefined. */
 export function raftDefinition(bug: string | undefined): {
   readonly definition: Definition;
   readonly files: ((right: LogFiles) => LogFiles) | undefined;

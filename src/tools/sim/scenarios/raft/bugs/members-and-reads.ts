@@ -9,9 +9,9 @@ import {
 import { isSettled } from '../../../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../../../machines/raft/state.js';
 import { shortestTimeout } from '../../../../../../machines/raft/timing.js';
-import { everywhere, changeLeader, right, type RaftBugs } from './mutant.js';
+import { changeLeader, everywhere, type RaftBugs, right } from './mutant.js';
 
-/** Configurations that are in the log and not in force, because they are not committed. */
+/** A context that hides its uncommitted configurations from the reducers. */
 interface WithHiddenConfigurations extends RaftContext {
   readonly hidden?: readonly PlacedConfiguration[];
 }
@@ -37,7 +37,7 @@ export const MEMBERSHIP_BUGS: RaftBugs = {
     reducers: everywhere((reduce) => (c: WithHiddenConfigurations, e) => {
       const { hidden = [], ...context } = c;
       const last = hidden.at(-1)?.[0] ?? 0;
-      // Only one on its way at a time, as the right ones have it.
+      // Like a correct leader, allow only one uncommitted configuration.
       const startIndex = context.leader?.startIndex ?? 0;
       const blocked = changeLeader(context, () => ({ startIndex: Math.max(startIndex, last) }));
       const [raw, effects] = reduce(blocked, e);
@@ -93,7 +93,7 @@ export const MEMBERSHIP_BUGS: RaftBugs = {
 export const SNAPSHOT_BUGS: RaftBugs = {
   'F1-snapshot-drops-suffix': {
     what: 'installing a snapshot drops the valid entries after it',
-    caughtBy: ['S6b', 'S4', 'S6', 'S27', 'S12', 'S41'],
+    caughtBy: ['S6b', 'S4', 'S6', 'S27', 'S12'],
     reducers: {
       acceptSnapshot: (c, e) => {
         // As if the log did not have the snapshot's last entry.
@@ -106,7 +106,7 @@ export const SNAPSHOT_BUGS: RaftBugs = {
   },
   'F2-snapshot-keeps-conflict': {
     what: 'installing a snapshot keeps entries that conflict with it',
-    caughtBy: ['S3', 'S6b', 'S5', 'S41'],
+    caughtBy: ['S3', 'S6b', 'S5'],
     reducers: {
       acceptSnapshot: (c, e) => {
         const { lastIndex, lastTerm } = e;
@@ -140,7 +140,7 @@ export const SNAPSHOT_BUGS: RaftBugs = {
   },
   'F10-forgets-what-is-needed': {
     what: 'compaction deletes records that hold entries newer than the snapshot',
-    caughtBy: ['S28', 'S12', 'S13', 'S38'],
+    caughtBy: ['S28', 'S12', 'S13'],
     reducers: {
       takeSnapshot: (c, e) => {
         const [next, effects] = right.takeSnapshot(c, e);
@@ -155,7 +155,7 @@ export const SNAPSHOT_BUGS: RaftBugs = {
   },
   'F17-old-records-stay': {
     what: 'old records are not deleted while another snapshot is being written',
-    caughtBy: ['S38'],
+    caughtBy: ['S26'],
     reducers: {
       takeSnapshot: (c, e) => {
         const [next, effects] = right.takeSnapshot(c, e);
@@ -211,7 +211,7 @@ export const READ_BUGS: RaftBugs = {
   },
   'H3-any-answer-confirms': {
     what: 'a reply to an earlier heartbeat round confirms a read',
-    caughtBy: ['S16', 'S29', 'S34'],
+    caughtBy: ['S16', 'S29', 'S35'],
     reducers: {
       countAppendResult: (c, e) =>
         right.countAppendResult(c, { ...e, round: c.leader?.round ?? 0 }),
@@ -271,7 +271,7 @@ export const READ_BUGS: RaftBugs = {
   },
 };
 
-/** Term and vote, which a wiped node would not have: its log alone is gone. */
+/** Whether the record holds the term and the vote. */
 function isHardState(record: Uint8Array): boolean {
   return (splitHeader(record).fields as readonly unknown[])[0] === 0;
 }

@@ -16,9 +16,9 @@ export type Definition = ReturnType<typeof defineRaftActor>;
 
 interface RaftBug {
   readonly what: string;
-  /** The invariants of which one must see it, within 200 seeds. */
+  /** One of these invariants must catch the bug within 200 seeds. */
   readonly caughtBy: readonly string[];
-  /** Settings without which it cannot show; the rest is as the seed draws it. */
+  /** Options that the bug needs in order to have an effect. The seed chooses the others. */
   readonly under?: Partial<RaftOptions>;
   readonly reducers?: Partial<RaftReducers>;
   readonly definition?: (right: Definition) => Definition;
@@ -32,7 +32,7 @@ export const right = RAFT_REDUCERS;
 
 type AnyReducer = (context: RaftContext, event: RaftEvent) => Result;
 
-/** All reducers with the same thing around them. */
+/** Wraps every reducer with `around`. */
 export function everywhere(around: (reduce: AnyReducer) => AnyReducer): RaftReducers {
   const all = Object.entries(RAFT_REDUCERS).map(([name, reduce]) => {
     return [name, around(reduce as AnyReducer)];
@@ -40,7 +40,7 @@ export function everywhere(around: (reduce: AnyReducer) => AnyReducer): RaftRedu
   return Object.fromEntries(all) as RaftReducers;
 }
 
-/** Everything that a step sends leaves at once. */
+/** Sends the step's messages without waiting for the disk. */
 export function sendBeforeSync([context, effects]: Result): Result {
   return [context, effects.map((it) => (it.type === 'send' ? { ...it, after: 'now' } : it))];
 }
@@ -49,7 +49,7 @@ export function without(type: RaftEffect['type'], [context, effects]: Result): R
   return [context, effects.filter((it) => it.type !== type)];
 }
 
-/** The office with some of it changed; nothing where there is none. */
+/** Changes fields of the leader state. Has no effect on a node that is not the leader. */
 export function changeLeader(
   context: RaftContext,
   change: (leader: LeaderState) => Partial<LeaderState>,

@@ -5,7 +5,7 @@ import { commitTo } from '../../../../../../machines/raft/append.js';
 import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { quorumIndex } from '../../../../../../machines/raft/leadership.js';
 import { chain, type RaftContext } from '../../../../../../machines/raft/state.js';
-import { sendBeforeSync, changeLeader, right, type RaftBugs } from './mutant.js';
+import { changeLeader, type RaftBugs, right, sendBeforeSync } from './mutant.js';
 
 function withMatch(context: RaftContext, to: string, matchIndex: number): RaftContext {
   const reached = Math.min(matchIndex, context.log.lastIndex);
@@ -21,7 +21,7 @@ function withMatch(context: RaftContext, to: string, matchIndex: number): RaftCo
 export const REPLICATION_BUGS: RaftBugs = {
   'B1-old-terms-by-counting': {
     what: 'a leader commits entries of earlier terms by counting replicas (Figure 8)',
-    caughtBy: ['S4', 'S5', 'S6b', 'S37'],
+    caughtBy: ['S4', 'S5', 'S6b'],
     reducers: {
       countAppendResult: (c, e) =>
         chain(right.countAppendResult(c, e), (next) => commitTo(next, quorumIndex(next))),
@@ -29,7 +29,7 @@ export const REPLICATION_BUGS: RaftBugs = {
   },
   'B2-truncates-always': {
     what: 'a follower truncates its log after every append, even a stale one',
-    caughtBy: ['S6b', 'S4', 'S6', 'S12', 'S27', 'S36'],
+    caughtBy: ['S6b', 'S4', 'S6', 'S12', 'S27'],
     reducers: {
       acceptAppend: (c, e) => {
         const end = e.prevIndex + e.count;
@@ -51,7 +51,7 @@ export const REPLICATION_BUGS: RaftBugs = {
   },
   'B3-commits-unverified': {
     what: 'a follower commits up to its last entry instead of the last matched one',
-    caughtBy: ['S5', 'S6', 'S36'],
+    caughtBy: ['S5', 'S6'],
     reducers: {
       acceptAppend: (c, e) =>
         chain(right.acceptAppend(c, e), (next) =>
@@ -61,7 +61,7 @@ export const REPLICATION_BUGS: RaftBugs = {
   },
   'B5-match-from-last-index': {
     what: 'a follower acknowledges its last entry instead of the last matched one',
-    caughtBy: ['S12', 'S27', 'S6', 'S36'],
+    caughtBy: ['S12', 'S27', 'S6'],
     reducers: {
       acceptAppend: (c, e) => {
         const [next, effects] = right.acceptAppend(c, e);
@@ -81,7 +81,7 @@ export const REPLICATION_BUGS: RaftBugs = {
   },
   'B12-own-disk-not-awaited': {
     what: 'a leader counts its own entries before they are durable',
-    caughtBy: ['S6', 'S38'],
+    caughtBy: ['S6'],
     reducers: {
       countAppendResult: (c, e) =>
         right.countAppendResult({ ...c, durableIndex: c.log.lastIndex }, e),
@@ -111,12 +111,12 @@ export const REPLICATION_BUGS: RaftBugs = {
   },
   'G1-acknowledges-before-disk': {
     what: 'a follower acknowledges entries before they are durable',
-    caughtBy: ['S12', 'S36'],
+    caughtBy: ['S12'],
     reducers: { acceptAppend: (c, e) => sendBeforeSync(right.acceptAppend(c, e)) },
   },
   'G1-early-answer-says-all': {
     what: 'a reply that skips the disk wait acknowledges entries that are not durable',
-    caughtBy: ['S12', 'S36'],
+    caughtBy: ['S12'],
     reducers: {
       acceptAppend: (c, e) => {
         const [next, effects] = right.acceptAppend(c, e);

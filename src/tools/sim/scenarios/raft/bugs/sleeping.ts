@@ -1,5 +1,5 @@
 /** Injected bugs in sleeping and waking (`machines/raft/sleep.ts`). */
-import { changeLeader, right, without, type RaftBugs } from './mutant.js';
+import { changeLeader, type RaftBugs, right, without } from './mutant.js';
 
 const under = { preVote: true, checkQuorum: true };
 
@@ -17,7 +17,7 @@ export const SLEEP_BUGS: RaftBugs = {
   },
   'sleep-counts-as-silence': {
     what: 'a leader that wakes steps down, because no follower replied while it slept',
-    caughtBy: ['S34'],
+    caughtBy: ['L2'],
     under,
     reducers: {
       wakeUp: (context, event) => {

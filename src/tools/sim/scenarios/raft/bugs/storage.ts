@@ -6,7 +6,7 @@ import { SegmentedLog } from '../../../../../runtime/storage/segmented-log.js';
 import { SyncMeter } from '../../../../../runtime/storage/sync-meter.js';
 import type { RaftBugs } from './mutant.js';
 
-/** The files of a disk, each with something around it. */
+/** Overrides some operations of every file on the disk. */
 function withFiles(disk: LogFiles, around: (file: SegmentFile) => Partial<SegmentFile>): LogFiles {
   const rightOnes = new Map<SegmentFile, SegmentFile>();
   const wrap = (file: SegmentFile): SegmentFile => {
@@ -85,7 +85,7 @@ export const STORAGE_BUGS: RaftBugs = {
   },
 };
 
-/** Cuts the log where it is damaged, if it is. Whether it was sound. */
+/** Truncates the log at the first corrupt record. Returns true if the log was valid. */
 function truncateAtCorruption(files: LogFiles): boolean {
   try {
     const logId = new Uint8Array(LOG_ID_BYTES);

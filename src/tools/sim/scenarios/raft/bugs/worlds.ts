@@ -1,10 +1,10 @@
 /** Injected bugs that only a fault script or a stale message can expose. */
-import { changeLeader, right, type RaftBugs } from './mutant.js';
+import { changeLeader, type RaftBugs, right } from './mutant.js';
 
 export const RARE_BUGS: RaftBugs = {
   'D10-change-without-end': {
     what: 'a membership change waits forever for its new voters',
-    caughtBy: ['L6', 'S43'],
+    caughtBy: ['L6'],
     reducers: {
       sendHeartbeats: (c, e) => {
         const blocked = changeLeader(c, ({ change }) => ({
@@ -30,7 +30,7 @@ export const RARE_BUGS: RaftBugs = {
     caughtBy: ['L12'],
     reducers: {
       sendHeartbeats: (c, e) => {
-        // To this beat everybody has just been heard.
+        // Pretend during this heartbeat that every follower has just replied.
         const altered = changeLeader(c, ({ progress }) => ({
           progress: progress.map(([id, it]) => [id, { ...it, lastReplyAt: e.now }] as const),
         }));
@@ -47,7 +47,7 @@ export const RARE_BUGS: RaftBugs = {
   },
   'F8-snapshot-of-two-leaders': {
     what: 'a new leader resumes a snapshot transfer where the old leader stopped',
-    caughtBy: ['S41', 'S18', 'S28'],
+    caughtBy: ['S18', 'S28'],
     reducers: {
       acceptSnapshot: (c, e) => {
         const { from, term } = e;

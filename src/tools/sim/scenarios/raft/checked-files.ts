@@ -1,11 +1,8 @@
 /**
- * Checks a node's snapshot files. None is read after it is closed or removed (S53), and no unneeded
- * file remains, whether complete or partial (L12).
+ * Checks a node's snapshot files. None is read after it is closed or removed, and no unneeded file
+ * remains, whether complete or partial (S26, L12).
  */
-import type {
-  SnapshotFiles,
-  SnapshotWriter,
-} from '../../../../../../actors/raft/snapshot-store.js';
+import type { SnapshotFiles, SnapshotWriter } from '../../../../../actors/raft/snapshot-store.js';
 
 export class CheckedFiles implements SnapshotFiles {
   readonly #files: SnapshotFiles;
@@ -18,7 +15,7 @@ export class CheckedFiles implements SnapshotFiles {
     this.#report = report;
   }
 
-  /** There is more than the latest snapshot. */
+  /** Whether any file exists in addition to the latest snapshot. */
   get hasLeftovers(): boolean {
     return this.#begun.size > 0 || this.#whole.size > 1;
   }
@@ -26,7 +23,8 @@ export class CheckedFiles implements SnapshotFiles {
   create(inBackground?: boolean): SnapshotWriter {
     const writer = this.#files.create(inBackground);
     const [finish, discard] = [writer.finish.bind(writer), writer.discard.bind(writer)];
-    if (this.#begun.add(writer).size > 2) this.#report('more files are begun than its own and one');
+    if (this.#begun.add(writer).size > 2)
+      this.#report('has 3 partial snapshot files, but needs at most 2');
     writer.finish = () => {
       const finished = finish();
       this.#begun.delete(writer);
@@ -48,7 +46,8 @@ export class CheckedFiles implements SnapshotFiles {
     return {
       sizeBytes: source.sizeBytes,
       read: (offset, length) => {
-        if (!isOpen || !this.#whole.has(file)) this.#report(`${file} is read after it was let go`);
+        if (!isOpen || !this.#whole.has(file))
+          throw new Error(`the snapshot ${file} was read after it was closed or removed`);
         return source.read(offset, length);
       },
       close: () => {

@@ -1,0 +1,127 @@
+/**
+ * The last phase of a `raft` run, which uses the recovered cluster as a user would. During the
+ * faults, retries and elections hide a slow or unstable node. In this phase they cannot:
+ *
+ * 1. Writes and reads take one round trip to a majority (L16; Raft §2).
+ * 2. One follower that loses its link to the leader causes no election (L2) and no delay.
+ * 3. A leadership transfer to that follower succeeds, although its log is behind (L7).
+ * 4. After a power failure, every node restarts with the data that it had synced (S13).
+ */
+import { decodeReadResult, encodeAdminRequest } from '../../../../../actors/raft/clients.js';
+import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
+import type { Endpoint } from '../../simulation.js';
+import type { RaftChecker } from './checker.js';
+import { millis } from './watched.js';
+
+const CLIENT = 'client-3';
+/** Enough for the network hops of one request, which take 1 ms each. */
+const NETWORK_MICROS = 10_000;
+/** The leader's write and a follower's may each wait for a sync that is already in flight. */
+const SYNCS = 4;
+
+/** Each `yield` waits for a number of microseconds. */
+type Steps = Generator<number, void>;
+
+export class HealthyCluster {
+  isDone = false;
+  readonly #checker: RaftChecker;
+  readonly #live: readonly string[];
+  readonly #client: Endpoint;
+  #correlation = 0;
+  #readsDone = 0;
+
+  /** Without a stable `leader`, only the power failure is tested. */
+  constructor(checker: RaftChecker, live: readonly string[], leader: RaftContext | undefined) {
+    const { sim } = checker;
+    this.#checker = checker;
+    this.#live = live;
+    this.#client = sim.endpoint(CLIENT, (input) => {
+      if (input.type !== 'message' || input.envelope.kind !== 'raftReadResult') return;
+      if (decodeReadResult(input.envelope.payload).ok) this.#readsDone++;
+    });
+    const steps = this.#run(leader);
+    const next = (): void => {
+      const step = steps.next();
+      if (step.done === true) this.isDone = true;
+      else sim.after(step.value, next);
+    };
+    sim.after(0, next);
+  }
+
+  *#run(leader: RaftContext | undefined): Steps {
+    const { sim } = this.#checker;
+    if (leader !== undefined) {
+      yield* this.#writeAndRead(leader);
+      const { voters } = configurationOf(leader);
+      const followers = voters.filter((it) => it !== leader.id && this.#live.includes(it));
+      if (followers.length > voters.length / 2) {
+        const follower = sim.stream('healthy').pick(followers);
+        yield* this.#cutLink(leader, follower);
+        yield* this.#transfer(leader, follower);
+      }
+    }
+    for (const name of this.#live) sim.kill(name, 'power');
+    for (const name of this.#live) sim.restart(name);
+    yield NETWORK_MICROS;
+  }
+
+  *#writeAndRead(leader: RaftContext): Steps {
+    const checker = this.#checker;
+    const { id, options } = leader;
+    const syncMicros = Math.max(
+      ...this.#live.map((it) => checker.sim.disk(it).faults.syncMicrosMin),
+    );
+    const limit = NETWORK_MICROS + SYNCS * syncMicros + 2 * options.reserveMicros;
+    const late = `within ${millis(limit)}, although a round trip to a majority takes less`;
+    for (let round = 0; round < 2; round++) {
+      const [index, reads] = [checker.committed + 1, this.#readsDone + 2];
+      this.#send(id, 'raftPropose', Uint8Array.of(round));
+      yield limit;
+      this.#checkStillLeads(leader, 'when a write reached the idle cluster');
+      if (checker.committed < index)
+        checker.fail('L16', `leader ${id} did not commit entry ${index}`, late);
+      // The second read arrives while the leader is confirming the first.
+      for (const waitMicros of [500, 2 * limit]) {
+        checker.readAsked(CLIENT, this.#correlation + 1);
+        this.#send(id, 'raftRead', new Uint8Array());
+        yield waitMicros;
+      }
+      if (this.#readsDone < reads) checker.fail('L16', `leader ${id} did not answer a read`, late);
+    }
+  }
+
+  *#cutLink(leader: RaftContext, follower: string): Steps {
+    const { network } = this.#checker.sim;
+    network.cut(leader.id, follower);
+    yield 2 * leader.options.electionMaxMicros;
+    this.#checkStillLeads(leader, `although only ${follower} had stopped receiving its heartbeats`);
+    yield* this.#writeAndRead(leader);
+    network.mend(leader.id, follower);
+  }
+
+  *#transfer({ id, currentTerm, options }: RaftContext, target: string): Steps {
+    const checker = this.#checker;
+    // A transfer may time out while the target is still receiving a snapshot.
+    for (let tries = 0; tries < 5 && checker.contextOf(id)?.currentTerm === currentTerm; tries++) {
+      this.#send(id, 'raftAdmin', encodeAdminRequest({ type: 'transfer', target }));
+      yield options.electionMaxMicros;
+    }
+    const winner = checker.leaderOf(currentTerm + 1);
+    if (winner === target) return;
+    checker.fail(
+      'L7',
+      `${id} was asked to transfer its leadership to ${target}, whose log was behind,`,
+      `but ${winner ?? 'no node'} won term ${currentTerm + 1}`,
+    );
+  }
+
+  #checkStillLeads({ id, currentTerm }: RaftContext, circumstance: string): void {
+    const context = this.#checker.contextOf(id);
+    if (context?.leader != null && context.currentTerm === currentTerm) return;
+    this.#checker.fail('L2', `${id} lost the leadership of term ${currentTerm}`, circumstance);
+  }
+
+  #send(to: string, kind: 'raftPropose' | 'raftRead' | 'raftAdmin', payload: Uint8Array): void {
+    this.#client.send({ to, kind, rpc: 'request', correlation: ++this.#correlation, payload });
+  }
+}
