@@ -46,10 +46,18 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S30: ['term persisted before send', 'A node persists a term before it sends messages in it.'],
 
   // Votes, timeouts and reads.
+  S31: [
+    'terms spread',
+    'A node rejects requests of older terms and adopts newer terms in replies.',
+  ],
   S32: ['leader stickiness', "A follower grants no vote during its leader's lease."],
   S33: ['election restriction', 'A node votes only for a log at least as up to date as its own.'],
   S34: ['check quorum', 'A leader steps down if no majority of voters replies.'],
   S35: ['confirmed reads', 'A read needs a new heartbeat to a majority, or a valid lease.'],
+  S36: [
+    'truncation on conflict',
+    "A follower deletes only entries that conflict with its leader's.",
+  ],
   S39: ['election timeout', 'A voter without a leader starts an election within its timeout.'],
   S43: ['membership changes', 'New voters catch up first, and a confirmed change is committed.'],
   S44: ['no vote after data loss', 'A node that restarts with an empty or older disk never votes.'],

@@ -45,7 +45,7 @@ type Entry = DurableEntry & { readonly node: string; readonly prevTerm: number |
 export class RaftChecker implements DurableWatcher {
   readonly sim: Simulation;
   readonly nodes = new Map<string, Watched>();
-  readonly #contacts: Contacts;
+  readonly contacts: Contacts;
   readonly #stateIn: RaftCheckerOptions['stateIn'];
   readonly #sent: SentMessages;
   readonly #leases: Leases;
@@ -65,8 +65,8 @@ export class RaftChecker implements DurableWatcher {
   constructor(sim: Simulation, { names, initial, stateIn }: RaftCheckerOptions) {
     this.sim = sim;
     this.#stateIn = stateIn;
-    this.#contacts = new Contacts(this);
-    this.#sent = new SentMessages(this, this.#contacts);
+    this.contacts = new Contacts(this);
+    this.#sent = new SentMessages(this, this.contacts);
     this.#leases = new Leases(this);
     this.#configurations = new Configurations(initial);
     for (const name of names) {
@@ -91,8 +91,8 @@ export class RaftChecker implements DurableWatcher {
   observerOf(name: string, then?: (step: Step) => void): (observation: Observation) => void {
     const node = this.of(name);
     return (observation) => {
-      const { before, event, after } = observation;
-      const step = { name, before, event, after } as Step;
+      const { before, event, after, effects } = observation;
+      const step = { name, before, event, after, effects } as Step;
       this.#stepped(node, step);
       then?.(step);
     };
@@ -169,7 +169,7 @@ export class RaftChecker implements DurableWatcher {
     if (roleOf(after) === 'leader') this.#checkLeader(after.context, before);
     if (step.event.type === 'persisted') this.#checkDiskLatency(after.context);
     this.#leases.stepped(step);
-    this.#contacts.observe(step);
+    this.contacts.observe(step);
     countRareStates(this.sim, step);
   }
 

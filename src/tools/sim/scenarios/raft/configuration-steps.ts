@@ -3,7 +3,7 @@
  * the previous one and an entry of its own term are committed. Every node uses the latest
  * configuration in its log. The entries that leaders append are the reference.
  */
-import { fromConfiguration } from '../../../../../actors/raft/entries.js';
+import { fromConfiguration, toConfiguration } from '../../../../../actors/raft/entries.js';
 import {
   type Configuration,
   isJoint,
@@ -73,7 +73,8 @@ export class Configurations {
     const right = placed?.configuration ?? this.#initial;
     const wanted = JSON.stringify(fromConfiguration(right));
     if (members === wanted) return undefined;
-    return `saved a snapshot at index ${index} with the members ${members} instead of ${wanted}`;
+    const [actual, expected] = [members, wanted].map(describeMembers);
+    return `saved a snapshot at index ${index} with ${actual} instead of ${expected}`;
   }
 
   /** Records the configurations that a leader has appended in this step. */
@@ -110,6 +111,12 @@ export class Configurations {
     const wanted = `but the latest one in its log is entry ${placed.index}`;
     return `S17: ${id} uses the configuration of entry ${index}, ${wanted}`;
   }
+}
+
+function describeMembers(json: string): string {
+  const { voters, outgoing, learners } = toConfiguration(JSON.parse(json));
+  const old = outgoing.length > 0 ? `, old voters [${outgoing}]` : '';
+  return `voters [${voters}]${old}${learners.length > 0 ? ` and learners [${learners}]` : ''}`;
 }
 
 function checkNeighbours({ id, log: { configurations } }: RaftContext): string | undefined {

@@ -1,9 +1,10 @@
 /**
- * Records when leaders and followers really received each other's messages. Three promises depend
- * on these times: leader stickiness (S32), check quorum (S34) and confirmed reads (S35).
+ * Records when leaders and followers really received each other's messages. Leases (S29), leader
+ * stickiness (S32), check quorum (S34) and confirmed reads (S35) depend on these times.
  */
 import { getOrAdd } from '../../../../../actors/get-or-add.js';
 import { isQuorum } from '../../../../../machines/raft/configuration.js';
+import { leaseEnd } from '../../../../../machines/raft/reads.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
 import { shortestTimeout } from '../../../../../machines/raft/timing.js';
 import { isElected, type Step } from './targeted-faults.js';
@@ -50,6 +51,23 @@ export class Contacts {
   confirmsRead(leader: RaftContext, voter: string, at: number): boolean {
     const contactAt = this.#of(leader).heartbeats.get(voter) ?? Number.NEGATIVE_INFINITY;
     return voter === leader.id || at <= contactAt + leaseMicros(leader);
+  }
+
+  /** A renewed lease must end before a majority may vote again, even if no read arrives. */
+  checkLease({ name, before, after: { context } }: Step): void {
+    const end = leaseEnd(context);
+    if (before === undefined || end === null || end === leaseEnd(before.context)) return;
+    const { sim } = this.#checker;
+    const endsAt = sim.actor(name).clock.whenAt(end);
+    const isBound = (id: string) => this.confirmsRead(context, id, endsAt);
+    const isSafe = [before.context, context].some((it) => isQuorum(configurationOf(it), isBound));
+    if (isSafe || endsAt <= sim.now) return;
+    const free = configurationOf(context).voters.filter((id) => !isBound(id));
+    this.#checker.fail(
+      'S29',
+      `${name} renewed its lease for ${millis(endsAt - sim.now)}, but [${free}] received`,
+      'their last heartbeat earlier and may vote for another leader before it ends',
+    );
   }
 
   #of({ currentTerm }: RaftContext): TermContacts {

@@ -95,6 +95,14 @@ export class HealthyCluster {
     network.cut(leader.id, follower);
     yield 2 * leader.options.electionMaxMicros;
     this.#checkStillLeads(leader, `although only ${follower} had stopped receiving its heartbeats`);
+    const term = this.#checker.contextOf(follower)?.currentTerm;
+    if (term !== leader.currentTerm) {
+      this.#checker.fail(
+        'L2',
+        `${follower} passed the pre-vote and began term ${term},`,
+        `although a majority still followed ${leader.id} in term ${leader.currentTerm}`,
+      );
+    }
     yield* this.#writeAndRead(leader);
     network.mend(leader.id, follower);
   }

@@ -38,7 +38,7 @@ export interface RaftPlan {
   readonly isNoisy?: boolean;
   /** Cuts one direction of a link permanently, if the cluster can tolerate that. */
   readonly isSevered?: boolean;
-  /** Checks election timeouts and request latency. This needs the default network and disks. */
+  /** Checks timeouts, leases and request latency. This needs the default network and disks. */
   readonly checksTiming?: boolean;
 }
 

@@ -192,6 +192,7 @@ class RaftRun {
   #observe(step: Step): void {
     this.#diskUsage.observe(step);
     this.#timeouts?.observe(step);
+    if (this.#plan.checksTiming === true) this.#checker.contacts.checkLease(step);
     this.#targetedFaults.observe(step);
     this.#script?.observe(step);
     this.#staleMessages?.observe(step);

@@ -58,12 +58,16 @@ export function stateIn(bytes: Uint8Array): number {
  * fills its snapshots with its own byte.
  */
 export function wholeStateIn(bytes: Uint8Array): number {
-  const [state, mark, filler] = decode(bytes) as [number, number, Uint8Array];
-  const step = Math.ceil(filler.length / MARKS_READ);
-  for (let at = 0; at < filler.length; at += step) {
-    if (filler[at] !== mark) return Number.NaN;
+  try {
+    const [state, mark, filler] = decode(bytes) as [number, number, Uint8Array];
+    const step = Math.ceil(filler.length / MARKS_READ);
+    for (let at = 0; at < filler.length; at += step) {
+      if (filler[at] !== mark) return Number.NaN;
+    }
+    return state;
+  } catch {
+    return Number.NaN;
   }
-  return state;
 }
 
 /** The work of one slice of a paced service, and the time between slices. */

@@ -1,21 +1,29 @@
-/** Invariants that are checked after every step of a node: restarts, votes and leases. */
+/** Invariants that are checked after every step of a node: restarts, terms, votes and leases. */
 import {
   checkDelta,
   checkState,
   type RaftSnapshot,
 } from '../../../../../machines/raft/invariants.js';
-import { lastTerm } from '../../../../../machines/raft/log-metadata.js';
+import { lastTerm, termAt } from '../../../../../machines/raft/log-metadata.js';
 import { holdsLease } from '../../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { DurableView } from './durable-view.js';
 import type { Step } from './targeted-faults.js';
 import type { WatchedCluster } from './watched.js';
 
+const REQUESTS = ['appendEntries', 'installSnapshot', 'requestVote', 'preVote'];
+
 /** Returns a violation, prefixed with the invariant's id, or undefined. */
 export function checkStep(step: Step, view: DurableView): string | undefined {
   const { before, after } = step;
   if (before === undefined) return checkState(after) ?? checkRestart(after.context, view);
-  return checkDelta(before, after) ?? checkState(after, before) ?? checkVote(step);
+  return (
+    checkDelta(before, after) ??
+    checkState(after, before) ??
+    checkVote(step) ??
+    checkTerms(step) ??
+    checkTruncation(step)
+  );
 }
 
 /** A node must restart with the term, the vote and the log that it had synced. */
@@ -51,6 +59,33 @@ function checkVote({ name, before, event, after }: Step): string | undefined {
   const theirs = describeLog(0, event.lastIndex, event.lastTerm);
   const own = describeLog(0, log.lastIndex, lastTerm(log));
   return `S33: ${name} voted for ${votedFor}, which has ${theirs}, although ${name} has ${own}`;
+}
+
+/**
+ * Replies spread the latest term (Raft §5.1). Otherwise the only node that can win might keep
+ * campaigning in an old term forever.
+ */
+function checkTerms({ name, event, after, effects }: Step): string | undefined {
+  const { currentTerm } = after.context;
+  if (!('from' in event) || event.term === currentTerm) return undefined;
+  const message = `${event.from}'s ${event.type} of term ${event.term}`;
+  if (event.term < currentTerm) {
+    if (!REQUESTS.includes(event.type) || effects.some(({ type }) => type === 'send')) return;
+    return `S31: ${name} ignored ${message} instead of rejecting it with term ${currentTerm}`;
+  }
+  // A granted pre-vote only echoes the term that the candidate proposed.
+  const isEcho = event.type === 'preVoteResult' && event.isGranted;
+  if (isEcho || !event.type.endsWith('Result')) return undefined;
+  return `S31: ${name} stayed in term ${currentTerm} after it received ${message}`;
+}
+
+/** A follower deletes only entries that conflict with the leader's (Raft Figures 2 and 13). */
+function checkTruncation({ name, before, event, after }: Step): string | undefined {
+  const [was, is] = [before?.context.log, after.context.log];
+  if (was === undefined || is.lastIndex >= was.lastIndex) return undefined;
+  if (termAt(was, is.lastIndex) !== lastTerm(is)) return undefined;
+  const entries = `entries ${is.lastIndex + 1} to ${was.lastIndex}`;
+  return `S36: ${name} deleted ${entries} after an ${event.type} that matched its log`;
 }
 
 /**

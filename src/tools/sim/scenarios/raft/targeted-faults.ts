@@ -19,6 +19,7 @@ export interface Step {
   readonly before: RaftSnapshot | undefined;
   readonly event: RaftEvent;
   readonly after: RaftSnapshot;
+  readonly effects: readonly { readonly type: string }[];
 }
 
 /** The operations available to a targeted fault. */

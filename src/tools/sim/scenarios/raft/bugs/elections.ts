@@ -23,7 +23,7 @@ export const ELECTION_BUGS: RaftBugs = {
   },
   'A2-term-before-vote': {
     what: 'a node persists its term and its vote in two separate writes',
-    caughtBy: ['S12'],
+    caughtBy: ['S12', 'S1'],
     reducers: everywhere((reduce) => (c: WithPendingVote, e) => {
       const { vote = null, ...rest } = c;
       const token = rest.writtenToken + (vote === null ? 0 : 1);
@@ -75,14 +75,14 @@ export const ELECTION_BUGS: RaftBugs = {
   },
   'C2-old-term-ignored': {
     what: 'a node does not reply to a pre-vote request from an older term',
-    caughtBy: ['L1'],
+    caughtBy: ['L1', 'S31'],
     reducers: {
       answerPreVote: (c, e) => (e.term <= c.currentTerm ? [c, []] : right.answerPreVote(c, e)),
     },
   },
   'C5-refusal-teaches-nothing': {
     what: 'a node ignores the newer term in a pre-vote rejection',
-    caughtBy: ['L1'],
+    caughtBy: ['L1', 'S31'],
     under: { preVote: true, checkQuorum: true },
     reducers: {
       adoptTerm: (c, e: { readonly term: number; readonly type?: string }) => {

@@ -93,7 +93,7 @@ export const MEMBERSHIP_BUGS: RaftBugs = {
 export const SNAPSHOT_BUGS: RaftBugs = {
   'F1-snapshot-drops-suffix': {
     what: 'installing a snapshot drops the valid entries after it',
-    caughtBy: ['S6b', 'S4', 'S6', 'S27', 'S12'],
+    caughtBy: ['S6b', 'S4', 'S6', 'S27', 'S12', 'S36'],
     reducers: {
       acceptSnapshot: (c, e) => {
         // As if the log did not have the snapshot's last entry.

@@ -29,7 +29,7 @@ export const REPLICATION_BUGS: RaftBugs = {
   },
   'B2-truncates-always': {
     what: 'a follower truncates its log after every append, even a stale one',
-    caughtBy: ['S6b', 'S4', 'S6', 'S12', 'S27'],
+    caughtBy: ['S6b', 'S4', 'S6', 'S12', 'S27', 'S36'],
     reducers: {
       acceptAppend: (c, e) => {
         const end = e.prevIndex + e.count;

@@ -17,7 +17,7 @@ export const SLEEP_BUGS: RaftBugs = {
   },
   'sleep-counts-as-silence': {
     what: 'a leader that wakes steps down, because no follower replied while it slept',
-    caughtBy: ['L2'],
+    caughtBy: ['L2', 'L1'],
     under,
     reducers: {
       wakeUp: (context, event) => {
