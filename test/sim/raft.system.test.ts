@@ -6,7 +6,7 @@ import {
 import { drawPlan } from '../../src/tools/sim/scenarios/raft/plan.js';
 import { raftScenarioWith } from '../../src/tools/sim/scenarios/raft/raft.js';
 import { TARGETED_FAULTS } from '../../src/tools/sim/scenarios/raft/targeted-faults.js';
-import { withFaultScript } from '../../src/tools/sim/scenarios/raft/worlds.js';
+import { withFaultScript } from '../../src/tools/sim/scenarios/raft/conditions.js';
 import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 

@@ -3,7 +3,7 @@
  * worker is unreachable for about as long as its retry limit allows.
  */
 import type { World } from '../scenario.js';
-import { Redelivery } from './echoes.js';
+import { Redelivery } from './redelivery.js';
 
 const SECOND = 1_000_000;
 

@@ -18,7 +18,7 @@ import { PLAIN_LINK } from '../../../../runtime/router/link-settings.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { Endpoint } from '../../simulation.js';
 import { injectedBugs } from '../injected-bugs.js';
-import { type RaftBugs, right } from './bugs/mutant.js';
+import { type RaftBugs, right } from './bugs/raft-bug.js';
 import { HintSource, type Tenure } from './hints.js';
 
 const MILLI = 1000;

@@ -1,7 +1,7 @@
 /**
  * Fault scripts: sequences of targeted faults that random timing would rarely produce. A script
  * waits for a protocol state, injects a fault, waits for the consequence and injects the next. A
- * seed has at most one script, along with the settings that the script needs (`worlds.ts`).
+ * seed has at most one script, along with the settings that the script needs (`conditions.ts`).
  */
 import { isJoint } from '../../../../../machines/raft/configuration.js';
 import { canCampaign } from '../../../../../machines/raft/election.js';

@@ -6,7 +6,7 @@
 import { roleOf } from '../../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
-import { Redelivery } from '../echoes.js';
+import { Redelivery } from '../redelivery.js';
 import { isElected, type Step } from './targeted-faults.js';
 
 const MEAN_MICROS = 200_000;

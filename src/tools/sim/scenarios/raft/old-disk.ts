@@ -27,7 +27,7 @@ import type { DiskCopy } from '../../disk.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimPortContext } from '../../sim-ports.js';
 import { injectedBugs } from '../injected-bugs.js';
-import { changeLeader, type RaftBugs, right } from './bugs/mutant.js';
+import { changeLeader, type RaftBugs, right } from './bugs/raft-bug.js';
 import { MOVE_BUGS, MovedCopies } from './moved-copies.js';
 import { foldEntry } from './state-hash.js';
 

@@ -29,7 +29,7 @@ import { SLEEP_STATES, WakeSource, withSleep } from './sleep.js';
 import { StaleMessages } from './stale-messages.js';
 import { type Step, TargetedFaults } from './targeted-faults.js';
 import { RaftVisitor } from './visitor.js';
-import { withConditions } from './worlds.js';
+import { withConditions } from './conditions.js';
 
 export const raftScenario: Scenario = raftScenarioWith((world) => {
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);

@@ -8,7 +8,7 @@ import {
   right,
   sendBeforeSync,
   without,
-} from './mutant.js';
+} from './raft-bug.js';
 
 /** A context with a vote that the next step will persist. */
 interface WithPendingVote extends RaftContext {

@@ -9,7 +9,7 @@ import {
 import { isSettled } from '../../../../../../machines/raft/reads.js';
 import type { RaftContext } from '../../../../../../machines/raft/state.js';
 import { shortestTimeout } from '../../../../../../machines/raft/timing.js';
-import { changeLeader, everywhere, type RaftBugs, right } from './mutant.js';
+import { changeLeader, everywhere, type RaftBugs, right } from './raft-bug.js';
 
 /** A context that hides its uncommitted configurations from the reducers. */
 interface WithHiddenConfigurations extends RaftContext {

@@ -5,7 +5,7 @@ import { commitTo } from '../../../../../../machines/raft/append.js';
 import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { quorumIndex } from '../../../../../../machines/raft/leadership.js';
 import { chain, type RaftContext } from '../../../../../../machines/raft/state.js';
-import { changeLeader, type RaftBugs, right, sendBeforeSync } from './mutant.js';
+import { changeLeader, type RaftBugs, right, sendBeforeSync } from './raft-bug.js';
 
 function withMatch(context: RaftContext, to: string, matchIndex: number): RaftContext {
   const reached = Math.min(matchIndex, context.log.lastIndex);

@@ -1,5 +1,5 @@
 /** Injected bugs in sleeping and waking (`machines/raft/sleep.ts`). */
-import { changeLeader, type RaftBugs, right, without } from './mutant.js';
+import { changeLeader, type RaftBugs, right, without } from './raft-bug.js';
 
 const under = { preVote: true, checkQuorum: true };
 

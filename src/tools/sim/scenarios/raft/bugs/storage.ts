@@ -4,7 +4,7 @@ import type { LogFiles, SegmentFile } from '../../../../../runtime/storage/log-f
 import { LOG_ID_BYTES } from '../../../../../runtime/storage/log-format.js';
 import { SegmentedLog } from '../../../../../runtime/storage/segmented-log.js';
 import { SyncMeter } from '../../../../../runtime/storage/sync-meter.js';
-import type { RaftBugs } from './mutant.js';
+import type { RaftBugs } from './raft-bug.js';
 
 /** Overrides some operations of every file on the disk. */
 function withFiles(disk: LogFiles, around: (file: SegmentFile) => Partial<SegmentFile>): LogFiles {

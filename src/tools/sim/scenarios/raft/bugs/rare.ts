@@ -1,5 +1,5 @@
 /** Injected bugs that only a fault script or a stale message can expose. */
-import { changeLeader, type RaftBugs, right } from './mutant.js';
+import { changeLeader, type RaftBugs, right } from './raft-bug.js';
 
 export const RARE_BUGS: RaftBugs = {
   'D10-change-without-end': {

@@ -4,7 +4,7 @@ import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { confirmRounds } from '../../../../../../machines/raft/reads.js';
 import { chain, configurationOf, type RaftContext } from '../../../../../../machines/raft/state.js';
 import { postponeElection } from '../../../../../../machines/raft/timing.js';
-import { changeLeader, type RaftBugs, right } from './mutant.js';
+import { changeLeader, type RaftBugs, right } from './raft-bug.js';
 
 /** Copies one field of a follower's progress to all followers. */
 function copyToAllFollowers(

@@ -2,7 +2,7 @@
 import { isJoint } from '../../../../../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../../../../../machines/raft/effects.js';
 import { configurationOf, type RaftContext } from '../../../../../../machines/raft/state.js';
-import { changeLeader, everywhere, type RaftBugs, right } from './mutant.js';
+import { changeLeader, everywhere, type RaftBugs, right } from './raft-bug.js';
 
 /** Marks a vote request as part of a leadership transfer, which bypasses leader stickiness. */
 function asTransferVote(effect: RaftEffect): RaftEffect {
