@@ -1,4 +1,5 @@
 import { t as file, test } from 'tap';
+import { withFaultScript } from '../../src/tools/sim/scenarios/raft/conditions.js';
 import {
   FAULT_SCRIPT_STATES,
   FAULT_SCRIPTS,
@@ -6,7 +7,6 @@ import {
 import { drawPlan } from '../../src/tools/sim/scenarios/raft/plan.js';
 import { raftScenarioWith } from '../../src/tools/sim/scenarios/raft/raft.js';
 import { TARGETED_FAULTS } from '../../src/tools/sim/scenarios/raft/targeted-faults.js';
-import { withFaultScript } from '../../src/tools/sim/scenarios/raft/conditions.js';
 import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
@@ -62,7 +62,7 @@ test('raft: every targeted fault is triggered', (t) => {
       const membership = name.includes('joint');
       const options = { ...plan.options, preVote: true, checkQuorum: true };
       const loaded = { ...load, membership, transfers: true };
-      return { ...plan, options, load: loaded, members: nodes, ambushes: [name] };
+      return { ...plan, options, load: loaded, members: nodes, targetedFaults: [name] };
     });
     let injections = 0;
     for (let seed = 1; injections === 0 && seed <= 40; seed++) {

@@ -103,6 +103,10 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S25: ['atomic output', 'Partial output is never visible.'],
   S47: ['no worker excluded', 'The coordinator never treats a running worker as dead.'],
   S48: ['task scheduling', 'Waiting tasks get idle workers; only stalled attempts time out.'],
+  S49: [
+    'one attempt per worker',
+    'A worker finishes or aborts an attempt before it starts another.',
+  ],
   'mapreduce.coordinator': [
     'task completion',
     'Each task is completed once, by an assigned attempt.',

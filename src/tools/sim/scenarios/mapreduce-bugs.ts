@@ -32,7 +32,7 @@ export const MAPREDUCE_BUGS = {
   },
   'any-attempt-is-mine': {
     what: 'a worker treats the late result of an abandoned attempt as the current one',
-    caughtBy: ['S25'],
+    caughtBy: ['S49'],
   },
 };
 

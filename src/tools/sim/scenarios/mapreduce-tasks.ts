@@ -40,6 +40,7 @@ export interface SimTaskWorld {
   /** All attempts that have written their files. */
   readonly written: Set<string>;
   sometimes(what: string): void;
+  violate(invariant: string, detail: string): void;
 }
 
 type Outcome =
@@ -68,6 +69,13 @@ export function simTasks(context: SimPortContext, world: SimTaskWorld): TasksPor
   }
   return {
     start: (attempt) => {
+      for (const [id, { isOver }] of runs) {
+        if (isOver) continue;
+        world.violate(
+          'mapreduce.S49',
+          `${context.name} started attempt ${attempt.id} while its attempt ${id} was still running`,
+        );
+      }
       const run = new Run(context, world, draws, attempt);
       runs.set(attempt.id, run);
       run.start();
@@ -81,6 +89,8 @@ export function simTasks(context: SimPortContext, world: SimTaskWorld): TasksPor
 }
 
 class Run {
+  /** Whether the attempt has reported its result to the worker. */
+  isOver = false;
   readonly #context: SimPortContext;
   readonly #world: SimTaskWorld;
   readonly #random: Prng;
@@ -263,6 +273,7 @@ class Run {
 
   /** Sends the worker an event about this attempt. */
   #report(event: WithoutAttempt<AttemptEvent>): void {
+    if (event.type !== 'attemptProgress') this.isOver = true;
     this.#context.complete(TASKS_PORT, { ...event, attempt: this.#attempt.id });
   }
 }

@@ -138,6 +138,7 @@ class MapReduceRun {
       reportsEarly: world.hasBug('reports-before-rename'),
       unreported: new Map(),
       written: new Set(),
+      violate: (invariant, detail) => world.sim.violate(invariant, detail),
       sometimes: (what) => world.sim.sometimes(what),
       ...(this.#isLab && {
         faultRates: { failPpm: 0, hangPpm: 0, slowPpm: 0 },

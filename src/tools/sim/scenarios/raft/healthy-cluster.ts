@@ -5,7 +5,8 @@
  * 1. Writes and reads take one round trip to a majority (L16; Raft §2).
  * 2. One follower that loses its link to the leader causes no election (L2) and no delay.
  * 3. A leadership transfer to that follower succeeds, although its log is behind (L7).
- * 4. After a power failure, every node restarts with the data that it had synced (S13).
+ * 4. When the new leader crashes, another node takes over, even if the group was asleep (L1).
+ * 5. After a power failure, every node restarts with the data that it had synced (S13).
  */
 import { decodeReadResult, encodeAdminRequest } from '../../../../../actors/raft/clients.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
@@ -18,6 +19,8 @@ const CLIENT = 'client-3';
 const NETWORK_MICROS = 10_000;
 /** The leader's write and a follower's may each wait for a sync that is already in flight. */
 const SYNCS = 4;
+/** Earlier disk stalls can lengthen election timeouts for up to a minute. */
+const SLOW_FAILOVER_MICROS = 80_000_000;
 
 /** Each `yield` waits for a number of microseconds. */
 type Steps = Generator<number, void>;
@@ -58,6 +61,7 @@ export class HealthyCluster {
         const follower = sim.stream('healthy').pick(followers);
         yield* this.#cutLink(leader, follower);
         yield* this.#transfer(leader, follower);
+        yield* this.#crashLeader(follower, leader.options.electionMaxMicros);
       }
     }
     for (const name of this.#live) sim.kill(name, 'power');
@@ -121,6 +125,17 @@ export class HealthyCluster {
       `${id} was asked to transfer its leadership to ${target}, whose log was behind,`,
       `but ${winner ?? 'no node'} won term ${currentTerm + 1}`,
     );
+  }
+
+  *#crashLeader(name: string, timeoutMicros: number): Steps {
+    const checker = this.#checker;
+    const { sim, committed } = checker;
+    sim.kill(name);
+    const limit = 10 * timeoutMicros + SLOW_FAILOVER_MICROS;
+    const deadline = sim.now + limit;
+    while (checker.committed === committed && sim.now < deadline) yield timeoutMicros >> 2;
+    if (checker.committed > committed) return;
+    checker.fail('L1', `no node replaced the crashed leader ${name} within ${millis(limit)}`);
   }
 
   #checkStillLeads({ id, currentTerm }: RaftContext, circumstance: string): void {

@@ -12,6 +12,7 @@ import { RAFT_BUGS, raftDefinition } from './bugs/index.js';
 import { SLEEP_BUGS } from './bugs/sleeping.js';
 import { RaftChecker } from './checker.js';
 import { RaftClient, RaftOperator } from './clients.js';
+import { withConditions } from './conditions.js';
 import { DiskUsage } from './disk-usage.js';
 import { ElectionTimeouts } from './election-timeouts.js';
 import { FaultScriptRun } from './fault-scripts.js';
@@ -29,7 +30,6 @@ import { SLEEP_STATES, WakeSource, withSleep } from './sleep.js';
 import { StaleMessages } from './stale-messages.js';
 import { type Step, TargetedFaults } from './targeted-faults.js';
 import { RaftVisitor } from './visitor.js';
-import { withConditions } from './conditions.js';
 
 export const raftScenario: Scenario = raftScenarioWith((world) => {
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);

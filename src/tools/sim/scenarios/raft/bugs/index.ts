@@ -6,15 +6,15 @@ import { defineRaftActor } from '../../../../../../actors/raft/raft-actor.js';
 import { createRaftMachine } from '../../../../../../machines/raft/machine.js';
 import { RAFT_REDUCERS } from '../../../../../../machines/raft/reducers.js';
 import type { LogFiles } from '../../../../../runtime/storage/log-files.js';
-import { LIVENESS_BUGS } from './liveness.js';
-import { RULE_BUGS } from './rules.js';
 import { ELECTION_BUGS } from './elections.js';
+import { LIVENESS_BUGS } from './liveness.js';
 import { MEMBERSHIP_BUGS, READ_BUGS, SNAPSHOT_BUGS } from './members-and-reads.js';
 import type { Definition, RaftBugs } from './raft-bug.js';
+import { RARE_BUGS } from './rare.js';
 import { REPLICATION_BUGS } from './replication.js';
+import { RULE_BUGS } from './rules.js';
 import { SLEEP_BUGS } from './sleeping.js';
 import { STORAGE_BUGS } from './storage.js';
-import { RARE_BUGS } from './rare.js';
 
 export const RAFT_BUGS: RaftBugs = {
   ...ELECTION_BUGS,
