@@ -19,6 +19,7 @@ import {
   CLAIMED,
   FINISHED,
   InstanceTable,
+  noteGrowth,
   ROW,
   type Row,
   UNTRACKED_ROW,
@@ -96,6 +97,8 @@ const SCAN_ROWS_MAX = 2_000;
 const CONFLICTS_MAX = 2;
 const RESERVATION_MICROS = 500_000;
 
+/** The size of the most frequent reply, which then needs no copy. */
+const COMMIT_REPLY_BYTES = 30;
 const NOT_UNDERSTOOD = new Uint8Array(0);
 const NONE: readonly never[] = [];
 const REFUSED = { version: 0, nowMicros: 0, isOwner: false, dueInMicros: Infinity, views: NONE };
@@ -520,6 +523,7 @@ export class DurableMachine implements StateMachine {
     // The pending steps of a held instance refer to messages from before its last commit.
     const fixedMicros = isHeld(row) ? row.committedMicros : 0;
     const inbox = sorts ? mergeByTime(row.inbox, added, fixedMicros) : row.inbox.concat(added);
+    noteGrowth(row.inbox, added, inbox);
     // A commit consumes messages by their position, so a new order needs a new version.
     this.#table.set({ ...row, inbox, wakeMicros, version: sorts ? ++this.#counter : row.version });
   }
@@ -657,7 +661,7 @@ function serve<Request, Reply>(
     if (error instanceof MalformedMessage) return NOT_UNDERSTOOD;
     throw error;
   }
-  const writer = new ByteWriter(64);
+  const writer = new ByteWriter(COMMIT_REPLY_BYTES);
   operation.reply.write(writer, handle(request));
   return writer.finish();
 }

@@ -197,7 +197,7 @@ export class InstanceTable {
     this.#bufferBytes += bufferBytesOf(after?.history) - bufferBytesOf(before?.history);
     this.#rowBytes += bytesOfRow(after) - bytesOfRow(before);
     if (before?.inbox !== after?.inbox) {
-      this.#inboxBytes += bytesOfAll(after?.inbox) - bytesOfAll(before?.inbox);
+      this.#inboxBytes += bytesOfInbox(after?.inbox) - bytesOfInbox(before?.inbox);
     }
     const [bytesBefore, bytesAfter] = [failingInboxBytesOf(before), failingInboxBytesOf(after)];
     this.#failingInboxBytes += bytesAfter - bytesBefore;
@@ -235,9 +235,20 @@ function isEarlier(a: Deadline, b: Deadline): boolean {
   return a.atMicros < b.atMicros || (a.atMicros === b.atMicros && a.key < b.key);
 }
 
+/** The inbox of a suspended instance can be long, so a delivery must not measure it again. */
+const inboxSizes = new WeakMap<Row['inbox'], number>();
+
+export function noteGrowth(before: Row['inbox'], added: Row['inbox'], after: Row['inbox']): void {
+  if (before.length > 0) inboxSizes.set(after, bytesOfInbox(before) + bytesOfAll(added));
+}
+
+function bytesOfInbox(inbox: Row['inbox'] = []): number {
+  return inboxSizes.get(inbox) ?? bytesOfAll(inbox);
+}
+
 function failingInboxBytesOf(row: Row | undefined): number {
   if (row === undefined || row.inbox.length === 0) return 0;
-  return isFailing(row.record) || row.reservedFor === ABANDONED ? bytesOfAll(row.inbox) : 0;
+  return isFailing(row.record) || row.reservedFor === ABANDONED ? bytesOfInbox(row.inbox) : 0;
 }
 
 function bytesOfRow(row: Row | undefined): number {

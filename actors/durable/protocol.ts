@@ -153,7 +153,7 @@ const COMMIT_FIELDS = {
   /** Empty to delete the instance. */
   record: blob,
   /** The paths of the active leaf states, one per line. */
-  state: text,
+  state: repeatedText(),
   /** `kept`: a job of the previous version continues, so the owner stays. */
   jobs: oneOf('none', 'kept', 'new'),
   /** The earliest deadline of the earlier timers, and the shortest delay of the new timers. */
@@ -234,6 +234,34 @@ export const PLAIN_COMMIT = {
   history: NO_UPDATE,
 } as const;
 
+const TRACKED_FIELDS = { ...COMMIT_FIELDS, beforeMicros: amount, history: HISTORY_CHANGE };
+const TRACKED_REQUEST = struct(TRACKED_FIELDS);
+
+/** Every replica reads every commit, and an object literal is much faster than `struct`'s loop. */
+function readTrackedCommit(reader: ByteReader): ValueOf<typeof TRACKED_REQUEST> {
+  const fields = TRACKED_FIELDS;
+  return {
+    host: fields.host.read(reader),
+    leaseMicros: fields.leaseMicros.read(reader),
+    key: fields.key.read(reader),
+    expected: fields.expected.read(reader),
+    conflicts: fields.conflicts.read(reader),
+    record: fields.record.read(reader),
+    state: fields.state.read(reader),
+    jobs: fields.jobs.read(reader),
+    timerAtMicros: fields.timerAtMicros.read(reader),
+    timerInMicros: fields.timerInMicros.read(reader),
+    isFinished: fields.isFinished.read(reader),
+    idempotencyKeys: fields.idempotencyKeys.read(reader),
+    consumed: fields.consumed.read(reader),
+    messages: fields.messages.read(reader),
+    isRefusable: fields.isRefusable.read(reader),
+    events: fields.events.read(reader),
+    beforeMicros: fields.beforeMicros.read(reader),
+    history: fields.history.read(reader),
+  };
+}
+
 /**
  * A `COMMIT` that is a conflict once the shard's time has reached `beforeMicros`, the deadline of a
  * timer that the host has not fired. It also maintains the instance's times and history. It needs
@@ -242,11 +270,7 @@ export const PLAIN_COMMIT = {
 export const TRACKED_COMMIT = {
   ...COMMIT,
   code: 10,
-  request: struct({
-    ...COMMIT_FIELDS,
-    beforeMicros: amount,
-    history: HISTORY_CHANGE,
-  }),
+  request: { ...TRACKED_REQUEST, read: readTrackedCommit },
 };
 
 /**
