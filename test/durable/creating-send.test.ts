@@ -54,6 +54,7 @@ test('a message with a bad input is suspended, and skip() keeps the later ones',
   const ref = cluster.start(counter(), { maxAttempts: 1 }).get('1');
   await cluster.advance();
   t.match(await ref.suspension(), /not created.*readUInt8/);
+  await t.rejects(ref.send(ADD), /retry\(\) or skip\(\)/);
   t.equal((await ref.skip()).context.n, 11);
 });
 

@@ -41,6 +41,7 @@ import {
   failureIdOf,
   type Hold,
   isBlocked,
+  isSkippable,
   NO_PROGRESS,
   type PendingStep,
   type Progress,
@@ -342,7 +343,8 @@ export class Batch {
   }
 
   #suspension(reason: string): ConclaveError {
-    return suspended(this.#options.key, reason, this.draft.load() !== undefined);
+    const hasState = this.draft.load() !== undefined;
+    return suspended(this.#options.key, reason, isSkippable(this.progress, hasState));
   }
 
   #suspend(hold: Omit<Extract<Hold, { type: 'suspended' }>, 'type' | 'version'>): void {

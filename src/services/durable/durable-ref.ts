@@ -38,7 +38,14 @@ import {
 } from './instance-errors.js';
 import { checkEvent, checkedCreation, checkName } from './options.js';
 import { isOldCluster } from './ports.js';
-import { failureIdOf, isVisible, progressOf, stateOf, suspensionOf } from './progress.js';
+import {
+  failureIdOf,
+  isSkippable,
+  isVisible,
+  progressOf,
+  stateOf,
+  suspensionOf,
+} from './progress.js';
 import { type InstanceTimes, readHistory, type ShardReader } from './stored-instances.js';
 import { ADDRESS, type Address, copyOf } from './values.js';
 import { deadlineOf } from './xstate/actor-tree.js';
@@ -184,7 +191,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   async skip(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
     warnOfUnknownOptions('skip', options, CALL_OPTIONS);
     const { record } = await this.#read(options);
-    if (stateOf(record) === '' && progressOf(record).pending[0]?.type !== 'message') {
+    if (!isSkippable(progressOf(record), stateOf(record) !== '')) {
       const message = `${this.#key} has no state without its creation; call retry() or delete()`;
       throw instanceError(this.#key, 'USAGE', message);
     }

@@ -155,6 +155,11 @@ export function indexedStateOf(
   return (!prefix && progress.hold?.type === 'backoff' ? [...paths, RETRYING] : paths).join('\n');
 }
 
+/** `skip()` can drop a message that fails to create its recipient, but no other creation. */
+export function isSkippable({ pending }: Progress, hasState: boolean): boolean {
+  return hasState || pending[0]?.type === 'message';
+}
+
 /** Identifies the failed work that `skip()` would drop. */
 export function failureIdOf({ hold }: Progress): string | undefined {
   if (hold?.type === 'suspended') return `${hold.version} ${hold.interrupted}`;

@@ -8,7 +8,7 @@ import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate'
 import { idOf, type View } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { suspended } from '../instance-errors.js';
-import { progressOf, stateOf, suspensionOf } from '../progress.js';
+import { isSkippable, progressOf, stateOf, suspensionOf } from '../progress.js';
 import { ADDRESS, decode, displayed, encode, warnOnce } from '../values.js';
 import { ActorTree, type Timer, type TreeOptions } from './actor-tree.js';
 import { migrationOf } from './fingerprint.js';
@@ -276,7 +276,7 @@ export function checkLoadable({ key, definition }: TreeOptions, record: string):
   const reason = suspensionOf(progress);
   const isFatal = loading?.isFatal && loading.migration === migrationOf(definition);
   if (reason !== undefined && (isFatal || stateOf(record) === '')) {
-    throw suspended(key, reason, false);
+    throw suspended(key, reason, !isFatal && isSkippable(progress, false));
   }
 }
 
