@@ -102,7 +102,7 @@ export class SimulatedGroups {
     const configuration = simpleConfiguration({ voters: names, learners: [] });
     const ports = replicaPorts({
       gid,
-      oracle: this.#checker,
+      checker: this.#checker,
       rsm: RSM,
       shards,
       mover: { ...DEFAULT_MOVER, controllers: CONTROLLERS },

@@ -13,9 +13,10 @@ const BUILDERS = [
   /\/bugs(\/|\.ts$)/,
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^raft\/failover\.ts$/,
-  /^(kv|shards)\/(replica|checked-rsm|operations|old-steps|members|operator)\.ts$/,
-  /^topology\//,
-  /^redis\/(anything\.ts$|port\/)/,
+  /^(kv|shards)\/(replica|checked-rsm|operations|move-replayer|members|operator)\.ts$/,
+  /^(fuzzers|raft\/fuzzers|topology)\//,
+  /^raft\/shell\/(checked-pace|replies)\.ts$/,
+  /^redis\/(misc-commands\.ts$|port\/)/,
 ];
 
 const SCENARIOS = 'src/tools/sim/scenarios/';

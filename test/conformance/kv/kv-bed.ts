@@ -113,8 +113,8 @@ class KvBed {
     const { machine, options } = this.#plan;
     const configuration = simpleConfiguration({ voters: names, learners: [] });
     const isWatched = isJudged && machine === undefined;
-    const oracles = isWatched ? this.#oracles(configuration) : undefined;
-    const make = oracles === undefined ? this.#plainPorts() : this.#judgedPorts(oracles);
+    const checkers = isWatched ? this.#checkers(configuration) : undefined;
+    const make = checkers === undefined ? this.#plainPorts() : this.#checkedPorts(checkers);
     const input = { options: { ...LAB_OPTIONS, ...options }, configuration, rsm: this.#rsm };
     const definition = machine === undefined ? this.#broken.definition : rsmActor;
     for (const name of names) {
@@ -123,22 +123,22 @@ class KvBed {
         this.#ports.set(name, made as unknown as RsmPorts);
         return made;
       };
-      const observe = oracles?.raft.observerOf(name);
+      const observe = checkers?.raft.observerOf(name);
       this.#world.spawn(name, { definition }, { input, ports, ...(observe && { observe }) });
-      oracles?.raft.watchDisk(name);
+      checkers?.raft.watchDisk(name);
     }
   }
 
-  #oracles(initial: Configuration): Checkers {
+  #checkers(initial: Configuration): Checkers {
     const { sim } = this.#world;
     const { names } = this.lab;
     const kv = new KvChecker(sim, this.#rsm);
     return { raft: new RaftChecker(sim, { names, initial, stateIn }), kv, sometimes: () => {} };
   }
 
-  #judgedPorts(oracles: Checkers): SimPorts {
+  #checkedPorts(checkers: Checkers): SimPorts {
     const clockOf = (name: string) => this.#world.sim.actor(name).clock.now();
-    return replicaPorts(oracles, this.#rsm, this.#broken.parts, clockOf);
+    return replicaPorts(checkers, this.#rsm, this.#broken.parts, clockOf);
   }
 
   /** Nobody watches: only the tests' own checks judge. */
@@ -147,7 +147,7 @@ class KvBed {
     const { sessionTtlMicros } = this.#rsm;
     return ({ name, complete, onStop }) => {
       const clock = () => EPOCH_MICROS + this.#world.sim.now;
-      const life = { name, clock, oracles: { sometimes: () => {} } as unknown as Checkers };
+      const life = { name, clock, checkers: { sometimes: () => {} } as unknown as Checkers };
       const machine = this.#plan.machine?.() ?? parts.machine(life);
       this.#machines.set(name, machine);
       const replicated = new Replicated(machine, parts.sessions(sessionTtlMicros, life));

@@ -77,7 +77,7 @@ class ShardBed {
     this.#net = new LabNetwork(world.network, { ...NETWORK, unreliable });
     const names = Array.from({ length: controllers }, (_, at) => `ctl${at}`);
     this.#shared = {
-      oracle: new ShardsChecker(world.sim, rsm.sessionTtlMicros, shardOf),
+      checker: new ShardsChecker(world.sim, rsm.sessionTtlMicros, shardOf),
       rsm,
       shards,
       mover: { ...DEFAULT_MOVER, controllers: names },
@@ -92,8 +92,8 @@ class ShardBed {
       shardOf,
       startGroup: (gid) => this.#startGroup(gid),
       startController: (named) => {
-        const oracle = new ShardsChecker(world.sim, rsm.sessionTtlMicros, shardOf);
-        return this.#spawn(0, named, oracle);
+        const checker = new ShardsChecker(world.sim, rsm.sessionTtlMicros, shardOf);
+        return this.#spawn(0, named, checker);
       },
       snapshotBytes: (server) => this.#ports.get(server)?.snapshots.latest?.source.sizeBytes ?? 0,
     });
@@ -110,11 +110,11 @@ class ShardBed {
   #spawn(
     gid: GroupId,
     names: readonly string[],
-    oracle: ShardsChecker = this.#shared.oracle,
+    checker: ShardsChecker = this.#shared.checker,
   ): LabCluster {
     const { rsm } = this.#shared;
     const configuration = simpleConfiguration({ voters: names, learners: [] });
-    const make = replicaPorts({ ...this.#shared, gid, oracle });
+    const make = replicaPorts({ ...this.#shared, gid, checker });
     const input = { options: LAB_OPTIONS, configuration, rsm };
     for (const name of names) {
       const ports: SimPorts = (context) => {

@@ -42,7 +42,7 @@ export class BootstrapServers {
   readonly #roundMicros: Micros;
   readonly #places: readonly string[];
   /** Each server's introduction. All fields except `instance` are on its disk. */
-  readonly #founders = new Map<string, Introduction>();
+  readonly #servers = new Map<string, Introduction>();
   /** One side of a partition: these servers can reach only each other. */
   #apart = new Set<string>();
   /** Set if lists differ or a disk was erased, so the bootstrap may need an operator. */
@@ -64,7 +64,7 @@ export class BootstrapServers {
     }
     // A faulty rule must be caught by creating two clusters, not by leaving a server waiting.
     this.#mayWait ||= rule !== decide;
-    this.#disturb(random.chance(2, 3));
+    this.#injectFault(random.chance(2, 3));
   }
 
   heal(): void {
@@ -74,21 +74,21 @@ export class BootstrapServers {
 
   /** Whether the bootstrap has finished, or is allowed to keep waiting. */
   get isDone(): boolean {
-    return this.#mayWait || [...this.#founders.values()].every((it) => it.cluster !== null);
+    return this.#mayWait || [...this.#servers.values()].every((it) => it.cluster !== null);
   }
 
   #empty(place: string, list: readonly string[]): Introduction {
-    const who = { instance: '', disk: `${place}${++this.#count}`, name: place, place };
-    return { ...who, list, wishes: WISHES, consent: null, cluster: null };
+    const identity = { instance: '', disk: `${place}${++this.#count}`, name: place, place };
+    return { ...identity, list, wishes: WISHES, consent: null, cluster: null };
   }
 
   #at(place: string): Introduction {
-    return this.#founders.get(place) as Introduction;
+    return this.#servers.get(place) as Introduction;
   }
 
   #start(disk: Introduction): void {
     const place = disk.place as string;
-    this.#founders.set(place, { ...disk, instance: `${++this.#count}` });
+    this.#servers.set(place, { ...disk, instance: `${++this.#count}` });
     this.#ask(place);
   }
 
@@ -121,7 +121,7 @@ export class BootstrapServers {
     if (type === 'join' && self.consent !== cluster) return;
     if (type !== 'agree') this.#begins(self, cluster);
     const written = { consent: cluster, cluster: type === 'agree' ? null : cluster };
-    this.#founders.set(place, { ...self, ...written });
+    this.#servers.set(place, { ...self, ...written });
   }
 
   #begins({ place, list }: Introduction, cluster: string): void {
@@ -136,7 +136,7 @@ export class BootstrapServers {
     }
   }
 
-  #disturb(losesDisks: boolean): void {
+  #injectFault(losesDisks: boolean): void {
     if (this.#isHealed) return;
     const random = this.#random;
     const place = random.pick(this.#places);
@@ -147,6 +147,6 @@ export class BootstrapServers {
       this.#mayWait = true;
       this.#start(this.#empty(place, this.#at(place).list));
     } else this.#start(this.#at(place));
-    this.#sim.after(1 + random.exponential(this.#roundMicros), () => this.#disturb(losesDisks));
+    this.#sim.after(1 + random.exponential(this.#roundMicros), () => this.#injectFault(losesDisks));
   }
 }

@@ -28,19 +28,19 @@ const MILLI = 1000;
 const SECOND = 1_000_000;
 const SERVER_COUNT = 3;
 
-interface Mutant {
+interface InjectedBug {
   readonly what: string;
   readonly caughtBy: readonly string[];
   /** The kind of data loss that is needed to trigger the bug. */
   readonly needs?: Loss;
   /** A faulty bootstrap rule that replaces the correct one. */
-  readonly founds?: BootstrapRule;
+  readonly bootstrapRule?: BootstrapRule;
 }
 
 /** The state of a disk after data loss: empty, or an older copy. */
 type Loss = 'empty' | 'old';
 
-const SERVERS_BUGS: Readonly<Record<string, Mutant>> = {
+const SERVERS_BUGS: Readonly<Record<string, InjectedBug>> = {
   'D13-empty-disk-serves': {
     what: 'a server that restarts with an empty disk rejoins as a normal member',
     caughtBy: ['S44', 'S7', 'S13'],
@@ -54,12 +54,12 @@ const SERVERS_BUGS: Readonly<Record<string, Mutant>> = {
   'majority-founds': {
     what: 'a majority of the listed servers bootstraps a cluster without the rest',
     caughtBy: ['S52'],
-    founds: byMajority,
+    bootstrapRule: byMajority,
   },
   'founds-without-consent': {
     what: 'a server starts the cluster before all servers have recorded their consent',
     caughtBy: ['S52'],
-    founds: withoutConsent,
+    bootstrapRule: withoutConsent,
   },
 };
 
@@ -98,11 +98,11 @@ class ServersRun {
   readonly #known: ServerIdentity[] = [];
   readonly #onDisk: (ServerIdentity | undefined)[] = [];
   /** Replicas whose disk has lost data. */
-  readonly #forgetful = new Set<Address>();
+  readonly #withDataLoss = new Set<Address>();
   /** The vote that each of those replicas had on disk when it restarted. */
   readonly #firstVotes = new Map<Address, string>();
-  readonly #founders: BootstrapServers;
-  readonly #isBlind: boolean;
+  readonly #bootstrap: BootstrapServers;
+  readonly #skipsIdentityCheck: boolean;
   #isOver = false;
 
   constructor(world: World) {
@@ -110,9 +110,9 @@ class ServersRun {
     const bug = Object.keys(SERVERS_BUGS).find((name) => world.hasBug(name));
     this.#sim = sim;
     this.#random = sim.stream('servers');
-    const { needs, founds } = SERVERS_BUGS[bug ?? ''] ?? {};
-    this.#isBlind = needs !== undefined;
-    this.#founders = new BootstrapServers(sim, world.durationMicros, founds);
+    const { needs, bootstrapRule } = SERVERS_BUGS[bug ?? ''] ?? {};
+    this.#skipsIdentityCheck = needs !== undefined;
+    this.#bootstrap = new BootstrapServers(sim, world.durationMicros, bootstrapRule);
     this.#inner = kvScenario.start({ ...world, hasBug: () => false });
     const { actors, network } = this.#inner.faults;
     for (const [at, name] of network.entries()) this.#serverOf.set(name, at % SERVER_COUNT);
@@ -130,7 +130,7 @@ class ServersRun {
     sim.invariant('S44', () => this.#forgottenVote());
     this.#planGatewayDeaths();
     this.#planLoss(world.durationMicros, needs);
-    this.#planSignsOfLife();
+    this.#planKeepalives();
   }
 
   run(): ScenarioRun {
@@ -141,13 +141,13 @@ class ServersRun {
         ...inner.faults,
         servers: this.#servers,
         restart: (name) => this.#restart(name),
-        doomed: () => (this.#isBlind ? [] : [...this.#forgetful]),
+        doomed: () => (this.#skipsIdentityCheck ? [] : [...this.#withDataLoss]),
       },
-      isDone: () => inner.isDone() && this.#founders.isDone,
+      isDone: () => inner.isDone() && this.#bootstrap.isDone,
       describe: () =>
-        this.#founders.isDone ? (inner.describe?.() ?? '') : 'the bootstrap has not finished',
+        this.#bootstrap.isDone ? (inner.describe?.() ?? '') : 'the bootstrap has not finished',
       heal: (lost) => {
-        this.#founders.heal();
+        this.#bootstrap.heal();
         this.#isOver = true;
         inner.heal?.(lost);
       },
@@ -155,7 +155,7 @@ class ServersRun {
   }
 
   /** Plans the keepalives that a gateway sends ahead of a queued append. Some arrive late. */
-  #planSignsOfLife(): void {
+  #planKeepalives(): void {
     if (this.#random.chance(1, 2)) return;
     let last: Uint8Array | undefined;
     this.#sim.watchFlights((flight) => {
@@ -164,8 +164,8 @@ class ServersRun {
       if (this.#serverOf.get(from) === this.#serverOf.get(to)) return;
       last = emptyHeartbeat(payload);
       this.#sim.sometimes('servers: a sign of life went ahead');
-      const sign = { ...flight, envelope: { ...flight.envelope, payload: last } };
-      this.#sim.repeat(sign, this.#random.pick([0, 0, 0, 20 * MILLI]));
+      const keepalive = { ...flight, envelope: { ...flight.envelope, payload: last } };
+      this.#sim.repeat(keepalive, this.#random.pick([0, 0, 0, 20 * MILLI]));
     });
   }
 
@@ -239,7 +239,7 @@ class ServersRun {
     actor.kill('power');
     if (copy === undefined) actor.disk.wipe();
     else actor.disk.putBack(copy);
-    this.#forgetful.add(name);
+    this.#withDataLoss.add(name);
   }
 
   /** A server whose identity its peers do not recognize is refused and starts no replicas. */
@@ -249,13 +249,13 @@ class ServersRun {
     const onDisk = this.#onDisk[server];
     const claimed = onDisk && nextIncarnation(onDisk, `at ${this.#sim.now}`);
     const why = identityMismatch(this.#known[server], claimed);
-    if (why !== undefined && !this.#isBlind) return;
+    if (why !== undefined && !this.#skipsIdentityCheck) return;
     if (!actor.isAlive) actor.start();
   }
 
   /** Reports a new vote by a replica that lost data. A vote restored from disk does not count. */
   #forgottenVote(): string | undefined {
-    for (const name of this.#forgetful) {
+    for (const name of this.#withDataLoss) {
       const context = this.#sim.state<RaftSnapshot>(name)?.context;
       if (context === undefined) continue;
       const { currentTerm, votedFor } = context;

@@ -21,12 +21,12 @@ import { createRaftMachine } from '../../../../../machines/raft/machine.js';
 import { RAFT_REDUCERS, type RaftReducers } from '../../../../../machines/raft/reducers.js';
 import { RAFT_BUGS } from '../raft/bugs/index.js';
 import { interceptCalls, type MakeClient, makeClient } from '../sim-client.js';
-import { type ReplicaParts, RIGHT_PARTS, WatchedRsm } from './replica.js';
+import { type ReplicaParts, CORRECT_PARTS, WatchedRsm } from './replica.js';
 
 /** How the answer begins that tells of a lost office. */
 const LOST = 3;
 
-interface Mutant {
+interface InjectedBug {
   readonly what: string;
   /** The invariants of which one must see it, within 200 seeds. */
   readonly caughtBy: readonly string[];
@@ -50,13 +50,13 @@ class UnsavedSessions extends Sessions {
   }
 }
 
-class BlindSessions extends Sessions {
+class NonDeduplicatingSessions extends Sessions {
   override find(): undefined {
     return undefined;
   }
 }
 
-class ConfusedSessions extends Sessions {
+class LatestReplySessions extends Sessions {
   readonly #latest = new Map<Session, Uint8Array>();
 
   override keep(...[session, sequence, reply]: Parameters<Sessions['keep']>): void {
@@ -111,16 +111,16 @@ class KeptWaiters extends Waiters {
 }
 
 /** Takes a state that is behind what is committed for the present one. */
-class HastyRsm extends WatchedRsm {
+class AlwaysCurrentRsm extends WatchedRsm {
   override get isCurrent(): boolean {
     return true;
   }
 }
 
 /** Uses its machine's wall clock as the time, unless the log is ahead of that. */
-const wallClockKeeper: NonNullable<ReplicaParts['time']> = (replicated, options, life) => {
+const wallClockKeeper: NonNullable<ReplicaParts['time']> = (replicated, options, replica) => {
   const keeper = new TimeKeeper(replicated, options);
-  keeper.now = () => Math.max(life.wallClocks?.unixMicrosOf(life.name) ?? 0, replicated.timeMicros);
+  keeper.now = () => Math.max(replica.wallClocks?.unixMicrosOf(replica.name) ?? 0, replicated.timeMicros);
   return keeper;
 };
 
@@ -192,7 +192,7 @@ class MovingMachine extends KvMachine {
   }
 }
 
-class CarelessMachine extends KvMachine {
+class VersionIgnoringMachine extends KvMachine {
   /** Repeats a refused conditional put with the key's current version. */
   override apply(...[command, context]: Parameters<KvMachine['apply']>): Uint8Array {
     const result = super.apply(command, context);
@@ -254,7 +254,7 @@ function ofRaft(name: string): Partial<RaftReducers> {
   return RAFT_BUGS[name]?.reducers ?? {};
 }
 
-export const KV_BUGS: Readonly<Record<string, Mutant>> = {
+export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
   'F5-state-off-by-one': {
     what: 'a snapshot is saved with an index that is one too low',
     caughtBy: ['S18'],
@@ -299,7 +299,7 @@ export const KV_BUGS: Readonly<Record<string, Mutant>> = {
   'H6-reads-a-state-behind': {
     what: 'a replica serves reads while it is restoring or lagging',
     caughtBy: ['S16', 'S18'],
-    parts: { service: HastyRsm },
+    parts: { service: AlwaysCurrentRsm },
   },
   'I1-waiter-by-index': {
     what: 'a client gets the result of a different command applied at its index',
@@ -326,12 +326,12 @@ export const KV_BUGS: Readonly<Record<string, Mutant>> = {
   'I4-copies-executed': {
     what: 'replicas do not deduplicate commands',
     caughtBy: ['S15'],
-    parts: { sessions: (ttl) => new BlindSessions(ttl) },
+    parts: { sessions: (ttl) => new NonDeduplicatingSessions(ttl) },
   },
   'I6-wrong-reply': {
     what: "a duplicate gets its session's latest reply instead of its own",
     caughtBy: ['S15'],
-    parts: { sessions: (ttl) => new ConfusedSessions(ttl) },
+    parts: { sessions: (ttl) => new LatestReplySessions(ttl) },
   },
   'I6-stale-executed': {
     what: 'a duplicate is executed again if its saved reply was discarded',
@@ -412,20 +412,20 @@ export const KV_BUGS: Readonly<Record<string, Mutant>> = {
   'I15-version-not-judged': {
     what: 'replicas do not check the version of a put',
     caughtBy: ['S15'],
-    parts: { machine: () => new CarelessMachine() },
+    parts: { machine: () => new VersionIgnoringMachine() },
   },
 };
 
 /** The parts of a run with that bug; the right ones without. */
 export function partsOf(bug: string | undefined) {
-  const mutant = bug === undefined ? undefined : KV_BUGS[bug];
-  const reducers = mutant?.reducers;
+  const injected = bug === undefined ? undefined : KV_BUGS[bug];
+  const reducers = injected?.reducers;
   return {
-    parts: { ...RIGHT_PARTS, ...mutant?.parts },
+    parts: { ...CORRECT_PARTS, ...injected?.parts },
     definition:
       reducers === undefined
         ? rsmActor
         : defineRsmActor(createRaftMachine({ ...RAFT_REDUCERS, ...reducers })),
-    makeClient: mutant?.client ?? makeClient,
+    makeClient: injected?.client ?? makeClient,
   };
 }

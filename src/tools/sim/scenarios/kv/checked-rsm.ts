@@ -31,9 +31,9 @@ import type { WallClocks } from './wall-clocks.js';
 type Caller = Parameters<ReplyChecker['admitted']>[0][number];
 
 /** A state that says what it has executed. */
-export class HeardReplicated extends Replicated {
+export class ObservedReplicated extends Replicated {
   /** Set once, by its service. */
-  hear: ReplyChecker | undefined;
+  receive: ReplyChecker | undefined;
   /** Set once, by its service: called after each entry. */
   onExecuted: ((index: number) => void) | undefined;
   /** Set once, by its service: called after a snapshot has replaced the state. */
@@ -42,13 +42,13 @@ export class HeardReplicated extends Replicated {
 
   constructor(machine: StateMachine, sessions: Sessions) {
     super(machine, sessions);
-    this.effects = new Effects(machine, (what) => this.hear?.fail('S28', what));
+    this.effects = new Effects(machine, (what) => this.receive?.fail('S28', what));
   }
 
   override apply(...args: Parameters<Replicated['apply']>): Uint8Array | undefined {
     const answer = super.apply(...args);
     const [index, entry] = args;
-    this.hear?.executed(index, entry, answer);
+    this.receive?.executed(index, entry, answer);
     this.onExecuted?.(index);
     return answer;
   }
@@ -81,7 +81,7 @@ const LOG_SLACK_BYTES = 20_000;
 const IS_OF_SERVICE = /^rsm/;
 
 export interface CheckedParts extends RsmParts {
-  readonly replicated: HeardReplicated;
+  readonly replicated: ObservedReplicated;
   readonly options: RsmOptions;
   /** Undefined: nobody judges the logs, and what clients are told. */
   readonly raft?: RaftChecker | undefined;
@@ -100,10 +100,10 @@ export class CheckedRsm extends Rsm {
   readonly #replies: ReplyChecker | undefined;
   /** What was committed when a read was asked for. */
   readonly #asked = new WeakMap<object, number>();
-  readonly #checker: NeverEarlyChecker | undefined;
+  readonly #neverEarly: NeverEarlyChecker | undefined;
   readonly #logName: string;
   #stamps = new StampChecker();
-  isInOffice = false;
+  isLeader = false;
   #fold = 0;
 
   constructor(
@@ -113,9 +113,9 @@ export class CheckedRsm extends Rsm {
   ) {
     const timed = clocks ? { ...host, readClock: clocks.readerFor(context.name) } : host;
     super(replicated, options, timed, parts);
-    this.#checker = clocks?.checker;
+    this.#neverEarly = clocks?.checker;
     this.#logName = logName;
-    replicated.onExecuted = (index) => this.#checker?.executed(logName, index, () => this.times());
+    replicated.onExecuted = (index) => this.#neverEarly?.executed(logName, index, () => this.times());
     replicated.onRestored = (index) => this.restored(index);
     this.context = context;
     this.#log = host.log;
@@ -125,10 +125,10 @@ export class CheckedRsm extends Rsm {
     this.#replies = new ReplyChecker({
       name: context.name,
       committed: () => raft.committed,
-      leads: () => this.isInOffice,
+      leads: () => this.isLeader,
       fail: (invariant, detail) => raft.fail(invariant, detail),
     });
-    replicated.hear = this.#replies;
+    replicated.receive = this.#replies;
   }
 
   /** The hash of the log up to the last entry. */
@@ -166,7 +166,7 @@ export class CheckedRsm extends Rsm {
 
   override receive(...given: Parameters<Rsm['receive']>): ReturnType<Rsm['receive']> {
     const [inputs, turn, ports, events] = given;
-    if (!this.isInOffice) this.#replies?.checkNobodyWaits();
+    if (!this.isLeader) this.#replies?.checkNobodyWaits();
     const views: Uint8Array[] = [];
     const lent = inputs.map((input) => this.#lend(input, views));
     const rest = super.receive(lent, turn, ports, events);
@@ -174,7 +174,7 @@ export class CheckedRsm extends Rsm {
     for (const view of views) view.fill(0xff);
     const committed = this.#raft?.committed ?? 0;
     for (const event of events) {
-      if (event.type === 'propose' && this.isInOffice && this.isCurrent) {
+      if (event.type === 'propose' && this.isLeader && this.isCurrent) {
         const wrong = this.#stamps.proposed(event, this.replicated.lastApplied);
         if (wrong !== undefined) this.#replies?.fail('S46', wrong);
       }
@@ -197,7 +197,7 @@ export class CheckedRsm extends Rsm {
     this.#replies?.admitted(effect.waiters as readonly Caller[]);
     this.#stamps.admitted(effect.first + effect.waiters.length - 1);
     for (const offset of effect.waiters.keys()) {
-      this.#checker?.stamped(this.#logName, effect.first + offset, effect.term);
+      this.#neverEarly?.stamped(this.#logName, effect.first + offset, effect.term);
     }
     super.admitted(effect);
   }
@@ -206,7 +206,7 @@ export class CheckedRsm extends Rsm {
     const { name, incarnation } = this.context;
     this.#fold = foldEntry(this.#fold, index, command);
     this.#raft?.applied(name, incarnation, { index, term, command });
-    this.#checker?.committed(this.#logName, index, term);
+    this.#neverEarly?.committed(this.#logName, index, term);
     super.apply(index, term, command);
   }
 
@@ -231,14 +231,14 @@ export class CheckedRsm extends Rsm {
   }
 
   override elected(term: number): void {
-    this.isInOffice = true;
+    this.isLeader = true;
     this.#stamps = new StampChecker();
     super.elected(term);
   }
 
   /** Whoever leaves office has told all who waited for it (L12). */
   override resigned(): void {
-    this.isInOffice = false;
+    this.isLeader = false;
     super.resigned();
     const { waiterCount } = this;
     if (waiterCount === 0) return;
@@ -288,7 +288,7 @@ export function snapshotsOf(
   context: SimPortContext,
   chunksAtOnce: number,
   service: () => CheckedRsm,
-  judge: (index: number, whole: Uint8Array) => void,
+  checkState: (index: number, whole: Uint8Array) => void,
 ): RsmHost['snapshot'] {
   let isTaking = false;
   return (index, take) => {
@@ -299,7 +299,7 @@ export function snapshotsOf(
     const chunks = state instanceof Uint8Array ? [state] : state;
     pull(context, chunks, chunksAtOnce, (whole) => {
       isTaking = false;
-      judge(index, whole);
+      checkState(index, whole);
       const taken = { type: 'snapshotTaken', index, bytes: encode([fold, whole]) } as const;
       context.complete('service', taken satisfies SnapshotTaken);
     });

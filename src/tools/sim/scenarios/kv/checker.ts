@@ -8,7 +8,7 @@ import { hashBytes } from '../raft/state-hash.js';
 import { type KeyState, KvReference } from './reference.js';
 
 /** The model's answer at an index, what it made of its state, and its sessions then. */
-interface Judged {
+interface Expected {
   readonly answer: number;
   readonly effects: number;
   readonly sessions: number;
@@ -26,7 +26,7 @@ export interface AfterEntry {
 export class KvChecker {
   readonly reference: KvReference;
   readonly #sim: Simulation;
-  readonly #judged = new Map<number, Judged>();
+  readonly #expected = new Map<number, Expected>();
   /** Hashes of the snapshots at an index. */
   readonly #snapshots = new Map<number, number>();
   /** Writes that were said not to take place. */
@@ -51,17 +51,17 @@ export class KvChecker {
       this.#length = index;
       const answer = hashOf(this.reference.execute(index, entry));
       const { effects, sessionCount: sessions } = this.reference;
-      this.#judged.set(index, { answer, effects, sessions });
+      this.#expected.set(index, { answer, effects, sessions });
     }
-    const judged = this.#judged.get(index);
-    if (judged === undefined) return;
-    if (after.answer !== undefined && judged.answer !== hashOf(after.answer)) {
+    const expected = this.#expected.get(index);
+    if (expected === undefined) return;
+    if (after.answer !== undefined && expected.answer !== hashOf(after.answer)) {
       this.fail('S15', `${name} answered entry ${index} otherwise than the model`);
     }
-    if (judged.effects !== after.effects) {
+    if (expected.effects !== after.effects) {
       this.fail('S15', `${name} executed entry ${index} otherwise than the model`);
     }
-    if (judged.sessions !== after.sessions) {
+    if (expected.sessions !== after.sessions) {
       this.fail('S19', `${name} has ${after.sessions} sessions after ${index}, not the model's`);
     }
   }

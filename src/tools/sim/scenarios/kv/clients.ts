@@ -31,7 +31,7 @@ export interface ClientPlan extends OperationsPlan {
   /** A request on the network is given up after that. */
   readonly requestMicros: number;
   /** An operation is given up after that; 0: never. */
-  readonly patienceMicros: number;
+  readonly timeoutMicros: number;
 }
 
 /** Soon, so that a run has not to wait for it. */
@@ -42,7 +42,7 @@ const BURST_MAX = 6;
 
 export interface ClientWorld {
   readonly sim: Simulation;
-  readonly oracle: ClientChecker;
+  readonly checker: ClientChecker;
   readonly settings: ClientSettings;
   readonly makeClient: MakeClient;
 }
@@ -82,10 +82,10 @@ export class KvSimClient {
           interceptCalls(host, (call) => this.#checkCall(call)),
         ),
     }).client;
-    for (let slot = 1; slot <= plan.slots; slot++) this.#think(`${name}.${slot}`, 1);
+    for (let slot = 1; slot <= plan.slots; slot++) this.#scheduleNext(`${name}.${slot}`, 1);
   }
 
-  get openCount(): number {
+  get pendingCount(): number {
     return this.#open;
   }
 
@@ -104,13 +104,13 @@ export class KvSimClient {
       this.#isClosed = true;
       if (this.#open > 0) sim.sometimes('kv: a client closed while some waited');
       this.#client.close();
-      this.demand();
-      if (this.#open > 0) this.#blame(`is closed, and ${this.#open} wait`);
+      this.sendFinalRequests();
+      if (this.#open > 0) this.#fail(`is closed, and ${this.#open} wait`);
     });
   }
 
   /** What must be answered: it is never given up. And a lock, which must end. */
-  demand(): void {
+  sendFinalRequests(): void {
     this.#call(`${this.name}.last`, this.#operations.acquire(LAST_LOCK_MICROS), 0);
     this.#call(`${this.name}.last`, this.#operations.append(), 0);
     this.#call(`${this.name}.last`, this.#operations.get(), 0);
@@ -123,7 +123,7 @@ export class KvSimClient {
 
   /** S51: a closed client sends nothing, and a client follows the leader hint of its target. */
   #checkCall(call: NetworkCall): Partial<NetworkCall> {
-    if (this.#isClosed) this.#blame(`is closed, and asks ${call.to}`);
+    if (this.#isClosed) this.#fail(`is closed, and asks ${call.to}`);
     const isProbe = call.encode().length === 0;
     const answered = (from: string, payload: Uint8Array): void => {
       const answer = answerIn(payload);
@@ -133,17 +133,17 @@ export class KvSimClient {
       const { target } = this.#client;
       if (hint === null || hint === from || target === hint || target.startsWith(`${hint}@`))
         return;
-      this.#blame(`was redirected from ${from} to ${hint}, and asks ${target}`);
+      this.#fail(`was redirected from ${from} to ${hint}, and asks ${target}`);
     };
     return { answered };
   }
 
-  #blame(wrong: string): void {
+  #fail(wrong: string): void {
     this.#world.sim.violate('kv.S51', `${this.name} ${wrong}`);
   }
 
   /** After a burst as long as after so many single operations: the load stays the same. */
-  #think(slot: string, after: number): void {
+  #scheduleNext(slot: string, after: number): void {
     const { thinkMicros } = this.#plan;
     this.#world.sim.after(1 + this.#random.exponential(after * thinkMicros), () => {
       if (!this.#isOver) this.#act(slot);
@@ -152,55 +152,55 @@ export class KvSimClient {
 
   #act(slot: string): void {
     const random = this.#random;
-    const { burstsPercent, patienceMicros } = this.#plan;
+    const { burstsPercent, timeoutMicros } = this.#plan;
     if (random.below(100) >= burstsPercent) {
-      this.#call(slot, this.#operations.draw(), patienceMicros, () => this.#think(slot, 1));
+      this.#call(slot, this.#operations.randomOperation(), timeoutMicros, () => this.#scheduleNext(slot, 1));
       return;
     }
     const count = random.uniform(2, BURST_MAX);
     let open = count;
     const ended = (): void => {
       open--;
-      if (open === 0) this.#think(slot, count);
+      if (open === 0) this.#scheduleNext(slot, count);
     };
     const isReading = random.below(100) < this.#plan.readsPercent;
-    const isHasty = random.chance(1, 2);
+    const hasShortTimeouts = random.chance(1, 2);
     for (let at = 1; at <= count; at++) {
-      const call = isReading ? this.#operations.draw() : this.#operations.drawWrite();
-      const patience = isHasty && random.chance(1, 3) ? this.#hastyMicros() : patienceMicros;
-      this.#call(`${slot}.${at}`, call, patience, ended);
+      const call = isReading ? this.#operations.randomOperation() : this.#operations.randomWrite();
+      const limitMicros = hasShortTimeouts && random.chance(1, 3) ? this.#shortTimeoutMicros() : timeoutMicros;
+      this.#call(`${slot}.${at}`, call, limitMicros, ended);
     }
   }
 
   /** Some of a burst are given up about when the others are sent again. */
-  #hastyMicros(): number {
+  #shortTimeoutMicros(): number {
     return 1 + this.#random.below(Math.ceil(1.5 * this.#plan.requestMicros));
   }
 
-  #call(slot: string, call: Call, patienceMicros: number, then?: (result: Result) => void): void {
-    const { sim, oracle } = this.#world;
-    const [calledAt, ledgerAt] = [sim.now, oracle.length];
+  #call(slot: string, call: Call, timeoutMicros: number, then?: (result: Result) => void): void {
+    const { sim, checker } = this.#world;
+    const [calledAt, logLength] = [sim.now, checker.length];
     this.#open++;
     const request = this.#client.ask(call.kind, call.bytes, (outcome) => {
       this.#open--;
-      const result = this.#judge(call, outcome, ledgerAt);
+      const result = this.#check(call, outcome, logLength);
       if (result === null) this.unknown++;
       else this.done++;
-      this.#note(slot, call, { result, calledAt });
+      this.#record(slot, call, { result, calledAt });
       if (call.next !== undefined) this.#askLater(slot, call.next);
       then?.(result);
     });
-    if (patienceMicros === 0) return;
-    sim.after(patienceMicros, () => this.#client.giveUp(request));
+    if (timeoutMicros === 0) return;
+    sim.after(timeoutMicros, () => this.#client.giveUp(request));
   }
 
   #askLater(slot: string, { afterMicros, call }: NonNullable<Call['next']>): void {
     this.#world.sim.after(afterMicros, () => {
-      if (!this.#isOver) this.#call(`${slot}.next`, call, this.#plan.patienceMicros);
+      if (!this.#isOver) this.#call(`${slot}.next`, call, this.#plan.timeoutMicros);
     });
   }
 
-  #note(
+  #record(
     client: string,
     { history, model = 'kv' }: Call,
     { result, calledAt }: { result: Result; calledAt: number },
@@ -211,13 +211,13 @@ export class KvSimClient {
     this.histories[model].push({ client, ...history, result, call, return: end });
   }
 
-  #judge(call: Call, outcome: Outcome, calledAt: number): Result {
-    const { sim, oracle } = this.#world;
-    if (outcome.ok) return call.judge({ ...outcome, calledAt });
+  #check(call: Call, outcome: Outcome, calledAt: number): Result {
+    const { sim, checker } = this.#world;
+    if (outcome.ok) return call.check({ ...outcome, calledAt });
     const isTrue = (outcome.error === 'closed') === this.#isClosed && outcome.error !== 'tooLarge';
-    if (!isTrue) this.#blame(`is told '${outcome.error}'`);
+    if (!isTrue) this.#fail(`is told '${outcome.error}'`);
     sim.sometimes(`kv: outcome ${outcome.error}`);
-    if (!outcome.isUnknown && call.value !== undefined) oracle.refused(this.name, call.value);
+    if (!outcome.isUnknown && call.value !== undefined) checker.refused(this.name, call.value);
     return outcome.isUnknown ? null : { ok: false, error: outcome.error };
   }
 }

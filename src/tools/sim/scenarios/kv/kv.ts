@@ -21,7 +21,7 @@ import { KvChecker } from './checker.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from './clients.js';
 import { beginsTogether, drawPlan, type KvPlan } from './plan.js';
 import { replicaPorts, type WatchedRsm } from './replica.js';
-import { KvVisitor } from './visitor.js';
+import { ManualKvClient } from './manual-client.js';
 import { hasWrongClocks, WallClocks } from './wall-clocks.js';
 
 const SECOND = 1_000_000;
@@ -63,11 +63,11 @@ class KvRun {
   readonly #plan: KvPlan;
   readonly #services = new Map<string, WatchedRsm>();
   readonly #clients: KvSimClient[] = [];
-  readonly #ambushes: TargetedFaults | undefined;
+  readonly #targetedFaults: TargetedFaults | undefined;
   readonly #hints: HintSource;
   readonly #beginTogether: boolean;
   readonly #wallClocks: WallClocks;
-  readonly #visitor: KvVisitor;
+  readonly #manualClient: ManualKvClient;
   #operator: RaftOperator | undefined;
   #lost: ReadonlySet<string> = new Set();
 
@@ -89,14 +89,14 @@ class KvRun {
     });
     this.#kv = new KvChecker(world.sim, rsm);
     world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
-    if (needs === 'lateAnswers') this.#ambushes = this.#layAmbushes();
+    if (needs === 'lateAnswers') this.#targetedFaults = this.#createTargetedFaults();
     this.#hints = new HintSource(world.sim);
     const hasHints = world.sim.stream('plan.failover').chance(1, 2);
     const isLab = this.#plan.clients !== undefined;
     if (hasHints && !isLab && world.isCalm !== true) this.#hints.sendDuringFaults(world, options);
     this.#spawn(bug);
     const quiet = { ...load, slots: 0 };
-    this.#visitor = new KvVisitor({
+    this.#manualClient = new ManualKvClient({
       sim: world.sim,
       raft: this.#raft,
       makeClient: (name) => this.#addClient(name, this.#names, bug, quiet),
@@ -124,11 +124,11 @@ class KvRun {
       check: () => this.#finalCheck(),
       counters: () => this.#counters(),
       histories: () => this.#histories(),
-      ask: (request) => this.#visitor.ask(request),
+      ask: (request) => this.#manualClient.ask(request),
     };
   }
 
-  #layAmbushes(): TargetedFaults {
+  #createTargetedFaults(): TargetedFaults {
     return new TargetedFaults(this.#world.sim, {
       names: ['answers hang'],
       nodes: this.#names,
@@ -143,11 +143,11 @@ class KvRun {
     const { options, rsm } = this.#plan;
     const { parts, definition } = partsOf(bug);
     const sometimes = (what: string): void => sim.sometimes(what);
-    const oracles = { raft: this.#raft, kv: this.#kv, sometimes };
+    const checkers = { raft: this.#raft, kv: this.#kv, sometimes };
     const clockOf = (name: string): number => sim.actor(name).clock.now();
     const beginTogether = this.#beginTogether;
     const given = { ...parts, yieldsAtStartup: beginTogether };
-    const ports = replicaPorts(oracles, rsm, given, clockOf, this.#wallClocks);
+    const ports = replicaPorts(checkers, rsm, given, clockOf, this.#wallClocks);
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input: RsmSpawnInput = { options, configuration, rsm, beginTogether };
     const wakes = new WakeSource(sim, options);
@@ -158,7 +158,7 @@ class KvRun {
         return made;
       });
       const observe = this.#raft.observerOf(name, (step) => {
-        this.#ambushes?.observe(step);
+        this.#targetedFaults?.observe(step);
         this.#hints.observe(name, step.after);
       });
       sim.spawn(name, { definition }, { input, ports: this.#hints.connect(watched), observe });
@@ -180,7 +180,7 @@ class KvRun {
     const { makeClient } = partsOf(bug);
     const { sessionTtlMicros } = this.#plan.rsm;
     const settings = { nodes, ...CLIENT_PAUSES, sessionTtlMicros };
-    const world = { sim: this.#world.sim, oracle: this.#kv, settings, makeClient };
+    const world = { sim: this.#world.sim, checker: this.#kv, settings, makeClient };
     const client = new KvSimClient(name, world, load);
     this.#clients.push(client);
     return client;
@@ -189,11 +189,11 @@ class KvRun {
   #heal(lost: readonly string[]): void {
     this.#lost = new Set(lost);
     this.#operator?.stop();
-    this.#ambushes?.stop();
+    this.#targetedFaults?.stop();
     this.#wallClocks.stop();
     for (const client of this.#clients) {
       client.stop();
-      client.demand();
+      client.sendFinalRequests();
     }
   }
 
@@ -206,7 +206,7 @@ class KvRun {
    * waits, what ends by itself has ended, logs are short (L4, L12).
    */
   #isDone(): boolean {
-    if (this.#clients.some(({ openCount }) => openCount > 0)) return false;
+    if (this.#clients.some(({ pendingCount }) => pendingCount > 0)) return false;
     const live = this.#live();
     const contexts = live.map((name) => this.#world.sim.state<RaftSnapshot>(name)?.context);
     const leader = contexts.find((it) => it?.leader != null);
@@ -225,8 +225,8 @@ class KvRun {
       const at = `${context?.commitIndex}/${context?.log.lastIndex}`;
       return `${name} ${at} of ${context?.leaderId}, ${service?.leftover ?? 'nothing left over'}`;
     });
-    const clients = this.#clients.map(({ name, openCount }) => `${name} ${openCount} open`);
-    const isUnanswered = this.#clients.some(({ openCount }) => openCount > 0);
+    const clients = this.#clients.map(({ name, pendingCount }) => `${name} ${pendingCount} open`);
+    const isUnanswered = this.#clients.some(({ pendingCount }) => pendingCount > 0);
     const isLeft = this.#live().some((name) => this.#services.get(name)?.leftover !== undefined);
     const id = isUnanswered ? 'L8' : isLeft ? 'L12' : 'L4';
     return `${id}: ${[...nodes, ...clients].join(', ')}`;
@@ -234,7 +234,7 @@ class KvRun {
 
   /** Equal logs are equal states (S19); nothing took effect twice (S15). */
   #finalCheck(): string | undefined {
-    for (const name of this.#live()) this.#services.get(name)?.judge();
+    for (const name of this.#live()) this.#services.get(name)?.checkState();
     const wrong = this.#kv.checkRefused() ?? this.#kv.checkTimes();
     if (wrong !== undefined) return wrong;
     const twice = this.#kv.reference.repeatedEffects();

@@ -36,7 +36,7 @@ export type ClientChecker = Pick<
 export type Result = HistoryOperation['result'];
 
 /** What came of an operation that was executed. */
-interface Told {
+interface Reply {
   readonly result: Uint8Array;
   /** An earlier copy of it may have been executed before. */
   readonly isRepeated: boolean;
@@ -53,7 +53,7 @@ export interface Call {
   /** The value that it writes, if it does. */
   readonly value?: string;
   /** Judges the result, and says what the history tells of it. */
-  readonly judge: (told: Told) => Result;
+  readonly check: (reply: Reply) => Result;
   /** Asked once more, that long after the answer. */
   readonly next?: { readonly afterMicros: number; readonly call: Call };
 }
@@ -66,7 +66,7 @@ export interface OperationsPlan {
 
 export interface OperationsWorld {
   readonly sim: Simulation;
-  readonly oracle: ClientChecker;
+  readonly checker: ClientChecker;
 }
 
 /** An answer takes about half of that, and so does the entry that says that a lock has ended. */
@@ -93,19 +93,19 @@ export class Operations {
     this.#random = random;
   }
 
-  draw(): Call {
-    return this.#random.below(100) < this.#plan.readsPercent ? this.get() : this.drawWrite();
+  randomOperation(): Call {
+    return this.#random.below(100) < this.#plan.readsPercent ? this.get() : this.randomWrite();
   }
 
   /** Anything but a plain read. */
-  drawWrite(): Call {
+  randomWrite(): Call {
     const random = this.#random;
-    const die = random.below(100);
-    if (die < 25) return this.put();
-    if (die < 55) return this.append();
-    if (die < 61) return this.#fetchAppend();
-    if (die < 70) return this.#delete();
-    if (die < 88) return random.chance(1, 3) ? this.#getVersion() : this.#putIf();
+    const roll = random.below(100);
+    if (roll < 25) return this.put();
+    if (roll < 55) return this.append();
+    if (roll < 61) return this.#fetchAppend();
+    if (roll < 70) return this.#delete();
+    if (roll < 88) return random.chance(1, 3) ? this.#getVersion() : this.#putIf();
     return this.#lock();
   }
 
@@ -122,11 +122,11 @@ export class Operations {
       kind: 'read',
       bytes: encodeGet(key),
       history: { op: 'get', key },
-      judge: ({ result, calledAt }) => {
+      check: ({ result, calledAt }) => {
         const got = decodeGot(result);
         const value = got === null ? null : textOf(got.value);
         const version = got?.version ?? 0;
-        this.#world.oracle.read(this.#name, key, { value, version }, calledAt);
+        this.#world.checker.read(this.#name, key, { value, version }, calledAt);
         return { ok: true, value };
       },
     };
@@ -138,9 +138,9 @@ export class Operations {
       bytes,
       value,
       history: { op, key, value },
-      judge: ({ result }) => {
+      check: ({ result }) => {
         if (op !== 'append' || result.byteLength === 9) decodeWrite(result);
-        this.#world.oracle.acknowledged(this.#name, value);
+        this.#world.checker.acknowledged(this.#name, value);
         return { ok: true };
       },
     };
@@ -161,11 +161,11 @@ export class Operations {
     const call = this.#write('append', key, value, encodeAppend(key, text(value), true));
     return {
       ...call,
-      judge: (told) => {
-        const { result, calledAt } = told;
+      check: (reply) => {
+        const { result, calledAt } = reply;
         const before = textOf(decodeFetched(result));
-        this.#world.oracle.fetched(this.#name, key, before, calledAt);
-        return call.judge(told);
+        this.#world.checker.fetched(this.#name, key, before, calledAt);
+        return call.check(reply);
       },
     };
   }
@@ -173,7 +173,7 @@ export class Operations {
   #delete(): Call {
     const key = this.#key('k');
     const history = { op: 'delete', key };
-    return { kind: 'once', bytes: encodeDelete(key), history, judge: () => ({ ok: true }) };
+    return { kind: 'once', bytes: encodeDelete(key), history, check: () => ({ ok: true }) };
   }
 
   #getVersion(): Call {
@@ -183,11 +183,11 @@ export class Operations {
       bytes: encodeGet(key),
       model: 'versioned-kv',
       history: { op: 'get', key },
-      judge: ({ result, calledAt }) => {
+      check: ({ result, calledAt }) => {
         const got = decodeGot(result);
         const value = got === null ? null : textOf(got.value);
         const version = got?.version ?? 0;
-        this.#world.oracle.read(this.#name, key, { value, version }, calledAt);
+        this.#world.checker.read(this.#name, key, { value, version }, calledAt);
         this.#versions.set(key, version);
         return got === null ? { ok: true, value } : { ok: true, value, version };
       },
@@ -206,11 +206,11 @@ export class Operations {
       value,
       model: 'versioned-kv',
       history: { op: 'put-if', key, value, version },
-      judge: ({ result, isRepeated }) => {
+      check: ({ result, isRepeated }) => {
         const written = decodeWrite(result);
         if (written.ok) {
           this.#versions.set(key, written.version);
-          this.#world.oracle.acknowledged(this.#name, value);
+          this.#world.checker.acknowledged(this.#name, value);
           return { ok: true, version: written.version };
         }
         this.#versions.delete(key);
@@ -219,7 +219,7 @@ export class Operations {
           this.#world.sim.sometimes(isRepeated ? 'kv: maybe' : 'kv: maybe, though sent once');
           return null;
         }
-        this.#world.oracle.refused(this.#name, value);
+        this.#world.checker.refused(this.#name, value);
         return { ok: false, error: written.error };
       },
     };
@@ -229,17 +229,17 @@ export class Operations {
   #lock(): Call {
     const name = this.#key('l');
     const held = this.#tokens.get(name);
-    const die = this.#random.below(4);
-    if (die === 0) return this.#holder(name);
-    if (held !== undefined && die < 3) {
+    const roll = this.#random.below(4);
+    if (roll === 0) return this.#holder(name);
+    if (held !== undefined && roll < 3) {
       const isRelease = this.#random.chance(1, 2);
       if (isRelease) this.#tokens.delete(name);
       const bytes = isRelease
         ? encodeRelease(name, held)
         : encodeRenew(name, held, this.#plan.lockTtlMicros);
-      return { kind: 'once', bytes, judge: () => ({ ok: true }) };
+      return { kind: 'once', bytes, check: () => ({ ok: true }) };
     }
-    return die === 3 ? this.#wait(name) : this.acquire(this.#plan.lockTtlMicros, name);
+    return roll === 3 ? this.#wait(name) : this.acquire(this.#plan.lockTtlMicros, name);
   }
 
   /**
@@ -252,13 +252,13 @@ export class Operations {
     const wait: Call = {
       kind: 'once',
       bytes: encodeWait(name, { ticket, address, placeMicros: ttlMicros, owner, ttlMicros }),
-      judge: ({ result }) => {
+      check: ({ result }) => {
         const outcome = decodeWaited(result);
         if (outcome.isHeld) this.#tokens.set(name, outcome.holder.token);
         return { ok: outcome.isHeld };
       },
     };
-    const leave: Call = { ...wait, bytes: encodeLeave(name, ticket), judge: () => ({ ok: true }) };
+    const leave: Call = { ...wait, bytes: encodeLeave(name, ticket), check: () => ({ ok: true }) };
     const call = this.#random.chance(1, 4) ? leave : wait;
     return { ...wait, next: { afterMicros: 1 + this.#random.below(ttlMicros), call } };
   }
@@ -273,7 +273,7 @@ export class Operations {
         afterMicros: ttl - END_MICROS / 2 + this.#random.below(END_MICROS),
         call: this.#holder(name),
       },
-      judge: ({ result }) => {
+      check: ({ result }) => {
         const { isHeld, holder } = decodeAcquired(result);
         this.#world.sim.sometimes(`kv: lock ${isHeld ? 'acquired' : 'held by another'}`);
         if (isHeld) this.#tokens.set(name, holder.token);
@@ -286,9 +286,9 @@ export class Operations {
     return {
       kind: 'read',
       bytes: encodeHolder(name),
-      judge: ({ result, calledAt }) => {
+      check: ({ result, calledAt }) => {
         const token = decodeHolder(result)?.token ?? 0;
-        this.#world.oracle.holds(this.#name, name, token, calledAt);
+        this.#world.checker.holds(this.#name, name, token, calledAt);
         return { ok: true };
       },
     };

@@ -25,8 +25,8 @@ export function drawPlan({ random, sim }: World, needs: string | undefined): KvP
   const isBusy = needs === 'deposedLeaders' || needs === 'lateAnswers';
   const plan = {
     options: drawRaftOptions(random, isBusy),
-    rsm: drawRsm(random, needs),
-    load: drawLoad(random, isBusy),
+    rsm: randomRsmOptions(random, needs),
+    load: randomLoad(random, isBusy),
     hasTransfers: random.chance(1, 3) || needs === 'transfers',
   };
   return withReserve(plan, sim);
@@ -37,7 +37,7 @@ export function beginsTogether(sim: World['sim'], bug: string | undefined): bool
   return sim.stream('plan.together').chance(1, 3) && bug === undefined;
 }
 
-function drawRsm(random: Prng, needs: string | undefined): RsmOptions {
+function randomRsmOptions(random: Prng, needs: string | undefined): RsmOptions {
   const often = random.pick([300, 2000] as const);
   const maxRaftState = random.pick([-1, often, 20_000] as const);
   const ttl = random.pick([3, 20, 3600] as const);
@@ -48,20 +48,20 @@ function drawRsm(random: Prng, needs: string | undefined): RsmOptions {
   };
 }
 
-function drawLoad(random: Prng, isBusy: boolean): ClientPlan {
-  const drawn = {
+function randomLoad(random: Prng, isBusy: boolean): ClientPlan {
+  const sampled = {
     thinkMicros: random.pick([20, 100, 500] as const) * MILLI,
     slots: random.pick([1, 1, 2, 4] as const),
     burstsPercent: random.pick([0, 50, 90] as const),
     keys: random.pick([1, 2, 5] as const),
     readsPercent: random.pick([10, 30, 60] as const),
     requestMicros: random.pick([100, 500, 2000] as const) * MILLI,
-    patienceMicros: random.pick([0, 1, 5] as const) * SECOND,
+    timeoutMicros: random.pick([0, 1, 5] as const) * SECOND,
     lockTtlMicros: random.pick([200, 1000] as const) * MILLI,
   };
   // Many who wait long for one leader, of whom most see the same key.
   const busy = { slots: 4, thinkMicros: 20 * MILLI, keys: 1, requestMicros: 2 * SECOND };
-  return isBusy ? { ...drawn, ...busy } : drawn;
+  return isBusy ? { ...sampled, ...busy } : sampled;
 }
 
 export interface LabSettings {
@@ -95,7 +95,7 @@ export function labPlan(settings: LabSettings, clients: number): KvPlan {
       keys: 2,
       readsPercent: Math.min(100, readsPercent),
       requestMicros: SECOND,
-      patienceMicros: 0,
+      timeoutMicros: 0,
       lockTtlMicros: 2 * SECOND,
     },
     hasTransfers: false,

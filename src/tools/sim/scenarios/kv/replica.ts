@@ -13,7 +13,7 @@ import { Waiters } from '../../../../../actors/rsm/waiters.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import type { RaftChecker } from '../raft/checker.js';
 import { smallLog } from '../small-log.js';
-import { CheckedRsm, completionsOf, HeardReplicated, snapshotsOf } from './checked-rsm.js';
+import { CheckedRsm, completionsOf, ObservedReplicated, snapshotsOf } from './checked-rsm.js';
 import type { KvChecker } from './checker.js';
 import type { WallClocks } from './wall-clocks.js';
 
@@ -29,9 +29,9 @@ export interface Checkers {
 }
 
 /** What a wrong part may know. */
-export interface LifeOfReplica {
+export interface ReplicaContext {
   readonly name: string;
-  readonly oracles: Checkers;
+  readonly checkers: Checkers;
   /** Unix time by the node's own clock. */
   readonly clock: () => number;
   readonly wallClocks?: WallClocks | undefined;
@@ -39,22 +39,22 @@ export interface LifeOfReplica {
 
 /** Component factories. Injected bugs replace them with faulty variants. */
 export interface ReplicaParts {
-  readonly machine: (life: LifeOfReplica) => StateMachine;
-  readonly sessions: (ttlMicros: number, life: LifeOfReplica) => Sessions;
-  readonly waiters: (life: LifeOfReplica) => Waiters;
+  readonly machine: (replica: ReplicaContext) => StateMachine;
+  readonly sessions: (ttlMicros: number, replica: ReplicaContext) => Sessions;
+  readonly waiters: (replica: ReplicaContext) => Waiters;
   readonly service: typeof WatchedRsm;
   /** See `Pace`. */
   readonly yieldsAtStartup?: boolean;
-  readonly time?: (replicated: Replicated, options: RsmOptions, life: LifeOfReplica) => TimeKeeper;
+  readonly time?: (replicated: Replicated, options: RsmOptions, replica: ReplicaContext) => TimeKeeper;
 }
 
 class WatchedSessions extends Sessions {
   readonly #sometimes: (what: string) => void;
   #isRestored = false;
 
-  constructor(ttlMicros: number, { oracles }: LifeOfReplica) {
+  constructor(ttlMicros: number, { checkers }: ReplicaContext) {
     super(ttlMicros);
-    this.#sometimes = oracles.sometimes;
+    this.#sometimes = checkers.sometimes;
   }
 
   override find(session: Session, sequence: number): Uint8Array | undefined {
@@ -75,9 +75,9 @@ class WatchedSessions extends Sessions {
 class WatchedWaiters extends Waiters {
   readonly #sometimes: (what: string) => void;
 
-  constructor({ oracles }: LifeOfReplica) {
+  constructor({ checkers }: ReplicaContext) {
     super();
-    this.#sometimes = oracles.sometimes;
+    this.#sometimes = checkers.sometimes;
   }
 
   override takeAll(): ReturnType<Waiters['takeAll']> {
@@ -87,12 +87,12 @@ class WatchedWaiters extends Waiters {
   }
 }
 
-class WatchedReplicated extends HeardReplicated {
-  readonly #life: LifeOfReplica;
+class WatchedReplicated extends ObservedReplicated {
+  readonly #replica: ReplicaContext;
 
-  constructor(machine: StateMachine, sessions: Sessions, life: LifeOfReplica) {
+  constructor(machine: StateMachine, sessions: Sessions, replica: ReplicaContext) {
     super(machine, sessions);
-    this.#life = life;
+    this.#replica = replica;
   }
 
   /** As it is asked, or not: a replica that nobody waits for gives no answer here either. */
@@ -102,30 +102,30 @@ class WatchedReplicated extends HeardReplicated {
     isAsking: boolean,
   ): Uint8Array | undefined {
     const answer = super.apply(index, entry, isAsking);
-    const { name, oracles } = this.#life;
+    const { name, checkers } = this.#replica;
     const [sessions, effects] = [this.sessionCount, this.effects.take()];
-    oracles.kv.applied(name, index, entry, { answer, sessions, effects });
-    if (index % DIGEST_ENTRIES === 0) this.judge();
+    checkers.kv.applied(name, index, entry, { answer, sessions, effects });
+    if (index % DIGEST_ENTRIES === 0) this.checkState();
     return answer;
   }
 
   sometimes(what: string): void {
-    this.#life.oracles.sometimes(what);
+    this.#replica.checkers.sometimes(what);
   }
 
   /** The whole state, now. */
-  judge(): void {
-    this.judgeBytes(this.lastApplied, this.wholeState());
+  checkState(): void {
+    this.checkSnapshot(this.lastApplied, this.wholeState());
   }
 
   /** The state after that entry, as it was written. */
-  judgeBytes(index: number, bytes: Uint8Array): void {
-    this.#life.oracles.kv.snapshot(this.#life.name, index, bytes);
+  checkSnapshot(index: number, bytes: Uint8Array): void {
+    this.#replica.checkers.kv.snapshot(this.#replica.name, index, bytes);
   }
 }
 
 export class WatchedRsm extends CheckedRsm {
-  protected readonly life: LifeOfReplica;
+  protected readonly replica: ReplicaContext;
   readonly #watched: WatchedReplicated;
 
   constructor(
@@ -133,31 +133,31 @@ export class WatchedRsm extends CheckedRsm {
     host: RsmHost,
     parts: ReplicaParts,
     context: SimPortContext,
-    life: LifeOfReplica,
+    replica: ReplicaContext,
   ) {
-    const sessions = parts.sessions(options.sessionTtlMicros, life);
-    const replicated = new WatchedReplicated(parts.machine(life), sessions, life);
-    const waiters = parts.waiters(life);
-    const { raft } = life.oracles;
+    const sessions = parts.sessions(options.sessionTtlMicros, replica);
+    const replicated = new WatchedReplicated(parts.machine(replica), sessions, replica);
+    const waiters = parts.waiters(replica);
+    const { raft } = replica.checkers;
     const pace = { ...PACE, yieldsAtStartup: parts.yieldsAtStartup ?? false };
-    const time = parts.time?.(replicated, options, life);
+    const time = parts.time?.(replicated, options, replica);
     super(
-      { replicated, options, pace, waiters, time, raft, clocks: life.wallClocks },
+      { replicated, options, pace, waiters, time, raft, clocks: replica.wallClocks },
       host,
       context,
     );
-    this.life = life;
+    this.replica = replica;
     this.#watched = replicated;
   }
 
   /** The state is the one that it should be. */
-  judge(): void {
-    this.#watched.judge();
+  checkState(): void {
+    this.#watched.checkState();
   }
 
   /** So is what was written of it, a piece at a time. */
-  judgeBytes(index: number, bytes: Uint8Array): void {
-    this.#watched.judgeBytes(index, bytes);
+  checkSnapshot(index: number, bytes: Uint8Array): void {
+    this.#watched.checkSnapshot(index, bytes);
   }
 
   override restoreFrom(...args: Parameters<CheckedRsm['restoreFrom']>): void {
@@ -173,20 +173,20 @@ export class WatchedRsm extends CheckedRsm {
   /** What was restored must be what was written. */
   protected override restored(index: number): void {
     super.restored(index);
-    this.judge();
+    this.checkState();
   }
 }
 
-export const RIGHT_PARTS: ReplicaParts = {
+export const CORRECT_PARTS: ReplicaParts = {
   // Chunks of an item or two, so that much changes while a snapshot is taken.
   machine: () => new KvMachine({ wholeBytesMax: 200, chunkBytes: 60 }),
-  sessions: (ttlMicros, life) => new WatchedSessions(ttlMicros, life),
-  waiters: (life) => new WatchedWaiters(life),
+  sessions: (ttlMicros, replica) => new WatchedSessions(ttlMicros, replica),
+  waiters: (replica) => new WatchedWaiters(replica),
   service: WatchedRsm,
 };
 
 export function replicaPorts(
-  oracles: Checkers,
+  checkers: Checkers,
   options: RsmOptions,
   parts: ReplicaParts,
   clockOf: (name: string) => number,
@@ -196,14 +196,14 @@ export function replicaPorts(
     const { name } = context;
     const log = smallLog(context.archive);
     const clock = () => options.epochMicros + clockOf(name);
-    const judge = (index: number, whole: Uint8Array) => service.judgeBytes(index, whole);
+    const checkState = (index: number, whole: Uint8Array) => service.checkSnapshot(index, whole);
     const host: RsmHost = {
       log,
       complete: completionsOf(context),
-      snapshot: snapshotsOf(context, 1, () => service, judge),
+      snapshot: snapshotsOf(context, 1, () => service, checkState),
     };
-    const life = { name, oracles, clock, wallClocks };
-    const service: WatchedRsm = new parts.service(options, host, parts, context, life);
+    const replica = { name, checkers, clock, wallClocks };
+    const service: WatchedRsm = new parts.service(options, host, parts, context, replica);
     context.onStop(() => service.shutDown());
     return { log, snapshots: new SnapshotStore(), service };
   };

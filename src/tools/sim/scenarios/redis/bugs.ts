@@ -12,17 +12,17 @@ import {
   encodeTransaction,
 } from '../../../../services/redis/store/request.js';
 import type { Scripts } from '../../../../services/redis/store/scripts/evaluate.js';
-import type { LifeOfReplica } from '../kv/replica.js';
+import type { ReplicaContext } from '../kv/replica.js';
 import { SingleRequestMachine } from './single-request-machine.js';
 
-interface Mutant {
+interface InjectedBug {
   readonly what: string;
   /** The invariants of which one must see it, within 200 seeds. */
   readonly caughtBy: readonly string[];
   readonly needsSnapshots?: boolean;
   /** The machine that replicas are compared with is as wrong: only clients can see it. */
   readonly isCommon?: boolean;
-  readonly machine: (life: Pick<LifeOfReplica, 'clock'>) => StateMachine;
+  readonly machine: (replica: Pick<ReplicaContext, 'clock'>) => StateMachine;
 }
 
 /**
@@ -31,7 +31,7 @@ interface Mutant {
  */
 export const SMALL = { chunkBytes: 60, sessionTtlMs: 1_000_000_000_000 } as const;
 
-export function rightMachine(): SingleRequestMachine {
+export function correctMachine(): SingleRequestMachine {
   return new SingleRequestMachine(SMALL);
 }
 
@@ -60,7 +60,7 @@ class MovingMachine extends SingleRequestMachine {
   }
 }
 
-class BlindMachine extends SingleRequestMachine {
+class WatchIgnoringMachine extends SingleRequestMachine {
   override apply(...[bytes, context]: Parameters<SingleRequestMachine['apply']>): Uint8Array {
     const request = decodeRequest(bytes);
     if (!('multi' in request)) return super.apply(bytes, context);
@@ -68,7 +68,7 @@ class BlindMachine extends SingleRequestMachine {
   }
 }
 
-export type RedisBugs = Readonly<Record<string, Mutant>>;
+export type RedisBugs = Readonly<Record<string, InjectedBug>>;
 
 export const REDIS_BUGS: RedisBugs = {
   'F6-keys-merged': {
@@ -126,7 +126,7 @@ export const REDIS_BUGS: RedisBugs = {
     what: 'a transaction executes although a watched key has changed',
     caughtBy: ['S14', 'S15'],
     isCommon: true,
-    machine: () => new BlindMachine(SMALL),
+    machine: () => new WatchIgnoringMachine(SMALL),
   },
   'I15-deletion-not-watched': {
     what: 'a watched key that is created and deleted again counts as unchanged',

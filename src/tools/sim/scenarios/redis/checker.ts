@@ -12,7 +12,7 @@ import type { Simulation } from '../../simulation.js';
 import type { AfterEntry } from '../kv/checker.js';
 import { Effects } from '../kv/effects.js';
 import { hashBytes } from '../raft/state-hash.js';
-import { command, type PlainReply, replyOf } from './words.js';
+import { command, type PlainReply, replyOf } from './encoding.js';
 
 export class RedisChecker {
   readonly #sim: Simulation;
@@ -20,7 +20,7 @@ export class RedisChecker {
   /** The reference's effects. */
   readonly #effects: Effects;
   /** Hashes of answers, and what the entries made of the state, by index. */
-  readonly #judged = new Map<number, readonly [answer: number, effects: number]>();
+  readonly #expected = new Map<number, readonly [answer: number, effects: number]>();
   /** Hashes of the states at an index. */
   readonly #states = new Map<number, number>();
   #wrong: readonly [string, string] | undefined;
@@ -41,9 +41,9 @@ export class RedisChecker {
   applied(name: string, index: number, entry: Uint8Array | null, after: AfterEntry): void {
     if (index === this.length + 1) {
       const answer = hashOf(this.#reference.apply(index, entry, true));
-      this.#judged.set(index, [answer, this.#effects.take()]);
+      this.#expected.set(index, [answer, this.#effects.take()]);
     }
-    const [answer, effects] = this.#judged.get(index) ?? [];
+    const [answer, effects] = this.#expected.get(index) ?? [];
     if (answer === undefined) return;
     if (after.answer !== undefined && answer !== hashOf(after.answer)) {
       this.fail('S19', `${name} answered entry ${index} otherwise than it should`);

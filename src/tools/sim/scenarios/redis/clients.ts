@@ -11,7 +11,7 @@ import type { Watched } from '../../../../services/redis/store/request.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Simulation } from '../../simulation.js';
 import { connectClient } from '../sim-client.js';
-import { ANYTHING, fill } from './anything.js';
+import { MISC_COMMANDS, fill } from './misc-commands.js';
 import { ACCOUNTS, type ClientCheckers, COUNTER } from './client-checkers.js';
 import { largeValue, type Sequence, watchDeleted } from './sequences.js';
 import {
@@ -22,7 +22,7 @@ import {
   transaction,
   versionsOf,
   watched,
-} from './words.js';
+} from './encoding.js';
 
 const NANOS = 1000;
 
@@ -44,20 +44,20 @@ export interface RedisPlan {
   readonly keys: number;
   readonly requestMicros: number;
   /** A request is given up after that; 0: never. */
-  readonly patienceMicros: number;
-  readonly briefMillis: number;
+  readonly timeoutMicros: number;
+  readonly ttlMillis: number;
   /** Whether the replicas have a Lua interpreter. */
   readonly hasScripts: boolean;
 }
 
 export interface RedisWorld {
   readonly sim: Simulation;
-  readonly witnesses: ClientCheckers;
+  readonly clientChecks: ClientCheckers;
   readonly settings: ClientSettings;
 }
 
 /** Undefined: it is not known, or was never executed. */
-type Told = (reply: PlainReply | undefined, outcome: Outcome) => void;
+type OnReply = (reply: PlainReply | undefined, outcome: Outcome) => void;
 
 type Model = 'kv' | 'versioned-kv';
 type Operation = Pick<HistoryOperation, 'op' | 'key' | 'value' | 'version'>;
@@ -86,10 +86,10 @@ export class RedisSimClient {
     const flushMicros = () => this.#random.below(3);
     const { requestMicros } = plan;
     this.#client = connectClient(sim, name, { settings, requestMicros, flushMicros }).client;
-    for (let slot = 1; slot <= plan.slots; slot++) this.#think(`${name}.${slot}`);
+    for (let slot = 1; slot <= plan.slots; slot++) this.#scheduleNext(`${name}.${slot}`);
   }
 
-  get openCount(): number {
+  get pendingCount(): number {
     return this.#open;
   }
 
@@ -99,48 +99,48 @@ export class RedisSimClient {
   }
 
   /** Operations that must be answered. */
-  demand(): void {
-    this.#raise(`${this.name}.last`, () => {});
+  sendFinalRequests(): void {
+    this.#increment(`${this.name}.last`, () => {});
     this.#readBalances(() => {});
   }
 
-  #think(slot: string): void {
+  #scheduleNext(slot: string): void {
     this.#world.sim.after(1 + this.#random.exponential(this.#plan.thinkMicros), () => {
-      if (!this.#isOver) this.#act(slot, () => this.#think(slot));
+      if (!this.#isOver) this.#act(slot, () => this.#scheduleNext(slot));
     });
   }
 
   #act(slot: string, then: () => void): void {
-    const die = this.#random.below(100);
-    if (die < 1) this.#runSequence(largeValue, then);
-    else if (die < 4) this.#runSequence(watchDeleted, then);
-    else if (die < 10 && this.#plan.hasScripts) this.#transferByScript(then);
-    else if (die < 35) this.#string(slot, then);
-    else if (die < 50) this.#versioned(slot, then);
-    else if (die < 62) this.#raise(slot, then);
-    else if (die < 70) this.#transfer(then);
-    else if (die < 76) this.#transferWatching(then);
-    else if (die < 80) this.#readBalances(then);
-    else if (die < 90) this.#brief(then);
-    else this.#anything(then);
+    const roll = this.#random.below(100);
+    if (roll < 1) this.#runSequence(largeValue, then);
+    else if (roll < 4) this.#runSequence(watchDeleted, then);
+    else if (roll < 10 && this.#plan.hasScripts) this.#transferByScript(then);
+    else if (roll < 35) this.#string(slot, then);
+    else if (roll < 50) this.#versioned(slot, then);
+    else if (roll < 62) this.#increment(slot, then);
+    else if (roll < 70) this.#transfer(then);
+    else if (roll < 76) this.#transferWatching(then);
+    else if (roll < 80) this.#readBalances(then);
+    else if (roll < 90) this.#expiring(then);
+    else this.#miscCommand(then);
   }
 
-  #ask(kind: RequestKind, bytes: Uint8Array, told: Told): void {
+  #ask(kind: RequestKind, bytes: Uint8Array, onReply: OnReply): void {
     const { sim } = this.#world;
     this.#open++;
     const request = this.#client.ask(kind, bytes, (outcome) => {
       this.#open--;
       if (outcome.ok) this.done++;
       else sim.sometimes(`redis: outcome ${outcome.error}`);
-      told(outcome.ok ? replyOf(outcome.result) : undefined, outcome);
+      onReply(outcome.ok ? replyOf(outcome.result) : undefined, outcome);
     });
     // In the end all must be answered, and a client that gives up soon asks the same node again.
-    const patienceMicros = this.#isOver ? 0 : this.#plan.patienceMicros;
-    if (patienceMicros > 0) sim.after(patienceMicros, () => this.#client.giveUp(request));
+    const timeoutMicros = this.#isOver ? 0 : this.#plan.timeoutMicros;
+    if (timeoutMicros > 0) sim.after(timeoutMicros, () => this.#client.giveUp(request));
   }
 
   /** An operation for a history. */
-  #tell(
+  #record(
     { client, model, operation }: { client: string; model: Model; operation: Operation },
     { kind, bytes }: { kind: RequestKind; bytes: Uint8Array },
     resultOf: (reply: PlainReply) => Result,
@@ -185,7 +185,7 @@ export class RedisSimClient {
     const request = isScripted
       ? ({ kind: 'once', bytes: evaluate(CALL_SCRIPT, `0 ${text}`) } as const)
       : ({ kind: op === 'get' ? 'read' : 'once', bytes: command(text) } as const);
-    this.#tell(
+    this.#record(
       { client, model: 'kv', operation },
       request,
       (reply) => {
@@ -199,10 +199,9 @@ export class RedisSimClient {
   #versioned(client: string, then: () => void): void {
     const key = this.#key('v');
     if (this.#random.chance(1, 2)) {
-      const told = { client, model: 'versioned-kv', operation: { op: 'get', key } } as const;
+      const entry = { client, model: 'versioned-kv', operation: { op: 'get', key } } as const;
       const request = { kind: 'read', bytes: command(`CONCLAVE.GET ${key}`) } as const;
-      this.#tell(
-        told,
+      this.#record(entry,
         request,
         (reply) => {
           const [value, version] = (reply ?? [null, 0]) as readonly [string | null, number];
@@ -216,7 +215,7 @@ export class RedisSimClient {
     const [value, version] = [this.#value(), this.#versions.get(key) ?? 0];
     const operation = { op: 'put-if', key, value, version };
     const bytes = command(`CONCLAVE.PUT ${key} ${value} ${version}`);
-    this.#tell(
+    this.#record(
       { client, model: 'versioned-kv', operation },
       { kind: 'once', bytes },
       (reply) => {
@@ -233,11 +232,11 @@ export class RedisSimClient {
   }
 
   /** Sent again, as a new request without a session of the store, until it is answered. */
-  #raise(slot: string, then: () => void): void {
+  #increment(slot: string, then: () => void): void {
     const sequence = (this.#sequences.get(slot) ?? 0) + 1;
     this.#sequences.set(slot, sequence);
-    const { sim, witnesses } = this.#world;
-    witnesses.raising();
+    const { sim, clientChecks } = this.#world;
+    clientChecks.incrementSent();
     const bytes = command(`CONCLAVE.SESSION ${slot} ${sequence} INCR ${COUNTER}`);
     const send = (): void => {
       this.#ask('plain', bytes, (reply) => {
@@ -246,7 +245,7 @@ export class RedisSimClient {
           send();
           return;
         }
-        witnesses.raised(slot, reply);
+        clientChecks.incremented(slot, reply);
         then();
       });
     };
@@ -262,24 +261,24 @@ export class RedisSimClient {
   #transferByScript(then: () => void): void {
     const keys = `2 ${this.#random.shuffle(ACCOUNTS).join(' ')}`;
     this.#ask('once', evaluate(TRANSFER_SCRIPT, keys, this.#random.uint32()), (reply) => {
-      const { sim, witnesses } = this.#world;
+      const { sim, clientChecks } = this.#world;
       if (Array.isArray(reply)) {
         sim.sometimes('redis: transfer by a script');
-        witnesses.balances(this.name, reply);
-      } else if (reply !== undefined) witnesses.wrongReply(this.name, `EVAL returned ${reply}`);
+        clientChecks.balances(this.name, reply);
+      } else if (reply !== undefined) clientChecks.wrongReply(this.name, `EVAL returned ${reply}`);
       then();
     });
   }
 
   /** Runs a sequence on a new key, and then deletes the key to keep the state small. */
   #runSequence(create: typeof largeValue, then: () => void): void {
-    const { sim, witnesses } = this.#world;
+    const { sim, clientChecks } = this.#world;
     const key = `own:${this.#value()}`;
     const sequence = create(key, this.#random, (what) => sim.sometimes(`redis: ${what}`));
     const finish = (): void => this.#ask('once', command(`DEL ${key}`), then);
     const proceed = (next: ReturnType<Sequence['next']>): void => {
       if (next.done === true) {
-        if (next.value !== undefined) witnesses.wrongReply(this.name, next.value);
+        if (next.value !== undefined) clientChecks.wrongReply(this.name, next.value);
         finish();
         return;
       }
@@ -302,8 +301,8 @@ export class RedisSimClient {
   #readBalances(then: () => void, watch?: readonly Watched[]): void {
     this.#ask('read', transaction(ACCOUNTS.map((key) => `GET ${key}`)), (reply) => {
       if (reply === undefined) return then();
-      const { sim, witnesses } = this.#world;
-      witnesses.balances(this.name, reply);
+      const { sim, clientChecks } = this.#world;
+      clientChecks.balances(this.name, reply);
       if (watch === undefined) return then();
       // An update that is lost is missing in one of them.
       const a = Number((reply as readonly (string | null)[])[0]);
@@ -316,27 +315,27 @@ export class RedisSimClient {
     });
   }
 
-  #brief(then: () => void): void {
-    const { sim, witnesses } = this.#world;
-    const known = witnesses.pickBrief((count) => this.#random.below(count));
+  #expiring(then: () => void): void {
+    const { sim, clientChecks } = this.#world;
+    const known = clientChecks.pickExpiringKey((count) => this.#random.below(count));
     if (known === undefined || this.#random.chance(1, 4)) {
       const key = `e${this.#value()}`;
-      const brief = witnesses.newBrief(key);
-      this.#ask('once', command(`SET ${key} v PX ${this.#plan.briefMillis}`), (reply) => {
-        brief.isAcknowledged = reply === 'OK';
+      const expiring = clientChecks.addExpiringKey(key);
+      this.#ask('once', command(`SET ${key} v PX ${this.#plan.ttlMillis}`), (reply) => {
+        expiring.isAcknowledged = reply === 'OK';
         then();
       });
       return;
     }
     const at = { calledMicros: sim.now, wasWritten: known.isAcknowledged };
     this.#ask('read', command(`GET ${known.key}`), (reply) => {
-      if (reply !== undefined) witnesses.saw(known, reply, at);
+      if (reply !== undefined) clientChecks.saw(known, reply, at);
       then();
     });
   }
 
-  #anything(then: () => void): void {
-    const [kind, line] = this.#random.pick(ANYTHING);
+  #miscCommand(then: () => void): void {
+    const [kind, line] = this.#random.pick(MISC_COMMANDS);
     this.#ask(kind, command(fill(line, this.#random), this.#random.uint32()), then);
   }
 }

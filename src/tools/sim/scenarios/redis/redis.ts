@@ -17,7 +17,7 @@ import { injectedBugs } from '../injected-bugs.js';
 import { CLIENT_PAUSES } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../kv/options.js';
-import { RIGHT_PARTS, replicaPorts, type WatchedRsm } from '../kv/replica.js';
+import { CORRECT_PARTS, replicaPorts, type WatchedRsm } from '../kv/replica.js';
 import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
@@ -26,14 +26,14 @@ import {
   machineWithScripts,
   REDIS_BUGS,
   type RedisBugs,
-  rightMachine,
+  correctMachine,
   scriptBugs,
 } from './bugs.js';
 import { RedisChecker } from './checker.js';
 import { ClientCheckers } from './client-checkers.js';
 import { type RedisPlan, RedisSimClient } from './clients.js';
 import { PORT_BUGS } from './port/bugs.js';
-import { RIGHT_PORT } from './port/port-process.js';
+import { CORRECT_FRONT_END } from './port/port-process.js';
 import { PortRun } from './port/port-run.js';
 
 const MILLI = 1000;
@@ -55,13 +55,13 @@ export const redisScenario: Scenario = {
  */
 export function redisWithScripts(engine: Scripts['engine']): Scenario {
   const scripts = { engine, shard: 0, shards: 1 };
-  const zoo = scriptBugs(scripts);
+  const bugs = scriptBugs(scripts);
   return {
     ...redisScenario,
     name: 'redis-scripts',
     description: 'Redis commands and Lua scripts on replicas, under all faults.',
-    ...injectedBugs(zoo),
-    start: (world) => new RedisRun(world, zoo, scripts).run(),
+    ...injectedBugs(bugs),
+    start: (world) => new RedisRun(world, bugs, scripts).run(),
   };
 }
 
@@ -72,7 +72,7 @@ function start(world: World): ScenarioRun {
   const isOfMachine = Object.entries(REDIS_BUGS).some(hasBug);
   const hasPort = world.sim.stream('port').chance(1, 2);
   if (bug === undefined && (isOfMachine || !hasPort)) return new RedisRun(world).run();
-  return new PortRun(world, { ...RIGHT_PORT, ...bug?.parts }).run();
+  return new PortRun(world, { ...CORRECT_FRONT_END, ...bug?.parts }).run();
 }
 
 class RedisRun {
@@ -80,7 +80,7 @@ class RedisRun {
   readonly #names: readonly string[];
   readonly #raft: RaftChecker;
   readonly #redis: RedisChecker;
-  readonly #witnesses: ClientCheckers;
+  readonly #clientChecks: ClientCheckers;
   readonly #options: RaftOptions;
   readonly #rsm: RsmOptions;
   readonly #plan: RedisPlan;
@@ -89,12 +89,12 @@ class RedisRun {
   readonly #clients: RedisSimClient[] = [];
   #lost: ReadonlySet<string> = new Set();
 
-  constructor(world: World, zoo: RedisBugs = REDIS_BUGS, scripts?: Scripts) {
+  constructor(world: World, bugs: RedisBugs = REDIS_BUGS, scripts?: Scripts) {
     this.#world = world;
     const { sim, random } = world;
     this.#names = Array.from({ length: world.nodes }, (_, i) => `n${i + 1}`);
-    const machine = scripts === undefined ? rightMachine : () => machineWithScripts(scripts);
-    const bug = Object.entries(zoo).find(([name]) => world.hasBug(name))?.[1];
+    const machine = scripts === undefined ? correctMachine : () => machineWithScripts(scripts);
+    const bug = Object.entries(bugs).find(([name]) => world.hasBug(name))?.[1];
     const options = drawRaftOptions(random, false);
     this.#options = bug === undefined ? withSleep(options, world) : options;
     const often = random.pick([300, 2000] as const);
@@ -104,7 +104,7 @@ class RedisRun {
       maxRaftState: bug?.needsSnapshots === true ? often : maxRaftState,
       sessionTtlMicros: random.pick([3, 3600] as const) * SECOND,
     };
-    this.#plan = { ...this.#drawPlan(), hasScripts: scripts !== undefined };
+    this.#plan = { ...this.#randomPlan(), hasScripts: scripts !== undefined };
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
     this.#raft = new RaftChecker(sim, { names: this.#names, initial, stateIn });
     this.#redis = new RedisChecker(
@@ -112,7 +112,7 @@ class RedisRun {
       this.#rsm.sessionTtlMicros,
       bug?.isCommon === true ? bug.machine({ clock: () => 0 }) : machine(),
     );
-    this.#witnesses = new ClientCheckers(sim, this.#redis);
+    this.#clientChecks = new ClientCheckers(sim, this.#redis);
     sim.mark(JSON.stringify({ ...this.#options, ...this.#rsm, ...this.#plan }));
     this.#wallClocks = new WallClocks(sim, this.#names, hasWrongClocks(sim, bug));
     this.#spawn(bug?.machine ?? machine);
@@ -139,26 +139,26 @@ class RedisRun {
     };
   }
 
-  #drawPlan(): Omit<RedisPlan, 'hasScripts'> {
+  #randomPlan(): Omit<RedisPlan, 'hasScripts'> {
     const { random } = this.#world;
     return {
       slots: random.pick([1, 2, 4] as const),
       thinkMicros: random.pick([20, 100, 300] as const) * MILLI,
       keys: random.pick([1, 2, 5] as const),
       requestMicros: random.pick([100, 500, 2000] as const) * MILLI,
-      patienceMicros: random.pick([0, 1, 5] as const) * SECOND,
-      briefMillis: random.pick([100, 500, 2000] as const),
+      timeoutMicros: random.pick([0, 1, 5] as const) * SECOND,
+      ttlMillis: random.pick([100, 500, 2000] as const),
     };
   }
 
-  #spawn(machine: (typeof RIGHT_PARTS)['machine']): void {
+  #spawn(machine: (typeof CORRECT_PARTS)['machine']): void {
     const { sim, random } = this.#world;
     const sometimes = (what: string): void => sim.sometimes(what);
-    const oracles = { raft: this.#raft, kv: this.#redis, sometimes };
+    const checkers = { raft: this.#raft, kv: this.#redis, sometimes };
     const clockOf = (name: string): number => sim.actor(name).clock.now();
-    const parts = { ...RIGHT_PARTS, machine };
+    const parts = { ...CORRECT_PARTS, machine };
     const wakes = new WakeSource(sim, this.#options);
-    const ports = wakes.connect(replicaPorts(oracles, this.#rsm, parts, clockOf, this.#wallClocks));
+    const ports = wakes.connect(replicaPorts(checkers, this.#rsm, parts, clockOf, this.#wallClocks));
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input: RsmSpawnInput = { options: this.#options, configuration, rsm: this.#rsm };
     for (const name of this.#names) {
@@ -174,7 +174,7 @@ class RedisRun {
     const { sessionTtlMicros } = this.#rsm;
     for (let at = random.uniform(2, 4); at > 0; at--) {
       const settings = { nodes: random.shuffle(this.#names), ...CLIENT_PAUSES, sessionTtlMicros };
-      const world = { sim, witnesses: this.#witnesses, settings };
+      const world = { sim, clientChecks: this.#clientChecks, settings };
       this.#clients.push(new RedisSimClient(`c${at}`, world, this.#plan));
     }
   }
@@ -184,7 +184,7 @@ class RedisRun {
     this.#wallClocks.stop();
     for (const client of this.#clients) {
       client.stop();
-      client.demand();
+      client.sendFinalRequests();
     }
   }
 
@@ -194,7 +194,7 @@ class RedisRun {
 
   /** Everybody is answered, nobody waits, and all replicas have applied the same (L4, L12). */
   #isDone(): boolean {
-    if (this.#clients.some(({ openCount }) => openCount > 0)) return false;
+    if (this.#clients.some(({ pendingCount }) => pendingCount > 0)) return false;
     const live = this.#live();
     const contexts = live.map((name) => this.#world.sim.state<RaftSnapshot>(name)?.context);
     const leader = contexts.find((it) => it?.leader != null);
@@ -212,13 +212,13 @@ class RedisRun {
       const at = `${context?.commitIndex}/${context?.log.lastIndex}`;
       return `${name} ${at} of ${context?.leaderId}, ${waiting} wait`;
     });
-    return [...nodes, ...this.#clients.map((it) => `${it.name} ${it.openCount} open`)].join(', ');
+    return [...nodes, ...this.#clients.map((it) => `${it.name} ${it.pendingCount} open`)].join(', ');
   }
 
   /** Equal logs are equal states (S19); nothing took effect twice (S15). */
   #finalCheck(): string | undefined {
-    for (const name of this.#live()) this.#services.get(name)?.judge();
-    return this.#witnesses.checkCounter() ?? checkHistories(this.#histories());
+    for (const name of this.#live()) this.#services.get(name)?.checkState();
+    return this.#clientChecks.checkCounter() ?? checkHistories(this.#histories());
   }
 
   #histories(): Readonly<Record<'kv' | 'versioned-kv', readonly HistoryOperation[]>> {

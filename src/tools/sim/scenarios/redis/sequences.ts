@@ -13,7 +13,7 @@ import {
   encodePart,
   writeCommand,
 } from '../../../../services/redis/store/request.js';
-import { command, type PlainReply, transaction, versionsOf, watched } from './words.js';
+import { command, type PlainReply, transaction, versionsOf, watched } from './encoding.js';
 
 /** Above 16 KiB a value gets a slab of its own. */
 const LARGE_BYTES = [16_000, 20_000] as const;

@@ -30,7 +30,7 @@ import { type ShardParts, WatchedController, WatchedGroup } from './replica.js';
 
 type GroupArguments = ConstructorParameters<typeof WatchedGroup>;
 
-interface Mutant {
+interface InjectedBug {
   readonly what: string;
   /** One of these invariants must catch the bug within 200 seeds. */
   readonly caughtBy: readonly string[];
@@ -65,7 +65,7 @@ class UnfencedGroup extends WatchedGroup {
 }
 
 /** Hands over the state from the start of the copy, which loses later writes. */
-class HastyGroup extends WatchedGroup {
+class StaleCopyGroup extends WatchedGroup {
   constructor(...args: GroupArguments) {
     super(...args);
     for (const slot of this.slots) slot.note = () => {};
@@ -73,7 +73,7 @@ class HastyGroup extends WatchedGroup {
 }
 
 /** Leaves the sessions out of the chunks. */
-class StayingSessions extends Sessions {
+class UnsavedSessions extends Sessions {
   override write(...[writer]: Parameters<Sessions['write']>): void {
     new Sessions(1).write(writer);
   }
@@ -84,7 +84,7 @@ class ForgetfulGroup extends WatchedGroup {
     super.perform(...args);
     const slot = this.slots[args[0]];
     if (args[1].type !== 'create' || slot?.content === undefined) return;
-    const sessions = new StayingSessions(Number.MAX_SAFE_INTEGER);
+    const sessions = new UnsavedSessions(Number.MAX_SAFE_INTEGER);
     slot.content = new Replicated(slot.content.machine, sessions);
   }
 }
@@ -119,7 +119,7 @@ class ImpatientMover extends Mover {
   }
 }
 
-class CredulousGroup extends WatchedGroup {
+class AnyConfigurationGroup extends WatchedGroup {
   protected override step(shard: Shard, event: ShardEvent): readonly ShardEffect[] {
     if (!('number' in event) || event.type === 'gained' || event.type === 'lost') {
       return super.step(shard, event);
@@ -156,14 +156,14 @@ class ForgettingGroup extends WatchedGroup {
 }
 
 /** Reports a configuration as complete as soon as it starts to apply it. */
-class PromisingGroup extends WatchedGroup {
+class EarlySettledGroup extends WatchedGroup {
   override get settled(): number {
     return this.configuration.number;
   }
 }
 
 /** Lets the source delete the shard when the install is proposed, before it is committed. */
-class BoldMover extends Mover {
+class EarlyDeleteMover extends Mover {
   readonly #machine: GroupMachine;
 
   constructor(machine: GroupMachine, options: MoverOptions) {
@@ -228,7 +228,7 @@ function withoutRedirects(host: ClientHost): ClientHost {
   }));
 }
 
-export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
+export const SHARDS_BUGS: Readonly<Record<string, InjectedBug>> = {
   'J1-source-serves-on': {
     what: 'the previous owner keeps executing operations on a shard after the handover',
     caughtBy: ['S20', 'S15', 'S16', 'S22', 'S14'],
@@ -237,7 +237,7 @@ export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
   'J2-early-copy': {
     what: 'a move loses the writes that were made while the shard was being copied',
     caughtBy: ['S13', 'S15', 'S16', 'S22'],
-    parts: { group: HastyGroup },
+    parts: { group: StaleCopyGroup },
   },
   'J3-sessions-stay': {
     what: 'a shard moves without its sessions',
@@ -252,12 +252,12 @@ export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
   'J5-any-number': {
     what: 'a group accepts a shard move step that belongs to another configuration',
     caughtBy: ['S22', 'S20', 'S15', 'S16'],
-    parts: { group: CredulousGroup },
+    parts: { group: AnyConfigurationGroup },
   },
   'J6-deleted-uncommitted': {
     what: 'the previous owner deletes a shard before the new owner has committed it',
     caughtBy: ['S22'],
-    parts: { mover: BoldMover },
+    parts: { mover: EarlyDeleteMover },
   },
   'J6-source-not-told': {
     what: 'the new owner does not wait until the previous owner has deleted its copy',
@@ -272,7 +272,7 @@ export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
   'J11-promised-as-done': {
     what: 'a group reports a configuration as complete while its moves are pending',
     caughtBy: ['S21'],
-    parts: { group: PromisingGroup },
+    parts: { group: EarlySettledGroup },
   },
   'J12-waits-for-its-own': {
     what: 'a group hands over no shards while it is waiting to receive one',
@@ -307,11 +307,11 @@ export const SHARDS_BUGS: Readonly<Record<string, Mutant>> = {
 };
 
 export function partsOf(bug: string | undefined): ShardParts {
-  const right: ShardParts = {
+  const correct: ShardParts = {
     group: WatchedGroup,
     mover: Mover,
     controller: WatchedController,
     clientHost: (host) => host,
   };
-  return { ...right, ...(bug === undefined ? {} : SHARDS_BUGS[bug]?.parts) };
+  return { ...correct, ...(bug === undefined ? {} : SHARDS_BUGS[bug]?.parts) };
 }

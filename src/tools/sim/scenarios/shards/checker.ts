@@ -37,7 +37,7 @@ export interface At {
 }
 
 /** Who wants to know how shards move. */
-export interface MovesFollower {
+export interface MoveObserver {
   /** A group has executed a step of a move; the command as it stands in the log. */
   readonly executed: (gid: GroupId, shard: Shard, command: Uint8Array) => void;
   /** A shard has another state in a group. */
@@ -63,7 +63,7 @@ export class ShardsChecker {
   readonly #installed = new Set<string>();
   readonly #dropped = new Set<string>();
   readonly controller: ControllerChecker;
-  #follower: MovesFollower | undefined;
+  #follower: MoveObserver | undefined;
   readonly #refused: (readonly [client: string, value: string])[] = [];
   readonly #overview: Overview | undefined;
   #length = 0;
@@ -96,7 +96,7 @@ export class ShardsChecker {
     return this.#length;
   }
 
-  follow(follower: MovesFollower): void {
+  follow(follower: MoveObserver): void {
     this.#follower = follower;
   }
 

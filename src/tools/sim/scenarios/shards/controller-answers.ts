@@ -79,7 +79,7 @@ export class ControllerAnswers {
     const { number, groups } = step.after.newest;
     this.#groups[number] = groups;
     for (const { gid, servers } of groups) this.#servers.set(gid, servers);
-    const wrong = this.#judge(command, result, step) ?? this.#judgeProgress(step);
+    const wrong = this.#check(command, result, step) ?? this.#judgeProgress(step);
     return wrong && `${JSON.stringify(command)} gave ${JSON.stringify(result)}: ${wrong}`;
   }
 
@@ -119,7 +119,7 @@ export class ControllerAnswers {
     return this.#groups.slice(complete).some((groups) => groups.some((it) => it.gid === gid));
   }
 
-  #judge(
+  #check(
     command: ControllerCommand,
     result: ChangeResult,
     step: ControllerStep,

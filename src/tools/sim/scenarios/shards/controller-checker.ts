@@ -60,14 +60,14 @@ export class ControllerChecker {
 
   /** A controller has executed a command of that entry. */
   executed(name: string, index: number, step: ControllerStep): void {
-    this.#judge(name, step);
+    this.#check(name, step);
     if (index > this.#ahead.index) this.#ahead = { index, replica: step.after };
     if (step.after !== this.#ahead.replica) return;
     const wrong = this.#answers.executed(step);
     if (wrong !== undefined) this.#world.fail('S50', wrong);
   }
 
-  #judge(name: string, { bytes, before, after }: ControllerStep): void {
+  #check(name: string, { bytes, before, after }: ControllerStep): void {
     const { newest, complete, oldest } = after;
     const command = decodeControllerCommand(bytes);
     this.#world.progressed(newest, complete);
@@ -79,10 +79,10 @@ export class ControllerChecker {
       if (command.type === 'load') this.#judgeLoad(before);
       const type = command.type === 'change' ? command.change.type : command.type;
       const isBalancing = type === 'join' || type === 'leave';
-      this.#judgeNew(name, before.newest, newest, isBalancing);
+      this.#checkNew(name, before.newest, newest, isBalancing);
     }
-    for (; this.#complete < complete; this.#complete++) this.#judgeComplete(this.#complete + 1);
-    if (oldest > this.#oldest) this.#judgeForgotten(oldest);
+    for (; this.#complete < complete; this.#complete++) this.#checkComplete(this.#complete + 1);
+    if (oldest > this.#oldest) this.#checkDiscarded(oldest);
   }
 
   #judgeLoad({ newest, complete }: ControllerState): void {
@@ -92,7 +92,7 @@ export class ControllerChecker {
   }
 
   /** S23. */
-  #judgeNew(
+  #checkNew(
     name: string,
     before: ShardConfiguration,
     made: ShardConfiguration,
@@ -117,7 +117,7 @@ export class ControllerChecker {
   }
 
   /** S21: all that had shards, or are to have some, have done their part. */
-  #judgeComplete(number: number): void {
+  #checkComplete(number: number): void {
     const [before, made] = [this.#made.get(number - 1), this.#made.get(number)];
     for (const { gid } of [...(before?.groups ?? []), ...(made?.groups ?? [])]) {
       if (this.#world.settledBy(gid) >= number) continue;
@@ -126,7 +126,7 @@ export class ControllerChecker {
   }
 
   /** S21: whoever takes part finds the next configuration. */
-  #judgeForgotten(oldest: number): void {
+  #checkDiscarded(oldest: number): void {
     this.#oldest = oldest;
     this.#world.sometimes('shards: configurations forgotten');
     for (const { gid } of this.#made.get(oldest)?.groups ?? []) {

@@ -44,10 +44,10 @@ export class MembersOperator {
   constructor(sim: Simulation, client: Client, groups: readonly Replicas[]) {
     this.#sim = sim;
     this.#random = sim.stream('members');
-    this.#endpoint = sim.endpoint('members', (input) => this.#hear(input));
+    this.#endpoint = sim.endpoint('members', (input) => this.#receive(input));
     this.#client = client;
     this.#groups = groups;
-    this.#think();
+    this.#scheduleNext();
   }
 
   /** Members stay who they are; the controller is still told. */
@@ -55,12 +55,12 @@ export class MembersOperator {
     this.#isOver = true;
   }
 
-  #think(): void {
+  #scheduleNext(): void {
     this.#sim.after(1 + this.#random.exponential(PACE_MICROS), () => {
       const group = this.#random.pick(this.#groups);
       if (!this.#isOver) this.#replace(group);
-      for (const each of this.#groups) this.#tell(each);
-      this.#think();
+      for (const each of this.#groups) this.#report(each);
+      this.#scheduleNext();
     });
   }
 
@@ -79,11 +79,11 @@ export class MembersOperator {
     });
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type === 'message') this.#sim.sometimes('shards: members answered');
   }
 
-  #tell({ gid, names }: Replicas): void {
+  #report({ gid, names }: Replicas): void {
     const servers = votersOf(this.#sim, names);
     if (servers === undefined) return;
     this.#client.ask('once', encodeChange({ type: 'readdress', gid, servers }), () => {});

@@ -68,13 +68,13 @@ export class ShardOperator {
   }
 
   /** Changes that were not answered. */
-  get openCount(): number {
+  get pendingCount(): number {
     return this.#open;
   }
 
   begin(): void {
     this.joinSome();
-    this.#think();
+    this.#scheduleNext();
     this.#lookLater();
   }
 
@@ -87,28 +87,28 @@ export class ShardOperator {
     this.#isOver = true;
   }
 
-  #think(): void {
+  #scheduleNext(): void {
     this.#sim.after(1 + this.#random.exponential(this.#plan.paceMicros), () => {
       if (this.#isOver) return;
       if (this.#plan.backlog() < BACKLOG_MAX) this.#act();
-      this.#think();
+      this.#scheduleNext();
     });
   }
 
   /** Often several changes in quick succession. */
   #act(): void {
     if (this.#random.chance(1, 4)) this.#swap();
-    else this.#change(this.#draw());
-    if (this.#random.chance(1, 3)) this.#change(this.#draw());
+    else this.#change(this.#randomChange());
+    if (this.#random.chance(1, 3)) this.#change(this.#randomChange());
   }
 
-  #draw(): Change {
+  #randomChange(): Change {
     const random = this.#random;
     const { groups, shards } = this.#plan;
     const some = random.shuffle(groups).slice(0, random.chance(1, 4) ? 2 : 1);
-    const die = random.below(10);
-    if (die < 3) return { type: 'join', groups: some };
-    if (die < 5) return { type: 'leave', gids: some.map(({ gid }) => gid), isEmptyAllowed: false };
+    const roll = random.below(10);
+    if (roll < 3) return { type: 'join', groups: some };
+    if (roll < 5) return { type: 'leave', gids: some.map(({ gid }) => gid), isEmptyAllowed: false };
     const count = random.uniform(1, 3);
     const moved = random.shuffle(Array.from({ length: shards }, (_, shard) => shard));
     return { type: 'move', shards: moved.slice(0, count), gid: random.pick(groups).gid };

@@ -42,13 +42,13 @@ export interface ShardsPlan {
 
 export function drawPlan({ random, sim, nodes }: World): ShardsPlan {
   const shards = random.pick([3, 6, 10] as const);
-  const options = drawOptions(random);
+  const options = randomOptions(random);
   const rsm = {
     epochMicros: EPOCH_MICROS,
     maxRaftState: random.pick([-1, 500, 5000, 50_000] as const),
     sessionTtlMicros: random.pick([5, 3600, 3600] as const) * SECOND,
   };
-  const load = drawLoad(random);
+  const load = randomLoad(random);
   const mover = {
     pollMicros: random.pick([50, 100, 300] as const) * MILLI,
     retryMicros: random.pick([200, 1000] as const) * MILLI,
@@ -69,7 +69,7 @@ export function drawPlan({ random, sim, nodes }: World): ShardsPlan {
   return withReserve({ ...plan, mover: { ...mover, bytesPerSecond } }, sim);
 }
 
-function drawOptions(random: Prng): RaftOptions {
+function randomOptions(random: Prng): RaftOptions {
   const electionMinMicros = random.pick([100, 150, 300] as const) * MILLI;
   const preVote = random.chance(9, 10);
   return {
@@ -84,7 +84,7 @@ function drawOptions(random: Prng): RaftOptions {
   };
 }
 
-function drawLoad(random: Prng): ClientPlan {
+function randomLoad(random: Prng): ClientPlan {
   return {
     slots: random.pick([1, 1, 2] as const),
     burstsPercent: random.pick([0, 50, 90] as const),
@@ -92,7 +92,7 @@ function drawLoad(random: Prng): ClientPlan {
     keys: random.pick([2, 5, 10] as const),
     readsPercent: random.pick([10, 30, 60] as const),
     requestMicros: random.pick([200, 500, 2000] as const) * MILLI,
-    patienceMicros: random.pick([0, 1, 5] as const) * SECOND,
+    timeoutMicros: random.pick([0, 1, 5] as const) * SECOND,
     lockTtlMicros: random.pick([200, 1000] as const) * MILLI,
   };
 }
@@ -123,7 +123,7 @@ export function labPlan(
       keys: 10,
       readsPercent: 40,
       requestMicros: SECOND,
-      patienceMicros: 0,
+      timeoutMicros: 0,
       lockTtlMicros: 2 * SECOND,
     },
   };

@@ -36,7 +36,7 @@ import {
   serves,
 } from '../../../../../machines/shards/shard.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
-import { CheckedRsm, completionsOf, HeardReplicated, snapshotsOf } from '../kv/checked-rsm.js';
+import { CheckedRsm, completionsOf, ObservedReplicated, snapshotsOf } from '../kv/checked-rsm.js';
 import { foldResult, NO_EFFECTS } from '../kv/effects.js';
 import type { WallClocks } from '../kv/wall-clocks.js';
 import type { RaftChecker } from '../raft/checker.js';
@@ -66,7 +66,7 @@ export interface Cluster {
   readonly gid: GroupId;
   /** Undefined: nobody judges the logs. */
   readonly raft?: RaftChecker;
-  readonly oracle: ShardsChecker;
+  readonly checker: ShardsChecker;
   readonly rsm: RsmOptions;
   readonly shards: number;
   readonly mover: MoverOptions;
@@ -87,14 +87,14 @@ function wholeOf(state: Uint8Array | Iterable<Uint8Array>): Uint8Array {
 
 /** Tells the oracle what the replica that is ahead of its group does. */
 export class WatchedGroup extends GroupMachine {
-  readonly #oracle: ShardsChecker;
+  readonly #checker: ShardsChecker;
   readonly #name: string;
   #at: At | undefined;
   #effects = NO_EFFECTS;
 
-  constructor(options: GroupOptions, oracle: ShardsChecker, name: string) {
+  constructor(options: GroupOptions, checker: ShardsChecker, name: string) {
     super(options);
-    this.#oracle = oracle;
+    this.#checker = checker;
     this.#name = name;
     for (const [shard, slot] of this.slots.entries()) slot.step = (it) => this.step(shard, it);
   }
@@ -102,22 +102,22 @@ export class WatchedGroup extends GroupMachine {
   /** The next entry: the first replica of a group that executes it says what is true. */
   begin(index: number): void {
     const at = { gid: this.gid, name: this.#name, index };
-    this.#at = this.#oracle.isAhead(at) ? at : undefined;
+    this.#at = this.#checker.isAhead(at) ? at : undefined;
     this.#effects = NO_EFFECTS;
     // Before it is executed: a crash may come while it is answered.
-    this.#oracle.executed(at);
+    this.#checker.executed(at);
   }
 
   /** It has been executed: all replicas make the same of it. */
   end(index: number): void {
-    this.#oracle.ended({ gid: this.gid, name: this.#name, index }, this.#effects);
+    this.#checker.ended({ gid: this.gid, name: this.#name, index }, this.#effects);
     if (this.#at !== undefined) this.#judgeDue();
   }
 
   /** Takes the total pause of each served shard. Only a shard's own move may add to it (S46). */
   checkPauses(before: readonly (number | undefined)[], after: typeof before): void {
     const shard = after.findIndex((it = -Infinity, at) => it > (before[at] ?? Infinity));
-    if (shard >= 0) this.#oracle.fail('S46', `${this.#name} pauses shard ${shard}, which stayed`);
+    if (shard >= 0) this.#checker.fail('S46', `${this.#name} pauses shard ${shard}, which stayed`);
   }
 
   /** The group is to wake for the first thing that ends in any shard, in Unix time (S46). */
@@ -128,12 +128,12 @@ export class WatchedGroup extends GroupMachine {
       if (due !== undefined) first = Math.min(first, due + (serving?.offsetMicros ?? 0));
     }
     const due = this.dueMicros(0) ?? Number.POSITIVE_INFINITY;
-    if (due !== first) this.#oracle.fail('S46', `${this.#name} wakes at ${due}, not at ${first}`);
+    if (due !== first) this.#checker.fail('S46', `${this.#name} wakes at ${due}, not at ${first}`);
   }
 
   override apply(bytes: Uint8Array, context: ApplyContext): Uint8Array {
     if (this.#at !== undefined && (bytes[0] ?? 0) >= CHUNK && bytes[0] !== SEPARATE_CLOCKS) {
-      this.#oracle.executedStep(this.gid, bytes);
+      this.#checker.executedStep(this.gid, bytes);
     }
     return super.apply(bytes, context);
   }
@@ -145,11 +145,11 @@ export class WatchedGroup extends GroupMachine {
     const result = super.execute(command, context);
     const at = this.#at;
     if (at !== undefined && command.type === 'configure' && this.configuration !== before) {
-      this.#oracle.configured(at, this.configuration.number, isSettled);
+      this.#checker.configured(at, this.configuration.number, isSettled);
     }
     if (at !== undefined && command.type === 'operate' && content !== undefined) {
       const { timeMicros } = content;
-      this.#oracle.operated(at, command.shard, command.entry, { timeMicros, answer: result });
+      this.#checker.operated(at, command.shard, command.entry, { timeMicros, answer: result });
     }
     // The rest of a copy is only where the copy was made.
     const common = command.type === 'freeze' ? result.subarray(0, 1) : result;
@@ -164,7 +164,7 @@ export class WatchedGroup extends GroupMachine {
     const shard = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1, true);
     const state = this.slots[shard]?.state;
     if (state === undefined || !serves(state)) {
-      this.#oracle.fail('S20', `${this.#name} reads shard ${shard}, which is ${state?.value}`);
+      this.#checker.fail('S20', `${this.#name} reads shard ${shard}, which is ${state?.value}`);
     }
     return result;
   }
@@ -174,7 +174,7 @@ export class WatchedGroup extends GroupMachine {
     const effects = ShardSlot.prototype.step.call(this.slots[shard], event);
     const state = this.slots[shard]?.state;
     if (this.#at !== undefined && state !== undefined) {
-      this.#oracle.stepped(this.#at, { shard, state, event });
+      this.#checker.stepped(this.#at, { shard, state, event });
     }
     return effects;
   }
@@ -185,15 +185,15 @@ export class WatchedGroup extends GroupMachine {
     const number = slot?.state.context.number ?? 0;
     super.perform(shard, effect, context);
     if (at === undefined || slot === undefined) return;
-    if (effect.type === 'drop') this.#oracle.dropped(at, { shard, number });
+    if (effect.type === 'drop') this.#checker.dropped(at, { shard, number });
     if (slot.content === undefined) return;
     const { content } = slot;
     if (effect.type === 'freeze') {
-      this.#oracle.advanced(shard, content.timeMicros);
-      this.#oracle.frozen(at, { shard, number }, wholeOf(content.snapshot()));
+      this.#checker.advanced(shard, content.timeMicros);
+      this.#checker.frozen(at, { shard, number }, wholeOf(content.snapshot()));
     }
     if (effect.type === 'replay' && slot.state.value === 'claiming') {
-      this.#oracle.installed(at, { shard, number }, wholeOf(content.snapshot()));
+      this.#checker.installed(at, { shard, number }, wholeOf(content.snapshot()));
     }
   }
 
@@ -201,19 +201,19 @@ export class WatchedGroup extends GroupMachine {
     super.advance(context);
     if (this.#at === undefined) return;
     for (const [shard, { serving }] of this.slots.entries()) {
-      if (serving !== undefined) this.#oracle.advanced(shard, serving.timeMicros);
+      if (serving !== undefined) this.#checker.advanced(shard, serving.timeMicros);
     }
   }
 }
 
 export class WatchedController extends ControllerMachine {
-  readonly #oracle: ControllerChecker;
+  readonly #checker: ControllerChecker;
   readonly #options: ControllerOptions;
   readonly #name: string;
 
   constructor(options: ControllerOptions, { controller }: ShardsChecker, name: string) {
     super(options);
-    this.#oracle = controller;
+    this.#checker = controller;
     this.#options = options;
     this.#name = name;
   }
@@ -223,7 +223,7 @@ export class WatchedController extends ControllerMachine {
     const result = super.apply(bytes);
     if (this.newest !== before.newest) this.changed(before.newest);
     const step = { bytes, result, before, after: this, limits: this.#options };
-    this.#oracle.executed(this.#name, context?.index ?? 0, step);
+    this.#checker.executed(this.#name, context?.index ?? 0, step);
     return result;
   }
 
@@ -232,13 +232,13 @@ export class WatchedController extends ControllerMachine {
 
   override read(bytes: Uint8Array, context?: ReadContext): Uint8Array {
     const result = super.read(bytes);
-    this.#oracle.answered(context?.index ?? 0, bytes, result, this);
+    this.#checker.answered(context?.index ?? 0, bytes, result, this);
     return result;
   }
 }
 
 /** Says which entry a group is about to execute. */
-class GroupReplicated extends HeardReplicated {
+class GroupReplicated extends ObservedReplicated {
   override apply(...args: Parameters<Replicated['apply']>): Uint8Array | undefined {
     const { machine } = this;
     if (!(machine instanceof WatchedGroup)) return super.apply(...args);
@@ -285,13 +285,13 @@ export class ShardsRsm extends CheckedRsm {
 
   protected override restored(index: number): void {
     super.restored(index);
-    this.judge();
+    this.checkState();
   }
 
   /** The state is that of the other replicas. */
-  judge(bytes = wholeOf(this.replicated.snapshot()), index = this.replicated.lastApplied): void {
-    const { gid, oracle } = this.#cluster;
-    oracle.snapshot({ gid, name: this.context.name, index }, bytes);
+  checkState(bytes = wholeOf(this.replicated.snapshot()), index = this.replicated.lastApplied): void {
+    const { gid, checker } = this.#cluster;
+    checker.snapshot({ gid, name: this.context.name, index }, bytes);
   }
 }
 
@@ -299,11 +299,11 @@ export function replicaPorts(cluster: Cluster): SimPorts {
   return (context) => {
     const log = smallLog(context.archive);
     const machine = machineOf(cluster, context.name);
-    const judge = (index: number, whole: Uint8Array) => service.judge(whole, index);
+    const checkState = (index: number, whole: Uint8Array) => service.checkState(whole, index);
     const host: RsmHost = {
       log,
       complete: completionsOf(context),
-      snapshot: snapshotsOf(context, CHUNKS_AT_ONCE, () => service, judge),
+      snapshot: snapshotsOf(context, CHUNKS_AT_ONCE, () => service, checkState),
       ...(machine instanceof GroupMachine && {
         work: new cluster.parts.mover(machine, cluster.mover),
       }),
@@ -316,8 +316,8 @@ export function replicaPorts(cluster: Cluster): SimPorts {
 }
 
 function machineOf(cluster: Cluster, name: string): StateMachine {
-  const { gid, oracle, shards, rsm, parts, create, history } = cluster;
-  if (gid === 0) return new parts.controller({ shards, ...history }, oracle, name);
+  const { gid, checker, shards, rsm, parts, create, history } = cluster;
+  if (gid === 0) return new parts.controller({ shards, ...history }, checker, name);
   const { sessionTtlMicros } = rsm;
-  return new parts.group({ gid, shards, sessionTtlMicros, create }, oracle, name);
+  return new parts.group({ gid, shards, sessionTtlMicros, create }, checker, name);
 }

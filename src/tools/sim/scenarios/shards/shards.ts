@@ -33,12 +33,12 @@ import { partsOf, SHARDS_BUGS } from './bugs.js';
 import { ShardsChecker } from './checker.js';
 import { SimShardedClient, shardOf } from './client.js';
 import { MembersOperator, type Replicas, replicasOf, votersOf } from './members.js';
-import { OldSteps } from './old-steps.js';
+import { MoveReplayer } from './move-replayer.js';
 import { controllerClient, ShardOperator } from './operator.js';
 import { Overview } from './overview.js';
 import { drawPlan, type ShardsPlan } from './plan.js';
 import { type Cluster, replicaPorts, type ShardParts, type ShardsRsm } from './replica.js';
-import { OPERATOR, ShardVisitor, VISITOR } from './visitor.js';
+import { OPERATOR, ManualShardClient, VISITOR } from './manual-client.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -93,14 +93,14 @@ class ShardsRun {
   readonly #plan: ShardsPlan;
   readonly #parts: ShardParts;
   readonly #overview: Overview;
-  readonly #oracle: ShardsChecker;
+  readonly #checker: ShardsChecker;
   readonly #wallClocks: WallClocks;
   readonly #wakes: WakeSource;
   readonly #services = new Map<string, ShardsRsm>();
   readonly #clients: KvSimClient[] = [];
   readonly #operators: readonly ShardOperator[];
   readonly #replicas: Replica[] = [];
-  readonly #visitor: ShardVisitor | undefined;
+  readonly #manualClient: ManualShardClient | undefined;
   readonly #changer: MembersOperator | undefined;
   #lost: ReadonlySet<string> = new Set();
 
@@ -112,7 +112,7 @@ class ShardsRun {
     this.#plan = plan;
     this.#members = Array.from({ length: world.nodes + 1 }, (_, gid) => replicasOf(gid, plan));
     this.#overview = new Overview(this.#members.slice(1).map(specOf), emptyConfiguration(shards));
-    this.#oracle = new ShardsChecker(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
+    this.#checker = new ShardsChecker(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
     const bug = Object.keys(SHARDS_BUGS).find((name) => world.hasBug(name));
     this.#parts = partsOf(bug);
     const areWrong = plan.joined === undefined && hasWrongClocks(sim, bug);
@@ -122,7 +122,7 @@ class ShardsRun {
     this.#spawnClients();
     this.#operators = plan.joined === undefined ? this.#makeOperators() : [];
     for (const operator of this.#operators) operator.begin();
-    if (plan.joined !== undefined) this.#visitor = this.#makeVisitor(plan.joined);
+    if (plan.joined !== undefined) this.#manualClient = this.#makeManualClient(plan.joined);
     if (plan.joined === undefined) this.#repeatOld();
     if (plan.joined === undefined) this.#clients[1]?.closeSometime();
     if (plan.spares > 0 && plan.replicated !== 0) this.#changer = this.#makeChanger();
@@ -140,7 +140,7 @@ class ShardsRun {
   }
 
   run(): ScenarioRun {
-    const visitor = this.#visitor;
+    const manualClient = this.#manualClient;
     return {
       faults: {
         actors: this.#names,
@@ -157,7 +157,7 @@ class ShardsRun {
       counters: () => this.#counters(),
       histories: () => this.#histories(),
       shards: () => this.#overview.view,
-      ...(visitor !== undefined && { ask: (request) => visitor.ask(request) }),
+      ...(manualClient !== undefined && { ask: (request) => manualClient.ask(request) }),
     };
   }
 
@@ -169,9 +169,9 @@ class ShardsRun {
       const initial = simpleConfiguration({ voters: specOf(members).servers, learners: [] });
       const raft = new RaftChecker(this.#world.sim, { names, initial, stateIn });
       const { rsm, shards, history, pace } = this.#plan;
-      const oracle = this.#oracle;
+      const checker = this.#checker;
       const sizes = { shards, history, pace };
-      const shared = { oracle, rsm, ...sizes, mover, parts, create: smallContent };
+      const shared = { checker, rsm, ...sizes, mover, parts, create: smallContent };
       this.#spawnMembers(members, { gid, raft, clocks: this.#wallClocks, ...shared });
     }
   }
@@ -179,8 +179,8 @@ class ShardsRun {
   #spawnMembers(members: Replicas, cluster: Cluster & { readonly raft: RaftChecker }): void {
     const { sim } = this.#world;
     const { names } = members;
-    const founders = specOf(members).servers;
-    const configuration = simpleConfiguration({ voters: founders, learners: [] });
+    const initialMembers = specOf(members).servers;
+    const configuration = simpleConfiguration({ voters: initialMembers, learners: [] });
     const { options, rsm } = this.#plan;
     const ports = this.#wakes.connect(replicaPorts(cluster));
     for (const name of names) {
@@ -190,10 +190,10 @@ class ShardsRun {
         return made;
       };
       const observe = cluster.raft.observerOf(name);
-      const isFounder = founders.includes(name);
+      const isInitialMember = initialMembers.includes(name);
       const input: RsmSpawnInput = {
         options,
-        configuration: isFounder ? configuration : NO_MEMBERS,
+        configuration: isInitialMember ? configuration : NO_MEMBERS,
         rsm,
       };
       const actor = sim.spawn(name, { definition: rsmActor }, { input, ports: watched, observe });
@@ -213,7 +213,7 @@ class ShardsRun {
     const settings = { nodes: random.shuffle(this.#controllers), ...pauses, sessionTtlMicros };
     const makeClient: MakeClient = (given, host) =>
       new SimShardedClient(given, this.#parts.clientHost(host), this.#shardOf);
-    const client = new KvSimClient(name, { sim, oracle: this.#oracle, settings, makeClient }, load);
+    const client = new KvSimClient(name, { sim, checker: this.#checker, settings, makeClient }, load);
     this.#clients.push(client);
     return client;
   }
@@ -233,7 +233,7 @@ class ShardsRun {
         paceMicros,
         controllers: this.#controllers,
         sessionTtlMicros: this.#plan.rsm.sessionTtlMicros,
-        backlog: () => this.#oracle.controller.backlog,
+        backlog: () => this.#checker.controller.backlog,
       });
     });
   }
@@ -247,12 +247,12 @@ class ShardsRun {
     return new MembersOperator(sim, client, groups);
   }
 
-  #makeVisitor(joined: number): ShardVisitor {
+  #makeManualClient(joined: number): ManualShardClient {
     const { sim } = this.#world;
     const { rsm, shards, load } = this.#plan;
     const { sessionTtlMicros } = rsm;
     const controllers = this.#controllers;
-    const visitor = new ShardVisitor({
+    const manualClient = new ManualShardClient({
       sim,
       groups: this.#members.slice(1).map(specOf),
       shards,
@@ -260,15 +260,15 @@ class ShardsRun {
       operator: controllerClient(OPERATOR, sim, { controllers, sessionTtlMicros }),
       makeClient: () => this.#addClient(VISITOR, { ...load, slots: 0 }),
     });
-    visitor.ask({ type: 'join', gids: Array.from({ length: joined }, (_, at) => at + 1) });
-    return visitor;
+    manualClient.ask({ type: 'join', gids: Array.from({ length: joined }, (_, at) => at + 1) });
+    return manualClient;
   }
 
   /** Steps of a move that come again when much has happened since (J5). */
   #repeatOld(): void {
     if (this.#world.sim.stream('old').chance(1, 2)) return;
     const groups = this.#members.map(({ names }) => names);
-    new OldSteps(this.#world.sim, this.#oracle, groups);
+    new MoveReplayer(this.#world.sim, this.#checker, groups);
   }
 
   /** Which phases of a move a crash has hit. */
@@ -284,8 +284,8 @@ class ShardsRun {
 
   #noteCrash(gid: GroupId, name: string): void {
     const { sim } = this.#world;
-    const isDriver = this.#services.get(name)?.isInOffice === true;
-    for (const value of new Set(this.#oracle.statesOf(gid).map((state) => state.value))) {
+    const isDriver = this.#services.get(name)?.isLeader === true;
+    for (const value of new Set(this.#checker.statesOf(gid).map((state) => state.value))) {
       if (value === 'offered' || value === 'frozen' || value === 'deleting') {
         sim.sometimes(`shards: source crashed, ${value}`);
       } else if (value === 'pulling' || value === 'installing' || value === 'claiming') {
@@ -306,7 +306,7 @@ class ShardsRun {
     this.#changer?.stop();
     for (const client of this.#clients) {
       client.stop();
-      client.demand();
+      client.sendFinalRequests();
     }
   }
 
@@ -317,9 +317,9 @@ class ShardsRun {
   }
 
   #unanswered(): string | undefined {
-    if (this.#operators.some(({ openCount }) => openCount > 0)) return 'L8: an operator waits';
-    const waiting = this.#clients.find(({ openCount }) => openCount > 0);
-    return waiting && `L8: ${waiting.name} waits for ${waiting.openCount}`;
+    if (this.#operators.some(({ pendingCount }) => pendingCount > 0)) return 'L8: an operator waits';
+    const waiting = this.#clients.find(({ pendingCount }) => pendingCount > 0);
+    return waiting && `L8: ${waiting.name} waits for ${waiting.pendingCount}`;
   }
 
   /** What is not as it should be in the end (L4, L8, L9, L12). */
@@ -380,9 +380,9 @@ class ShardsRun {
 
   #finalCheck(): string | undefined {
     for (const members of this.#members) {
-      for (const name of this.#liveOf(members)) this.#services.get(name)?.judge();
+      for (const name of this.#liveOf(members)) this.#services.get(name)?.checkState();
     }
-    return this.#oracle.checkEffects() ?? checkHistories(this.#histories());
+    return this.#checker.checkEffects() ?? checkHistories(this.#histories());
   }
 
   #histories(): Readonly<Record<'kv' | 'versioned-kv', readonly HistoryOperation[]>> {
@@ -394,8 +394,8 @@ class ShardsRun {
 
   #counters(): Readonly<Record<string, number>> {
     return {
-      'shards.operations': this.#oracle.length,
-      'shards.moves': this.#oracle.moves,
+      'shards.operations': this.#checker.length,
+      'shards.moves': this.#checker.moves,
       'shards.done': this.#clients.reduce((sum, { done }) => sum + done, 0),
       'shards.unknown': this.#clients.reduce((sum, { unknown }) => sum + unknown, 0),
     };

@@ -18,7 +18,7 @@ import { WatchedGroup } from '../../shards/replica.js';
 import type { PortParts } from './port-process.js';
 import type { SimThread } from './thread.js';
 
-interface Mutant {
+interface InjectedBug {
   readonly what: string;
   /** The invariants of which one must see it, within 200 seeds. */
   readonly caughtBy: readonly string[];
@@ -29,22 +29,22 @@ interface Mutant {
 type Ask = (shard: number, kind: RequestKind, bytes: Uint8Array, done: Done) => Request;
 
 /** The shards, with other ways to ask them. */
-function asking(
-  right: StoreClient,
+function interceptRequests(
+  correct: StoreClient,
   wrong: (ask: Ask, ...asked: Parameters<Ask>) => Request,
 ): StoreClient {
   return {
     ask: (kind, bytes, done, shard = 0, limit) => {
-      const ask: Ask = (to, ...asked) => right.ask(...asked, to, limit);
+      const ask: Ask = (to, ...asked) => correct.ask(...asked, to, limit);
       return wrong(ask, shard, kind, bytes, done);
     },
-    giveUp: (given) => right.giveUp(given),
-    pending: right.pending,
+    giveUp: (given) => correct.giveUp(given),
+    pending: correct.pending,
   };
 }
 
-function askAgainAnew(right: StoreClient): StoreClient {
-  return asking(right, (ask, shard, kind, bytes, done) => {
+function askAgainAnew(correct: StoreClient): StoreClient {
+  return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     return ask(shard, kind, bytes, (outcome) => {
       if (outcome.ok || !outcome.isUnknown || outcome.error !== 'timeout') done(outcome);
       else ask(shard, kind, bytes, done);
@@ -53,9 +53,9 @@ function askAgainAnew(right: StoreClient): StoreClient {
 }
 
 /** Answers of two shards that come at about the same time are taken for each other's. */
-function mixParts(right: StoreClient, thread: SimThread): StoreClient {
+function mixParts(correct: StoreClient, thread: SimThread): StoreClient {
   let first: { readonly shard: number; readonly outcome: Outcome; readonly done: Done } | undefined;
-  return asking(right, (ask, shard, kind, bytes, done) => {
+  return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     return ask(shard, kind, bytes, (outcome) => {
       if (first === undefined || first.shard === shard) {
         const own = { shard, outcome, done };
@@ -80,9 +80,9 @@ function mixParts(right: StoreClient, thread: SimThread): StoreClient {
 }
 
 /** Whoever asks at the same time as one who is given up hears nothing any more. */
-function giveUpAll(right: StoreClient): StoreClient {
+function giveUpAll(correct: StoreClient): StoreClient {
   const open = new Set<object>();
-  return asking(right, (ask, shard, kind, bytes, done) => {
+  return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     const own = {};
     open.add(own);
     return ask(shard, kind, bytes, (outcome) => {
@@ -94,9 +94,9 @@ function giveUpAll(right: StoreClient): StoreClient {
 }
 
 /** What a query was answered a moment ago is the answer to the same one now. */
-function answerFromMemory(right: StoreClient, thread: SimThread): StoreClient {
+function answerFromMemory(correct: StoreClient, thread: SimThread): StoreClient {
   const known = new Map<string, { readonly atMs: number; readonly outcome: Outcome }>();
-  return asking(right, (ask, shard, kind, bytes, done) => {
+  return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     const query = `${shard} ${bytes.join()}`;
     const before = known.get(query);
     const isFresh = before !== undefined && thread.elapsedMs() - before.atMs < 300;
@@ -110,9 +110,9 @@ function answerFromMemory(right: StoreClient, thread: SimThread): StoreClient {
 const MARK_BYTES = pipelinedBytes(IN_PORTIONS);
 
 /** A command of which a part was answered is executed from its beginning for the rest. */
-function beginPortionsAnew(right: StoreClient): StoreClient {
+function beginPortionsAnew(correct: StoreClient): StoreClient {
   const answered = new Map<string, { readonly whole: Uint8Array; readonly count: number }>();
-  return asking(right, (ask, shard, kind, bytes, done) => {
+  return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     const before = kind === 'read' ? undefined : answered.get(bytes.join());
     const whole = before?.whole ?? bytes;
     // Without the mark all of it is executed.
@@ -143,7 +143,7 @@ function packed(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /** A reply from a node is taken for that to the oldest question that it has. */
-function matchByOrder(right: CallingEndpoint): CallingEndpoint {
+function matchByOrder(correct: CallingEndpoint): CallingEndpoint {
   type Waiter = Parameters<CallingEndpoint['call']>[1];
   const open = new Map<string, Waiter[]>();
   return {
@@ -152,28 +152,28 @@ function matchByOrder(right: CallingEndpoint): CallingEndpoint {
       const waiters = open.get(key) ?? [];
       open.set(key, waiters);
       waiters.push(waiter);
-      right.call(request, {
+      correct.call(request, {
         resolve: (reply) => waiters.shift()?.resolve(reply),
         reject: (error) => waiters.shift()?.reject(error),
       });
     },
-    close: () => right.close(),
-    nodeDied: (node) => right.nodeDied(node),
+    close: () => correct.close(),
+    nodeDied: (node) => correct.nodeDied(node),
     get openCount() {
-      return right.openCount;
+      return correct.openCount;
     },
   };
 }
 
-function denyUnknown(right: StoreClient): StoreClient {
-  return asking(right, (ask, shard, kind, bytes, done) => {
+function denyUnknown(correct: StoreClient): StoreClient {
+  return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     return ask(shard, kind, bytes, (it) => done(it.ok ? it : { ...it, isUnknown: false }));
   });
 }
 
 /** One shard's answer counts for two. */
-function answerTwice(right: StoreClient): StoreClient {
-  return asking(right, (ask, shard, kind, bytes, done) => {
+function answerTwice(correct: StoreClient): StoreClient {
+  return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     return ask(shard, kind, bytes, (outcome) => {
       done(outcome);
       if (shard === 1) done(outcome);
@@ -199,7 +199,7 @@ function forgetWaiters(store: Store): Store {
   return store;
 }
 
-class WatchfulExecution extends Execution<ClientServices> {
+class StickyWatchExecution extends Execution<ClientServices> {
   override execute(
     ...[client, spec, argv]: Parameters<Execution<ClientServices>['execute']>
   ): ReturnType<Execution<ClientServices>['execute']> {
@@ -211,7 +211,7 @@ class WatchfulExecution extends Execution<ClientServices> {
 }
 
 /** Also shards that are being copied to another group. */
-class WidestGroup extends WatchedGroup {
+class MoveIgnoringGroup extends WatchedGroup {
   constructor(...args: ConstructorParameters<typeof WatchedGroup>) {
     super(...args);
     this.times.wholeAt = (): Whole | undefined => {
@@ -224,22 +224,22 @@ class WidestGroup extends WatchedGroup {
 type On = (event: string, listener: (chunk: Uint8Array) => void) => unknown;
 
 /** A socket that tells other events. */
-function hearing(right: ClientSocket, on: (right: On) => On): ClientSocket {
-  const own = on((event, listener) => right.on(event as 'data', listener));
-  return new Proxy(right, {
+function interceptEvents(correct: ClientSocket, on: (correct: On) => On): ClientSocket {
+  const own = on((event, listener) => correct.on(event as 'data', listener));
+  return new Proxy(correct, {
     get: (_, name) => {
       if (name === 'on') return own;
-      const value = Reflect.get(right, name, right) as unknown;
-      return typeof value === 'function' ? value.bind(right) : value;
+      const value = Reflect.get(correct, name, correct) as unknown;
+      return typeof value === 'function' ? value.bind(correct) : value;
     },
   });
 }
 
-export const PORT_BUGS: Readonly<Record<string, Mutant>> = {
+export const PORT_BUGS: Readonly<Record<string, InjectedBug>> = {
   'J16-changed-while-copied': {
     what: 'a multi-shard command executes while one of its shards is being moved',
     caughtBy: ['S22', 'S13', 'S14', 'S15'],
-    parts: { group: WidestGroup },
+    parts: { group: MoveIgnoringGroup },
   },
   'P1-asked-anew': {
     what: 'a request that timed out is retried with a new sequence number',
@@ -274,14 +274,14 @@ export const PORT_BUGS: Readonly<Record<string, Mutant>> = {
   'P7-watched-for-ever': {
     what: "a client's keys stay watched after EXEC",
     caughtBy: ['S14'],
-    parts: { execution: WatchfulExecution },
+    parts: { execution: StickyWatchExecution },
   },
   'P8-not-numbered': {
     what: 'writes have no sequence numbers, so the store cannot deduplicate them',
     caughtBy: ['S15'],
     parts: {
-      shards: (right) => {
-        return asking(right, (ask, shard, kind, bytes, done) => {
+      shards: (correct) => {
+        return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
           return ask(shard, kind === 'once' ? 'plain' : kind, bytes, done);
         });
       },
@@ -306,9 +306,9 @@ export const PORT_BUGS: Readonly<Record<string, Mutant>> = {
     what: 'a connection blocked by a full socket does not resume when it drains',
     caughtBy: ['L8'],
     parts: {
-      socket: (right) => {
-        return hearing(
-          right,
+      socket: (correct) => {
+        return interceptEvents(
+          correct,
           (on) => (event, listener) => event !== 'drain' && on(event, listener),
         );
       },
@@ -318,9 +318,9 @@ export const PORT_BUGS: Readonly<Record<string, Mutant>> = {
     what: 'a client that half-closes its connection gets no more replies',
     caughtBy: ['L8'],
     parts: {
-      socket: (right) => {
-        return hearing(right, (on) => (event, listener) => {
-          return on(event, event === 'end' ? () => void right.destroy() : listener);
+      socket: (correct) => {
+        return interceptEvents(correct, (on) => (event, listener) => {
+          return on(event, event === 'end' ? () => void correct.destroy() : listener);
         });
       },
     },
@@ -329,8 +329,8 @@ export const PORT_BUGS: Readonly<Record<string, Mutant>> = {
     what: 'a line feed that arrives in its own chunk is lost',
     caughtBy: ['S14', 'L8'],
     parts: {
-      socket: (right) => {
-        return hearing(right, (on) => (event, listener) => {
+      socket: (correct) => {
+        return interceptEvents(correct, (on) => (event, listener) => {
           return on(event, (chunk) => {
             if (event !== 'data' || chunk.byteLength > 1 || chunk[0] !== 0x0a) listener(chunk);
           });

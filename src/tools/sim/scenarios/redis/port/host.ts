@@ -7,7 +7,7 @@ import type { Micros } from '../../../../../../actors/ports.js';
 import type { Prng } from '../../../../../runtime/random/prng.js';
 import { RequestNumbers } from '../../../../../runtime/router/request-numbers.js';
 import type { Simulation } from '../../../simulation.js';
-import { Line, type LineOptions, type LineUser } from './line.js';
+import { SimSocket, type SocketOptions, type SocketListener } from './socket.js';
 import { type PortOptions, type PortParts, PortProcess } from './port-process.js';
 import { SimEndpoint, SimThread } from './thread.js';
 
@@ -17,19 +17,19 @@ const SECOND = 1_000_000;
 export interface HostPlan {
   readonly port: PortOptions;
   /** Mean time between deaths; 0: it lives for ever. */
-  readonly lifeMicros: Micros;
+  readonly uptimeMicros: Micros;
   readonly roundMicros: Micros;
   /** Mean time until the port hears that a replica has died; 0: it never does. */
-  readonly newsMicros: Micros;
+  readonly notificationMicros: Micros;
   /** Mean time between spells without room on the disk; 0: there are none. */
   readonly shortageMicros: Micros;
 }
 
-interface Life {
+interface Incarnation {
   readonly thread: SimThread;
   readonly endpoint: SimEndpoint;
   readonly process: PortProcess;
-  readonly lines: Line[];
+  readonly sockets: SimSocket[];
   isLeaving: boolean;
 }
 
@@ -39,13 +39,13 @@ export class PortHost {
   readonly #plan: HostPlan;
   readonly #parts: PortParts;
   readonly #random: Prng;
-  readonly #chance: Prng;
-  #life: Life | undefined;
+  readonly #processRandom: Prng;
+  #running: Incarnation | undefined;
   #incarnation = 0;
   #isOver = false;
   /** As far as it has heard. */
   readonly #dead = new Set<string>();
-  #newsAt: Micros = 0;
+  #notifiedAt: Micros = 0;
 
   constructor(name: string, sim: Simulation, plan: HostPlan, parts: PortParts) {
     this.name = name;
@@ -54,54 +54,54 @@ export class PortHost {
     this.#parts = parts;
     this.#random = sim.stream(`host.${name}`);
     // What the port draws must not shift what befalls it.
-    this.#chance = sim.stream(`port.${name}`);
+    this.#processRandom = sim.stream(`port.${name}`);
     this.#start();
-    this.#repeat(plan.lifeMicros, () => this.#end());
+    this.#repeat(plan.uptimeMicros, () => this.#end());
     this.#repeat(plan.shortageMicros, () => {
-      this.#life?.process.diskIsShort(true);
+      this.#running?.process.diskIsShort(true);
       sim.sometimes('port: disk short');
-      sim.after(this.#random.below(SECOND), () => this.#life?.process.diskIsShort(false));
+      sim.after(this.#random.below(SECOND), () => this.#running?.process.diskIsShort(false));
     });
   }
 
   /** The faults are over: it lives, and goes on living. */
   heal(): void {
     this.#isOver = true;
-    this.#life?.process.diskIsShort(false);
-    if (this.#life === undefined) this.#start();
+    this.#running?.process.diskIsShort(false);
+    if (this.#running === undefined) this.#start();
   }
 
   /** Undefined: nobody listens. */
-  connect(user: LineUser, options: LineOptions): Line | undefined {
-    const life = this.#life;
-    if (life === undefined || life.isLeaving) return undefined;
-    const tools = { sim: this.#sim, random: this.#random, thread: life.thread };
-    const line = new Line(tools, options, user);
-    life.lines.push(line);
-    life.thread.turn(() => life.process.accept(line));
-    return line;
+  connect(user: SocketListener, options: SocketOptions): SimSocket | undefined {
+    const running = this.#running;
+    if (running === undefined || running.isLeaving) return undefined;
+    const tools = { sim: this.#sim, random: this.#random, thread: running.thread };
+    const socket = new SimSocket(tools, options, user);
+    running.sockets.push(socket);
+    running.thread.turn(() => running.process.accept(socket));
+    return socket;
   }
 
   /** A replica has died, or lives again. News come in their order. */
   noteReplica(node: string, isAlive: boolean): void {
-    const { newsMicros } = this.#plan;
-    if (newsMicros === 0) return;
-    const at = this.#sim.now + 1 + this.#random.exponential(newsMicros);
-    this.#newsAt = Math.max(at, this.#newsAt + 1);
-    this.#sim.kernel.at(this.#newsAt, () => {
+    const { notificationMicros } = this.#plan;
+    if (notificationMicros === 0) return;
+    const at = this.#sim.now + 1 + this.#random.exponential(notificationMicros);
+    this.#notifiedAt = Math.max(at, this.#notifiedAt + 1);
+    this.#sim.kernel.at(this.#notifiedAt, () => {
       if (isAlive) this.#dead.delete(node);
       else this.#dead.add(node);
-      const life = this.#life;
-      life?.thread.turn(() => {
-        if (isAlive) life.process.nodeLives(node);
-        else life.process.nodeDied(node);
+      const running = this.#running;
+      running?.thread.turn(() => {
+        if (isAlive) running.process.nodeLives(node);
+        else running.process.nodeDied(node);
       });
     });
   }
 
   /** What its present life still keeps of requests; undefined: nothing. */
   get leftover(): string | undefined {
-    const left = Object.entries(this.#life?.process.accounts ?? {}).find(
+    const left = Object.entries(this.#running?.process.accounts ?? {}).find(
       ([, count]) => count !== 0,
     );
     return left === undefined ? undefined : `${this.name} still has ${left[1]} ${left[0]}`;
@@ -109,49 +109,49 @@ export class PortHost {
 
   #start(): void {
     const { port, roundMicros } = this.#plan;
-    const thread = new SimThread(this.#sim, { random: this.#chance, roundMicros });
+    const thread = new SimThread(this.#sim, { random: this.#processRandom, roundMicros });
     const numbers = new RequestNumbers(0, ++this.#incarnation);
     const endpoint = new SimEndpoint(this.#sim, thread, this.name, numbers);
     const now = (): Micros => this.#sim.now;
     const process = new PortProcess(thread, endpoint, now, port, this.#parts);
     for (const node of this.#dead) process.nodeDied(node);
-    this.#life = { thread, endpoint, process, lines: [], isLeaving: false };
+    this.#running = { thread, endpoint, process, sockets: [], isLeaving: false };
   }
 
   /** At once, or after it has answered what it has taken. */
   #end(): void {
-    const life = this.#life;
-    if (life === undefined || life.isLeaving) return;
+    const running = this.#running;
+    if (running === undefined || running.isLeaving) return;
     if (this.#random.chance(2, 3)) {
       this.#sim.sometimes('port: process died');
-      this.#die(life);
+      this.#die(running);
       return;
     }
     this.#sim.sometimes('port: process stopped');
-    life.isLeaving = true;
+    running.isLeaving = true;
     // What it does not take any more is not answered.
-    for (const line of life.lines) line.isCut = true;
-    life.thread.turn(() => life.process.drain());
-    this.#sim.after(this.#random.uniform(1, 3000) * MILLI, () => this.#die(life));
+    for (const socket of running.sockets) socket.isCut = true;
+    running.thread.turn(() => running.process.drain());
+    this.#sim.after(this.#random.uniform(1, 3000) * MILLI, () => this.#die(running));
   }
 
-  #die(life: Life): void {
-    life.thread.die();
-    life.endpoint.abandon();
-    for (const line of life.lines) line.portDied();
-    this.#life = undefined;
+  #die(running: Incarnation): void {
+    running.thread.die();
+    running.endpoint.abandon();
+    for (const socket of running.sockets) socket.portDied();
+    this.#running = undefined;
     const awayMicros = this.#random.below(this.#random.pick([10, 500, 3000]) * MILLI);
     this.#sim.after(awayMicros, () => {
-      if (this.#life === undefined) this.#start();
+      if (this.#running === undefined) this.#start();
     });
   }
 
-  #repeat(meanMicros: Micros, strike: () => void): void {
+  #repeat(meanMicros: Micros, inject: () => void): void {
     if (meanMicros === 0) return;
     this.#sim.after(1 + this.#random.exponential(meanMicros), () => {
       if (this.#isOver) return;
-      strike();
-      this.#repeat(meanMicros, strike);
+      inject();
+      this.#repeat(meanMicros, inject);
     });
   }
 }

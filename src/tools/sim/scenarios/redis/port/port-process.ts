@@ -43,21 +43,21 @@ export interface PortOptions {
 
 /** The components that an injected bug can replace. */
 export interface PortParts {
-  readonly store: (right: Store) => Store;
+  readonly store: (correct: Store) => Store;
   readonly execution: typeof Execution<ClientServices>;
-  readonly endpoint: (right: CallingEndpoint, thread: SimThread) => CallingEndpoint;
-  readonly shards: (right: StoreClient, thread: SimThread) => StoreClient;
-  readonly socket: (right: ClientSocket, thread: SimThread) => ClientSocket;
+  readonly endpoint: (correct: CallingEndpoint, thread: SimThread) => CallingEndpoint;
+  readonly shards: (correct: StoreClient, thread: SimThread) => StoreClient;
+  readonly socket: (correct: ClientSocket, thread: SimThread) => ClientSocket;
   /** What has the shards. */
   readonly group: typeof WatchedGroup;
 }
 
-export const RIGHT_PORT: PortParts = {
-  store: (right) => right,
+export const CORRECT_FRONT_END: PortParts = {
+  store: (correct) => correct,
   execution: Execution<ClientServices>,
-  endpoint: (right) => right,
-  shards: (right) => right,
-  socket: (right) => right,
+  endpoint: (correct) => correct,
+  shards: (correct) => correct,
+  socket: (correct) => correct,
   group: WatchedGroup,
 };
 

@@ -5,11 +5,11 @@
  */
 import type { ScenarioRun, World } from '../../../scenario.js';
 import { checkHistories } from '../../kv/kv.js';
-import { Chores } from './chores.js';
+import { Workload } from './workload.js';
 import { type HostPlan, PortHost } from './host.js';
 import type { PortParts } from './port-process.js';
-import { drawStore, PortStore, type StorePlan } from './store.js';
-import { Talker, type TalkerPlan } from './talker.js';
+import { randomStorePlan, PortStore, type StorePlan } from './store.js';
+import { RespClient, type RespClientPlan } from './resp-client.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -23,8 +23,8 @@ export class PortRun {
   readonly #plan: StorePlan;
   readonly #store: PortStore;
   readonly #hosts: readonly PortHost[];
-  readonly #talkers: readonly Talker[];
-  readonly #chores: Chores;
+  readonly #clients: readonly RespClient[];
+  readonly #workload: Workload;
   readonly #alive = new Map<string, boolean>();
   #isHealed = false;
   #requestMs = 0;
@@ -33,29 +33,29 @@ export class PortRun {
   constructor(world: World, parts: PortParts) {
     const { sim, random } = world;
     this.#world = world;
-    this.#plan = drawStore(world);
+    this.#plan = randomStorePlan(world);
     this.#store = new PortStore(sim, this.#plan, parts.group);
     const fail = (invariant: string, detail: string): void => {
       if (sim.violations.length === 0) sim.violate(`port.${invariant}`, detail);
     };
     const keys = random.pick([1, 2, 5] as const);
-    this.#chores = new Chores(sim, { keys, scriptMax: random.pick([20, 200] as const) }, fail);
-    const host = this.#drawHost();
+    this.#workload = new Workload(sim, { keys, scriptMax: random.pick([20, 200] as const) }, fail);
+    const host = this.#randomHostPlan();
     sim.mark(JSON.stringify({ ...this.#plan, ...host }));
     const hosts = Array.from({ length: random.uniform(1, 2) }, (_, at) => {
       return new PortHost(`port${at + 1}`, sim, host, parts);
     });
     this.#hosts = hosts;
-    this.#talkers = Array.from({ length: random.uniform(2, 4) }, (_, at) => {
-      const talkerWorld = {
+    this.#clients = Array.from({ length: random.uniform(2, 4) }, (_, at) => {
+      const clientWorld = {
         sim,
         fail,
         connect: (...given: Parameters<PortHost['connect']>) => {
           return random.pick(hosts).connect(...given);
         },
-        begin: (talker: Talker) => this.#chores.begin(talker),
+        begin: (client: RespClient) => this.#workload.begin(client),
       };
-      return new Talker(`c${at + 1}`, talkerWorld, this.#drawTalker());
+      return new RespClient(`c${at + 1}`, clientWorld, this.#randomClientPlan());
     });
     this.#watchReplicas();
   }
@@ -69,16 +69,16 @@ export class PortRun {
       livenessMicros: RECOVERY_TIMEOUTS * electionMaxMicros + 65 * SECOND,
       isDone: () => this.#missing() === undefined,
       describe: () => `${this.#missing()}; ${this.#store.describe()}`,
-      check: () => checkHistories({ kv: this.#chores.history, 'versioned-kv': [] }),
+      check: () => checkHistories({ kv: this.#workload.history, 'versioned-kv': [] }),
       counters: () => ({
-        'port.replies': this.#talkers.reduce((sum, { done }) => sum + done, 0),
+        'port.replies': this.#clients.reduce((sum, { done }) => sum + done, 0),
         'port.moves': this.#store.moves,
       }),
-      histories: () => ({ kv: this.#chores.history }),
+      histories: () => ({ kv: this.#workload.history }),
     };
   }
 
-  #drawHost(): HostPlan {
+  #randomHostPlan(): HostPlan {
     const { random } = this.#world;
     const { controllers } = this.#store;
     const { shards, rsm } = this.#plan;
@@ -95,14 +95,14 @@ export class PortRun {
         partialMs: random.pick([1000, 10_000] as const),
         stalledMs: 60_000,
       },
-      lifeMicros: random.pick([0, 2, 10] as const) * SECOND,
+      uptimeMicros: random.pick([0, 2, 10] as const) * SECOND,
       roundMicros: random.pick([1, 100, 3000] as const),
-      newsMicros: random.pick([0, 10, 500] as const) * MILLI,
+      notificationMicros: random.pick([0, 10, 500] as const) * MILLI,
       shortageMicros: random.pick([0, 0, 5] as const) * SECOND,
     };
   }
 
-  #drawTalker(): TalkerPlan {
+  #randomClientPlan(): RespClientPlan {
     const { random } = this.#world;
     return {
       thinkMicros: random.pick([50, 200, 500] as const) * MILLI,
@@ -113,8 +113,8 @@ export class PortRun {
       halves: random.pick([0, 10] as const),
       // Where the store has little room, one waits for others, who wait for the store.
       waitMicros: this.#isTight ? 60 * SECOND : 3 * SECOND + 8 * MILLI * this.#requestMs,
-      isRemembered: this.#plan.rsm.sessionTtlMicros > 1000 * SECOND,
-      line: {
+      hasLongSessions: this.#plan.rsm.sessionTtlMicros > 1000 * SECOND,
+      socket: {
         delayMicros: random.pick([100, 5000] as const),
         pieceBytes: random.pick([0, 0, 7, 100] as const),
         readMicros: random.pick([0, 0, 1000, 50_000] as const),
@@ -139,17 +139,17 @@ export class PortRun {
     this.#isHealed = true;
     for (const host of this.#hosts) host.heal();
     this.#store.operator?.stop();
-    for (const talker of this.#talkers) talker.stop();
-    const [first] = this.#talkers;
-    if (first !== undefined) this.#chores.demand(first);
+    for (const client of this.#clients) client.stop();
+    const [first] = this.#clients;
+    if (first !== undefined) this.#workload.sendFinalRequests(first);
   }
 
   /** What is not as it should be in the end (L8, L12). */
   #missing(): string | undefined {
     if (!this.#isHealed) return 'the faults are not over';
-    const waiting = this.#talkers.find(({ isQuiet }) => !isQuiet);
+    const waiting = this.#clients.find(({ isQuiet }) => !isQuiet);
     if (waiting !== undefined) {
-      return `L8: ${waiting.name} waits for ${waiting.openCount}, first for '${waiting.oldest}'`;
+      return `L8: ${waiting.name} waits for ${waiting.pendingCount}, first for '${waiting.oldest}'`;
     }
     const leftover = this.#hosts.map((host) => host.leftover).find((it) => it !== undefined);
     return leftover && `L12: ${leftover}`;

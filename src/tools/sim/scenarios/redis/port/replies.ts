@@ -3,10 +3,10 @@
  * replies start with `+` and errors with `-`.
  */
 import { stringOf } from '../../../../../../actors/codec/byte-strings.js';
-import type { PlainReply } from '../words.js';
+import type { PlainReply } from '../encoding.js';
 
 /** Thrown on what is no reply. */
-export class NoReplyAtAll extends Error {}
+export class MalformedReply extends Error {}
 
 const WHOLE_NUMBER = /^(0|-?[1-9][0-9]*)$/;
 
@@ -37,12 +37,12 @@ export class ReplyStream {
     if (line === undefined) return undefined;
     const [type, rest] = [line[0], line.slice(1)];
     if (type === '+' || type === '-') return line;
-    if (!WHOLE_NUMBER.test(rest)) throw new NoReplyAtAll(line.slice(0, 100));
+    if (!WHOLE_NUMBER.test(rest)) throw new MalformedReply(line.slice(0, 100));
     const count = Number(rest);
     if (type === ':') return count;
     if (type === '$') return count === -1 ? null : this.#bulk(count);
     if (type === '*') return count === -1 ? null : this.#items(count);
-    throw new NoReplyAtAll(line.slice(0, 100));
+    throw new MalformedReply(line.slice(0, 100));
   }
 
   #line(): string | undefined {
@@ -57,7 +57,7 @@ export class ReplyStream {
     const end = this.#at + length;
     if (this.#text.length < end + 2) return undefined;
     const text = this.#text.slice(this.#at, end);
-    if (this.#text.slice(end, end + 2) !== '\r\n') throw new NoReplyAtAll('a value without an end');
+    if (this.#text.slice(end, end + 2) !== '\r\n') throw new MalformedReply('a value without an end');
     this.#at = end + 2;
     return text;
   }

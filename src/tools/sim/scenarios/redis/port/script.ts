@@ -3,7 +3,7 @@
  * replies that are lost, duplicated, or delivered to the wrong command.
  */
 import type { Prng } from '../../../../../runtime/random/prng.js';
-import type { PlainReply } from '../words.js';
+import type { PlainReply } from '../encoding.js';
 
 /** A reply, the beginning of an error's words, or a list in any order. */
 export type Expected =
@@ -37,7 +37,7 @@ export class Script {
 
   lines(count: number): readonly Line[] {
     const lines: Line[] = [];
-    while (lines.length < count) lines.push(...this.#draw());
+    while (lines.length < count) lines.push(...this.#randomLines());
     const all = [...this.#values.keys()].sort();
     if (all.length === 0) return lines;
     return [...lines, { words: `DEL ${all.join(' ')}`, expected: all.length }];
@@ -52,15 +52,15 @@ export class Script {
     return [this.#write(), ...echoes, this.#read()];
   }
 
-  #draw(): readonly Line[] {
-    const die = this.#random.below(100);
-    if (die < 12) return [this.#local()];
-    if (die < 30) return [this.#write()];
-    if (die < 45) return [this.#count1()];
-    if (die < 65) return [this.#read()];
-    if (die < 91) return [this.#ofSeveral()];
-    if (die < 93) return [this.#rename()];
-    if (die < 95) return this.#elsewhere();
+  #randomLines(): readonly Line[] {
+    const roll = this.#random.below(100);
+    if (roll < 12) return [this.#local()];
+    if (roll < 30) return [this.#write()];
+    if (roll < 45) return [this.#changeCounter()];
+    if (roll < 65) return [this.#read()];
+    if (roll < 91) return [this.#multiKey()];
+    if (roll < 93) return [this.#rename()];
+    if (roll < 95) return this.#otherDatabase();
     return this.#transaction();
   }
 
@@ -76,7 +76,7 @@ export class Script {
   }
 
   /** To another database and back; what others say meanwhile is in the first. */
-  #elsewhere(): readonly Line[] {
+  #otherDatabase(): readonly Line[] {
     const key = this.#key();
     const value = this.#values.get(key);
     const database = 1 + this.#random.below(3);
@@ -125,7 +125,7 @@ export class Script {
     return { words: `APPEND ${key} ${value}`, expected: whole.length };
   }
 
-  #count1(): Line {
+  #changeCounter(): Line {
     const key = `${this.#prefix}n`;
     const value = Number(this.#values.get(key) ?? 0);
     const step = this.#random.pick([1, 1, -1, 10]);
@@ -146,21 +146,21 @@ export class Script {
   }
 
   /** Their shards are asked at the same time. */
-  #ofSeveral(): Line {
+  #multiKey(): Line {
     if (this.#random.chance(1, 10)) {
       return { words: `KEYS ${this.#prefix}*`, expected: { names: [...this.#values.keys()] } };
     }
     const keys = Array.from({ length: 2 + this.#random.below(3) }, () => this.#key());
-    const die = this.#random.below(5);
-    if (die < 2) {
+    const roll = this.#random.below(5);
+    if (roll < 2) {
       const expected = keys.map((key) => this.#values.get(key) ?? null);
       return { words: `MGET ${keys.join(' ')}`, expected };
     }
-    if (die === 2) {
+    if (roll === 2) {
       const expected = keys.filter((key) => this.#values.has(key)).length;
       return { words: `EXISTS ${keys.join(' ')}`, expected };
     }
-    if (die === 3) {
+    if (roll === 3) {
       const expected = [...new Set(keys)].filter((key) => this.#values.delete(key)).length;
       return { words: `DEL ${keys.join(' ')}`, expected };
     }
@@ -171,7 +171,7 @@ export class Script {
 
   #transaction(): readonly Line[] {
     const within = Array.from({ length: 1 + this.#random.below(3) }, () => {
-      return this.#random.chance(1, 4) ? { words: 'PING', expected: '+PONG' } : this.#count1();
+      return this.#random.chance(1, 4) ? { words: 'PING', expected: '+PONG' } : this.#changeCounter();
     });
     const queued = within.map(({ words }) => ({ words, expected: '+QUEUED' }));
     return [

@@ -36,7 +36,7 @@ export interface StorePlan {
   readonly replyBytesMax: number;
 }
 
-export function drawStore({ random, nodes }: World): StorePlan {
+export function randomStorePlan({ random, nodes }: World): StorePlan {
   const replicas = Math.min(nodes, random.pick([1, 1, 3] as const));
   return {
     shards: random.pick([1, 3, 8] as const),
@@ -63,7 +63,7 @@ export class PortStore {
   readonly controllers: readonly string[];
   readonly names: readonly string[];
   readonly operator: ShardOperator | undefined;
-  readonly #oracle: MovesChecker;
+  readonly #checker: MovesChecker;
   readonly #groups: readonly GroupId[];
 
   constructor(sim: Simulation, plan: StorePlan, group: typeof WatchedGroup) {
@@ -75,12 +75,12 @@ export class PortStore {
     this.#groups = groups.slice(1).map(({ gid }) => gid);
     this.controllers = groups[0]?.servers ?? [];
     this.names = groups.flatMap(({ servers }) => servers);
-    this.#oracle = new MovesChecker(sim, sessionTtlMicros, () => 0);
+    this.#checker = new MovesChecker(sim, sessionTtlMicros, () => 0);
     const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
     const create = () => new RedisMachine({ ...SMALL, replyBytesMax: plan.replyBytesMax });
     const parts = { ...partsOf(undefined), group };
     const clocks = new WallClocks(sim, this.names, false);
-    const shared = { oracle: this.#oracle, rsm, shards, mover, parts, create, clocks };
+    const shared = { checker: this.#checker, rsm, shards, mover, parts, create, clocks };
     for (const { gid, servers } of groups) this.#spawn(sim, servers, { gid, ...shared }, plan);
     this.operator = new ShardOperator('op1', sim, {
       groups: groups.slice(1),
@@ -88,19 +88,19 @@ export class PortStore {
       paceMicros: plan.paceMicros,
       controllers: this.controllers,
       sessionTtlMicros,
-      backlog: () => this.#oracle.controller.backlog,
+      backlog: () => this.#checker.controller.backlog,
     });
     if (plan.paceMicros === 0) this.operator.joinSome();
     else this.operator.begin();
   }
 
   get moves(): number {
-    return this.#oracle.moves;
+    return this.#checker.moves;
   }
 
   /** What each group has of the shards. */
   describe(): string {
-    const states = (gid: GroupId) => this.#oracle.statesOf(gid).map(({ value }) => value);
+    const states = (gid: GroupId) => this.#checker.statesOf(gid).map(({ value }) => value);
     return this.#groups.map((gid) => `group ${gid}: ${states(gid)}`).join('; ');
   }
 

@@ -132,7 +132,7 @@ export class SimEndpoint implements CallingEndpoint {
 
   constructor(sim: Simulation, thread: SimThread, name: string, numbers: RequestNumbers) {
     this.#numbers = numbers;
-    this.#endpoint = sim.endpoint(name, (input) => thread.turn(() => this.#hear(input)));
+    this.#endpoint = sim.endpoint(name, (input) => thread.turn(() => this.#receive(input)));
   }
 
   call(...[request, waiter]: Parameters<CallingEndpoint['call']>): void {
@@ -167,7 +167,7 @@ export class SimEndpoint implements CallingEndpoint {
     for (const { waiter } of waiting) waiter.reject(new ConclaveError('CLOSED', 'it is closed'));
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type === 'message' && input.envelope.rpc === 'request' && this.onRequest) {
       const { from: to, correlation } = input.envelope;
       this.#endpoint.send({ ...this.onRequest(), to, rpc: 'reply', correlation });

@@ -5,7 +5,7 @@
 import type { RequestKind } from '../../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 
-export const ANYTHING: readonly (readonly [kind: RequestKind, line: string])[] = [
+export const MISC_COMMANDS: readonly (readonly [kind: RequestKind, line: string])[] = [
   ['once', 'SET K V'],
   ['once', 'SET K N'],
   ['once', 'SET K V PX N GET'],

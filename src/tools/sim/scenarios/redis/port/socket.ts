@@ -9,7 +9,7 @@ import type { ClientSocket } from '../../../../../services/redis/clients/client-
 import type { Simulation } from '../../../simulation.js';
 import type { SimThread } from './thread.js';
 
-export interface LineOptions {
+export interface SocketOptions {
   /** Mean time on the way, in each direction. */
   readonly delayMicros: Micros;
   /** Requests arrive in pieces of at most so many bytes; 0: as they were sent. */
@@ -21,7 +21,7 @@ export interface LineOptions {
 }
 
 /** The client's end. */
-export interface LineUser {
+export interface SocketListener {
   received(bytes: Uint8Array): void;
   /** Nothing more comes. */
   ended(): void;
@@ -33,7 +33,7 @@ const NOTHING: Uint8Array = new Uint8Array(0);
 /** As of a socket of Node: with so much waiting, `drain` tells when it has left. */
 const HIGH_WATER_BYTES = 16 * 1024;
 
-export class Line implements ClientSocket {
+export class SimSocket implements ClientSocket {
   writableLength = 0;
   writableEnded = false;
   destroyed = false;
@@ -42,11 +42,11 @@ export class Line implements ClientSocket {
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #thread: SimThread;
-  readonly #options: LineOptions;
-  readonly #user: LineUser;
+  readonly #options: SocketOptions;
+  readonly #user: SocketListener;
   readonly #listeners = new Map<string, Listener>();
-  readonly #toPort: OrderedWay;
-  readonly #toClient: OrderedWay;
+  readonly #toPort: OrderedChannel;
+  readonly #toClient: OrderedChannel;
   /** What has come and was not read; undefined: the end. */
   readonly #arrived: (Uint8Array | undefined)[] = [];
   #leaving: Uint8Array[] = [];
@@ -58,8 +58,8 @@ export class Line implements ClientSocket {
 
   constructor(
     { sim, random, thread }: { sim: Simulation; random: Prng; thread: SimThread },
-    options: LineOptions,
-    user: LineUser,
+    options: SocketOptions,
+    user: SocketListener,
   ) {
     this.#sim = sim;
     this.#random = random;
@@ -67,11 +67,11 @@ export class Line implements ClientSocket {
     this.#options = options;
     this.#user = user;
     const { delayMicros } = options;
-    this.#toPort = new OrderedWay(sim, random, delayMicros, (piece) => {
+    this.#toPort = new OrderedChannel(sim, random, delayMicros, (piece) => {
       this.#arrived.push(piece);
       this.#read();
     });
-    this.#toClient = new OrderedWay(sim, random, delayMicros, (piece) => {
+    this.#toClient = new OrderedChannel(sim, random, delayMicros, (piece) => {
       if (piece === undefined) this.#user.ended();
       else this.#user.received(piece);
     });
@@ -214,7 +214,7 @@ export class Line implements ClientSocket {
 }
 
 /** One direction: nothing overtakes. */
-class OrderedWay {
+class OrderedChannel {
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #delayMicros: Micros;

@@ -13,7 +13,7 @@ const MILLI = 1000;
 /** So many steps of a shard in a group are kept. */
 const KEPT_STEPS = 8;
 
-export class OldSteps {
+export class MoveReplayer {
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #echo: Endpoint;
@@ -22,7 +22,7 @@ export class OldSteps {
   readonly #steps = new Map<string, Uint8Array[]>();
   #count = 0;
 
-  constructor(sim: Simulation, oracle: ShardsChecker, groups: readonly (readonly string[])[]) {
+  constructor(sim: Simulation, checker: ShardsChecker, groups: readonly (readonly string[])[]) {
     this.#sim = sim;
     this.#random = sim.stream('old steps');
     this.#echo = sim.endpoint('echo', () => {});
@@ -32,7 +32,7 @@ export class OldSteps {
       if (kind !== 'rsmSubmit' || !replicas.has(from) || !this.#random.chance(1, 3)) return;
       this.#send(to, payload.slice(), this.#random.uniform(50, 4000) * MILLI);
     });
-    oracle.follow({
+    checker.follow({
       executed: (gid, shard, command) => this.#keep(`${gid}.${shard}`, command),
       moved: (gid, shard) => this.#repeat(gid, shard),
     });

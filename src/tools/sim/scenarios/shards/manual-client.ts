@@ -14,7 +14,7 @@ import type { KvSimClient } from '../kv/clients.js';
 export const OPERATOR = 'operator';
 export const VISITOR = 'you';
 
-export interface VisitorWorld {
+export interface ManualClientWorld {
   readonly sim: Simulation;
   readonly groups: readonly GroupSpec[];
   readonly shards: number;
@@ -24,12 +24,12 @@ export interface VisitorWorld {
   readonly makeClient: () => KvSimClient;
 }
 
-export class ShardVisitor {
-  readonly #world: VisitorWorld;
+export class ManualShardClient {
+  readonly #world: ManualClientWorld;
   #client: KvSimClient | undefined;
   #asked = 0;
 
-  constructor(world: VisitorWorld) {
+  constructor(world: ManualClientWorld) {
     this.#world = world;
   }
 
@@ -70,16 +70,16 @@ export class ShardVisitor {
   }
 
   #change(what: string, change: Change): void {
-    const tell = this.#begin(OPERATOR, what);
+    const report = this.#begin(OPERATOR, what);
     this.#world.operator.ask('once', encodeChange(change), (outcome) => {
       if (!outcome.ok) {
-        tell(outcome.error);
+        report(outcome.error);
         return;
       }
       const result = decodeChanged(outcome.result);
-      if (!result.ok) tell(`refused (${result.error}): ${result.detail}`);
+      if (!result.ok) report(`refused (${result.error}): ${result.detail}`);
       else
-        tell(`${result.isNew ? 'configuration' : 'so already in configuration'} ${result.number}`);
+        report(`${result.isNew ? 'configuration' : 'so already in configuration'} ${result.number}`);
     });
   }
 
@@ -88,11 +88,11 @@ export class ShardVisitor {
     let at = 0;
     while (this.#world.shardOf(`k${at}`) !== shard) at++;
     const key = `k${at}`;
-    const tell = this.#begin(VISITOR, `${op} ${key}, in shard ${shard}`);
+    const report = this.#begin(VISITOR, `${op} ${key}, in shard ${shard}`);
     this.#client.perform(op, key, (result) => {
-      if (result === null) tell('outcome unknown');
-      else if (!result.ok) tell(`refused (${result.error})`);
-      else tell(op === 'get' ? JSON.stringify(result.value ?? null) : 'done');
+      if (result === null) report('outcome unknown');
+      else if (!result.ok) report(`refused (${result.error})`);
+      else report(op === 'get' ? JSON.stringify(result.value ?? null) : 'done');
     });
   }
 

@@ -3,7 +3,7 @@
  * four, so any value that is read shows whether each command took effect, and whether it did so
  * twice.
  */
-import type { PlainReply } from '../words.js';
+import type { PlainReply } from '../encoding.js';
 
 /** Four to the power of that is far below 2^53. */
 const PLACES = 24;
@@ -21,9 +21,9 @@ export function verdictOf(reply: PlainReply | undefined): Verdict {
 }
 
 /** An invariant, and what is wrong. */
-export type Wrong = readonly [invariant: string, detail: string];
+export type Problem = readonly [invariant: string, detail: string];
 
-export class Tally {
+export class Counter {
   readonly key: string;
   #count = 0;
   /** A bit for each command: told that it was done, told that it never will be, seen by anybody. */
@@ -49,7 +49,7 @@ export class Tally {
     return this.#count++;
   }
 
-  settle(place: number, verdict: Verdict): Wrong | undefined {
+  settle(place: number, verdict: Verdict): Problem | undefined {
     if (verdict === 'done') this.#done |= 1 << place;
     if (verdict !== 'never') return undefined;
     this.#never |= 1 << place;
@@ -57,7 +57,7 @@ export class Tally {
   }
 
   /** Somebody was told this value, who asked when the commands in `known` had been done. */
-  judge(reply: PlainReply, known: number): Wrong | undefined {
+  check(reply: PlainReply, known: number): Problem | undefined {
     const value = Number(reply ?? 0);
     if (!Number.isSafeInteger(value) || value < 0 || Array.isArray(reply)) {
       return ['S14', `'${this.key}' was read as ${JSON.stringify(reply)}`];
@@ -77,7 +77,7 @@ export class Tally {
     return this.#denied();
   }
 
-  #denied(): Wrong | undefined {
+  #denied(): Problem | undefined {
     const denied = this.#never & this.#seen;
     if (denied === 0) return undefined;
     const which = `commands [${placesIn(denied)}] on '${this.key}'`;
@@ -94,8 +94,8 @@ function placesIn(mask: number): readonly number[] {
 }
 
 /** The counters of a run, one after the other as they are filled. */
-export class Tallies {
-  readonly all: Tally[] = [];
+export class Counters {
+  readonly all: Counter[] = [];
   readonly #prefix: string;
 
   constructor(prefix: string) {
@@ -103,10 +103,10 @@ export class Tallies {
   }
 
   /** One with room for another command. */
-  get open(): Tally {
+  get open(): Counter {
     let last = this.all.at(-1);
     if (last === undefined || last.isFull) {
-      last = new Tally(`${this.#prefix}${this.all.length}`);
+      last = new Counter(`${this.#prefix}${this.all.length}`);
       this.all.push(last);
     }
     return last;

@@ -11,19 +11,19 @@ import type { KvSimClient } from './clients.js';
 const OPERATOR = 'operator';
 const KEY = 'k0';
 
-export interface VisitorWorld {
+export interface ManualClientWorld {
   readonly sim: Simulation;
   readonly raft: RaftChecker;
   /** Called once, when there is something to ask. */
   readonly makeClient: (name: string) => KvSimClient;
 }
 
-export class KvVisitor {
-  readonly #world: VisitorWorld;
+export class ManualKvClient {
+  readonly #world: ManualClientWorld;
   #client: KvSimClient | undefined;
   #operator: RaftVisitor | undefined;
 
-  constructor(world: VisitorWorld) {
+  constructor(world: ManualClientWorld) {
     this.#world = world;
   }
 
@@ -42,14 +42,14 @@ export class KvVisitor {
   #operate(op: 'get' | 'append'): void {
     const { sim, makeClient } = this.#world;
     this.#client ??= makeClient(VISITOR);
-    const tell = (message: string, fields: Readonly<Record<string, unknown>>): void => {
+    const report = (message: string, fields: Readonly<Record<string, unknown>>): void => {
       sim.kernel.record(VISITOR, { type: 'log', level: 'info', message, fields });
     };
-    tell(`asks: ${op} ${KEY}`, {});
+    report(`asks: ${op} ${KEY}`, {});
     this.#client.perform(op, KEY, (result) => {
       const value = op === 'get' ? JSON.stringify(result?.value ?? null) : 'done';
       const outcome = result === null ? 'nobody knows' : result.ok ? value : result.error;
-      tell(`${op} ${KEY}: ${outcome}`, { outcome });
+      report(`${op} ${KEY}: ${outcome}`, { outcome });
     });
   }
 }

@@ -6,14 +6,14 @@ import { bytesOf } from '../../../../../../actors/codec/byte-strings.js';
 import type { Micros } from '../../../../../../actors/ports.js';
 import type { Prng } from '../../../../../runtime/random/prng.js';
 import type { Simulation } from '../../../simulation.js';
-import type { PlainReply } from '../words.js';
-import type { Line, LineOptions, LineUser } from './line.js';
-import { NoReplyAtAll, ReplyStream } from './replies.js';
+import type { PlainReply } from '../encoding.js';
+import type { SimSocket, SocketOptions, SocketListener } from './socket.js';
+import { MalformedReply, ReplyStream } from './replies.js';
 
 /** Undefined: the connection has ended, and none will come. */
-export type Told = (reply: PlainReply | undefined) => void;
+export type OnReply = (reply: PlainReply | undefined) => void;
 
-export interface TalkerPlan {
+export interface RespClientPlan {
   readonly thinkMicros: Micros;
   /** Chores that begin together. */
   readonly burstMax: number;
@@ -27,36 +27,36 @@ export interface TalkerPlan {
   /** However the store is, a client that waits is told something within that time. */
   readonly waitMicros: Micros;
   /** No session of the store is forgotten: who is told that nobody answered has waited for it. */
-  readonly isRemembered: boolean;
-  readonly line: LineOptions;
+  readonly hasLongSessions: boolean;
+  readonly socket: SocketOptions;
 }
 
-export interface TalkerWorld {
+export interface RespClientWorld {
   readonly sim: Simulation;
   /** Undefined: nobody listens. */
-  connect(user: LineUser, options: LineOptions): Line | undefined;
+  connect(user: SocketListener, options: SocketOptions): SimSocket | undefined;
   /** Begins something with `say`. */
-  begin(talker: Talker): void;
+  begin(client: RespClient): void;
   fail(invariant: string, detail: string): void;
 }
 
 interface Sent {
   readonly at: Micros;
   readonly words: string;
-  readonly told: Told;
+  readonly onReply: OnReply;
 }
 
 const RECONNECT_MICROS = 20_000;
-const NOBODY = /^-.*No leader answered within (\d+) ms/;
+const TIMEOUT_ERROR = /^-.*No leader answered within (\d+) ms/;
 /** Half a request: the port cuts whoever leaves it at that. */
 const HALF = '*2\r\n$3\r\nGE';
 
-export class Talker implements LineUser {
+export class RespClient implements SocketListener {
   readonly name: string;
   readonly random: Prng;
-  readonly #world: TalkerWorld;
-  readonly #plan: TalkerPlan;
-  #line: Line | undefined;
+  readonly #world: RespClientWorld;
+  readonly #plan: RespClientPlan;
+  #socket: SimSocket | undefined;
   #stream = new ReplyStream();
   /** Not answered, in order. */
   #open: Sent[] = [];
@@ -66,27 +66,27 @@ export class Talker implements LineUser {
   /** It says nothing more, and waits for the end of the connection. */
   #hasHungUp = false;
   /** When it was told something, or began to wait. */
-  #heardAt: Micros = 0;
+  #lastReplyAt: Micros = 0;
   #isOver = false;
   /** Several steps that belong together are under way: nothing may come between. */
-  isAlone = false;
+  isExclusive = false;
   done = 0;
 
-  constructor(name: string, world: TalkerWorld, plan: TalkerPlan) {
+  constructor(name: string, world: RespClientWorld, plan: RespClientPlan) {
     this.name = name;
     this.#world = world;
     this.#plan = plan;
     this.random = world.sim.stream(`talker.${name}`);
-    this.#think();
+    this.#scheduleNext();
   }
 
   /** What it waits for. */
-  get openCount(): number {
+  get pendingCount(): number {
     return this.#open.length + this.#again.length;
   }
 
   get isQuiet(): boolean {
-    return this.openCount === 0 && !this.isAlone && !this.#hasHungUp;
+    return this.pendingCount === 0 && !this.isExclusive && !this.#hasHungUp;
   }
 
   /** For reports: the oldest that was not answered. */
@@ -100,13 +100,13 @@ export class Talker implements LineUser {
   }
 
   /** Sends a command with what else is said now. Words have no spaces. */
-  say(words: string, told: Told): void {
+  send(words: string, onReply: OnReply): void {
     if (this.#hasHungUp) {
-      told(undefined);
+      onReply(undefined);
       return;
     }
-    if (this.#open.length === 0) this.#heardAt = this.#world.sim.now;
-    this.#open.push({ at: this.#world.sim.now, words, told });
+    if (this.#open.length === 0) this.#lastReplyAt = this.#world.sim.now;
+    this.#open.push({ at: this.#world.sim.now, words, onReply });
     const isInline = !words.includes('  ') && this.random.chance(1, 8);
     this.#text += isInline ? `${words}\r\n` : asArray(words.split(' '));
   }
@@ -119,7 +119,7 @@ export class Talker implements LineUser {
   // ---- the line
 
   received(bytes: Uint8Array): void {
-    this.#heardAt = this.#world.sim.now;
+    this.#lastReplyAt = this.#world.sim.now;
     this.#stream.push(bytes);
     try {
       for (let reply = this.#stream.next(); reply !== undefined; reply = this.#stream.next()) {
@@ -129,18 +129,18 @@ export class Talker implements LineUser {
           return;
         }
         this.done++;
-        if (this.#plan.isRemembered) this.#checkPatience(sent, reply);
-        sent.told(reply);
+        if (this.#plan.hasLongSessions) this.#checkTimeoutError(sent, reply);
+        sent.onReply(reply);
       }
     } catch (error) {
-      if (!(error instanceof NoReplyAtAll)) throw error;
+      if (!(error instanceof MalformedReply)) throw error;
       this.#world.fail('S14', `${this.name} read what is no reply: ${error.message}`);
     }
     this.#flush();
   }
 
-  #checkPatience({ at, words }: Sent, reply: PlainReply): void {
-    const [, millis] = NOBODY.exec(typeof reply === 'string' ? reply : '') ?? [];
+  #checkTimeoutError({ at, words }: Sent, reply: PlainReply): void {
+    const [, millis] = TIMEOUT_ERROR.exec(typeof reply === 'string' ? reply : '') ?? [];
     const waitedMicros = this.#world.sim.now - at;
     if (millis === undefined || waitedMicros >= 1000 * Number(millis)) return;
     this.#world.fail(
@@ -150,83 +150,83 @@ export class Talker implements LineUser {
   }
 
   ended(): void {
-    const line = this.#line;
-    if (line === undefined) return;
-    if (!line.isCut && this.#open.length > 0) {
+    const socket = this.#socket;
+    if (socket === undefined) return;
+    if (!socket.isCut && this.#open.length > 0) {
       const what = `'${this.#open[0]?.words}' and ${this.#open.length - 1} more`;
       this.#world.fail('L8', `the port left ${this.name} without an answer to ${what}`);
     }
-    if (this.#hasHungUp && !line.isCut) this.#world.sim.sometimes('port: read to the end');
-    line.hangUp();
+    if (this.#hasHungUp && !socket.isCut) this.#world.sim.sometimes('port: read to the end');
+    socket.hangUp();
     this.#lose();
   }
 
   #lose(): void {
-    this.#line = undefined;
+    this.#socket = undefined;
     this.#hasHungUp = false;
     this.#stream = new ReplyStream();
     this.#text = '';
     const open = this.#open;
     this.#open = [];
-    for (const { told } of open) told(undefined);
+    for (const { onReply } of open) onReply(undefined);
     // What they had to say to that would have been part of a conversation that is over.
     this.#text = '';
     this.#open = [];
-    this.isAlone = false;
+    this.isExclusive = false;
   }
 
   // ---- bursts
 
-  #think(): void {
+  #scheduleNext(): void {
     this.#world.sim.after(1 + this.random.exponential(this.#plan.thinkMicros), () => {
-      this.#complain();
+      this.#checkWaitTime();
       if (!this.#isOver || this.#again.length > 0) this.#act();
-      this.#think();
+      this.#scheduleNext();
     });
   }
 
-  #complain(): void {
+  #checkWaitTime(): void {
     const { sim, fail } = this.#world;
-    const waitedMicros = sim.now - this.#heardAt;
+    const waitedMicros = sim.now - this.#lastReplyAt;
     if (this.#open.length === 0 || waitedMicros < this.#plan.waitMicros) return;
     fail('L8', `the port lets ${this.name} wait ${waitedMicros} µs for '${this.oldest}'`);
   }
 
   #act(): void {
-    if (this.#line === undefined) {
-      this.#line = this.#world.connect(this, this.#plan.line);
-      if (this.#line === undefined) return;
+    if (this.#socket === undefined) {
+      this.#socket = this.#world.connect(this, this.#plan.socket);
+      if (this.#socket === undefined) return;
     }
-    if (this.isAlone || this.#hasHungUp || this.#open.length > this.#plan.depthMax) return;
+    if (this.isExclusive || this.#hasHungUp || this.#open.length > this.#plan.depthMax) return;
     const again = this.#again;
     this.#again = [];
     for (const begin of again) begin();
     for (let left = 1 + this.random.below(this.#plan.burstMax); left > 0; left--) {
-      if (this.isAlone || this.#isOver) break;
+      if (this.isExclusive || this.#isOver) break;
       this.#world.begin(this);
     }
     this.#flush();
-    if (!this.#isOver) this.#disturb();
+    if (!this.#isOver) this.#injectFault();
   }
 
   #flush(): void {
     if (this.#text === '') return;
-    this.#line?.send(bytesOf(this.#text));
+    this.#socket?.send(bytesOf(this.#text));
     this.#text = '';
   }
 
-  #disturb(): void {
+  #injectFault(): void {
     const { resets, hangUps, halves } = this.#plan;
-    const die = this.random.below(1000);
-    if (die < resets) {
+    const roll = this.random.below(1000);
+    if (roll < resets) {
       this.#world.sim.after(this.random.below(RECONNECT_MICROS), () => {
-        this.#line?.reset();
+        this.#socket?.reset();
         this.#lose();
       });
-    } else if (die < resets + hangUps + halves && !this.isAlone) {
+    } else if (roll < resets + hangUps + halves && !this.isExclusive) {
       this.#hasHungUp = true;
-      if (die < resets + hangUps) this.#line?.hangUp();
-      else this.#line?.send(bytesOf(HALF));
+      if (roll < resets + hangUps) this.#socket?.hangUp();
+      else this.#socket?.send(bytesOf(HALF));
     }
   }
 }
