@@ -253,22 +253,40 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
     ({ loop }) => ({ loop: { ...loop, elapsedMs: () => loop.elapsedMs() / 10 } }),
   ],
   [
+    'a host confirms a delivery only when the shard offers it again',
+    /a message to node.* has waited/,
+    (ports, run) => {
+      const seen = new Set<string>();
+      const isRepeated = (id: string): boolean => seen.size === seen.add(id).size;
+      return tampering(TRACKED_SYNC, {
+        request: (it, shard) => ({
+          ...it,
+          delivered: it.delivered.filter(({ to, next }) => isRepeated(`${shard} ${to} ${next}`)),
+        }),
+      })(ports, run);
+    },
+  ],
+  [
     'notices are dropped',
     /subscriber has missed/,
     tampering(TRACKED_SYNC, { reply: (it) => ({ ...it, notices: [] }) }),
   ],
 ];
 
+function scenarioWith(bug: Bug): Scenario {
+  return {
+    ...durableScenario(workflow),
+    start: (world) => {
+      const wrap = (ports: HostPorts): HostPorts => ({ ...ports, ...bug(ports, () => run) });
+      const run: DurableRun = new DurableRun(world, workflow as unknown as Workflow, wrap);
+      return run;
+    },
+  };
+}
+
 for (const [what, caught, bug] of BUGS) {
   test(`sim: the checks fail if ${what}`, async (t) => {
-    const scenario: Scenario = {
-      ...durableScenario(workflow),
-      start: (world) => {
-        const wrap = (ports: HostPorts): HostPorts => ({ ...ports, ...bug(ports, () => run) });
-        const run: DurableRun = new DurableRun(world, workflow as unknown as Workflow, wrap);
-        return run;
-      },
-    };
+    const scenario = scenarioWith(bug);
     let isCaught = false;
     for (let seed = 1; seed <= 60 && !isCaught; seed++) {
       isCaught = simulate({ scenario, seed }).violations.some(({ detail }) => caught.test(detail));
@@ -276,6 +294,12 @@ for (const [what, caught, bug] of BUGS) {
     t.ok(isCaught);
   });
 }
+
+test('sim: clients repeat finished calls, which must be deduplicated without any fault', async (t) => {
+  const bug = tamperingCommits({ request: (it) => ({ ...it, idempotencyKeys: [] }) });
+  const { violations } = simulate({ scenario: scenarioWith(bug), seed: 1, isCalm: true });
+  t.match(violations[0]?.detail, /order: \d+ from client/);
+});
 
 test('conclave sim MODULE: a failure prints the command that replays it', async (t) => {
   const machines = new URL('./machines.js', import.meta.url);

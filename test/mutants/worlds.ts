@@ -13,7 +13,7 @@ const BUILDERS = [
   /\/bugs(\/|\.ts$)/,
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^raft\/failover\.ts$/,
-  /^(kv|shards)\/(replica|checked-rsm|operations|move-replayer|members|operator)\.ts$/,
+  /^(kv|shards)\/(replica|checked-rsm|operations|schedules|move-replayer|members|operator)\.ts$/,
   /^(fuzzers|raft\/fuzzers|topology)\//,
   /^raft\/shell\/(checked-pace|replies)\.ts$/,
   /^redis\/(misc-commands\.ts$|port\/)/,

@@ -4,7 +4,7 @@ import { INVARIANTS, invariantIdOf } from '../../src/tools/sim/invariants.js';
 import { namesOfChecks } from './check-names.js';
 
 /** These checkers run after every event, and report violations under more specific names. */
-const SILENT = ['raft', 'kv', 'redis', 'shards', 'shards.crashes'];
+const SILENT = ['raft', 'shards.crashes'];
 
 test('invariants: every check reports a registered invariant', (t) => {
   const checks = namesOfChecks();

@@ -4,7 +4,7 @@ import { SimulationSession } from '../../src/tools/sim/index.js';
 
 const SECOND = 1_000_000;
 
-test('kv-lab: clients use the store, who asks is answered, and the checker knows of both', (t) => {
+test('kv-lab: manual and automatic requests form one linearizable history', (t) => {
   const session = new SimulationSession({ scenario: 'kv-lab', seed: 7, isCalm: true });
   const ask = (request: { type: string; [field: string]: unknown }): void => {
     session.act({ type: 'ask', request });
@@ -18,7 +18,7 @@ test('kv-lab: clients use the store, who asks is answered, and the checker knows
   const history = session.run.histories?.()['kv'] ?? [];
   const mine = history.filter(({ client }) => client === 'you');
   t.match(mine, [{ op: 'append' }, { op: 'get', result: { ok: true, value: /you\.1;/ } }]);
-  t.ok(history.length > 10, 'the others are at it, too');
+  t.ok(history.length > 10, 'the automatic clients also run');
   t.equal(verify(history, models.kv).verdict, 'linearizable');
   t.throws(() => ask({ type: 'dance' }), RangeError);
   t.same(session.violations, []);

@@ -9,7 +9,7 @@ file.setTimeout(0);
 
 const SEEDS = 16;
 
-/** Rare states that this many seeds reach; a batch that does not has lost its power. */
+/** The rare states that these seeds must reach. */
 const REACHED = [
   'redis: expired key read',
   'redis: numbered command sent again',
@@ -35,12 +35,12 @@ function run(seed: number, bug?: string) {
   return simulate({ scenario: 'redis', seed, nodes, durationMicros: 5_000_000, bug });
 }
 
-test('redis: clients see one Redis under all faults: reads, transactions, expiry, sessions (S13-S16, S18, S19, L8)', (t) => {
+test('redis: reads, transactions, expiry and sessions are correct under all faults', (t) => {
   checkSeeds(t, { seeds: SEEDS, run, reached: REACHED });
   t.end();
 });
 
-test('redis: the canary: clients of the port see commands done twice, denied, or never answered', (t) => {
+test('redis: clients detect duplicated, wrongly refused and unanswered commands', (t) => {
   const canaries = [
     ['P8-not-numbered', /\.S1[45]$/],
     ['P5-unknown-is-definite', /\.S1[45]$/],
@@ -55,9 +55,9 @@ test('redis: the canary: clients of the port see commands done twice, denied, or
   t.end();
 });
 
-test('redis: the canary: clients see numbered commands executed again, and watches not judged (I4, I15)', (t) => {
+test('redis: clients detect a repeated session command and an ignored WATCH', (t) => {
   const found = (bug: string) => [1, 6].flatMap((seed) => run(seed, bug).violations);
-  t.match(found('I4-numbered-executed-again')[0], { detail: /^S15|told/ });
+  t.match(found('I4-numbered-executed-again')[0], { detail: /^S15|repeated an INCR/ });
   t.match(found('I15-watch-not-judged')[0], { detail: /accounts|EXEC ran/ });
   t.end();
 });

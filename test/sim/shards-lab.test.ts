@@ -3,7 +3,7 @@ import { SimulationSession } from '../../src/tools/sim/index.js';
 
 const SECOND = 1_000_000;
 
-test('shards-lab: a group that joins gets its share, and who asks is answered', (t) => {
+test('shards-lab: a group that joins gets its share, and manual requests get replies', (t) => {
   const session = new SimulationSession({ scenario: 'shards-lab', seed: 7, isCalm: true });
   const { run } = session;
   const ownersOf = () => run.shards?.().shards.map(({ owner }) => owner);

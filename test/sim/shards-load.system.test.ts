@@ -5,7 +5,7 @@ import { shardOf } from '../../src/tools/sim/scenarios/shards/client.js';
 import { labPlan } from '../../src/tools/sim/scenarios/shards/plan.js';
 import { shardsScenarioWith } from '../../src/tools/sim/scenarios/shards/shards.js';
 
-/** Seeds end, however busy the machine is. */
+/** Simulations always end, so a busy machine needs no timeout. */
 file.setTimeout(0);
 
 const MILLI = 1000;
@@ -13,7 +13,7 @@ const SECOND = 1_000_000;
 const SHARDS = 12;
 const NODES = 3;
 
-/** Few keys, so that some shards are asked much and others nothing. */
+/** Few keys, so that some shards are busy and others idle. */
 const skewed = shardsScenarioWith(() => {
   const settings = { shards: SHARDS, joined: NODES, operationsPerMinute: 1, electionMillis: 300 };
   const plan = labPlan(settings, 4);
@@ -35,7 +35,7 @@ function loadsOf({ run }: SimulationSession, sinceMicros: number): readonly numb
   return loads;
 }
 
-test('shards: those that are asked most move apart, and then they stay', (t) => {
+test('shards: busy shards spread over the groups, and then stop moving', (t) => {
   const session = new SimulationSession({ scenario: skewed, seed: 1, nodes: NODES, isCalm: true });
   const all = Array.from({ length: SHARDS }, (_, shard) => shard);
   session.runUntil(SECOND);

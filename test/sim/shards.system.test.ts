@@ -4,13 +4,13 @@ import { shardsScenarioWith } from '../../src/tools/sim/scenarios/shards/shards.
 import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
-/** Seeds end, however busy the machine is. */
+/** Simulations always end, so a busy machine needs no timeout. */
 file.setTimeout(0);
 
 const SEEDS = 5;
 const DURATION_MICROS = 3_000_000;
 
-/** States of a move that this many seeds reach; a batch that does not has lost its power. */
+/** The states of a move that these seeds must reach. */
 const REACHED = ['pulling', 'installing', 'claiming', 'offered', 'frozen', 'deleting'];
 
 /** Every group has three replicas. */
@@ -25,7 +25,7 @@ test('shards: nothing is lost, repeated or served twice by a move (S13-S16, S20-
   t.end();
 });
 
-test('shards: groups are found whose members have changed meanwhile', (t) => {
+test('shards: clients and moves find a group after its members change', (t) => {
   // Seed 11: what a leader had asked was not asked of the new members. Seed 14: a client kept to
   // those that had been members. Seed 39: a group had left, with shards to give.
   for (const seed of [11, 14, 39]) {
@@ -35,13 +35,13 @@ test('shards: groups are found whose members have changed meanwhile', (t) => {
   t.end();
 });
 
-test('shards: who could not join under faults joins after them, and clients are answered', (t) => {
+test('shards: a join that failed under faults succeeds after them', (t) => {
   const options = { scenario: FULL, seed: 795, nodes: 3, durationMicros: 10_000_000 };
   t.same(simulate(options).violations, [], 'SEED=795');
   t.end();
 });
 
-test('shards: the canary: a source that deletes too early is seen (J6)', (t) => {
+test('shards: a source that deletes a shard too early is caught', (t) => {
   const canary = (seed: number) =>
     simulate({
       scenario: 'shards',

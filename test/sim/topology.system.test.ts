@@ -1,4 +1,4 @@
-/** The scenario `servers` finds the faults by which admin commands once deleted data. */
+/** The scenario `servers` catches admin commands that delete data, and wrong backups. */
 import { t as file, test } from 'tap';
 import { simulate } from '../../src/tools/sim/index.js';
 
@@ -19,5 +19,16 @@ for (const bug of ['join-undone-on-timeout', 'leave-finished-late']) {
     }
     t.fail(`not caught in ${SEEDS_MAX} seeds`);
     return t.end();
+  });
+}
+
+for (const bug of ['backup-without-pause', 'restore-reuses-versions']) {
+  test(`servers: the restored data reveals '${bug}'`, (t) => {
+    let found: string | undefined;
+    for (let seed = 1; found === undefined && seed <= SEEDS_MAX; seed++) {
+      found = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations[0]?.invariant;
+    }
+    t.equal(found, 'topology.S96');
+    t.end();
   });
 }

@@ -3,15 +3,12 @@
  * The shards' bytes are copied without being decoded. Every server computes the same snapshots from
  * the same file, so a restored cluster is fully replicated from its first moment.
  */
+
 import { dirname, join } from 'node:path';
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { firstSnapshotRecord } from '../../../actors/raft/records.js';
-import { restoredHead, snapshotHeadAt } from '../../../actors/rsm/replicated.js';
-import { writeGroupSnapshot } from '../../../actors/shards/group-snapshot.js';
+import { restoredHead } from '../../../actors/rsm/replicated.js';
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
-import { emptyConfiguration, type GroupId } from '../../../machines/shards/configuration.js';
-import { rebalance } from '../../../machines/shards/rebalance.js';
-import { ABSENT } from '../../../machines/shards/shard.js';
+import type { GroupId } from '../../../machines/shards/configuration.js';
 import { syncDirectory } from '../../runtime/storage/atomic-file.js';
 import { actorPath } from '../../runtime/storage/data-directory.js';
 import { openDiskLog, openDiskSnapshots } from '../../runtime/storage/disk-log.js';
@@ -21,7 +18,7 @@ import { makeDirectories } from '../../runtime/storage/make-directories.js';
 import { interrupted } from '../../runtime/support/aborted.js';
 import { performance, setImmediate } from '../../runtime/support/timers.js';
 import type { Telemetry } from '../telemetry/telemetry.js';
-import { BackupReader, USER_CONTENT, type VerifiedBackup } from './backup-file.js';
+import { BackupReader, USER_CONTENT } from './backup-file.js';
 import {
   BACKUP_FILE,
   type PendingRestore,
@@ -29,6 +26,7 @@ import {
   removePendingRestore,
   withCurrentFloor,
 } from './pending-restore.js';
+import { restoredGroup } from './restored-group.js';
 
 /** A sync blocks the main thread, so this bounds the delay of a health check. */
 const SYNC_BYTES = 4 * 1024 * 1024;
@@ -88,7 +86,7 @@ function* installSteps(dataDir: string, restore: PendingRestore, store: NewStore
     for (const { gid = 1, founders } of store.groups) {
       const directories = founders.filter(store.isHere).map((node) => actorPath(dataDir, node));
       const snapshot = store.controllers
-        ? groupSnapshot(backup, restore, store, gid, shardOf)
+        ? restoredGroup(backup.header, restore, store.groups, gid, shardOf)
         : shardOf(0);
       if (directories.length > 0) yield* writeReplicas(directories, { index, founders }, snapshot);
     }
@@ -96,29 +94,6 @@ function* installSteps(dataDir: string, restore: PendingRestore, store: NewStore
     reader.close();
   }
   removePendingRestore(dataDir);
-}
-
-/**
- * A group starts in configuration 0, and already serves the shards that the controller will assign
- * to it in configuration 1.
- */
-function* groupSnapshot(
-  { header }: VerifiedBackup,
-  { clusterVersion = CLUSTER_VERSION_2 }: PendingRestore,
-  { groups }: NewStore,
-  gid: GroupId,
-  shardOf: (shard: number) => Iterable<Uint8Array>,
-): Generator<Uint8Array> {
-  const empty = emptyConfiguration(header.shards);
-  const specs = groups.map((it) => ({ gid: it.gid ?? 1, servers: it.founders, weight: 1 }));
-  const slots = rebalance(empty.owners, specs).map((owner, shard) => {
-    if (owner !== gid) return { state: ABSENT, staged: [], content: undefined };
-    const state = { ...ABSENT, value: 'serving' } as const;
-    return { state, staged: [], content: { snapshot: () => shardOf(shard) } };
-  });
-  yield snapshotHeadAt(header.unixMicros, header.lagMicros);
-  const hasSeparateClocks = clusterVersion > CLUSTER_VERSION_2;
-  yield* writeGroupSnapshot({ configuration: empty, before: empty, hasSeparateClocks }, slots);
 }
 
 function* writeReplicas(

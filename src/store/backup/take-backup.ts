@@ -3,16 +3,14 @@
  * consistent cut, and then fetches each shard in chunks from its group's leader. One chunk is in
  * flight at a time, so the consumer's speed sets the pace. See docs/inside/backup.md.
  */
+
 import { randomUUID } from 'node:crypto';
 import { ByteReader } from '../../../actors/codec/bytes.js';
 import {
   type BackupQuery,
   type BackupReply,
-  type CapturedShard,
   decodeBackupReply,
-  decodeCapture,
   encodeBackupQuery,
-  newestCopies,
 } from '../../../actors/rsm/backup-protocol.js';
 import { CAPTURES_MAX, isLastChunk, PAUSE_MICROS_MAX } from '../../../actors/rsm/backup-source.js';
 import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
@@ -30,6 +28,7 @@ import {
   NO_ONLINE_BACKUP,
 } from './backup-file.js';
 import { withLog } from './backup-log.js';
+import { type Cut, type CutPorts, captureCut } from './consistent-cut.js';
 import { type BackupDestination, saveBackup } from './save-backup.js';
 
 /** The timeout of one query. The query is then sent again, to the group's current replicas. */
@@ -103,7 +102,10 @@ async function* withRetries(subject: BackupSubject, signal?: AbortSignal): Backu
   return yield* encoder.end();
 }
 
-type Source = CapturedShard & { readonly group: SubjectGroup };
+/** Awaits a promise inside a generator, whose driver passes the result back. */
+function* awaited<T>(promise: Promise<T>): Generator<Promise<unknown>, T> {
+  return yield promise;
+}
 
 class Attempt {
   readonly #id = randomUUID();
@@ -119,10 +121,12 @@ class Attempt {
   }
 
   async *run(encoder: BackupEncoder): AsyncGenerator<Uint8Array> {
-    const { header, sources } = await this.#capture();
+    const { captures, sources } = await this.#capture();
+    const { description } = this.#subject;
+    const header = { ...description, createdMs: unixMs(), ...highestWatermarks(captures) };
     yield encoder.begin(header);
     for (let shard = 0; shard < header.shards; shard++) {
-      const { group } = sources.get(shard) as Source;
+      const group = sources.get(shard)?.group as SubjectGroup;
       yield encoder.shard();
       for (let number = 0, isLast = false; !isLast; number++) {
         this.#keepAlive();
@@ -139,41 +143,32 @@ class Attempt {
     this.#groups = [];
   }
 
-  /**
-   * With several groups, every leader first stops appending, and resumes when it has been captured.
-   * No capture can then contain the effect of a write that another capture lacks.
-   */
-  async #capture(): Promise<{ header: BackupHeader; sources: Map<number, Source> }> {
-    const groups = await this.#currentGroups();
-    this.#groups = groups;
-    // Wait for all leaders before pausing any, so that one election does not stall other groups.
-    await Promise.all(groups.map((it) => this.#ask(it, { operation: 'keepAlive' })));
-    const tokens = groups.length > 1 ? await Promise.all(groups.map((it) => this.#pause(it))) : [];
-    const captures = await Promise.all(
-      groups.map(async (group, at) => {
-        const body = await this.#fetch(group, { operation: 'capture', number: tokens[at] ?? 0 });
-        return { ...decodeCapture(body), group };
-      }),
-    );
-    this.#renewedMs = performance.now();
-    const copies = captures.flatMap(({ shards, group }) => shards.map((it) => ({ ...it, group })));
-    const sources = newestCopies(copies);
-    const { description } = this.#subject;
-    // A group that joined meanwhile was not paused, and may have a newer copy of a shard.
-    const now = await this.#currentGroups();
-    const hasJoined = now.some((it) => groups.every((old) => old.generation !== it.generation));
-    if (hasJoined || sources.size < description.shards) throw new AttemptFailed('a group joined');
-    return {
-      header: { ...description, createdMs: unixMs(), ...highestWatermarks(captures) },
-      sources,
+  async #capture(): Promise<Cut<SubjectGroup>> {
+    const ports: CutPorts<SubjectGroup, Promise<unknown>> = {
+      groups: () => awaited(this.#currentGroups()),
+      askAll: (groups, operation, tokens = []) => {
+        this.#groups = groups;
+        this.#renewedMs = performance.now();
+        const replies = groups.map(async (group, at) => {
+          if (operation === 'keepAlive') return (await this.#ask(group, { operation })).body;
+          if (operation === 'pause') return this.#pause(group);
+          return this.#fetch(group, { operation, number: tokens[at] ?? 0 });
+        });
+        return awaited(Promise.all(replies));
+      },
     };
+    const steps = captureCut(ports, this.#subject.description.shards);
+    let step = steps.next();
+    while (step.done !== true) step = steps.next(await step.value);
+    if (step.value === undefined) throw new AttemptFailed('a group joined');
+    return step.value;
   }
 
-  async #pause(group: SubjectGroup): Promise<number> {
+  async #pause(group: SubjectGroup): Promise<Uint8Array> {
     const query = encodeBackupQuery({ operation: 'pause', id: this.#id });
     const outcome = await group.client()?.ask('read', query, PAUSE_MICROS_MAX / 1000, this.#signal);
     const reply = outcome?.ok ? decodeBackupReply(outcome.result) : undefined;
-    if (reply?.status === 'ok') return new ByteReader(reply.body).number();
+    if (reply?.status === 'ok') return reply.body;
     throw new AttemptFailed(`the leader of group ${group.gid} did not answer in time`);
   }
 

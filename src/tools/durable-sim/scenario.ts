@@ -45,6 +45,8 @@ const SECOND = 1_000_000;
 const SHARDS = 3;
 /** The mean time between two faults. */
 const FAULT_MICROS = 2.5 * SECOND;
+/** The time that slow requests may add to the wait of a message. */
+const NETWORK_SLACK_MICROS = 2.5 * SECOND;
 /** The mean time until an operator continues a suspended instance. */
 const OPERATOR_MS = 1_000;
 /** How often the simulator checks whether it can skip time. */
@@ -116,6 +118,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   readonly settings: HostSettings;
   readonly stubs: Readonly<Record<string, Stub>>;
   readonly wrapPorts: (ports: HostPorts) => HostPorts;
+  readonly sendCounts = new Map<string, number>();
+  readonly #faultMicros: number;
   readonly #workflow: Workflow;
   readonly #processes: SimProcess[];
   readonly #clients: SimClient[] = [];
@@ -132,6 +136,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   #changedMicros = 0;
   #healed: { readonly atMicros: number; readonly commits: number } | undefined;
   #isSettled = false;
+  /** By this time, all leases and claims from before the last fault have expired. */
+  #recoveredMicros = 0;
 
   constructor(world: World, workflow: Workflow, wrapPorts = (ports: HostPorts) => ports) {
     this.sim = world.sim;
@@ -142,6 +148,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     this.stubs = workflow.stubs ?? {};
     this.wrapPorts = wrapPorts;
     this.#workflow = workflow;
+    // Some seeds have long periods without faults, in which messages must be prompt.
+    this.#faultMicros = FAULT_MICROS * world.sim.stream('plan.faults').pick([1, 1, 1, 10]);
     this.store = new SimStore({
       shards: SHARDS,
       nowMicros: () => this.clock.nowMicros,
@@ -265,7 +273,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   }
 
   #scheduleFault(): void {
-    this.clock.after(Math.ceil(this.random.exponential(FAULT_MICROS)), () => {
+    this.clock.after(Math.ceil(this.random.exponential(this.#faultMicros)), () => {
       if (this.#healed !== undefined) return;
       this.#scheduleFault();
       const kind = this.random.pick(['crash', 'shutdown', 'partition', 'failover'] as const);
@@ -279,6 +287,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
       const longestMicros = Math.ceil(1000 * this.settings.leaseMs * leases);
       this.clock.after(this.random.uniform(Math.floor(longestMicros / 2), longestMicros), () => {
         this.#activeFaults--;
+        this.#recoveredMicros = this.clock.nowMicros + 1000 * this.settings.leaseMs;
         this.#changedMicros = this.sim.now;
         end();
       });
@@ -319,7 +328,20 @@ export class DurableRun implements ScenarioRun, ClientWorld {
       this.#watchIdleness();
       const isBusy = this.#processes.some(({ requestsInFlight }) => requestsInFlight > 0);
       if (!isBusy && this.#activeFaults === 0) this.#skipIdleTime();
+      if (this.#activeFaults === 0) this.#checkMessages();
     });
+  }
+
+  /** Without faults, the next heartbeat at the latest must move a waiting message. */
+  #checkMessages(): void {
+    const { oldest } = this.store.messages;
+    if (oldest === undefined) return;
+    this.#isSettled = false;
+    const waited = this.clock.nowMicros - Math.max(oldest.sinceMicros, this.#recoveredMicros);
+    const limit = (1000 * this.settings.leaseMs) / HEARTBEATS_PER_LEASE + NETWORK_SLACK_MICROS;
+    if (waited <= limit) return;
+    const problem = `a message to ${oldest.key} has waited for ${waited} µs without faults`;
+    this.fail('durable.messageDelay', `${problem}, but the limit is ${limit} µs`);
   }
 
   /** Skips to just before the next deadline. Only the last heartbeat until then runs. */

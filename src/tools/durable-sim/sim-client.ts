@@ -1,5 +1,6 @@
 /** A simulated caller, which follows a script and changes to another process after a crash. */
 
+import { IDEMPOTENCY_KEYS_MAX, machineOf } from '../../../actors/durable/protocol.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import type { Request } from '../../services/durable/batch.js';
 import { checkEvent, checkedKey } from '../../services/durable/options.js';
@@ -18,12 +19,16 @@ export interface ClientWorld extends ProcessWorld {
   /** A random process, which may be dead. */
   pickProcess(): SimProcess;
   created(process: SimProcess, key: string): void;
+  /** The number of `send` calls to each instance in the whole workload. */
+  readonly sendCounts: Map<string, number>;
 }
 
 export class SimClient implements Script {
   readonly #world: ClientWorld;
   readonly #name: string;
   readonly #steps: Step[] = [];
+  /** The `send` calls that have succeeded. */
+  readonly #finished: Call[] = [];
 
   constructor(world: ClientWorld, name: string) {
     this.#world = world;
@@ -68,7 +73,9 @@ export class SimClient implements Script {
     if (!this.#world.settings.definitions.has(machine)) {
       throw usage(`the workload uses the machine '${machine}', which is not in 'machines'`);
     }
-    this.#steps.push({ key: checkedKey(machine, id), request: copyOf(request) });
+    const [key, { sendCounts }] = [checkedKey(machine, id), this.#world];
+    if (request.type === 'send') sendCounts.set(key, 1 + (sendCounts.get(key) ?? 0));
+    this.#steps.push({ key, request: copyOf(request) });
     return this;
   }
 
@@ -81,7 +88,19 @@ export class SimClient implements Script {
 
   #finish(count: number): void {
     this.#steps.splice(0, count);
+    if (this.#finished.length > 0 && this.#world.random.chance(1, 4)) this.#repeatFinished();
     this.#next();
+  }
+
+  /** Repeats an old call through any process, as a late retry does. It must have no effect. */
+  #repeatFinished(): void {
+    const { random, settings, sendCounts } = this.#world;
+    const { key, request } = random.pick(this.#finished);
+    const mayForget =
+      settings.expireAfterMs.has(machineOf(key)) ||
+      (sendCounts.get(key) ?? 0) > IDEMPOTENCY_KEYS_MAX;
+    const { isAlive, host } = this.#world.pickProcess();
+    if (!mayForget && isAlive && !host.isClosed) host.call(key, copyOf(request), () => {});
   }
 
   /** Makes consecutive calls to one instance at once, because a process keeps their order. */
@@ -106,6 +125,7 @@ export class SimClient implements Script {
         else if (error?.code === 'NOT_FOUND') world.sim.sometimes('durable.notFound');
         else if (error !== undefined) world.fail('durable.error', error.message);
         else if (request.type === 'create') world.created(process, key);
+        else if (request.type === 'send') this.#finished.push({ key, request });
         if (--left > 0) return;
         process.deathListeners.delete(retry);
         if (isRefused) retry();

@@ -2,16 +2,21 @@
  * The real state machines of the shards, without Raft. Like the replicated store, this store
  * executes each command exactly once. The other scenarios check that the replicated store does.
  */
+
 import { ByteReader, concatenate } from '../../../actors/codec/bytes.js';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import {
   COMMIT,
-  TRACKED_COMMIT,
+  DELIVER,
   decodeReply,
   encodeRequest,
   type Operation,
+  READ,
   type RequestOf,
+  shardOf,
+  TRACKED_COMMIT,
 } from '../../../actors/durable/protocol.js';
+import { MessageDelays } from './message-delays.js';
 
 export interface SimStoreOptions {
   readonly shards: number;
@@ -21,6 +26,9 @@ export interface SimStoreOptions {
 }
 
 export class SimStore {
+  readonly messages = new MessageDelays((key) =>
+    this.ask(shardOf(key, this.shards), READ, { host: '', key }),
+  );
   readonly #options: SimStoreOptions;
   readonly #shards: DurableMachine[];
 
@@ -41,7 +49,12 @@ export class SimStore {
     const result = machine.apply(bytes, context);
     const isCommit = bytes[0] === COMMIT.code || bytes[0] === TRACKED_COMMIT.code;
     if (isCommit && decodeReply(COMMIT, result).status === 'done') {
-      this.#options.committed(COMMIT.request.read(new ByteReader(bytes.subarray(1))));
+      const commit = COMMIT.request.read(new ByteReader(bytes.subarray(1)));
+      this.messages.committed(shard, commit, timeMicros);
+      this.#options.committed(commit);
+    } else if (bytes[0] === DELIVER.code) {
+      const transfer = DELIVER.request.read(new ByteReader(bytes.subarray(1)));
+      this.messages.delivered(transfer, decodeReply(DELIVER, result).next, timeMicros);
     }
     return result;
   }

@@ -69,11 +69,14 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S15: ['exactly once', 'A command takes effect once, and its duplicates get the same reply.'],
   S16: ['fresh reads', 'A read reflects everything that was committed before it started.'],
   S18: ['accurate snapshots', 'A snapshot equals the state at its index.'],
-  S46: ['log time', "Log time advances at the rate of the leader's monotonic clock."],
-  S95: ['never early', 'No TTL or lock ends before its time has passed, within the stated drift.'],
+  S46: ['timely expiry', 'TTLs keep running, also during downtime and moves of other shards.'],
+  S95: [
+    'no early expiry',
+    'No TTL or lock ends before its time has passed, within the stated drift.',
+  ],
   S51: [
-    'client routing',
-    'A client finds the leader, drops no request, and sends nothing once closed.',
+    'truthful errors',
+    'A request fails only for the stated reason, and a closed client sends nothing.',
   ],
   S52: [
     'single bootstrap',
@@ -89,14 +92,18 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'The new owner installs the frozen shard before the source deletes it.',
   ],
   S90: ['one cluster', 'Servers that name each other do not serve as separate clusters.'],
-  S91: ['given addresses', 'A copy of a data directory never contacts the original cluster.'],
-  S80: ['last copy', "No server deletes the last copy of a shard, or of the controller's log."],
-  S81: ['kept appends', 'Reads see every acknowledged append once while the topology changes.'],
-  S23: ['controller agreement', 'Each configuration is balanced and identical on all controllers.'],
-  S50: [
-    'controller commands',
-    'The controller runs a command or explains why not; load moves must help.',
+  S91: ['isolated copies', 'A copy of a data directory never contacts the original cluster.'],
+  S80: [
+    'last copy kept',
+    "No server deletes the last copy of a shard, or of the controller's log.",
   ],
+  S81: ['no lost appends', 'Reads see every acknowledged append once while the topology changes.'],
+  S96: [
+    'consistent backups',
+    'A backup restores one point in time, with higher versions and tokens.',
+  ],
+  S23: ['controller agreement', 'Each configuration is balanced and identical on all controllers.'],
+  S50: ['controller commands', 'Every acknowledged join, leave or move takes effect.'],
 
   // MapReduce.
   S24: ['correct result', "A job's output equals that of a sequential run."],

@@ -125,7 +125,7 @@ export class BootstrapServers {
   }
 
   #begins({ place, list }: Introduction, cluster: string): void {
-    this.#sim.sometimes('servers: a cluster was founded');
+    this.#sim.sometimes('servers: a cluster was bootstrapped');
     for (const other of list) {
       const its = this.#at(other).cluster;
       if (its === null || its === cluster) continue;

@@ -234,7 +234,7 @@ class IdentityRun {
     for (const server of serving) {
       for (const other of serving.filter((it) => this.#isSplit(server, it))) {
         const [own, its] = [server, other].map((it) => `${it.place} of ${it.directory.cluster}`);
-        const what = `${own} names ${its}, and both serve`;
+        const what = `${own} lists ${its} as a peer, but they serve as separate clusters`;
         const since = this.#splitSince.get(what) ?? sim.now;
         split.set(what, since);
         if (sim.now > since + DETECTION_MICROS) sim.violate('identity.S90', what);

@@ -13,6 +13,12 @@ export const RETIRED_BUGS: Readonly<Record<string, string>> = {
   'B9-looks-from-the-start': 'the leader only resends data that the follower already has',
 
   // Stores.
+  'I2-refused-twice': 'a client ignores the second reply to a request',
+  'I14-taken-as-refused': 'a client treats every command that it has sent as possibly executed',
+  'leader-hint-ignored': 'the client still finds the leader by trying the other nodes',
+  'load-of-another-leader': 'a wrong load report can only cause or delay a shard move',
+  'move-unpaced': 'it only copies a shard faster than its rate limit',
+  'whole-of-two-times': 'it needs a log of an older cluster version, which a unit test covers',
 };
 
 /** `drills` ran all component fuzzers, and a name such as `drills/node` ran one of them. */

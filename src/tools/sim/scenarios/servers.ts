@@ -5,6 +5,7 @@
  * overtake each other, and a disk may come back empty or as an old copy, which the other servers
  * must refuse. Those seeds also bootstrap a cluster (`bootstrap.ts`).
  */
+
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { emptyHeartbeat } from '../../../../actors/raft/wire.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
@@ -20,7 +21,9 @@ import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import type { Simulation } from '../simulation.js';
 import { type BootstrapRule, BootstrapServers, byMajority, withoutConsent } from './bootstrap.js';
 import { injectedBugs } from './injected-bugs.js';
-import { kvScenario } from './kv/kv.js';
+import { kvScenarioWith } from './kv/kv.js';
+import { drawPlan } from './kv/plan.js';
+import { withSleepingStore } from './raft/sleep.js';
 import { TOPOLOGY_BUGS, type TopologyBug } from './topology/bugs.js';
 import { TOPOLOGY_RARE_STATES, TopologyRun } from './topology/topology.js';
 
@@ -75,8 +78,8 @@ export const serversScenario: Scenario = {
     'servers: a gateway died',
     'servers: a disk came back empty',
     'servers: a disk came back old',
-    'servers: a cluster was founded',
-    'servers: a sign of life went ahead',
+    'servers: a cluster was bootstrapped',
+    'servers: a keepalive overtook an append',
   ],
   start: (world) => {
     const bug = (Object.keys(TOPOLOGY_BUGS) as TopologyBug[]).find((name) => world.hasBug(name));
@@ -113,7 +116,8 @@ class ServersRun {
     const { needs, bootstrapRule } = SERVERS_BUGS[bug ?? ''] ?? {};
     this.#skipsIdentityCheck = needs !== undefined;
     this.#bootstrap = new BootstrapServers(sim, world.durationMicros, bootstrapRule);
-    this.#inner = kvScenario.start({ ...world, hasBug: () => false });
+    const kv = kvScenarioWith((it) => withSleepingStore(drawPlan(it, undefined), it));
+    this.#inner = kv.start({ ...world, hasBug: () => false });
     const { actors, network } = this.#inner.faults;
     for (const [at, name] of network.entries()) this.#serverOf.set(name, at % SERVER_COUNT);
     this.#servers = Array.from({ length: SERVER_COUNT }, (_, server) =>
@@ -163,7 +167,7 @@ class ServersRun {
       if (kind !== 'raftAppend' || payload === last || !this.#random.chance(1, 8)) return;
       if (this.#serverOf.get(from) === this.#serverOf.get(to)) return;
       last = emptyHeartbeat(payload);
-      this.#sim.sometimes('servers: a sign of life went ahead');
+      this.#sim.sometimes('servers: a keepalive overtook an append');
       const keepalive = { ...flight, envelope: { ...flight.envelope, payload: last } };
       this.#sim.repeat(keepalive, this.#random.pick([0, 0, 0, 20 * MILLI]));
     });

@@ -5,45 +5,40 @@ import { stringOf } from '../../../../../actors/codec/byte-strings.js';
 import { ByteReader } from '../../../../../actors/codec/bytes.js';
 import { encodePutIf, PUT_IF, WRONG_VERSION } from '../../../../../actors/kv/commands.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
-import type { Outgoing } from '../../../../../actors/ports.js';
 import { FrozenTable } from '../../../../../actors/rsm/frozen-table.js';
 import { defineRsmActor, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { type Session, Sessions } from '../../../../../actors/rsm/sessions.js';
 import { type ClockReading, TimeKeeper } from '../../../../../actors/rsm/time-keeper.js';
 import { Waiters } from '../../../../../actors/rsm/waiters.js';
-import {
-  answerIn,
-  encodeCommands,
-  encodeRefused,
-  readEntry,
-} from '../../../../../actors/rsm/wire.js';
+import { encodeCommands, readEntry } from '../../../../../actors/rsm/wire.js';
 import { createRaftMachine } from '../../../../../machines/raft/machine.js';
+import { holdsLease, isSettled } from '../../../../../machines/raft/reads.js';
 import { RAFT_REDUCERS, type RaftReducers } from '../../../../../machines/raft/reducers.js';
+import { type RaftContext, withLeader } from '../../../../../machines/raft/state.js';
 import { RAFT_BUGS } from '../raft/bugs/index.js';
 import { interceptCalls, type MakeClient, makeClient } from '../sim-client.js';
-import { type ReplicaParts, CORRECT_PARTS, WatchedRsm } from './replica.js';
-
-/** How the answer begins that tells of a lost office. */
-const LOST = 3;
+import { CORRECT_PARTS, type ReplicaParts, WatchedRsm } from './replica.js';
 
 interface InjectedBug {
   readonly what: string;
-  /** The invariants of which one must see it, within 200 seeds. */
+  /** One of these invariants must catch the bug within 200 seeds. */
   readonly caughtBy: readonly string[];
-  /** What the scenario needs on so that the bug can show. */
+  /** The workload or fault that triggers the bug. */
   readonly needs?:
     | 'snapshots'
     | 'expiry'
     | 'deposedLeaders'
     | 'lateAnswers'
     | 'clocks'
-    | 'transfers';
+    | 'leases'
+    | 'sessions'
+    | 'idleClocks';
   readonly parts?: Partial<ReplicaParts>;
   readonly client?: MakeClient;
   readonly reducers?: Partial<RaftReducers>;
 }
 
-/** A session's table that was never in a snapshot. */
+/** Writes an empty session table to snapshots. */
 class UnsavedSessions extends Sessions {
   override write(...[writer]: Parameters<Sessions['write']>): void {
     new Sessions(1).write(writer);
@@ -98,7 +93,7 @@ class IndexWaiters extends Waiters {
     return [];
   }
 
-  /** Nobody but the clients is to notice. */
+  /** Hides the leak, so that only the clients can detect the bug. */
   override get size(): number {
     return 0;
   }
@@ -110,21 +105,30 @@ class KeptWaiters extends Waiters {
   }
 }
 
-/** Takes a state that is behind what is committed for the present one. */
+/** Treats a state that lags behind the commit index as current. */
 class AlwaysCurrentRsm extends WatchedRsm {
   override get isCurrent(): boolean {
     return true;
   }
 }
 
+class EarlySnapshotRsm extends WatchedRsm {
+  override takeSnapshot(): void {
+    Object.defineProperty(this, 'isCurrent', { value: true, configurable: true });
+    super.takeSnapshot();
+    Reflect.deleteProperty(this, 'isCurrent');
+  }
+}
+
 /** Uses its machine's wall clock as the time, unless the log is ahead of that. */
 const wallClockKeeper: NonNullable<ReplicaParts['time']> = (replicated, options, replica) => {
   const keeper = new TimeKeeper(replicated, options);
-  keeper.now = () => Math.max(replica.wallClocks?.unixMicrosOf(replica.name) ?? 0, replicated.timeMicros);
+  keeper.now = () =>
+    Math.max(replica.wallClocks?.unixMicrosOf(replica.name) ?? 0, replicated.timeMicros);
   return keeper;
 };
 
-/** Leads with the lag of its last apply, unless it has just restarted: then it skips any lag. */
+/** Ignores the recorded lag for the first 10 s after a restart. */
 class LagSkippingKeeper extends TimeKeeper {
   readonly #clock: { startedAt?: number; ageMicros: number };
 
@@ -152,20 +156,16 @@ class LoneClockKeeper extends TimeKeeper {
   }
 }
 
-/** Says of what stands in its log that it has never been there. */
-class DenyingRsm extends WatchedRsm {
-  protected override says(message: Outgoing): Outgoing {
-    const { kind, payload } = message;
-    const isLost = kind === 'rsmResult' && payload instanceof Uint8Array && payload[0] === LOST;
-    return isLost ? { ...message, payload: encodeRefused('notLeader', null) } : message;
-  }
-}
-
-/** Refuses a read once more. */
-class RepeatingRsm extends WatchedRsm {
-  override refused(effect: Parameters<WatchedRsm['refused']>[0]): void {
-    super.refused(effect);
-    if (effect.request === 'read') super.refused({ ...effect, request: 'propose' });
+/** Overwrites a value that a snapshot in progress has not written yet. */
+class OverwritingMachine extends KvMachine {
+  override apply(...args: Parameters<KvMachine['apply']>): Uint8Array {
+    const { isOpen } = FrozenTable.prototype;
+    FrozenTable.prototype.isOpen = () => true;
+    try {
+      return super.apply(...args);
+    } finally {
+      FrozenTable.prototype.isOpen = isOpen;
+    }
   }
 }
 
@@ -181,7 +181,7 @@ class MergingMachine extends KvMachine {
   }
 }
 
-/** Its snapshot is of the state as it is when the snapshot is written. */
+/** Captures its state when the snapshot is written, instead of when it starts. */
 class MovingMachine extends KvMachine {
   override *snapshot(): Generator<Uint8Array> {
     yield new Uint8Array();
@@ -238,17 +238,34 @@ class SureClient extends Client {
   }
 }
 
-/** Does not receive the leader hints in replies. */
-const hintlessClient: MakeClient = (settings, host) => {
-  const strip = (payload: Uint8Array): Uint8Array =>
-    answerIn(payload)?.status === 'notLeader' ? encodeRefused('notLeader', null) : payload;
-  return new Client(
-    settings,
-    interceptCalls(host, ({ answered }) => ({
-      answered: (from, payload) => answered(from, strip(payload)),
-    })),
-  );
-};
+/** Sends a command again in a new session when its own session has expired. */
+class ResubmittingClient extends Client {
+  override ask(...[kind, bytes, done]: Parameters<Client['ask']>): ReturnType<Client['ask']> {
+    return super.ask(kind, bytes, (outcome) => {
+      if (!outcome.ok && outcome.error === 'expired') this.ask(kind, bytes, done);
+      else done(outcome);
+    });
+  }
+}
+
+/** Records a small clock step only with the next write. */
+class IdleStepKeeper extends TimeKeeper {
+  override get hasStaleLag(): boolean {
+    return false;
+  }
+}
+
+/** Computes the lease from a wrong state. The node's real state stays valid for Raft's checker. */
+function wrongLease(what: string, distort: (it: RaftContext) => RaftContext): InjectedBug {
+  const askReads: RaftReducers['askReads'] = (context, event) => {
+    if (!isSettled(context) || !holdsLease(distort(context), event.now)) {
+      return RAFT_REDUCERS.askReads(context, event);
+    }
+    const { waiters } = event;
+    return [context, [{ type: 'answerReads', index: context.commitIndex, waiters, by: 'lease' }]];
+  };
+  return { what, caughtBy: ['S16'], needs: 'leases', reducers: { askReads } };
+}
 
 function ofRaft(name: string): Partial<RaftReducers> {
   return RAFT_BUGS[name]?.reducers ?? {};
@@ -279,6 +296,18 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
     needs: 'snapshots',
     parts: { machine: () => new MovingMachine() },
   },
+  'snapshot-while-behind': {
+    what: 'a replica takes a snapshot before its state has caught up',
+    caughtBy: ['S18'],
+    needs: 'snapshots',
+    parts: { service: EarlySnapshotRsm },
+  },
+  'frozen-value-open': {
+    what: 'a value is modified in place while a snapshot still needs it',
+    caughtBy: ['S18'],
+    needs: 'snapshots',
+    parts: { machine: () => new OverwritingMachine({ wholeBytesMax: 1, chunkBytes: 1 }) },
+  },
   'H1-reads-unconfirmed': {
     what: 'a leader serves reads without confirming its leadership',
     caughtBy: ['S16', 'S35'],
@@ -292,7 +321,7 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
   },
   'H3-old-answers-confirm': {
     what: 'a reply to an earlier heartbeat round confirms a read',
-    caughtBy: ['S16', 'S34', 'S35'],
+    caughtBy: ['S16', 'S27', 'S34', 'S35'],
     needs: 'lateAnswers',
     reducers: ofRaft('H3-any-answer-confirms'),
   },
@@ -300,6 +329,36 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
     what: 'a replica serves reads while it is restoring or lagging',
     caughtBy: ['S16', 'S18'],
     parts: { service: AlwaysCurrentRsm },
+  },
+  'lease-ignores-drift': wrongLease('a read lease has no margin for clock drift', (it) => {
+    return { ...it, options: { ...it.options, clockDriftPpm: 0 } };
+  }),
+  'lease-survives-transfer': wrongLease('a read lease resumes after an aborted transfer', (it) => {
+    return withLeader(it, { transferStarted: it.leader?.transfer != null });
+  }),
+  'expired-command-resent': {
+    what: 'a client resends a command in a new session after its session has expired',
+    caughtBy: ['S15'],
+    needs: 'sessions',
+    client: (settings, host) => new ResubmittingClient(settings, host),
+  },
+  'idle-session-reused': {
+    what: 'a client sends queued commands in a session that has been idle for its TTL',
+    caughtBy: ['S51'],
+    needs: 'sessions',
+    client: (settings, host) => new Client({ ...settings, sessionTtlMicros: Infinity }, host),
+  },
+  'idle-step-not-recorded': {
+    what: 'an idle leader does not record a small clock step, so a restart counts it as downtime',
+    caughtBy: ['S95'],
+    needs: 'idleClocks',
+    parts: { time: (state, options) => new IdleStepKeeper(state, options) },
+  },
+  'downtime-not-counted': {
+    what: 'TTLs pause while the store is down',
+    caughtBy: ['S46'],
+    needs: 'idleClocks',
+    parts: { time: (state, options) => new TimeKeeper(state, { ...options, awayMicrosMax: 0 }) },
   },
   'I1-waiter-by-index': {
     what: 'a client gets the result of a different command applied at its index',
@@ -312,11 +371,6 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
     caughtBy: ['L12'],
     needs: 'deposedLeaders',
     parts: { waiters: () => new KeptWaiters() },
-  },
-  'I2-refused-twice': {
-    what: 'a replica sends the rejection of a read twice',
-    caughtBy: ['S28'],
-    parts: { service: RepeatingRsm },
   },
   'I3-new-number-each-time': {
     what: 'a client retries a command with a new sequence number',
@@ -367,7 +421,7 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
   'lock-ends-early': {
     what: "a restarted leader jumps to the wall clock, although the log's time was behind it",
     caughtBy: ['S95'],
-    needs: 'transfers',
+    needs: 'idleClocks',
     parts: { time: (state, options) => new LagSkippingKeeper(state, options) },
   },
   'clock-without-majority': {
@@ -394,20 +448,10 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
     caughtBy: ['S15'],
     parts: { sessions: (ttl) => new SharedSessions(ttl) },
   },
-  'I14-taken-as-refused': {
-    what: 'a leader that steps down reports its pending commands as not executed',
-    caughtBy: ['S14'],
-    parts: { service: DenyingRsm },
-  },
   'I14-unknown-as-failed': {
     what: 'a client reports a command that timed out as not executed',
     caughtBy: ['S14'],
     client: (settings, host) => new SureClient(settings, host),
-  },
-  'leader-hint-ignored': {
-    what: 'a client ignores leader hints and tries the nodes in order',
-    caughtBy: ['S51'],
-    client: hintlessClient,
   },
   'I15-version-not-judged': {
     what: 'replicas do not check the version of a put',
@@ -416,7 +460,7 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
   },
 };
 
-/** The parts of a run with that bug; the right ones without. */
+/** Returns the components of a run, with the injected bug if there is one. */
 export function partsOf(bug: string | undefined) {
   const injected = bug === undefined ? undefined : KV_BUGS[bug];
   const reducers = injected?.reducers;

@@ -1,148 +1,72 @@
-/**
- * The checker of the key/value scenarios. It compares what each replica executes, restores and
- * writes, and each client reply, with the reference model. Each check names its invariant.
- */
+/** Compares every entry that a replica of the key/value store applies with the reference model. */
 import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import type { Simulation } from '../../simulation.js';
-import { hashBytes } from '../raft/state-hash.js';
-import { type KeyState, KvReference } from './reference.js';
+import { KvReference } from './reference.js';
+import { digestOf, StoreChecker } from './store-checker.js';
 
-/** The model's answer at an index, what it made of its state, and its sessions then. */
-interface Expected {
-  readonly answer: number;
-  readonly effects: number;
-  readonly sessions: number;
-}
-
-/** What an entry has done to a replica. */
+/** The outcome of applying one entry. */
 export interface AfterEntry {
-  /** Undefined where nobody waits for it. */
+  /** The reply. It is undefined on a replica where no client waits for it. */
   readonly answer: Uint8Array | undefined;
-  /** See `effects.ts`. */
+  /** A hash of the results of the executed commands; see `effects.ts`. */
   readonly effects: number;
+  /** The number of open sessions. */
   readonly sessions: number;
 }
 
-export class KvChecker {
+export class KvChecker extends StoreChecker {
   readonly reference: KvReference;
-  readonly #sim: Simulation;
-  readonly #expected = new Map<number, Expected>();
-  /** Hashes of the snapshots at an index. */
-  readonly #snapshots = new Map<number, number>();
-  /** Writes that were said not to take place. */
-  readonly #refused: (readonly [client: string, value: string])[] = [];
-  #length = 0;
-  #wrong: readonly [string, string] | undefined;
+  /** The model's outcome of each entry, starting at index 1. */
+  readonly #expected: AfterEntry[] = [];
 
   constructor(sim: Simulation, { sessionTtlMicros }: RsmOptions) {
-    this.#sim = sim;
+    super(sim, 'kv');
     this.reference = new KvReference(sessionTtlMicros, (what) => sim.sometimes(what));
-    sim.invariant('kv', () => this.#report());
   }
 
-  /** How many entries anybody has executed. */
   get length(): number {
-    return this.#length;
+    return this.#expected.length;
   }
 
-  /** A replica has executed an entry: it has done what the model does (S15, S19). */
+  protected get models(): readonly KvReference[] {
+    return [this.reference];
+  }
+
+  protected modelOfKey(): KvReference {
+    return this.reference;
+  }
+
   applied(name: string, index: number, entry: Uint8Array | null, after: AfterEntry): void {
-    if (index === this.#length + 1) {
-      this.#length = index;
-      const answer = hashOf(this.reference.execute(index, entry));
+    if (index === this.length + 1) {
+      const answer = this.reference.execute(index, entry);
       const { effects, sessionCount: sessions } = this.reference;
-      this.#expected.set(index, { answer, effects, sessions });
+      this.#expected.push({ answer, effects, sessions });
     }
-    const expected = this.#expected.get(index);
-    if (expected === undefined) return;
-    if (after.answer !== undefined && expected.answer !== hashOf(after.answer)) {
-      this.fail('S15', `${name} answered entry ${index} otherwise than the model`);
-    }
-    if (expected.effects !== after.effects) {
-      this.fail('S15', `${name} executed entry ${index} otherwise than the model`);
-    }
-    if (expected.sessions !== after.sessions) {
-      this.fail('S19', `${name} has ${after.sessions} sessions after ${index}, not the model's`);
-    }
+    const expected = this.#expected[index - 1];
+    const difference = expected && differenceOf(after, expected);
+    if (difference === undefined) return;
+    const invariant = after.sessions === expected?.sessions ? 'S15' : 'S19';
+    this.fail(invariant, `${name} applied entry ${index} and ${difference}`);
   }
 
-  /** The state of a replica at an index, as bytes: the same on all (S18, S19). */
-  snapshot(name: string, index: number, bytes: Uint8Array): void {
-    const hash = hashBytes(bytes);
-    const known = this.#snapshots.get(index);
-    if (known === undefined) this.#snapshots.set(index, hash);
-    else if (known !== hash) this.fail('S18', `${name} has another state at ${index} than others`);
-  }
-
-  /** A client was told that its write took effect (S13, S15). */
-  acknowledged(client: string, value: string): void {
-    const count = this.reference.effectsOf(value);
-    if (count === 0) this.fail('S13', `${client} was told that '${value}' was written, it was not`);
-    if (count > 1) this.fail('S15', `'${value}' of ${client} took effect ${count} times`);
-  }
-
-  /** A client was told that its write did not take place, and never will. */
-  refused(client: string, value: string): void {
-    this.#refused.push([client, value]);
-  }
-
-  /** Judged at the end: it must not take effect later either. */
-  checkRefused(): string | undefined {
-    for (const [client, value] of this.#refused) {
-      if (this.reference.effectsOf(value) === 0) continue;
-      return `S14: ${client} was told that '${value}' was not written, but it was`;
-    }
-    return undefined;
-  }
-
-  /** The log has the time where something ends, and nearly nowhere else. */
+  /** An idle leader should append a timestamp only when a lock or a waiter expires. */
   checkTimes(): string | undefined {
     const { idleCount, endedCount } = this.reference;
-    const isRestless = idleCount > 10 + endedCount;
-    return isRestless ? `L11: ${idleCount} entries said the time for nothing` : undefined;
-  }
-
-  /** A read must tell a state that the key had between its call and its answer (S14, S16). */
-  read(
-    client: string,
-    key: string,
-    got: Pick<KeyState, 'value' | 'version'>,
-    calledAt: number,
-  ): void {
-    const states = this.reference.statesOf(key, calledAt, this.#length);
-    const isOne = states.some(({ value, version }) => {
-      return value === got.value && version === got.version;
-    });
-    if (!isOne) this.fail('S16', `${client} read version ${got.version} of '${key}', not its own`);
-  }
-
-  /** Who holds a lock must have held it between the call and the answer (S16). */
-  holds(client: string, lock: string, token: number, calledAt: number): void {
-    const tokens = this.reference.tokensOf(lock, calledAt, this.#length);
-    if (tokens.includes(token)) return;
-    this.fail('S16', `${client} was told that ${token} holds '${lock}', not one of [${tokens}]`);
-  }
-
-  /** The value that a fetching append told was there before it. */
-  fetched(client: string, key: string, before: string, calledAt: number): void {
-    const states = this.reference.statesOf(key, calledAt, this.#length);
-    if (states.some(({ value }) => (value ?? '') === before)) return;
-    this.fail('S14', `${client} appended to '${key}' behind what was never there`);
-  }
-
-  fail(invariant: string, detail: string): void {
-    this.#wrong ??= [invariant, detail];
-  }
-
-  #report(): undefined {
-    if (this.#wrong === undefined) return undefined;
-    const [invariant, detail] = this.#wrong;
-    this.#wrong = undefined;
-    this.#sim.violate(`kv.${invariant}`, detail);
-    return undefined;
+    const limit = 10 + endedCount;
+    if (idleCount <= limit) return undefined;
+    return `L11: ${idleCount} timestamp entries expired nothing, but the limit is ${limit}`;
   }
 }
 
-function hashOf(bytes: Uint8Array | undefined): number {
-  return bytes === undefined ? 0 : hashBytes(bytes);
+/** Describes how a replica's outcome differs from the model's, if it does. */
+export function differenceOf(actual: AfterEntry, expected: AfterEntry): string | undefined {
+  if (actual.sessions !== expected.sessions) {
+    return `has ${actual.sessions} sessions, but the model has ${expected.sessions}`;
+  }
+  if (actual.effects !== expected.effects) {
+    return `got results with hash ${actual.effects}, but the model got ${expected.effects}`;
+  }
+  if (actual.answer === undefined) return undefined;
+  const [reply, model] = [digestOf(actual.answer), digestOf(expected.answer)];
+  return reply === model ? undefined : `replied ${reply}, but the model replied ${model}`;
 }

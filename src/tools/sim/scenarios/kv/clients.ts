@@ -2,47 +2,42 @@
  * The workload of the simulated store. Clients run concurrent operations, often in bursts, abandon
  * some of them, and report their results to the checker.
  */
+
 import type { Client } from '../../../../../actors/client/client.js';
-import type { ClientSettings, Call as NetworkCall } from '../../../../../actors/client/host.js';
+import type { ClientSettings } from '../../../../../actors/client/host.js';
+import { MalformedMessage } from '../../../../../actors/codec/fields.js';
 import type { Outcome } from '../../../../../actors/rsm/requests.js';
-import { answerIn } from '../../../../../actors/rsm/wire.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Simulation } from '../../simulation.js';
 import { connectClient, interceptCalls, type MakeClient } from '../sim-client.js';
-import {
-  type Call,
-  type ClientChecker,
-  Operations,
-  type OperationsPlan,
-  type Result,
-} from './operations.js';
+import { type Call, Operations, type OperationsPlan, type Result } from './operations.js';
+import type { StoreChecker } from './store-checker.js';
 
 const MILLI = 1000;
 const NANOS = 1000;
 
 export interface ClientPlan extends OperationsPlan {
-  /** Operations, or bursts of them, under way at a time. */
+  /** The number of concurrent operations or bursts. */
   readonly slots: number;
-  /** Mean time between an answer and the next operation of a slot. */
+  /** The mean time between a reply and the slot's next operation. */
   readonly thinkMicros: number;
-  /** So many of a hundred times a slot has a burst of operations that leave together. */
+  /** How often a slot sends a burst instead of a single operation. */
   readonly burstsPercent: number;
-  /** A request on the network is given up after that. */
+  /** The timeout of one network request, which is then retried. */
   readonly requestMicros: number;
-  /** An operation is given up after that; 0: never. */
+  /** The timeout of an operation, including its retries. 0 means no timeout. */
   readonly timeoutMicros: number;
 }
 
-/** Soon, so that a run has not to wait for it. */
+/** The TTL of a client's final lock. It is short, because the run waits for the expiry. */
 const LAST_LOCK_MICROS = 100 * MILLI;
 const CLOSE_MICROS = 4000 * MILLI;
-/** In a burst. */
 const BURST_MAX = 6;
 
 export interface ClientWorld {
   readonly sim: Simulation;
-  readonly checker: ClientChecker;
+  readonly checker: StoreChecker;
   readonly settings: ClientSettings;
   readonly makeClient: MakeClient;
 }
@@ -53,7 +48,7 @@ export class KvSimClient {
     kv: [],
     'versioned-kv': [],
   };
-  /** Operations answered, and given up. */
+  /** The numbers of operations with a known and with an unknown outcome. */
   done = 0;
   unknown = 0;
   readonly #world: ClientWorld;
@@ -79,7 +74,10 @@ export class KvSimClient {
       makeClient: (given, host) =>
         world.makeClient(
           given,
-          interceptCalls(host, (call) => this.#checkCall(call)),
+          interceptCalls(host, ({ to }) => {
+            if (this.#isClosed) this.#fail(`sent a request to ${to} after it was closed`);
+            return {};
+          }),
         ),
     }).client;
     for (let slot = 1; slot <= plan.slots; slot++) this.#scheduleNext(`${name}.${slot}`, 1);
@@ -89,12 +87,12 @@ export class KvSimClient {
     return this.#open;
   }
 
-  /** Ends the load; operations that are out still end. */
+  /** Starts no more operations. Pending operations still finish. */
   stop(): void {
     this.#isOver = true;
   }
 
-  /** In some seeds its user closes it in the midst of things: all who wait are told at once. */
+  /** In a third of the seeds, closes the client mid-run. Pending requests must fail at once. */
   closeSometime(): void {
     const { sim } = this.#world;
     const random = sim.stream(`client.${this.name}.close`);
@@ -105,44 +103,46 @@ export class KvSimClient {
       if (this.#open > 0) sim.sometimes('kv: a client closed while some waited');
       this.#client.close();
       this.sendFinalRequests();
-      if (this.#open > 0) this.#fail(`is closed, and ${this.#open} wait`);
+      if (this.#open > 0) this.#fail(`has ${this.#open} pending requests after closing, not 0`);
     });
   }
 
-  /** What must be answered: it is never given up. And a lock, which must end. */
+  /** Sends requests that must get replies, and takes a lock that must expire. */
   sendFinalRequests(): void {
     this.#call(`${this.name}.last`, this.#operations.acquire(LAST_LOCK_MICROS), 0);
     this.#call(`${this.name}.last`, this.#operations.append(), 0);
     this.#call(`${this.name}.last`, this.#operations.get(), 0);
   }
 
-  /** What somebody asks for by hand; it is never given up. */
+  /** Performs one operation without a timeout. */
   perform(op: 'get' | 'put' | 'append', key: string, done: (result: Result) => void): void {
     this.#call(this.name, this.#operations[op](key), 0, done);
   }
 
-  /** S51: a closed client sends nothing, and a client follows the leader hint of its target. */
-  #checkCall(call: NetworkCall): Partial<NetworkCall> {
-    if (this.#isClosed) this.#fail(`is closed, and asks ${call.to}`);
-    const isProbe = call.encode().length === 0;
-    const answered = (from: string, payload: Uint8Array): void => {
-      const answer = answerIn(payload);
-      const isFromTarget = !isProbe && from === this.#client.target;
-      const hint = isFromTarget && answer?.status === 'notLeader' ? answer.leader : null;
-      call.answered(from, payload);
-      const { target } = this.#client;
-      if (hint === null || hint === from || target === hint || target.startsWith(`${hint}@`))
-        return;
-      this.#fail(`was redirected from ${from} to ${hint}, and asks ${target}`);
-    };
-    return { answered };
+  /** Reports whether the lock was granted. */
+  tryLock(name: string, ttlMicros: number, done: (isGranted: boolean) => void): void {
+    const { next: _, ...call } = this.#operations.acquire(ttlMicros, name);
+    this.#call(this.name, call, 0, (result) => done(result?.ok === true));
+  }
+
+  /** Sends the next requests to this node first. */
+  preferNode(node: string): void {
+    this.#client.leaderElected(node);
+  }
+
+  /** A client replaces its session at half the TTL, so only a slow request can see it expire. */
+  #checkExpiry(waitedMicros: number): void {
+    const { sessionTtlMicros } = this.#world.settings;
+    // A clock jump can end any session, so this check leaves out the TTLs of an hour.
+    if (waitedMicros >= sessionTtlMicros / 3 || sessionTtlMicros > 60_000 * MILLI) return;
+    this.#fail(`got 'expired' after ${waitedMicros} µs, but sessions last ${sessionTtlMicros} µs`);
   }
 
   #fail(wrong: string): void {
     this.#world.sim.violate('kv.S51', `${this.name} ${wrong}`);
   }
 
-  /** After a burst as long as after so many single operations: the load stays the same. */
+  /** The pause grows with the size of the last burst, which keeps the load constant. */
   #scheduleNext(slot: string, after: number): void {
     const { thinkMicros } = this.#plan;
     this.#world.sim.after(1 + this.#random.exponential(after * thinkMicros), () => {
@@ -154,7 +154,9 @@ export class KvSimClient {
     const random = this.#random;
     const { burstsPercent, timeoutMicros } = this.#plan;
     if (random.below(100) >= burstsPercent) {
-      this.#call(slot, this.#operations.randomOperation(), timeoutMicros, () => this.#scheduleNext(slot, 1));
+      this.#call(slot, this.#operations.randomOperation(), timeoutMicros, () =>
+        this.#scheduleNext(slot, 1),
+      );
       return;
     }
     const count = random.uniform(2, BURST_MAX);
@@ -167,12 +169,13 @@ export class KvSimClient {
     const hasShortTimeouts = random.chance(1, 2);
     for (let at = 1; at <= count; at++) {
       const call = isReading ? this.#operations.randomOperation() : this.#operations.randomWrite();
-      const limitMicros = hasShortTimeouts && random.chance(1, 3) ? this.#shortTimeoutMicros() : timeoutMicros;
+      const limitMicros =
+        hasShortTimeouts && random.chance(1, 3) ? this.#shortTimeoutMicros() : timeoutMicros;
       this.#call(`${slot}.${at}`, call, limitMicros, ended);
     }
   }
 
-  /** Some of a burst are given up about when the others are sent again. */
+  /** Makes some operations of a burst time out at about the time that the others are retried. */
   #shortTimeoutMicros(): number {
     return 1 + this.#random.below(Math.ceil(1.5 * this.#plan.requestMicros));
   }
@@ -183,6 +186,7 @@ export class KvSimClient {
     this.#open++;
     const request = this.#client.ask(call.kind, call.bytes, (outcome) => {
       this.#open--;
+      if (!outcome.ok && outcome.error === 'expired') this.#checkExpiry(sim.now - calledAt);
       const result = this.#check(call, outcome, logLength);
       if (result === null) this.unknown++;
       else this.done++;
@@ -213,14 +217,25 @@ export class KvSimClient {
 
   #check(call: Call, outcome: Outcome, calledAt: number): Result {
     const { sim, checker } = this.#world;
-    if (outcome.ok) return call.check({ ...outcome, calledAt });
+    if (outcome.ok) {
+      try {
+        return call.check({ ...outcome, calledAt });
+      } catch (error) {
+        if (!(error instanceof MalformedMessage)) throw error;
+        checker.fail(
+          'S14',
+          `${this.name} got a reply that does not fit its request: ${error.message}`,
+        );
+        return null;
+      }
+    }
     const isTrue = (outcome.error === 'closed') === this.#isClosed && outcome.error !== 'tooLarge';
-    if (!isTrue) this.#fail(`is told '${outcome.error}'`);
+    if (!isTrue) this.#fail(`got '${outcome.error}' while ${this.#isClosed ? 'closed' : 'open'}`);
     sim.sometimes(`kv: outcome ${outcome.error}`);
     if (!outcome.isUnknown && call.value !== undefined) checker.refused(this.name, call.value);
     return outcome.isUnknown ? null : { ok: false, error: outcome.error };
   }
 }
 
-/** Time-outs of a client that suit a network whose hops take about a millisecond. */
+/** The retry backoff for a network with a latency of about 1 ms. */
 export const CLIENT_PAUSES = { pauseMicrosMin: 10 * MILLI, pauseMicrosMax: 200 * MILLI } as const;

@@ -3,9 +3,9 @@
  * and do versioned puts while replicas crash, take snapshots and change leaders. A reference model
  * executes the committed log too. After the faults stop, every client must get its reply.
  */
+
 import type { RsmSpawnInput } from '../../../../../actors/rsm/rsm-actor.js';
 import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
-import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import { type Model, models, verify } from '../../../checker/index.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
@@ -19,23 +19,24 @@ import { TargetedFaults } from '../raft/targeted-faults.js';
 import { KV_BUGS, partsOf } from './bugs.js';
 import { KvChecker } from './checker.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from './clients.js';
-import { beginsTogether, drawPlan, type KvPlan } from './plan.js';
-import { replicaPorts, type WatchedRsm } from './replica.js';
+import { lagging, unanswered } from './liveness.js';
 import { ManualKvClient } from './manual-client.js';
-import { hasWrongClocks, WallClocks } from './wall-clocks.js';
+import { beginsTogether, drawPlan, type KvPlan, withSchedule } from './plan.js';
+import { replicaPorts, type WatchedRsm } from './replica.js';
+import { Schedules } from './schedules.js';
+import { randomClockFaults, WallClocks } from './wall-clocks.js';
 
 const SECOND = 1_000_000;
-/** Faults stop; within this many election time-outs every client is answered (L1, L3, L8). */
+/** The store must recover within this many election timeouts after the faults stop. */
 const RECOVERY_TIMEOUTS = 60;
 
-/** `needs`: what the bug that is on needs to show itself. */
+/** `needs` is the condition that triggers the injected bug. */
 type PlanOf = (world: World, needs: string | undefined) => KvPlan;
 
 export const kvScenario = kvScenarioWith((world, needs) => {
   const plan = drawPlan(world, needs);
-  return Object.keys(KV_BUGS).some((it) => world.hasBug(it))
-    ? plan
-    : withSleepingStore(plan, world);
+  const hasBug = Object.keys(KV_BUGS).some((it) => world.hasBug(it));
+  return withSchedule(hasBug ? plan : withSleepingStore(plan, world), world, needs);
 });
 
 export function kvScenarioWith(planOf: PlanOf): Scenario {
@@ -68,6 +69,7 @@ class KvRun {
   readonly #beginTogether: boolean;
   readonly #wallClocks: WallClocks;
   readonly #manualClient: ManualKvClient;
+  readonly #schedules: Schedules | undefined;
   #operator: RaftOperator | undefined;
   #lost: ReadonlySet<string> = new Set();
 
@@ -77,8 +79,9 @@ class KvRun {
     const bug = Object.keys(KV_BUGS).find((name) => world.hasBug(name));
     const needs = bug === undefined ? undefined : KV_BUGS[bug]?.needs;
     this.#plan = planOf(world, needs);
-    const areWrong = needs === 'clocks' || hasWrongClocks(world.sim, bug);
-    this.#wallClocks = new WallClocks(world.sim, this.#names, areWrong);
+    const isIdle = this.#plan.schedule === 'idleClocks';
+    const clockFaults = needs === 'clocks' ? 'wrong' : randomClockFaults(world.sim, bug);
+    this.#wallClocks = new WallClocks(world.sim, this.#names, isIdle ? 'scripted' : clockFaults);
     const { options, rsm, load } = this.#plan;
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
     this.#beginTogether = beginsTogether(world.sim, bug);
@@ -87,19 +90,32 @@ class KvRun {
       initial,
       stateIn,
     });
+    // These bugs must be caught by a client's stale read, without the help of Raft's checker.
+    if (needs === 'leases') this.#raft.fail = () => {};
     this.#kv = new KvChecker(world.sim, rsm);
     world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     if (needs === 'lateAnswers') this.#targetedFaults = this.#createTargetedFaults();
     this.#hints = new HintSource(world.sim);
     const hasHints = world.sim.stream('plan.failover').chance(1, 2);
     const isLab = this.#plan.clients !== undefined;
-    if (hasHints && !isLab && world.isCalm !== true) this.#hints.sendDuringFaults(world, options);
+    if (hasHints && !isLab && !isIdle && world.isCalm !== true)
+      this.#hints.sendDuringFaults(world, options);
     this.#spawn(bug);
     const quiet = { ...load, slots: 0 };
     this.#manualClient = new ManualKvClient({
       sim: world.sim,
       raft: this.#raft,
       makeClient: (name) => this.#addClient(name, this.#names, bug, quiet),
+    });
+    if (isLab || world.isCalm === true) return;
+    this.#schedules = new Schedules({
+      sim: world.sim,
+      plan: this.#plan,
+      nodes: this.#names,
+      clients: this.#clients,
+      probe: this.#addClient('probe', this.#names, bug, quiet),
+      hints: this.#hints,
+      clocks: this.#wallClocks,
     });
   }
 
@@ -116,11 +132,12 @@ class KvRun {
         actors: this.#names,
         network: [...this.#names, ...this.#clients.map(({ name }) => name)],
         expendable: this.#plan.options.preVote ? this.#names.slice(0, minority) : [],
+        ...(this.#plan.schedule === 'idleClocks' && { classes: [] }),
       },
       heal: (lost) => this.#heal(lost),
       livenessMicros: RECOVERY_TIMEOUTS * this.#plan.options.electionMaxMicros + 65 * SECOND,
-      isDone: () => this.#isDone(),
-      describe: () => this.#describe(),
+      isDone: () => this.#unfinished() === undefined,
+      describe: () => this.#unfinished() ?? '',
       check: () => this.#finalCheck(),
       counters: () => this.#counters(),
       histories: () => this.#histories(),
@@ -159,7 +176,9 @@ class KvRun {
       });
       const observe = this.#raft.observerOf(name, (step) => {
         this.#targetedFaults?.observe(step);
+        const old = this.#hints.latest;
         this.#hints.observe(name, step.after);
+        if (old && old !== this.#hints.latest) this.#schedules?.leaderChanged(old.name, name);
       });
       sim.spawn(name, { definition }, { input, ports: this.#hints.connect(watched), observe });
       this.#raft.watchDisk(name);
@@ -191,6 +210,7 @@ class KvRun {
     this.#operator?.stop();
     this.#targetedFaults?.stop();
     this.#wallClocks.stop();
+    this.#schedules?.stop();
     for (const client of this.#clients) {
       client.stop();
       client.sendFinalRequests();
@@ -201,45 +221,19 @@ class KvRun {
     return this.#names.filter((name) => !this.#lost.has(name));
   }
 
-  /**
-   * Everybody is answered, all replicas have applied the same, and nothing is left over: nobody
-   * waits, what ends by itself has ended, logs are short (L4, L12).
-   */
-  #isDone(): boolean {
-    if (this.#clients.some(({ pendingCount }) => pendingCount > 0)) return false;
+  /** Describes the unfinished work, or returns undefined when the run is complete. */
+  #unfinished(): string | undefined {
     const live = this.#live();
-    const contexts = live.map((name) => this.#world.sim.state<RaftSnapshot>(name)?.context);
-    const leader = contexts.find((it) => it?.leader != null);
-    if (leader === undefined || leader.commitIndex < leader.log.lastIndex) return false;
-    return live.every((name) => {
-      const service = this.#services.get(name);
-      const lastApplied = service?.replicated.lastApplied;
-      return lastApplied === leader.commitIndex && service?.leftover === undefined;
-    });
+    const pending = unanswered(this.#clients) ?? lagging(this.#world.sim, live, this.#services);
+    if (pending !== undefined) return pending;
+    const leftover = live.map((name) => this.#services.get(name)?.leftover).find(Boolean);
+    return leftover && `L12: ${leftover}`;
   }
 
-  #describe(): string {
-    const nodes = this.#live().map((name) => {
-      const context = this.#world.sim.state<RaftSnapshot>(name)?.context;
-      const service = this.#services.get(name);
-      const at = `${context?.commitIndex}/${context?.log.lastIndex}`;
-      return `${name} ${at} of ${context?.leaderId}, ${service?.leftover ?? 'nothing left over'}`;
-    });
-    const clients = this.#clients.map(({ name, pendingCount }) => `${name} ${pendingCount} open`);
-    const isUnanswered = this.#clients.some(({ pendingCount }) => pendingCount > 0);
-    const isLeft = this.#live().some((name) => this.#services.get(name)?.leftover !== undefined);
-    const id = isUnanswered ? 'L8' : isLeft ? 'L12' : 'L4';
-    return `${id}: ${[...nodes, ...clients].join(', ')}`;
-  }
-
-  /** Equal logs are equal states (S19); nothing took effect twice (S15). */
+  /** Compares the replicas' final states, and checks the clients' histories. */
   #finalCheck(): string | undefined {
     for (const name of this.#live()) this.#services.get(name)?.checkState();
-    const wrong = this.#kv.checkRefused() ?? this.#kv.checkTimes();
-    if (wrong !== undefined) return wrong;
-    const twice = this.#kv.reference.repeatedEffects();
-    if (twice.length > 0) return `S15: [${twice}] took effect more than once`;
-    return checkHistories(this.#histories());
+    return this.#kv.checkEffects() ?? this.#kv.checkTimes() ?? checkHistories(this.#histories());
   }
 
   #histories(): Readonly<Record<'kv' | 'versioned-kv', readonly HistoryOperation[]>> {
@@ -269,13 +263,10 @@ class KvRun {
   }
 }
 
-/** Steps of the checker; a history that needs more is a failure too. */
+/** The step limit of the linearizability checker. Exceeding it fails the run. */
 const CHECK_STEPS = 20_000_000;
 
-/**
- * S14, by the checker: a witness that knows nothing of logs and replicas. Undefined: both histories
- * are linearizable.
- */
+/** Returns a violation unless both client histories are linearizable. */
 export function checkHistories(
   histories: Readonly<Record<'kv' | 'versioned-kv', readonly HistoryOperation[]>>,
 ): string | undefined {
@@ -284,7 +275,7 @@ export function checkHistories(
     const result = verify<unknown>(history, model as Model<unknown>, { steps: CHECK_STEPS });
     if (result.verdict === 'linearizable') continue;
     const keys = result.verdict === 'unknown' ? result.undecidedKeys : result.failingKeys;
-    return `S14: the ${name} history is ${result.verdict} on [${keys}]`;
+    return `S14: the ${name} history of the keys [${keys}] must be linearizable, but is ${result.verdict}`;
   }
   return undefined;
 }

@@ -24,12 +24,12 @@ export const kvLab: Scenario = {
   name: 'kv-lab',
   description: 'The replicated store, slow enough to watch in the visualizer.',
   settings: {
-    /** By all clients together; 0: only what somebody asks for. */
+    /** The total for all clients. With 0, only manual requests are sent. */
     operationsPerMinute: 240,
     readsPercent: 40,
-    /** The shortest election time-out; the longest is twice that. */
+    /** The minimum election timeout. The maximum is twice this value. */
     electionMillis: 300,
-    /** A snapshot when the log has so many bytes; 0: never. */
+    /** The log size that triggers a snapshot. 0 disables snapshots. */
     snapshotBytes: 0,
   },
   network: WATCHABLE,

@@ -14,7 +14,7 @@ const KEY = 'k0';
 export interface ManualClientWorld {
   readonly sim: Simulation;
   readonly raft: RaftChecker;
-  /** Called once, when there is something to ask. */
+  /** Called once, for the first request. */
   readonly makeClient: (name: string) => KvSimClient;
 }
 
@@ -27,7 +27,7 @@ export class ManualKvClient {
     this.#world = world;
   }
 
-  /** `propose` appends to a key, `read` gets it; `transfer` and `change` as of `RaftVisitor`. */
+  /** `propose` appends to a key and `read` gets it. `transfer` and `change` go to Raft. */
   ask(request: ScenarioRequest): void {
     const { type } = request;
     if (type === 'propose') this.#operate('append');
@@ -36,7 +36,7 @@ export class ManualKvClient {
       const { sim, raft } = this.#world;
       this.#operator ??= new RaftVisitor(sim, raft, OPERATOR);
       this.#operator.ask(request);
-    } else throw new RangeError(`nobody knows how to '${type}'`);
+    } else throw new RangeError(`unknown request '${type}'`);
   }
 
   #operate(op: 'get' | 'append'): void {
@@ -48,7 +48,7 @@ export class ManualKvClient {
     report(`asks: ${op} ${KEY}`, {});
     this.#client.perform(op, KEY, (result) => {
       const value = op === 'get' ? JSON.stringify(result?.value ?? null) : 'done';
-      const outcome = result === null ? 'nobody knows' : result.ok ? value : result.error;
+      const outcome = result === null ? 'outcome unknown' : result.ok ? value : result.error;
       report(`${op} ${KEY}: ${outcome}`, { outcome });
     });
   }

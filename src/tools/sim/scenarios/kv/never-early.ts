@@ -46,6 +46,11 @@ export class NeverEarlyChecker {
     this.#era++;
   }
 
+  /** The guarantee does not cover the time between the earlier entries and the next one. */
+  allowJump(): void {
+    this.#era++;
+  }
+
   stamped(log: string, index: number, term: number): void {
     const pace = 1 + this.#drift + STATED_DRIFT * (1 + this.#drift);
     this.#proposed.set(`${log}/${index}/${term}`, { at: this.#sim.now, era: this.#era, pace });
@@ -71,7 +76,7 @@ export class NeverEarlyChecker {
     if (start?.era === next.era) {
       const [counted, passed] = [next.timeMicros - start.timeMicros, next.at - start.at];
       if (counted > passed * next.pace + ROUNDING_MICROS) {
-        this.#sim.violate('time.S95', `${name}: a TTL of ${counted} µs ends after ${passed} µs`);
+        this.#sim.violate('time.S95', `a TTL of ${counted} µs in ${name} ends after ${passed} µs`);
       } else if (counted > passed * next.pace) return;
     }
     this.#starts.set(name, next);

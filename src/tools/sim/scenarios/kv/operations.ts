@@ -2,6 +2,7 @@
  * The operations of simulated clients and the check of each reply: put, append, get, versioned put,
  * delete and locks.
  */
+
 import {
   decodeAcquired,
   decodeFetched,
@@ -25,26 +26,20 @@ import type { RequestKind } from '../../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Simulation } from '../../simulation.js';
-import type { KvChecker } from './checker.js';
-
-/** Who judges what a client is told. */
-export type ClientChecker = Pick<
-  KvChecker,
-  'length' | 'acknowledged' | 'refused' | 'read' | 'fetched' | 'holds'
->;
+import type { StoreChecker } from './store-checker.js';
 
 export type Result = HistoryOperation['result'];
 
-/** What came of an operation that was executed. */
+/** The reply to an executed operation. */
 interface Reply {
   readonly result: Uint8Array;
   /** An earlier copy of it may have been executed before. */
   readonly isRepeated: boolean;
-  /** How long the ledger was when it was asked for. */
+  /** The checker's log length when the operation was called. */
   readonly calledAt: number;
 }
 
-/** An operation, and what it does with its outcome. */
+/** An operation, and the check of its reply. */
 export interface Call {
   readonly kind: RequestKind;
   readonly bytes: Uint8Array;
@@ -52,9 +47,9 @@ export interface Call {
   readonly model?: 'kv' | 'versioned-kv';
   /** The value that it writes, if it does. */
   readonly value?: string;
-  /** Judges the result, and says what the history tells of it. */
+  /** Checks the reply, and returns the result for the history. */
   readonly check: (reply: Reply) => Result;
-  /** Asked once more, that long after the answer. */
+  /** A follow-up call, sent this long after the reply. */
   readonly next?: { readonly afterMicros: number; readonly call: Call };
 }
 
@@ -66,10 +61,10 @@ export interface OperationsPlan {
 
 export interface OperationsWorld {
   readonly sim: Simulation;
-  readonly checker: ClientChecker;
+  readonly checker: StoreChecker;
 }
 
-/** An answer takes about half of that, and so does the entry that says that a lock has ended. */
+/** About twice the time needed for a reply, or to commit a lock's expiry. */
 const END_MICROS = 8000;
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
@@ -81,11 +76,10 @@ export class Operations {
   readonly #plan: OperationsPlan;
   readonly #random: Prng;
   #values = 0;
-  /** The versions that it saw last. */
+  /** The last version that this client saw of each key. */
   readonly #versions = new Map<string, number>();
   readonly #tokens = new Map<string, number>();
 
-  /** For the client of that name. */
   constructor(name: string, world: OperationsWorld, plan: OperationsPlan, random: Prng) {
     this.#name = name;
     this.#world = world;
@@ -194,7 +188,7 @@ export class Operations {
     };
   }
 
-  /** With a session in half of the cases; without one the version alone makes it harmless. */
+  /** Half of these use no session, because the version check makes a duplicate harmless. */
   #putIf(): Call {
     const [key, value] = [this.#key('v'), this.#value()];
     const isPlain = this.#random.chance(1, 2);
@@ -215,7 +209,7 @@ export class Operations {
         }
         this.#versions.delete(key);
         if (isPlain) {
-          // Even of one message that was sent once the network may have delivered two.
+          // The network may duplicate even a message that was sent only once.
           this.#world.sim.sometimes(isRepeated ? 'kv: maybe' : 'kv: maybe, though sent once');
           return null;
         }
@@ -225,7 +219,7 @@ export class Operations {
     };
   }
 
-  /** That nobody else holds it is the model's to judge. */
+  /** The reference model checks mutual exclusion. */
   #lock(): Call {
     const name = this.#key('l');
     const held = this.#tokens.get(name);
@@ -263,12 +257,12 @@ export class Operations {
     return { ...wait, next: { afterMicros: 1 + this.#random.below(ttlMicros), call } };
   }
 
-  /** It ends by itself. */
+  /** Takes a lock and lets it expire. */
   acquire(ttl = this.#plan.lockTtlMicros, name = this.#key('l')): Call {
     return {
       kind: 'once',
       bytes: encodeAcquire(name, this.#name, ttl),
-      // When it has ended, and the log does not say so yet.
+      // Read the holder when the TTL has passed but the expiry may not be committed yet.
       next: {
         afterMicros: ttl - END_MICROS / 2 + this.#random.below(END_MICROS),
         call: this.#holder(name),

@@ -3,10 +3,10 @@ import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../../machines/raft/
 import type { Prng } from '../../../../runtime/random/prng.js';
 
 const MILLI = 1000;
-/** When the actors' clocks were 0: some day in 2023. */
+/** The Unix time, in 2023, at which the actors' clocks start. */
 export const EPOCH_MICROS = 1_700_000_000_000_000;
 
-/** Without check-quorum a leader that is cut off leads on, while others soon elect the next. */
+/** `hasDeposedLeaders` disables check quorum, so a partitioned leader does not step down. */
 export function drawRaftOptions(random: Prng, hasDeposedLeaders: boolean): RaftOptions {
   const electionMillis = random.pick([100, 150, 300, 1000] as const);
   const electionMinMicros = (hasDeposedLeaders ? 100 : electionMillis) * MILLI;

@@ -10,14 +10,45 @@ import { drawRaftOptions, EPOCH_MICROS } from './options.js';
 const MILLI = 1000;
 const SECOND = 1_000_000;
 
+const FAST_ELECTIONS = {
+  electionMinMicros: 300 * MILLI,
+  electionMaxMicros: 600 * MILLI,
+  heartbeatMicros: 100 * MILLI,
+};
+
 export interface KvPlan {
   readonly options: RaftOptions;
   readonly rsm: RsmOptions;
   readonly load: ClientPlan;
-  /** An operator moves the leadership about. */
+  /** Whether an operator transfers the leadership. */
   readonly hasTransfers: boolean;
-  /** Undefined: as many as the seed says, when the replicas are there. */
+  /** The number of clients. Default: random. */
   readonly clients?: number;
+  /** The fault schedule of this run, if it has one; see `schedules.ts`. */
+  readonly schedule?: string;
+}
+
+/** Gives 3 of 8 seeds a fault schedule, with the settings that the schedule needs. */
+export function withSchedule(plan: KvPlan, { sim, isCalm }: World, needs?: string): KvPlan {
+  const random = sim.stream('plan.schedule');
+  const schedule = needs ?? ['leases', 'sessions', 'idleClocks'][random.below(8)];
+  if (isCalm === true) return plan;
+  const options = { ...plan.options, preVote: true, checkQuorum: true };
+  const quiet = { ...plan, hasTransfers: false, load: { ...plan.load, slots: 0 } };
+  switch (schedule) {
+    case 'leases':
+      return {
+        ...(random.chance(1, 3) ? plan : quiet),
+        schedule,
+        options: { ...options, leaseReads: true },
+      };
+    case 'sessions':
+      return { ...plan, schedule, rsm: { ...plan.rsm, sessionTtlMicros: SECOND } };
+    case 'idleClocks':
+      return { ...quiet, schedule, options: { ...options, ...FAST_ELECTIONS } };
+    default:
+      return plan;
+  }
 }
 
 /** `needs` gives the conditions that trigger an injected bug. */
@@ -27,12 +58,12 @@ export function drawPlan({ random, sim }: World, needs: string | undefined): KvP
     options: drawRaftOptions(random, isBusy),
     rsm: randomRsmOptions(random, needs),
     load: randomLoad(random, isBusy),
-    hasTransfers: random.chance(1, 3) || needs === 'transfers',
+    hasTransfers: random.chance(1, 3),
   };
   return withReserve(plan, sim);
 }
 
-/** As a store on threads does, in a third of the seeds; the seeds of bugs are as they were. */
+/** Whether the replicas start together, as they do in a single process. */
 export function beginsTogether(sim: World['sim'], bug: string | undefined): boolean {
   return sim.stream('plan.together').chance(1, 3) && bug === undefined;
 }
@@ -59,7 +90,7 @@ function randomLoad(random: Prng, isBusy: boolean): ClientPlan {
     timeoutMicros: random.pick([0, 1, 5] as const) * SECOND,
     lockTtlMicros: random.pick([200, 1000] as const) * MILLI,
   };
-  // Many who wait long for one leader, of whom most see the same key.
+  // Many requests for one key wait a long time for the same leader.
   const busy = { slots: 4, thinkMicros: 20 * MILLI, keys: 1, requestMicros: 2 * SECOND };
   return isBusy ? { ...sampled, ...busy } : sampled;
 }
@@ -68,11 +99,11 @@ export interface LabSettings {
   readonly electionMillis: number;
   readonly operationsPerMinute: number;
   readonly readsPercent: number;
-  /** A snapshot when the log has so many bytes; 0: never. */
+  /** The log size that triggers a snapshot. 0 disables snapshots. */
   readonly snapshotBytes: number;
 }
 
-/** Nothing happens but what somebody does, and what so many clients ask for. */
+/** The plan of an interactive run, with a steady workload and no random faults. */
 export function labPlan(settings: LabSettings, clients: number): KvPlan {
   const { operationsPerMinute, readsPercent, snapshotBytes } = settings;
   const electionMinMicros = Math.max(1, settings.electionMillis) * MILLI;

@@ -35,22 +35,22 @@ interface ModelSession {
   usedMicros: number;
   first: number;
   readonly replies: Map<number, Uint8Array>;
-  /** The highest number that was executed. */
+  /** The highest sequence number that was executed. */
   latest: number;
 }
 
-/** What the commands of one entry were. */
+/** Statistics on the commands of one entry. */
 interface Batch {
   commands: number;
   /** Commands executed before. */
   copies: number;
-  /** Copies without a reply: the client has had the answer, so nobody keeps it. */
+  /** Duplicates whose cached reply was dropped after the client acknowledged it. */
   forgotten: number;
   /** Commands executed after one with a higher number. */
   late: number;
 }
 
-/** What stands under a key after an entry. */
+/** The value and version of a key after an entry. */
 export interface KeyState {
   readonly index: number;
   /** Null: no such key. */
@@ -70,13 +70,13 @@ interface ModelWaiter {
   until: number;
 }
 
-/** Who has a lock from an entry on; token 0: nobody. */
+/** The holder of a lock after an entry. Token 0 means that the lock is free. */
 interface HolderState {
   readonly index: number;
   readonly token: number;
 }
 
-/** The first byte of an entry that says nothing but the time (`actors/rsm/wire.ts`). */
+/** The first byte of an entry that holds only a timestamp (`actors/rsm/wire.ts`). */
 const TIME = 2;
 
 const ABSENT: KeyState = { index: 0, value: null, version: 0 };
@@ -92,7 +92,7 @@ export class KvReference {
   /** The waiters of each lock, in arrival order. */
   readonly #queues = new Map<string, ModelWaiter[]>();
   readonly #holders = new Map<string, HolderState[]>();
-  /** All that a key ever was, in the order of the log. */
+  /** The history of each key, in log order. */
   readonly #keys = new Map<string, KeyState[]>();
   /** How often a written value took effect. */
   readonly #effects = new Map<string, number>();
@@ -101,15 +101,15 @@ export class KvReference {
   /** Entries with commands, and those with several. */
   batchCount = 0;
   manyCount = 0;
-  /** Locks and waiters that have expired, and entries that said the time and ended none. */
+  /** The numbers of expired locks and waiters, and of timestamp entries that expired none. */
   endedCount = 0;
   idleCount = 0;
-  /** What the last entry has made of the state; see `effects.ts`. */
+  /** A hash of the last entry's results; see `effects.ts`. */
   effects = NO_EFFECTS;
   #batch: Batch = { commands: 0, copies: 0, forgotten: 0, late: 0 };
   readonly #sometimes: (what: string) => void;
 
-  /** `sometimes` is told of rare states. */
+  /** `sometimes` counts rare states. */
   constructor(ttlMicros: number, sometimes: (what: string) => void = () => {}) {
     this.#ttlMicros = ttlMicros;
     this.#sometimes = sometimes;
@@ -132,14 +132,14 @@ export class KvReference {
     return [...this.#effects].filter(([, count]) => count > 1).map(([value]) => value);
   }
 
-  /** What the key was after some entry of `from … to`. */
+  /** The states of the key between the indexes `from` and `to`. */
   statesOf(key: string, from: number, to: number): readonly KeyState[] {
     const all = this.#keys.get(key) ?? [];
     const before = all.filter(({ index }) => index <= from).at(-1) ?? ABSENT;
     return [before, ...all.filter(({ index }) => index > from && index <= to)];
   }
 
-  /** The tokens that had the lock after some entry of `from … to`; 0: nobody had it. */
+  /** The holders of the lock between the indexes `from` and `to`. */
   tokensOf(lock: string, from: number, to: number): readonly number[] {
     const all = this.#holders.get(lock) ?? [];
     const before = all.filter(({ index }) => index <= from).at(-1)?.token ?? 0;
@@ -147,7 +147,7 @@ export class KvReference {
     return [before, ...since.map(({ token }) => token)];
   }
 
-  /** Executes the next entry of the ledger; the answer that it deserves. */
+  /** Executes the next committed entry, and returns the expected reply. */
   execute(index: number, entry: Uint8Array | null): Uint8Array | undefined {
     this.effects = NO_EFFECTS;
     if (entry === null) return undefined;

@@ -17,9 +17,9 @@ import { CheckedRsm, completionsOf, ObservedReplicated, snapshotsOf } from './ch
 import type { KvChecker } from './checker.js';
 import type { WallClocks } from './wall-clocks.js';
 
-/** All replicas compare their whole states at every such index. */
+/** The replicas' whole states are compared at every multiple of this index. */
 const DIGEST_ENTRIES = 32;
-/** So little that what a burst commits, and most snapshots, take several turns. */
+/** Small slices, so that most snapshots and bursts take several turns to apply. */
 const PACE: Pace = { sliceBytes: 400, wholeBytesMax: 150 };
 
 export interface Checkers {
@@ -28,7 +28,7 @@ export interface Checkers {
   readonly sometimes: (what: string) => void;
 }
 
-/** What a wrong part may know. */
+/** The information available to a component or its faulty variant. */
 export interface ReplicaContext {
   readonly name: string;
   readonly checkers: Checkers;
@@ -45,7 +45,11 @@ export interface ReplicaParts {
   readonly service: typeof WatchedRsm;
   /** See `Pace`. */
   readonly yieldsAtStartup?: boolean;
-  readonly time?: (replicated: Replicated, options: RsmOptions, replica: ReplicaContext) => TimeKeeper;
+  readonly time?: (
+    replicated: Replicated,
+    options: RsmOptions,
+    replica: ReplicaContext,
+  ) => TimeKeeper;
 }
 
 class WatchedSessions extends Sessions {
@@ -60,8 +64,8 @@ class WatchedSessions extends Sessions {
   override find(session: Session, sequence: number): Uint8Array | undefined {
     const reply = super.find(session, sequence);
     if (reply !== undefined) {
-      this.#sometimes('kv: copy not executed again');
-      if (this.#isRestored) this.#sometimes('kv: copy not executed after a snapshot');
+      this.#sometimes('kv: duplicate not executed again');
+      if (this.#isRestored) this.#sometimes('kv: duplicate not executed after a snapshot');
     }
     return reply;
   }
@@ -82,7 +86,7 @@ class WatchedWaiters extends Waiters {
 
   override takeAll(): ReturnType<Waiters['takeAll']> {
     const all = super.takeAll();
-    if (all.length > 0) this.#sometimes('kv: waiters ended with the office');
+    if (all.length > 0) this.#sometimes('kv: a leader stepped down with pending requests');
     return all;
   }
 }
@@ -95,7 +99,7 @@ class WatchedReplicated extends ObservedReplicated {
     this.#replica = replica;
   }
 
-  /** As it is asked, or not: a replica that nobody waits for gives no answer here either. */
+  /** Reports each entry's outcome to the checker. */
   override apply(
     index: number,
     entry: Uint8Array | null,
@@ -113,12 +117,11 @@ class WatchedReplicated extends ObservedReplicated {
     this.#replica.checkers.sometimes(what);
   }
 
-  /** The whole state, now. */
   checkState(): void {
     this.checkSnapshot(this.lastApplied, this.wholeState());
   }
 
-  /** The state after that entry, as it was written. */
+  /** Compares the serialized state at this index with that of the other replicas. */
   checkSnapshot(index: number, bytes: Uint8Array): void {
     this.#replica.checkers.kv.snapshot(this.#replica.name, index, bytes);
   }
@@ -150,12 +153,10 @@ export class WatchedRsm extends CheckedRsm {
     this.#watched = replicated;
   }
 
-  /** The state is the one that it should be. */
   checkState(): void {
     this.#watched.checkState();
   }
 
-  /** So is what was written of it, a piece at a time. */
   checkSnapshot(index: number, bytes: Uint8Array): void {
     this.#watched.checkSnapshot(index, bytes);
   }
@@ -165,20 +166,20 @@ export class WatchedRsm extends CheckedRsm {
     if (!this.isCurrent) this.#watched.sometimes('kv: a snapshot restored over several turns');
   }
 
+  /** A shutdown can request a snapshot at any time. The worst time is during a catch-up. */
+  override beginTurn(now: number): void {
+    super.beginTurn(now);
+    if (!this.isCurrent) this.takeSnapshot();
+  }
+
   override readsConfirmed(waiters: readonly unknown[]): void {
     if (!this.isCurrent) this.#watched.sometimes('kv: reads waited for the state');
     super.readsConfirmed(waiters);
   }
-
-  /** What was restored must be what was written. */
-  protected override restored(index: number): void {
-    super.restored(index);
-    this.checkState();
-  }
 }
 
 export const CORRECT_PARTS: ReplicaParts = {
-  // Chunks of an item or two, so that much changes while a snapshot is taken.
+  // Tiny chunks let the state change a lot during a snapshot.
   machine: () => new KvMachine({ wholeBytesMax: 200, chunkBytes: 60 }),
   sessions: (ttlMicros, replica) => new WatchedSessions(ttlMicros, replica),
   waiters: (replica) => new WatchedWaiters(replica),

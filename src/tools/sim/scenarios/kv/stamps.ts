@@ -5,11 +5,11 @@
 import { ByteReader } from '../../../../../actors/codec/bytes.js';
 import { PACKED_HEAD_BYTES } from '../../../../../actors/rsm/proposals.js';
 
-/** The machine's clock may pull it back by a thousandth of the time since it was last set. */
+/** Log time may run slightly slow while it converges on the wall clock. */
 const PACE = 0.99;
 const SLACK_MICROS = 300_000;
 
-/** Judges one office. */
+/** Checks the timestamps of one leader in one term. */
 export class StampChecker {
   #admitted = Number.POSITIVE_INFINITY;
   #first: { readonly stamp: number; readonly now: number } | undefined;
@@ -18,17 +18,17 @@ export class StampChecker {
     this.#admitted = lastIndex;
   }
 
-  /** What is wrong with the stamp of these entries, or undefined. */
+  /** Returns a description of the problem if these entries' timestamp is too low. */
   proposed(
     { entries, now }: { readonly entries: Uint8Array; readonly now: number },
     lastApplied: number,
   ): string | undefined {
     if (this.#first === undefined && lastApplied < this.#admitted) return undefined;
-    // Behind the kind of the first entry.
+    // The timestamp follows the first entry's kind.
     const stamp = new ByteReader(entries.subarray(PACKED_HEAD_BYTES + 1)).number();
     this.#first ??= { stamp, now };
     const [stamped, passed] = [stamp - this.#first.stamp, now - this.#first.now];
     if (stamped >= PACE * passed - SLACK_MICROS) return undefined;
-    return `has let ${stamped} µs of the log's time pass in ${passed} of its own`;
+    return `advanced log time by ${stamped} µs while its clock advanced by ${passed} µs`;
   }
 }

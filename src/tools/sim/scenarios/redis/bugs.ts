@@ -17,18 +17,15 @@ import { SingleRequestMachine } from './single-request-machine.js';
 
 interface InjectedBug {
   readonly what: string;
-  /** The invariants of which one must see it, within 200 seeds. */
+  /** One of these invariants must catch the bug within 200 seeds. */
   readonly caughtBy: readonly string[];
   readonly needsSnapshots?: boolean;
-  /** The machine that replicas are compared with is as wrong: only clients can see it. */
+  /** The reference machine has the bug too, so only the clients can detect it. */
   readonly isCommon?: boolean;
   readonly machine: (replica: Pick<ReplicaContext, 'clock'>) => StateMachine;
 }
 
-/**
- * Chunks of an item or two, so that much changes while a snapshot is taken. No clock is put forward
- * so far that a session would be forgotten.
- */
+/** Tiny chunks let the state change a lot during a snapshot. Sessions outlast any clock jump. */
 export const SMALL = { chunkBytes: 60, sessionTtlMs: 1_000_000_000_000 } as const;
 
 export function correctMachine(): SingleRequestMachine {
@@ -51,7 +48,7 @@ class MergingMachine extends SingleRequestMachine {
   }
 }
 
-/** Its snapshot is of the state as it is when the snapshot is written. */
+/** Captures its state when the snapshot is written, instead of when it starts. */
 class MovingMachine extends SingleRequestMachine {
   override *snapshot(): Generator<Uint8Array> {
     yield new Uint8Array();
@@ -111,7 +108,7 @@ export const REDIS_BUGS: RedisBugs = {
   },
   'I9-expiry-by-own-clock': {
     what: 'each replica expires keys by its own clock',
-    caughtBy: ['S19'],
+    caughtBy: ['S19', 'S18'],
     machine: ({ clock }) => {
       return new (class extends SingleRequestMachine {
         override apply(

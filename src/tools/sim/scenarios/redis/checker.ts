@@ -9,86 +9,53 @@ import { Replicated } from '../../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../../actors/rsm/state-machine.js';
 import type { Simulation } from '../../simulation.js';
-import type { AfterEntry } from '../kv/checker.js';
+import { type AfterEntry, differenceOf } from '../kv/checker.js';
 import { Effects } from '../kv/effects.js';
-import { hashBytes } from '../raft/state-hash.js';
+import { ReplicaChecker } from '../kv/store-checker.js';
 import { command, type PlainReply, replyOf } from './encoding.js';
 
-export class RedisChecker {
-  readonly #sim: Simulation;
+export class RedisChecker extends ReplicaChecker {
   readonly #reference: Replicated;
-  /** The reference's effects. */
   readonly #effects: Effects;
-  /** Hashes of answers, and what the entries made of the state, by index. */
-  readonly #expected = new Map<number, readonly [answer: number, effects: number]>();
-  /** Hashes of the states at an index. */
-  readonly #states = new Map<number, number>();
-  #wrong: readonly [string, string] | undefined;
+  /** The reference's outcome of each entry, starting at index 1. */
+  readonly #expected: AfterEntry[] = [];
 
   constructor(sim: Simulation, sessionTtlMicros: number, machine: StateMachine) {
-    this.#sim = sim;
+    super(sim, 'redis');
     this.#effects = new Effects(machine);
     this.#reference = new Replicated(machine, new Sessions(sessionTtlMicros));
-    sim.invariant('redis', () => this.#report());
   }
 
-  /** How many entries anybody has executed. */
+  /** The highest index that any replica has applied. */
   get length(): number {
     return this.#reference.lastApplied;
   }
 
-  /** A replica has executed an entry (S15, S19). */
   applied(name: string, index: number, entry: Uint8Array | null, after: AfterEntry): void {
     if (index === this.length + 1) {
-      const answer = hashOf(this.#reference.apply(index, entry, true));
-      this.#expected.set(index, [answer, this.#effects.take()]);
+      const answer = this.#reference.apply(index, entry, true)?.slice();
+      const sessions = this.#reference.sessionCount;
+      this.#expected.push({ answer, effects: this.#effects.take(), sessions });
     }
-    const [answer, effects] = this.#expected.get(index) ?? [];
-    if (answer === undefined) return;
-    if (after.answer !== undefined && answer !== hashOf(after.answer)) {
-      this.fail('S19', `${name} answered entry ${index} otherwise than it should`);
-    }
-    if (effects !== after.effects) {
-      this.fail('S19', `${name} executed entry ${index} otherwise than it should`);
-    }
+    const expected = this.#expected[index - 1];
+    const difference = expected && differenceOf(after, expected);
+    if (difference) this.fail('S19', `${name} applied entry ${index} and ${difference}`);
   }
 
-  /** The state of a replica at an index, as bytes: the same on all (S18, S19). */
-  snapshot(name: string, index: number, bytes: Uint8Array): void {
-    const hash = hashBytes(bytes);
-    if (index === this.length && !this.#states.has(index)) {
-      this.#states.set(index, hashBytes(this.#state()));
-    }
-    const known = this.#states.get(index);
-    if (known === undefined) this.#states.set(index, hash);
-    else if (known !== hash) this.fail('S18', `${name} has another state at ${index} than others`);
+  override snapshot(name: string, index: number, bytes: Uint8Array): void {
+    if (index === this.length) super.snapshot('the model', index, this.#state());
+    super.snapshot(name, index, bytes);
   }
 
-  /** What a read at the end of the ledger tells. */
+  /** Runs a read-only command on the reference's latest state. */
   look(line: string): PlainReply {
     const { timeMicros, machine } = this.#reference;
     const result = machine.read(command(line), { index: 0, timeMicros, nowMicros: timeMicros });
     return replyOf(result as Uint8Array);
   }
 
-  fail(invariant: string, detail: string): void {
-    this.#wrong ??= [invariant, detail];
-  }
-
   #state(): Uint8Array {
     const state = this.#reference.snapshot();
     return state instanceof Uint8Array ? state : concatenate([...state]);
   }
-
-  #report(): undefined {
-    if (this.#wrong === undefined) return undefined;
-    const [invariant, detail] = this.#wrong;
-    this.#wrong = undefined;
-    this.#sim.violate(`redis.${invariant}`, detail);
-    return undefined;
-  }
-}
-
-function hashOf(bytes: Uint8Array | undefined): number {
-  return bytes === undefined ? 0 : hashBytes(bytes);
 }

@@ -12,14 +12,14 @@ export const ACCOUNTS = ['{t}a', '{t}b'] as const;
 interface ExpiringKey {
   readonly key: string;
   isAcknowledged: boolean;
-  /** When somebody was told that it is gone. */
+  /** When a read first found that the key had expired. */
   goneMicros: number;
 }
 
 export class ClientCheckers {
   readonly #sim: Simulation;
   readonly #checker: RedisChecker;
-  /** Numbered commands that were sent, however often. */
+  /** The number of increments that were sent, not counting retries. */
   #incremented = 0;
   readonly #counts = new Set<PlainReply>();
   readonly #expiringKeys: ExpiringKey[] = [];
@@ -29,32 +29,37 @@ export class ClientCheckers {
     this.#checker = checker;
   }
 
-  /** Somebody raises the counter by a command with a number of its own. */
+  /** Call once for each new sequence number. */
   incrementSent(): void {
     this.#incremented++;
   }
 
-  /** All copies of one command are given one number, and no two commands the same (S15). */
+  /** Each increment must return a different number (S15). */
   incremented(client: string, reply: PlainReply): void {
-    if (typeof reply !== 'number') this.#checker.fail('S15', `${client} was told '${reply}'`);
+    if (typeof reply !== 'number')
+      this.#checker.fail('S15', `${client} got '${reply}' from INCR instead of a number`);
     if (this.#counts.has(reply))
-      this.#checker.fail('S15', `${client} was told ${reply}, as another`);
+      this.#checker.fail('S15', `${client} got ${reply} from INCR, but so did an earlier command`);
     this.#counts.add(reply);
   }
 
-  /** Once every command was answered. */
+  repeated(client: string, reply: PlainReply, first: PlainReply): void {
+    if (reply === first) return;
+    this.#checker.fail('S15', `${client} repeated an INCR and got ${reply} instead of ${first}`);
+  }
+
   checkCounter(): string | undefined {
     const count = Number(this.#checker.look(`GET ${COUNTER}`) ?? 0);
     return count === this.#incremented
       ? undefined
-      : `S15: ${this.#incremented} commands raised the counter to ${count}`;
+      : `S15: the counter is ${count} after ${this.#incremented} increments`;
   }
 
-  /** What is taken from one account is in the other (S14: a transaction is one). */
+  /** Transfers are atomic, so the two balances must sum to zero (S14). */
   balances(client: string, reply: PlainReply): void {
     const [a, b] = reply as readonly (string | null)[];
     if (Number(a) + Number(b) === 0) return;
-    this.#checker.fail('S14', `${client} saw the accounts at ${a} and ${b}`);
+    this.#checker.fail('S14', `${client} saw the accounts at ${a} and ${b}, which must sum to 0`);
   }
 
   /** A client got a reply that contradicts its own earlier commands (S14). */
@@ -74,10 +79,14 @@ export class ClientCheckers {
     return this.#expiringKeys[pick(Math.max(1, this.#expiringKeys.length))];
   }
 
-  /** Once it is gone it never comes back, whoever reads it where (S16). */
-  saw(expiring: ExpiringKey, reply: PlainReply, at: { calledMicros: number; wasWritten: boolean }): void {
+  /** An expired key must never reappear for any client (S16). */
+  saw(
+    expiring: ExpiringKey,
+    reply: PlainReply,
+    at: { calledMicros: number; wasWritten: boolean },
+  ): void {
     if (reply !== null && at.calledMicros > expiring.goneMicros) {
-      this.#checker.fail('S16', `'${expiring.key}' had expired, and was read again`);
+      this.#checker.fail('S16', `'${expiring.key}' had expired, but a later read got '${reply}'`);
     }
     if (reply !== null || !at.wasWritten) return;
     this.#sim.sometimes('redis: expired key read');

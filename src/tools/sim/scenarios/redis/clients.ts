@@ -11,9 +11,7 @@ import type { Watched } from '../../../../services/redis/store/request.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Simulation } from '../../simulation.js';
 import { connectClient } from '../sim-client.js';
-import { MISC_COMMANDS, fill } from './misc-commands.js';
 import { ACCOUNTS, type ClientCheckers, COUNTER } from './client-checkers.js';
-import { largeValue, type Sequence, watchDeleted } from './sequences.js';
 import {
   command,
   evaluate,
@@ -23,6 +21,8 @@ import {
   versionsOf,
   watched,
 } from './encoding.js';
+import { fill, MISC_COMMANDS } from './misc-commands.js';
+import { largeValue, type Sequence, watchDeleted } from './sequences.js';
 
 const NANOS = 1000;
 
@@ -38,12 +38,12 @@ const TRANSFER_SCRIPT = `
   return redis.call('MGET', KEYS[1], KEYS[2])`;
 
 export interface RedisPlan {
-  /** Operations under way at a time. */
+  /** The number of concurrent operations. */
   readonly slots: number;
   readonly thinkMicros: number;
   readonly keys: number;
   readonly requestMicros: number;
-  /** A request is given up after that; 0: never. */
+  /** The timeout of an operation, including its retries. 0 means no timeout. */
   readonly timeoutMicros: number;
   readonly ttlMillis: number;
   /** Whether the replicas have a Lua interpreter. */
@@ -56,7 +56,7 @@ export interface RedisWorld {
   readonly settings: ClientSettings;
 }
 
-/** Undefined: it is not known, or was never executed. */
+/** `reply` is undefined if the request failed or its outcome is unknown. */
 type OnReply = (reply: PlainReply | undefined, outcome: Outcome) => void;
 
 type Model = 'kv' | 'versioned-kv';
@@ -93,12 +93,11 @@ export class RedisSimClient {
     return this.#open;
   }
 
-  /** Ends the load; what is out still ends. */
+  /** Starts no more operations. Pending operations still finish. */
   stop(): void {
     this.#isOver = true;
   }
 
-  /** Operations that must be answered. */
   sendFinalRequests(): void {
     this.#increment(`${this.name}.last`, () => {});
     this.#readBalances(() => {});
@@ -134,12 +133,12 @@ export class RedisSimClient {
       else sim.sometimes(`redis: outcome ${outcome.error}`);
       onReply(outcome.ok ? replyOf(outcome.result) : undefined, outcome);
     });
-    // In the end all must be answered, and a client that gives up soon asks the same node again.
+    // After the faults, every request must get a reply, so there is no timeout.
     const timeoutMicros = this.#isOver ? 0 : this.#plan.timeoutMicros;
     if (timeoutMicros > 0) sim.after(timeoutMicros, () => this.#client.giveUp(request));
   }
 
-  /** An operation for a history. */
+  /** Sends an operation and records it in a history. */
   #record(
     { client, model, operation }: { client: string; model: Model; operation: Operation },
     { kind, bytes }: { kind: RequestKind; bytes: Uint8Array },
@@ -171,7 +170,7 @@ export class RedisSimClient {
       ['get', `GET ${key}`],
       ['get', `GETRANGE ${key} 0 -1`],
       ['put', `SET ${key}`],
-      // Later than any clock is put forward.
+      // This TTL outlasts any clock jump.
       ['put', `SET ${key} VALUE EX 1000000000`],
       ['append', `APPEND ${key}`],
       ['delete', `DEL ${key}`],
@@ -189,7 +188,7 @@ export class RedisSimClient {
       { client, model: 'kv', operation },
       request,
       (reply) => {
-        // GETRANGE says nothing of whether there is such a key.
+        // GETRANGE returns an empty string for a missing key.
         return op === 'get' ? { ok: true, value: (reply as string) || null } : { ok: true };
       },
       then,
@@ -201,7 +200,8 @@ export class RedisSimClient {
     if (this.#random.chance(1, 2)) {
       const entry = { client, model: 'versioned-kv', operation: { op: 'get', key } } as const;
       const request = { kind: 'read', bytes: command(`CONCLAVE.GET ${key}`) } as const;
-      this.#record(entry,
+      this.#record(
+        entry,
         request,
         (reply) => {
           const [value, version] = (reply ?? [null, 0]) as readonly [string | null, number];
@@ -231,7 +231,7 @@ export class RedisSimClient {
     );
   }
 
-  /** Sent again, as a new request without a session of the store, until it is answered. */
+  /** Retries until it gets a reply. Only `CONCLAVE.SESSION` deduplicates the retries. */
   #increment(slot: string, then: () => void): void {
     const sequence = (this.#sequences.get(slot) ?? 0) + 1;
     this.#sequences.set(slot, sequence);
@@ -246,10 +246,24 @@ export class RedisSimClient {
           return;
         }
         clientChecks.incremented(slot, reply);
+        if (this.#random.chance(1, 3)) this.#repeatLater(slot, bytes, reply);
         then();
       });
     };
     send();
+  }
+
+  /** Repeats a finished command. It must get its first reply, or `STALE` after a newer command. */
+  #repeatLater(slot: string, bytes: Uint8Array, first: PlainReply): void {
+    const { sim, clientChecks } = this.#world;
+    const sequence = this.#sequences.get(slot);
+    sim.after(this.#random.exponential(10 * this.#plan.thinkMicros), () => {
+      if (this.#isOver) return;
+      this.#ask('plain', bytes, (reply = first) => {
+        const isStale = this.#sequences.get(slot) !== sequence && `${reply}`.startsWith('-STALE');
+        if (!isStale) clientChecks.repeated(slot, reply, first);
+      });
+    });
   }
 
   #transfer(then: () => void): void {
@@ -290,7 +304,7 @@ export class RedisSimClient {
     proceed(sequence.next());
   }
 
-  /** Reads, thinks, and writes if nobody has written meanwhile. */
+  /** Reads the balances, and writes them unless another client has written meanwhile. */
   #transferWatching(then: () => void): void {
     this.#ask('read', versionsOf(ACCOUNTS), (versions) => {
       if (versions === undefined) then();
@@ -304,7 +318,7 @@ export class RedisSimClient {
       const { sim, clientChecks } = this.#world;
       clientChecks.balances(this.name, reply);
       if (watch === undefined) return then();
-      // An update that is lost is missing in one of them.
+      // A lost update would make the sum non-zero.
       const a = Number((reply as readonly (string | null)[])[0]);
       const lines = [`SET ${ACCOUNTS[0]} ${a + 1}`, `DECR ${ACCOUNTS[1]}`];
       this.#ask('once', transaction(lines, watch), (done) => {

@@ -8,7 +8,7 @@ import {
   type Watched,
 } from '../../../../services/redis/store/request.js';
 
-/** Bulk strings are texts, errors begin with a hyphen. */
+/** A decoded reply. Errors are strings that start with a hyphen. */
 export type PlainReply = string | number | null | readonly PlainReply[];
 
 const wordsOf = (line: string): readonly Uint8Array[] => line.split(' ').map(bytesOf);

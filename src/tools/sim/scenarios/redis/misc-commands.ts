@@ -26,7 +26,7 @@ export const MISC_COMMANDS: readonly (readonly [kind: RequestKind, line: string]
   ['once', 'PEXPIRE K 1000 NX'],
   ['once', 'PERSIST K'],
   ['once', 'APPEND K V'],
-  // A read that is in the log all the same.
+  // A read that goes through the log.
   ['once', 'SCAN 0 COUNT 3'],
   ['once', 'RANDOMKEY'],
   ['once', 'NOSUCH K'],

@@ -8,7 +8,6 @@
 import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
-import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import type { RaftOptions } from '../../../../../machines/raft/state.js';
 import type { Scripts } from '../../../../services/redis/store/scripts/evaluate.js';
 import type { HistoryOperation } from '../../history.js';
@@ -16,17 +15,18 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { CLIENT_PAUSES } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
+import { lagging, unanswered } from '../kv/liveness.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../kv/options.js';
 import { CORRECT_PARTS, replicaPorts, type WatchedRsm } from '../kv/replica.js';
-import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
+import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
 import { WakeSource, withSleep } from '../raft/sleep.js';
 import {
+  correctMachine,
   machineWithScripts,
   REDIS_BUGS,
   type RedisBugs,
-  correctMachine,
   scriptBugs,
 } from './bugs.js';
 import { RedisChecker } from './checker.js';
@@ -38,7 +38,7 @@ import { PortRun } from './port/port-run.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
-/** Faults stop; within this many election time-outs every client is answered (L1, L3, L8). */
+/** The store must recover within this many election timeouts after the faults stop. */
 const RECOVERY_TIMEOUTS = 60;
 
 export const redisScenario: Scenario = {
@@ -65,7 +65,7 @@ export function redisWithScripts(engine: Scripts['engine']): Scenario {
   };
 }
 
-/** In half of the seeds clients talk to the port, in bytes; in the others to the replicas. */
+/** In half of the seeds, clients use the front end. In the others, they call the replicas. */
 function start(world: World): ScenarioRun {
   const hasBug = ([name]: readonly [string, unknown]): boolean => world.hasBug(name);
   const bug = Object.entries(PORT_BUGS).find(hasBug)?.[1];
@@ -114,7 +114,7 @@ class RedisRun {
     );
     this.#clientChecks = new ClientCheckers(sim, this.#redis);
     sim.mark(JSON.stringify({ ...this.#options, ...this.#rsm, ...this.#plan }));
-    this.#wallClocks = new WallClocks(sim, this.#names, hasWrongClocks(sim, bug));
+    this.#wallClocks = new WallClocks(sim, this.#names, randomClockFaults(sim, bug));
     this.#spawn(bug?.machine ?? machine);
   }
 
@@ -128,8 +128,8 @@ class RedisRun {
       },
       heal: (lost) => this.#heal(lost),
       livenessMicros: RECOVERY_TIMEOUTS * this.#options.electionMaxMicros + 65 * SECOND,
-      isDone: () => this.#isDone(),
-      describe: () => this.#describe(),
+      isDone: () => this.#unfinished() === undefined,
+      describe: () => this.#unfinished() ?? '',
       check: () => this.#finalCheck(),
       counters: () => ({
         'redis.entries': this.#redis.length,
@@ -158,7 +158,9 @@ class RedisRun {
     const clockOf = (name: string): number => sim.actor(name).clock.now();
     const parts = { ...CORRECT_PARTS, machine };
     const wakes = new WakeSource(sim, this.#options);
-    const ports = wakes.connect(replicaPorts(checkers, this.#rsm, parts, clockOf, this.#wallClocks));
+    const ports = wakes.connect(
+      replicaPorts(checkers, this.#rsm, parts, clockOf, this.#wallClocks),
+    );
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input: RsmSpawnInput = { options: this.#options, configuration, rsm: this.#rsm };
     for (const name of this.#names) {
@@ -192,30 +194,12 @@ class RedisRun {
     return this.#names.filter((name) => !this.#lost.has(name));
   }
 
-  /** Everybody is answered, nobody waits, and all replicas have applied the same (L4, L12). */
-  #isDone(): boolean {
-    if (this.#clients.some(({ pendingCount }) => pendingCount > 0)) return false;
-    const live = this.#live();
-    const contexts = live.map((name) => this.#world.sim.state<RaftSnapshot>(name)?.context);
-    const leader = contexts.find((it) => it?.leader != null);
-    if (leader === undefined || leader.commitIndex < leader.log.lastIndex) return false;
-    return live.every((name) => {
-      const service = this.#services.get(name);
-      return service?.waiterCount === 0 && service.replicated.lastApplied === leader.commitIndex;
-    });
+  /** Describes the unfinished work, or returns undefined when the run is complete. */
+  #unfinished(): string | undefined {
+    return unanswered(this.#clients) ?? lagging(this.#world.sim, this.#live(), this.#services);
   }
 
-  #describe(): string {
-    const nodes = this.#live().map((name) => {
-      const context = this.#world.sim.state<RaftSnapshot>(name)?.context;
-      const waiting = this.#services.get(name)?.waiterCount;
-      const at = `${context?.commitIndex}/${context?.log.lastIndex}`;
-      return `${name} ${at} of ${context?.leaderId}, ${waiting} wait`;
-    });
-    return [...nodes, ...this.#clients.map((it) => `${it.name} ${it.pendingCount} open`)].join(', ');
-  }
-
-  /** Equal logs are equal states (S19); nothing took effect twice (S15). */
+  /** Compares the replicas' final states, and checks the clients' histories. */
   #finalCheck(): string | undefined {
     for (const name of this.#live()) this.#services.get(name)?.checkState();
     return this.#clientChecks.checkCounter() ?? checkHistories(this.#histories());

@@ -1,9 +1,5 @@
 /** S23: checks that shards are balanced, and with the fewest possible moves. */
-import {
-  type GroupId,
-  type GroupSpec,
-  NO_GROUP,
-} from '../../../../../machines/shards/configuration.js';
+import type { GroupId, GroupSpec } from '../../../../../machines/shards/configuration.js';
 
 /** Whether every group has its share, rounded down or up. */
 export function isBalanced(owners: readonly GroupId[], groups: readonly GroupSpec[]): boolean {
@@ -15,7 +11,7 @@ export function isBalanced(owners: readonly GroupId[], groups: readonly GroupSpe
   });
 }
 
-/** What is not kept by anybody in the best case. */
+/** The minimum number of shards that must move to balance the groups. */
 export function fewestMoves(owners: readonly GroupId[], groups: readonly GroupSpec[]): number {
   const sum = groups.reduce((total, { weight }) => total + weight, 0);
   let places = owners.length;
@@ -29,28 +25,4 @@ export function fewestMoves(owners: readonly GroupId[], groups: readonly GroupSp
     if (has > Math.floor(share) && !Number.isInteger(share)) above++;
   }
   return owners.length - kept - Math.min(above, places);
-}
-
-/**
- * Which of the best assignments it must be (S23): a log is executed again by later versions. A
- * share is rounded up first for who keeps a shard by it, then for who is owed most.
- */
-export function balanced(
-  owners: readonly GroupId[],
-  groups: readonly GroupSpec[],
-): readonly GroupId[] {
-  const sum = groups.reduce((total, { weight }) => total + weight, 0);
-  const claims = groups.flatMap(({ gid, weight }) => {
-    const has = owners.filter((it) => it === gid).length;
-    return Array.from({ length: Math.ceil((owners.length * weight) / sum) }, (_, at) => {
-      const owed = owners.length * weight - at * sum;
-      return { gid, rank: owed >= sum || at < has ? owed + sum : owed };
-    });
-  });
-  const granted = claims.sort((a, b) => b.rank - a.rank).slice(0, owners.length);
-  const places = granted.map(({ gid }) => gid).sort((a, b) => a - b);
-  const kept = owners.map((it) =>
-    places.includes(it) ? places.splice(places.indexOf(it), 1) : [],
-  );
-  return kept.map(([owner]) => owner ?? places.shift() ?? NO_GROUP);
 }

@@ -129,6 +129,12 @@ class AnyConfigurationGroup extends WatchedGroup {
   }
 }
 
+class LingeringGroup extends WatchedGroup {
+  override get isOutside(): boolean {
+    return super.isOutside && this.slots.every(({ state }) => state.value === 'absent');
+  }
+}
+
 class WaitingGroup extends WatchedGroup {
   override read(bytes: Uint8Array, context: ReadContext): Uint8Array | undefined {
     const isWaiting = this.slots.some(({ state }) => /^(pulling|installing)$/.test(state.value));
@@ -288,6 +294,11 @@ export const SHARDS_BUGS: Readonly<Record<string, InjectedBug>> = {
     what: 'a shard is not served while it is copied',
     caughtBy: ['S22'],
     parts: { group: FreezingGroup },
+  },
+  'leaver-stays-out': {
+    what: 'a group that has handed over its last shard does not notice that it has left',
+    caughtBy: ['L9', 'L8'],
+    parts: { group: LingeringGroup },
   },
   'move-skips-time': {
     what: "a shard that moves to a group whose log is further ahead jumps to that group's time",

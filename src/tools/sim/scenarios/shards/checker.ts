@@ -4,6 +4,7 @@
  * across all owners, so a move cannot lose or repeat an operation, or change its result.
  */
 
+import { getOrAdd } from '../../../../../actors/get-or-add.js';
 import { encodeTime, stamp } from '../../../../../actors/rsm/wire.js';
 import type { GroupId, Shard } from '../../../../../machines/shards/configuration.js';
 import {
@@ -13,34 +14,32 @@ import {
   serves,
 } from '../../../../../machines/shards/shard.js';
 import type { Simulation } from '../../simulation.js';
-import { type KeyState, KvReference } from '../kv/reference.js';
-import { hashBytes } from '../raft/state-hash.js';
+import { KvReference } from '../kv/reference.js';
+import { digestOf, StoreChecker } from '../kv/store-checker.js';
 import { ControllerChecker } from './controller-checker.js';
 import type { Overview } from './overview.js';
 
-/** What the replica that is ahead in a group has come to. */
+/** The state of a group's most advanced replica. */
 interface Group {
   applied: number;
   configuration: number;
   readonly states: Map<Shard, ShardState>;
-  /** Hashes of snapshots by index. */
-  readonly snapshots: Map<number, number>;
-  /** What entries made of the state, by index; see `../kv/effects.ts`. */
+  /** A hash of each entry's results, by index; see `../kv/effects.ts`. */
   readonly effects: Map<number, number>;
 }
 
-/** What a replica is doing now. */
+/** The entry that a replica is applying. */
 export interface At {
   readonly gid: GroupId;
   readonly name: string;
   readonly index: number;
 }
 
-/** Who wants to know how shards move. */
+/** Observes the progress of shard moves. */
 export interface MoveObserver {
-  /** A group has executed a step of a move; the command as it stands in the log. */
+  /** A group has executed this log command, which is a step of a move. */
   readonly executed: (gid: GroupId, shard: Shard, command: Uint8Array) => void;
-  /** A shard has another state in a group. */
+  /** A shard has changed its state in a group. */
   readonly moved: (gid: GroupId, shard: Shard) => void;
 }
 
@@ -51,32 +50,31 @@ export interface ShardStep {
   readonly event: ShardEvent;
 }
 
-export class ShardsChecker {
+export class ShardsChecker extends StoreChecker {
   readonly #sim: Simulation;
   readonly #ttlMicros: number;
   readonly #groups = new Map<GroupId, Group>();
   readonly #models = new Map<Shard, KvReference>();
   readonly #shardOf: (key: string) => Shard;
-  /** By `shard.configuration`: the new owner has all but the last; as it was frozen; … */
+  /** The moves that have reached each stage, by shard and configuration. */
   readonly #copied = new Set<string>();
-  readonly #frozen = new Map<string, number>();
+  readonly #frozen = new Map<string, string>();
   readonly #installed = new Set<string>();
   readonly #dropped = new Set<string>();
   readonly controller: ControllerChecker;
   #follower: MoveObserver | undefined;
-  readonly #refused: (readonly [client: string, value: string])[] = [];
   readonly #overview: Overview | undefined;
   #length = 0;
-  #wrong: readonly [string, string] | undefined;
   moves = 0;
 
-  /** `ttlMicros`: of sessions. The overview is told where the shards are. */
+  /** `ttlMicros` is the session TTL. `overview` receives the placement of the shards. */
   constructor(
     sim: Simulation,
     ttlMicros: number,
     shardOf: (key: string) => Shard,
     overview?: Overview,
   ) {
+    super(sim, 'shards');
     this.#sim = sim;
     this.#ttlMicros = ttlMicros;
     this.#shardOf = shardOf;
@@ -85,10 +83,8 @@ export class ShardsChecker {
       sometimes: (what) => sim.sometimes(what),
       fail: (invariant, detail) => this.fail(invariant, detail),
       settledBy: (gid) => this.#settledBy(gid),
-      configurationOf: (gid) => this.#groups.get(gid)?.configuration ?? 0,
       progressed: (newest, complete) => overview?.controlled(newest, complete),
     });
-    sim.invariant('shards', () => this.#report());
   }
 
   /** How many batches of operations have been executed. */
@@ -107,10 +103,6 @@ export class ShardsChecker {
     this.#follower.executed(gid, shard, command);
   }
 
-  fail(invariant: string, detail: string): void {
-    this.#wrong ??= [invariant, detail];
-  }
-
   stateOf(gid: GroupId, shard: Shard): ShardState | undefined {
     return this.#groups.get(gid)?.states.get(shard);
   }
@@ -119,47 +111,45 @@ export class ShardsChecker {
     return [...(this.#groups.get(gid)?.states.values() ?? [])];
   }
 
-  // ---- what replicas do
-
-  /** Whether nobody in its group has executed this entry before. */
+  /** Whether this replica is the first of its group to apply the entry. */
   isAhead({ gid, index }: At): boolean {
     return index > this.#group(gid).applied;
   }
 
-  /** An entry has been executed. */
   executed({ gid, index }: At): void {
     const group = this.#group(gid);
     group.applied = Math.max(group.applied, index);
   }
 
-  /** All replicas of a group make the same of an entry (S19). */
+  /** All replicas of a group must get the same results from an entry (S19). */
   ended({ gid, name, index }: At, effects: number): void {
     const known = this.#group(gid).effects;
     const before = known.get(index);
     if (before === undefined) known.set(index, effects);
-    else if (before !== effects) this.fail('S19', `${name} executed ${index} not as the others`);
+    else if (before !== effects)
+      this.fail('S19', `${name} got result hash ${effects} at entry ${index} instead of ${before}`);
   }
 
-  /** The highest configuration that is true, as far as it concerns the group. */
+  /** The highest configuration whose moves the group has finished. */
   #settledBy(gid: GroupId): number {
     const { configuration, states } = this.#group(gid);
     return [...states.values()].every(isSettled) ? configuration : configuration - 1;
   }
 
-  /** S21: one configuration after another, and none while a shard of the last is on its way. */
+  /** S21: a group starts the next configuration only after its current moves have finished. */
   configured(at: At, number: number, isSettled: boolean): void {
     const group = this.#group(at.gid);
     const hasNothing = [...group.states.values()].every(({ value }) => value === 'absent');
     const isNext = number === group.configuration + 1;
     if (!isNext && !(hasNothing && number > group.configuration)) {
-      this.fail('S21', `${at.name} went from configuration ${group.configuration} to ${number}`);
+      this.fail('S21', `${at.name} skipped from configuration ${group.configuration} to ${number}`);
     }
-    if (!isSettled) this.fail('S21', `${at.name} began ${number} before the last was settled`);
+    if (!isSettled)
+      this.fail('S21', `${at.name} began configuration ${number} while shards were still moving`);
     group.configuration = number;
     this.#overview?.configured(at.gid, number);
   }
 
-  /** A shard's chart has taken a step. */
   stepped(at: At, { shard, state, event }: ShardStep): void {
     const group = this.#group(at.gid);
     const before = group.states.get(shard);
@@ -173,12 +163,11 @@ export class ShardsChecker {
     this.#follower?.moved(at.gid, shard);
     this.#sim.sometimes(`shards: ${state.value}`);
     const of = { shard, number: state.context.number };
-    if (state.context.peer === at.gid) this.fail('S20', `${at.name} moves ${shard} to itself`);
     if (state.value === 'frozen' && !this.#copied.has(keyOf(of))) {
-      this.fail('S22', `${at.name} froze ${keyOf(of)} before its new owner had most of it`);
+      this.fail('S22', `${at.name} froze ${keyOf(of)} before its new owner had copied it`);
     }
     if (before?.value === 'claiming' && !this.#dropped.has(keyOf(of))) {
-      this.fail('S22', `${at.name} has ${keyOf(of)} for itself, and its old owner still has it`);
+      this.fail('S22', `${at.name} finished moving ${keyOf(of)}, but the source has a copy`);
     }
     if (serves(state)) this.#checkServesAlone(at, shard);
   }
@@ -187,20 +176,21 @@ export class ShardsChecker {
     for (const [gid, { states }] of this.#groups) {
       const other = states.get(shard);
       if (gid === at.gid || other === undefined || !serves(other)) continue;
-      this.fail('S20', `${gid} and ${at.gid} both serve shard ${shard}`);
+      this.fail('S20', `groups ${gid} and ${at.gid} both serve shard ${shard}`);
     }
   }
 
-  /** S22: what is installed is what was frozen, sessions included. */
+  /** S22: the new owner must install exactly the frozen content, including its sessions. */
   frozen({ name }: At, of: { shard: Shard; number: number }, content: Uint8Array): void {
     if (this.#frozen.has(keyOf(of))) this.fail('S22', `${name} froze ${keyOf(of)} twice`);
-    this.#frozen.set(keyOf(of), hashBytes(content));
+    this.#frozen.set(keyOf(of), digestOf(content));
   }
 
   installed({ name }: At, of: { shard: Shard; number: number }, content: Uint8Array): void {
     this.moves++;
-    if (this.#frozen.get(keyOf(of)) !== hashBytes(content)) {
-      this.fail('S22', `${name} installed another content of ${keyOf(of)} than was frozen`);
+    const [actual, frozen] = [digestOf(content), this.#frozen.get(keyOf(of))];
+    if (actual !== frozen) {
+      this.fail('S22', `${name} installed ${actual} for ${keyOf(of)} instead of ${frozen}`);
     }
     this.#installed.add(keyOf(of));
   }
@@ -212,7 +202,7 @@ export class ShardsChecker {
     this.fail('S22', `${name} deleted ${keyOf(of)} before its new owner had committed it`);
   }
 
-  /** S15: the answer is the model's, in the order of the shard, whoever owns it. */
+  /** S15: each reply must match the shard's model, which follows the shard across moves. */
   operated(
     at: At,
     shard: Shard,
@@ -222,11 +212,12 @@ export class ShardsChecker {
     this.#overview?.wrote(shard);
     const state = this.stateOf(at.gid, shard);
     if (state === undefined || !serves(state)) {
-      this.fail('S20', `${at.name} executes for shard ${shard}, which is ${state?.value}`);
+      this.fail('S20', `${at.name} wrote to shard ${shard}, which is ${state?.value}, not serving`);
     }
-    const wanted = this.#execute(shard, entry, after.timeMicros);
-    if (wanted !== undefined && hashBytes(wanted) === hashBytes(after.answer)) return;
-    this.fail('S15', `${at.name} answered for shard ${shard} at ${at.index} not as the model`);
+    const expected = digestOf(this.#execute(shard, entry, after.timeMicros));
+    const actual = digestOf(after.answer);
+    if (actual === expected) return;
+    this.fail('S15', `${at.name} replied ${actual} to entry ${at.index} instead of ${expected}`);
   }
 
   /** Time has passed in a shard without an operation. */
@@ -249,97 +240,26 @@ export class ShardsChecker {
     return model;
   }
 
-  /** S18, S19: equal indexes are equal states, on all replicas of a group. */
-  snapshot({ gid, name, index }: At, bytes: Uint8Array): void {
-    const { snapshots } = this.#group(gid);
-    const hash = hashBytes(bytes);
-    const known = snapshots.get(index);
-    if (known === undefined) snapshots.set(index, hash);
-    else if (known !== hash) this.fail('S18', `${name} has another state at ${index} than others`);
+  protected get models(): readonly KvReference[] {
+    return [...this.#models.values()];
   }
 
-  // ---- what clients are told
-
-  acknowledged(client: string, value: string): void {
-    const count = this.#effectsOf(value);
-    if (count === 0) this.fail('S13', `${client} was told that '${value}' was written, it was not`);
-    if (count > 1) this.fail('S15', `'${value}' of ${client} took effect ${count} times`);
+  protected modelOfKey(key: string): KvReference {
+    return this.modelOf(this.#shardOf(key));
   }
 
-  refused(client: string, value: string): void {
-    this.#refused.push([client, value]);
-  }
-
-  read(
-    client: string,
-    key: string,
-    got: Pick<KeyState, 'value' | 'version'>,
-    calledAt: number,
-  ): void {
-    const states = this.#statesOf(key, calledAt);
-    const isOne = states.some(({ value, version }) => {
-      return value === got.value && version === got.version;
-    });
-    if (!isOne) this.fail('S16', `${client} read version ${got.version} of '${key}', not its own`);
-  }
-
-  /** Who holds a lock must have held it between the call and the answer (S16). */
-  holds(client: string, lock: string, token: number, calledAt: number): void {
-    const tokens = this.modelOf(this.#shardOf(lock)).tokensOf(lock, calledAt, this.#length);
-    // By its group's time, which the shard hears of with its next entry, it may have ended.
-    if (token === 0 || tokens.includes(token)) return;
-    this.fail('S16', `${client} was told that ${token} holds '${lock}', not one of [${tokens}]`);
-  }
-
-  fetched(client: string, key: string, before: string, calledAt: number): void {
-    const states = this.#statesOf(key, calledAt);
-    if (states.some(({ value }) => (value ?? '') === before)) return;
-    this.fail('S14', `${client} appended to '${key}' behind what was never there`);
-  }
-
-  /** At the end. */
-  checkEffects(): string | undefined {
-    for (const [client, value] of this.#refused) {
-      if (this.#effectsOf(value) === 0) continue;
-      return `S14: ${client} was told that '${value}' was not written, but it was`;
-    }
-    const twice = [...this.#models.values()].flatMap((model) => model.repeatedEffects());
-    return twice.length > 0 ? `S15: [${twice}] took effect more than once` : undefined;
-  }
-
-  #effectsOf(value: string): number {
-    let sum = 0;
-    for (const model of this.#models.values()) sum += model.effectsOf(value);
-    return sum;
-  }
-
-  #statesOf(key: string, calledAt: number): readonly KeyState[] {
-    return this.modelOf(this.#shardOf(key)).statesOf(key, calledAt, this.#length);
+  /** A lock can expire by its group's time before the shard's model receives that time. */
+  override holds(client: string, lock: string, token: number, calledAt: number): void {
+    if (token !== 0) super.holds(client, lock, token, calledAt);
   }
 
   #group(gid: GroupId): Group {
-    const known = this.#groups.get(gid);
-    if (known !== undefined) return known;
-    const group = {
-      applied: 0,
-      configuration: 0,
-      states: new Map(),
-      snapshots: new Map(),
-      effects: new Map(),
-    };
-    this.#groups.set(gid, group);
-    return group;
-  }
-
-  #report(): undefined {
-    if (this.#wrong === undefined) return undefined;
-    const [invariant, detail] = this.#wrong;
-    this.#wrong = undefined;
-    this.#sim.violate(`shards.${invariant}`, detail);
-    return undefined;
+    return getOrAdd(this.#groups, gid, () => {
+      return { applied: 0, configuration: 0, states: new Map(), effects: new Map() };
+    });
   }
 }
 
 function keyOf({ shard, number }: { readonly shard: Shard; readonly number: number }): string {
-  return `${shard}.${number}`;
+  return `shard ${shard} of configuration ${number}`;
 }

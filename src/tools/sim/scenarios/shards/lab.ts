@@ -10,7 +10,7 @@ import { shardsScenarioWith } from './shards.js';
 
 const CLIENTS = 2;
 
-/** The seed says nothing of how large it is. */
+/** The number of groups is fixed instead of random. */
 const { drawNodes: _, ...calm } = shardsScenarioWith((world) => {
   const number = (name: string): number => world.setting<number>(name);
   const joined = Math.min(world.nodes, Math.max(1, number('joined')));
@@ -30,9 +30,9 @@ export const shardsLab: Scenario = {
     shards: 6,
     /** Groups that have shards at the beginning. */
     joined: 2,
-    /** By all clients together; 0: only what somebody asks for. */
+    /** The total for all clients. With 0, only manual requests are sent. */
     operationsPerMinute: 240,
-    /** The shortest election time-out; the longest is twice that. */
+    /** The minimum election timeout. The maximum is twice this value. */
     electionMillis: 300,
   },
   network: WATCHABLE,

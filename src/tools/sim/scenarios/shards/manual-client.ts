@@ -10,7 +10,7 @@ import type { ScenarioRequest } from '../../scenario.js';
 import type { Simulation } from '../../simulation.js';
 import type { KvSimClient } from '../kv/clients.js';
 
-/** Its names on the network. */
+/** The network addresses of the operator and the client. */
 export const OPERATOR = 'operator';
 export const VISITOR = 'you';
 
@@ -20,7 +20,7 @@ export interface ManualClientWorld {
   readonly shards: number;
   readonly shardOf: (key: string) => Shard;
   readonly operator: Client;
-  /** Called once, when there is something to ask. */
+  /** Called once, for the first request. */
   readonly makeClient: () => KvSimClient;
 }
 
@@ -65,7 +65,7 @@ export class ManualShardClient {
         this.#operate(type, this.#shard(request['shard']));
         break;
       default:
-        throw new RangeError(`nobody knows how to '${type}'`);
+        throw new RangeError(`unknown request '${type}'`);
     }
   }
 
@@ -79,7 +79,9 @@ export class ManualShardClient {
       const result = decodeChanged(outcome.result);
       if (!result.ok) report(`refused (${result.error}): ${result.detail}`);
       else
-        report(`${result.isNew ? 'configuration' : 'so already in configuration'} ${result.number}`);
+        report(
+          `${result.isNew ? 'configuration' : 'unchanged since configuration'} ${result.number}`,
+        );
     });
   }
 
@@ -96,7 +98,7 @@ export class ManualShardClient {
     });
   }
 
-  /** Returns how to tell what became of it. */
+  /** Records a request, and returns a function that records its outcome. */
   #begin(actor: string, what: string): (outcome: string) => void {
     const correlation = ++this.#asked;
     const note = (message: string, fields: Readonly<Record<string, unknown>>): void => {

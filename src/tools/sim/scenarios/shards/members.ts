@@ -50,7 +50,7 @@ export class MembersOperator {
     this.#scheduleNext();
   }
 
-  /** Members stay who they are; the controller is still told. */
+  /** Stops changing the members, but keeps reporting them to the controller. */
   stop(): void {
     this.#isOver = true;
   }
@@ -94,7 +94,7 @@ function contextOf(sim: Simulation, name: string): RaftSnapshot['context'] | und
   return sim.state<RaftSnapshot>(name)?.context;
 }
 
-/** Who the members of a group are, by its leader; undefined: that is about to change. */
+/** The group's voters according to its leader. Undefined during a change or without a leader. */
 export function votersOf(sim: Simulation, names: readonly string[]): readonly string[] | undefined {
   const leaders = names.flatMap((name) => {
     const context = contextOf(sim, name);

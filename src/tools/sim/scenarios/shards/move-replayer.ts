@@ -10,7 +10,7 @@ import type { Endpoint, Simulation } from '../../simulation.js';
 import type { ShardsChecker } from './checker.js';
 
 const MILLI = 1000;
-/** So many steps of a shard in a group are kept. */
+/** The number of steps to keep for each shard and group. */
 const KEPT_STEPS = 8;
 
 export class MoveReplayer {
@@ -43,14 +43,14 @@ export class MoveReplayer {
     this.#steps.set(key, [...known, command.slice()].slice(-KEPT_STEPS));
   }
 
-  /** The shard has come to its next state there: what belongs to an earlier move comes again. */
+  /** Sometimes replays an earlier step when the shard changes its state. */
   #repeat(gid: GroupId, shard: Shard): void {
     const steps = this.#steps.get(`${gid}.${shard}`);
     if (steps === undefined || !this.#random.chance(1, 5)) return;
     const payload = encodeCommand([this.#random.pick(steps)]);
-    // At once it comes before the next step of the move that is under way.
+    // Without a delay, the duplicate arrives before the next step of the current move.
     const delayMicros = this.#random.chance(1, 2) ? 0 : this.#random.below(4 * MILLI);
-    // One of them leads, perhaps.
+    // Send it to all replicas, because the leader is unknown.
     for (const to of this.#groups[gid] ?? []) this.#send(to, payload, delayMicros);
   }
 

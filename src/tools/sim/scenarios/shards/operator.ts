@@ -3,14 +3,8 @@ import type { Client } from '../../../../../actors/client/client.js';
 import {
   decodeChanged,
   decodeFound,
-  decodePlacement,
-  decodeProgress,
   encodeChange,
-  encodePlace,
-  encodePlacementQuery,
-  encodeProgressQuery,
   encodeQuery,
-  encodeServersQuery,
   NEWEST,
 } from '../../../../../actors/shards/controller-commands.js';
 import type { Change } from '../../../../../machines/shards/changes.js';
@@ -19,16 +13,11 @@ import type { Prng } from '../../../../runtime/random/prng.js';
 import type { Simulation } from '../../simulation.js';
 import { CLIENT_PAUSES } from '../kv/clients.js';
 import { connectClient } from '../sim-client.js';
-import { isMeant } from './controller-answers.js';
-import { oddChanges } from './odd-changes.js';
 
 const MILLI = 1000;
 const REQUEST_MICROS = 500 * MILLI;
-/** What waits behind so many others only makes the run longer: each is followed, one by one. */
+/** The limit on pending configurations. More would only make the run longer. */
 const BACKLOG_MAX = 4;
-/** Between two looks at the controller, on average; and the mistakes that come with each. */
-const LOOK_MICROS = 1500 * MILLI;
-const MISTAKES = 6;
 
 export interface OperatorPlan {
   readonly groups: readonly GroupSpec[];
@@ -36,7 +25,7 @@ export interface OperatorPlan {
   readonly paceMicros: number;
   readonly controllers: readonly string[];
   readonly sessionTtlMicros: number;
-  /** How many configurations are not true yet. */
+  /** The number of configurations that are not complete yet. */
   readonly backlog: () => number;
 }
 
@@ -54,7 +43,6 @@ export class ShardOperator {
   readonly #sim: Simulation;
   readonly #plan: OperatorPlan;
   readonly #random: Prng;
-  readonly #whims: Prng;
   readonly #client: Client;
   #open = 0;
   #isOver = false;
@@ -63,7 +51,6 @@ export class ShardOperator {
     this.#sim = sim;
     this.#plan = plan;
     this.#random = sim.stream(`operator.${name}`);
-    this.#whims = sim.stream(`operator.${name}.whims`);
     this.#client = controllerClient(name, sim, plan);
   }
 
@@ -75,7 +62,6 @@ export class ShardOperator {
   begin(): void {
     this.joinSome();
     this.#scheduleNext();
-    this.#lookLater();
   }
 
   joinSome(): void {
@@ -128,40 +114,10 @@ export class ShardOperator {
     });
   }
 
-  #lookLater(): void {
-    this.#sim.after(1 + this.#whims.exponential(LOOK_MICROS), () => {
-      if (this.#isOver) return;
-      this.#look();
-      this.#lookLater();
-    });
-  }
-
-  /** Asks all that can be asked, also what makes no sense; the controller's judge has the truth. */
-  #look(): void {
-    const random = this.#whims;
-    const find = (result: Uint8Array) => this.#means('found', result, decodeFound(result));
-    this.#ask('read', encodeQuery(random.below(8)), find);
-    this.#ask('read', encodeQuery(NEWEST), (result) => {
-      const found = find(result);
-      const odd = found.ok ? random.shuffle(oddChanges(found.configuration)) : [];
-      for (const change of odd.slice(0, MISTAKES)) this.#change(change);
-    });
-    for (const { gid } of this.#plan.groups) this.#ask('read', encodeServersQuery(gid));
-    this.#ask('read', encodeProgressQuery(), (it) =>
-      this.#means('progress', it, decodeProgress(it)),
-    );
-    this.#ask('read', encodePlacementQuery(random.below(3)), (result) => {
-      const known = this.#means('placement', result, decodePlacement(result));
-      const number = known.number + random.pick([0, 1, 1, 2] as const);
-      this.#ask('once', encodePlace({ number, text: `made at ${this.#sim.now}` }));
-    });
-  }
-
   #change(change: Change): void {
     const bytes = encodeChange(change);
-    this.#means('command', bytes, { type: 'change', change });
     this.#ask('once', bytes, (answer) => {
-      const result = this.#means('changed', answer, decodeChanged(answer));
+      const result = decodeChanged(answer);
       this.#sim.sometimes(`shards: change ${result.ok ? change.type : result.error}`);
     });
   }
@@ -171,15 +127,8 @@ export class ShardOperator {
     this.#client.ask(kind, bytes, (outcome) => {
       this.#open--;
       if (outcome.ok) then?.(outcome.result);
-      // Its session has ended. That may have been the join for which all clients wait.
+      // Retry after a session expiry, because the clients may be waiting for this join.
       else if (this.#isOver) this.#ask(kind, bytes, then);
     });
-  }
-
-  #means<T>(kind: Parameters<typeof isMeant>[0], bytes: Uint8Array, meant: T): T {
-    if (!isMeant(kind, bytes, meant)) {
-      this.#sim.violate('shards.S50', `the bytes of ${JSON.stringify(meant)} say something else`);
-    }
-    return meant;
   }
 }

@@ -13,7 +13,7 @@ import { withReserve } from '../raft/reserve.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
-/** So little that most snapshots, and what is committed at once, take several turns. */
+/** Small slices, so that most snapshots and bursts take several turns to apply. */
 const SMALL_SLICES: Pace = { sliceBytes: 1000, wholeBytesMax: 500 };
 
 export interface ShardsPlan {
@@ -23,19 +23,19 @@ export interface ShardsPlan {
   readonly load: ClientPlan;
   readonly mover: Omit<MoverOptions, 'controllers'>;
   readonly clients: number;
-  /** How many configurations the controller keeps, and lets wait; default: more than there are. */
+  /** The controller's limits on stored and pending configurations. */
   readonly history?: Omit<ControllerOptions, 'shards'>;
   readonly pace?: Pace;
-  /** Replicas of each group that are no members yet; then members change all the time. */
+  /** The number of spare replicas per group. With spares, the members change continually. */
   readonly spares: number;
   /**
-   * The one group (0: the controller) with three replicas; the others have one. Most of a run's
-   * time goes into Raft, and a move needs little of that to go wrong. Undefined: all have three.
+   * The only group with three replicas (0 is the controller). The others have one, which makes the
+   * run faster. If undefined, all groups have three.
    */
   readonly replicated?: number | undefined;
   /**
-   * How many groups have shards at the beginning; only who drives the run changes that. Undefined:
-   * operators come who change the configuration all the time.
+   * The number of groups that join at the start of an interactive run. If undefined, simulated
+   * operators change the configuration continually.
    */
   readonly joined?: number;
 }
@@ -57,7 +57,7 @@ export function drawPlan({ random, sim, nodes }: World): ShardsPlan {
     loadMicros: random.pick([0, 300, 1000] as const) * MILLI,
     idleRate: 1,
   };
-  // Without pre-vote those that are removed would disturb the others (C1).
+  // Without pre-vote, removed members would disrupt the group (C1).
   const spares = options.preVote && random.chance(1, 2) ? 1 : 0;
   const clients = random.uniform(2, 4);
   const bytesPerSecond = random.pick([2000, 50_000, DEFAULT_MOVER.bytesPerSecond] as const);
@@ -97,7 +97,7 @@ function randomLoad(random: Prng): ClientPlan {
   };
 }
 
-/** The plan of a run that is to be watched, where only the driver makes anything go wrong. */
+/** The plan of an interactive run, with a steady workload and no random faults. */
 export function labPlan(
   { shards, joined, operationsPerMinute, electionMillis }: LabSettings,
   clients: number,

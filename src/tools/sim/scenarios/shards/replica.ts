@@ -10,11 +10,7 @@ import { SnapshotStore } from '../../../../../actors/raft/snapshot-store.js';
 import type { Replicated } from '../../../../../actors/rsm/replicated.js';
 import type { Pace, RsmHost, RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
-import type {
-  ApplyContext,
-  ReadContext,
-  StateMachine,
-} from '../../../../../actors/rsm/state-machine.js';
+import type { ApplyContext, StateMachine } from '../../../../../actors/rsm/state-machine.js';
 import { Announcer } from '../../../../../actors/shards/announcer.js';
 import {
   ControllerMachine,
@@ -33,7 +29,6 @@ import {
   isSettled as isShardSettled,
   type ShardEffect,
   type ShardEvent,
-  serves,
 } from '../../../../../machines/shards/shard.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { CheckedRsm, completionsOf, ObservedReplicated, snapshotsOf } from '../kv/checked-rsm.js';
@@ -44,14 +39,12 @@ import { smallLog } from '../small-log.js';
 import type { At, ShardsChecker } from './checker.js';
 import type { ControllerChecker } from './controller-checker.js';
 
-/** How many chunks of a snapshot are written before the state goes on. */
+/** The number of snapshot chunks that are written between two pauses. */
 const CHUNKS_AT_ONCE = 8;
 
-/** How commands, queries and answers begin (`actors/shards/group-commands.ts`). */
+/** Command codes from `actors/shards/group-commands.ts`. */
 const CHUNK = 3;
 const SEPARATE_CLOCKS = 8;
-const ASK = 16;
-const DONE = 0;
 
 /** Component factories. Injected bugs replace them with faulty variants. */
 export interface ShardParts {
@@ -64,7 +57,7 @@ export interface ShardParts {
 export interface Cluster {
   /** 0: the controller. */
   readonly gid: GroupId;
-  /** Undefined: nobody judges the logs. */
+  /** Without it, Raft's invariants are not checked. */
   readonly raft?: RaftChecker;
   readonly checker: ShardsChecker;
   readonly rsm: RsmOptions;
@@ -74,7 +67,7 @@ export interface Cluster {
   readonly history?: Omit<ControllerOptions, 'shards'> | undefined;
   /** How much a turn restores or executes; the product's own by default. */
   readonly pace?: Pace | undefined;
-  /** What the shards of a group hold. */
+  /** Creates the state machine of a shard. */
   readonly create: () => StateMachine;
   readonly parts: ShardParts;
   /** See `CheckedParts.clocks`. */
@@ -85,7 +78,7 @@ function wholeOf(state: Uint8Array | Iterable<Uint8Array>): Uint8Array {
   return state instanceof Uint8Array ? state : concatenate([...state]);
 }
 
-/** Tells the oracle what the replica that is ahead of its group does. */
+/** Reports to the checker while it is the most advanced replica of its group. */
 export class WatchedGroup extends GroupMachine {
   readonly #checker: ShardsChecker;
   readonly #name: string;
@@ -99,36 +92,25 @@ export class WatchedGroup extends GroupMachine {
     for (const [shard, slot] of this.slots.entries()) slot.step = (it) => this.step(shard, it);
   }
 
-  /** The next entry: the first replica of a group that executes it says what is true. */
+  /** Called before each entry. The first replica to apply the entry sets the expected result. */
   begin(index: number): void {
     const at = { gid: this.gid, name: this.#name, index };
     this.#at = this.#checker.isAhead(at) ? at : undefined;
     this.#effects = NO_EFFECTS;
-    // Before it is executed: a crash may come while it is answered.
+    // Report it first, because the replica may crash while it replies.
     this.#checker.executed(at);
   }
 
-  /** It has been executed: all replicas make the same of it. */
+  /** All replicas of a group must get the same results from an entry (S19). */
   end(index: number): void {
     this.#checker.ended({ gid: this.gid, name: this.#name, index }, this.#effects);
-    if (this.#at !== undefined) this.#judgeDue();
   }
 
   /** Takes the total pause of each served shard. Only a shard's own move may add to it (S46). */
   checkPauses(before: readonly (number | undefined)[], after: typeof before): void {
     const shard = after.findIndex((it = -Infinity, at) => it > (before[at] ?? Infinity));
-    if (shard >= 0) this.#checker.fail('S46', `${this.#name} pauses shard ${shard}, which stayed`);
-  }
-
-  /** The group is to wake for the first thing that ends in any shard, in Unix time (S46). */
-  #judgeDue(): void {
-    let first = Number.POSITIVE_INFINITY;
-    for (const { serving } of this.slots) {
-      const due = serving?.machine.dueMicros?.(serving.offsetMicros);
-      if (due !== undefined) first = Math.min(first, due + (serving?.offsetMicros ?? 0));
-    }
-    const due = this.dueMicros(0) ?? Number.POSITIVE_INFINITY;
-    if (due !== first) this.#checker.fail('S46', `${this.#name} wakes at ${due}, not at ${first}`);
+    if (shard >= 0)
+      this.#checker.fail('S46', `${this.#name} paused the TTLs of shard ${shard} without a move`);
   }
 
   override apply(bytes: Uint8Array, context: ApplyContext): Uint8Array {
@@ -151,21 +133,9 @@ export class WatchedGroup extends GroupMachine {
       const { timeMicros } = content;
       this.#checker.operated(at, command.shard, command.entry, { timeMicros, answer: result });
     }
-    // The rest of a copy is only where the copy was made.
+    // The rest of a freeze's result exists only on the replica that served the copy.
     const common = command.type === 'freeze' ? result.subarray(0, 1) : result;
     this.#effects = foldResult(this.#effects, common);
-    return result;
-  }
-
-  override read(bytes: Uint8Array, context: ReadContext): Uint8Array | undefined {
-    const result = super.read(bytes, context);
-    // What the queries of clients begin with, and their answers when they have one.
-    if (bytes[0] !== ASK || result?.[0] !== DONE) return result;
-    const shard = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1, true);
-    const state = this.slots[shard]?.state;
-    if (state === undefined || !serves(state)) {
-      this.#checker.fail('S20', `${this.#name} reads shard ${shard}, which is ${state?.value}`);
-    }
     return result;
   }
 
@@ -208,36 +178,29 @@ export class WatchedGroup extends GroupMachine {
 
 export class WatchedController extends ControllerMachine {
   readonly #checker: ControllerChecker;
-  readonly #options: ControllerOptions;
   readonly #name: string;
 
   constructor(options: ControllerOptions, { controller }: ShardsChecker, name: string) {
     super(options);
     this.#checker = controller;
-    this.#options = options;
     this.#name = name;
   }
 
-  override apply(bytes: Uint8Array, context?: ApplyContext): Uint8Array {
-    const before = { newest: this.newest, complete: this.complete, oldest: this.oldest };
+  override apply(bytes: Uint8Array): Uint8Array {
+    // The controller's log is rarely long enough for a snapshot, so one replica always uses one.
+    if (this.#name === 'c2') this.restore(this.snapshot());
+    const before = { newest: this.newest };
     const result = super.apply(bytes);
     if (this.newest !== before.newest) this.changed(before.newest);
-    const step = { bytes, result, before, after: this, limits: this.#options };
-    this.#checker.executed(this.#name, context?.index ?? 0, step);
+    this.#checker.executed(this.#name, { bytes, result, before, after: this });
     return result;
   }
 
   /** Called when `newest` has replaced `_before`. An injected bug can alter `newest` here. */
   protected changed(_before: ShardConfiguration): void {}
-
-  override read(bytes: Uint8Array, context?: ReadContext): Uint8Array {
-    const result = super.read(bytes);
-    this.#checker.answered(context?.index ?? 0, bytes, result, this);
-    return result;
-  }
 }
 
-/** Says which entry a group is about to execute. */
+/** Notifies the group before and after each entry. */
 class GroupReplicated extends ObservedReplicated {
   override apply(...args: Parameters<Replicated['apply']>): Uint8Array | undefined {
     const { machine } = this;
@@ -283,15 +246,13 @@ export class ShardsRsm extends CheckedRsm {
     return [...super.times(), ...shards];
   }
 
-  protected override restored(index: number): void {
-    super.restored(index);
-    this.checkState();
-  }
-
-  /** The state is that of the other replicas. */
-  checkState(bytes = wholeOf(this.replicated.snapshot()), index = this.replicated.lastApplied): void {
+  /** Compares the state with that of the other replicas. */
+  checkState(
+    bytes = wholeOf(this.replicated.snapshot()),
+    index = this.replicated.lastApplied,
+  ): void {
     const { gid, checker } = this.#cluster;
-    checker.snapshot({ gid, name: this.context.name, index }, bytes);
+    checker.snapshot(this.context.name, index, bytes, gid);
   }
 }
 

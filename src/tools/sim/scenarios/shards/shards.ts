@@ -5,12 +5,12 @@
  * its owners did; after the faults every shard must be where the newest configuration says, and
  * nowhere else.
  */
+
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import type { ControllerMachine } from '../../../../../actors/shards/controller-machine.js';
 import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
 import { NO_MEMBERS, simpleConfiguration } from '../../../../../machines/raft/configuration.js';
-import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import {
   emptyConfiguration,
   type GroupId,
@@ -24,7 +24,8 @@ import type { SimActor } from '../../sim-actor.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
-import { hasWrongClocks, WallClocks } from '../kv/wall-clocks.js';
+import { lagging, unanswered } from '../kv/liveness.js';
+import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
 import { WakeSource, withSleepingStore } from '../raft/sleep.js';
@@ -32,25 +33,26 @@ import type { MakeClient } from '../sim-client.js';
 import { partsOf, SHARDS_BUGS } from './bugs.js';
 import { ShardsChecker } from './checker.js';
 import { SimShardedClient, shardOf } from './client.js';
+import { ManualShardClient, OPERATOR, VISITOR } from './manual-client.js';
 import { MembersOperator, type Replicas, replicasOf, votersOf } from './members.js';
 import { MoveReplayer } from './move-replayer.js';
 import { controllerClient, ShardOperator } from './operator.js';
 import { Overview } from './overview.js';
 import { drawPlan, type ShardsPlan } from './plan.js';
 import { type Cluster, replicaPorts, type ShardParts, type ShardsRsm } from './replica.js';
-import { OPERATOR, ManualShardClient, VISITOR } from './manual-client.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
-/** Faults stop; within this many election time-outs all is where it belongs (L8, L9). */
+/** The store must recover within this many election timeouts after the faults stop. */
 const RECOVERY_TIMEOUTS = 60;
+const LEAVER_PAUSE_MICROS = 2 * SECOND;
 
 export const shardsScenario: Scenario = shardsScenarioWith((world) => {
   const hasBug = Object.keys(SHARDS_BUGS).some((it) => world.hasBug(it));
   return hasBug ? drawPlan(world) : withSleepingStore(drawPlan(world), world);
 });
 
-/** The scenario with another plan than the seed's own. */
+/** Creates the scenario with a custom plan. */
 export function shardsScenarioWith(plan: (world: World) => ShardsPlan): Scenario {
   return {
     name: 'shards',
@@ -74,12 +76,10 @@ function smallContent(): KvMachine {
   return new KvMachine({ wholeBytesMax: 20, chunkBytes: 20 });
 }
 
-/** As it begins: the first replicas are the members. */
 function specOf({ gid, names, voters }: Replicas): GroupSpec {
   return { gid, servers: names.slice(0, voters), weight: 1 };
 }
 
-/** One that is watched for crashes. */
 interface Replica {
   readonly gid: GroupId;
   readonly actor: SimActor;
@@ -88,7 +88,7 @@ interface Replica {
 
 class ShardsRun {
   readonly #world: World;
-  /** The controller's (0) and the groups'. */
+  /** The replicas by group id. Group 0 is the controller. */
   readonly #members: readonly Replicas[];
   readonly #plan: ShardsPlan;
   readonly #parts: ShardParts;
@@ -115,8 +115,8 @@ class ShardsRun {
     this.#checker = new ShardsChecker(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
     const bug = Object.keys(SHARDS_BUGS).find((name) => world.hasBug(name));
     this.#parts = partsOf(bug);
-    const areWrong = plan.joined === undefined && hasWrongClocks(sim, bug);
-    this.#wallClocks = new WallClocks(sim, this.#names, areWrong);
+    const clockFaults = plan.joined === undefined ? randomClockFaults(sim, bug) : 'none';
+    this.#wallClocks = new WallClocks(sim, this.#names, clockFaults);
     sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     this.#spawn();
     this.#spawnClients();
@@ -126,6 +126,7 @@ class ShardsRun {
     if (plan.joined === undefined) this.#repeatOld();
     if (plan.joined === undefined) this.#clients[1]?.closeSometime();
     if (plan.spares > 0 && plan.replicated !== 0) this.#changer = this.#makeChanger();
+    if (plan.history?.historyMin !== undefined && world.isCalm !== true) this.#pauseLeavers();
     sim.invariant('shards.crashes', () => this.#noteCrashes());
   }
 
@@ -213,12 +214,16 @@ class ShardsRun {
     const settings = { nodes: random.shuffle(this.#controllers), ...pauses, sessionTtlMicros };
     const makeClient: MakeClient = (given, host) =>
       new SimShardedClient(given, this.#parts.clientHost(host), this.#shardOf);
-    const client = new KvSimClient(name, { sim, checker: this.#checker, settings, makeClient }, load);
+    const client = new KvSimClient(
+      name,
+      { sim, checker: this.#checker, settings, makeClient },
+      load,
+    );
     this.#clients.push(client);
     return client;
   }
 
-  /** Two at once, in half of the seeds. */
+  /** Half of the seeds have two concurrent operators. */
   #makeOperators(): readonly ShardOperator[] {
     const { sim, random } = this.#world;
     const groups = this.#members.slice(1).map((members): GroupSpec => {
@@ -264,14 +269,36 @@ class ShardsRun {
     return manualClient;
   }
 
-  /** Steps of a move that come again when much has happened since (J5). */
+  /** Half of the seeds replay old steps of moves (J5). */
   #repeatOld(): void {
     if (this.#world.sim.stream('old').chance(1, 2)) return;
     const groups = this.#members.map(({ names }) => names);
     new MoveReplayer(this.#world.sim, this.#checker, groups);
   }
 
-  /** Which phases of a move a crash has hit. */
+  /** Pauses a group that has just left, so that the controller discards configurations it lacks. */
+  #pauseLeavers(): void {
+    const { sim, durationMicros } = this.#world;
+    if (sim.now + LEAVER_PAUSE_MICROS >= durationMicros) return;
+    const { groups, complete } = this.#overview.view;
+    const leaver = groups.find(({ gid, isMember, configuration }) => {
+      return (
+        !isMember &&
+        configuration === complete &&
+        this.#checker.statesOf(gid).some(({ value }) => value === 'deleting')
+      );
+    });
+    const paused = (leaver?.servers ?? []).filter(
+      (name) => sim.actor(name).isAlive && sim.allowsFault('pause-leaver', name, 'pauses'),
+    );
+    for (const name of paused) sim.pause(name);
+    sim.after(leaver === undefined ? 20 * MILLI : LEAVER_PAUSE_MICROS, () => {
+      for (const name of paused) sim.resume(name);
+      this.#pauseLeavers();
+    });
+  }
+
+  /** Counts the phases of moves in which replicas crash. */
   #noteCrashes(): undefined {
     for (const it of this.#replicas) {
       const { isAlive, name } = it.actor;
@@ -284,7 +311,7 @@ class ShardsRun {
 
   #noteCrash(gid: GroupId, name: string): void {
     const { sim } = this.#world;
-    const isDriver = this.#services.get(name)?.isLeader === true;
+    const isDriver = this.#services.get(name)?.leads === true;
     for (const value of new Set(this.#checker.statesOf(gid).map((state) => state.value))) {
       if (value === 'offered' || value === 'frozen' || value === 'deleting') {
         sim.sometimes(`shards: source crashed, ${value}`);
@@ -299,7 +326,7 @@ class ShardsRun {
     this.#lost = new Set(lost);
     this.#wallClocks.stop();
     for (const operator of this.#operators) operator.stop();
-    // The faults may have outlasted every change: somebody must have the shards that clients want.
+    // If every join has failed, join again, so that the clients' requests can finish.
     if (this.#overview.view.shards.every(({ owner }) => owner === NO_GROUP)) {
       this.#operators[0]?.joinSome();
     }
@@ -310,29 +337,30 @@ class ShardsRun {
     }
   }
 
-  /** Members of whom something can be expected. */
+  /** The voters that are not permanently lost. */
   #liveOf({ names }: Replicas): readonly string[] {
     const voters = votersOf(this.#world.sim, names) ?? names;
     return voters.filter((name) => !this.#lost.has(name));
   }
 
   #unanswered(): string | undefined {
-    if (this.#operators.some(({ pendingCount }) => pendingCount > 0)) return 'L8: an operator waits';
-    const waiting = this.#clients.find(({ pendingCount }) => pendingCount > 0);
-    return waiting && `L8: ${waiting.name} waits for ${waiting.pendingCount}`;
+    if (this.#operators.some(({ pendingCount }) => pendingCount > 0))
+      return 'L8: an operator still waits for a reply';
+    return unanswered(this.#clients);
   }
 
-  /** What is not as it should be in the end (L4, L8, L9, L12). */
+  /** Describes the unfinished work, or returns undefined when the run is complete. */
   #missing(): string | undefined {
-    const unanswered = this.#unanswered();
-    if (unanswered !== undefined) return unanswered;
+    const pending = this.#unanswered();
+    if (pending !== undefined) return pending;
     const [controller] = this.#members as [Replicas];
     const [first = ''] = this.#liveOf(controller);
     const machine = this.#services.get(first)?.machine as ControllerMachine | undefined;
-    if (machine === undefined) return 'no controller';
+    if (machine === undefined) return 'no controller is running';
     const { newest, complete } = machine;
-    if (newest.number === 0) return 'no configuration';
-    if (complete !== newest.number) return `configuration ${complete} of ${newest.number}`;
+    if (newest.number === 0) return 'no group has joined';
+    if (complete !== newest.number)
+      return `${complete} of ${newest.number} configurations are complete`;
     for (const members of this.#members) {
       const behind = this.#behind(members) ?? this.#misnamed(members, newest.groups);
       if (behind !== undefined) return behind;
@@ -342,27 +370,21 @@ class ShardsRun {
 
   #behind(members: Replicas): string | undefined {
     const live = this.#liveOf(members);
-    const contexts = live.map((name) => this.#world.sim.state<RaftSnapshot>(name)?.context);
-    const leader = contexts.find((it) => it?.leader != null);
-    if (leader === undefined) return `group ${members.gid} has no leader`;
-    if (leader.commitIndex < leader.log.lastIndex) return `${leader.id} has not committed all`;
-    for (const name of live) {
-      const service = this.#services.get(name);
-      if (service?.replicated.lastApplied !== leader.commitIndex) return `${name} is behind`;
-      if (service.leftover !== undefined) return service.leftover;
-    }
-    return undefined;
+    const problem = lagging(this.#world.sim, live, this.#services)?.replace(/^L\d+: /, '');
+    return problem ?? live.map((name) => this.#services.get(name)?.leftover).find(Boolean);
   }
 
-  /** The controller knows the members of a group. */
+  /** The controller must list the group's actual voters. */
   #misnamed({ gid, names }: Replicas, groups: readonly GroupSpec[]): string | undefined {
     const servers = groups.find((group) => group.gid === gid)?.servers;
     const voters = votersOf(this.#world.sim, names);
     const isKnown = servers === undefined || `${[...servers].sort()}` === `${voters}`;
-    return isKnown ? undefined : `group ${gid} is ${voters}, not ${servers}`;
+    return isKnown
+      ? undefined
+      : `group ${gid} has the voters ${voters}, but is listed as ${servers}`;
   }
 
-  /** Every shard is served by its owner, and nobody else has anything of it. */
+  /** Every shard must be served by its owner, and deleted from all other groups. */
   #misplaced(owners: readonly GroupId[]): string | undefined {
     for (const members of this.#members.slice(1)) {
       for (const name of this.#liveOf(members)) {
@@ -371,7 +393,8 @@ class ShardsRun {
         for (const [shard, { state, content }] of machine.slots.entries()) {
           const isOwner = owners[shard] === members.gid;
           const isRight = isOwner ? state.value === 'serving' : content === undefined;
-          if (!isRight) return `${name} has shard ${shard} ${state.value}`;
+          if (!isRight)
+            return `${name} has shard ${shard} of group ${owners[shard]} as '${state.value}'`;
         }
       }
     }

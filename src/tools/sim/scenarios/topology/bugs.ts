@@ -21,6 +21,14 @@ export const TOPOLOGY_BUGS = {
     what: 'a restarted server reuses request numbers, so a late reply answers a new request',
     caughtBy: ['S81', 'S28'],
   },
+  'backup-without-pause': {
+    what: 'a backup captures the groups at different moments, without pausing their writes',
+    caughtBy: ['S96'],
+  },
+  'restore-reuses-versions': {
+    what: 'a restored store issues versions and fencing tokens that the old store has used',
+    caughtBy: ['S96'],
+  },
 } as const;
 
 export type TopologyBug = keyof typeof TOPOLOGY_BUGS;

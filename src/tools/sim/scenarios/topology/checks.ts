@@ -28,14 +28,21 @@ export function checkDeletion({ sim, replicas }: Cluster, deleted: ReplicaRecord
   if (!hasAll(deleted) || generation.some((it) => it.files === 'present' && hasAll(it))) return;
   const { machine } = state;
   if (!(machine instanceof GroupMachine)) {
-    sim.violate('topology.S80', `${deleted.name} had the last copy of the controller's log`);
+    sim.violate(
+      'topology.S80',
+      `deleting ${deleted.name} lost the last copy of the controller's log`,
+    );
     return;
   }
   const held = machine.slots.flatMap((slot, shard) => {
     return slot.serving !== undefined || slot.state.value === 'frozen' ? [shard] : [];
   });
   if (held.length === 0) sim.sometimes('topology: a group was retired');
-  else sim.violate('topology.S80', `${deleted.name} had the last copy of shard ${held.join(', ')}`);
+  else
+    sim.violate(
+      'topology.S80',
+      `deleting ${deleted.name} lost the last copy of shard ${held.join(', ')}`,
+    );
 }
 
 /** L13. Returns what has not finished yet, or undefined if the cluster matches its layout. */

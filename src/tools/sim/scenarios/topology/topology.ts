@@ -21,7 +21,8 @@ import { PendingRequest } from '../../../../store/topology/pending-request.js';
 import type { ScenarioRun, World } from '../../scenario.js';
 import type { Flight } from '../../wire.js';
 import { EPOCH_MICROS } from '../kv/options.js';
-import type { TopologyBug } from './bugs.js';
+import { Backups } from './backups.js';
+import { TOPOLOGY_BUGS, type TopologyBug } from './bugs.js';
 import { hasLostMajority, unfinished } from './checks.js';
 import { type Cluster, controllerOf } from './cluster.js';
 import { Operator } from './operator.js';
@@ -56,6 +57,7 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
   'topology: a group was retired',
   'topology: a removed server exited',
   'topology: a disk failed',
+  'topology: a backup was restored',
   'topology: a process restarted',
 ];
 
@@ -63,6 +65,7 @@ export class TopologyRun {
   readonly #cluster: Cluster<SimServer>;
   readonly #workload: Workload;
   readonly #operators: readonly Operator[];
+  readonly #backups: Backups | undefined;
   #isHealed = false;
   /** What has not finished yet. Updated periodically once the faults have stopped. */
   #problem: string | undefined = 'the faults have not stopped';
@@ -79,6 +82,11 @@ export class TopologyRun {
     const history: TopologyRequest[] = [];
     this.#operators = ['one', 'two'].map((name) => new Operator(name, cluster, history));
     for (const server of this.#servers) this.#every(2 * SECOND, () => this.#rejoin(server));
+    const hasBackups =
+      bug === undefined
+        ? world.sim.stream('plan.backups').chance(1, 2)
+        : TOPOLOGY_BUGS[bug].caughtBy[0] === 'S96';
+    if (hasBackups) this.#backups = new Backups(cluster, this.#workload);
     this.#planFaults(world);
   }
 
@@ -97,6 +105,7 @@ export class TopologyRun {
       },
       heal: () => {
         this.#isHealed = true;
+        this.#backups?.heal();
         for (const operator of this.#operators) operator.stop();
         this.#check();
       },
@@ -131,6 +140,7 @@ export class TopologyRun {
     const { unverified } = this.#workload;
     this.#problem =
       pending ?? (unverified === undefined ? undefined : `shard ${unverified} is not served`);
+    if (this.#backups?.isDone === false) this.#problem ??= 'no backup has succeeded';
     if (this.#problem !== undefined && hasLostMajority(this.#cluster)) {
       sim.sometimes('topology: a lost disk left a group without a majority');
       this.#problem = undefined;

@@ -5,7 +5,7 @@
 import { decodeGot, encodeAppend, encodeGet } from '../../../../../actors/kv/commands.js';
 import type { BaseClient } from '../../../../store/clients/base-client.js';
 import type { Cluster } from './cluster.js';
-import type { SimServer } from './server.js';
+import type { Process, SimServer } from './server.js';
 
 const MILLI = 1000;
 const THINK_MICROS = 100 * MILLI;
@@ -16,8 +16,10 @@ const VALUE_BYTES = 2;
 
 /** The only key of one shard. */
 interface Key {
-  appends: number;
-  readonly acknowledged: number[];
+  /** When each append was sent. The append at position 0 has the value 1. */
+  readonly sentAt: number[];
+  /** When each append was acknowledged, by its value. */
+  readonly acknowledged: Map<number, number>;
   /** The longest value that has been read. */
   longest: readonly number[];
   /** A read that began after the faults has been checked. */
@@ -32,13 +34,13 @@ export class Workload {
   constructor(cluster: Cluster<SimServer>) {
     this.#cluster = cluster;
     this.#keys = Array.from({ length: cluster.shards }, () => {
-      return { appends: 0, acknowledged: [], longest: [], isVerified: false };
+      return { sentAt: [], acknowledged: new Map(), longest: [], isVerified: false };
     });
     this.#think();
   }
 
   get acknowledgedCount(): number {
-    return this.#keys.reduce((sum, { acknowledged }) => sum + acknowledged.length, 0);
+    return this.#keys.reduce((sum, { acknowledged }) => sum + acknowledged.size, 0);
   }
 
   /** The first shard that has not been read since `verify`, if there is one. */
@@ -50,6 +52,37 @@ export class Workload {
   /** Stops the writes, and reads every shard once more. */
   verify(): void {
     this.#isHealed = true;
+  }
+
+  /**
+   * A backup is one point in time. It must have every append that was acknowledged before the
+   * backup began, or before any append in the backup was sent.
+   */
+  checkBackup(restored: readonly Uint8Array[], startedAt: number): void {
+    const shards = this.#keys.map((key, at) => ({
+      ...key,
+      values: valuesIn(restored[at] ?? new Uint8Array()),
+    }));
+    const sent = shards.flatMap(({ values, sentAt }) => values.map((it) => sentAt[it - 1] ?? 0));
+    const cutAt = Math.max(startedAt, ...sent);
+    for (const [shard, { values, acknowledged, longest }] of shards.entries()) {
+      const required = [...acknowledged].filter(([, at]) => at < cutAt).map(([value]) => value);
+      const problem = problemWith(values, required, longest);
+      if (problem === undefined) continue;
+      this.#cluster.sim.violate(
+        'topology.S96',
+        `in a backup of the store at ${cutAt} µs, shard ${shard} ${problem}`,
+      );
+    }
+  }
+
+  /** Appends to the shards in turn. Each append starts when the previous one is acknowledged. */
+  appendChain(process: Process, left = 2 * this.#keys.length): void {
+    if (left === 0 || this.#isHealed) return;
+    const shard = left % this.#keys.length;
+    this.#append(process.client.shard(shard), shard, () =>
+      process.loop.after(1, () => this.appendChain(process, left - 1)),
+    );
   }
 
   #think(): void {
@@ -69,18 +102,21 @@ export class Workload {
     });
   }
 
-  #append(client: BaseClient, shard: number): void {
+  #append(client: BaseClient, shard: number, then?: () => void): void {
     const key = this.#keys[shard] as Key;
-    const value = ++key.appends;
+    const { sim } = this.#cluster;
+    const value = key.sentAt.push(sim.now);
     const command = encodeAppend('key', Uint8Array.of(value >> 8, value & 0xff), false);
     client.requestWithin('once', command, TIMEOUT_MS, ({ ok }) => {
-      if (ok) key.acknowledged.push(value);
+      if (!ok) return;
+      key.acknowledged.set(value, sim.now);
+      then?.();
     });
   }
 
   #read(client: BaseClient, shard: number): void {
     const key = this.#keys[shard] as Key;
-    const required = [...key.acknowledged, ...key.longest];
+    const required = [...key.acknowledged.keys(), ...key.longest];
     const isFinal = this.#isHealed;
     client.requestWithin('read', encodeGet('key'), TIMEOUT_MS, (outcome) => {
       if (!outcome.ok) return;
@@ -108,8 +144,9 @@ function problemWith(
 ): string | undefined {
   const found = new Set(values);
   const missing = required.find((value) => !found.has(value));
-  if (missing !== undefined) return `has lost append ${missing}`;
-  if (found.size < values.length) return 'has applied an append twice';
+  if (missing !== undefined)
+    return `lacks append ${missing}, which a client had already seen succeed`;
+  if (found.size < values.length) return `holds ${values.length} values from ${found.size} appends`;
   const isSameOrder = values.every((value, at) => value === (longest[at] ?? value));
-  return isSameOrder ? undefined : 'has its appends in another order than before';
+  return isSameOrder ? undefined : `holds [${values}], but an earlier read got [${longest}]`;
 }

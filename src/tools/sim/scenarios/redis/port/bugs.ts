@@ -20,15 +20,15 @@ import type { SimThread } from './thread.js';
 
 interface InjectedBug {
   readonly what: string;
-  /** The invariants of which one must see it, within 200 seeds. */
+  /** One of these invariants must catch the bug within 200 seeds. */
   readonly caughtBy: readonly string[];
   readonly parts: Partial<PortParts>;
 }
 
-/** Asks within the time that the port has given. */
+/** Sends a request with the caller's original timeout. */
 type Ask = (shard: number, kind: RequestKind, bytes: Uint8Array, done: Done) => Request;
 
-/** The shards, with other ways to ask them. */
+/** Routes a client's requests through `wrong`. */
 function interceptRequests(
   correct: StoreClient,
   wrong: (ask: Ask, ...asked: Parameters<Ask>) => Request,
@@ -52,7 +52,7 @@ function askAgainAnew(correct: StoreClient): StoreClient {
   });
 }
 
-/** Answers of two shards that come at about the same time are taken for each other's. */
+/** Swaps the replies of two shards that arrive at about the same time. */
 function mixParts(correct: StoreClient, thread: SimThread): StoreClient {
   let first: { readonly shard: number; readonly outcome: Outcome; readonly done: Done } | undefined;
   return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
@@ -79,7 +79,7 @@ function mixParts(correct: StoreClient, thread: SimThread): StoreClient {
   });
 }
 
-/** Whoever asks at the same time as one who is given up hears nothing any more. */
+/** Drops the replies to all pending requests when one request times out. */
 function giveUpAll(correct: StoreClient): StoreClient {
   const open = new Set<object>();
   return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
@@ -93,7 +93,7 @@ function giveUpAll(correct: StoreClient): StoreClient {
   });
 }
 
-/** What a query was answered a moment ago is the answer to the same one now. */
+/** Answers a read with a cached reply that is up to 300 ms old. */
 function answerFromMemory(correct: StoreClient, thread: SimThread): StoreClient {
   const known = new Map<string, { readonly atMs: number; readonly outcome: Outcome }>();
   return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
@@ -109,13 +109,13 @@ function answerFromMemory(correct: StoreClient, thread: SimThread): StoreClient 
 
 const MARK_BYTES = pipelinedBytes(IN_PORTIONS);
 
-/** A command of which a part was answered is executed from its beginning for the rest. */
+/** Executes a partly answered batch again from its start. */
 function beginPortionsAnew(correct: StoreClient): StoreClient {
   const answered = new Map<string, { readonly whole: Uint8Array; readonly count: number }>();
   return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     const before = kind === 'read' ? undefined : answered.get(bytes.join());
     const whole = before?.whole ?? bytes;
-    // Without the mark all of it is executed.
+    // Without the `IN_PORTIONS` marker, the whole batch is executed.
     const asked = before === undefined ? bytes : whole.subarray(MARK_BYTES);
     return ask(shard, kind, asked, (outcome) => {
       if (!outcome.ok || kind === 'read') {
@@ -127,7 +127,7 @@ function beginPortionsAnew(correct: StoreClient): StoreClient {
       const requests = repliesIn(bytes);
       if (replies.length === 0) done(outcome);
       else {
-        // After the mark.
+        // The first request is the marker.
         const rest = packed([IN_PORTIONS, ...requests.slice(1 + replies.length)]);
         answered.set(rest.join(), { whole, count: all.length });
         done({ ...outcome, result: packed(replies) });
@@ -142,7 +142,7 @@ function packed(parts: readonly Uint8Array[]): Uint8Array {
   return writer.finish();
 }
 
-/** A reply from a node is taken for that to the oldest question that it has. */
+/** Matches each reply to the oldest pending request to that node. */
 function matchByOrder(correct: CallingEndpoint): CallingEndpoint {
   type Waiter = Parameters<CallingEndpoint['call']>[1];
   const open = new Map<string, Waiter[]>();
@@ -171,7 +171,7 @@ function denyUnknown(correct: StoreClient): StoreClient {
   });
 }
 
-/** One shard's answer counts for two. */
+/** Delivers each reply of shard 1 twice. */
 function answerTwice(correct: StoreClient): StoreClient {
   return interceptRequests(correct, (ask, shard, kind, bytes, done) => {
     return ask(shard, kind, bytes, (outcome) => {
@@ -210,7 +210,7 @@ class StickyWatchExecution extends Execution<ClientServices> {
   }
 }
 
-/** Also shards that are being copied to another group. */
+/** Runs multi-shard commands even on shards that are being copied to another group. */
 class MoveIgnoringGroup extends WatchedGroup {
   constructor(...args: ConstructorParameters<typeof WatchedGroup>) {
     super(...args);
@@ -223,7 +223,7 @@ class MoveIgnoringGroup extends WatchedGroup {
 
 type On = (event: string, listener: (chunk: Uint8Array) => void) => unknown;
 
-/** A socket that tells other events. */
+/** Wraps a socket to change the events that it emits. */
 function interceptEvents(correct: ClientSocket, on: (correct: On) => On): ClientSocket {
   const own = on((event, listener) => correct.on(event as 'data', listener));
   return new Proxy(correct, {
@@ -278,7 +278,7 @@ export const PORT_BUGS: Readonly<Record<string, InjectedBug>> = {
   },
   'P8-not-numbered': {
     what: 'writes have no sequence numbers, so the store cannot deduplicate them',
-    caughtBy: ['S15'],
+    caughtBy: ['S14', 'S15'],
     parts: {
       shards: (correct) => {
         return interceptRequests(correct, (ask, shard, kind, bytes, done) => {

@@ -5,28 +5,28 @@
  */
 import type { PlainReply } from '../encoding.js';
 
-/** Four to the power of that is far below 2^53. */
+/** The number of commands per counter. 4^24 is a safe integer. */
 const PLACES = 24;
 
-/** What a client may conclude from a reply. */
+/** Whether a command took effect, according to its reply. */
 export type Verdict = 'done' | 'never' | 'unknown';
 
 const UNKNOWN = /may have taken effect|has taken effect on some/;
 
-/** Undefined: the connection has ended without one. */
+/** `reply` is undefined if the connection ended first. */
 export function verdictOf(reply: PlainReply | undefined): Verdict {
   if (reply === undefined) return 'unknown';
   if (typeof reply !== 'string' || !reply.startsWith('-')) return 'done';
   return UNKNOWN.test(reply) ? 'unknown' : 'never';
 }
 
-/** An invariant, and what is wrong. */
+/** A violated invariant and its message. */
 export type Problem = readonly [invariant: string, detail: string];
 
 export class Counter {
   readonly key: string;
   #count = 0;
-  /** A bit for each command: told that it was done, told that it never will be, seen by anybody. */
+  /** Bit masks of the commands that were acknowledged, refused, and seen by a read. */
   #done = 0;
   #never = 0;
   #seen = 0;
@@ -39,12 +39,12 @@ export class Counter {
     return this.#count === PLACES;
   }
 
-  /** What was done by now: whoever asks from now on must see it. */
+  /** The acknowledged commands, which every later read must see. */
   get done(): number {
     return this.#done;
   }
 
-  /** The number of another command. */
+  /** Returns the number of a new command. */
   issue(): number {
     return this.#count++;
   }
@@ -56,24 +56,27 @@ export class Counter {
     return this.#denied();
   }
 
-  /** Somebody was told this value, who asked when the commands in `known` had been done. */
+  /** Checks a value that was read. `known` is the value of `done` when the read began. */
   check(reply: PlainReply, known: number): Problem | undefined {
     const value = Number(reply ?? 0);
     if (!Number.isSafeInteger(value) || value < 0 || Array.isArray(reply)) {
-      return ['S14', `'${this.key}' was read as ${JSON.stringify(reply)}`];
+      return ['S14', `'${this.key}' holds ${JSON.stringify(reply)} instead of a count`];
     }
     let mask = 0;
     let rest = value;
     for (let place = 0; rest > 0; place++) {
       const count = rest % 4;
       rest = Math.floor(rest / 4);
-      if (place >= this.#count) return ['S14', `'${this.key}' has what nobody sent: ${value}`];
-      if (count > 1) return ['S15', `command ${place} on '${this.key}' took effect ${count} times`];
+      if (place >= this.#count)
+        return ['S14', `'${this.key}' holds ${value}, more than the clients added`];
+      if (count > 1)
+        return ['S15', `command ${place} on '${this.key}' took effect ${count} times, not once`];
       if (count === 1) mask |= 1 << place;
     }
     this.#seen |= mask;
     const lost = known & ~mask;
-    if (lost !== 0) return ['S13', `commands [${placesIn(lost)}] on '${this.key}' are lost`];
+    if (lost !== 0)
+      return ['S13', `'${this.key}' lacks the acknowledged increments [${placesIn(lost)}]`];
     return this.#denied();
   }
 
@@ -81,7 +84,7 @@ export class Counter {
     const denied = this.#never & this.#seen;
     if (denied === 0) return undefined;
     const which = `commands [${placesIn(denied)}] on '${this.key}'`;
-    return ['S14', `${which} took effect, and their clients were told that they never would`];
+    return ['S14', `${which} took effect, but were reported as failed`];
   }
 }
 
@@ -93,7 +96,7 @@ function placesIn(mask: number): readonly number[] {
   return Array.from({ length: PLACES }, (_, place) => place).filter((it) => (mask >> it) & 1);
 }
 
-/** The counters of a run, one after the other as they are filled. */
+/** A series of counters. A new one starts when the last one is full. */
 export class Counters {
   readonly all: Counter[] = [];
   readonly #prefix: string;
@@ -102,7 +105,7 @@ export class Counters {
     this.#prefix = prefix;
   }
 
-  /** One with room for another command. */
+  /** A counter that is not full. */
   get open(): Counter {
     let last = this.all.at(-1);
     if (last === undefined || last.isFull) {

@@ -7,8 +7,8 @@ import type { Micros } from '../../../../../../actors/ports.js';
 import type { Prng } from '../../../../../runtime/random/prng.js';
 import { RequestNumbers } from '../../../../../runtime/router/request-numbers.js';
 import type { Simulation } from '../../../simulation.js';
-import { SimSocket, type SocketOptions, type SocketListener } from './socket.js';
 import { type PortOptions, type PortParts, PortProcess } from './port-process.js';
+import { SimSocket, type SocketListener, type SocketOptions } from './socket.js';
 import { SimEndpoint, SimThread } from './thread.js';
 
 const MILLI = 1000;
@@ -16,12 +16,12 @@ const SECOND = 1_000_000;
 
 export interface HostPlan {
   readonly port: PortOptions;
-  /** Mean time between deaths; 0: it lives for ever. */
+  /** The mean time between restarts. 0 disables them. */
   readonly uptimeMicros: Micros;
   readonly roundMicros: Micros;
-  /** Mean time until the port hears that a replica has died; 0: it never does. */
+  /** The mean delay until the server learns that a replica has died. 0 means never. */
   readonly notificationMicros: Micros;
-  /** Mean time between spells without room on the disk; 0: there are none. */
+  /** The mean time between periods with a full disk. 0 disables them. */
   readonly shortageMicros: Micros;
 }
 
@@ -43,7 +43,7 @@ export class PortHost {
   #running: Incarnation | undefined;
   #incarnation = 0;
   #isOver = false;
-  /** As far as it has heard. */
+  /** The replicas that the server believes to be dead. */
   readonly #dead = new Set<string>();
   #notifiedAt: Micros = 0;
 
@@ -53,7 +53,7 @@ export class PortHost {
     this.#plan = plan;
     this.#parts = parts;
     this.#random = sim.stream(`host.${name}`);
-    // What the port draws must not shift what befalls it.
+    // A separate stream keeps the server's use of randomness from changing the faults.
     this.#processRandom = sim.stream(`port.${name}`);
     this.#start();
     this.#repeat(plan.uptimeMicros, () => this.#end());
@@ -64,14 +64,14 @@ export class PortHost {
     });
   }
 
-  /** The faults are over: it lives, and goes on living. */
+  /** Stops the faults, and starts the process if it is down. */
   heal(): void {
     this.#isOver = true;
     this.#running?.process.diskIsShort(false);
     if (this.#running === undefined) this.#start();
   }
 
-  /** Undefined: nobody listens. */
+  /** Returns undefined if the server is not listening. */
   connect(user: SocketListener, options: SocketOptions): SimSocket | undefined {
     const running = this.#running;
     if (running === undefined || running.isLeaving) return undefined;
@@ -82,7 +82,7 @@ export class PortHost {
     return socket;
   }
 
-  /** A replica has died, or lives again. News come in their order. */
+  /** Reports a replica's crash or restart after a delay. Reports arrive in order. */
   noteReplica(node: string, isAlive: boolean): void {
     const { notificationMicros } = this.#plan;
     if (notificationMicros === 0) return;
@@ -99,7 +99,7 @@ export class PortHost {
     });
   }
 
-  /** What its present life still keeps of requests; undefined: nothing. */
+  /** Describes any resource that the process still holds for requests. */
   get leftover(): string | undefined {
     const left = Object.entries(this.#running?.process.accounts ?? {}).find(
       ([, count]) => count !== 0,
@@ -118,7 +118,7 @@ export class PortHost {
     this.#running = { thread, endpoint, process, sockets: [], isLeaving: false };
   }
 
-  /** At once, or after it has answered what it has taken. */
+  /** Crashes the process, or shuts it down gracefully. */
   #end(): void {
     const running = this.#running;
     if (running === undefined || running.isLeaving) return;
@@ -129,7 +129,7 @@ export class PortHost {
     }
     this.#sim.sometimes('port: process stopped');
     running.isLeaving = true;
-    // What it does not take any more is not answered.
+    // Requests that arrive during a shutdown get no reply.
     for (const socket of running.sockets) socket.isCut = true;
     running.thread.turn(() => running.process.drain());
     this.#sim.after(this.#random.uniform(1, 3000) * MILLI, () => this.#die(running));

@@ -30,13 +30,13 @@ export interface PortOptions {
   readonly controllers: readonly string[];
   readonly sessionTtlMicros: Micros;
   readonly shards: number;
-  /** Without an answer of the store for so long, a client is told so. */
+  /** A client gets an error if the store has not replied within this time. */
   readonly requestMs: number;
-  /** A request on the network is made again after that. */
+  /** The timeout of one network request, which is then retried. */
   readonly requestTimeoutMs: number;
-  /** What requests under way may take; beyond that connections wait. */
+  /** The limit on bytes in flight to the store. Beyond it, connections wait. */
   readonly storeBytesMax: number;
-  /** Half a request must be whole, and replies must be taken, within these times. */
+  /** The timeouts for an incomplete request, and for a client that does not read its replies. */
   readonly partialMs: number;
   readonly stalledMs: number;
 }
@@ -48,7 +48,7 @@ export interface PortParts {
   readonly endpoint: (correct: CallingEndpoint, thread: SimThread) => CallingEndpoint;
   readonly shards: (correct: StoreClient, thread: SimThread) => StoreClient;
   readonly socket: (correct: ClientSocket, thread: SimThread) => ClientSocket;
-  /** What has the shards. */
+  /** The state machine of a group. */
   readonly group: typeof WatchedGroup;
 }
 
@@ -79,7 +79,7 @@ export class PortProcess {
     options: PortOptions,
     parts: PortParts,
   ) {
-    const { controllers, sessionTtlMicros, requestMs, requestTimeoutMs, shards } = options;
+    const { controllers, sessionTtlMicros, requestMs, requestTimeoutMs } = options;
     this.#thread = thread;
     this.#parts = parts;
     this.#endpoint = parts.endpoint(endpoint, thread);
@@ -103,10 +103,8 @@ export class PortProcess {
     thread.every(SWEEP_MS, () => {
       for (const client of this.#clients.values()) client.check(thread.unixMs());
     });
-    void shards;
   }
 
-  /** A client has connected. */
   accept(given: ClientSocket): void {
     const socket = this.#parts.socket(given, this.#thread);
     const id = ++this.#clientCount;
@@ -124,7 +122,7 @@ export class PortProcess {
     this.#clients.set(id, connection);
   }
 
-  /** It has been told so, which comes late, or never. */
+  /** This notification may come late or never. */
   nodeDied(node: string): void {
     this.#dead.add(node);
     this.#shards.nodeDied(node);
@@ -134,22 +132,22 @@ export class PortProcess {
     this.#dead.delete(node);
   }
 
-  /** What the disk of the data says: while it is short, what adds data is refused. */
+  /** While the disk is full, commands that add data are refused. */
   diskIsShort(isShort: boolean): void {
     this.#services.space = { freeBytes: isShort ? 0 : 2, reserveBytes: 1 };
   }
 
-  /** Takes no more requests, and answers those that it has taken. */
+  /** Stops accepting requests, and answers the pending ones. */
   drain(): void {
     for (const client of this.#clients.values()) client.end();
   }
 
-  /** Nothing of its clients is under way. */
+  /** Whether no client has a pending request. */
   get isQuiet(): boolean {
     return [...this.#clients.values()].every(({ isQuiet }) => isQuiet);
   }
 
-  /** What it still keeps of requests, by what that is; all of it comes to 0. */
+  /** The resources held for requests. All must be 0 at the end of a run. */
   get accounts(): Readonly<Record<string, number>> {
     const { store } = this.#services;
     const clients = [...this.#clients.values()];
@@ -157,7 +155,7 @@ export class PortProcess {
       'requests to shards': store.client.pending.requests,
       'bytes of requests': store.client.pending.bytes,
       'requests on the network': this.#endpoint.openCount,
-      'bytes that nobody looked at': clients.reduce((sum, { inputBytes }) => sum + inputBytes, 0),
+      'unparsed bytes': clients.reduce((sum, { inputBytes }) => sum + inputBytes, 0),
     };
   }
 }

@@ -5,17 +5,17 @@
  */
 import type { ScenarioRun, World } from '../../../scenario.js';
 import { checkHistories } from '../../kv/kv.js';
-import { Workload } from './workload.js';
 import { type HostPlan, PortHost } from './host.js';
 import type { PortParts } from './port-process.js';
-import { randomStorePlan, PortStore, type StorePlan } from './store.js';
 import { RespClient, type RespClientPlan } from './resp-client.js';
+import { PortStore, randomStorePlan, type StorePlan } from './store.js';
+import { Workload } from './workload.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
-/** Faults stop; within this many election time-outs every client is answered (L8). */
+/** The store must recover within this many election timeouts after the faults stop. */
 const RECOVERY_TIMEOUTS = 60;
-/** How often it is looked which replicas are alive. */
+/** The interval at which the replicas are polled for crashes. */
 const LOOK_MICROS = 50 * MILLI;
 
 export class PortRun {
@@ -111,7 +111,7 @@ export class PortRun {
       resets: random.pick([0, 20] as const),
       hangUps: random.pick([0, 50] as const),
       halves: random.pick([0, 10] as const),
-      // Where the store has little room, one waits for others, who wait for the store.
+      // Under backpressure, a client also waits for the other clients' requests.
       waitMicros: this.#isTight ? 60 * SECOND : 3 * SECOND + 8 * MILLI * this.#requestMs,
       hasLongSessions: this.#plan.rsm.sessionTtlMicros > 1000 * SECOND,
       socket: {
@@ -144,12 +144,12 @@ export class PortRun {
     if (first !== undefined) this.#workload.sendFinalRequests(first);
   }
 
-  /** What is not as it should be in the end (L8, L12). */
+  /** Describes the unfinished work, or returns undefined when the run is complete. */
   #missing(): string | undefined {
     if (!this.#isHealed) return 'the faults are not over';
     const waiting = this.#clients.find(({ isQuiet }) => !isQuiet);
     if (waiting !== undefined) {
-      return `L8: ${waiting.name} waits for ${waiting.pendingCount}, first for '${waiting.oldest}'`;
+      return `L8: ${waiting.name} still waits for a reply to '${waiting.oldest}'`;
     }
     const leftover = this.#hosts.map((host) => host.leftover).find((it) => it !== undefined);
     return leftover && `L12: ${leftover}`;

@@ -5,7 +5,7 @@
 import { stringOf } from '../../../../../../actors/codec/byte-strings.js';
 import type { PlainReply } from '../encoding.js';
 
-/** Thrown on what is no reply. */
+/** Thrown for bytes that are not valid RESP. */
 export class MalformedReply extends Error {}
 
 const WHOLE_NUMBER = /^(0|-?[1-9][0-9]*)$/;
@@ -14,7 +14,7 @@ export class ReplyStream {
   #text = '';
   #at = 0;
 
-  /** Bytes that are no whole reply yet. */
+  /** The number of buffered bytes of an incomplete reply. */
   get restBytes(): number {
     return this.#text.length - this.#at;
   }
@@ -24,7 +24,7 @@ export class ReplyStream {
     this.#at = 0;
   }
 
-  /** The next reply that is there as a whole. */
+  /** Returns the next complete reply, if there is one. */
   next(): PlainReply | undefined {
     const start = this.#at;
     const reply = this.#reply();
@@ -57,7 +57,8 @@ export class ReplyStream {
     const end = this.#at + length;
     if (this.#text.length < end + 2) return undefined;
     const text = this.#text.slice(this.#at, end);
-    if (this.#text.slice(end, end + 2) !== '\r\n') throw new MalformedReply('a value without an end');
+    if (this.#text.slice(end, end + 2) !== '\r\n')
+      throw new MalformedReply('a value without an end');
     this.#at = end + 2;
     return text;
   }

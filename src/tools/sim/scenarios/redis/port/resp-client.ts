@@ -1,41 +1,41 @@
 /**
  * A byte-level Redis client. It sends commands in bursts and matches replies to them in order.
- * `chores.ts` decides what it sends and checks the replies.
+ * `workload.ts` decides what it sends and checks the replies.
  */
 import { bytesOf } from '../../../../../../actors/codec/byte-strings.js';
 import type { Micros } from '../../../../../../actors/ports.js';
 import type { Prng } from '../../../../../runtime/random/prng.js';
 import type { Simulation } from '../../../simulation.js';
 import type { PlainReply } from '../encoding.js';
-import type { SimSocket, SocketOptions, SocketListener } from './socket.js';
 import { MalformedReply, ReplyStream } from './replies.js';
+import type { SimSocket, SocketListener, SocketOptions } from './socket.js';
 
-/** Undefined: the connection has ended, and none will come. */
+/** `reply` is undefined if the connection ended first. */
 export type OnReply = (reply: PlainReply | undefined) => void;
 
 export interface RespClientPlan {
   readonly thinkMicros: Micros;
-  /** Chores that begin together. */
+  /** The maximum number of tasks that start together. */
   readonly burstMax: number;
-  /** Commands may be sent while so many have not been answered. */
+  /** No burst starts while more than this many commands are pending. */
   readonly depthMax: number;
-  /** In a thousand bursts: the client goes away, or sends nothing more and reads to the end. */
+  /** The numbers of connection resets and half-closes per 1,000 bursts. */
   readonly resets: number;
   readonly hangUps: number;
   /** The client stops in the middle of a request. */
   readonly halves: number;
-  /** However the store is, a client that waits is told something within that time. */
+  /** The server must send a reply or an error within this time, under any fault. */
   readonly waitMicros: Micros;
-  /** No session of the store is forgotten: who is told that nobody answered has waited for it. */
+  /** No session expires, so a timeout error must not arrive before its timeout. */
   readonly hasLongSessions: boolean;
   readonly socket: SocketOptions;
 }
 
 export interface RespClientWorld {
   readonly sim: Simulation;
-  /** Undefined: nobody listens. */
+  /** Returns undefined if the server is not listening. */
   connect(user: SocketListener, options: SocketOptions): SimSocket | undefined;
-  /** Begins something with `say`. */
+  /** Starts a task, which calls `send`. */
   begin(client: RespClient): void;
   fail(invariant: string, detail: string): void;
 }
@@ -48,7 +48,7 @@ interface Sent {
 
 const RECONNECT_MICROS = 20_000;
 const TIMEOUT_ERROR = /^-.*No leader answered within (\d+) ms/;
-/** Half a request: the port cuts whoever leaves it at that. */
+/** An incomplete request. The server must eventually close the connection. */
 const HALF = '*2\r\n$3\r\nGE';
 
 export class RespClient implements SocketListener {
@@ -58,17 +58,17 @@ export class RespClient implements SocketListener {
   readonly #plan: RespClientPlan;
   #socket: SimSocket | undefined;
   #stream = new ReplyStream();
-  /** Not answered, in order. */
+  /** The pending commands, oldest first. */
   #open: Sent[] = [];
   #text = '';
-  /** What must be said again: it comes first in the next burst. */
+  /** The retries, which are sent first in the next burst. */
   #again: (() => void)[] = [];
-  /** It says nothing more, and waits for the end of the connection. */
+  /** The client has stopped sending, and waits for the connection to close. */
   #hasHungUp = false;
-  /** When it was told something, or began to wait. */
+  /** When the last reply arrived, or the client began to wait. */
   #lastReplyAt: Micros = 0;
   #isOver = false;
-  /** Several steps that belong together are under way: nothing may come between. */
+  /** Set while a task of several steps needs the connection for itself. */
   isExclusive = false;
   done = 0;
 
@@ -80,7 +80,7 @@ export class RespClient implements SocketListener {
     this.#scheduleNext();
   }
 
-  /** What it waits for. */
+  /** The number of pending commands and retries. */
   get pendingCount(): number {
     return this.#open.length + this.#again.length;
   }
@@ -89,17 +89,17 @@ export class RespClient implements SocketListener {
     return this.pendingCount === 0 && !this.isExclusive && !this.#hasHungUp;
   }
 
-  /** For reports: the oldest that was not answered. */
+  /** The oldest pending command, for messages. */
   get oldest(): string {
-    return this.#open[0]?.words ?? 'what it must say again';
+    return this.#open[0]?.words ?? 'a retry';
   }
 
-  /** Begins nothing new; what is out still ends. */
+  /** Starts no more operations. Pending operations still finish. */
   stop(): void {
     this.#isOver = true;
   }
 
-  /** Sends a command with what else is said now. Words have no spaces. */
+  /** Adds a command to the current burst. Spaces separate its arguments. */
   send(words: string, onReply: OnReply): void {
     if (this.#hasHungUp) {
       onReply(undefined);
@@ -111,12 +111,10 @@ export class RespClient implements SocketListener {
     this.#text += isInline ? `${words}\r\n` : asArray(words.split(' '));
   }
 
-  /** As part of the next burst, on this connection or another. */
+  /** Runs `begin` in the next burst, which may use a new connection. */
   later(begin: () => void): void {
     this.#again.push(begin);
   }
-
-  // ---- the line
 
   received(bytes: Uint8Array): void {
     this.#lastReplyAt = this.#world.sim.now;
@@ -125,7 +123,7 @@ export class RespClient implements SocketListener {
       for (let reply = this.#stream.next(); reply !== undefined; reply = this.#stream.next()) {
         const sent = this.#open.shift();
         if (sent === undefined) {
-          this.#world.fail('S14', `${this.name} was told ${JSON.stringify(reply)} unasked`);
+          this.#world.fail('S14', `${this.name} got ${JSON.stringify(reply)} without a request`);
           return;
         }
         this.done++;
@@ -134,7 +132,7 @@ export class RespClient implements SocketListener {
       }
     } catch (error) {
       if (!(error instanceof MalformedReply)) throw error;
-      this.#world.fail('S14', `${this.name} read what is no reply: ${error.message}`);
+      this.#world.fail('S14', `${this.name} got a malformed reply: ${error.message}`);
     }
     this.#flush();
   }
@@ -145,7 +143,7 @@ export class RespClient implements SocketListener {
     if (millis === undefined || waitedMicros >= 1000 * Number(millis)) return;
     this.#world.fail(
       'S14',
-      `${this.name} was told '${reply}' for '${words}' ${waitedMicros} µs on`,
+      `${this.name} got '${reply}' for '${words}' after only ${waitedMicros} µs`,
     );
   }
 
@@ -154,7 +152,7 @@ export class RespClient implements SocketListener {
     if (socket === undefined) return;
     if (!socket.isCut && this.#open.length > 0) {
       const what = `'${this.#open[0]?.words}' and ${this.#open.length - 1} more`;
-      this.#world.fail('L8', `the port left ${this.name} without an answer to ${what}`);
+      this.#world.fail('L8', `the server disconnected ${this.name} without replying to ${what}`);
     }
     if (this.#hasHungUp && !socket.isCut) this.#world.sim.sometimes('port: read to the end');
     socket.hangUp();
@@ -169,13 +167,11 @@ export class RespClient implements SocketListener {
     const open = this.#open;
     this.#open = [];
     for (const { onReply } of open) onReply(undefined);
-    // What they had to say to that would have been part of a conversation that is over.
+    // Discard any commands that the callbacks sent, because their connection is gone.
     this.#text = '';
     this.#open = [];
     this.isExclusive = false;
   }
-
-  // ---- bursts
 
   #scheduleNext(): void {
     this.#world.sim.after(1 + this.random.exponential(this.#plan.thinkMicros), () => {
@@ -189,7 +185,7 @@ export class RespClient implements SocketListener {
     const { sim, fail } = this.#world;
     const waitedMicros = sim.now - this.#lastReplyAt;
     if (this.#open.length === 0 || waitedMicros < this.#plan.waitMicros) return;
-    fail('L8', `the port lets ${this.name} wait ${waitedMicros} µs for '${this.oldest}'`);
+    fail('L8', `${this.name} got no reply to '${this.oldest}' within ${this.#plan.waitMicros} µs`);
   }
 
   #act(): void {

@@ -5,7 +5,7 @@
 import type { Prng } from '../../../../../runtime/random/prng.js';
 import type { PlainReply } from '../encoding.js';
 
-/** A reply, the beginning of an error's words, or a list in any order. */
+/** An exact reply, the prefix of an error, or a list in any order. */
 export type Expected =
   | PlainReply
   | { readonly error: string }
@@ -14,11 +14,11 @@ export type Expected =
 export interface Line {
   readonly words: string;
   readonly expected: Expected;
-  /** The port answers by itself, whatever becomes of the store. */
+  /** The front end answers this command without the store. */
   readonly isLocal?: boolean;
 }
 
-/** Bytes of a value that is long beside the others. */
+/** The length of the occasional long value. */
 const LONG = 150;
 
 const FLOOD = 50;
@@ -43,7 +43,7 @@ export class Script {
     return [...lines, { words: `DEL ${all.join(' ')}`, expected: all.length }];
   }
 
-  /** So many bytes behind a write that they wait, and the port stops reading. */
+  /** Queues so many bytes behind a write that the server stops reading. */
   flood(): readonly Line[] {
     const echoes = Array.from({ length: FLOOD }, (): Line => {
       const token = `${++this.#count}`.padEnd(FLOOD_BYTES, this.#prefix);
@@ -64,7 +64,7 @@ export class Script {
     return this.#transaction();
   }
 
-  /** In one step, if one group has both. */
+  /** RENAME is atomic, and needs both keys in one group. */
   #rename(): Line {
     const [from, to] = [this.#key(), this.#key()];
     const value = this.#values.get(from);
@@ -75,7 +75,7 @@ export class Script {
     return { words, expected: '+OK' };
   }
 
-  /** To another database and back; what others say meanwhile is in the first. */
+  /** Moves a key to another database and back. */
   #otherDatabase(): readonly Line[] {
     const key = this.#key();
     const value = this.#values.get(key);
@@ -145,7 +145,7 @@ export class Script {
     ]);
   }
 
-  /** Their shards are asked at the same time. */
+  /** A command whose keys may be in several shards. */
   #multiKey(): Line {
     if (this.#random.chance(1, 10)) {
       return { words: `KEYS ${this.#prefix}*`, expected: { names: [...this.#values.keys()] } };
@@ -171,7 +171,9 @@ export class Script {
 
   #transaction(): readonly Line[] {
     const within = Array.from({ length: 1 + this.#random.below(3) }, () => {
-      return this.#random.chance(1, 4) ? { words: 'PING', expected: '+PONG' } : this.#changeCounter();
+      return this.#random.chance(1, 4)
+        ? { words: 'PING', expected: '+PONG' }
+        : this.#changeCounter();
     });
     const queued = within.map(({ words }) => ({ words, expected: '+QUEUED' }));
     return [

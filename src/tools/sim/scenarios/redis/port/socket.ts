@@ -10,34 +10,34 @@ import type { Simulation } from '../../../simulation.js';
 import type { SimThread } from './thread.js';
 
 export interface SocketOptions {
-  /** Mean time on the way, in each direction. */
+  /** The mean one-way latency. */
   readonly delayMicros: Micros;
-  /** Requests arrive in pieces of at most so many bytes; 0: as they were sent. */
+  /** The maximum size of a chunk of request bytes. 0 disables splitting. */
   readonly pieceBytes: number;
-  /** Mean time until the client takes some of what was written; 0: it takes all at once. */
+  /** The mean delay before the client reads. With 0, it reads at once. */
   readonly readMicros: Micros;
-  /** What a byte of a reply counts: buffers are full without megabytes. */
+  /** Each reply byte counts as this many, so that small replies fill the buffers. */
   readonly weight: number;
 }
 
 /** The client's end. */
 export interface SocketListener {
   received(bytes: Uint8Array): void;
-  /** Nothing more comes. */
+  /** The server has closed the connection. */
   ended(): void;
 }
 
 type Listener = (chunk: Uint8Array) => void;
 
 const NOTHING: Uint8Array = new Uint8Array(0);
-/** As of a socket of Node: with so much waiting, `drain` tells when it has left. */
+/** As in Node.js, `drain` is emitted after this many buffered bytes have been flushed. */
 const HIGH_WATER_BYTES = 16 * 1024;
 
 export class SimSocket implements ClientSocket {
   writableLength = 0;
   writableEnded = false;
   destroyed = false;
-  /** Somebody has cut it: replies may be missing, and nobody is to blame. */
+  /** Set if a fault broke the connection, so that missing replies are no violation. */
   isCut = false;
   readonly #sim: Simulation;
   readonly #random: Prng;
@@ -47,7 +47,7 @@ export class SimSocket implements ClientSocket {
   readonly #listeners = new Map<string, Listener>();
   readonly #toPort: OrderedChannel;
   readonly #toClient: OrderedChannel;
-  /** What has come and was not read; undefined: the end. */
+  /** The unread chunks. Undefined marks the end of the stream. */
   readonly #arrived: (Uint8Array | undefined)[] = [];
   #leaving: Uint8Array[] = [];
   #isPaused = false;
@@ -85,12 +85,12 @@ export class SimSocket implements ClientSocket {
     }
   }
 
-  /** The client sends nothing more, and still reads. */
+  /** Half-closes the connection. The client can still read. */
   hangUp(): void {
     this.#toPort.carry(undefined);
   }
 
-  /** The client is gone; what is on the way is lost. */
+  /** Resets the connection. Bytes in flight are lost. */
   reset(): void {
     this.isCut = true;
     this.#toPort.clear();
@@ -104,7 +104,7 @@ export class SimSocket implements ClientSocket {
     });
   }
 
-  /** The process of the port has died. */
+  /** Called when the server's process has crashed. */
   portDied(): void {
     this.isCut = true;
     if (this.destroyed) return;
@@ -112,7 +112,7 @@ export class SimSocket implements ClientSocket {
     this.#toClient.carry(undefined);
   }
 
-  // ---- the port's end
+  // ---- the server's end
 
   on(event: string, listener: (chunk: Uint8Array) => void): void {
     this.#listeners.set(event, listener);
@@ -203,7 +203,7 @@ export class SimSocket implements ClientSocket {
     }
   }
 
-  /** With both directions at their end a socket is over by itself. */
+  /** A socket closes when both directions have ended. */
   #closeIfOver(): void {
     if (this.#isInputOver && this.writableEnded && this.#leaving.length === 0) this.destroy();
   }
@@ -213,7 +213,7 @@ export class SimSocket implements ClientSocket {
   }
 }
 
-/** One direction: nothing overtakes. */
+/** One direction of a connection, which delivers chunks in order. */
 class OrderedChannel {
   readonly #sim: Simulation;
   readonly #random: Prng;
@@ -235,7 +235,7 @@ class OrderedChannel {
     this.#arrive = arrive;
   }
 
-  /** Undefined: the end, behind which nothing comes. */
+  /** Sends a chunk. Undefined ends the stream. */
   carry(piece: Uint8Array | undefined): void {
     if (this.#isEnded) return;
     this.#isEnded = piece === undefined;
@@ -248,7 +248,7 @@ class OrderedChannel {
     });
   }
 
-  /** What is on the way never arrives, and nothing comes after it. */
+  /** Drops the chunks in flight, and all later ones. */
   clear(): void {
     this.#pieces = [];
     this.#isEnded = true;
@@ -260,7 +260,7 @@ function* piecesOf(bytes: Uint8Array, pieceBytes: number, random: Prng): Generat
     yield bytes;
     return;
   }
-  // Many bytes come in larger ones: each costs an event.
+  // Each chunk costs an event, so large requests use larger chunks.
   const most = Math.max(pieceBytes, Math.ceil(bytes.byteLength / 50));
   for (let at = 0; at < bytes.byteLength; ) {
     const length = 1 + random.below(most);

@@ -30,9 +30,9 @@ export interface StorePlan {
   readonly replicas: number;
   readonly options: RaftOptions;
   readonly rsm: RsmOptions;
-  /** Mean time between changes of where shards are; 0: they stay. */
+  /** The mean time between configuration changes. 0 disables them. */
   readonly paceMicros: Micros;
-  /** Replies beyond that are given in portions. */
+  /** Larger replies are split into several. */
   readonly replyBytesMax: number;
 }
 
@@ -53,7 +53,7 @@ export function randomStorePlan({ random, nodes }: World): StorePlan {
   };
 }
 
-/** Clients judge what shards answer; the oracle of the store only judges how they move. */
+/** Checks only the shard moves. The Redis clients check the replies. */
 class MovesChecker extends ShardsChecker {
   override operated(): void {}
   override advanced(): void {}
@@ -79,7 +79,7 @@ export class PortStore {
     const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
     const create = () => new RedisMachine({ ...SMALL, replyBytesMax: plan.replyBytesMax });
     const parts = { ...partsOf(undefined), group };
-    const clocks = new WallClocks(sim, this.names, false);
+    const clocks = new WallClocks(sim, this.names, 'none');
     const shared = { checker: this.#checker, rsm, shards, mover, parts, create, clocks };
     for (const { gid, servers } of groups) this.#spawn(sim, servers, { gid, ...shared }, plan);
     this.operator = new ShardOperator('op1', sim, {
@@ -98,7 +98,7 @@ export class PortStore {
     return this.#checker.moves;
   }
 
-  /** What each group has of the shards. */
+  /** Lists the state of each shard in each group. */
   describe(): string {
     const states = (gid: GroupId) => this.#checker.statesOf(gid).map(({ value }) => value);
     return this.#groups.map((gid) => `group ${gid}: ${states(gid)}`).join('; ');

@@ -20,7 +20,7 @@ class SimTimer {
 
 export interface ThreadOptions {
   readonly random: Prng;
-  /** How long it may take to read what has come, before what is to happen `soon`. */
+  /** The maximum delay of a `soon` callback. */
   readonly roundMicros: Micros;
 }
 
@@ -36,7 +36,7 @@ export class SimThread implements EventLoop {
     this.#options = options;
   }
 
-  /** Runs a piece of its work, and then what that has left to be done at once. */
+  /** Runs `work`, and then the callbacks that it has passed to `gather`. */
   turn(work: () => void): void {
     if (this.#isOver) return;
     try {
@@ -47,9 +47,9 @@ export class SimThread implements EventLoop {
         for (const run of runs) run();
       }
     } catch (error) {
-      // On a thread of Node it would be its end.
+      // An uncaught exception would end a real thread.
       this.#isOver = true;
-      this.#sim.violate('port.S28', `the port threw '${messageOf(error)}'`);
+      this.#sim.violate('port.S28', `the server threw '${messageOf(error)}'`);
     }
   }
 
@@ -96,7 +96,7 @@ export class SimThread implements EventLoop {
     if (event !== undefined) event.run = undefined;
   }
 
-  /** In their order; what they ask for comes in the next round. */
+  /** Callbacks run in order. Those that they schedule run in the next round. */
   soon(run: () => void): void {
     this.#soon.push(run);
     if (this.#soon.length > 1) return;
@@ -121,7 +121,7 @@ type Waiter = Parameters<CallingEndpoint['call']>[1];
 
 const TIMEOUT_MS = 5_000;
 
-/** What `src/runtime/host/endpoint.ts` is on threads. */
+/** The simulated equivalent of `src/runtime/host/endpoint.ts`. */
 export class SimEndpoint implements CallingEndpoint {
   /** Returns the reply to a request from an actor. */
   onRequest: (() => Pick<Outgoing, 'kind' | 'payload'>) | undefined;
@@ -155,7 +155,7 @@ export class SimEndpoint implements CallingEndpoint {
     }
   }
 
-  /** Its thread has died: nothing arrives any more, and nobody is told. */
+  /** Closes the endpoint after a crash, without rejecting the pending calls. */
   abandon(): void {
     this.#endpoint.close();
   }

@@ -5,22 +5,29 @@
 import type { HistoryOperation } from '../../../history.js';
 import type { Simulation } from '../../../simulation.js';
 import type { PlainReply } from '../encoding.js';
-import { isAsExpected, type Line, Script } from './script.js';
+import {
+  amountOf,
+  type Counter,
+  Counters,
+  type Problem,
+  type Verdict,
+  verdictOf,
+} from './counters.js';
 import type { RespClient } from './resp-client.js';
-import { amountOf, Counters, type Counter, type Verdict, verdictOf, type Problem } from './counters.js';
+import { isAsExpected, type Line, Script } from './script.js';
 
 const NANOS = 1000;
 
-/** An error that says that the store did not do its part, or not in time. */
+/** Matches the errors for a command that the store refused or did not finish in time. */
 const STORE_ERROR = new RegExp(
   '^-(TRYAGAIN|CROSSSLOT|DISKFULL|EXECABORT|' +
     'ERR (No leader|The (server|session|store)|Not all shards)) ',
 );
 
 export interface WorkloadPlan {
-  /** Keys with a history. */
+  /** The number of keys that are checked for linearizability. */
   readonly keys: number;
-  /** Lines of a script are at most so many. */
+  /** The maximum number of commands in a script. */
   readonly scriptMax: number;
 }
 
@@ -30,9 +37,9 @@ export class Workload {
   readonly #plan: WorkloadPlan;
   readonly #fail: (invariant: string, detail: string) => void;
   readonly #single = new Counters('t');
-  /** Two keys that are raised together, or not at all. */
+  /** Pairs of keys that are incremented atomically. */
   readonly #pairs = new Counters('p');
-  /** The same in two shards: not while they are in two groups, or on their way. */
+  /** Pairs in two shards. Their transactions need both shards in one group, and not moving. */
   readonly #crossShard = new Counters('d');
   #count = 0;
 
@@ -57,7 +64,7 @@ export class Workload {
     else this.#flood(client);
   }
 
-  /** In the end every counter must be read, and right. */
+  /** Reads and checks every counter at the end of the run. */
   sendFinalRequests(client: RespClient): void {
     for (const counter of this.#single.all) this.#mustRead(client, counter, counter.key);
     for (const counter of [...this.#pairs.all, ...this.#crossShard.all]) {
@@ -85,7 +92,7 @@ export class Workload {
 
   // ---- counters
 
-  /** A command that had no effect may be sent again, and clients do so by themselves. */
+  /** Sometimes retries a refused command, as client libraries do. */
   #increment(client: RespClient): void {
     const counter = this.#single.open;
     const place = counter.issue();
@@ -105,7 +112,7 @@ export class Workload {
     send();
   }
 
-  /** Sent again until it is answered, on whatever connection. */
+  /** Retries on any connection until it gets a reply. */
   #incrementInSession(client: RespClient): void {
     const session = `${client.name}.${++this.#count}`;
     const counter = this.#single.open;
@@ -126,7 +133,7 @@ export class Workload {
     send();
   }
 
-  /** In a transaction, whose commands take effect together. */
+  /** Increments both keys in one transaction. */
   #incrementPair(client: RespClient, counter: Counter): void {
     const place = counter.issue();
     const [a, b] = keysOfPair(counter);
@@ -149,7 +156,7 @@ export class Workload {
     this.#check(client, counter.check(a ?? null, known));
   }
 
-  /** Reads a counter, and writes it anew if nobody has written meanwhile. */
+  /** Reads a counter, and overwrites it unless another client has written meanwhile. */
   #incrementWithWatch(client: RespClient): void {
     const counter = this.#single.open;
     const { key } = counter;
@@ -193,11 +200,11 @@ export class Workload {
 
   #verdictOfExec(client: RespClient, reply: PlainReply | undefined, isWatching: boolean): Verdict {
     if (reply !== null) return verdictOf(reply);
-    if (!isWatching) this.#fail('S14', `${client.name} watches nothing, and EXEC was refused`);
+    if (!isWatching) this.#fail('S14', `${client.name} watches no key, but its EXEC was aborted`);
     return 'never';
   }
 
-  /** Both at one time, or neither. */
+  /** Reads both keys in one transaction. */
   #readCrossShard(client: RespClient): void {
     const counter = this.#crossShard.open;
     const known = counter.done;
@@ -250,11 +257,11 @@ export class Workload {
     return `s${client.name}.${++this.#count}.`;
   }
 
-  /** After an error of the store nobody knows any more what the keys hold. */
+  /** After a store error the keys' values are unknown, so later replies are not compared. */
   #script(client: RespClient): void {
     const { random } = client;
     const prefix = this.#prefix(client);
-    // In every other one all keys are in one shard.
+    // Half of the scripts keep all keys in one shard.
     const script = new Script(random.chance(1, 2) ? `{${prefix}}` : prefix, random);
     const count = 1 + random.below(random.chance(1, 10) ? this.#plan.scriptMax : 12);
     this.#follow(client, script.lines(count));
@@ -279,10 +286,13 @@ export class Workload {
   #compare(client: RespClient, { words, expected }: Line, reply: PlainReply): void {
     if (isAsExpected(reply, expected)) return;
     const [given, wanted] = [reply, expected].map((it) => JSON.stringify(it).slice(0, 200));
-    this.#fail('S14', `${client.name} sent '${words.slice(0, 100)}': ${given}, not ${wanted}`);
+    this.#fail(
+      'S14',
+      `${client.name} sent '${words.slice(0, 100)}' and got ${given}, not ${wanted}`,
+    );
   }
 
-  /** Shards write their parts by themselves: what is said not to be done is done by none. */
+  /** An MSET that is reported as failed must not have written to any shard. */
   #writeSeveral(client: RespClient): void {
     const prefix = this.#prefix(client);
     const keys = Array.from({ length: 4 }, (_, at) => `${prefix}${at}`);
@@ -292,7 +302,10 @@ export class Workload {
         this.#sim.sometimes('port: none of several keys written');
         const written = (reply as readonly PlainReply[]).filter((it) => it !== null);
         if (written.length === 0) return;
-        this.#fail('S14', `${client.name} was told that MSET had no effect, and it had`);
+        this.#fail(
+          'S14',
+          `${client.name} was told that MSET failed, but it wrote ${written.length} keys`,
+        );
       });
     };
     client.send(`MSET ${keys.map((key) => `${key} 1`).join(' ')}`, (reply) => {
@@ -302,7 +315,7 @@ export class Workload {
     });
   }
 
-  /** All keys that are there throughout are found. */
+  /** SCAN must find every key that exists for the whole scan. */
   #scan(client: RespClient): void {
     const prefix = this.#prefix(client);
     const keys = Array.from({ length: 2 + client.random.below(5) }, (_, at) => `${prefix}${at}`);
@@ -332,7 +345,7 @@ export class Workload {
   }
 }
 
-/** In one shard, or in any. */
+/** A hash tag puts both keys in one shard, unless the pair is a cross-shard one. */
 function keysOfPair(counter: Counter): readonly [string, string] {
   const { key } = counter;
   return isCrossShard(counter) ? [`${key}a`, `${key}b`] : [`{${key}}a`, `{${key}}b`];

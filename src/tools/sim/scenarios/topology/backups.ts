@@ -1,0 +1,190 @@
+/**
+ * Takes backups through random servers while faults and topology changes go on, and restores each
+ * backup into new groups. The workload then checks the restored data (S96).
+ */
+
+import { CLUSTER_VERSION } from '../../../../../actors/cluster-version.js';
+import { concatenate } from '../../../../../actors/codec/bytes.js';
+import {
+  decodeAcquired,
+  decodeGot,
+  encodeAcquire,
+  encodeGet,
+} from '../../../../../actors/kv/commands.js';
+import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
+import {
+  type BackupQuery,
+  decodeBackupReply,
+  encodeBackupQuery,
+} from '../../../../../actors/rsm/backup-protocol.js';
+import { Replicated, restoredHead } from '../../../../../actors/rsm/replicated.js';
+import { Sessions } from '../../../../../actors/rsm/sessions.js';
+import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
+import { specOf } from '../../../../../machines/topology/advance.js';
+import { dataGroups } from '../../../../../machines/topology/layout.js';
+import type { Prng } from '../../../../runtime/random/prng.js';
+import { type CutPorts, captureCut } from '../../../../store/backup/consistent-cut.js';
+import { restoredGroup } from '../../../../store/backup/restored-group.js';
+import { RsmEndpoint } from '../../../../store/clients/rsm-endpoint.js';
+import { type Coroutine, runCoroutine, type Wait, waitFor } from '../coroutine.js';
+import { EPOCH_MICROS } from '../kv/options.js';
+import type { Cluster } from './cluster.js';
+import type { Process, SimServer } from './server.js';
+import type { Workload } from './workload.js';
+
+const INTERVAL_MICROS = 1_000_000;
+const ATTEMPT_MS = 6_000;
+const QUERY_MS = 2_000;
+/** The limits on a query's extra delay. The longest lets a pause expire before its capture. */
+const DELAYS_MS = [1, 200, 400, 1_500] as const;
+
+interface Group {
+  readonly generation: string;
+  readonly client: RsmEndpoint;
+}
+
+export class Backups {
+  /** Whether a backup that began after the faults has succeeded. */
+  isDone = false;
+  #healedAt = Infinity;
+  readonly #cluster: Cluster<SimServer>;
+  readonly #workload: Workload;
+  readonly #random: Prng;
+
+  constructor(cluster: Cluster<SimServer>, workload: Workload) {
+    this.#cluster = cluster;
+    this.#workload = workload;
+    this.#random = cluster.sim.stream('backups');
+    this.#schedule();
+  }
+
+  heal(): void {
+    this.#healedAt = this.#cluster.sim.now;
+  }
+
+  #schedule(): void {
+    const { sim, servers } = this.#cluster;
+    sim.after(1 + this.#random.exponential(INTERVAL_MICROS), () => {
+      const { process } = this.#random.pick([...servers.values()]);
+      // The backup after the faults is part of the liveness goal, so a shrunk run keeps it.
+      if (process && (this.#healedAt <= sim.now || sim.allowsOperation('backup', '', 'backup'))) {
+        process.loop.turn(() => runCoroutine(this.#attempt(process)));
+      }
+      if (!this.isDone) this.#schedule();
+    });
+  }
+
+  /** A failed query ends the attempt. Its captures are released after `ATTEMPT_MS`. */
+  *#attempt(process: Process): Coroutine {
+    const { sim, shards, bug } = this.#cluster;
+    const startedAt = sim.now;
+    const id = `${startedAt}`;
+    const delayMs = startedAt < this.#healedAt ? this.#random.pick(DELAYS_MS) : 1;
+    const asked = new Set<Group>();
+    const release = (): void => {
+      for (const group of asked) ask(group, { operation: 'release', id }, () => {});
+      asked.clear();
+    };
+    process.loop.after(ATTEMPT_MS, release);
+    const ports: CutPorts<Group, Wait> = {
+      groups: () => this.#groups(process),
+      askAll: (groups, operation, tokens = []) =>
+        waitFor((resume) => {
+          if (bug === 'backup-without-pause' && operation === 'pause') return resume([]);
+          const bodies = new Map<Group, Uint8Array>();
+          for (const [at, group] of groups.entries()) {
+            asked.add(group);
+            process.loop.after(operation === 'keepAlive' ? 0 : this.#random.below(delayMs), () => {
+              ask(group, { operation, id, number: tokens[at] ?? 0 }, (body) => {
+                bodies.set(group, body);
+                // Writes between two captures are the ones that can make the cut inconsistent.
+                if (operation === 'capture' && bodies.size < groups.length) {
+                  this.#workload.appendChain(process);
+                }
+                if (bodies.size === groups.length)
+                  resume(groups.flatMap((it) => bodies.get(it) ?? []));
+              });
+            });
+          }
+        }),
+    };
+    const cut = yield* captureCut(ports, shards);
+    const snapshots: Uint8Array[] = [];
+    for (const [shard, { group }] of cut?.sources ?? []) {
+      snapshots[shard] = yield* waitFor<Uint8Array>((resume) =>
+        ask(group, { operation: 'chunk', id, shard }, resume),
+      );
+    }
+    release();
+    if (cut === undefined) return;
+    sim.sometimes('topology: a backup was restored');
+    const unixMicros = Math.max(...cut.captures.map((it) => it.unixMicros));
+    this.#workload.checkBackup(this.#restore(snapshots, unixMicros), startedAt);
+    this.isDone ||= startedAt >= this.#healedAt;
+  }
+
+  *#groups({ reconciler, endpoint, loop }: Process): Coroutine<readonly Group[]> {
+    const { sim, rsm } = this.#cluster;
+    yield (resume) => reconciler.refresh((isFresh) => isFresh && resume());
+    const layout = reconciler.current;
+    const started = dataGroups(layout).filter(({ state }) => state !== 'starting');
+    return started.map((group) => {
+      const options = { ...rsm, nodes: specOf(layout, group).servers, loop };
+      const client = new RsmEndpoint(endpoint, () => sim.now, options);
+      return { generation: group.founders[0] ?? '', client };
+    });
+  }
+
+  /** Restores the shards into one to three groups, and returns the value of each shard's key. */
+  #restore(snapshots: readonly Uint8Array[], unixMicros: number): readonly Uint8Array[] {
+    const { sim, shards, rsm, bug } = this.#cluster;
+    const floor = EPOCH_MICROS + sim.now;
+    const head = restoredHead(bug === 'restore-reuses-versions' ? 0 : floor);
+    const shardOf = (shard: number) => [head, snapshots[shard] as Uint8Array];
+    const header = { shards, unixMicros, lagMicros: 0 };
+    const groups = [1, 2, 3]
+      .slice(0, this.#random.uniform(1, 3))
+      .map((gid) => ({ gid, founders: [] }));
+    const values: Uint8Array[] = [];
+    for (const { gid } of groups) {
+      const group = new GroupMachine({ ...rsm, gid, shards, create: () => new KvMachine() });
+      const pieces = restoredGroup(
+        header,
+        { clusterVersion: CLUSTER_VERSION },
+        groups,
+        gid,
+        shardOf,
+      );
+      new Replicated(group, new Sessions(rsm.sessionTtlMicros)).restore(
+        1,
+        concatenate([...pieces]),
+      );
+      for (const [shard, { serving }] of group.slots.entries()) {
+        if (serving !== undefined) values[shard] = this.#read(serving, floor);
+      }
+    }
+    return values;
+  }
+
+  /** Reads a restored shard. Its versions and fencing tokens must exceed all of the old store's. */
+  #read({ machine, timeMicros }: Replicated, floor: number): Uint8Array {
+    const context = { index: 2, timeMicros, nowMicros: timeMicros };
+    const got = decodeGot(machine.read(encodeGet('key'), context) as Uint8Array);
+    const { token } = decodeAcquired(machine.apply(encodeAcquire('lock', '', 1), context)).holder;
+    const lowest = Math.min(token, got?.version ?? Infinity);
+    if (lowest <= floor) {
+      const detail = `a restored store issued version or token ${lowest}, not one above ${floor}`;
+      this.#cluster.sim.violate('topology.S96', detail);
+    }
+    return got?.value ?? new Uint8Array();
+  }
+}
+
+/** Calls `done` only if the query succeeds. Any reply to `keepAlive` shows that a leader exists. */
+function ask({ client }: Group, query: BackupQuery, done: (body: Uint8Array) => void): void {
+  client.requestWithin('read', encodeBackupQuery(query), QUERY_MS, (outcome) => {
+    const reply = outcome.ok ? decodeBackupReply(outcome.result) : undefined;
+    if (reply === undefined) return;
+    if (reply.status === 'ok' || query.operation === 'keepAlive') done(reply.body.slice());
+  });
+}
