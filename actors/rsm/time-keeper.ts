@@ -58,8 +58,11 @@ export class TimeKeeper {
   #phase: Phase = 'following';
   #turnMicros: Micros = 0;
   #reading: ClockReading;
-  /** The latest reading on which a majority agreed. */
-  #lastAgreed: ClockReading | undefined;
+  /**
+   * The lowest upper bound on `epochMicros` since this replica last stamped an entry. Comparing
+   * consecutive readings is not enough: their ranges overlap if the servers step one at a time.
+   */
+  #epochMicrosMax = Number.POSITIVE_INFINITY;
   /**
    * True if the wall clock jumped forward and the log may not have recorded the jump yet. The jump
    * must not count as downtime.
@@ -188,6 +191,9 @@ export class TimeKeeper {
     }
     this.#phase = 'stamping';
     this.#wasStepped = false;
+    if (this.#isAgreed) {
+      this.#epochMicrosMax = this.#reading.epochMicros + this.#reading.errorMicros;
+    }
     // The offset is in whole milliseconds, because Redis expiry times are in milliseconds.
     const shiftMicros = this.wasSet ? 1000 * Math.round(lagMicros / 1000) : 0;
     if (shiftMicros !== 0) logger.log('warn', textOfSet(shiftMicros));
@@ -228,11 +234,9 @@ export class TimeKeeper {
 
   #read(reading: ClockReading): void {
     this.#reading = reading;
-    if (!this.#isAgreed) return;
-    const before = this.#lastAgreed ?? reading;
-    const step = reading.epochMicros - before.epochMicros;
-    if (step > reading.errorMicros + before.errorMicros) this.#wasStepped = true;
-    this.#lastAgreed = reading;
+    const { epochMicros, errorMicros } = reading;
+    if (epochMicros - errorMicros > this.#epochMicrosMax) this.#wasStepped = true;
+    this.#epochMicrosMax = Math.min(this.#epochMicrosMax, epochMicros + errorMicros);
   }
 
   /**

@@ -206,6 +206,18 @@ test('time: a clock that is stepped forward during a failover is not downtime', 
   t.end();
 });
 
+test('time: clocks that are stepped one after another during a failover are not downtime', (t) => {
+  const world = new World();
+  t.ok(world.start().lead().lock(SECOND));
+  const next = world.start();
+  // While only some clocks are stepped, the agreed range includes the old and the new time.
+  Object.assign(next.clock, { aheadMicros: 250 * MILLI, errorMicros: 250 * MILLI });
+  next.follow();
+  Object.assign(next.clock, { aheadMicros: 500 * MILLI, errorMicros: 0 });
+  t.equal(next.lead().lateness(NOON + SECOND), 0);
+  t.end();
+});
+
 test('time: a leader catches up with the wall clock by at most 0.05%', (t) => {
   const world = new World();
   const leader = world.start().lead();
