@@ -75,7 +75,7 @@ export class KvSimClient {
         world.makeClient(
           given,
           interceptCalls(host, ({ to }) => {
-            if (this.#isClosed) this.#fail(`sent a request to ${to} after it was closed`);
+            if (this.#isClosed) this.#report(`sent a request to ${to} after it was closed`);
             return {};
           }),
         ),
@@ -103,7 +103,7 @@ export class KvSimClient {
       if (this.#open > 0) sim.sometimes('kv: a client closed while some waited');
       this.#client.close();
       this.sendFinalRequests();
-      if (this.#open > 0) this.#fail(`has ${this.#open} pending requests after closing, not 0`);
+      if (this.#open > 0) this.#report(`has ${this.#open} pending requests after closing, not 0`);
     });
   }
 
@@ -135,10 +135,10 @@ export class KvSimClient {
     const { sessionTtlMicros } = this.#world.settings;
     // A clock jump can end any session, so this check leaves out the TTLs of an hour.
     if (waitedMicros >= sessionTtlMicros / 3 || sessionTtlMicros > 60_000 * MILLI) return;
-    this.#fail(`got 'expired' after ${waitedMicros} µs, but sessions last ${sessionTtlMicros} µs`);
+    this.#report(`got 'expired' after ${waitedMicros} µs, but sessions last ${sessionTtlMicros} µs`);
   }
 
-  #fail(wrong: string): void {
+  #report(wrong: string): void {
     this.#world.sim.violate('kv.S51', `${this.name} ${wrong}`);
   }
 
@@ -230,7 +230,7 @@ export class KvSimClient {
       }
     }
     const isTrue = (outcome.error === 'closed') === this.#isClosed && outcome.error !== 'tooLarge';
-    if (!isTrue) this.#fail(`got '${outcome.error}' while ${this.#isClosed ? 'closed' : 'open'}`);
+    if (!isTrue) this.#report(`got '${outcome.error}' while ${this.#isClosed ? 'closed' : 'open'}`);
     sim.sometimes(`kv: outcome ${outcome.error}`);
     if (!outcome.isUnknown && call.value !== undefined) checker.refused(this.name, call.value);
     return outcome.isUnknown ? null : { ok: false, error: outcome.error };

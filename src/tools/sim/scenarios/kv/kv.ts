@@ -275,7 +275,7 @@ export function checkHistories(
     const result = verify<unknown>(history, model as Model<unknown>, { steps: CHECK_STEPS });
     if (result.verdict === 'linearizable') continue;
     const keys = result.verdict === 'unknown' ? result.undecidedKeys : result.failingKeys;
-    return `S14: the ${name} history of the keys [${keys}] must be linearizable, but is ${result.verdict}`;
+    return `S14: the ${name} history of [${keys}] must be linearizable, but is ${result.verdict}`;
   }
   return undefined;
 }

@@ -78,10 +78,12 @@ export class WallClocks {
     const names = random.shuffle(this.#names);
     const most = random.pick([50 * MILLI, 900 * MILLI, 1500 * MILLI] as const);
     const errors = names.map((name) => this.#errors.get(name) ?? 0);
-const converges = !this.areEqual && random.chance(1, 2);
-const error = converges ? Math.max(...errors) : (errors[0] ?? 0) + random.uniform(-most / 2, most);
-const stepped = converges ? names : names.slice(0, random.uniform(1, names.length));
-const text = `the clocks of ${stepped.join(', ')} step to an error of ${error} µs`;
+    const converges = !this.areEqual && random.chance(1, 2);
+    const error = converges
+      ? Math.max(...errors)
+      : (errors[0] ?? 0) + random.uniform(-most / 2, most);
+    const stepped = converges ? names : names.slice(0, random.uniform(1, names.length));
+    const text = `the clocks of ${stepped.join(', ')} step to an error of ${error} µs`;
     if (!this.#sim.allowsFault('clock-step', '', text)) return;
     for (const name of stepped) this.#errors.set(name, error);
     this.hasStepped = true;

@@ -69,6 +69,17 @@ export class ShardOperator {
     this.#change({ type: 'join', groups: some });
   }
 
+  /** Creates configurations that do not include a group, and later lets that group join again. */
+  rejoinLater(gid: number, member: number | undefined, delayMicros: number): void {
+    const groups = this.#plan.groups.filter((it) => it.gid === gid);
+    const other = this.#plan.groups.filter((it) => it.gid !== gid && it.gid !== member).slice(0, 1);
+    const leave: Change = { type: 'leave', gids: other.map((it) => it.gid), isEmptyAllowed: false };
+    const join: Change = { type: 'join', groups: other };
+    for (const [at, change] of [join, leave, join, leave, { ...join, groups }].entries()) {
+      this.#sim.after((at * delayMicros) / 4, () => this.#change(change));
+    }
+  }
+
   stop(): void {
     this.#isOver = true;
   }

@@ -292,6 +292,8 @@ class ShardsRun {
       (name) => sim.actor(name).isAlive && sim.allowsFault('pause-leaver', name, 'pauses'),
     );
     for (const name of paused) sim.pause(name);
+    const member = groups.find(({ isMember }) => isMember)?.gid;
+    if (leaver) this.#operators[0]?.rejoinLater(leaver.gid, member, LEAVER_PAUSE_MICROS);
     sim.after(leaver === undefined ? 20 * MILLI : LEAVER_PAUSE_MICROS, () => {
       for (const name of paused) sim.resume(name);
       this.#pauseLeavers();
