@@ -111,6 +111,11 @@ export async function loadStateMachine(module: string): Promise<() => UserStateM
     const message = `the state machine ${module} cannot be loaded: ${messageOf(cause)}`;
     throw new ConclaveError('APP', message, { cause });
   }
+  return stateMachineOf(exported, module);
+}
+
+/** Like `loadStateMachine`, for a module that is already loaded. */
+export function stateMachineOf(exported: UserModule, module: string): () => UserStateMachine {
   const machine = exported.whole((it) => typeof it['apply'] === 'function');
   if (machine === undefined) {
     const message = `${module} does not export a state machine; export default class { apply() … }`;

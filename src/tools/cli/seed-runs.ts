@@ -41,6 +41,8 @@ export interface SeedPlan {
   /** The number of seeds that run in parallel. */
   readonly jobs: number;
   readonly signal: AbortSignal;
+  /** Once it returns true, no further seed starts and no further result is reported. */
+  readonly isDone?: () => boolean;
 }
 
 /**
@@ -53,16 +55,17 @@ export async function runSeeds<Result extends object>(
   run: (seed: number) => Promise<Result>,
   onResult: (result: Result) => void,
 ): Promise<void> {
-  const { last, jobs, signal } = plan;
+  const { last, jobs, signal, isDone } = plan;
   const early = new Map<number, Result>();
   let next = plan.first;
   let due = plan.first;
   const runner = async (): Promise<void> => {
-    while (next <= last) {
+    while (next <= last && !isDone?.()) {
       signal.throwIfAborted();
       const seed = next++;
       early.set(seed, await run(seed));
       for (let result = early.get(due); result !== undefined; result = early.get(due)) {
+        if (isDone?.()) return;
         early.delete(due);
         due++;
         onResult(result);

@@ -3,12 +3,14 @@
  * invariant fails. A bug that is never caught shows a gap in the checkers.
  */
 import { SCENARIOS, type Scenario } from '../sim/index.js';
+import type { RunSize } from '../sim/shrink.js';
 import type { ExitCode, Invocation } from './command.js';
 import type { SeedRange } from './commands/sim.js';
 import type { Output } from './output.js';
 import { plural } from './quantities.js';
 import type { SeedPool } from './seed-pool.js';
 import { runSeeds } from './seed-runs.js';
+import { sizeText } from './sim-story.js';
 import type { SeedTask } from './sim-worker.js';
 import { renderTable } from './table.js';
 
@@ -25,6 +27,8 @@ export interface BugResult {
   readonly seed: number | null;
   /** The number of seeds that were run. */
   readonly seeds: number;
+  /** With `--shrink`: the size of the shrunk run, and the time that it took to find. */
+  readonly shrunk?: RunSize & { readonly seconds: number };
 }
 
 export interface BugPlan extends Pick<SeedTask, 'nodes' | 'durationMicros'> {
@@ -33,6 +37,7 @@ export interface BugPlan extends Pick<SeedTask, 'nodes' | 'durationMicros'> {
   readonly range: SeedRange;
   /** Try only every n-th bug. */
   readonly step?: number;
+  readonly shrink?: boolean;
 }
 
 /** Tries `--jobs` bugs in parallel. The results are ordered by scenario, then by bug. */
@@ -60,7 +65,8 @@ export async function tryAllBugs(
 export function printBugs(kills: readonly BugResult[], output: Output): ExitCode {
   output.close();
   const survivors = kills.filter(({ seed }) => seed === null).map(({ bug }) => bug);
-  output.report({ kills, survivors });
+  const medians = mediansOf(kills);
+  output.report({ kills, survivors, ...(medians && { medians }) });
   const rows = kills.map(({ bug, scenario: name, expected, invariant, seeds }) => {
     const seen = invariant ?? `not caught in ${plural(seeds, 'seed')}`;
     return [bug, name, expected.join(' ') || 'any', seen, invariant === null ? '' : String(seeds)];
@@ -74,22 +80,46 @@ export function printBugs(kills: readonly BugResult[], output: Output): ExitCode
   } as const;
   output.print(renderTable(columns, rows, output.colours));
   output.print(`${kills.length - survivors.length} of ${plural(kills.length, 'bug')} caught`);
+  if (medians !== undefined) {
+    output.print(
+      `median after shrinking: ${sizeText(medians)}, in ${medians.seconds.toFixed(1)} s`,
+    );
+  }
   return survivors.length === 0 ? 0 : 1;
+}
+
+function mediansOf(kills: readonly BugResult[]): BugResult['shrunk'] {
+  const all = kills.flatMap(({ shrunk }) => shrunk ?? []);
+  if (all.length === 0) return undefined;
+  const median = (field: keyof RunSize | 'seconds'): number => {
+    return all.map((it) => it[field]).sort((a, b) => a - b)[all.length >> 1] as number;
+  };
+  return {
+    faults: median('faults'),
+    operations: median('operations'),
+    nodes: median('nodes'),
+    seconds: median('seconds'),
+  };
 }
 
 async function tryBug(
   { name: scenario, caughtBy }: Scenario,
   bug: string,
-  { range: { first, last }, nodes, durationMicros }: BugPlan,
+  { range: { first, last }, nodes, durationMicros, shrink }: BugPlan,
   pool: SeedPool,
 ): Promise<BugResult> {
   const expected = caughtBy?.[bug] ?? [];
   const head = { scenario, bug, expected };
   for (let seed = first; seed <= last; seed++) {
-    const { failure } = (await pool.run({ scenario, bug, seed, nodes, durationMicros })).result;
+    const task = { scenario, bug, seed, nodes, durationMicros };
+    const { failure } = (await pool.run(task)).result;
     const seeds = seed - first + 1;
     if (failure !== undefined && isExpected(failure.invariant, expected)) {
-      return { ...head, invariant: failure.invariant, seed, seeds };
+      const found = shrink
+        ? (await pool.run({ ...task, explain: 'shrunk' })).explanation
+        : undefined;
+      const shrunk = found?.shrunk && { ...found.shrunk.to, seconds: found.threadMs / 1000 };
+      return { ...head, invariant: failure.invariant, seed, seeds, ...(shrunk && { shrunk }) };
     }
   }
   return { ...head, invariant: null, seed: null, seeds: last - first + 1 };

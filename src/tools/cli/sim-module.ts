@@ -1,44 +1,90 @@
-/** Loads the workflow of `conclave sim MODULE`, and runs its seeds on worker threads. */
+/** Loads the module of `conclave sim MODULE`, and runs its seeds on worker threads. */
 
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { isMainThread } from 'node:worker_threads';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { flushOutput, redirectOutput } from '../../runtime/loader/thread-output.js';
 import { isNear } from '../../runtime/support/misspelt.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import type { Machines } from '../../services/durable/options.js';
 import { isMachine } from '../../services/durable/xstate/internals.js';
+import { stateMachineOf } from '../../services/replicated/plain-machine.js';
 import { durableScenario, WORKFLOW_FIELDS } from '../durable-sim/scenario.js';
 import type { Workflow } from '../durable-sim/workflow.js';
+import { type MachineModule, replicatedScenario } from '../replicated-sim/scenario.js';
 import type { Scenario } from '../sim/index.js';
 import runSeed, { type SeedOutcome, type SeedTask } from './sim-worker.js';
 
 redirectOutput();
 
-/** The entry point for `inspectModule`. Rejects if the module does not describe a workflow. */
+const MACHINE_EXPORTS = ['operations', 'questions', 'invariant'];
+
+const scenarios = new Map<string, Promise<Scenario>>();
+
+/** The entry point for `inspectModule`. Rejects if the module cannot be simulated. */
 export async function inspect(url: string): Promise<void> {
   await loadScenario(url);
 }
 
 async function loadScenario(url: string): Promise<Scenario> {
-  return durableScenario(workflowOf(await loadModule(url)));
+  const module = await loadModule(url);
+  if (!isStateMachine(module)) return durableScenario(workflowOf(module));
+  refuseMisspeltExports(module, MACHINE_EXPORTS);
+  const path = fileURLToPath(url);
+  const copy = await copierOf(path, module);
+  return replicatedScenario(() => {
+    const fresh = copy();
+    const exports = Object.fromEntries(MACHINE_EXPORTS.map((name) => [name, fresh.named(name)]));
+    return { ...exports, create: stateMachineOf(fresh, path) } as MachineModule;
+  });
+}
+
+function isStateMachine(module: UserModule): boolean {
+  const canApply = (it: unknown): boolean => typeof Object(it).apply === 'function';
+  const whole = module.whole(canApply);
+  if (typeof whole === 'function') return canApply(whole());
+  return whole !== undefined && 'restore' in Object(whole);
+}
+
+/** In production each replica has its own thread, and thus its own module variables. */
+async function copierOf(path: string, loaded: UserModule): Promise<() => UserModule> {
+  const { freshCopiesOf } = await import('../../runtime/loader/fresh-copies.js');
+  const copy = freshCopiesOf(path);
+  try {
+    copy();
+    return copy;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    // Warn only in the process that inspects the module, and not again on each thread.
+    if (isMainThread) {
+      process.stderr.write(
+        `warning: the replicas share the module variables of ${path}: ${error.message}\n`,
+      );
+    }
+    return () => loaded;
+  }
 }
 
 /** The workflow is the default export, or its fields are the named exports. */
 function workflowOf(module: UserModule): Workflow | (() => Workflow) {
   const whole = module.whole((it) => typeof it === 'function' || isMachine(it) || 'machines' in it);
   if (typeof whole === 'function') return whole as () => Workflow;
-  refuseMisspeltExports(module);
+  refuseMisspeltExports(module, ['stubs', 'workload', 'invariant', 'finalCheck']);
   const fields = Object.keys(WORKFLOW_FIELDS).map((name) => [name, module.named(name)]);
   const exported = module.entries().filter(([name, it]) => name !== 'default' && isMachine(it));
   if (isMachine(whole) && exported.length === 0) exported.push([whole.id, whole]);
   const machines = module.named('machines') ?? Object.fromEntries(exported);
-  if (Object.keys(machines).length === 0) throw new Error('it exports no XState machine');
+  if (Object.keys(machines).length === 0)
+    throw new Error(
+      'it exports no XState machine, and no state machine with apply(), snapshot() and restore()',
+    );
   return { ...Object.fromEntries(fields), machines: machines as Machines };
 }
 
 /** A misspelt check would never run, and every seed would pass. */
-function refuseMisspeltExports(module: UserModule): void {
-  for (const field of ['stubs', 'workload', 'invariant', 'finalCheck']) {
+function refuseMisspeltExports(module: UserModule, fields: readonly string[]): void {
+  for (const field of fields) {
     if (module.named(field) !== undefined) continue;
     const [name] = module.entries().find(([it]) => it !== field && isNear(it, field)) ?? [];
     if (name !== undefined) throw new Error(`it exports '${name}'; did you mean '${field}'?`);
@@ -49,7 +95,8 @@ function refuseMisspeltExports(module: UserModule): void {
 export default async function runModuleSeed(task: SeedTask): Promise<SeedOutcome> {
   const name = task.scenario;
   try {
-    const scenario = { ...(await loadScenario(pathToFileURL(name).href)), name };
+    const loading = getOrAdd(scenarios, name, () => loadScenario(pathToFileURL(name).href));
+    const scenario = { ...(await loading), name };
     return runSeed({ ...task, nodes: task.nodes ?? scenario.defaultNodes }, undefined, scenario);
   } finally {
     await flushOutput();

@@ -23,7 +23,8 @@ import { SeedPool } from './seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
 import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
-import type { SeedOutcome } from './sim-worker.js';
+import { printStory, replayCommand, type Spelling } from './sim-story.js';
+import type { SeedOutcome, SeedTask } from './sim-worker.js';
 
 /** The value of `--bug` that tries every injected bug in turn. */
 const ALL_BUGS = 'all';
@@ -41,6 +42,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const invocation = { ...given, values: { ...given.values, zoo: zoo ?? bug } };
   const { values, output, signal } = invocation;
   if (values.list) return list(output);
+  checkShrinking(values);
   const streams = [values.trace, values.history].map((file) => output.reserve(file));
   const [module] = invocation.operands;
   if (module !== undefined) await checkModule(module, values, signal);
@@ -66,15 +68,19 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const run = new SimRun(scenario, range, invocation);
   const builtIn = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
   const worker = module === undefined ? builtIn : './sim-module.js';
-  const { jobs, nodes } = values;
+  const { jobs, shrink } = values;
   const pool = new SeedPool({ worker: new URL(worker, import.meta.url), jobs, signal });
-  const task = { scenario, nodes, durationMicros: Math.round(values.durationSeconds * 1_000_000) };
   const files = { isTraced: trace !== undefined, hasHistory: history !== undefined };
-  const runSeed = (seed: number) => pool.run({ ...task, ...files, seed, bug: values.zoo });
+  const runSeed = (seed: number) => pool.run({ ...run.task, ...files, seed });
   const startedMs = performance.now();
+  let wallSeconds: number;
   try {
-    if (isAllBugs) return printBugs(await tryAllBugs({ ...task, range }, pool, invocation), output);
-    await runSeeds({ ...range, jobs, signal }, runSeed, (outcome) => run.add(outcome));
+    if (isAllBugs)
+      return printBugs(await tryAllBugs({ ...run.task, range, shrink }, pool, invocation), output);
+    const isDone = (): boolean => shrink && run.hasFailed;
+    await runSeeds({ ...range, jobs, signal, isDone }, runSeed, (outcome) => run.add(outcome));
+    wallSeconds = (performance.now() - startedMs) / 1000;
+    if (shrink || values.keep !== undefined) await run.explain(pool);
   } catch (error) {
     run.printResumeHint();
     if (module === undefined || error instanceof ConclaveError) throw error;
@@ -84,10 +90,10 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
     await pool.destroy();
     output.close();
   }
-  return run.finish((performance.now() - startedMs) / 1000);
+  return run.finish(wallSeconds);
 }
 
-/** Loads a user's workflow before the first seed, so that a mistake in it is reported once. */
+/** Loads a user's module before the first seed, so that a mistake in it is reported once. */
 async function checkModule(module: string, values: SimValues, signal: AbortSignal): Promise<void> {
   const { scenario, zoo, coverage, history } = values;
   if (scenario !== 'swarm' || coverage || (zoo ?? history) !== undefined) {
@@ -106,8 +112,8 @@ async function checkModule(module: string, values: SimValues, signal: AbortSigna
 
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */
 class SimRun {
-  readonly #scenario: string;
-  readonly #module: string | undefined;
+  readonly task: Omit<SeedTask, 'seed'>;
+  readonly #spelling: Spelling;
   readonly #range: SeedRange;
   readonly #values: SimValues;
   readonly #output: Output;
@@ -122,10 +128,14 @@ class SimRun {
   readonly #origin = originOf();
   readonly #explained = new Set<string>();
   #last: SeedResult | undefined;
+  #shrunk: object | undefined;
 
   constructor(scenario: string, range: SeedRange, { values, output, operands }: SimInvocation) {
-    this.#scenario = scenario;
-    this.#module = operands[0];
+    const { nodes, zoo: bug, keep, variant } = values;
+    const durationMicros = Math.round(values.durationSeconds * 1_000_000);
+    this.task = { scenario, nodes, durationMicros, bug, keep, variant };
+    const bugFlag = values.bug === undefined ? '--zoo' : '--bug';
+    this.#spelling = { isModule: operands.length > 0, bugFlag };
     this.#range = range;
     this.#values = values;
     this.#output = output;
@@ -153,6 +163,25 @@ class SimRun {
     });
   }
 
+  get hasFailed(): boolean {
+    return this.#failures.length > 0;
+  }
+
+  /** Prints the story of the first failure, if there is one. */
+  async explain(pool: SeedPool): Promise<void> {
+    const seed = this.#failures[0]?.seed;
+    if (seed === undefined) return;
+    const explain = this.#values.shrink ? 'shrunk' : 'unchanged';
+    this.#output.close();
+    if (explain === 'shrunk') this.#output.note(`shrinking seed ${seed}…`);
+    const { explanation } = await pool.run({ ...this.task, seed, explain });
+    if (explanation === undefined) {
+      this.#output.warn(
+        `seed ${seed} has no story, because its failure cannot be repeated exactly`,
+      );
+    } else this.#shrunk = printStory(explanation, this.#spelling, this.#output);
+  }
+
   /** After an interruption, prints which seeds are done and how to resume. */
   printResumeHint(): void {
     const { first, last } = this.#range;
@@ -164,9 +193,9 @@ class SimRun {
   }
 
   #report(result: SeedResult, failure: NonNullable<SeedResult['failure']>): void {
-    const { seed, scenario } = result;
+    const { seed, scenario, nodes } = result;
     const { step, invariant, detail } = failure;
-    const replay = replayOf(result, this.#values, this.#module);
+    const replay = replayCommand({ ...this.task, seed, scenario, nodes }, this.#spelling);
     const id = invariantIdOf(invariant);
     const says = id === undefined ? undefined : INVARIANTS.get(id)?.says;
     this.#failures.push({ seed, scenario, step, invariant, detail, ...(says && { says }), replay });
@@ -193,17 +222,19 @@ class SimRun {
     const rareStates = zoo === undefined ? ran.flatMap((it) => it.rareStates ?? []) : [];
     const counters = this.#totals.counters(rareStates);
     const unreached = rareStates.filter((name) => counters[name] === 0);
-    const { first: firstSeed, last: lastSeed } = this.#range;
+    const firstSeed = this.#range.first;
+    const lastSeed = firstSeed + (seeds - 1);
     const range = { seeds, firstSeed, lastSeed };
     const coverage = this.#coverage?.report();
     this.#output.report({
       ...range,
-      scenario: this.#scenario,
+      scenario: this.task.scenario,
       ...(zoo !== undefined && { zoo }),
       durationSeconds: this.#values.durationSeconds,
       origin: this.#origin,
       scenarios: runs,
       failures,
+      ...(this.#shrunk && { shrunk: this.#shrunk }),
       simSeconds,
       ratio,
       traceHash,
@@ -212,7 +243,7 @@ class SimRun {
     });
     if (coverage !== undefined) {
       const which = seeds === 1 ? `seed ${firstSeed}` : `seeds ${firstSeed}..${lastSeed}`;
-      printCoverage(coverage, `${which} of ${this.#scenario}`, this.#output);
+      printCoverage(coverage, `${which} of ${this.task.scenario}`, this.#output);
     }
     for (const [name, count] of Object.entries(counters)) {
       this.#output.detail(`${name} ${formatCount(count)}`);
@@ -306,18 +337,23 @@ function writeHistories(file: string, { histories = {}, result }: SeedOutcome, o
   }
 }
 
-function replayOf(
-  { scenario, seed, nodes }: SeedResult,
-  values: SimValues,
-  module: string | undefined,
-): string {
-  const words = ['conclave sim', module ?? `--scenario ${scenario}`, `--seed ${seed}`];
-  if (nodes !== undefined) words.push(`--nodes ${nodes}`);
-  words.push(`--duration ${values.durationSeconds}`);
-  // Repeat the spelling of the flag that the user passed.
-  const flag = values.bug === undefined ? '--zoo' : '--bug';
-  if (values.zoo !== undefined) words.push(`${flag} ${values.zoo}`);
-  return words.join(' ');
+function checkShrinking({
+  shrink,
+  keep,
+  variant,
+  zoo,
+  coverage,
+  trace,
+  history,
+  seed,
+}: SimValues): void {
+  if (shrink && (coverage || (trace ?? history) !== undefined)) {
+    const remedy = 'add that option to the replay command that --shrink prints';
+    throw usage(`--shrink cannot be combined with --trace, --history or --coverage; ${remedy}`);
+  }
+  if ((keep ?? variant) !== undefined && (seed === undefined || zoo === ALL_BUGS)) {
+    throw usage('--keep and --variant replay one run; pass its --seed, and at most one bug');
+  }
 }
 
 function list(output: Output): ExitCode {

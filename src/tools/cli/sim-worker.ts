@@ -12,6 +12,9 @@ import {
   simulateVerified,
   usualNodes,
 } from '../sim/index.js';
+import { type Shrunk, shrink } from '../sim/shrink.js';
+import { recordRun } from '../sim/story/recorded-run.js';
+import { type Story, storyOf } from '../sim/story/story.js';
 import type { RunCode } from './code-coverage.js';
 import { crashedRun, type SeedResult } from './seed-runs.js';
 
@@ -25,6 +28,21 @@ export interface SeedTask {
   readonly bug?: string | undefined;
   readonly isTraced?: boolean;
   readonly hasHistory?: boolean;
+  readonly keep?: string | undefined;
+  readonly variant?: number | undefined;
+  /** Adds an explanation of a failure, either of the shrunk run or of the run as it is. */
+  readonly explain?: 'shrunk' | 'unchanged';
+}
+
+export interface Explanation {
+  /** Replays the explained run. */
+  readonly task: SeedTask;
+  readonly shrunk: Shrunk | undefined;
+  readonly story: Story;
+  /** The time that shrinking took; see `SeedResult.threadMs`. */
+  readonly threadMs: number;
+  /** For a user's module: the text of a trace that has the actors' states. */
+  readonly recording: string | undefined;
 }
 
 export interface SeedOutcome {
@@ -33,11 +51,36 @@ export interface SeedOutcome {
   readonly trace?: string;
   /** The text of a history file for each model. */
   readonly histories?: Readonly<Record<string, string>>;
+  readonly explanation?: Explanation | undefined;
   /** Present only with `--coverage`. */
   readonly coverage?: SeedCoverage;
 }
 
 export default function runSeed(
+  { explain, ...task }: SeedTask,
+  watch?: (simulation: Simulation) => void,
+  loaded?: Scenario,
+): SeedOutcome {
+  const outcome = simulateSeed(task, watch, loaded);
+  const { failure, scenario, nodes = usualNodes(task.scenario, task.seed) } = outcome.result;
+  if (explain === undefined || failure === undefined || failure.invariant === 'determinism')
+    return outcome;
+  const startedMs = threadMs();
+  const original = { ...task, scenario: loaded ?? scenario, nodes, crc: crc32 };
+  const shrunk = explain === 'shrunk' ? shrink(original) : undefined;
+  const options = { ...original, ...shrunk?.options };
+  const story = storyOf(options);
+  const explanation = story && {
+    task: { ...task, scenario, nodes, ...shrunk?.options },
+    shrunk,
+    story,
+    threadMs: threadMs() - startedMs,
+    recording: loaded && textOf(recordRun(options)),
+  };
+  return { ...outcome, explanation };
+}
+
+function simulateSeed(
   task: SeedTask,
   watch?: (simulation: Simulation) => void,
   loaded?: Scenario,

@@ -27,6 +27,7 @@ import { HEARTBEATS_PER_LEASE } from '../../services/durable/shard-link.js';
 import { encode, flattener } from '../../services/durable/values.js';
 import type { ActorTree } from '../../services/durable/xstate/actor-tree.js';
 import { loadTree } from '../../services/durable/xstate/record.js';
+import { show } from '../replicated-sim/values.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { Simulation } from '../sim/simulation.js';
 import { type ClientWorld, SimClient } from './sim-client.js';
@@ -93,6 +94,7 @@ export function durableScenario<M extends Machines>(
     description: 'Durable statecharts under crashes, partitions, failovers and shard moves.',
     defaultNodes: 3,
     bugs: {},
+    needsWholeSources: true,
     start: (world) => new DurableRun(world, create()),
   };
 }
@@ -246,6 +248,10 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     if (this.#history.push(text) > HISTORY_LENGTH) this.#history.shift();
     const definition = this.settings.definitions.get(machineOf(key)) as Definition;
     this.#instances.set(key, loadTree({ key, definition, post: () => {} }, record, 0));
+    this.sim.kernel.narrator?.say(
+      'store',
+      `commits ${text}, context ${show(this.#instances.get(key)?.snapshot.context)}`,
+    );
     const problem = this.#problemOf('invariant', this.#workflow.invariant);
     if (problem !== undefined) this.fail('durable.invariant', problem);
   }
@@ -295,10 +301,14 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   }
 
   /** Stops the store and moves a shard. Returns the function that ends the fault. */
-  #failOver(): () => void {
+  #failOver(): (() => void) | undefined {
+    const shard = this.random.below(SHARDS);
+    const text = `loses its leader, and shard ${shard} moves`;
+    if (!this.sim.allowsFault('failover', 'store', text)) return undefined;
     this.#outages++;
-    this.store.move(this.random.below(SHARDS));
+    this.store.move(shard);
     return () => {
+      this.sim.narrate('store', 'has a new leader');
       this.#outages--;
       for (const process of this.#processes) process.retry();
     };
@@ -309,9 +319,12 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     const at = this.random.below(this.#processes.length);
     const process = this.#processes[at] as SimProcess;
     if (!process.isAlive || process.isCutOff) return undefined;
+    const text = { crash: 'crashes', shutdown: 'shuts down', partition: 'is cut off' }[kind];
+    if (!this.sim.allowsFault(kind, process.address, text)) return undefined;
     if (kind === 'partition') {
       process.isCutOff = true;
       return () => {
+        this.sim.narrate(process.address, 'reconnects');
         process.isCutOff = false;
         process.retry();
       };
@@ -319,6 +332,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     if (kind === 'shutdown') process.host.close(() => {});
     process.kill();
     return () => {
+      this.sim.narrate(process.address, 'restarts');
       this.#processes[at] = new SimProcess(this, `p${at}`);
     };
   }

@@ -6,6 +6,7 @@ import type { Request } from '../../services/durable/batch.js';
 import { checkEvent, checkedKey } from '../../services/durable/options.js';
 import { failureIdOf, progressOf } from '../../services/durable/progress.js';
 import { copyOf } from '../../services/durable/values.js';
+import { show } from '../replicated-sim/values.js';
 import type { ProcessWorld, SimProcess } from './sim-process.js';
 import type { Script } from './workflow.js';
 
@@ -74,6 +75,9 @@ export class SimClient implements Script {
       throw usage(`the workload uses the machine '${machine}', which is not in 'machines'`);
     }
     const [key, { sendCounts }] = [checkedKey(machine, id), this.#world];
+    const source = `${machine}.${id}`.replace(/[^\w.]/g, '-');
+    // The story shows the call when it is sent, so it has no text here.
+    if (!this.#world.sim.allowsOperation(source, this.#name, '')) return this;
     if (request.type === 'send') sendCounts.set(key, 1 + (sendCounts.get(key) ?? 0));
     this.#steps.push({ key, request: copyOf(request) });
     return this;
@@ -118,8 +122,20 @@ export class SimClient implements Script {
     let isRefused = false;
     process.deathListeners.add(retry);
     for (const { request } of calls) {
+      const argument =
+        request.type === 'send' ? request.event : (request as { input?: unknown }).input;
+      world.sim.kernel.narrator?.say(
+        process.address,
+        `gets ${request.type}(${key}, ${show(argument)}) from ${this.#name}`,
+        this.#name,
+      );
       process.host.call(key, copyOf(request), (result) => {
         const error = result instanceof ConclaveError ? result : undefined;
+        world.sim.kernel.narrator?.say(
+          this.#name,
+          `gets the reply ${error?.code ?? 'ok'}`,
+          process.address,
+        );
         if (error?.code === 'CLOSED') return;
         if (error?.code === 'SUSPENDED' || error?.code === 'TIMEOUT') isRefused = true;
         else if (error?.code === 'NOT_FOUND') world.sim.sometimes('durable.notFound');

@@ -1,10 +1,12 @@
 /** One incarnation of a simulated process: the real host, with simulated ports and stubbed jobs. */
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { messageOf } from '../../runtime/support/errors.js';
 import type { EventLoop } from '../../runtime/support/event-loop.js';
 import type { Job, RunningJob } from '../../services/durable/definition.js';
 import { Host } from '../../services/durable/host.js';
 import type { HostPorts, HostSettings } from '../../services/durable/ports.js';
+import { show } from '../replicated-sim/values.js';
 import type { Simulation } from '../sim/simulation.js';
 import type { SimStore } from './sim-store.js';
 import type { VirtualClock } from './virtual-clock.js';
@@ -34,6 +36,7 @@ export interface ProcessWorld {
 }
 
 export class SimProcess {
+  readonly address: string;
   readonly host: Host;
   /** The idempotency keys of the jobs that the host has started and not stopped. */
   readonly jobs = new Set<string>();
@@ -47,6 +50,7 @@ export class SimProcess {
   readonly #held: (() => void)[] = [];
 
   constructor(world: ProcessWorld, address: string) {
+    this.address = address;
     this.#world = world;
     const ports: HostPorts = {
       loop: this.#loop(),
@@ -90,13 +94,19 @@ export class SimProcess {
 
   /** Delivers a leader's hint, unless the network loses it. */
   notify(shard: number): void {
-    if (this.isCutOff || this.#world.random.chance(1, 10)) return;
+    const { sim, random } = this.#world;
+    if (this.isCutOff) return;
+    if (random.chance(1, 10) && sim.allowsFault('loss', this.address, 'misses a notification'))
+      return;
     this.#after(LATENCY_MICROS, () => this.host.notified(shard));
   }
 
   #transmit(deliver: () => void): void {
-    const { clock, random } = this.#world;
-    const meanMicros = random.chance(1, SLOW_ONE_IN) ? SLOW_MICROS : LATENCY_MICROS;
+    const { sim, clock, random } = this.#world;
+    const isSlow =
+      random.chance(1, SLOW_ONE_IN) &&
+      sim.allowsFault('delay', this.address, 'has a message delayed');
+    const meanMicros = isSlow ? SLOW_MICROS : LATENCY_MICROS;
     clock.after(Math.ceil(random.exponential(meanMicros)), () => {
       if (this.isCutOff || this.#world.isStoreDown) this.#held.push(deliver);
       else deliver();
@@ -159,6 +169,10 @@ export class SimProcess {
       if (isPromise) world.fail('durable.stub', missingStub(name, Object.keys(world.stubs)));
       return;
     }
+    world.sim.kernel.narrator?.say(
+      this.address,
+      `runs ${key}(${show(input)}) with the key ${idempotencyKey}`,
+    );
     const delayMs = world.random.exponential(PROMISE_MS);
     try {
       const output = stub({
@@ -176,6 +190,7 @@ export class SimProcess {
         );
       } else if (isPromise) later(delayMs, () => job.resolve(output));
     } catch (error) {
+      world.sim.narrate(this.address, `sees ${key} throw: ${messageOf(error)}`);
       later(delayMs, () => job.reject(error));
     }
   }

@@ -3,6 +3,7 @@
  * the periods in which only heartbeats would happen.
  */
 import type { Prng } from '../../runtime/random/prng.js';
+import { fakeGlobals } from '../replicated-sim/fake-globals.js';
 import type { Simulation } from '../sim/simulation.js';
 
 /** Every run starts on 1 January 2030. */
@@ -17,20 +18,15 @@ export class VirtualClock {
   skippedMicros = 0;
   readonly #sim: Simulation;
   readonly #alarms = new Set<Alarm>();
-  readonly #globals: { readonly Date: DateConstructor; readonly random: () => number };
+  /** Returns a number from 0 up to 1. */
+  readonly random: () => number;
+  /** Runs user code with the virtual `Date` and a seeded `Math.random`. */
+  readonly enter: <T>(run: () => T) => T;
 
   constructor(sim: Simulation, random: Prng) {
     this.#sim = sim;
-    const now = (): number => Math.floor(this.nowMicros / 1000);
-    this.#globals = {
-      random: () => random.uint32() / 2 ** 32,
-      Date: new Proxy(Date, {
-        get: (real, name) => (name === 'now' ? now : Reflect.get(real, name)),
-        construct: (real, given, target) => {
-          return Reflect.construct(real, given.length === 0 ? [now()] : given, target);
-        },
-      }),
-    };
+    this.random = () => random.uint32() / 2 ** 32;
+    this.enter = fakeGlobals(() => Math.floor(this.nowMicros / 1000), this.random);
   }
 
   get nowMicros(): number {
@@ -42,24 +38,6 @@ export class VirtualClock {
     let earliest = Infinity;
     for (const { atMicros } of this.#alarms) earliest = Math.min(earliest, atMicros);
     return earliest - this.nowMicros;
-  }
-
-  /** A number from 0 up to 1. */
-  get random(): () => number {
-    return this.#globals.random;
-  }
-
-  /** Runs user code with the virtual `Date` and a seeded `Math.random`. */
-  enter<T>(run: () => T): T {
-    const real = { Date, random: Math.random };
-    globalThis.Date = this.#globals.Date;
-    Math.random = this.#globals.random;
-    try {
-      return run();
-    } finally {
-      globalThis.Date = real.Date;
-      Math.random = real.random;
-    }
   }
 
   /** Schedules an event after a delay that a skip does not shorten. */

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Content } from './page-server.js';
 
-const PAGE = new URL('../../../playground/index.html', import.meta.url);
+export const PAGE = new URL('../../../playground/index.html', import.meta.url);
 
 /** Throws `INPUT` if the visualizer has not been built. */
 export function readPage(): Content {
@@ -12,4 +12,14 @@ export function readPage(): Content {
   } catch (cause) {
     throw new ConclaveError('INPUT', "the visualizer is not built; run 'npm run build'", { cause });
   }
+}
+
+/** Returns a copy of the visualizer that opens at the end of this trace. */
+export function pageWithTrace(trace: string): string {
+  const page = readPage().body.toString();
+  const end = page.lastIndexOf('</body>');
+  // In JSON, `<` occurs only within strings. Escaping it keeps users' text from ending the element.
+  const escaped = trace.replaceAll('<', '\\u003c');
+  const data = `<script type="application/jsonl" id="trace">${escaped}</script>`;
+  return page.slice(0, end) + data + page.slice(end);
 }

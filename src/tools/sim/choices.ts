@@ -6,7 +6,7 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 
 export interface Choice {
-  readonly kind: 'fault' | 'operation';
+  readonly kind: 'fault' | 'operation' | 'group';
   readonly source: string;
   readonly number: number;
   /** The affected actor or the calling client. Empty for a fault of the whole system. */
@@ -38,6 +38,14 @@ export class Choices {
     if (this.filter?.(choice) === false) return false;
     this.watcher?.(choice);
     return true;
+  }
+
+  /**
+   * Decides on steps that make sense only together, such as the commands of a transaction. The
+   * group itself does not count, so call `require` for each of its faults and operations.
+   */
+  allowsGroup(source: string): boolean {
+    return this.allows('group', source, '', '');
   }
 
   /** Counts a fault or an operation that the scenario cannot run without. Its number is 0. */
@@ -81,5 +89,5 @@ export function parseKeep(text: string): ChoiceFilter | undefined {
 
 /** Formats a duration for the text of a fault. */
 export function millis(micros: number): string {
-  return `${Math.round(micros / 1000)} ms`;
+  return `${Math.floor(micros / 1000)} ms`;
 }

@@ -153,6 +153,12 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   L15: ['wake on failure', 'No node stays asleep while its leader or a follower has failed.'],
   L9: ['shards settle', 'Every shard ends up only in the group that it is assigned to.'],
 
+  // Users' state machines.
+  'replicated.divergence': ['replicas agree', 'All replicas reach the same results and states.'],
+  'replicated.snapshot': ['complete snapshots', 'A restored snapshot behaves like the original.'],
+  'replicated.read': ['read-only reads', 'A read does not change the state.'],
+  'replicated.invariant': ['application invariant', "The module's own invariant always holds."],
+
   // All runs.
   liveness: ['liveness', 'After the faults stop, the workload finishes within its time limit.'],
   final: ['final check', 'The final state is correct.'],

@@ -83,7 +83,9 @@ export type Invariant = () => string | undefined;
 /** Receives the details that a story needs and a trace does not have. */
 export interface Narrator {
   step(actor: Address, observation: Observation): void;
-  say(actor: Address, text: string): void;
+  /** `from` draws an arrow from that sender. */
+  say(actor: Address, text: string, from?: Address): void;
+  afterEvent(): void;
 }
 
 export class Kernel {
@@ -227,6 +229,7 @@ export class Kernel {
     this.#now = at;
     this.#steps++;
     event.run?.();
+    this.narrator?.afterEvent();
     this.#watch();
     for (const { name, check } of this.#invariants) {
       const detail = check();

@@ -6,11 +6,12 @@
 import type { Micros } from '../../../actors/ports.js';
 import { parseSeed, type Seed, stream } from '../../runtime/random/prng.js';
 import type { Crc32 } from '../../runtime/storage/crc32.js';
+import { messageOf } from '../../runtime/support/errors.js';
 import { type NamesOf, warnOnce } from '../../runtime/support/misspelt.js';
 import { type Recorder, TRACE_VERSIONS, type TraceHeader } from '../../runtime/trace/record.js';
 import { type DrivenRun, type PlacedAction, perform } from './actions.js';
 import { parseKeep } from './choices.js';
-import type { Watchdogs } from './kernel.js';
+import type { Violation, Watchdogs } from './kernel.js';
 import { RunPhases } from './run-phases.js';
 import type { Scenario, ScenarioRun, Setting, World } from './scenario.js';
 import { findScenario, SCENARIOS } from './scenarios/index.js';
@@ -114,6 +115,16 @@ export class PreparedRun {
       isOpen,
       variant,
     });
+  }
+
+  /** Runs to the end or past `untilMicros`, and returns the first violation or exception. */
+  runToViolation(untilMicros = Infinity): Violation | undefined {
+    try {
+      while (this.sim.now <= untilMicros && this.phases.advance());
+    } catch (error) {
+      this.sim.violate('exception', messageOf(error));
+    }
+    return this.sim.violations[0];
   }
 
   /** Runs up to the action's position, which must not be in the past, and applies the action. */

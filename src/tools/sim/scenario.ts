@@ -196,5 +196,10 @@ export interface Scenario {
   readonly network?: { readonly hopMicros: Micros; readonly link: LinkSettings };
   /** How many actors and endpoints a run may create in total. Default: 64, or 4 per node. */
   readonly namesMax?: number;
+  /**
+   * Set this if the final check may fail merely because an operation is missing. The shrinker then
+   * keeps or removes all operations of a source together.
+   */
+  readonly needsWholeSources?: boolean;
   start(world: World): ScenarioRun;
 }

@@ -1,4 +1,5 @@
 /** `conclave sim`: the deterministic simulator. */
+import { parseKeep } from '../../sim/choices.js';
 import type { CommandHelp, Invocation } from '../command.js';
 import {
   decimal,
@@ -70,6 +71,22 @@ const options = {
     max: 86_400,
     initial: 30,
   }),
+  shrink: toggle(
+    '--shrink',
+    'stop at the first failing seed, reduce its faults, operations and nodes, and explain it',
+  ),
+  keep: parsed<string, undefined>(
+    '--keep <list>',
+    { text: 'replay and explain a shrunk run: the faults and operations to keep', shown: 'all' },
+    "'none' or a list that --shrink printed, such as crash:2,call:1-3+7",
+    (value) => (parseKeep(value) === undefined ? undefined : value),
+  ),
+  variant: integer('--variant <n>', {
+    text: "another schedule with the seed's configuration, as printed by --shrink",
+    min: 0,
+    max: SEED_MAX,
+    shown: '0',
+  }),
   trace: text('--trace <file>', {
     text: 'write every event of the run as JSON lines; needs a single seed',
   }),
@@ -95,7 +112,7 @@ export const sim = {
   summary: 'run the system in the deterministic simulator, with faults',
   usage: '[module] [options]',
   operands: {
-    '[module]': 'a module that exports your own durable workflow (default: a built-in scenario)',
+    '[module]': 'your own state machine or durable workflow (default: a built-in scenario)',
   },
   options,
   notes: [
@@ -108,11 +125,12 @@ export const sim = {
       'its guard was false. The report ends with the code and the transitions that no seed ' +
       'reached.',
     '--bug all runs up to 200 seeds (or --seeds) per bug, and exits with 1 if a bug is not ' +
-      'caught.',
+      'caught. With --shrink, it also shrinks each failure and prints the median size.',
   ],
   examples: [
     { line: 'sim --seeds 1..1000 --jobs 2', does: 'search for an invariant violation' },
     { line: 'sim --seed 17 --trace run.jsonl', does: 'rerun one seed and save its trace' },
+    { line: 'sim ./bank.js --shrink', does: 'test your state machine, and explain a failure' },
     { line: 'sim --coverage --seeds 1..200', does: 'find code that no scenario reaches' },
     { line: 'sim ./order.js --seeds 1..100', does: 'test your own durable statechart' },
     { line: 'sim --list', does: 'list the scenarios' },

@@ -18,7 +18,7 @@ import { type ActionType, Playback } from './playback.js';
 /** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
   SessionOptions,
-  'seed' | 'nodes' | 'bug' | 'settings' | 'isCalm' | 'durationMicros' | 'order'
+  'seed' | 'nodes' | 'bug' | 'settings' | 'isCalm' | 'durationMicros' | 'order' | 'keep' | 'variant'
 > & { readonly scenario: string };
 
 /** The run that the visualizer shows by default. */
@@ -70,8 +70,8 @@ export class Player extends Playback {
   }
 
   override get title(): string {
-    const { scenario, seed, isCalm, bug } = this.setup;
-    const faults = isCalm === true ? '' : ' · faults on';
+    const { scenario, seed, isCalm, bug, keep } = this.setup;
+    const faults = isCalm === true ? '' : ` · ${keep === undefined ? 'faults on' : 'shrunk'}`;
     const extra = bug === undefined ? '' : ` · bug ${bug}`;
     return `${scenario} · seed ${seed} · ${this.#session.nodes} nodes${faults}${extra}`;
   }

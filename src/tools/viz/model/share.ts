@@ -22,6 +22,9 @@ export function toHash({ setup, driven }: SharedRun): string {
   if (settings !== undefined && Object.keys(settings).length > 0) {
     parts.set('settings', JSON.stringify(settings));
   }
+  if (setup.keep !== undefined) parts.set('keep', setup.keep);
+  if (setup.variant) parts.set('variant', String(setup.variant));
+  if (setup.durationMicros !== undefined) parts.set('duration', String(setup.durationMicros));
   if (driven !== undefined) parts.set('run', JSON.stringify(driven));
   return parts.toString();
 }
@@ -49,6 +52,9 @@ export function fromHash(text: string): SharedRun | undefined {
   const bug = parts.get('bug');
   const settings = parts.get('settings');
   const run = parts.get('run');
+  const keep = parts.get('keep');
+  const variant = parts.get('variant');
+  const duration = parts.get('duration');
   return {
     setup: {
       scenario,
@@ -56,6 +62,9 @@ export function fromHash(text: string): SharedRun | undefined {
       isCalm: parts.get('faults') !== 'on',
       ...(nodes !== null && { nodes: Number(nodes) }),
       ...(bug !== null && { bug }),
+      ...(keep !== null && { keep }),
+      ...(variant !== null && { variant: Number(variant) }),
+      ...(duration !== null && { durationMicros: Number(duration) }),
       ...(settings !== null && { settings: parse(settings) as Record<string, number | boolean> }),
     },
     driven: run === null ? undefined : readDriven(parse(run)),

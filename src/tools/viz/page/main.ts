@@ -20,7 +20,7 @@ import { showMoment } from './moment.js';
 import { installEnlarging } from './panes.js';
 import { installPointerFocus } from './pointer-focus.js';
 import { runEndView } from './run-end-view.js';
-import { loadServedTrace, SetupView } from './setup-view.js';
+import { loadServedTrace, SetupView, showEmbeddedTrace } from './setup-view.js';
 import { ShardsView } from './shards-view.js';
 import { SpaceTimeView } from './space-time-view.js';
 import { StatsView } from './stats-view.js';
@@ -112,7 +112,9 @@ function start(): void {
   // The fragment names a live system, a served trace, a story or a moment of a run.
   const token = /^#trace=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   const liveToken = /^#t=([0-9a-f]{32})$/.exec(location.hash)?.[1];
-  if (liveToken !== undefined) new LiveSource(app, liveToken);
+  const embedded = document.querySelector('script#trace')?.textContent;
+  if (embedded && location.hash === '') app.attempt(() => showEmbeddedTrace(app, embedded));
+  else if (liveToken !== undefined) new LiveSource(app, liveToken);
   else if (token !== undefined) void loadServedTrace(app, token);
   else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
     app.play(!isMotionReduced && !location.hash.includes('run='));

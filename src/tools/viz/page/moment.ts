@@ -51,6 +51,13 @@ function chosenOf(selection: Selection): Chosen {
 
 /** Restores the moment in a link. Returns false if the link names none. */
 export function showMoment(app: App, hash: string): boolean {
+  if (new URLSearchParams(hash).get('show') === 'violation') {
+    // A final check or a liveness check fails after the last event, where the link's run ends.
+    app.isPlaying = false;
+    app.player.jumpForward('violation');
+    app.changed();
+    return true;
+  }
   const moment = momentFrom(hash);
   if (moment === undefined) return false;
   app.isPlaying = false;

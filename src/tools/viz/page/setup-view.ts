@@ -9,7 +9,7 @@ import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../s
 import { LivePlayer } from '../model/live-player.js';
 import { DEFAULT_SETUP, type Setup } from '../model/player.js';
 import type { App, View } from './app.js';
-import { button, checkbox, dialogButtons, h, setText } from './dom.js';
+import { button, byId, checkbox, dialogButtons, h, setText } from './dom.js';
 import { readFileText } from './file-text.js';
 import { share } from './moment.js';
 import { wordsOf } from './setting-labels.js';
@@ -172,6 +172,17 @@ async function loadTrace(app: App, file: File): Promise<void> {
   } catch (error) {
     app.notify(`Cannot open ${file.name}: ${messageOf(error)}`);
   }
+}
+
+/** Shows the end of the run that `conclave sim --shrink` has embedded in this file. */
+export function showEmbeddedTrace(app: App, text: string): void {
+  const { header, events } = readTrace(text.split('\n'));
+  const title = `${header.scenario} · seed ${header.seed} · shrunk`;
+  const player = new LivePlayer({ title, header, now: () => performance.now() });
+  player.addEvents(events, 0);
+  player.toEnd();
+  app.show(player);
+  byId('tab-events').click();
 }
 
 /** Loads the trace that `conclave viz --replay` serves along with the visualizer. */

@@ -1,0 +1,51 @@
+/** Runs a user's module repeatedly in one thread, each time with its own module variables. */
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { compileFunction } from 'node:vm';
+import { createJiti } from 'jiti';
+import { getOrAdd } from '../../../actors/get-or-add.js';
+import { MODULE_FILE, TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
+import { jitiFor } from './typescript.js';
+
+const PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname', 'jitiImport'];
+
+type Modules = Map<string, { exports: { __esModule?: true } }>;
+
+/**
+ * Returns a function that runs the file and its relative imports again. Packages are loaded once.
+ * The function is synchronous, so it throws a SyntaxError for a file with top-level `await`.
+ */
+export function freshCopiesOf(entry: string): () => UserModule {
+  const compiled = new Map<string, ReturnType<typeof compile>>();
+  const run = (path: string, modules: Modules): { __esModule?: true } => {
+    const known = modules.get(path);
+    if (known !== undefined) return known.exports;
+    const module = { exports: {} };
+    modules.set(path, module);
+    const { jiti, body, paths, packages } = getOrAdd(compiled, path, () => compile(path));
+    const require = (id: string): unknown => {
+      const file = id.startsWith('.') ? getOrAdd(paths, id, () => jiti.resolve(id)) : '';
+      return MODULE_FILE.test(file) ? run(file, modules) : getOrAdd(packages, id, () => jiti(id));
+    };
+    body.call(module.exports, module.exports, require, module, path, dirname(path), jiti.import);
+    return module.exports;
+  };
+  return () => {
+    const exports = run(entry, new Map());
+    return UserModule.of(exports.__esModule ? exports : { default: exports });
+  };
+}
+
+function compile(filename: string) {
+  const code = createJiti(filename, { fsCache: false }).transform({
+    filename,
+    source: readFileSync(filename, 'utf8'),
+    ts: TYPESCRIPT_FILE.test(filename),
+  });
+  return {
+    jiti: jitiFor(filename),
+    body: compileFunction(code, PARAMETERS, { filename }),
+    paths: new Map<string, string>(),
+    packages: new Map<string, unknown>(),
+  };
+}

@@ -1,0 +1,73 @@
+/** Prints a shrunk run: its size, its story, its replay command and a link to the visualizer. */
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { PAGE, pageWithTrace } from '../live/page-file.js';
+import type { RunSize } from '../sim/shrink.js';
+import { toHash } from '../viz/model/share.js';
+import type { Output } from './output.js';
+import { formatDuration, plural } from './quantities.js';
+import type { Explanation, SeedTask } from './sim-worker.js';
+
+/** How the user named the scenario and the bug. */
+export interface Spelling {
+  readonly isModule: boolean;
+  readonly bugFlag: string;
+}
+
+export function replayCommand(task: SeedTask, { isModule, bugFlag }: Spelling): string {
+  const { scenario, seed, nodes, durationMicros, bug, variant, keep } = task;
+  const words = [
+    'conclave sim',
+    isModule ? quoted(scenario) : `--scenario ${scenario}`,
+    `--seed ${seed}`,
+  ];
+  if (nodes !== undefined) words.push(`--nodes ${nodes}`);
+  words.push(`--duration ${durationMicros / 1_000_000}`);
+  if (bug !== undefined) words.push(`${bugFlag} ${bug}`);
+  if (variant) words.push(`--variant ${variant}`);
+  if (keep !== undefined) words.push(`--keep ${keep}`);
+  return words.join(' ');
+}
+
+function quoted(path: string): string {
+  return /^[\w./\\:@+-]+$/.test(path) ? path : `"${path.replace(/["$`]/g, '\\$&')}"`;
+}
+
+export function sizeText({ faults, operations, nodes }: RunSize): string {
+  const steps = `${plural(faults, 'fault')}, ${plural(operations, 'operation')}`;
+  return `${steps} and ${plural(nodes, 'node')}`;
+}
+
+/** Returns the same information for `--json`. */
+export function printStory(explanation: Explanation, spelling: Spelling, output: Output): object {
+  const { task, shrunk, story, threadMs } = explanation;
+  if (shrunk !== undefined) {
+    const effort = `${plural(shrunk.runs, 'run')}, ${formatDuration(threadMs)}`;
+    output.print(`Shrunk from ${sizeText(shrunk.from)} to ${sizeText(shrunk.to)} (${effort}).`);
+  }
+  const replay = replayCommand(task, spelling);
+  output.print(`\n${story.lines.join('\n')}\n\nReplay: ${replay}`);
+  const link = linkTo(explanation, output);
+  output.print(`Visualizer: ${link}`);
+  return {
+    ...shrunk?.to,
+    from: shrunk?.from,
+    ...story.violation,
+    story: story.lines,
+    replay,
+    link,
+  };
+}
+
+function linkTo({ task, story, recording }: Explanation, output: Output): string {
+  if (recording === undefined) {
+    const { step, atMicros: at } = story.violation;
+    const driven = { actions: [], end: { step, at } };
+    return `${PAGE}#${toHash({ setup: task, driven })}&show=violation`;
+  }
+  const file = join(mkdtempSync(join(tmpdir(), 'conclave-sim-')), 'failure.html');
+  output.writeFile('visualizer', file, pageWithTrace(recording));
+  return pathToFileURL(file).href;
+}

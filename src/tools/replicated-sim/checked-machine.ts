@@ -1,0 +1,229 @@
+/**
+ * One replica's instance of a user's state machine, with the checks around each call.
+ *
+ * Raft carries only the numbers of calls and snapshots, and their contents stay in `SharedRun`. A
+ * seed thus has the same schedule even if the user's code reads real randomness, such as a UUID.
+ */
+import { decode, encode } from '../../../actors/codec/positional.js';
+import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rsm/state-machine.js';
+import { Prng } from '../../runtime/random/prng.js';
+import { messageOf } from '../../runtime/support/errors.js';
+import { PlainMachine, type UserStateMachine } from '../../services/replicated/plain-machine.js';
+import { decodeStructured } from '../../services/replicated/structured.js';
+import { fakeGlobals } from './fake-globals.js';
+import type { Simulation } from '../sim/simulation.js';
+import { difference, show } from './values.js';
+
+/** Every run starts on 1 January 2030. */
+export const START_MS = 1_893_456_000_000;
+/** A replica may replay an operation long after the others applied it. */
+const CLOCK_OFFSET_MS_MAX = 400 * 86_400_000;
+const NO_BYTES = new Uint8Array(0);
+
+export interface Call {
+  readonly method: 'apply' | 'read';
+  readonly argument: Uint8Array;
+  /** Such as `apply({ add: 1 })`. */
+  readonly text: string;
+  /** The latest result, for the client's line in the story. */
+  reply?: string;
+}
+
+interface Outcome {
+  /** An exception is `{ thrown: message }`. */
+  readonly result: unknown;
+  readonly state: unknown;
+}
+
+/** The data that all replicas of a run share. */
+export interface SharedRun {
+  readonly sim: Simulation;
+  readonly create: () => UserStateMachine;
+  readonly invariant: ((state: unknown) => unknown) | undefined;
+  readonly calls: readonly Call[];
+  /** The outcome of each operation, in log order, on the replica that applied it first. */
+  readonly outcomes: (Outcome & { readonly node: string })[];
+  readonly snapshots: { readonly bytes: Uint8Array; readonly applied: number }[];
+}
+
+export class CheckedMachine implements StateMachine {
+  readonly #run: SharedRun;
+  readonly #node: string;
+  readonly #enter: <T>(run: () => T) => T;
+  readonly #random = new Prng([1, 0, 0, 0]);
+  readonly #randomKey: number;
+  readonly #machine: PlainMachine;
+  #applied = 0;
+
+  constructor(run: SharedRun, node: string, random: Prng) {
+    this.#run = run;
+    this.#node = node;
+    this.#randomKey = random.uint32();
+    this.#random.seek(this.#randomKey, 1, 0);
+    const startMs = START_MS + Math.floor((random.uint32() / 2 ** 32) * CLOCK_OFFSET_MS_MAX);
+    this.#enter = fakeGlobals(
+      () => startMs + Math.floor(run.sim.now / 1000),
+      () => this.#random.uint32() / 2 ** 32,
+    );
+    this.#machine = this.#enter(() => new PlainMachine(run.create()));
+  }
+
+  apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+    const { calls, outcomes } = this.#run;
+    const call = calls[decode(command) as number] as Call;
+    const first = outcomes[this.#applied++];
+    this.#guard(() => {
+      const before = snapshotOf(this.#machine);
+      const outcome = this.#execute(call, context);
+      if (first === undefined) {
+        outcomes.push({ ...outcome, node: this.#node });
+        const copy = this.#checkCopy(before, call, context, outcome);
+        // A lagging follower restores a snapshot over an older state.
+        copy.restore(new Uint8Array(before));
+        this.#checkRestore(copy, snapshotOf(this.#machine));
+        this.#checkInvariant(call, outcome.state);
+        return;
+      }
+      const problem = outcomeDifference(outcome, first);
+      if (problem === undefined) return;
+      const nodes = `${this.#node} disagrees with ${first.node} after ${call.text}`;
+      const hint = 'apply() must not depend on clocks, random numbers or data outside the snapshot';
+      this.#fail('replicated.divergence', `${nodes}: ${problem}; ${hint}`);
+    });
+    return NO_BYTES;
+  }
+
+  read(query: Uint8Array, context: ReadContext): Uint8Array {
+    const call = this.#run.calls[decode(query) as number] as Call;
+    this.#guard(() => {
+      const before = snapshotOf(this.#machine);
+      const outcome = this.#execute(call, context);
+      const problem = difference('state', outcome.state, decodeStructured(before));
+      if (problem === undefined) this.#checkCopy(before, call, context, outcome);
+      else
+        this.#fail(
+          'replicated.read',
+          `${call.text} changed the state of ${this.#node}: ${problem}`,
+        );
+    });
+    return NO_BYTES;
+  }
+
+  snapshot(): Uint8Array {
+    const { snapshots } = this.#run;
+    this.#guard(() => snapshots.push({ bytes: snapshotOf(this.#machine), applied: this.#applied }));
+    return encode(snapshots.length - 1);
+  }
+
+  restore(number: Uint8Array): void {
+    const { bytes, applied } = this.#run.snapshots[
+      decode(number) as number
+    ] as SharedRun['snapshots'][0];
+    this.#applied = applied;
+    this.#run.sim.narrate(this.#node, `runs restore(${show(decodeStructured(bytes))})`);
+    this.#guard(() => this.#checkRestore(this.#machine, bytes));
+  }
+
+  #execute(call: Call, context: ApplyContext): Outcome {
+    const outcome = this.#outcomeOf(this.#machine, call, context);
+    call.reply = show(outcome.result);
+    this.#run.sim.narrate(
+      this.#node,
+      `runs ${call.text}: result ${call.reply}, state ${show(outcome.state)}`,
+    );
+    return outcome;
+  }
+
+  /** A copy gets the same random numbers as the replica, so only its state can make it differ. */
+  #outcomeOf(machine: PlainMachine, { method, argument }: Call, context: ApplyContext): Outcome {
+    this.#random.seek(this.#randomKey, 0, this.#applied);
+    const reply = machine[method](new Uint8Array(argument), context as ReadContext);
+    const [isDone, value] = decodeStructured(new Uint8Array(reply)) as [boolean, unknown];
+    return { result: isDone ? value : { thrown: value }, state: stateOf(machine) };
+  }
+
+  /** Repeats a call on a restored copy, which reveals any state that the snapshot leaves out. */
+  #checkCopy(
+    before: Uint8Array,
+    call: Call,
+    context: ApplyContext,
+    expected: Outcome,
+  ): PlainMachine {
+    const restored = (): PlainMachine => {
+      const machine = new PlainMachine(this.#run.create());
+      this.#checkRestore(machine, before);
+      return machine;
+    };
+    const copy = restored();
+    const actual = this.#outcomeOf(copy, call, context);
+    const problem = outcomeDifference(actual, expected);
+    if (problem === undefined) return copy;
+    // If two copies differ too, the cause is nondeterminism, which the other replicas will show.
+    if (outcomeDifference(this.#outcomeOf(restored(), call, context), actual)) return copy;
+    const what = `${call.text} differs on a copy restored from the snapshot of ${this.#node}`;
+    const hint = 'snapshot() and restore() must cover all fields and module variables that change';
+    this.#fail('replicated.snapshot', `${what}: ${problem}; ${hint}`);
+    return copy;
+  }
+
+  #checkRestore(machine: PlainMachine, bytes: Uint8Array): void {
+    machine.restore(new Uint8Array(bytes));
+    const problem = difference('state', stateOf(machine), decodeStructured(bytes));
+    if (problem === undefined) return;
+    this.#fail(
+      'replicated.snapshot',
+      `restore() does not reproduce a snapshot on ${this.#node}: ${problem}`,
+    );
+  }
+
+  #checkInvariant(call: Call, state: unknown): void {
+    let problem: unknown;
+    try {
+      problem = this.#run.invariant?.(stateOf(this.#machine));
+    } catch (error) {
+      problem = messageOf(error) || 'invariant() threw an exception';
+    }
+    if (problem instanceof Promise) {
+      problem.catch(() => {});
+      problem = "invariant() returned a promise; remove its 'async'";
+    }
+    if (problem === false) problem = 'invariant() returned false';
+    if (typeof problem !== 'string' || problem === '') return;
+    this.#fail(
+      'replicated.invariant',
+      `after ${call.text}, ${this.#node} has the state ${show(state)}: ${problem}`,
+    );
+  }
+
+  /** Exceptions of `apply` and `read` are results, so they never arrive here. */
+  #guard(run: () => void): void {
+    try {
+      this.#enter(run);
+    } catch (error) {
+      this.#fail(
+        'replicated.snapshot',
+        `snapshot() or restore() failed on ${this.#node}: ${messageOf(error)}`,
+      );
+    }
+  }
+
+  #fail(invariant: string, detail: string): void {
+    if (this.#run.sim.violations.length === 0) this.#run.sim.violate(invariant, detail);
+  }
+}
+
+/** Decoded byte arrays are views, so each machine and each check gets its own copy of the bytes. */
+function snapshotOf(machine: PlainMachine): Uint8Array {
+  return new Uint8Array(machine.snapshot());
+}
+
+function stateOf(machine: PlainMachine): unknown {
+  return decodeStructured(snapshotOf(machine));
+}
+
+function outcomeDifference(actual: Outcome, expected: Outcome): string | undefined {
+  return (
+    difference('state', actual.state, expected.state) ??
+    difference('result', actual.result, expected.result)
+  );
+}

@@ -1,0 +1,150 @@
+/** Runs a user's state machine on simulated Raft replicas, under all faults. */
+import { encode } from '../../../actors/codec/positional.js';
+import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
+import { rsmActor } from '../../../actors/rsm/rsm-actor.js';
+import { simpleConfiguration } from '../../../machines/raft/configuration.js';
+import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
+import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
+import { type Prng, stream } from '../../runtime/random/prng.js';
+import { usage } from '../../runtime/support/errors.js';
+import type { UserStateMachine } from '../../services/replicated/plain-machine.js';
+import { encodeStructured } from '../../services/replicated/structured.js';
+import { fakeGlobals } from './fake-globals.js';
+import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
+import { CLIENT_PAUSES } from '../sim/scenarios/kv/clients.js';
+import { inMemoryReplica } from '../sim/scenarios/memory-snapshots.js';
+import { connectClient } from '../sim/scenarios/sim-client.js';
+import { type Call, CheckedMachine, type SharedRun, START_MS } from './checked-machine.js';
+import { show } from './values.js';
+
+const SECOND = 1_000_000;
+/** A run takes at most this many values from a generator. */
+const VALUES_MAX = 200;
+const CLIENT = 'client';
+const EXAMPLE =
+  'export function* operations({ integer }) { for (;;) yield { add: integer(1, 9) }; }';
+
+type Generate = (tools: {
+  random(): number;
+  integer(min: number, max: number): number;
+  pick<T>(items: readonly T[]): T;
+}) => Iterable<unknown>;
+
+export interface MachineModule {
+  readonly create: () => UserStateMachine;
+  readonly operations: Generate;
+  readonly questions?: Generate | undefined;
+  readonly invariant?: SharedRun['invariant'];
+}
+
+/** `load` returns a fresh copy of the user's module. Throws `USAGE` if its exports are invalid. */
+export function replicatedScenario(load: () => MachineModule): Scenario {
+  const module = load();
+  if (module.operations === undefined) {
+    throw usage(`a state machine needs a generator of operations, such as: ${EXAMPLE}`);
+  }
+  for (const [name, value] of Object.entries(module)) {
+    if (value === undefined || typeof value === 'function') continue;
+    throw usage(`'${name}' must be a function, not ${typeof value}`);
+  }
+  callsOf(module, stream(0, 'calls'));
+  return {
+    name: 'replicated',
+    description: "A user's state machine on Raft, under all faults.",
+    defaultNodes: 3,
+    bugs: {},
+    start: (world) => start(world, load),
+  };
+}
+
+function start(
+  { sim, nodes: count, random, durationMicros }: World,
+  load: () => MachineModule,
+): ScenarioRun {
+  const module = load();
+  const calls = callsOf(module, sim.stream('calls'));
+  const create = (): UserStateMachine => load().create();
+  const run: SharedRun = {
+    sim,
+    calls,
+    create,
+    invariant: module.invariant,
+    outcomes: [],
+    snapshots: [],
+  };
+  const nodes = Array.from({ length: count }, (_, at) => `n${at + 1}`);
+  const maxRaftState = random.pick([-1, 500, 5000]);
+  const rsm = { ...DEFAULT_RSM_OPTIONS, epochMicros: 1000 * START_MS, maxRaftState };
+  const configuration = simpleConfiguration({ voters: nodes, learners: [] });
+  const input = { options: DEFAULT_OPTIONS, configuration, rsm };
+  const ports = inMemoryReplica(
+    rsm,
+    (it) => new CheckedMachine(run, it.name, it.stream('machine')),
+  );
+  for (const name of nodes) sim.spawn(name, { definition: rsmActor }, { input, ports });
+  const settings = { nodes, ...CLIENT_PAUSES, sessionTtlMicros: rsm.sessionTtlMicros };
+  const { client } = connectClient(sim, CLIENT, { settings, requestMicros: SECOND / 2 });
+  // The client makes one call at a time, so the operations apply in the generator's order.
+  let next = 0;
+  const callNext = (): void => {
+    for (; next < calls.length; next++) {
+      const call = calls[next] as Call;
+      const isRead = call.method === 'read';
+      if (!sim.allowsOperation(call.method, CLIENT, `requests ${call.text}`)) continue;
+      client.ask(isRead ? 'read' : 'once', encode(next), (outcome) => {
+        sim.narrate(CLIENT, `receives ${outcome.ok ? call.reply : outcome.error}`);
+        next++;
+        sim.after(random.exponential(durationMicros / calls.length), callNext);
+      });
+      return;
+    }
+  };
+  callNext();
+  const commits = () => nodes.map((name) => sim.state<RaftSnapshot>(name)?.context.commitIndex);
+  return {
+    faults: { actors: nodes, network: [...nodes, CLIENT] },
+    isDone: () => next === calls.length && new Set(commits()).size === 1,
+    livenessMicros: 120 * SECOND + 30 * durationMicros,
+    counters: () => ({ 'replicated.operations': run.outcomes.length }),
+  };
+}
+
+/** Returns the operations, each followed by a read if the machine has that method. */
+function callsOf({ create, operations, questions }: MachineModule, random: Prng): Call[] {
+  const canRead = create().read !== undefined;
+  const asked = questions && generate('questions', questions, random);
+  return generate('operations', operations, random).flatMap((operation) => {
+    // Questions often name the same keys as operations do.
+    const guesses = [
+      undefined,
+      operation,
+      ...Object.values(typeof operation === 'object' ? (operation ?? {}) : {}),
+    ];
+    const apply = callOf('apply', operation);
+    return canRead ? [apply, callOf('read', random.pick(asked ?? guesses))] : [apply];
+  });
+}
+
+function callOf(method: Call['method'], value: unknown): Call {
+  const text = `${method}(${value === undefined ? '' : show(value)})`;
+  return { method, text, argument: new Uint8Array(encodeStructured(value, { isStrict: true })) };
+}
+
+function generate(name: string, generator: Generate, prng: Prng): unknown[] {
+  const random = (): number => prng.uint32() / 2 ** 32;
+  const tools = { random, integer: prng.uniform.bind(prng), pick: prng.pick.bind(prng) };
+  const values: unknown[] = [];
+  const enter = fakeGlobals(() => START_MS, random);
+  enter(() => {
+    const iterable = generator(tools);
+    if (typeof iterable !== 'object' || iterable?.[Symbol.iterator] === undefined) {
+      throw usage(
+        `'${name}' must be a synchronous generator or return an array, as in: ${EXAMPLE}`,
+      );
+    }
+    // The generator may change an object after yielding it.
+    for (const value of iterable) if (values.push(structuredClone(value)) === VALUES_MAX) break;
+  });
+  if (values.length === 0) throw usage(`'${name}' must yield at least one value`);
+  return values;
+}

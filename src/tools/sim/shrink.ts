@@ -1,0 +1,249 @@
+/**
+ * Reduces a failing run to few faults, operations and nodes that violate the same invariant.
+ *
+ * Delta debugging alone gets stuck, because removing an early fault changes the timing of all later
+ * events. The shrinker therefore also searches other schedules of the same seed, with the kinds of
+ * faults that have proved necessary, and reduces each failure that it finds there.
+ */
+import { getOrAdd } from '../../../actors/get-or-add.js';
+import type { Micros } from '../../../actors/ports.js';
+import { type Prng, stream } from '../../runtime/random/prng.js';
+import { type Choice, type ChoiceFilter, formatKeep, parseKeep } from './choices.js';
+import type { Violation } from './kernel.js';
+import { PreparedRun, type RunOptions } from './prepared-run.js';
+
+const SECOND = 1_000_000;
+/** The search is limited by events instead of time, so that every machine gets the same result. */
+const EVENTS_MAX = 3_000_000;
+/** The cost of setting up a run, in events. */
+const SETUP_EVENTS = 300;
+/** The search ends after this many schedules without an improvement. */
+const SCHEDULES_MAX = 300;
+
+export interface RunSize {
+  readonly faults: number;
+  readonly operations: number;
+  readonly nodes: number;
+}
+
+/** The options in which a shrunk run can differ from the original, apart from `keep`. */
+interface Shape {
+  readonly nodes: number;
+  readonly durationMicros: Micros;
+  readonly variant: number;
+}
+
+export interface Shrunk {
+  /** Add these to the original options to replay the shrunk run. */
+  readonly options: Shape & { readonly keep: string };
+  readonly from: RunSize;
+  readonly to: RunSize;
+  /** The number of runs that the search tried. */
+  readonly runs: number;
+}
+
+interface FailedRun {
+  readonly shape: Shape;
+  /** The faults and operations that happened before the violation, in order. */
+  readonly choices: readonly Choice[];
+  readonly violation: Violation;
+}
+
+/** Returns undefined if the run does not fail. */
+export function shrink(options: RunOptions, eventsMax = EVENTS_MAX): Shrunk | undefined {
+  const { failed } = attempt(options, undefined, Infinity);
+  return failed && new Shrinker(options, failed, eventsMax).search();
+}
+
+function sizeOf(choices: readonly Choice[], nodes: number): RunSize {
+  const count = (kind: Choice['kind']): number => choices.filter((it) => it.kind === kind).length;
+  return { faults: count('fault'), operations: count('operation'), nodes };
+}
+
+function attempt(options: RunOptions, filter: ChoiceFilter | undefined, untilMicros: Micros) {
+  const choices: Choice[] = [];
+  const prepared = new PreparedRun({
+    ...options,
+    recorder: undefined,
+    isOpen: false,
+    watch: ({ kernel }) => {
+      if (filter !== undefined) kernel.choices.filter = filter;
+      kernel.choices.watcher = (choice) => choices.push(choice);
+    },
+  });
+  const violation = prepared.runToViolation(untilMicros);
+  const { nodes, durationMicros, sim } = prepared;
+  const shape = { nodes, durationMicros, variant: options.variant ?? 0 };
+  return { events: sim.kernel.steps, failed: violation && { shape, choices, violation } };
+}
+
+/** A fault or a node makes a story harder to follow than an operation does. */
+function costOf({ choices, shape }: FailedRun): number {
+  const { faults, operations, nodes } = sizeOf(choices, shape.nodes);
+  return 2 * (faults + nodes) + operations;
+}
+
+function only(choices: readonly Choice[]): ChoiceFilter {
+  return parseKeep(formatKeep(choices)) as ChoiceFilter;
+}
+
+class Shrinker {
+  readonly #options: RunOptions;
+  readonly #original: FailedRun;
+  readonly #random: Prng;
+  readonly #eventsMax: number;
+  /** The units in which operations may be removed without causing a false failure. */
+  readonly #unit: 'operation' | 'source' | 'none' = 'operation';
+  #best: FailedRun;
+  #events = 0;
+  #runs = 0;
+
+  constructor(options: RunOptions, original: FailedRun, eventsMax: number) {
+    this.#options = options;
+    this.#original = original;
+    this.#best = original;
+    this.#eventsMax = eventsMax;
+    this.#random = stream(options.seed, 'shrink');
+    const { scenario } = options;
+    if (
+      typeof scenario === 'object' &&
+      scenario.needsWholeSources &&
+      original.violation.invariant === 'final'
+    ) {
+      // A check that fails without any operation expects the whole workload.
+      this.#unit = attempt(options, only([]), Infinity).failed ? 'none' : 'source';
+    }
+  }
+
+  search(): Shrunk {
+    this.#removeSources(this.#reduceShape(this.#best));
+    // An earlier failure makes every later attempt cheaper.
+    for (let left = SCHEDULES_MAX / 5; left > 0 && this.#events < this.#eventsMax / 4; left--) {
+      this.#tryOtherSchedule();
+    }
+    this.#reduce(this.#best);
+    for (let left = SCHEDULES_MAX; left > 0 && this.#events < this.#eventsMax; left--) {
+      const cost = costOf(this.#best);
+      const found = this.#tryOtherSchedule();
+      if (found !== undefined) this.#reduce(found);
+      // A reduction costs as much as many schedules.
+      if (found !== undefined) left -= SCHEDULES_MAX / 20;
+      if (costOf(this.#best) < cost) left = SCHEDULES_MAX;
+    }
+    const { shape, choices } = this.#best;
+    return {
+      options: { ...shape, keep: formatKeep(choices) },
+      from: sizeOf(this.#original.choices, this.#original.shape.nodes),
+      to: sizeOf(choices, shape.nodes),
+      runs: this.#runs,
+    };
+  }
+
+  #reduce(start: FailedRun): void {
+    let run = start;
+    for (let cost = Infinity; costOf(run) < cost; ) {
+      cost = costOf(run);
+      run = this.#reduceShape(this.#removeChunks(this.#removeSources(run)));
+    }
+  }
+
+  /** Tries a shorter fault phase if the failure comes after it, and then fewer nodes. */
+  #reduceShape(start: FailedRun): FailedRun {
+    let run = start;
+    for (let micros = SECOND / 2; micros < run.shape.durationMicros; micros *= 2) {
+      if (run.violation.atMicros < run.shape.durationMicros) break;
+      run = this.#try(run, only(run.choices), { durationMicros: micros }) ?? run;
+    }
+    for (let nodes = 1; nodes < run.shape.nodes; nodes++) {
+      run = this.#try(run, only(run.choices), { nodes }) ?? run;
+    }
+    return run;
+  }
+
+  /** Tries to remove all operations, all faults, and then each source as a whole. */
+  #removeSources(start: FailedRun): FailedRun {
+    let run = this.#without(start, ({ kind }) => kind !== 'fault');
+    run = this.#without(run, ({ kind }) => kind === 'fault');
+    for (const name of new Set(run.choices.map(({ source }) => source))) {
+      run = this.#without(run, ({ source }) => source === name);
+    }
+    return run;
+  }
+
+  /** Delta debugging: removes halves, then quarters, and so on down to single choices. */
+  #removeChunks(start: FailedRun): FailedRun {
+    let run = start;
+    for (let size = run.choices.length; size > 1; ) {
+      size = Math.ceil(Math.min(size, run.choices.length) / 2);
+      for (let at = 0; at < run.choices.length && this.#events < this.#eventsMax; ) {
+        const next = this.#without(run, (_, index) => index >= at && index < at + size);
+        if (next === run) at += size;
+        run = next;
+      }
+    }
+    return run;
+  }
+
+  /** Returns `run` itself if the failure needs any of the choices. */
+  #without(run: FailedRun, isRemoved: (choice: Choice, index: number) => boolean): FailedRun {
+    const kept = run.choices.filter((it, index) => it.number === 0 || !isRemoved(it, index));
+    const next = kept.length < run.choices.length ? this.#try(run, only(kept)) : undefined;
+    return next !== undefined && next.choices.length < run.choices.length ? next : run;
+  }
+
+  /** Runs a new variant with a random share of each source that the best run uses. */
+  #tryOtherSchedule(): FailedRun | undefined {
+    const random = this.#random;
+    const { shape, choices, violation } = this.#best;
+    const used = new Set(choices.map(({ source }) => source));
+    const percents = new Map<string, number>();
+    const filter: ChoiceFilter = ({ source }) => {
+      const shares = used.has(source) ? [100, 100, 100, 30, 10] : [100, 0, 0, 0];
+      return random.chance(
+        getOrAdd(percents, source, () => random.pick(shares)),
+        100,
+      );
+    };
+    const isAfterFaults = violation.atMicros >= shape.durationMicros;
+    const divisor = isAfterFaults ? random.pick([1, 2, 4]) : 1;
+    return this.#try(this.#best, filter, {
+      variant: this.#runs + 1,
+      nodes: Math.min(shape.nodes, random.pick([2, 3, 3, shape.nodes, shape.nodes])),
+      durationMicros: 1000 * Math.floor(shape.durationMicros / divisor / 1000),
+    });
+  }
+
+  #inUnits(filter: ChoiceFilter): ChoiceFilter {
+    const sources = new Map<string, boolean>();
+    return (choice) => {
+      if (choice.kind !== 'operation' || this.#unit === 'operation') return filter(choice);
+      return this.#unit === 'none' || getOrAdd(sources, choice.source, () => filter(choice));
+    };
+  }
+
+  /** Returns the changed run if it violates the same invariant, and not much later than `base`. */
+  #try(base: FailedRun, filter: ChoiceFilter, change: Partial<Shape> = {}): FailedRun | undefined {
+    if (this.#events >= this.#eventsMax) return undefined;
+    const options = { ...this.#options, ...base.shape, ...change };
+    this.#runs++;
+    this.#events += SETUP_EVENTS;
+    let outcome: ReturnType<typeof attempt>;
+    try {
+      outcome = attempt(
+        options,
+        this.#inUnits(filter),
+        1.25 * base.violation.atMicros + SECOND / 2,
+      );
+    } catch (error) {
+      // A scenario may refuse to start with so few nodes.
+      if (options.nodes < base.shape.nodes) return undefined;
+      throw error;
+    }
+    const { events, failed } = outcome;
+    this.#events += events;
+    if (failed?.violation.invariant !== this.#original.violation.invariant) return undefined;
+    const gain = costOf(this.#best) - costOf(failed);
+    if ((gain || this.#best.violation.step - failed.violation.step) > 0) this.#best = failed;
+    return failed;
+  }
+}
