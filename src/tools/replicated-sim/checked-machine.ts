@@ -10,8 +10,8 @@ import { Prng } from '../../runtime/random/prng.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { PlainMachine, type UserStateMachine } from '../../services/replicated/plain-machine.js';
 import { decodeStructured } from '../../services/replicated/structured.js';
-import { fakeGlobals } from './fake-globals.js';
 import type { Simulation } from '../sim/simulation.js';
+import { fakeGlobals } from './fake-globals.js';
 import { difference, show } from './values.js';
 
 /** Every run starts on 1 January 2030. */
@@ -77,10 +77,9 @@ export class CheckedMachine implements StateMachine {
       const outcome = this.#execute(call, context);
       if (first === undefined) {
         outcomes.push({ ...outcome, node: this.#node });
-        const copy = this.#checkCopy(before, call, context, outcome);
+        this.#checkCopy(before, call, context, outcome);
         // A lagging follower restores a snapshot over an older state.
-        copy.restore(new Uint8Array(before));
-        this.#checkRestore(copy, snapshotOf(this.#machine));
+        this.#checkRestore(this.#copyOf(before), snapshotOf(this.#machine));
         this.#checkInvariant(call, outcome.state);
         return;
       }
@@ -148,22 +147,21 @@ export class CheckedMachine implements StateMachine {
     call: Call,
     context: ApplyContext,
     expected: Outcome,
-  ): PlainMachine {
-    const restored = (): PlainMachine => {
-      const machine = new PlainMachine(this.#run.create());
-      this.#checkRestore(machine, before);
-      return machine;
-    };
-    const copy = restored();
-    const actual = this.#outcomeOf(copy, call, context);
+  ): void {
+    const actual = this.#outcomeOf(this.#copyOf(before), call, context);
     const problem = outcomeDifference(actual, expected);
-    if (problem === undefined) return copy;
+    if (problem === undefined) return;
     // If two copies differ too, the cause is nondeterminism, which the other replicas will show.
-    if (outcomeDifference(this.#outcomeOf(restored(), call, context), actual)) return copy;
+    if (outcomeDifference(this.#outcomeOf(this.#copyOf(before), call, context), actual)) return;
     const what = `${call.text} differs on a copy restored from the snapshot of ${this.#node}`;
     const hint = 'snapshot() and restore() must cover all fields and module variables that change';
     this.#fail('replicated.snapshot', `${what}: ${problem}; ${hint}`);
-    return copy;
+  }
+
+  #copyOf(snapshot: Uint8Array): PlainMachine {
+    const machine = new PlainMachine(this.#run.create());
+    this.#checkRestore(machine, snapshot);
+    return machine;
   }
 
   #checkRestore(machine: PlainMachine, bytes: Uint8Array): void {

@@ -9,12 +9,12 @@ import { type Prng, stream } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { UserStateMachine } from '../../services/replicated/plain-machine.js';
 import { encodeStructured } from '../../services/replicated/structured.js';
-import { fakeGlobals } from './fake-globals.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import { CLIENT_PAUSES } from '../sim/scenarios/kv/clients.js';
 import { inMemoryReplica } from '../sim/scenarios/memory-snapshots.js';
 import { connectClient } from '../sim/scenarios/sim-client.js';
 import { type Call, CheckedMachine, type SharedRun, START_MS } from './checked-machine.js';
+import { fakeGlobals } from './fake-globals.js';
 import { show } from './values.js';
 
 const SECOND = 1_000_000;

@@ -52,6 +52,10 @@ class ExactlyOnce {
         forgets: this.#world.hasBug('forgets'),
       },
     });
+    // The clients are actors with a fixed script, so the shrinker cannot remove their requests.
+    sim.watchSends(({ from, rpc }) => {
+      if (rpc === 'request') sim.kernel.choices.require('operation', from, 'sends an addition');
+    });
     const runsAhead = this.#world.hasBug('runs-ahead');
     for (const name of this.#clients) {
       sim.spawn(name, clientBinding, { input: { server: SERVER, goal: GOAL, runsAhead } });

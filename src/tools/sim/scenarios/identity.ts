@@ -260,6 +260,10 @@ class IdentityRun {
       const server = random.pick(this.#members());
       const { name, place, join, directory } = server;
       const fault = random.pick(['restart', 'isolate', 'heal', ...mistakes] as const);
+      if (!sim.allowsFault('mistake', name, `undergoes '${fault}'`)) {
+        this.#planFault(mistakes);
+        return;
+      }
       if (fault === 'restart') this.#start(name, place, join, directory);
       else if (fault === 'isolate' || fault === 'heal') {
         this.#isolated = fault === 'isolate' ? place : undefined;

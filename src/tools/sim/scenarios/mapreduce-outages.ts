@@ -26,6 +26,7 @@ export function startOutages(
     // The coordinator may learn of a worker's crash before the worker's first request arrives.
     const inject = (): void => {
       if (isOver || isSpared) return;
+      if (!sim.allowsFault('outage', worker, 'cannot reach the coordinator for a while')) return;
       sim.clog(worker, coordinator, sim.now + random.uniform(5 * SECOND, 25 * SECOND));
     };
     if (atMicros === 0) inject();

@@ -4,7 +4,6 @@
  */
 
 import type { Client } from '../../../../actors/client/client.js';
-import { LogCache } from '../../../../actors/log-cache.js';
 import {
   decodeJobReplies,
   encodeJobCall,
@@ -13,18 +12,15 @@ import {
   ReplicatedJob,
   type ReplicatedJobInput,
 } from '../../../../actors/mapreduce/replicated-job.js';
-import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
-import { Replicated } from '../../../../actors/rsm/replicated.js';
-import { Rsm, type RsmOptions } from '../../../../actors/rsm/rsm.js';
+import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
-import { Sessions } from '../../../../actors/rsm/sessions.js';
 import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { World } from '../scenario.js';
 import type { Endpoint, Simulation } from '../simulation.js';
 import { CLIENT_PAUSES } from './kv/clients.js';
 import { drawRaftOptions, EPOCH_MICROS } from './kv/options.js';
-import { inMemorySnapshots } from './memory-snapshots.js';
+import { inMemoryReplica } from './memory-snapshots.js';
 import { connectClient } from './sim-client.js';
 
 const SECOND = 1_000_000;
@@ -57,15 +53,7 @@ export function spawnReplicas(
       { definition: rsmActor },
       {
         input,
-        ports: (context) => {
-          const machine = new ReplicatedJob(of, observe);
-          const replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
-          const complete = (port: string, event: unknown) => context.complete(port, event);
-          const host = { log: new LogCache(), complete, snapshot: inMemorySnapshots(complete) };
-          const service = new Rsm(replicated, rsm, host);
-          context.onStop(() => service.shutDown());
-          return { log: host.log, snapshots: new SnapshotStore(), service };
-        },
+        ports: inMemoryReplica(rsm, () => new ReplicatedJob(of, observe)),
         observe: ({ before, after }) => {
           const leads = (state: unknown) => (state as RaftSnapshot).context.leader !== null;
           if (before !== undefined && !leads(before) && leads(after)) {

@@ -110,7 +110,7 @@ class Run {
   /** Chooses the attempt's outcome, and schedules its progress reports and its end. */
   start(): void {
     const { faultRates, meanMicros } = this.#world;
-    const factor = this.#random.chance(faultRates.slowPpm, 1_000_000) ? 20 : 1;
+    const factor = this.#hasFault(faultRates.slowPpm, 'slow') ? 20 : 1;
     const duration = factor * this.#random.uniform(Math.trunc(meanMicros / 4), 2 * meanMicros);
     const outcome = this.#chooseOutcome();
     // Some attempts first wait for their thread to start.
@@ -144,13 +144,19 @@ class Run {
     this.#context.after(this.#late.uniform(0, LATE_MICROS_MAX), () => this.#report(event));
   }
 
+  #hasFault(ppm: number, how: string): boolean {
+    const { kernel, name } = this.#context;
+    const text = `runs the ${how} attempt ${this.#attempt.id}`;
+    return this.#random.chance(ppm) && kernel.choices.allows('fault', `${how}-attempt`, name, text);
+  }
+
   /** Injects a random fault, or else runs the task on its input. */
   #chooseOutcome(): Outcome {
     const { faultRates } = this.#world;
-    if (this.#random.chance(faultRates.hangPpm, 1_000_000)) {
+    if (this.#hasFault(faultRates.hangPpm, 'hanging')) {
       return { type: 'hangs', progress: this.#at(0) };
     }
-    if (this.#random.chance(faultRates.failPpm, 1_000_000)) {
+    if (this.#hasFault(faultRates.failPpm, 'failing')) {
       const kind = this.#random.pick(['exception', 'exit', 'memory', 'io'] as const);
       return { type: 'failed', failure: { kind, message: `injected fault: ${kind}` } };
     }

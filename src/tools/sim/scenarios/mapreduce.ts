@@ -166,6 +166,7 @@ class MapReduceRun {
     const workers = Array.from({ length: Math.max(2, nodes - 1) }, (_, i) => `mr-worker-${i + 1}`);
     const endOutages = this.#isLab ? undefined : startOutages(this.#world, COORDINATOR, workers);
     for (const name of workers) this.#spawnWorker(name);
+    sim.kernel.choices.require('operation', 'client', 'submits the job');
     sim.invariant('mapreduce.early-exit', () => this.#checkExits());
     if (this.#isLab) {
       this.#poll();
@@ -324,7 +325,7 @@ class MapReduceRun {
       if (this.#isHealed) return;
       const maps = this.#last?.context.maps ?? [];
       const files = maps.flatMap((task) => task.context.winner?.files ?? []);
-      if (files.length > 0) {
+      if (files.length > 0 && sim.allowsFault('lost-output', '', 'the output of a map is lost')) {
         const { path } = this.#random.pick(files);
         if (this.#random.chance(1, 2)) this.#files.remove(path);
         else this.#files.damage(path);

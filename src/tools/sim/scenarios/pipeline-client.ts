@@ -56,6 +56,14 @@ export class ProposingClient {
 
   /** A retry gets a new entry, because the log does not deduplicate operations. */
   #propose(): void {
+    const text = `proposes ${this.#value()}`;
+    // The liveness check needs the operations after the faults.
+    if (Number.isFinite(this.#goal))
+      this.#sim.kernel.choices.require('operation', this.#name, text);
+    else if (!this.#sim.allowsOperation('command', this.#name, text)) {
+      this.#sim.after(this.#random.uniform(1, THINK_MICROS_MAX), () => this.#propose());
+      return;
+    }
     this.#endpoint.send({
       to: this.#leader,
       kind: 'propose',
@@ -76,6 +84,7 @@ export class ProposingClient {
       return;
     }
     const [index] = decode(input.envelope.payload) as [number];
+    this.#sim.narrate(this.#name, `learns that ${this.#value()} is entry ${index}`);
     this.#onAcknowledged(index, this.#value());
     this.#doneCount++;
     if (!this.isDone)

@@ -183,6 +183,10 @@ class ServersRun {
         if (this.#isOver) return;
         const server = this.#random.below(SERVER_COUNT);
         const micros = this.#random.uniform(50 * MILLI, 5 * SECOND);
+        if (!this.#sim.allowsFault('gateway', '', `the gateway of server ${server} fails`)) {
+          again();
+          return;
+        }
         this.#sim.sometimes('servers: a gateway died');
         this.#eachWay(server, (from, to) => this.#sim.network.cut(from, to));
         this.#sim.after(micros, () => {
@@ -226,6 +230,8 @@ class ServersRun {
     });
     this.#sim.after(copyAt + this.#random.uniform(1, third), () => {
       if (this.#isOver) return;
+      const text = `the disk of server ${server} comes back ${loss}`;
+      if (!this.#sim.allowsFault('lost-disk', '', text)) return;
       this.#sim.sometimes(`servers: a disk came back ${loss}`);
       for (const name of victims) this.#replaceDisk(name, copies.get(name));
       // The server has restarted once since the copy was taken.

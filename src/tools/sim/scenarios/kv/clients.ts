@@ -182,12 +182,26 @@ export class KvSimClient {
 
   #call(slot: string, call: Call, timeoutMicros: number, then?: (result: Result) => void): void {
     const { sim, checker } = this.#world;
+    const { op = call.text ?? 'write', key = '', value } = call.history ?? {};
+    const text = `${op} ${key} ${value?.slice(0, 20) ?? ''}`.trim();
+    // The callers of `perform` and `tryLock` depend on their results.
+    if (slot === this.name) sim.kernel.choices.require('operation', this.name, `calls ${text}`);
+    else if (
+      !sim.allowsOperation(this.#isOver ? 'last-call' : this.name, this.name, `calls ${text}`)
+    ) {
+      then?.(null);
+      return;
+    }
     const [calledAt, logLength] = [sim.now, checker.length];
     this.#open++;
     const request = this.#client.ask(call.kind, call.bytes, (outcome) => {
       this.#open--;
       if (!outcome.ok && outcome.error === 'expired') this.#checkExpiry(sim.now - calledAt);
       const result = this.#check(call, outcome, logLength);
+      sim.kernel.narrator?.say(
+        this.name,
+        `ends ${text}: ${result === null ? 'unknown' : JSON.stringify(result)}`,
+      );
       if (result === null) this.unknown++;
       else this.done++;
       this.#record(slot, call, { result, calledAt });

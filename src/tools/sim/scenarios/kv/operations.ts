@@ -44,6 +44,8 @@ export interface Call {
   readonly kind: RequestKind;
   readonly bytes: Uint8Array;
   readonly history?: Pick<HistoryOperation, 'op' | 'key' | 'value' | 'version'>;
+  /** Describes a call that has no `history`. */
+  readonly text?: string;
   readonly model?: 'kv' | 'versioned-kv';
   /** The value that it writes, if it does. */
   readonly value?: string;
@@ -231,7 +233,8 @@ export class Operations {
       const bytes = isRelease
         ? encodeRelease(name, held)
         : encodeRenew(name, held, this.#plan.lockTtlMicros);
-      return { kind: 'once', bytes, check: () => ({ ok: true }) };
+      const text = `${isRelease ? 'release' : 'renew'} ${name}`;
+      return { kind: 'once', bytes, text, check: () => ({ ok: true }) };
     }
     return roll === 3 ? this.#wait(name) : this.acquire(this.#plan.lockTtlMicros, name);
   }
@@ -245,6 +248,7 @@ export class Operations {
     const [ticket, address, owner] = [this.#name, this.#name, this.#name];
     const wait: Call = {
       kind: 'once',
+      text: `wait ${name}`,
       bytes: encodeWait(name, { ticket, address, placeMicros: ttlMicros, owner, ttlMicros }),
       check: ({ result }) => {
         const outcome = decodeWaited(result);
@@ -252,7 +256,12 @@ export class Operations {
         return { ok: outcome.isHeld };
       },
     };
-    const leave: Call = { ...wait, bytes: encodeLeave(name, ticket), check: () => ({ ok: true }) };
+    const leave: Call = {
+      ...wait,
+      text: `leave ${name}`,
+      bytes: encodeLeave(name, ticket),
+      check: () => ({ ok: true }),
+    };
     const call = this.#random.chance(1, 4) ? leave : wait;
     return { ...wait, next: { afterMicros: 1 + this.#random.below(ttlMicros), call } };
   }
@@ -261,6 +270,7 @@ export class Operations {
   acquire(ttl = this.#plan.lockTtlMicros, name = this.#key('l')): Call {
     return {
       kind: 'once',
+      text: `acquire ${name} for ${ttl} µs`,
       bytes: encodeAcquire(name, this.#name, ttl),
       // Read the holder when the TTL has passed but the expiry may not be committed yet.
       next: {
@@ -279,6 +289,7 @@ export class Operations {
   #holder(name: string): Call {
     return {
       kind: 'read',
+      text: `holder ${name}`,
       bytes: encodeHolder(name),
       check: ({ result, calledAt }) => {
         const token = decodeHolder(result)?.token ?? 0;

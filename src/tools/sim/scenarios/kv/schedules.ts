@@ -56,6 +56,7 @@ export class Schedules {
   leaderChanged(old: string, leader: string): void {
     const { probe, plan } = this.#world;
     if (this.#isOver || plan.schedule === 'idleClocks') return;
+    if (!this.#world.sim.kernel.choices.allowsGroup('probe')) return;
     probe.preferNode(leader);
     probe.perform('get', 'k0', () => {});
     probe.perform('put', 'probe', () => {

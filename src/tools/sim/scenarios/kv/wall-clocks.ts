@@ -52,7 +52,10 @@ export class WallClocks {
     if (faults === 'steps') this.#stepLater();
     if (faults !== 'wrong') return;
     const wrong = this.#random.shuffle(names).slice(0, Math.floor((names.length - 1) / 2));
-    for (const name of wrong) this.#errors.set(name, this.#sampleError());
+    for (const name of wrong) {
+      this.#errors.set(name, 0);
+      this.#setError([name], this.#sampleError());
+    }
     if (wrong.length === 0) return;
     this.#setOneLater(wrong);
     this.#restartLater();
@@ -92,6 +95,13 @@ export class WallClocks {
     this.#sim.after(COMPARE_MICROS, () => {
       for (const context of this.#started.values()) context.complete('clock', 'changed');
     });
+  }
+
+  #setError(names: readonly string[], micros: number): boolean {
+    const text = `the wall clocks of {${names}} are set ${micros / MILLI} ms from true time`;
+    if (!this.#sim.allowsFault('clock-step', '', text)) return false;
+    for (const name of names) this.#errors.set(name, micros);
+    return true;
   }
 
   #stepLater(): void {
@@ -148,7 +158,10 @@ export class WallClocks {
       const name = this.#random.pick(this.#names.filter((it) => !this.#errors.has(it)));
       this.#unreachable = { name, until: this.#sim.now + this.#random.uniform(0, 4 * SECOND) };
       const actors = [...this.#started.keys()].map((it) => this.#sim.actor(it));
-      const running = actors.filter((it) => it.isAlive && !it.isPaused);
+      const running = actors.filter(
+        (it) =>
+          it.isAlive && !it.isPaused && this.#sim.allowsFault('restart', it.name, 'is restarted'),
+      );
       for (const actor of running) actor.kill('process');
       for (const actor of running) actor.start();
       this.#restartLater();
@@ -164,7 +177,7 @@ export class WallClocks {
     this.#sim.after(1 + this.#random.exponential(4 * SECOND), () => {
       if (this.#isOver) return;
       const errorMicros = this.#sampleError();
-      this.#errors.set(this.#random.pick(wrong), errorMicros);
+      this.#setError([this.#random.pick(wrong)], errorMicros);
       if (Math.abs(errorMicros) > HOUR) this.#sim.sometimes('kv: a clock was set by hours');
       this.#setOneLater(wrong);
     });

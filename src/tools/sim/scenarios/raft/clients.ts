@@ -103,7 +103,7 @@ export class RaftClient {
       // Pause the leader, so that it receives all proposals in one turn.
       const { sim } = this.#world;
       const leader = this.#leader;
-      sim.pause(leader);
+      if (sim.allowsFault('bulk', leader, 'is paused for 10 ms')) sim.pause(leader);
       sim.after(10 * MILLI, () => sim.resume(leader));
       for (const bytes of BULK.last) this.propose(bytes);
       this.stop();
@@ -125,11 +125,16 @@ export class RaftClient {
   }
 
   #send(kind: 'raftPropose' | 'raftRead', payload: Uint8Array): void {
-    const { random, nodes } = this.#world;
+    const { sim, random, nodes } = this.#world;
     // Some requests go to a random node, which may be a follower or a deposed leader.
     const isGuess = this.#leader === undefined || random.chance(1, 20);
     const to = isGuess ? random.pick(nodes) : (this.#leader as string);
     const correlation = ++this.#correlation;
+    const source = kind === 'raftRead' ? 'read' : 'command';
+    const text = `sends a ${source} to ${to}`;
+    // The liveness check needs the proposals that it makes after the faults.
+    if (this.#isOver) sim.kernel.choices.require('operation', this.name, text);
+    else if (!sim.allowsOperation(source, this.name, text)) return;
     this.#open.set(correlation, hashBytes(payload));
     const timeoutMicros = TIMEOUT_MICROS;
     this.#endpoint.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
@@ -149,6 +154,7 @@ export class RaftClient {
     if (result.isLeader) {
       const { index, term } = result;
       this.#leader = from;
+      this.#world.sim.narrate(this.name, `learns that its command is entry ${index}@${term}`);
       this.#admitted.push({ index, term, hash });
     } else this.#leader = result.leader ?? undefined;
   }
@@ -273,6 +279,8 @@ export class RaftOperator {
     const { sim, random, nodes, checker } = this.#world;
     const leader = nodes.find((name) => checker.snapshotOf(name)?.context.leader);
     const to = leader === undefined || random.chance(1, 5) ? random.pick(nodes) : leader;
+    const text = `sends a ${request.type} request to ${to}`;
+    if (!sim.allowsOperation(request.type, 'operator', text)) return;
     const correlation = ++this.#correlation;
     this.#open.set(correlation, request);
     sim.sometimes(`raft: ${request.type} asked`);
@@ -297,6 +305,7 @@ export class RaftOperator {
       return;
     }
     const outcome = decodeAdminResult(payload);
+    this.#world.sim.narrate('operator', `gets the reply '${outcome.ok ? 'ok' : outcome.error}'`);
     this.#world.sim.sometimes(`raft: request ${outcome.ok ? 'done' : outcome.error}`);
     if (!outcome.ok || request?.type !== 'change') return;
     const { checker } = this.#world;

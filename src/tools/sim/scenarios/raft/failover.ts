@@ -150,6 +150,7 @@ class FailoverRun {
       return;
     }
     const propose = () => {
+      sim.kernel.choices.require('operation', 'client', `sends a command to ${leader.name}`);
       this.#client.send({ to: leader.name, kind: 'raftPropose', payload: Uint8Array.of(1) });
     };
     propose();
@@ -160,6 +161,7 @@ class FailoverRun {
   #kill(leader: Tenure): void {
     const { sim, random } = this.#world;
     this.#healthy = undefined;
+    sim.kernel.choices.require('fault', leader.name, 'loses power');
     sim.kill(leader.name);
     const isCertain = random.chance(1, 2);
     // The gateway repeats its hint, because a message still in flight cancels an uncertain one.

@@ -99,6 +99,7 @@ function* lateTimeoutNow(tools: ScriptTools): Script {
   for (;;) {
     const { name, after } = yield* until(({ after: { context } }) => sendsTimeoutNow(context));
     const target = after.context.leader?.transfer?.target ?? '';
+    if (!sim.allowsFault('script', target, 'is paused')) continue;
     sim.pause(target);
     const end = yield* within(tools, 3, (it) => {
       return it.name === name && it.after.context.leader?.transfer == null;
@@ -136,7 +137,7 @@ function* snapshotFromTwoLeaders(tools: ScriptTools): Script {
     });
     const author = step?.after.context.incoming?.from;
     if (author === undefined) continue;
-    if (random.chance(1, 3)) sim.kill(author);
+    if (random.chance(1, 3)) crash(sim, author);
     else tools.isolate(author);
     later(random.uniform(3, 8) * timeoutMicros, () => {
       tools.revive(author);
@@ -173,6 +174,7 @@ function* replacedTail(tools: ScriptTools): Script {
     tools.rejoin(name);
     const step = yield* within(tools, 10, (it) => it.name === name && replacesTail(it));
     if (step === undefined) continue;
+    if (!sim.allowsFault('script', name, 'soon loses power')) continue;
     tools.reached('crash just after a snapshot replaced a tail');
     if (random.chance(1, 2)) sim.actor(name).killAfterEffects(random.below(4));
     else sim.after(random.below(3000), () => sim.kill(name));
@@ -204,7 +206,12 @@ function* lossInChange(tools: ScriptTools): Script {
     const changes = joins ?? (yield* within(tools, 10, (it) => isChanging(it.after.context)));
     const joining = joins === undefined ? [] : newcomers(joins.after.context).filter(isSpare);
     const [victim] = [...joining, ...random.shuffle(nodes.filter(isSpare))];
-    if (changes !== undefined && victim !== undefined && tools.losePermanently(victim)) {
+    if (
+      changes !== undefined &&
+      victim !== undefined &&
+      sim.allowsFault('script', victim, 'goes down permanently') &&
+      tools.losePermanently(victim)
+    ) {
       sim.after(random.below(3000), () => sim.kill(victim));
       tools.reached('node lost during a membership change while another lags');
     }
@@ -226,7 +233,7 @@ function newcomers(context: RaftContext): readonly string[] {
 /** Crashes the target of a transfer, and restarts it after the leader has aborted the transfer. */
 function* crashTransferTarget(tools: ScriptTools, { name, after }: Step): Script<string> {
   const target = after.context.leader?.transfer?.target ?? '';
-  tools.sim.after(0, () => tools.sim.kill(target));
+  tools.sim.after(0, () => crash(tools.sim, target));
   yield* within(tools, 3, (it) => {
     return it.name === name && it.after.context.leader?.transfer == null;
   });
@@ -313,14 +320,20 @@ export class FaultScriptRun {
       ...tools,
       random: sim.stream('plot'),
       reached: (what) => sim.sometimes(`raft: ${what}`),
-      isolate: (victim) => forLinks(nodes, victim, (from, to) => sim.network.cut(from, to)),
+      isolate: (victim) => {
+        if (!sim.allowsFault('isolate', victim, 'is cut off from the other nodes')) return;
+        forLinks(nodes, victim, (from, to) => sim.network.cut(from, to));
+      },
       rejoin: (victim) => forLinks(nodes, victim, (from, to) => sim.network.mend(from, to)),
       repeatTimeoutNow: (to) => {
         const call = calls.get(to);
         if (call !== undefined) sim.repeat(call, 0);
       },
       burst: (to, count) => {
-        for (let at = 0; at < count; at++) sendProposal(burst, to, ++correlation);
+        for (let at = 0; at < count; at++) {
+          if (!sim.allowsOperation('burst', BURST_CLIENT, `sends a command to ${to}`)) continue;
+          sendProposal(burst, to, ++correlation);
+        }
       },
     });
     this.#script.next();
@@ -335,6 +348,10 @@ export class FaultScriptRun {
   stop(): void {
     this.#isOver = true;
   }
+}
+
+function crash(sim: Simulation, name: string): void {
+  if (sim.allowsFault('script', name, 'loses power')) sim.kill(name);
 }
 
 function forLinks(

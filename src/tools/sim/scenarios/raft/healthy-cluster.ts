@@ -64,8 +64,9 @@ export class HealthyCluster {
         yield* this.#crashLeader(follower, leader.options.electionMaxMicros);
       }
     }
-    for (const name of this.#live) sim.kill(name, 'power');
-    for (const name of this.#live) sim.restart(name);
+    const victims = this.#live.filter((it) => sim.allowsFault('last-crash', it, 'loses power'));
+    for (const name of victims) sim.kill(name, 'power');
+    for (const name of victims) sim.restart(name);
     yield NETWORK_MICROS;
   }
 
@@ -78,6 +79,7 @@ export class HealthyCluster {
     const limit = NETWORK_MICROS + SYNCS * syncMicros + 2 * options.reserveMicros;
     const late = `within ${millis(limit)}, although a round trip to a majority takes less`;
     for (let round = 0; round < 2; round++) {
+      if (!checker.sim.kernel.choices.allowsGroup('timed-requests')) continue;
       const [index, reads] = [checker.committed + 1, this.#readsDone + 2];
       this.#send(id, 'raftPropose', Uint8Array.of(round));
       yield limit;
@@ -96,6 +98,8 @@ export class HealthyCluster {
 
   *#cutLink(leader: RaftContext, follower: string): Steps {
     const { network } = this.#checker.sim;
+    const text = `stops receiving messages from ${leader.id}`;
+    if (!this.#checker.sim.allowsFault('last-cut', follower, text)) return;
     network.cut(leader.id, follower);
     yield 2 * leader.options.electionMaxMicros;
     this.#checkStillLeads(leader, `although only ${follower} had stopped receiving its heartbeats`);
@@ -145,6 +149,8 @@ export class HealthyCluster {
   }
 
   #send(to: string, kind: 'raftPropose' | 'raftRead' | 'raftAdmin', payload: Uint8Array): void {
+    const what = { raftPropose: 'command', raftRead: 'read', raftAdmin: 'transfer request' }[kind];
+    this.#checker.sim.kernel.choices.require('operation', CLIENT, `sends a ${what} to ${to}`);
     this.#client.send({ to, kind, rpc: 'request', correlation: ++this.#correlation, payload });
   }
 }

@@ -75,7 +75,9 @@ export class HintSource {
     const all = [...this.#ports.keys()];
     const nodes = random.chance(1, 2) ? all : all.filter(() => random.chance(1, 2));
     const hint = { term: tenure.term, isCertain: isDead && random.chance(2, 3) };
-    this.send(nodes, hint, random.pick([0, spreadMicros] as const));
+    const withinMicros = random.pick([0, spreadMicros] as const);
+    const text = `{${nodes}} get a ${isDead ? 'true' : 'false'} hint that ${tenure.name} is down`;
+    if (this.#sim.allowsFault('hint', '', text)) this.send(nodes, hint, withinMicros);
   }
 
   /** Delivers the hint to each node within `spreadMicros`, and to some nodes twice. */

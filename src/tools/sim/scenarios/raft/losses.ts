@@ -49,7 +49,11 @@ export function drawLosses(sim: Simulation, plan: RaftPlan, names: readonly stri
   const random = sim.stream('losses');
   if (!options.preVote || names.length < 3) return NOTHING;
   const voters = names.slice(0, members);
-  if (plan.isSevered === true) return severed(random, voters, names);
+  if (plan.isSevered === true) {
+    const losses = severed(random, voters, names);
+    const text = `the link ${losses.severed?.join('->')} is down permanently`;
+    return losses.severed && sim.allowsFault('severed', '', text) ? losses : NOTHING;
+  }
   const losesOne = script === 'a node is lost while members change';
   const doomed = targetedFaults.includes(RAREST_TARGETED_FAULT) || losesOne ? 1 : 0;
   const most = Math.floor((names.length - 1) / 2);

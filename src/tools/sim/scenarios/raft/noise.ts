@@ -16,6 +16,7 @@ const MALFORMED_KINDS = ['custom', 'raftAdmin', 'raftVote', 'raftAppend', 'raftS
 
 export class Noise {
   readonly #redelivery: Redelivery;
+  readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #sender: Endpoint;
   readonly #ask: () => void;
@@ -23,6 +24,7 @@ export class Noise {
 
   /** `ask` makes the operator send a request. */
   constructor(sim: Simulation, nodes: readonly string[], ask: () => void) {
+    this.#sim = sim;
     this.#ask = ask;
     this.#random = sim.stream('noise');
     this.#sender = sim.endpoint('bad-client', () => {});
@@ -46,6 +48,8 @@ export class Noise {
     this.#redelivery.redeliver(name);
     if (isElected(step) && random.chance(1, 2)) this.#ask();
     if (!random.chance(1, 4)) return;
-    this.#sender.send({ to: name, kind: random.pick(MALFORMED_KINDS), payload: new Uint8Array(1) });
+    const kind = random.pick(MALFORMED_KINDS);
+    if (!this.#sim.allowsFault('malformed', name, `gets a malformed ${kind} message`)) return;
+    this.#sender.send({ to: name, kind, payload: new Uint8Array(1) });
   }
 }

@@ -179,6 +179,7 @@ class OldDiskRun {
       if (this.#isOver) return;
       for (const to of NODES.filter((it) => this.#contextOf(it)?.leader != null)) {
         const payload = encode(`command number ${++correlation}`);
+        sim.kernel.choices.require('operation', client.name, `sends a command to ${to}`);
         client.send({ to, kind: 'raftPropose', rpc: 'request', correlation, payload });
       }
       sim.after(POLL_MICROS, next);
@@ -214,6 +215,7 @@ class OldDiskRun {
     if (NODES.every((it) => this.#contextOf(it)?.currentTerm === term)) {
       sim.sometimes('raft: old disk restored');
       this.#cut(victim, [third]);
+      sim.kernel.choices.require('fault', victim, 'gets an old copy of its disk');
       sim.kill(victim);
       sim.disk(victim).putBack(copy);
       this.#later(random.uniform(0, 80) * MILLI, () => sim.restart(victim));
@@ -231,6 +233,7 @@ class OldDiskRun {
     const { sim } = this.#world;
     this.#later(0, () => {
       sim.sometimes('raft: leader killed while an old disk catches up');
+      sim.kernel.choices.require('fault', episode.leader, 'loses power');
       sim.kill(episode.leader);
       sim.network.heal();
       this.#later(1000 * MILLI, () => sim.restart(episode.leader));

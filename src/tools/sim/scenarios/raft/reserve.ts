@@ -27,6 +27,8 @@ export function slowSomeDisks(sim: Simulation, names: readonly string[]): void {
   if (random.chance(1, 2)) return;
   for (const name of names) {
     const syncMicrosMin = random.uniform(5, 30) * MILLI;
-    if (random.chance(1, 2)) sim.disk(name).setFaults({ syncMicrosMin });
+    const text = `has disk syncs of ${syncMicrosMin / MILLI} ms`;
+    if (!random.chance(1, 2) || !sim.allowsFault('uneven-disk', name, text)) continue;
+    sim.disk(name).setFaults({ syncMicrosMin });
   }
 }

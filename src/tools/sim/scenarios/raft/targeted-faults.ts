@@ -96,7 +96,9 @@ function failPower({ name, after }: Step, { sim, random }: Tools): void {
   const others = random.shuffle(holders.map(([id]) => id));
   const victims = [name, ...others.slice(0, random.below(others.length + 1))];
   sim.after(random.below(2000), () => {
-    for (const victim of victims) sim.kill(victim, 'power');
+    for (const victim of victims) {
+      if (victim === name || sim.allowsFault('power', victim, 'loses power too')) sim.kill(victim);
+    }
   });
 }
 
@@ -339,6 +341,11 @@ export class TargetedFaults {
 
   #inject(name: TargetedFaultName, step: Step): void {
     const { random, timeoutMicros } = this.tools;
+    const source = name.replace(/\W+/g, '-');
+    if (!this.#sim.allowsFault(source, step.name, `triggers "${name}"`)) {
+      this.#coolDownUntil = this.#sim.now + timeoutMicros;
+      return;
+    }
     this.#sim.sometimes(`targeted: ${name}`);
     this.#sim.kernel.record(step.name, { type: 'fault', fault: `targeted: ${name}` });
     const fault: TargetedFault = ALL[name];

@@ -99,6 +99,7 @@ export class RedisSimClient {
   }
 
   sendFinalRequests(): void {
+    if (!this.#world.sim.kernel.choices.allowsGroup('last-calls')) return;
     this.#increment(`${this.name}.last`, () => {});
     this.#readBalances(() => {});
   }
@@ -111,7 +112,8 @@ export class RedisSimClient {
 
   #act(slot: string, then: () => void): void {
     const roll = this.#random.below(100);
-    if (roll < 1) this.#runSequence(largeValue, then);
+    if (!this.#world.sim.kernel.choices.allowsGroup(this.name)) then();
+    else if (roll < 1) this.#runSequence(largeValue, then);
     else if (roll < 4) this.#runSequence(watchDeleted, then);
     else if (roll < 10 && this.#plan.hasScripts) this.#transferByScript(then);
     else if (roll < 35) this.#string(slot, then);
@@ -126,12 +128,16 @@ export class RedisSimClient {
 
   #ask(kind: RequestKind, bytes: Uint8Array, onReply: OnReply): void {
     const { sim } = this.#world;
+    const words = String.fromCharCode(...bytes.subarray(0, 80)).replace(/[^!-~]+/g, ' ');
+    sim.kernel.choices.require('operation', this.name, `sends ${words}`);
     this.#open++;
     const request = this.#client.ask(kind, bytes, (outcome) => {
       this.#open--;
       if (outcome.ok) this.done++;
       else sim.sometimes(`redis: outcome ${outcome.error}`);
-      onReply(outcome.ok ? replyOf(outcome.result) : undefined, outcome);
+      const reply = outcome.ok ? replyOf(outcome.result) : undefined;
+      sim.kernel.narrator?.say(this.name, `gets ${JSON.stringify(reply) ?? 'no reply'}`);
+      onReply(reply, outcome);
     });
     // After the faults, every request must get a reply, so there is no timeout.
     const timeoutMicros = this.#isOver ? 0 : this.#plan.timeoutMicros;

@@ -68,6 +68,8 @@ export class MembersOperator {
     const leader = names.find((name) => contextOf(this.#sim, name)?.leader != null);
     if (leader === undefined) return;
     const membership = { voters: this.#random.shuffle(names).slice(0, voters), learners: [] };
+    const text = `asks ${leader} for the voters {${membership.voters}}`;
+    if (!this.#sim.allowsOperation('members', 'operator', text)) return;
     this.#sim.sometimes('shards: members asked to change');
     this.#endpoint.send({
       to: leader,

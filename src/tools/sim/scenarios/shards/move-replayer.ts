@@ -50,6 +50,8 @@ export class MoveReplayer {
     const payload = encodeCommand([this.#random.pick(steps)]);
     // Without a delay, the duplicate arrives before the next step of the current move.
     const delayMicros = this.#random.chance(1, 2) ? 0 : this.#random.below(4 * MILLI);
+    const text = `group ${gid} gets an old step of a shard move again`;
+    if (!this.#sim.allowsFault('old-step', '', text)) return;
     // Send it to all replicas, because the leader is unknown.
     for (const to of this.#groups[gid] ?? []) this.#send(to, payload, delayMicros);
   }

@@ -66,7 +66,7 @@ export class ShardOperator {
 
   joinSome(): void {
     const some = this.#random.shuffle(this.#plan.groups).slice(0, this.#random.uniform(1, 2));
-    this.#change({ type: 'join', groups: some });
+    this.#change({ type: 'join', groups: some }, true);
   }
 
   /** Creates configurations that do not include a group, and later lets that group join again. */
@@ -113,6 +113,7 @@ export class ShardOperator {
 
   /** Groups exchange shards: a change that rebalancing never makes (J12). */
   #swap(): void {
+    if (!this.#sim.allowsOperation('query', 'operator', 'reads the configuration')) return;
     this.#ask('read', encodeQuery(NEWEST), (result) => {
       const found = decodeFound(result);
       if (!found.ok || found.configuration.groups.length === 0) return;
@@ -125,7 +126,11 @@ export class ShardOperator {
     });
   }
 
-  #change(change: Change): void {
+  /** `isRequired` marks a join without which no client would get a reply. */
+  #change(change: Change, isRequired = false): void {
+    const text = `requests ${JSON.stringify(change, ['type', 'groups', 'gid', 'gids', 'shards'])}`;
+    if (isRequired) this.#sim.kernel.choices.require('operation', 'operator', text);
+    else if (!this.#sim.allowsOperation('reconfigure', 'operator', text)) return;
     const bytes = encodeChange(change);
     this.#ask('once', bytes, (answer) => {
       const result = decodeChanged(answer);

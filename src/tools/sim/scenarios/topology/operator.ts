@@ -87,6 +87,7 @@ export class Operator {
   #moveShard({ client }: Process): void {
     const shards = [this.#random.below(this.#cluster.shards)];
     const change = encodeChange({ type: 'move', shards, gid: this.#random.pick(GIDS) });
+    if (!this.#cluster.sim.allowsOperation('move', 'operator', `moves shard ${shards}`)) return;
     client.requestWithin('once', change, undefined, () => {});
   }
 
@@ -95,10 +96,12 @@ export class Operator {
     const random = this.#random;
     const request = { ...given };
     this.#history.push(request);
+    if (!sim.allowsOperation('admin', 'operator', `requests ${JSON.stringify(request)}`)) return;
     let isOver = false;
     const ended = (outcome: string): void => {
       isOver = true;
       this.#waiting.delete(request);
+      sim.narrate('operator', `sees its ${request.type} ${outcome}`);
       sim.sometimes(`topology: ${request.type} ${outcome}`);
       const isLate = outcome === 'cancelled' && request.type === 'leave';
       if (isLate && bug === 'leave-finished-late') this.#deleteGroups(request.gids, process);

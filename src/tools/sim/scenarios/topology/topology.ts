@@ -175,20 +175,26 @@ export class TopologyRun {
   #planFaults({ isCalm = false, durationMicros }: World): void {
     const { sim, random, bug } = this.#cluster;
     if (isCalm) return;
-    const during = (meanMicros: number, fault: (server: SimServer) => () => void): void => {
+    const during = (
+      state: string,
+      meanMicros: number,
+      fault: (server: SimServer) => () => void,
+    ): void => {
       if (random.chance(1, 2)) return;
       this.#every(meanMicros, () => {
         if (this.#isHealed) return;
-        sim.after(random.uniform(100 * MILLI, 15 * SECOND), fault(random.pick(this.#servers)));
+        const micros = random.uniform(100 * MILLI, 15 * SECOND);
+        const server = random.pick(this.#servers);
+        if (sim.allowsFault(state, server.name, `is ${state}`)) sim.after(micros, fault(server));
       });
     };
-    during(8 * SECOND, ({ names }) => {
+    during('isolated', 8 * SECOND, ({ names }) => {
       const others = this.#cluster.network.filter((name) => !names.includes(name));
       for (const own of names) for (const other of others) sim.network.cut(own, other);
       for (const own of names) for (const other of others) sim.network.cut(other, own);
       return () => sim.network.heal();
     });
-    during(4 * SECOND, ({ main }) => {
+    during('paused', 4 * SECOND, ({ main }) => {
       main.pause();
       return () => main.resume();
     });
@@ -216,6 +222,7 @@ export class TopologyRun {
     this.#every(2 * SECOND, () => {
       const server = random.pick(this.#servers);
       if (this.#isHealed || server.process === undefined) return;
+      if (!sim.allowsFault('restart', server.name, 'is restarted')) return;
       sim.sometimes('topology: a process restarted');
       for (const name of server.names) {
         logs.set(name, { requests: [], earlier: logs.get(name)?.requests ?? [] });
@@ -246,6 +253,7 @@ export class TopologyRun {
       return;
     const hosts = this.#servers.filter(({ names }) => names.some((it) => group.nodes.includes(it)));
     for (const { main } of random.shuffle(hosts).slice(0, 2)) {
+      if (!sim.allowsFault('stall', main.name, 'is paused')) continue;
       main.pause();
       sim.after(random.uniform(SECOND, 6 * SECOND), () => main.resume());
     }
@@ -261,6 +269,7 @@ export class TopologyRun {
       sim.after(CHECK_MICROS, () => this.#failDisk());
       return;
     }
+    if (!sim.allowsFault('lost-disk', server.name, 'loses its disk')) return;
     sim.sometimes('topology: a disk failed');
     server.replaceDisk();
   }

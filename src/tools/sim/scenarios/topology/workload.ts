@@ -93,6 +93,9 @@ export class Workload {
       const isRead = this.#isHealed || random.chance(1, 3);
       if (shard !== undefined) {
         process?.loop.turn(() => {
+          const text = `${isRead ? 'reads' : 'appends to'} shard ${shard}`;
+          if (this.#isHealed) sim.kernel.choices.require('operation', 'client', text);
+          else if (!sim.allowsOperation('call', 'client', text)) return;
           const client = process.client.shard(shard);
           if (isRead) this.#read(client, shard);
           else this.#append(client, shard);

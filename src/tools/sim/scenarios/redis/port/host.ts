@@ -58,6 +58,7 @@ export class PortHost {
     this.#start();
     this.#repeat(plan.uptimeMicros, () => this.#end());
     this.#repeat(plan.shortageMicros, () => {
+      if (!sim.allowsFault('low-disk', name, 'is low on disk space')) return;
       this.#running?.process.diskIsShort(true);
       sim.sometimes('port: disk short');
       sim.after(this.#random.below(SECOND), () => this.#running?.process.diskIsShort(false));
@@ -122,6 +123,7 @@ export class PortHost {
   #end(): void {
     const running = this.#running;
     if (running === undefined || running.isLeaving) return;
+    if (!this.#sim.allowsFault('exit', this.name, 'exits, and restarts later')) return;
     if (this.#random.chance(2, 3)) {
       this.#sim.sometimes('port: process died');
       this.#die(running);

@@ -105,6 +105,7 @@ export class RespClient implements SocketListener {
       onReply(undefined);
       return;
     }
+    this.#world.sim.kernel.choices.require('operation', this.name, `sends ${words}`);
     if (this.#open.length === 0) this.#lastReplyAt = this.#world.sim.now;
     this.#open.push({ at: this.#world.sim.now, words, onReply });
     const isInline = !words.includes('  ') && this.random.chance(1, 8);
@@ -126,6 +127,10 @@ export class RespClient implements SocketListener {
           this.#world.fail('S14', `${this.name} got ${JSON.stringify(reply)} without a request`);
           return;
         }
+        this.#world.sim.kernel.narrator?.say(
+          this.name,
+          `gets ${JSON.stringify(reply)} for ${sent.words}`,
+        );
         this.done++;
         if (this.#plan.hasLongSessions) this.#checkTimeoutError(sent, reply);
         sent.onReply(reply);
@@ -199,7 +204,7 @@ export class RespClient implements SocketListener {
     for (const begin of again) begin();
     for (let left = 1 + this.random.below(this.#plan.burstMax); left > 0; left--) {
       if (this.isExclusive || this.#isOver) break;
-      this.#world.begin(this);
+      if (this.#world.sim.kernel.choices.allowsGroup(this.name)) this.#world.begin(this);
     }
     this.#flush();
     if (!this.#isOver) this.#injectFault();
@@ -214,12 +219,14 @@ export class RespClient implements SocketListener {
   #injectFault(): void {
     const { resets, hangUps, halves } = this.#plan;
     const roll = this.random.below(1000);
+    if (roll >= resets + hangUps + halves) return;
+    if (!this.#world.sim.allowsFault('disconnect', this.name, 'breaks off its connection')) return;
     if (roll < resets) {
       this.#world.sim.after(this.random.below(RECONNECT_MICROS), () => {
         this.#socket?.reset();
         this.#lose();
       });
-    } else if (roll < resets + hangUps + halves && !this.isExclusive) {
+    } else if (!this.isExclusive) {
       this.#hasHungUp = true;
       if (roll < resets + hangUps) this.#socket?.hangUp();
       else this.#socket?.send(bytesOf(HALF));
