@@ -41,7 +41,7 @@ export interface Explanation {
   readonly story: Story;
   /** The time that shrinking took; see `SeedResult.threadMs`. */
   readonly threadMs: number;
-  /** For a user's module: the text of a trace that has the actors' states. */
+  /** A trace with the actors' states, if the visualizer cannot repeat the run itself. */
   readonly recording: string | undefined;
 }
 
@@ -75,7 +75,7 @@ export default function runSeed(
     shrunk,
     story,
     threadMs: threadMs() - startedMs,
-    recording: loaded && textOf(recordRun(options)),
+    recording: loaded || failure.invariant === 'exception' ? textOf(recordRun(options)) : undefined,
   };
   return { ...outcome, explanation };
 }

@@ -104,7 +104,9 @@ export class SimClient implements Script {
       settings.expireAfterMs.has(machineOf(key)) ||
       (sendCounts.get(key) ?? 0) > IDEMPOTENCY_KEYS_MAX;
     const { isAlive, host } = this.#world.pickProcess();
-    if (!mayForget && isAlive && !host.isClosed) host.call(key, copyOf(request), () => {});
+    if (mayForget || !isAlive || host.isClosed) return;
+    if (!this.#world.sim.allowsFault('repeat', this.#name, `repeats a call to ${key}`)) return;
+    host.call(key, copyOf(request), () => {});
   }
 
   /** Makes consecutive calls to one instance at once, because a process keeps their order. */

@@ -142,12 +142,7 @@ export class CheckedMachine implements StateMachine {
   }
 
   /** Repeats a call on a restored copy, which reveals any state that the snapshot leaves out. */
-  #checkCopy(
-    before: Uint8Array,
-    call: Call,
-    context: ApplyContext,
-    expected: Outcome,
-  ): void {
+  #checkCopy(before: Uint8Array, call: Call, context: ApplyContext, expected: Outcome): void {
     const actual = this.#outcomeOf(this.#copyOf(before), call, context);
     const problem = outcomeDifference(actual, expected);
     if (problem === undefined) return;

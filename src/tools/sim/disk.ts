@@ -279,7 +279,7 @@ export class SimDisk {
           'fault',
           'disk-error',
           this.#name,
-          `fails a disk ${what}`,
+          `gets an I/O error (${what})`,
         );
       },
       misused: (what) => this.#kernel.violate('S28', what),

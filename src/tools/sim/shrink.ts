@@ -14,11 +14,11 @@ import { PreparedRun, type RunOptions } from './prepared-run.js';
 
 const SECOND = 1_000_000;
 /** The search is limited by events instead of time, so that every machine gets the same result. */
-const EVENTS_MAX = 3_000_000;
+const EVENTS_MAX = 1_500_000;
 /** The cost of setting up a run, in events. */
-const SETUP_EVENTS = 300;
+const SETUP_EVENTS = 600;
 /** The search ends after this many schedules without an improvement. */
-const SCHEDULES_MAX = 300;
+const SCHEDULES_MAX = 160;
 
 export interface RunSize {
   readonly faults: number;
@@ -96,6 +96,8 @@ class Shrinker {
   readonly #unit: 'operation' | 'source' | 'none' = 'operation';
   #best: FailedRun;
   #events = 0;
+  /** The value of `#events` at which the current phase of the search ends. */
+  #eventsLimit: number;
   #runs = 0;
 
   constructor(options: RunOptions, original: FailedRun, eventsMax: number) {
@@ -103,6 +105,7 @@ class Shrinker {
     this.#original = original;
     this.#best = original;
     this.#eventsMax = eventsMax;
+    this.#eventsLimit = eventsMax;
     this.#random = stream(options.seed, 'shrink');
     const { scenario } = options;
     if (
@@ -116,20 +119,21 @@ class Shrinker {
   }
 
   search(): Shrunk {
-    this.#removeSources(this.#reduceShape(this.#best));
+    this.#spend(0.2, () => this.#removeSources(this.#reduceShape(this.#best)));
     // An earlier failure makes every later attempt cheaper.
-    for (let left = SCHEDULES_MAX / 5; left > 0 && this.#events < this.#eventsMax / 4; left--) {
-      this.#tryOtherSchedule();
-    }
-    this.#reduce(this.#best);
-    for (let left = SCHEDULES_MAX; left > 0 && this.#events < this.#eventsMax; left--) {
+    this.#spend(0.2, () => {
+      for (let left = SCHEDULES_MAX / 4; left > 0; left--) this.#tryOtherSchedule();
+    });
+    this.#spend(0.15, () => this.#reduce(this.#best));
+    for (let left = SCHEDULES_MAX; left > 0 && this.#events < 0.75 * this.#eventsMax; left--) {
       const cost = costOf(this.#best);
       const found = this.#tryOtherSchedule();
-      if (found !== undefined) this.#reduce(found);
+      if (found === undefined) continue;
+      this.#spend(0.1, () => this.#reduce(found));
       // A reduction costs as much as many schedules.
-      if (found !== undefined) left -= SCHEDULES_MAX / 20;
-      if (costOf(this.#best) < cost) left = SCHEDULES_MAX;
+      left = costOf(this.#best) < cost ? SCHEDULES_MAX : left - SCHEDULES_MAX / 10;
     }
+    this.#reduce(this.#best);
     const { shape, choices } = this.#best;
     return {
       options: { ...shape, keep: formatKeep(choices) },
@@ -137,6 +141,13 @@ class Shrinker {
       to: sizeOf(choices, shape.nodes),
       runs: this.#runs,
     };
+  }
+
+  /** Limits one phase to a share of the whole budget. */
+  #spend(share: number, phase: () => void): void {
+    this.#eventsLimit = this.#events + share * this.#eventsMax;
+    phase();
+    this.#eventsLimit = this.#eventsMax;
   }
 
   #reduce(start: FailedRun): void {
@@ -175,10 +186,9 @@ class Shrinker {
     let run = start;
     for (let size = run.choices.length; size > 1; ) {
       size = Math.ceil(Math.min(size, run.choices.length) / 2);
-      for (let at = 0; at < run.choices.length && this.#events < this.#eventsMax; ) {
-        const next = this.#without(run, (_, index) => index >= at && index < at + size);
-        if (next === run) at += size;
-        run = next;
+      // Late choices go first, because their removal leaves most of the run unchanged.
+      for (let end = run.choices.length; end > 0 && this.#events < this.#eventsLimit; end -= size) {
+        run = this.#without(run, (_, index) => index >= end - size && index < end);
       }
     }
     return run;
@@ -198,18 +208,22 @@ class Shrinker {
     const used = new Set(choices.map(({ source }) => source));
     const percents = new Map<string, number>();
     const filter: ChoiceFilter = ({ source }) => {
-      const shares = used.has(source) ? [100, 100, 100, 30, 10] : [100, 0, 0, 0];
+      const shares = used.has(source) ? [100, 100, 100, 100, 30, 10, 0] : [100, 0, 0, 0];
       return random.chance(
         getOrAdd(percents, source, () => random.pick(shares)),
         100,
       );
     };
     const isAfterFaults = violation.atMicros >= shape.durationMicros;
-    const divisor = isAfterFaults ? random.pick([1, 2, 4]) : 1;
-    return this.#try(this.#best, filter, {
+    // Many short schedules find an early failure sooner than a few long ones do.
+    const divisor = random.pick([1, 2, 4, 8]);
+    const shorter = (micros: Micros): Micros =>
+      Math.min(micros, 1000 * Math.ceil(Math.max(SECOND, micros / divisor) / 1000));
+    const atMicros = isAfterFaults ? violation.atMicros : shorter(violation.atMicros);
+    return this.#try({ ...this.#best, violation: { ...violation, atMicros } }, filter, {
       variant: this.#runs + 1,
       nodes: Math.min(shape.nodes, random.pick([2, 3, 3, shape.nodes, shape.nodes])),
-      durationMicros: 1000 * Math.floor(shape.durationMicros / divisor / 1000),
+      durationMicros: isAfterFaults ? shorter(shape.durationMicros) : shape.durationMicros,
     });
   }
 
@@ -223,7 +237,7 @@ class Shrinker {
 
   /** Returns the changed run if it violates the same invariant, and not much later than `base`. */
   #try(base: FailedRun, filter: ChoiceFilter, change: Partial<Shape> = {}): FailedRun | undefined {
-    if (this.#events >= this.#eventsMax) return undefined;
+    if (this.#events >= this.#eventsLimit) return undefined;
     const options = { ...this.#options, ...base.shape, ...change };
     this.#runs++;
     this.#events += SETUP_EVENTS;

@@ -2,7 +2,7 @@
 import type { Address, Micros } from '../../../../actors/ports.js';
 
 /** How much a row matters, as a power of two. A long story leaves out the lightest rows. */
-export const WEIGHT = { routine: 0, minor: 2, normal: 4, major: 6, fault: 9 } as const;
+export const WEIGHT = { routine: 0, minor: 2, normal: 4, major: 6, fault: 8 } as const;
 
 export interface Row {
   readonly atMicros: Micros;
@@ -15,6 +15,8 @@ export interface Row {
   readonly weight: number;
 }
 
+/** The last rows of the run, and of each suspect, are shown even if they are routine. */
+const LAST_ROWS = 4;
 const COLUMNS_MAX = 7;
 const COLUMN_CHARS = 5;
 const TIME_CHARS = 7;
@@ -29,18 +31,19 @@ export function selectRows(
   count: number,
 ): Row[] {
   const repeats = new Map<string, number>();
-  const actors = new Set<Address>();
+  const laterRows = new Map<Address, number>();
   const scored: { row: Row; age: number; score: number }[] = [];
   let distance = 0;
   for (const [age, row] of rows.toReversed().entries()) {
     const isSuspect = suspects.includes(row.actor);
-    const isLast = age === 0 || (isSuspect && !actors.has(row.actor));
-    actors.add(row.actor);
-    const pattern = `${row.actor} ${row.text.replace(/\b\d+/g, '')}`;
+    const later = laterRows.get(row.actor) ?? 0;
+    const isLast = age < LAST_ROWS || (isSuspect && later < LAST_ROWS);
+    laterRows.set(row.actor, later + 1);
+    const pattern = `${row.actor} ${row.from} ${row.text.replace(/\d+|\[.*?\]|\w+ message/g, '')}`;
     const repeated = repeats.get(pattern) ?? 0;
     repeats.set(pattern, repeated + 1);
-    if (row.weight === WEIGHT.routine && repeated > 0) continue;
-    if (repeated < 2) distance++;
+    if (!isLast && row.weight <= WEIGHT.minor && repeated > row.weight) continue;
+    distance++;
     const bonus = (isLast ? WEIGHT.fault : 0) + (isSuspect ? 1 : 0);
     const score = (1 << (row.weight + bonus)) / distance / (1 + repeated);
     scored.push({ row, age, score });

@@ -4,10 +4,11 @@
  */
 import type { RaftEffect } from '../../../../machines/raft/effects.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
-import { runsOf, termAt } from '../../../../machines/raft/log-metadata.js';
+import { configurationIndex, runsOf, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { EventOf, RaftEvent } from '../../../../machines/raft/messages.js';
 import { leaseEnd } from '../../../../machines/raft/reads.js';
 import { configurationOf } from '../../../../machines/raft/state.js';
+import { shortestTimeout } from '../../../../machines/raft/timing.js';
 import { millis } from '../choices.js';
 import { WEIGHT } from './diagram.js';
 import { entriesText, logText, membersText, paperRole, rangeText } from './raft-state.js';
@@ -56,7 +57,7 @@ const INPUTS: { readonly [T in RaftEvent['type']]: (event: EventOf<T>) => string
   leaderDown: (e) => `gets a hint that the leader of term ${e.term} is down`,
   wake: (e) => `is notified that ${e.node} may have failed`,
   votersSurveyed: (e) => `learns that the voters' logs reach ${e.lastIndex}@${e.lastTerm}`,
-  electionTimer: () => 'checks its election timer',
+  electionTimer: () => 'times out',
   heartbeatTimer: () => 'reaches its heartbeat interval',
   reserveTimer: () => 'updates its deferred followers',
   persisted: () => 'finishes a disk sync',
@@ -119,6 +120,10 @@ function* timerFacts({
   if (now.isAsleep !== was.isAsleep) {
     yield [normal, now.isAsleep ? 'sleeps (no heartbeats or timers)' : 'wakes up'];
   }
+  const timeout = shortestTimeout(now, event.now);
+  if (timeout > shortestTimeout(was, event.now)) {
+    yield [major, `raises its election timeout to ${millis(timeout)} because of a slow disk`];
+  }
   const hasSteppedDown = was.leader !== null && now.leader === null;
   const needsTimer = was.isAsleep || hasSteppedDown || event.type === 'heartbeatTimer';
   if (needsTimer && !now.isAsleep && !effects.some(({ type }) => type === 'setTimer')) {
@@ -147,9 +152,10 @@ function* logFacts({ before: { context: was }, after: { context: now }, event }:
     else yield [major, `replaces ${logText(was.log)} with ${logText(log)}`];
   }
   const members = membersText(configurationOf(now));
-  if (members !== membersText(configurationOf(was))) yield [major, `uses config ${members}`];
-  if (event.type === 'persisted' && durableIndex !== was.durableIndex) {
-    yield [routine, `counts entry ${durableIndex} as synced`];
+  if (members !== membersText(configurationOf(was)))
+    yield [major, `uses config ${members} of entry ${configurationIndex(log)}`];
+  if (durableIndex > was.durableIndex) {
+    yield [event.type === 'persisted' ? routine : normal, `counts entry ${durableIndex} as synced`];
   }
   if (commitIndex < was.commitIndex) {
     yield [major, `lowers commitIndex from ${was.commitIndex} to ${commitIndex}`];
@@ -200,7 +206,9 @@ function* effectFacts(effect: RaftEffect, step: RaftStep): Facts {
   } else if (effect.type === 'apply' && effect.first !== before.context.commitIndex + 1) {
     yield [major, `applies ${rangeText(effect.first, effect.last)}`];
   } else if (effect.type === 'persistOwnEntry' && effect.configuration !== null) {
-    yield [major, `entry ${effect.index} is config ${membersText(effect.configuration)}`];
+    const members = membersText(effect.configuration);
+    const isUsed = members === membersText(configurationOf(after.context));
+    if (!isUsed) yield [major, `entry ${effect.index} is config ${members}`];
   } else if (effect.type === 'refuse') yield [routine, `refuses (${effect.error})`];
   else if (effect.type === 'reportLostEntries') {
     yield [major, `concludes that ${effect.node} has lost entry ${effect.index}`];
@@ -216,8 +224,9 @@ function* messageFacts(
   { after, event }: RaftStep,
 ): Facts {
   const { message, to } = effect;
-  const { log, unsynced } = after.context;
-  const when = effect.after === 'now' && unsynced.length > 0 ? ' before its disk has synced' : '';
+  const { log, unsynced, durableIndex } = after.context;
+  const order = effect.after === 'now' ? ' before syncing' : ' after syncing';
+  const when = unsynced.length > 0 ? order : '';
   if (message.type === 'preVote') yield [routine, 'asks for pre-votes'];
   else if (message.type === 'timeoutNow') yield [major, `asks ${to} to take over`];
   else if (message.type === 'preVoteResult') {
@@ -235,7 +244,7 @@ function* messageFacts(
     yield [message.isGranted ? normal + 1 : minor, `${vote} (own ${logText(log)})`];
   } else if (message.type === 'appendResult') {
     yield message.isSuccess
-      ? [routine, `acks ${message.matchIndex}${when}`]
+      ? [routine, `acks ${message.matchIndex}${message.matchIndex > durableIndex ? when : ''}`]
       : [minor, 'rejects it'];
   }
 }

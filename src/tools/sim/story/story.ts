@@ -63,7 +63,8 @@ class StoryRecorder implements Recorder, Narrator {
     } else if (body.type === 'exit') {
       const state = this.#states.get(actor);
       const how = body.reason === 'stopped' ? 'stops' : 'crashes';
-      const why = body.error === undefined ? '' : ` (${body.error})`;
+      const why =
+        body.error === undefined ? '' : ` (${body.error.replace(/^(the disk failed):.*/s, '$1')})`;
       this.#add(actor, 'X', `${how}${why}${state ? ` as ${stateText(state)}` : ''}`, WEIGHT.fault);
     } else if (body.type === 'restart') this.#add(actor, '*', 'reads its disk', WEIGHT.routine);
     else if (body.type === 'resume') this.#add(actor, '*', 'resumes', WEIGHT.major);

@@ -184,7 +184,7 @@ export class Schedules {
     // Steps and differences between the clocks may make the lock end later.
     const isExact = isFailover ? !clocks.hasStepped : steps === 0 && clocks.areEqual;
     if (!(yield* tryLock(1)) && isExact && !this.#isOver) {
-      sim.violate('time.S46', `${lock} was still held after ${sim.now - grantedAt} µs`);
+      sim.violate('time.S46', `$lockwas still held after $sim.now - grantedAtµs`);
     }
     yield* this.#sleep(500 * MILLI);
   }

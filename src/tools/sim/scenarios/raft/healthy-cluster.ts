@@ -134,6 +134,7 @@ export class HealthyCluster {
   *#crashLeader(name: string, timeoutMicros: number): Steps {
     const checker = this.#checker;
     const { sim, committed } = checker;
+    if (!sim.allowsFault('leader-crash', name, 'loses power')) return;
     sim.kill(name);
     const limit = 10 * timeoutMicros + SLOW_FAILOVER_MICROS;
     const deadline = sim.now + limit;
