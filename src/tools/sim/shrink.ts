@@ -14,11 +14,11 @@ import { PreparedRun, type RunOptions } from './prepared-run.js';
 
 const SECOND = 1_000_000;
 /** The search is limited by events instead of time, so that every machine gets the same result. */
-const EVENTS_MAX = 1_500_000;
+const EVENTS_MAX = 2_000_000;
 /** The cost of setting up a run, in events. */
 const SETUP_EVENTS = 600;
-/** The search ends after this many schedules without an improvement. */
-const SCHEDULES_MAX = 160;
+/** The search ends after this many schedules without a gain, for each choice that is left. */
+const SCHEDULES = 60;
 
 export interface RunSize {
   readonly faults: number;
@@ -122,16 +122,17 @@ class Shrinker {
     this.#spend(0.2, () => this.#removeSources(this.#reduceShape(this.#best)));
     // An earlier failure makes every later attempt cheaper.
     this.#spend(0.2, () => {
-      for (let left = SCHEDULES_MAX / 4; left > 0; left--) this.#tryOtherSchedule();
+      for (let left = SCHEDULES; left > 0; left--) this.#tryOtherSchedule();
     });
     this.#spend(0.15, () => this.#reduce(this.#best));
-    for (let left = SCHEDULES_MAX; left > 0 && this.#events < 0.75 * this.#eventsMax; left--) {
+    for (let misses = 0; misses < SCHEDULES * (1 + this.#best.choices.length); misses++) {
+      if (this.#events > 0.8 * this.#eventsMax) break;
       const cost = costOf(this.#best);
       const found = this.#tryOtherSchedule();
       if (found === undefined) continue;
       this.#spend(0.1, () => this.#reduce(found));
       // A reduction costs as much as many schedules.
-      left = costOf(this.#best) < cost ? SCHEDULES_MAX : left - SCHEDULES_MAX / 10;
+      misses = costOf(this.#best) < cost ? 0 : misses + SCHEDULES / 4;
     }
     this.#reduce(this.#best);
     const { shape, choices } = this.#best;
@@ -206,9 +207,10 @@ class Shrinker {
     const random = this.#random;
     const { shape, choices, violation } = this.#best;
     const used = new Set(choices.map(({ source }) => source));
+    const otherShares = random.pick([[0], [100, 0, 0]]);
     const percents = new Map<string, number>();
     const filter: ChoiceFilter = ({ source }) => {
-      const shares = used.has(source) ? [100, 100, 100, 100, 30, 10, 0] : [100, 0, 0, 0];
+      const shares = used.has(source) ? [100, 100, 100, 100, 30, 10, 3, 0] : otherShares;
       return random.chance(
         getOrAdd(percents, source, () => random.pick(shares)),
         100,
@@ -222,7 +224,7 @@ class Shrinker {
     const atMicros = isAfterFaults ? violation.atMicros : shorter(violation.atMicros);
     return this.#try({ ...this.#best, violation: { ...violation, atMicros } }, filter, {
       variant: this.#runs + 1,
-      nodes: Math.min(shape.nodes, random.pick([2, 3, 3, shape.nodes, shape.nodes])),
+      nodes: Math.min(shape.nodes, random.pick([1, 2, 3, 3, shape.nodes, shape.nodes])),
       durationMicros: isAfterFaults ? shorter(shape.durationMicros) : shape.durationMicros,
     });
   }

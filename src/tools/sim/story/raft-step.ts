@@ -221,12 +221,11 @@ function* effectFacts(effect: RaftEffect, step: RaftStep): Facts {
 
 function* messageFacts(
   effect: Extract<RaftEffect, { type: 'send' }>,
-  { after, event }: RaftStep,
+  { before, after, event }: RaftStep,
 ): Facts {
   const { message, to } = effect;
-  const { log, unsynced, durableIndex } = after.context;
-  const order = effect.after === 'now' ? ' before syncing' : ' after syncing';
-  const when = unsynced.length > 0 ? order : '';
+  const { log, durableIndex } = after.context;
+  const order = effect.after === 'now' ? ' without waiting for a sync' : ' once synced';
   if (message.type === 'preVote') yield [routine, 'asks for pre-votes'];
   else if (message.type === 'timeoutNow') yield [major, `asks ${to} to take over`];
   else if (message.type === 'preVoteResult') {
@@ -240,11 +239,12 @@ function* messageFacts(
       `${message.isGranted ? 'grants' : 'denies'} it${contact}`,
     ];
   } else if (message.type === 'voteResult') {
-    const vote = message.isGranted ? `votes for ${to}${when}` : 'denies it';
+    const isNewVote = before.context.votedFor !== to || before.context.currentTerm !== message.term;
+    const vote = message.isGranted ? `votes for ${to}${isNewVote ? order : ''}` : 'denies it';
     yield [message.isGranted ? normal + 1 : minor, `${vote} (own ${logText(log)})`];
   } else if (message.type === 'appendResult') {
     yield message.isSuccess
-      ? [routine, `acks ${message.matchIndex}${message.matchIndex > durableIndex ? when : ''}`]
+      ? [routine, `acks ${message.matchIndex}${message.matchIndex > durableIndex ? order : ''}`]
       : [minor, 'rejects it'];
   }
 }

@@ -114,7 +114,10 @@ class StoryRecorder implements Recorder, Narrator {
       .sort()
       .push(`Violation of "${invariantName(invariant)}" at ${millis(atMicros)}: ${sentence}.`);
     const legend = states.slice(0, 1).map(([, { context }]) => raftLegend(context.options));
-    const rows = selectRows(this.#rows, suspects, LINES_MAX - legend.length - end.length - 1);
+    // Elections and commits are enough context for a mistake in a user's state machine.
+    const lightest = invariant.startsWith('replicated.') ? WEIGHT.normal + 1 : WEIGHT.routine;
+    const candidates = this.#rows.filter(({ weight }) => weight >= lightest);
+    const rows = selectRows(candidates, suspects, LINES_MAX - legend.length - end.length - 1);
     const [heading, ...diagram] = drawDiagram(rows, actors.length > 0 ? actors : named);
     const share = `(${rows.length} of ${this.#rows.length} steps)`;
     return [...legend, `${heading}   ${share}`, ...diagram, ...end];
