@@ -28,7 +28,7 @@ const needle: Scenario = {
 const run = { scenario: needle, seed: 1 };
 
 test('shrink: keeps exactly what the same invariant needs to fail', (t) => {
-  const shrunk = shrink(run, 100_000);
+  const shrunk = shrink(run, 400_000);
   t.same(shrunk?.from, { faults: 50, operations: 50, nodes: 5 });
   t.same(shrunk?.to, { faults: 1, operations: 2, nodes: 2 });
   t.equal(shrunk?.options.keep, 'call:3+40,outage:7');

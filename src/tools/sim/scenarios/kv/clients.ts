@@ -135,7 +135,9 @@ export class KvSimClient {
     const { sessionTtlMicros } = this.#world.settings;
     // A clock jump can end any session, so this check leaves out the TTLs of an hour.
     if (waitedMicros >= sessionTtlMicros / 3 || sessionTtlMicros > 60_000 * MILLI) return;
-    this.#report(`got 'expired' after ${waitedMicros} µs, but sessions last ${sessionTtlMicros} µs`);
+    this.#report(
+      `got 'expired' after ${waitedMicros} µs, but sessions last ${sessionTtlMicros} µs`,
+    );
   }
 
   #report(wrong: string): void {
