@@ -11,6 +11,8 @@ import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
 
 export interface Session {
+  /** Whether the session belongs to a remote client. */
+  readonly isSecret: boolean;
   /** The log time of the session's last use. */
   usedMicros: number;
   /** The client has acknowledged all replies below this sequence number, and they were dropped. */
@@ -50,6 +52,15 @@ const SWEEPS_PER_TTL = 16;
 /** The sessions of remote clients have ids from this number up. Other clients cannot guess them. */
 export const SECRET_SESSIONS = 2 ** 52;
 
+/**
+ * Limits on the sessions of all remote clients in one table. Beyond them, the least recently used
+ * sessions end or lose their replies. A retry then fails, and never executes twice. The limits
+ * decide which commands of a log execute, so changing them needs a new cluster version.
+ */
+const SECRET_SESSIONS_MAX = 65_536;
+const SECRET_REPLY_BYTES_MAX = 64 * 1024 * 1024;
+const REPLY_OVERHEAD_BYTES = 64;
+
 export class Sessions {
   /** Sessions in the order of their last use, oldest first. */
   readonly #byId = new Map<number, Session>();
@@ -59,6 +70,8 @@ export class Sessions {
   #latest = 0;
   /** The log time of the next scan for expired sessions. */
   #sweepMicros = 0;
+  #secretCount = 0;
+  #secretReplyBytes = 0;
 
   constructor(ttlMicros: number) {
     this.#ttlMicros = ttlMicros;
@@ -75,9 +88,8 @@ export class Sessions {
       id = this.#next++;
       if (random !== undefined) id = SECRET_SESSIONS + ((random + id) % SECRET_SESSIONS);
     } while (random !== undefined && this.#byId.has(id));
-    const empty = { sequence: 0, reply: undefined, more: undefined };
-    this.#byId.set(id, { usedMicros: timeMicros, first: 1, ...empty });
-    this.#latest = id;
+    this.#add(id, timeMicros, 1);
+    if (this.#secretCount > SECRET_SESSIONS_MAX) this.#evict();
     return id;
   }
 
@@ -113,15 +125,17 @@ export class Sessions {
       session.more ??= new Map();
       session.more.set(sequence, reply);
     }
+    this.#account(session, reply, 1);
+    if (this.#secretReplyBytes > SECRET_REPLY_BYTES_MAX) this.#evict();
   }
 
   /** Drops sessions that have been idle for their TTL. Called for every log entry. */
   expire(timeMicros: number): void {
     if (timeMicros < this.#sweepMicros) return;
     this.#sweepMicros = timeMicros + Math.ceil(this.#ttlMicros / SWEEPS_PER_TTL);
-    for (const [id, { usedMicros }] of this.#byId) {
-      if (usedMicros + this.#ttlMicros > timeMicros) break;
-      this.#byId.delete(id);
+    for (const [id, session] of this.#byId) {
+      if (session.usedMicros + this.#ttlMicros > timeMicros) break;
+      this.#delete(id, session);
     }
   }
 
@@ -138,17 +152,46 @@ export class Sessions {
   read(reader: ByteReader): void {
     this.#byId.clear();
     this.#latest = 0;
+    this.#secretCount = 0;
+    this.#secretReplyBytes = 0;
     this.#next = reader.count();
     this.#sweepMicros = reader.count();
     for (let left = reader.u32(); left > 0; left--) {
-      const id = reader.count();
-      const head = { usedMicros: reader.count(), first: reader.count() };
-      const session: Session = { ...head, sequence: 0, reply: undefined, more: undefined };
+      const session = this.#add(reader.count(), reader.count(), reader.count());
       for (let replies = reader.u32(); replies > 0; replies--) {
         this.keep(session, reader.count(), reader.bytes().slice());
       }
-      this.#byId.set(id, session);
-      this.#latest = id;
+    }
+  }
+
+  #add(id: number, usedMicros: number, first: number): Session {
+    const isSecret = id >= SECRET_SESSIONS;
+    const session = { isSecret, usedMicros, first, sequence: 0, reply: undefined, more: undefined };
+    this.#byId.set(id, session);
+    this.#latest = id;
+    if (isSecret) this.#secretCount++;
+    return session;
+  }
+
+  #delete(id: number, session: Session): void {
+    this.#byId.delete(id);
+    if (!session.isSecret) return;
+    this.#secretCount--;
+    this.#forget(session, Infinity);
+  }
+
+  #account({ isSecret }: Session, reply: Reply | undefined, sign: 1 | -1): void {
+    if (!isSecret || reply === undefined) return;
+    this.#secretReplyBytes += sign * (REPLY_OVERHEAD_BYTES + reply.length);
+  }
+
+  #evict(): void {
+    for (const [id, session] of this.#byId) {
+      if (!session.isSecret) continue;
+      if (this.#secretCount > SECRET_SESSIONS_MAX) this.#delete(id, session);
+      else if (this.#secretReplyBytes <= SECRET_REPLY_BYTES_MAX) return;
+      else
+        for (const [sequence] of repliesOf(session).slice(-1)) this.#forget(session, sequence + 1);
     }
   }
 
@@ -156,15 +199,20 @@ export class Sessions {
     const from = session.first;
     session.first = first;
     if (session.sequence < first) {
+      this.#account(session, session.reply, -1);
       session.sequence = 0;
       session.reply = undefined;
     }
     const { more } = session;
     if (more === undefined) return;
+    const drop = (sequence: number): void => {
+      if (session.isSecret) this.#account(session, more.get(sequence), -1);
+      more.delete(sequence);
+    };
     if (first - from <= more.size) {
-      for (let sequence = from; sequence < first; sequence++) more.delete(sequence);
+      for (let sequence = from; sequence < first; sequence++) drop(sequence);
     } else {
-      for (const sequence of more.keys()) if (sequence < first) more.delete(sequence);
+      for (const sequence of more.keys()) if (sequence < first) drop(sequence);
     }
     if (more.size === 0) session.more = undefined;
   }

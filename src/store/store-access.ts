@@ -1,5 +1,6 @@
 /** The parts of a store that clerks and durable statecharts use, with or without local replicas. */
 import { stringOf } from '../../actors/codec/byte-strings.js';
+import type { ConclaveError } from '../runtime/support/errors.js';
 import type { ActorSystem } from '../runtime/system/actor-system.js';
 import type { CapacityMonitor } from './replicas/capacity.js';
 import type { ReplicaHealth } from './replicas/replica-health.js';
@@ -17,6 +18,10 @@ export interface StoreAccess
     Pick<Store, 'shards' | 'client' | 'onClose' | 'close'> {
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
   readonly assertCapacity: () => void;
+  /** In a client: the latest shortage, which explains a write that a server has rejected. */
+  readonly lastShortage?: () => ConclaveError | undefined;
+  /** In a client of a cluster: the cluster's id. */
+  readonly cluster?: string;
   /** The store whose replicas run in this process. Throws `USAGE` if there is none. */
   local(): Store;
   /** Calls `use` once this process has replicas, and thus logs and metrics. */

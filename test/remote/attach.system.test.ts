@@ -3,10 +3,11 @@ import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { createMachine } from 'xstate';
-import { startDurable, startStore } from '../../src/index.js';
+import { connectDurable, startDurable, startStore } from '../../src/index.js';
 import { SocketTransport } from '../../src/runtime/gateway/socket-transport.js';
 import { readAttachPort } from '../../src/store/remote/attach-port.js';
 import { type Candidate, RemoteStore } from '../../src/store/remote/remote-store.js';
+import { freePorts } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
 import { kill, startProcess } from './processes.js';
 
@@ -40,29 +41,46 @@ test('attach: of simultaneous starts one owns the store, and its clients keep th
   t.equal(await held?.release(), true);
 });
 
-test('attach: after a second start in one process, timers run the edited machine', async (t) => {
-  const dataDir = t.testdir();
-  const start = async (target: string) => {
-    const states = { waiting: { after: { 1: target } }, old: {}, edited: {} };
-    const m = createMachine({ initial: 'waiting', states });
-    const durable = await startDurable({ dataDir, attach: true, replicas: 1, machines: { m } });
-    t.teardown(() => durable.close());
-    return durable;
-  };
-  const [first, second] = [await start('old'), await start('edited')];
-  const outcome = async (id: string): Promise<unknown> => {
-    await first.create('m', id);
-    // A call would fire the overdue timer itself, but `list` only reads.
-    for (;;) {
-      for await (const it of first.list('m')) {
-        if (it.id === id && it.snapshot.value !== 'waiting') return it.snapshot.value;
-      }
+for (const isAttached of [true, false]) {
+  test(`reload: timers run the edited machine, ${isAttached ? 'attached' : 'connected'}`, async (t) => {
+    const dataDir = t.testdir();
+    const [peerPort = 0] = await freePorts(1);
+    const servers = [`127.0.0.1:${peerPort}`];
+    if (!isAttached) {
+      const server = await startDurable({
+        dataDir,
+        join: servers,
+        peerPort,
+        replicas: 1,
+        machines,
+      });
+      t.teardown(() => server.close());
     }
-  };
-  t.equal(await outcome('1'), 'edited');
-  await second.close();
-  t.equal(await outcome('2'), 'old');
-});
+    const start = async (target: string, worker = true) => {
+      const states = { waiting: { after: { 1: target } }, old: {}, edited: {} };
+      const m = createMachine({ initial: 'waiting', states });
+      const durable = isAttached
+        ? await startDurable({ dataDir, attach: true, replicas: 1, machines: { m } })
+        : await connectDurable({ servers, worker, machines: { m } });
+      t.teardown(() => durable.close());
+      return durable;
+    };
+    const [first, second] = [await start('old'), await start('edited')];
+    if (!isAttached) await start('old', false);
+    const outcome = async (id: string): Promise<unknown> => {
+      await first.create('m', id);
+      // A call would fire the overdue timer itself, but `list` only reads.
+      for (;;) {
+        for await (const it of first.list('m')) {
+          if (it.id === id && it.snapshot.value !== 'waiting') return it.snapshot.value;
+        }
+      }
+    };
+    t.equal(await outcome('1'), 'edited');
+    await second.close();
+    t.equal(await outcome('2'), 'old');
+  });
+}
 
 test('attach: both ends must know the private file of this very directory', async (t) => {
   const folder = t.testdir({ data: {}, copy: {} });
@@ -109,4 +127,33 @@ test('attach: a process that would replay the log with another session TTL is re
   };
   await t.rejects(attach(100), { code: 'USAGE', message: /sessionTtlMs: 3600000/ });
   await t.resolves(attach(3_600_000));
+});
+
+for (const layout of [{}, { groups: 1, shards: 2 }]) {
+  test(`attach: options that cannot take over ${JSON.stringify(layout)} are refused`, async (t) => {
+    const options = { dataDir: t.testdir(), attach: true, replicas: 1, ...layout };
+    const owner = await startStore(options);
+    t.teardown(() => owner.close());
+    const join = [`127.0.0.1:${await freePorts(1)}`];
+    for (const other of [
+      { replicas: 3 },
+      { replicas: ['a'] },
+      { groups: 2 },
+      { shards: 3 },
+      { join },
+    ]) {
+      const start = startStore({ ...options, ...other }).then((it) => it.close());
+      await t.rejects(start, { code: 'USAGE', message: /^(?!.*another directory)/ });
+    }
+  });
+}
+
+test('attach: the advice of DATA_LOCKED fits the owner', async (t) => {
+  const dataDir = t.testdir();
+  const owner = await startStore({ dataDir, replicas: 1 });
+  t.teardown(() => owner.close());
+  const locked = (message: RegExp) => ({ code: 'DATA_LOCKED', message });
+  await t.rejects(startStore({ dataDir }), locked(/both here and in the start that owns/));
+  await t.rejects(startStore({ dataDir, attach: true }), locked(/restart it with attach: true/));
+  await t.rejects(startDurable({ dataDir, machines }), locked(/close the system that has it$/));
 });

@@ -15,7 +15,14 @@ import {
   SYNC,
   WATCH,
 } from '../../actors/durable/protocol.js';
-import { encodeAcquire, encodePut, encodeRenew, encodeWait } from '../../actors/kv/commands.js';
+import {
+  encodeAcquire,
+  encodePut,
+  encodeRenew,
+  encodeWait,
+  NOT_A_COMMAND,
+  OK,
+} from '../../actors/kv/commands.js';
 import { KvMachine } from '../../actors/kv/kv-machine.js';
 import { Replicated } from '../../actors/rsm/replicated.js';
 import { SECRET_SESSIONS, Sessions } from '../../actors/rsm/sessions.js';
@@ -75,6 +82,11 @@ test('request check: a client cannot administer, impersonate or misroute', async
     'a fraction of a message': entry(commit({ consumed: 0.5 })),
     'an unknown operation': entry(Uint8Array.of(200)),
     "a server's session": encodeCommands({ session: 1, first: 9, commands: [[9, commit()]] }),
+    'a sequence number without a successor': encodeCommands({
+      session: SECRET_SESSIONS,
+      first: 2 ** 53 - 1,
+      commands: [[2 ** 53 - 1, commit()]],
+    }),
     'a clock entry': encodeClock(1, 1),
     'a time entry': encodeTime(),
   };
@@ -89,7 +101,10 @@ test('request check: a client cannot administer, impersonate or misroute', async
   t.throws(() => check(foreign, 'unsharded', KV_CONTENT), /another client/);
   const query = { kind: 'rsmRead', payload: encodeQueries([encodeStatusQuery()]) } as const;
   for (const target of ['group', 'controller'] as const) {
-    t.throws(() => checkedPayload(query, target, { address, shards: 1 }, () => {}), /admin query/);
+    t.throws(
+      () => checkedPayload(query, target, { address, shards: 1 }, () => false),
+      /admin query/,
+    );
   }
 });
 
@@ -103,6 +118,28 @@ test('request check: a client gets a session id that it cannot choose or predict
     return decodeSession(reply?.subarray(5));
   });
   t.equal(new Set(ids.filter((it) => it >= SECRET_SESSIONS)).size, 4);
+});
+
+test('request check: a full server rejects a new write, but not the retry of a stored one', async (t) => {
+  const sessions = new Sessions(10);
+  const [replica, session] = [new Replicated(new KvMachine(), sessions), sessions.open(0, 1)];
+  const put = (sequence: number, isFull: boolean): number | undefined => {
+    const commands = [[sequence, encodePut('k', Uint8Array.of(1))]] as const;
+    const call = {
+      kind: 'rsmSubmit',
+      payload: encodeCommands({ session, first: 1, commands }),
+    } as const;
+    const checked = checkedPayload(
+      call,
+      'unsharded',
+      { address, shards: 1 },
+      KV_CONTENT.check,
+      () => isFull,
+    );
+    return replica.apply(1, checked, true)?.[5];
+  };
+  t.same([put(1, false), put(1, true)], [OK, OK]);
+  t.same([put(2, true), put(2, false)], [NOT_A_COMMAND, NOT_A_COMMAND]);
 });
 
 const CONTENTS = [

@@ -23,7 +23,7 @@ export function assertLayoutKind(dataDir: string, kind: LayoutKind): void {
   const other = kind === 'group' ? 'shards' : 'group';
   if (!hasLayout(dataDir, other)) return;
   const message = `${dataDir} was made for ${KINDS[other]}, not for ${KINDS[kind]}`;
-  throw new ConclaveError('USAGE', `${message}: use another directory`);
+  throw new ConclaveError('USAGE', `${message}: start it with the options that created it`);
 }
 
 /** Throws `USAGE` if the directory was made for other content. Older ones recorded none. */

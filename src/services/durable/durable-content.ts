@@ -41,7 +41,7 @@ export const DURABLE_CONTENT: SharedContent = {
       fields = decode(operation.request, bytes.subarray(1));
     } catch {
       // The shard cannot decode it either, and refuses it without a change. Only this call fails.
-      return;
+      return false;
     }
     const { host, delivered = [] } = fields;
     if (host !== undefined && !(operation.isQuery && host === '')) {
@@ -51,6 +51,7 @@ export const DURABLE_CONTENT: SharedContent = {
     ensure(delivered.length === 0 || !isCaller(origin.address), 'a receipt by a call-only client');
     checkFields(fields, origin);
     ensure(hasValidHeader(fields.record ?? ''), 'a record with an invalid header');
+    return fields.isRefusable === true;
   },
 };
 

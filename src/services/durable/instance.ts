@@ -338,12 +338,11 @@ export class Instance implements Tenant {
     const commit = this.#commitOf(batch, conflicts, calls.some(isRefusable));
     const token = isLocked(commit.record) ? tokenOf(commit.record) : undefined;
     this.#send(commit, beforeMicros, token !== undefined, (reply, wasResent) => {
-      if (reply instanceof ConclaveError) this.#fail(calls, reply);
-      else if (reply.status === 'full') {
-        for (const call of calls.filter(isRefusable)) call.done(outboxFull(this.key));
-        const others = calls.filter((it) => !isRefusable(it));
-        this.#run(others, false, 0);
-      } else if (reply.status === 'conflict') {
+      if (reply instanceof ConclaveError) {
+        if (!commit.isRefusable || reply.code !== 'REFUSED') this.#fail(calls, reply);
+        else this.#refuse(calls, this.#host.ports.lastShortage?.() ?? reply);
+      } else if (reply.status === 'full') this.#refuse(calls, outboxFull(this.key));
+      else if (reply.status === 'conflict') {
         const view = reply.views[0] as View;
         if (token && token === tokenOf(view.record)) return this.#runActions(batch, calls, view);
         this.#adopt(view, term);
@@ -352,6 +351,12 @@ export class Instance implements Tenant {
       } else if (token !== undefined) this.#runActions(batch, calls, reply);
       else this.#complete(batch, calls, commit, reply, term);
     });
+  }
+
+  #refuse(calls: Call[], error: ConclaveError): void {
+    for (const call of calls.filter(isRefusable)) call.done(error);
+    const others = calls.filter((it) => !isRefusable(it));
+    this.#run(others, false, 0);
   }
 
   /** Takes the steps that `lock` has stored. They must not run again, even after a conflict. */

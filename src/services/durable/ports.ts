@@ -19,6 +19,8 @@ export interface HostPorts {
   readonly assertCapacity?: () => void;
   /** Whether a newer host in this process takes the machine's work; see `reloads.ts`. */
   readonly isSuperseded?: ((machine: string) => boolean) | undefined;
+  /** See `StoreAccess.lastShortage`. */
+  readonly lastShortage?: (() => ConclaveError | undefined) | undefined;
   /** See `Job.start`. */
   startJob(job: Job, checkLease: () => void): RunningJob;
   /** Receives the errors that have no caller. */

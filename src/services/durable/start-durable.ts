@@ -1,6 +1,7 @@
 /** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
 import { idOf } from '../../../actors/durable/protocol.js';
+import { isCaller } from '../../../actors/client-address.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { type ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
@@ -213,15 +214,19 @@ export class Durable<M extends Machines = Machines> {
     visualizer: DurableVisualizer | undefined,
   ) {
     const client = store.client();
-    const start = attach
-      ? registerStart({ store: `${directoryIdOf(dataDir)}`, machines: Object.keys(machines) })
-      : undefined;
+    const address = store.listen(ENDPOINT, (ticket) => host.notified(Number.parseInt(ticket, 10)));
+    const id = attach ? directoryIdOf(dataDir) : store.cluster;
+    const start =
+      id && !isCaller(address)
+        ? registerStart({ store: id, machines: Object.keys(machines) })
+        : undefined;
     let health: ReplicaHealth | undefined;
     const ports: HostPorts = {
       loop: { ...THREAD_LOOP, elapsedMs },
-      address: store.listen(ENDPOINT, (ticket) => host.notified(Number.parseInt(ticket, 10))),
+      address,
       shards: store.shards,
       isSuperseded: start?.isSuperseded,
+      lastShortage: store.lastShortage,
       request: (shard, kind, bytes, done) => {
         client.shard(shard).requestWithin(kind, bytes, undefined, done);
       },

@@ -14,9 +14,10 @@ import {
   encodeGet,
   encodePut,
   encodePutIf,
+  NOT_A_COMMAND,
 } from '../../../actors/kv/commands.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
-import { usage } from '../../runtime/support/errors.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { failure, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
 import { bytesOf, checkedName, checkedVersion, type Value } from './arguments.js';
@@ -51,6 +52,8 @@ export type PutIfResult =
 export interface ClerkHost {
   /** Throws while the store refuses writes that add data. */
   readonly assertCapacity?: () => void;
+  /** See `StoreAccess.lastShortage`. */
+  readonly lastShortage?: (() => Error | undefined) | undefined;
   readonly locks?: LockHub;
 }
 
@@ -69,7 +72,7 @@ export class Clerk {
   /** This clerk's view of `#storeRouter`. It is closed first. */
   readonly #router: KeyRouter;
   readonly #options: ClerkOptions;
-  readonly #assertCapacity: () => void;
+  readonly #host: ClerkHost;
   readonly #locks: LockSession;
 
   constructor(router: KeyRouter, options: ClerkOptions = {}, host: ClerkHost = {}) {
@@ -78,7 +81,7 @@ export class Clerk {
     this.#storeRouter = router;
     this.#router = new SharedRouter(router);
     this.#options = options;
-    this.#assertCapacity = host.assertCapacity ?? (() => {});
+    this.#host = host;
     this.#locks = new LockSession(host.locks ?? new LockHub(), () => this.#router.close());
   }
 
@@ -109,19 +112,19 @@ export class Clerk {
   /** Sets a value. Resolves with the key's new version. */
   put(key: string, value: Value, options?: RequestOptions): Promise<number> {
     const command = () => encodePut(this.#writable(key), bytesOf(value));
-    return this.#ask('put', key, options, 'once', command, versionIn);
+    return this.#ask('put', key, options, 'once', command, this.#versionIn);
   }
 
   /** Appends to a value, creating the key if necessary. Resolves with the key's new version. */
   append(key: string, value: Value, options?: RequestOptions): Promise<number> {
     const command = () => encodeAppend(this.#writable(key), bytesOf(value), false);
-    return this.#ask('append', key, options, 'once', command, versionIn);
+    return this.#ask('append', key, options, 'once', command, this.#versionIn);
   }
 
   /** Appends to a value. Resolves with the previous value, which is empty for a new key. */
   fetchAppend(key: string, value: Value, options?: RequestOptions): Promise<string> {
     const command = () => encodeAppend(this.#writable(key), bytesOf(value), true);
-    const decode = (result: Uint8Array) => textOf(decodeFetched(result));
+    const decode = (result: Uint8Array) => textOf(decodeFetched(this.#accepted(result)));
     return this.#ask('fetchAppend', key, options, 'once', command, decode);
   }
 
@@ -135,7 +138,7 @@ export class Clerk {
     const bytes = encodePutIf(this.#writable(key), bytesOf(value), checkedVersion(version));
     const limits = limitsOf('putIf', options, this.#options.timeoutMs);
     const outcome = await this.#router.of(key).ask('once', bytes, ...limits);
-    if (outcome.ok) return decodeWrite(outcome.result);
+    if (outcome.ok) return decodeWrite(this.#accepted(outcome.result));
     if (outcome.isUnknown) return { ok: false, error: 'maybe' };
     throw failure(outcome, 'once');
   }
@@ -188,9 +191,18 @@ export class Clerk {
 
   /** Returns the key of a write that adds data. Throws while the disk or memory is nearly full. */
   #writable(key: string): string {
-    this.#assertCapacity();
+    this.#host.assertCapacity?.();
     return checkedName(key);
   }
+
+  /** Throws if the server has rejected a write before the client learned of the shortage. */
+  #accepted(result: Uint8Array): Uint8Array {
+    if (result[0] !== NOT_A_COMMAND) return result;
+    const message = "a server rejected the write: check the servers' memory and disk space";
+    throw this.#host.lastShortage?.() ?? new ConclaveError('REFUSED', message);
+  }
+
+  readonly #versionIn = (result: Uint8Array): number => versionIn(this.#accepted(result));
 
   #read<T>(
     method: string,

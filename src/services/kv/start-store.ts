@@ -17,7 +17,7 @@ import {
 import type { StoreAccess } from '../../store/store-access.js';
 import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
-import { Clerk, type ClerkOptions } from './clerk.js';
+import { Clerk, type ClerkHost, type ClerkOptions } from './clerk.js';
 import { type KeyRouter, shardRouter } from './key-router.js';
 import { KV_CONTENT } from './kv-content.js';
 import { LockHub } from './lock-session.js';
@@ -120,7 +120,7 @@ export interface StoreClerkOptions extends ClerkOptions {
  */
 export class KvStore extends StoreHandle {
   readonly #store: StoreAccess;
-  readonly #host: { readonly assertCapacity: () => void; readonly locks: LockHub };
+  readonly #host: ClerkHost;
   /** The router that all clerks share, except those with their own endpoint. */
   #shared: KeyRouter | undefined;
 
@@ -129,7 +129,7 @@ export class KvStore extends StoreHandle {
     super(store);
     const locks = new LockHub(store);
     this.#store = store;
-    this.#host = { assertCapacity: store.assertCapacity, locks };
+    this.#host = { assertCapacity: store.assertCapacity, lastShortage: store.lastShortage, locks };
     const releaseLocks = () => {
       const [hasLocks, released] = [locks.sessions.size > 0, locks.close()];
       return hasLocks ? released : undefined;

@@ -7,9 +7,12 @@ import { UNSENT_BYTES_MAX } from '../../runtime/gateway/client-tunnel.js';
 import { BadFrame, FrameReader } from '../../runtime/gateway/frames.js';
 import type { Connection, ConnectionHandler } from '../../runtime/gateway/transport.js';
 import {
+  CALL_BYTES_MAX,
+  CALLS_MAX,
   CLIENT_PROTOCOL,
   clientFrame,
   messageIn,
+  REQUEST_BYTES_MAX,
   type RelayedCall,
   TO_CLIENT,
   TO_SERVER,
@@ -17,12 +20,7 @@ import {
   type ToServer,
 } from './client-protocol.js';
 
-/** A larger frame closes the connection. The largest command has 15 MiB. */
-const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
-/** A call beyond these limits on the calls in flight gets an empty reply, and is sent again. */
-const CALLS_MAX = 1_024;
-const CALL_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
-/** A client that sends nothing for this many heartbeats is disconnected. */
+/** A client that sends nothing, or stays backlogged, for this many heartbeats is disconnected. */
 const SILENT_TICKS_MAX = 20;
 const NO_REPLY = new Uint8Array(0);
 
@@ -51,7 +49,7 @@ export class ClientConnection implements ConnectionHandler {
 
   received(bytes: Buffer): void {
     if (this.#hasEnded) return;
-    if (this.address !== undefined) this.#silentTicks = 0;
+    if (this.address !== undefined && !this.#isBacklogged) this.#silentTicks = 0;
     try {
       this.#reader.read(bytes);
     } catch (error) {
@@ -69,9 +67,12 @@ export class ClientConnection implements ConnectionHandler {
 
   /** Does nothing unless the client is accepted. */
   send(message: ToClient): void {
-    if (this.address === undefined) return;
-    if (this.#connection.waitingBytes > UNSENT_BYTES_MAX) this.destroy();
-    else this.#connection.write([clientFrame(TO_CLIENT, message)]);
+    if (this.address !== undefined) this.#connection.write([clientFrame(TO_CLIENT, message)]);
+  }
+
+  /** A backlogged client gets empty replies. One large reply can cause a backlog. */
+  get #isBacklogged(): boolean {
+    return this.#connection.waitingBytes > UNSENT_BYTES_MAX;
   }
 
   tick(): void {
@@ -108,7 +109,7 @@ export class ClientConnection implements ConnectionHandler {
     const done = (payload: Uint8Array = NO_REPLY): void => {
       inFlight.calls--;
       inFlight.bytes -= sizeBytes;
-      this.send({ type: 'reply', id, payload });
+      this.send({ type: 'reply', id, payload: this.#isBacklogged ? NO_REPLY : payload });
     };
     inFlight.calls++;
     inFlight.bytes += sizeBytes;

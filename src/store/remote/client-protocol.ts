@@ -24,6 +24,11 @@ import { BadFrame, CLIENT, LENGTH_BYTES } from '../../runtime/gateway/frames.js'
 export const CLIENT_PROTOCOL = 1;
 /** Both ends send a message at this interval, so that each can detect a dead connection. */
 export const HEARTBEAT_MS = 500;
+/** A larger frame closes the connection. The largest command has 15 MiB. */
+export const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
+/** A call beyond these limits on the calls in flight gets an empty reply, and is sent again. */
+export const CALLS_MAX = 1_024;
+export const CALL_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
 
 export const TO_SERVER = union('a client message', {
   /** The client's address is a hash of `secret`. Only an attach port asks for `token`. */

@@ -133,7 +133,11 @@ export class ClientRelay {
       done();
       return;
     }
-    const payload = checkedPayload(call, target, { address, shards }, this.#check);
+    const payload = checkedPayload(call, target, { address, shards }, this.#check, () => {
+      const shortage = replicas.capacity?.shortage;
+      if (shortage !== undefined) replicas.health.callFailed(shortage.code);
+      return shortage !== undefined;
+    });
     const timeoutMs = Math.min(call.timeoutMs, CALL_TIMEOUT_MS_MAX);
     this.#endpoint.call(
       { to, kind, payload, timeoutMs },

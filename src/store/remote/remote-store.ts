@@ -57,6 +57,7 @@ export class RemoteStore implements StoreAccess {
   /** These two are set by the first connection, before the store is used. */
   #welcome!: Welcome;
   #status!: ServerStatus;
+  #shortage: ServerStatus['shortages'][number] | undefined;
   #owned: Store | undefined;
   #reconnecting: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
@@ -91,6 +92,10 @@ export class RemoteStore implements StoreAccess {
     return this.#welcome.shards;
   }
 
+  get cluster(): string {
+    return this.#welcome.cluster;
+  }
+
   get sessionTtlMicros(): number {
     return this.#welcome.sessionTtlMicros;
   }
@@ -102,6 +107,9 @@ export class RemoteStore implements StoreAccess {
   readonly assertCapacity = (): void => {
     for (const { code, message } of this.#status.shortages) throw new ConclaveError(code, message);
   };
+
+  readonly lastShortage = (): ConclaveError | undefined =>
+    this.#shortage && new ConclaveError(this.#shortage.code, this.#shortage.message);
 
   listen(_name: string, listener: (ticket: string) => void): string {
     this.#listeners.push(listener);
@@ -200,6 +208,7 @@ export class RemoteStore implements StoreAccess {
   #setStatus(status: ServerStatus): void {
     const hasMoved = status.nodes.join() !== this.#status?.nodes.join();
     this.#status = status;
+    this.#shortage = status.shortages[0] ?? this.#shortage;
     if (hasMoved) for (const client of this.#clients) client.moveTo(status.nodes);
   }
 

@@ -28,8 +28,8 @@ export interface RequestOrigin {
   readonly shards: number;
 }
 
-/** Checks one command or query of a content. Throws `MalformedMessage`. */
-export type OperationCheck = (bytes: Uint8Array, origin: RequestOrigin) => void;
+/** Checks one command or query, and returns whether it adds data. Throws `MalformedMessage`. */
+export type OperationCheck = (bytes: Uint8Array, origin: RequestOrigin) => boolean;
 
 /** The kind of replica that a call is for. */
 export type CallTarget = 'controller' | 'group' | 'unsharded';
@@ -41,17 +41,23 @@ export function ensure(condition: boolean, problem: string): asserts condition {
   if (!condition) throw new MalformedMessage(problem);
 }
 
-/** Returns the payload to relay. Throws `MalformedMessage`. */
+/**
+ * Returns the payload to relay. Throws `MalformedMessage`.
+ *
+ * A command that adds data while `isFull` is replaced by an empty command, which the shard rejects.
+ * If an earlier copy of the command was executed, the session still returns that copy's reply.
+ */
 export function checkedPayload(
   { kind, payload }: Pick<RelayedCall, 'kind' | 'payload'>,
   target: CallTarget,
   sender: Omit<RequestOrigin, 'shard'>,
   check: OperationCheck,
+  isFull: () => boolean = () => false,
 ): Uint8Array {
-  const checkFor = (shard: number): ((bytes: Uint8Array) => void) => {
+  const checkFor = (shard: number): ((bytes: Uint8Array) => Uint8Array) => {
     ensure(shard < sender.shards, `there is no shard ${shard}`);
     const origin = { ...sender, shard };
-    return (bytes) => check(bytes, origin);
+    return (bytes) => (check(bytes, origin) && isFull() ? new Uint8Array(0) : bytes);
   };
   if (kind === 'rsmSubmit') {
     ensure(target !== 'controller', 'a command for the controller');
@@ -74,7 +80,7 @@ export function checkedPayload(
 
 function groupEntry(
   entry: Uint8Array,
-  checkFor: (shard: number) => (command: Uint8Array) => void,
+  checkFor: (shard: number) => (command: Uint8Array) => Uint8Array,
 ): Uint8Array {
   const commands: [number, Uint8Array][] = [];
   readEntry(entry, {
@@ -92,22 +98,25 @@ function groupEntry(
 }
 
 /** A client gets only sessions with random ids, so it cannot use the session of another. */
-function shardEntry(entry: Uint8Array, check: (command: Uint8Array) => void): Uint8Array {
+function shardEntry(entry: Uint8Array, check: (command: Uint8Array) => Uint8Array): Uint8Array {
   let checked: Uint8Array | undefined;
+  const batch = { session: 0, first: 0, commands: [] as [number, Uint8Array][] };
   readEntry(entry, {
     begin: (timeMicros) => ensure(timeMicros === 0, 'an entry with a timestamp'),
     open: () => {
       checked = encodeOpenSecretSession(Number(randomBytes(8).readBigUInt64LE() >> 12n));
     },
-    batch: (session) => {
+    batch: (session, first) => {
+      ensure(first < Number.MAX_SAFE_INTEGER / 2, 'a sequence number that is too high');
       ensure(session === 0 || session >= SECRET_SESSIONS, "a server's session");
+      Object.assign(batch, { session, first });
       return true;
     },
-    command: (_, command) => {
-      check(command);
+    command: (sequence, command) => {
+      batch.commands.push([sequence, check(command)]);
       checked = entry;
     },
   });
   ensure(checked !== undefined, 'an entry without commands');
-  return checked;
+  return batch.commands.some(([, { length }]) => length === 0) ? encodeCommands(batch) : checked;
 }

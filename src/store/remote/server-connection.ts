@@ -1,12 +1,14 @@
 /** A client's connection to one server: the handshake, the heartbeats and the calls in flight. */
-import { FRAME_BYTES_MAX, FrameReader, HELLO, parseObject } from '../../runtime/gateway/frames.js';
+import { FrameReader, HELLO, parseObject } from '../../runtime/gateway/frames.js';
 import type { Connection, Place, Transport } from '../../runtime/gateway/transport.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import {
+  CALLS_MAX,
   clientFrame,
   HEARTBEAT_MS,
   messageIn,
+  REQUEST_BYTES_MAX,
   type RelayedCall,
   type ServerStatus,
   TO_CLIENT,
@@ -27,6 +29,11 @@ export interface ServerListener {
   notified(ticket: string): void;
 }
 
+interface PendingCall {
+  readonly call: RelayedCall;
+  done(reply?: Uint8Array): void;
+}
+
 export class ServerConnection {
   /** Rejects with the error of `ended`. */
   readonly welcomed: Promise<Extract<ToClient, { type: 'welcome' }>>;
@@ -36,11 +43,14 @@ export class ServerConnection {
   listener: ServerListener | undefined;
   readonly #connection: Connection;
   readonly #reader = new FrameReader((body) => this.#handle(body));
-  readonly #calls = new Map<number, (reply: Uint8Array | undefined) => void>();
+  readonly #inFlight = new Map<number, PendingCall>();
+  /** The calls that wait for space in the send window, oldest first. */
+  readonly #queued = new Set<PendingCall>();
   readonly #heartbeat = setInterval(() => this.#tick(), HEARTBEAT_MS);
   #welcome = (_: Extract<ToClient, { type: 'welcome' }>): void => {};
   #end = (_: ConclaveError): void => {};
   #lastId = 0;
+  #inFlightBytes = 0;
   #silentTicks = 0;
 
   constructor(transport: Transport, place: Place, hello: ToServer) {
@@ -67,8 +77,23 @@ export class ServerConnection {
 
   /** Calls `done` once. The server enforces the call's timeout. */
   call(call: Omit<RelayedCall, 'type' | 'id'>, done: (reply?: Uint8Array) => void): void {
-    this.#calls.set(++this.#lastId, done);
-    this.#send({ ...call, type: 'call', id: this.#lastId });
+    this.#queued.add({ call: { ...call, type: 'call', id: ++this.#lastId }, done });
+    this.#fillWindow();
+  }
+
+  /** The server refuses calls beyond its limits, and the client would take that for a failover. */
+  #fillWindow(): void {
+    for (const pending of this.#queued) {
+      const [count, bytes] = [
+        this.#inFlight.size,
+        this.#inFlightBytes + pending.call.payload.length,
+      ];
+      if (count >= CALLS_MAX || (count > 0 && bytes > REQUEST_BYTES_MAX)) return;
+      this.#queued.delete(pending);
+      this.#inFlight.set(pending.call.id, pending);
+      this.#inFlightBytes = bytes;
+      this.#send(pending.call);
+    }
   }
 
   close(reason = 'the client was closed', isFinal = false): void {
@@ -78,7 +103,10 @@ export class ServerConnection {
     // The transport words its reasons for a server that dials another server.
     const message = reason.replace('this server', 'this client').replace('--certs', 'certs');
     this.#end(new ConclaveError(isFinal ? 'REFUSED' : 'UNREACHABLE', message));
-    for (const id of this.#calls.keys()) this.#settle(id, undefined);
+    const pending = [...this.#inFlight.values(), ...this.#queued];
+    this.#inFlight.clear();
+    this.#queued.clear();
+    for (const { done } of pending) done();
   }
 
   #handle(body: Buffer): void {
@@ -93,15 +121,22 @@ export class ServerConnection {
     else if (it.type === 'status') this.listener?.status(it.status);
     else if (it.type === 'refused') this.close(it.reason, it.isFinal);
     else {
-      this.#reader.limitBytes = FRAME_BYTES_MAX;
+      // Appends can grow a value, and thus a reply, to any size.
+      this.#reader.limitBytes = Infinity;
       this.#welcome(it);
     }
   }
 
   #settle(id: number, reply: Uint8Array | undefined): void {
-    const done = this.#calls.get(id);
-    this.#calls.delete(id);
-    done?.(reply);
+    const pending = this.#inFlight.get(id);
+    if (pending === undefined) return;
+    this.#inFlight.delete(id);
+    this.#inFlightBytes -= pending.call.payload.length;
+    // The queued calls to a silent replica would block the window for one timeout after another.
+    const failed = reply ? [] : [...this.#queued].filter(({ call }) => call.to === pending.call.to);
+    for (const it of failed) this.#queued.delete(it);
+    this.#fillWindow();
+    for (const { done } of [pending, ...failed]) done(reply);
   }
 
   #tick(): void {

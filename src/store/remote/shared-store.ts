@@ -10,9 +10,12 @@ import { VERSION_FILE } from '../../runtime/storage/data-directory.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
-import { type Content, rsmOptions } from '../replicas/options.js';
+import { type Content, nodeNames, REPLICAS, rsmOptions } from '../replicas/options.js';
 import { type OpenStoreOptions, openStore, type Store } from '../store.js';
 import { localAccess, type StoreAccess } from '../store-access.js';
+import { readStoredLayout } from '../stored-layout.js';
+import { SingleGroupLayout } from '../topology/group-layout.js';
+import { ShardedLayout } from '../topology/sharded-layout.js';
 import { directoryIdOf, openAttachPort, readAttachPort } from './attach-port.js';
 import { ClientRelay } from './client-relay.js';
 import { backOff, CONNECT_TIMEOUT_MS, RemoteStore } from './remote-store.js';
@@ -51,12 +54,12 @@ export async function ownOrAttach(
 ): Promise<StoreAccess> {
   const { attach = false } = given;
   if (typeof attach !== 'boolean') throw usage(`attach must be a boolean, not ${typeof attach}`);
-  if (!attach) return ownStore(content, given).catch(withAttachAdvice);
+  const advise = (error: unknown): never => withSharingAdvice(error, content, given);
+  if (!attach) return ownStore(content, given).catch(advise);
   if (typeof given.dataDir !== 'string')
     throw usage('attach needs the dataDir to share: set dataDir');
   const dataDir = resolve(given.dataDir);
   const options = { ...given, dataDir };
-  const { sessionTtlMicros } = rsmOptions(options);
   let directoryId: string | undefined;
   const remote = new RemoteStore({
     content: content.name,
@@ -78,27 +81,56 @@ export async function ownOrAttach(
       return await ownStore(content, options);
     } catch (error) {
       // The owner may be about to open its attach port, or to release the directory.
-      if (!hasCode(error, 'DATA_LOCKED') || performance.now() > endMs) withAttachAdvice(error);
+      if (!hasCode(error, 'DATA_LOCKED') || performance.now() > endMs) advise(error);
     }
     if (failure.code === 'REFUSED') throw failure;
     await backOff(round, signal);
   }
-  // A takeover replays the log. With another TTL, it would skip or add commands.
-  if (remote.sessionTtlMicros !== sessionTtlMicros) {
+  try {
+    assertCanTakeOver(content, options, remote.sessionTtlMicros);
+  } catch (error) {
     await remote.close();
-    const option = `sessionTtlMs: ${remote.sessionTtlMicros / 1000}`;
-    throw usage(`the owner of ${dataDir} uses ${option}; pass the same value in every start`);
+    throw error;
   }
   directoryId = directoryIdOf(dataDir);
   return remote;
 }
 
-function withAttachAdvice(cause: unknown): never {
+/** Throws `USAGE` now for options that would otherwise fail only when the owner exits. */
+function assertCanTakeOver(
+  { name }: Content,
+  options: SharedOptions & { readonly dataDir: string },
+  sessionTtlMicros: number,
+): void {
+  const { dataDir, replicas, groups, shards } = options;
+  const { isSharded, cluster } = readStoredLayout(dataDir, () => name).description;
+  const differs = (option: string): ConclaveError =>
+    usage(`the owner of ${dataDir} uses ${option}; pass the same options in every start`);
+  // A takeover replays the log. With another TTL, it would skip or add commands.
+  if (rsmOptions(options).sessionTtlMicros !== sessionTtlMicros) {
+    throw differs(`sessionTtlMs: ${sessionTtlMicros / 1000}`);
+  }
+  if (!cluster !== !options.join) throw differs(cluster ? 'join' : 'no join');
+  // The layout file exists, so these constructors only compare it with the options.
+  if (isSharded && typeof replicas === 'object') throw differs('a number of replicas');
+  if (isSharded)
+    new ShardedLayout(dataDir, { content: name, groups, shards, replicas: replicas as number });
+  else if ((groups ?? shards) !== undefined) throw differs('neither groups nor shards');
+  else new SingleGroupLayout(dataDir, nodeNames(replicas ?? REPLICAS), name);
+}
+
+/** The advice never names another directory, which would split the data. */
+function withSharingAdvice(cause: unknown, { name }: Content, options: SharedOptions): never {
+  const { dataDir = '', attach } = options;
   if (!hasCode(cause, 'DATA_LOCKED')) throw cause;
-  const remedy =
-    'or share the store: pass attach: true in every start, as one OS user; ' +
-    'if that process is a cluster server, use connectDurable or connectStore';
-  throw new ConclaveError('DATA_LOCKED', `${messageOf(cause)}, ${remedy}`, { cause });
+  const { content, cluster } = readStoredLayout(dataDir, () => name).description;
+  if (content !== name) throw cause;
+  const remedy = cluster
+    ? `use its peer port with ${name === 'durable' ? 'connectDurable' : 'connectStore'}`
+    : attach
+      ? 'restart it with attach: true, as this OS user and in this network namespace'
+      : 'share the store: pass attach: true both here and in the start that owns the directory';
+  throw new ConclaveError('DATA_LOCKED', `${messageOf(cause)}, or ${remedy}`, { cause });
 }
 
 async function takeOver(
