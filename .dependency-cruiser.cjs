@@ -46,7 +46,7 @@ module.exports = {
       comment: 'Actors name ports (actors/ports.ts); src implements them.',
       severity: 'error',
       from: { path: '^actors/' },
-      to: { pathNot: '^(machines|actors)/|node_modules/(xstate|msgpackr)/' },
+      to: { pathNot: '^(machines|actors)/|node_modules/xstate/' },
     },
     {
       name: 'replicated-redis-code-imports-only-actors',
@@ -56,7 +56,7 @@ module.exports = {
       from: { path: '^src/services/redis/(store|lua)/' },
       to: {
         pathNot:
-          '^(machines|actors|src/services/redis/(store|lua))/|node_modules/(xstate|msgpackr)/',
+          '^(machines|actors|src/services/redis/(store|lua))/|node_modules/xstate/',
       },
     },
     {
@@ -110,10 +110,10 @@ module.exports = {
     },
     {
       name: 'pure-code-imports-only-these-libraries',
-      comment: 'msgpackr by its build without eval: a page has a strict content-security policy.',
+      comment: 'Pure code also runs in the visualizer, under a strict content security policy.',
       severity: 'error',
       from: { path: PURE, pathNot: NOT_PURE },
-      to: { path: 'node_modules/', pathNot: 'node_modules/(xstate/|msgpackr/.*index-no-eval)' },
+      to: { path: 'node_modules/', pathNot: 'node_modules/xstate/' },
     },
     {
       name: 'no-cycles',
@@ -153,6 +153,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
+    exclude: { path: '/msgpackr[.](cjs|d[.]cts)$' },
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },
     enhancedResolveOptions: {

@@ -38,6 +38,16 @@ const compressedElk = {
   },
 };
 
+/** The sources have only the types of this file. */
+const copiedMsgpackr = {
+  name: 'copied-msgpackr',
+  setup({ onResolve }) {
+    onResolve({ filter: /\/msgpackr\.cjs$/ }, () => ({
+      path: fileURLToPath(new URL('dist/actors/codec/msgpackr.cjs', ROOT)),
+    }));
+  },
+};
+
 /** The content security policy allows only these scripts, and no requests to other origins. */
 function policy(scripts) {
   const hashes = scripts.map(
@@ -63,7 +73,7 @@ async function bundle() {
     platform: 'browser',
     target: 'es2022',
     legalComments: 'inline',
-    plugins: [compressedElk],
+    plugins: [compressedElk, copiedMsgpackr],
     write: false,
   });
   // A literal `</script` would close the script element.

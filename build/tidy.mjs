@@ -23,7 +23,8 @@ const filesIn = (folder) => {
 for (const folder of FOLDERS) {
   for (const file of filesIn(`dist/${folder}`)) {
     const source = file.slice('dist/'.length).replace(OUTPUT, (_, _type, a, b) => `.${a ?? b}ts`);
-    if (!existsSync(ROOT + source)) rmSync(ROOT + file);
+    const isCopiedLibrary = existsSync(ROOT + source.replace(/\.cts$/, '.d.cts'));
+    if (!existsSync(ROOT + source) && !isCopiedLibrary) rmSync(ROOT + file);
   }
 }
 const isCompiled = (source) => {

@@ -4,7 +4,8 @@
  * decoder's shared structures, and positional arrays are smaller and faster. The build without
  * `eval` is used because it works under the visualizer's content security policy.
  */
-import { Packr } from 'msgpackr/index-no-eval';
+// biome-ignore lint/correctness/useImportExtensions: the build creates this file
+import { Packr } from './msgpackr.cjs';
 import { SmallLists } from './small-lists.js';
 
 const FORMAT = { useRecords: false, variableMapSize: true };

@@ -30,15 +30,19 @@ export function describeMachine(): Machine {
  */
 export function describeVersions(): Versions {
   const manifest = new URL('../../../package.json', import.meta.url);
-  const { version, dependencies } = JSON.parse(readFileSync(manifest, 'utf8')) as {
+  const { version, dependencies, devDependencies } = JSON.parse(readFileSync(manifest, 'utf8')) as {
     version: string;
+    devDependencies: Record<string, string>;
     dependencies: Record<string, string>;
   };
   const { node, v8 } = process.versions;
   const { version: xstate } = createRequire(import.meta.url)('xstate/package.json') as {
     version: string;
   };
-  const libraries = ['piscina', 'msgpackr'].map((name) => [name, dependencies[name]]);
+  const libraries = ['piscina', 'msgpackr'].map((name) => [
+    name,
+    dependencies[name] ?? devDependencies[name],
+  ]);
   return { conclave: version, node, v8, xstate, ...Object.fromEntries(libraries) };
 }
 

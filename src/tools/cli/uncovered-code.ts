@@ -18,6 +18,7 @@ const PRODUCT = [
 ];
 
 export function isProduct(url: string): boolean {
+  if (url.endsWith('/msgpackr.cjs')) return false;
   return PRODUCT.some((folder) => url.startsWith(BUILD.href + folder));
 }
 

@@ -1,4 +1,4 @@
-import { Packr } from 'msgpackr/index-no-eval';
+import { Packr } from 'msgpackr';
 import { test } from 'tap';
 import {
   decodePart,

@@ -1,0 +1,2 @@
+/** The types of the copy of msgpackr that `build/msgpackr.mjs` puts into the build. */
+export { Packr } from 'msgpackr';
