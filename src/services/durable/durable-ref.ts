@@ -294,7 +294,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    */
   subscribe(
     listener: Observer<SnapshotFrom<Machine>> | ((snapshot: SnapshotFrom<Machine>) => void),
-  ): Subscription {
+  ): Subscription & Disposable {
     if (typeof listener !== 'object' || !listener) checkFunction('a listener', listener);
     const observer = typeof listener === 'function' ? { next: listener } : listener;
     return this.#subscribe(observer as Observer<AnyMachineSnapshot>, () => {});
@@ -304,7 +304,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   on<Type extends EmittedFrom<Machine>['type'] | '*'>(
     type: Type,
     listener: (event: EmittedFrom<Machine> & (Type extends '*' ? unknown : { type: Type })) => void,
-  ): Subscription {
+  ): Subscription & Disposable {
     checkName('an event type', type);
     checkFunction('a listener', listener);
     return this.#subscribe({}, (event) => {
@@ -312,7 +312,10 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     });
   }
 
-  #subscribe(observer: Observer<AnyMachineSnapshot>, emitted: Subscriber['emitted']): Subscription {
+  #subscribe(
+    observer: Observer<AnyMachineSnapshot>,
+    emitted: Subscriber['emitted'],
+  ): Subscription & Disposable {
     const { host } = this.#backend;
     let hasStarted = false;
     const unsubscribe = host.subscribe(this.#key, {
@@ -332,7 +335,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
         else host.ports.onError(error);
       },
     });
-    return { unsubscribe };
+    return { unsubscribe, [Symbol.dispose]: unsubscribe };
   }
 
   /** `JSON.stringify` shows the reference in a context like this. */

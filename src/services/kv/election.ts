@@ -136,6 +136,11 @@ export class Leadership implements Leader {
     await this.#held.release(options);
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    this.#stop('it has resigned');
+    return this.#held[Symbol.asyncDispose]();
+  }
+
   async #keep(): Promise<void> {
     const watch = setInterval(() => this.#check(), Math.ceil(this.#ttlMs * MARGIN_SHARE));
     // Timers do not count a suspension, so they would step down or renew too late.

@@ -14,6 +14,7 @@ import {
 } from '../../../actors/kv/commands.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { signalOf } from '../../runtime/support/aborted.js';
+import { hasCode } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { type BaseClient, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
 import { ttlMicrosOf } from './arguments.js';
@@ -50,6 +51,8 @@ export interface HeldLock {
   renew(ttlMs?: number, options?: RequestOptions): Promise<boolean>;
   /** Releases the lock. Resolves with false if it had already been lost. */
   release(options?: RequestOptions): Promise<boolean>;
+  /** Releases the lock, unless it was released already or its clerk has closed. */
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 /** The services that a clerk provides to its locks. */
@@ -141,6 +144,7 @@ export class Lock {
   #held(token: number, endMs: number, ttlMs: number, releaseOnClose: boolean): HeldLock {
     const { client, storeClient, session, timeoutMs } = this.#context;
     const release = encodeRelease(this.name, token);
+    let isReleased = false;
     const held = {
       token,
       get untilMs() {
@@ -159,7 +163,15 @@ export class Lock {
         const limits = limitsOf('release', options, timeoutMs);
         const wasHeld = await client.result('once', release, decodeWasHeld, ...limits);
         session.delete(claim);
+        isReleased = true;
         return wasHeld;
+      },
+      [Symbol.asyncDispose]: async (): Promise<void> => {
+        try {
+          if (!isReleased) await held.release();
+        } catch (error) {
+          if (!hasCode(error, 'CLOSED')) throw error;
+        }
       },
     };
     const claim: LockClaim = {

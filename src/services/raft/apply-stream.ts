@@ -127,6 +127,10 @@ export class ApplyStream implements AsyncIterableIterator<Applied> {
     return Promise.resolve({ done: true, value: undefined });
   }
 
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
   [Symbol.asyncIterator](): this {
     return this;
   }

@@ -30,6 +30,7 @@ export interface Visualizer {
   readonly address: string;
   /** Stops the visualizer. The system keeps running. */
   close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
@@ -61,5 +62,6 @@ export async function visualize(
     restart: (name) => system.restart(name),
   };
   page.show({ title: 'live', system, lives });
-  return { address: page.address, close: () => page.close() };
+  const close = (): Promise<void> => page.close();
+  return { address: page.address, close, [Symbol.asyncDispose]: close };
 }

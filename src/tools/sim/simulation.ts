@@ -58,6 +58,7 @@ export interface Endpoint {
   send(message: Outgoing): void;
   /** Stops receiving inputs and frees the name. */
   close(): void;
+  [Symbol.dispose](): void;
 }
 
 /**
@@ -243,6 +244,7 @@ export class Simulation {
         this.#wire.send(name, 1, message);
       },
       close: () => this.#wire.detach(name),
+      [Symbol.dispose]: () => this.#wire.detach(name),
     };
   }
 
