@@ -4,6 +4,7 @@
  *
  * TypeScript and bundlers read this file. Node.js loads the equivalent `entry/lazy.ts`.
  */
+import './runtime/platform/refuse-bundling.js';
 
 export * from './entry/common.js';
 export { connectDurable, startDurable } from './entry/durable.js';

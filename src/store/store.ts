@@ -7,6 +7,7 @@ import type { GroupId } from '../../machines/shards/configuration.js';
 import { hasLayout } from '../runtime/storage/layout-file.js';
 import { type Abortable, abortableCall, aborted, signalOf } from '../runtime/support/aborted.js';
 import { usage } from '../runtime/support/errors.js';
+import { assertRealTimers } from '../runtime/support/fake-timers.js';
 import { warnOfUnknownOptions } from '../runtime/support/misspelt.js';
 import { setImmediate } from '../runtime/support/timers.js';
 import { readPendingRestore } from './backup/pending-restore.js';
@@ -58,6 +59,7 @@ export async function openStore<Service, T extends Topology = Topology>(
   options: OpenStoreOptions,
   createService: (store: Store<T>) => Promise<Service>,
 ): Promise<Service> {
+  assertRealTimers();
   const lifecycle = new Lifecycle();
   const signal = signalOf(options);
   const raft = { sleepMicros: SLEEP_MICROS, ...options.options };

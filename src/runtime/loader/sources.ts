@@ -7,7 +7,8 @@ import type { Jiti } from 'jiti';
 import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.js';
 import { jitiFor } from './typescript.js';
 
-const CONCLAVE_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+// The inner URL keeps bundlers from resolving the folder as a module.
+const CONCLAVE_ROOT = fileURLToPath(new URL('../../../', new URL(import.meta.url)));
 
 export interface SourceFile {
   readonly path: string;

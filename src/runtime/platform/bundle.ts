@@ -5,8 +5,10 @@
  */
 import { existsSync } from 'node:fs';
 
-const SOURCES = new URL('../../', import.meta.url);
-const BUNDLES = new URL('../../../bundles/', import.meta.url);
+/** A bundler would try to resolve a folder that is directly relative to the module's URL. */
+const HERE = new URL(import.meta.url);
+const SOURCES = new URL('../../', HERE);
+const BUNDLES = new URL('../../../bundles/', HERE);
 
 /** Returns the URL of a bundle, or undefined if the build has no bundle with this name. */
 export function bundle(name: string): string | undefined {

@@ -1,5 +1,6 @@
 /** `AbortSignal` support for asynchronous calls. */
 import { ConclaveError } from './errors.js';
+import { assertRealTimers } from './fake-timers.js';
 import { warnOfUnknownOptions } from './misspelt.js';
 
 /** The option that every asynchronous call accepts. */
@@ -99,6 +100,7 @@ export async function abortableStart<T extends { close(): Promise<void> }>(
   signal: AbortSignal | undefined,
   start: () => Promise<T>,
 ): Promise<T> {
+  assertRealTimers();
   if (signal === undefined) return start();
   try {
     signal.throwIfAborted();

@@ -7,6 +7,7 @@
  * await clerk.append('k', 'v');
  * const { token } = await clerk.lock('job').acquire({ ttlMs: 5000 });
  */
+import '../../runtime/platform/refuse-bundling.js';
 export type { Holder } from '../../../actors/kv/commands.js';
 export type { ApplyContext, ReadContext } from '../../../actors/rsm/state-machine.js';
 export type { ShardConfiguration } from '../../../machines/shards/configuration.js';

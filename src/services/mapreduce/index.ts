@@ -4,6 +4,7 @@
  * @example
  * const report = await mapReduce({ app: 'wc', inputs: ['books'], out: 'counts' });
  */
+import '../../runtime/platform/refuse-bundling.js';
 export type {
   Combine,
   Emit,
