@@ -26,7 +26,7 @@ const NOT_PURE = [
  * name things that only threads have.
  */
 const PORT = [
-  '^src/runtime/(support/(aborted|addresses|event-loop|misspelt|timers)|gateway/majority-clock)[.]',
+  '^src/runtime/(support/(aborted|addresses|event-loop|fake-timers|misspelt|timers)|gateway/majority-clock)[.]',
   '^src/store/(clients/|replicas/shortage[.]|topology/(pending-request|reconciler)[.])',
   '^src/services/redis/(dispatch|requests)/',
   '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscriptions|tracking(-commands)?)[.]',
@@ -55,8 +55,7 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/services/redis/(store|lua)/' },
       to: {
-        pathNot:
-          '^(machines|actors|src/services/redis/(store|lua))/|node_modules/xstate/',
+        pathNot: '^(machines|actors|src/services/redis/(store|lua))/|node_modules/xstate/',
       },
     },
     {

@@ -72,8 +72,8 @@ async function make(name, contents, plugins = []) {
     // This also removes comments, which take time to parse.
     minifyWhitespace: true,
     sourcemap: 'inline',
-    // Piscina starts its threads from a file in its own package.
-    external: ['piscina'],
+    // Piscina starts its threads from a file in its own package. The other is never loaded.
+    external: ['piscina', './thread-modules.js'],
     plugins: [...plugins, importMetaUrl],
   });
   // Restore the line breaks, so that stack traces are readable.

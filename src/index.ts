@@ -4,7 +4,7 @@
  *
  * TypeScript and bundlers read this file. Node.js loads the equivalent `entry/lazy.ts`.
  */
-import './runtime/platform/refuse-bundling.js';
+import './runtime/host/refuse-bundling.js';
 
 export * from './entry/common.js';
 export { connectDurable, startDurable } from './entry/durable.js';
@@ -20,3 +20,6 @@ export {
   type TelemetryOptions,
 } from './store/telemetry/telemetry.js';
 export { simulate } from './tools/sim/simulate.js';
+
+// File tracers, as in a standalone build of Next.js, do not know that Node.js loads this instead.
+new URL('./entry/lazy.js', import.meta.url);

@@ -6,7 +6,7 @@
  * const ref = await durable.create('order', '42', { input: { cents: 1999 } });
  * await ref.send({ type: 'pay' });
  */
-import '../runtime/platform/refuse-bundling.js';
+import '../runtime/host/refuse-bundling.js';
 import type { Machines } from '../services/durable/options.js';
 import {
   type ConnectDurableOptions,

@@ -5,7 +5,7 @@
  * `simulate` is synchronous, so it needs `require()` of an ES module. package.json selects
  * this file with the `module-sync` condition, which only runtimes with that feature match.
  */
-import '../runtime/platform/refuse-bundling.js';
+import '../runtime/host/refuse-bundling.js';
 import { createRequire } from 'node:module';
 import type * as Conclave from '../index.js';
 

@@ -28,7 +28,7 @@ const DOCUMENT_AND_CODE = /\b[A-Z]{4,} [A-LS]\d{1,2}\b/g;
 /** Codes in a string stand between parentheses at its end: `'It waits (J4).'` */
 const IN_STRING = /\([^()\n]+\)(?=\.?['’`])/g;
 const FILE =
-  /(?<![\w.])(?!Node\.js)(?:[\w@.-]+\/)*[\w-]{2,}(?:\.(?:test|system|long))*\.(?:[cm]?[jt]s|md|css|html|svg|grit)\b/g;
+  /(?<![\w.])(?!Node\.js|Next\.js)(?:[\w@.-]+\/)*[\w-]{2,}(?:\.(?:test|system|long))*\.(?:[cm]?[jt]s|md|css|html|svg|grit)\b/g;
 /** A document's name in capitals, such as that of the README. */
 const CAPITALS = /(?<![A-Z])[A-Z]{5,}(?![A-Z])/g;
 /** Abbreviations in comments that no code has. */

@@ -7,9 +7,9 @@ import { ROOT } from '../installation/forms.js';
 import { machines } from '../remote/orders.js';
 
 /** These results are Node.js objects, or parts that only their owner may close. */
-const NOT_HANDLES = /\.(list|channel|disk)$|^Servers$|^SimDisk|\.storeOf/;
+const NOT_HANDLES = /\.(list|channel|disk)$|^Servers|^SimDisk|\.storeOf/;
 
-/** The types that the exported functions and classes create, and those that their methods return. */
+/** The results of the exported functions and classes, and of the methods of those results. */
 function publicResults(): Map<ts.Type, string> {
   const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   const files = Object.values<{ types?: string }>(exports).flatMap(({ types }) =>

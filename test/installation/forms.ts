@@ -1,6 +1,6 @@
 /** Installs the working tree in the three forms that users get, with the commands that they run. */
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
@@ -43,6 +43,17 @@ export async function installClone(clone: string): Promise<Installation> {
 export async function installTarball(clone: string, project: string): Promise<Installation> {
   const printed = await run(clone, 'npm', 'pack', '--silent', '--ignore-scripts');
   return await installPackage(join(clone, printed.trim().split('\n').at(-1) as string), project);
+}
+
+/** Packs the current build into `folder`. `npm pack` may rebuild it while other tests run. */
+export async function packBuild(folder: string): Promise<string> {
+  const copy = join(folder, 'package');
+  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  for (const path of ['package.json', ...manifest.files].filter((it) => !it.startsWith('!'))) {
+    cpSync(join(ROOT, path), join(copy, path), { recursive: true });
+  }
+  await run(folder, 'tar', 'czf', 'conclave.tgz', '--exclude=*.map', 'package');
+  return join(folder, 'conclave.tgz');
 }
 
 export function installGitUrl(repository: string, project: string): Promise<Installation> {

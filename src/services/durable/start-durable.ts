@@ -1,7 +1,7 @@
 /** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
-import { idOf } from '../../../actors/durable/protocol.js';
 import { isCaller } from '../../../actors/client-address.js';
+import { idOf } from '../../../actors/durable/protocol.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { type ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';

@@ -7,7 +7,8 @@
  * await clerk.append('k', 'v');
  * const { token } = await clerk.lock('job').acquire({ ttlMs: 5000 });
  */
-import '../../runtime/platform/refuse-bundling.js';
+import '../../runtime/host/refuse-bundling.js';
+
 export type { Holder } from '../../../actors/kv/commands.js';
 export type { ApplyContext, ReadContext } from '../../../actors/rsm/state-machine.js';
 export type { ShardConfiguration } from '../../../machines/shards/configuration.js';

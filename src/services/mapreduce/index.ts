@@ -4,7 +4,8 @@
  * @example
  * const report = await mapReduce({ app: 'wc', inputs: ['books'], out: 'counts' });
  */
-import '../../runtime/platform/refuse-bundling.js';
+import '../../runtime/host/refuse-bundling.js';
+
 export type {
   Combine,
   Emit,

@@ -5,7 +5,7 @@
  *     await raft.submit('a command');
  *     await raft.kill(raft.leader());
  */
-import '../../runtime/platform/refuse-bundling.js';
+import '../../runtime/host/refuse-bundling.js';
 
 export type { NodeService, RestoreSink } from '../../../actors/raft/backlog.js';
 export type { ProposeResult, Status } from '../../../actors/raft/clients.js';

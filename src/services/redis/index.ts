@@ -6,7 +6,7 @@
  * // redis-cli -p 6380 set k v
  * await server.close();
  */
-import '../../runtime/platform/refuse-bundling.js';
+import '../../runtime/host/refuse-bundling.js';
 
 export type { CertificateExpiry } from '../../runtime/tls/tls-files.js';
 export { DEFAULT_TIMES, type PortTimes } from './port/port-thread-protocol.js';

@@ -7,8 +7,8 @@ import { usage } from '../support/errors.js';
 // A bundler drops or changes the module's URL, or rewrites the reference to a neighboring file.
 const url: string = import.meta.url ?? '';
 const isInPlace =
-  url.includes('/platform/refuse-bundling.js') &&
-  new URL('./system.js', import.meta.url).pathname.endsWith('/platform/system.js');
+  url.includes('/host/refuse-bundling.js') &&
+  new URL('./clock.js', import.meta.url).pathname.endsWith('/host/clock.js');
 if (!isInPlace) {
   throw usage(
     'Conclave cannot be bundled, because its threads load its files by path. Mark it as ' +
@@ -16,3 +16,6 @@ if (!isInPlace) {
       'Next.js, or externals: [/^conclave/] in webpack',
   );
 }
+
+// This function is never called. It only shows a file tracer the modules that threads load.
+void (() => import('./thread-modules.js'));

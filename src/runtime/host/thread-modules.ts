@@ -1,0 +1,2 @@
+/** `build/thread-modules.mjs` replaces this module's output. */
+export {};

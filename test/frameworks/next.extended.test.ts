@@ -1,0 +1,104 @@
+/** Installs the package with pnpm, and runs the Next.js application of docs/frameworks.md. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import tap, { type Test, test } from 'tap';
+import { freePorts, until } from '../bootstrap/fleet.js';
+import { examplesOf } from '../docs/examples.js';
+import { packBuild, ROOT, run } from '../installation/forms.js';
+
+const PNPM = 'pnpm@12.31.0';
+const PACKAGES = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', 'xstate@5.33.3'];
+const NEXT = 'node_modules/next/dist/bin/next';
+/** Uses the other kinds of threads, and the files that are not modules. */
+const SERVICES_ROUTE = `
+  import { once } from 'node:events';
+  import { connect } from 'node:net';
+  import { ActorSystem, RaftCluster, startKvServer, startStore, visualize } from 'conclave';
+  import { startServer } from 'conclave/redis';
+  export async function POST() {
+    const store = await startStore({ groups: 1, replicas: 1 });
+    await store.clerk().put('k', 'v');
+    await startKvServer();
+    await RaftCluster.start({ nodes: 1 });
+    const page = await visualize(await ActorSystem.start());
+    const socket = connect((await startServer({ port: 0, replicas: 1 })).port, '127.0.0.1');
+    socket.write('EVAL "return 7" 0\\r\\n');
+    await page.close();
+    return new Response((await store.clerk().get('k')) + (await once(socket, 'data')));
+  }`;
+
+// Outside the repository, so that a missing file cannot be found in its node_modules.
+const folder = mkdtempSync(join(tmpdir(), 'conclave-next-'));
+const site = join(folder, 'site');
+const { files } = examplesOf(readFileSync(join(ROOT, 'docs/frameworks.md'), 'utf8'));
+tap.teardown(() => rmSync(folder, { recursive: true }));
+Object.assign(process.env, { NEXT_TELEMETRY_DISABLED: '1', ORDERS_DIR: join(folder, 'orders') });
+
+function write(name: string, text = ''): void {
+  mkdirSync(dirname(join(site, name)), { recursive: true });
+  writeFileSync(join(site, name), text);
+}
+
+/** Starts a server, and returns a function that posts to it. */
+async function serve(t: Test, cwd: string, ...words: string[]) {
+  const port = `${await freePorts(1)}`;
+  const preload = `--require ${join(folder, 'offline.cjs')}`;
+  const env = { ...process.env, NODE_OPTIONS: preload, PORT: port, HOSTNAME: '127.0.0.1' };
+  const child = spawn(process.execPath, words, { cwd, env });
+  const closed = once(child, 'close');
+  t.teardown(() => child.kill() && closed);
+  let output = '';
+  for (const it of [child.stdout, child.stderr])
+    it.on('data', (text) => {
+      output += text;
+    });
+  await until(async () => output.includes('Ready') || child.exitCode !== null);
+  return async (path: string, body = ''): Promise<string> => {
+    const response = await fetch(`http://127.0.0.1:${port}/${path}`, { method: 'POST', body });
+    if (!response.ok) throw new Error(output);
+    return response.text();
+  };
+}
+
+test('pnpm add needs no approval of a build script', { timeout: 0 }, async (t) => {
+  write('package.json', '{"type":"module"}');
+  write('pnpm-workspace.yaml', 'updateNotifier: false');
+  // `next dev` would ask the registry for its latest version.
+  write('../offline.cjs', "globalThis.fetch = () => Promise.reject(new Error('offline'));");
+  write('app/services/route.js', SERVICES_ROUTE);
+  for (const [name, text] of files) write(name === 'route.js' ? `app/orders/${name}` : name, text);
+  const registry = (await run(site, 'npm', 'config', 'get', 'registry')).trim();
+  const add = (...words: string[]) =>
+    run(site, 'npx', '--yes', PNPM, 'add', '--registry', registry, ...words);
+  await t.resolves(add(await packBuild(folder)));
+  await add('--ignore-scripts', ...PACKAGES);
+});
+
+test('next dev runs the edited machine on the same data', { timeout: 0 }, async (t) => {
+  const post = await serve(t, site, NEXT, 'dev', '--hostname', '127.0.0.1');
+  t.equal(await post('orders', 'first'), 'expired');
+  const edit = "'cancelled' } }, cancelled: { type: 'final' },";
+  write('orders.js', files.get('orders.js')?.replace("'expired' } },", edit));
+  let id = 0;
+  await until(async () => (await post('orders', `${id++}`)) === 'cancelled');
+  for (const id of 'abcde') t.equal(await post('orders', id), 'cancelled');
+  t.equal(await post('orders', 'first'), 'expired');
+});
+
+test('a build without serverExternalPackages says to set it', { timeout: 0 }, async (t) => {
+  write('next.config.mjs', 'export default {};');
+  t.teardown(() => write('next.config.mjs', files.get('next.config.mjs')));
+  await t.rejects(run(site, process.execPath, NEXT, 'build'), /Conclave cannot be bundled/);
+});
+
+test('a standalone build runs without its project', { timeout: 0 }, async (t) => {
+  await run(site, process.execPath, NEXT, 'build');
+  renameSync(join(site, '.next/standalone'), join(folder, 'image'));
+  rmSync(site, { recursive: true });
+  const post = await serve(t, join(folder, 'image'), 'server.js');
+  t.same([await post('orders', 'first'), await post('orders', 'last')], ['expired', 'cancelled']);
+  t.equal(await post('services'), 'v:7\r\n');
+});
