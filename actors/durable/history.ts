@@ -1,5 +1,5 @@
 /** The creation time, the update time and the recent steps of a stored instance. */
-import { ByteReader, ByteWriter } from '../codec/bytes.js';
+import { ByteReader } from '../codec/bytes.js';
 import { amount, type Schema, struct, u32, view } from '../codec/schema.js';
 import {
   HISTORY_BYTES_MAX,
@@ -25,6 +25,8 @@ export interface History extends Times {
  */
 interface StepLog {
   readonly buffer: Uint8Array;
+  /** A view of `buffer`. Creating a reader and a writer for each step would be slower. */
+  readonly fields: DataView;
   readonly start: number;
   readonly end: number;
   readonly count: number;
@@ -32,13 +34,14 @@ interface StepLog {
 
 /** The approximate heap size of a history, and of a log without its buffer's contents. */
 const HISTORY_BYTES = 96;
-const LOG_BYTES = 256;
-/** The size of a step's number and time, and of everything that precedes its body. */
-const STAMP_BYTES = 16;
-const STEP_HEAD_BYTES = STAMP_BYTES + 4;
+const LOG_BYTES = 320;
+/** The positions of the fields that follow the number in an encoded `STEP`. */
+const TIME_AT = 8;
+const LENGTH_AT = 16;
+const BODY_AT = 20;
 /** When a buffer is full, its window is copied to a new one of this many times the needed size. */
 const GROWTH = 1.25;
-const NO_STEPS: StepLog = { buffer: new Uint8Array(0), start: 0, end: 0, count: 0 };
+const NO_STEPS: StepLog = logOf(new Uint8Array(0), 0, 0);
 
 /** The history of a new instance, or of one whose last commit preceded cluster version 3. */
 export function emptyHistory(atMs: number, isCreationKnown: boolean): History {
@@ -61,27 +64,35 @@ export function historyAfter(before: History, change: HistoryChange, nowMs: numb
 function logAfter({ log, lastNumber }: History, change: HistoryChange, nowMs: number): StepLog {
   const stepsMax = Math.min(change.stepsMax, HISTORY_STEPS_MAX);
   const bytesMax = Math.min(change.bytesMax, HISTORY_BYTES_MAX);
-  let { buffer, start, end, count } = log;
+  let { buffer, fields, start, end, count } = log;
   let number = lastNumber;
   for (const body of change.steps) {
-    const bytes = STEP_HEAD_BYTES + body.length;
+    const bytes = BODY_AT + body.length;
     number++;
     // A step that can never fit must not evict the others.
     if (bytes > bytesMax || stepsMax === 0) continue;
     for (; count >= stepsMax || end - start + bytes > bytesMax; count--) {
-      start += STEP_HEAD_BYTES + new ByteReader(buffer.subarray(start + STAMP_BYTES)).u32();
+      start += BODY_AT + fields.getUint32(start + LENGTH_AT, true);
     }
     if (end + bytes > buffer.length) {
-      const kept = buffer.subarray(start, end);
-      buffer = new Uint8Array(Math.ceil(GROWTH * (kept.length + bytes)));
-      buffer.set(kept);
-      [start, end] = [0, kept.length];
+      const capacity = Math.ceil(GROWTH * (end - start + bytes));
+      ({ buffer, fields, start, end } = logOf(buffer.subarray(start, end), count, capacity));
     }
-    new ByteWriter(buffer.subarray(end)).number(number).number(nowMs).bytes(body);
+    fields.setFloat64(end, number, true);
+    fields.setFloat64(end + TIME_AT, nowMs, true);
+    fields.setUint32(end + LENGTH_AT, body.length, true);
+    buffer.set(body, end + BODY_AT);
     end += bytes;
     count++;
   }
-  return { buffer, start, end, count };
+  return { buffer, fields, start, end, count };
+}
+
+/** Copies encoded steps to a new buffer. */
+function logOf(steps: Uint8Array, count: number, capacity: number): StepLog {
+  const buffer = new Uint8Array(capacity);
+  buffer.set(steps);
+  return { buffer, fields: new DataView(buffer.buffer), start: 0, end: steps.length, count };
 }
 
 /** The newest steps, oldest first. */
@@ -126,8 +137,7 @@ export const STORED_HISTORY: Schema<History | undefined> = {
   read: (reader) => {
     if (reader.u8() === 0) return undefined;
     const { createdMs, isCreationKnown, updatedMs, lastNumber, count, steps } = STORED.read(reader);
-    const end = steps.length;
-    const log = count === 0 ? NO_STEPS : { buffer: new Uint8Array(steps), start: 0, end, count };
+    const log = count === 0 ? NO_STEPS : logOf(steps, count, steps.length);
     return { createdMs, isCreationKnown, updatedMs, lastNumber, log };
   },
 };

@@ -130,10 +130,9 @@ function bodyOf(step: OpenStep, event: string, to: StateValue): Uint8Array {
 /** Returns an empty string if the event has no JSON form. That must not make the step fail. */
 function eventText(event: AnyEventObject): string {
   try {
-    // An event that is a class instance may inherit its type, and `toJSON`.
-    const fields = { ...event };
-    fields.type = event.type;
-    return JSON.stringify(fields, needsReplacer(fields) ? readableJson : undefined) ?? '';
+    if (!needsReplacer(event)) return JSON.stringify(event);
+    // An event that is a class instance may inherit its type. Its `toJSON` may omit the type.
+    return JSON.stringify({ ...event, type: event.type, toJSON: undefined }, readableJson);
   } catch {
     return '';
   }
@@ -144,7 +143,7 @@ function needsReplacer(event: AnyEventObject): boolean {
   for (const name in event) {
     if (typeof event[name] !== 'string' && !Number.isFinite(event[name])) return true;
   }
-  return false;
+  return event.constructor !== Object;
 }
 
 function jobEventOf(id: string, snapshot: Snapshot): AnyEventObject {
