@@ -7,7 +7,13 @@ import { pathsBelow } from '../paths-below.js';
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** The folders that contain checks. Files of injected bugs name invariants but check nothing. */
-const FOLDERS = ['machines', 'src/tools/sim', 'src/tools/replicated-sim', 'src/tools/cli'];
+const FOLDERS = [
+  'machines',
+  'src/tools/sim',
+  'src/tools/durable-sim',
+  'src/tools/replicated-sim',
+  'src/tools/cli',
+];
 const IS_BUG_FILE = /[/-](zoo|bugs)(\/|\.ts$)/;
 
 /** `fail('S6', …)`, `violate('raft.L2', …)`, `invariant('ledger.once', …)`. */

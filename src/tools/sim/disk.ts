@@ -294,7 +294,12 @@ export class SimDisk {
       const found = [...log.records()];
       this.#log = log;
       if (log.log.tornBytes() > 0) this.#kernel.sometimes('disk: torn tail');
-      if (log.log.hasTornRemains()) this.#kernel.violate('disk.recovery', 'a torn tail is left');
+      if (log.log.hasTornRemains()) {
+        this.#kernel.violate(
+          'disk.recovery',
+          `${this.#name} recovered its log, but did not erase the partly written record at its end`,
+        );
+      }
       return found;
     } catch (error) {
       this.#disk.crash('process');

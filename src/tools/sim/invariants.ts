@@ -159,6 +159,13 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   'replicated.read': ['read-only reads', 'A read does not change the state.'],
   'replicated.invariant': ['application invariant', "The module's own invariant always holds."],
 
+  // Users' durable workflows.
+  'durable.invariant': ['workflow invariant', "The workflow's invariant holds after each commit."],
+  'durable.error': ['no workflow errors', 'No call or step of the workflow throws.'],
+  'durable.stub': ['valid stubs', 'Each promise has a synchronous stub.'],
+  'durable.oneCallback': ['single callback', 'At most one process runs a callback.'],
+  'durable.messageDelay': ['prompt messages', 'Without faults, a message arrives in bounded time.'],
+
   // All runs.
   liveness: ['liveness', 'After the faults stop, the workload finishes within its time limit.'],
   final: ['final check', 'The final state is correct.'],

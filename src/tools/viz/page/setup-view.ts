@@ -182,6 +182,7 @@ export function showEmbeddedTrace(app: App, text: string): void {
   player.addEvents(events, 0);
   player.toEnd();
   app.show(player);
+  app.setSpeed(0.01);
   byId('tab-events').click();
 }
 
