@@ -12,6 +12,7 @@ const PURE = [
   '^src/runtime/(random|router|storage|trace)/',
   '^src/runtime/text/(detect-encoding|line-endings)[.]',
   '^src/store/(bootstrap/introduction|identity/(rules|peer-watch)|replicas/lifecycle)[.]',
+  '^src/store/backup/(consistent-cut|restored-group)[.]',
   '^src/services/redis/(store|lua)/',
   '^src/tools/(sim|checker|viz)/',
 ].join('|');
