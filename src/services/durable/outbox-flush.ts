@@ -3,16 +3,30 @@
  * be in an outbox, as after downtime. Before a shard's timers fire, a flush therefore delivers the
  * messages that all outboxes hold for that shard.
  */
-import { PEEK, type View } from '../../../actors/durable/protocol.js';
+import { type Operation, PEEK, type Transfer, type View } from '../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import type { LinkOwner } from './shard-link.js';
+import type { HostPorts } from './ports.js';
+
+/** The parts of a host, and of its links to the shards, that a flush uses. */
+interface FlushHost {
+  readonly ports: HostPorts;
+  readonly leaseMs: number;
+  link(shard: number): {
+    request<Request, Reply>(
+      operation: Operation<Request, Reply>,
+      request: Request,
+      done: (reply: Reply | ConclaveError) => void,
+    ): void;
+    deliver(transfer: Transfer, done: (next: number | undefined) => void): void;
+  };
+}
 
 /** A flush reads every shard, so it stays valid for this long per shard, which bounds the reads. */
 const VALID_MICROS_PER_SHARD = 25_000;
 const VALID_MICROS_MAX = 1_000_000;
 
 export class OutboxFlush {
-  readonly #host: LinkOwner;
+  readonly #host: FlushHost;
   readonly #shard: number;
   /** The shard's time before and after the last flush. */
   #last = { startMicros: 0, endMicros: Infinity };
@@ -21,7 +35,7 @@ export class OutboxFlush {
   /** The shards that are being read. A flush omits those that an earlier flush has given up on. */
   readonly #reading = new Set<number>();
 
-  constructor(host: LinkOwner, shard: number) {
+  constructor(host: FlushHost, shard: number) {
     this.#host = host;
     this.#shard = shard;
   }
