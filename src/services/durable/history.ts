@@ -63,13 +63,15 @@ type StepBody = [
   event: AnyEventObject,
   from: StateValue,
   to: StateValue,
-  transitions: StoredTransition[],
+  /** Omitted if the step took only the event's first transition, from `from` to `to`. */
+  transitions?: StoredTransition[],
   details?: StepDetails,
 ];
 
 export function decodeStep({ number, atMs, body }: StoredStep): HistoryStep {
   const json = Buffer.from(body).toString();
-  const [source, event, from, to, taken, details] = JSON.parse(json) as StepBody;
+  const [source, event, from, to, stored, details] = JSON.parse(json) as StepBody;
+  const taken = stored ?? [[from, event.type, 0, to] as StoredTransition];
   const transitions = taken.map(([state, event, index, ...targets]) => {
     return { state, event, index, targets };
   });

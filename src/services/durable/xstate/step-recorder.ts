@@ -14,7 +14,14 @@ import type { Snapshot } from './internals.js';
 
 /** A step is truncated above this share of `maxBytes`, so that it cannot evict all other steps. */
 const STEP_SHARE_MAX = 1 / 4;
-const transitionTexts = new WeakMap<AnyTransitionDefinition, string>();
+const encodedTransitions = new WeakMap<AnyTransitionDefinition, EncodedTransition>();
+
+interface EncodedTransition {
+  readonly stored: StoredTransition;
+  readonly text: string;
+  /** The JSON texts of its source and its first target, separated by a comma. */
+  readonly statesText: string;
+}
 
 interface OpenStep {
   readonly source: HistoryStep['source'];
@@ -22,6 +29,7 @@ interface OpenStep {
   readonly from: StateValue;
   /** The JSON texts of the transitions, separated by commas. */
   transitions: string;
+  last: EncodedTransition | undefined;
   details: StepDetails | undefined;
 }
 
@@ -48,7 +56,7 @@ export class StepRecorder {
     sender?: string,
   ): void {
     const details = sender ? { sender } : undefined;
-    this.#open ??= { source, event, from, transitions: '', details };
+    this.#open ??= { source, event, from, transitions: '', last: undefined, details };
   }
 
   /** Starts the step for a job's new snapshot, with the event that XState gives to the parent. */
@@ -62,8 +70,9 @@ export class StepRecorder {
     if (step === undefined) return;
     for (const it of transitions) {
       if (!it.target?.length) continue;
+      step.last = encodeTransition(it);
       if (step.transitions.length > this.#stepBytesMax) this.#add({ truncated: true });
-      else step.transitions += (step.transitions && ',') + transitionText(it);
+      else step.transitions += (step.transitions && ',') + step.last.text;
     }
   }
 
@@ -120,7 +129,17 @@ export class StepRecorder {
   }
 }
 
+/** Whether the step's event and states imply its transition. */
+function isSimple(step: OpenStep, { stored, text }: EncodedTransition, to: StateValue): boolean {
+  if (step.transitions !== text || step.details !== undefined || stored.length > 4) return false;
+  const [state, event, index, target] = stored;
+  return state === step.from && event === step.event.type && index === 0 && target === to;
+}
+
 function bodyOf(step: OpenStep, event: string, to: StateValue): Uint8Array {
+  if (step.last !== undefined && isSimple(step, step.last, to)) {
+    return Buffer.from(`["${step.source}",${event},${step.last.statesText}]`);
+  }
   const states = `${JSON.stringify(step.from)},${JSON.stringify(to)}`;
   const details = step.details === undefined ? '' : `,${JSON.stringify(step.details)}`;
   const json = `["${step.source}",${event},${states},[${step.transitions}]${details}]`;
@@ -153,14 +172,15 @@ function jobEventOf(id: string, snapshot: Snapshot): AnyEventObject {
   return { type: `xstate.snapshot.${id}`, snapshot };
 }
 
-function transitionText(transition: AnyTransitionDefinition): string {
-  let text = transitionTexts.get(transition);
-  if (text !== undefined) return text;
+function encodeTransition(transition: AnyTransitionDefinition): EncodedTransition {
+  const known = encodedTransitions.get(transition);
+  if (known !== undefined) return known;
   const { source, eventType, target = [] } = transition;
   const index = (source.transitions.get(eventType) ?? source.always ?? []).indexOf(transition);
   const targets = target.map(({ path }) => pathOf(path));
   const stored: StoredTransition = [pathOf(source.path), eventType, index, ...targets];
-  text = JSON.stringify(stored);
-  transitionTexts.set(transition, text);
-  return text;
+  const statesText = JSON.stringify([stored[0], targets[0]]).slice(1, -1);
+  const encoded = { stored, text: JSON.stringify(stored), statesText };
+  encodedTransitions.set(transition, encoded);
+  return encoded;
 }
