@@ -41,7 +41,7 @@ export function setHosts(lines: readonly string[]): void {
   writeFileSync('/run/hosts', `${lines.join('\n')}\n`);
 }
 
-/** These rules of nftables, and no others, judge packets that pass or that end here. */
+/** Replaces the nftables rules that filter forwarded or incoming packets. */
 export function filter(hook: 'forward' | 'input', rules: readonly string[]): void {
   const chain = `chain judge { type filter hook ${hook} priority 0; ${rules.join('\n')}\n }`;
   const seen = 'set seen { type inet_service; flags dynamic; }';

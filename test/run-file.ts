@@ -20,7 +20,7 @@ function endGroup(leader: number): void {
   try {
     process.kill(-leader, 'SIGKILL');
   } catch {
-    // Nobody is left, or the system has no groups.
+    // The processes have already exited, or the OS has no process groups.
   }
 }
 

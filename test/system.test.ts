@@ -19,7 +19,7 @@ test('systems: one file knows them by their names', async (t) => {
 });
 
 test('systems: what is renamed or removed may be held by a scanner', async (t) => {
-  // The others remove a socket, and a lock for whose next holder nobody is to wait.
+  // The last two remove a socket, and a lock file whose next holder must not be waited for.
   const known = [
     'runtime/storage/held-files',
     'runtime/storage/lock-exclusive',

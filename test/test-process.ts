@@ -14,7 +14,7 @@ if (isMainThread && /\.test\.m?js$/.test(process.argv[1] ?? '')) {
   const { t: file } = await import('tap');
   // After the import, because loading tap's own source maps would slow down every test file.
   process.setSourceMapsEnabled(true);
-  // A file bounds itself for who runs it alone; here its end is up to the runner.
+  // A file's own timeout applies when it runs alone. Here the runner sets the limit.
   Object.assign(file, { setTimeout: () => {} });
   // Tap removes a test's directory before its teardowns, unless one of them was there first.
   // Windows removes none that is in use.

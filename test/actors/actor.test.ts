@@ -27,9 +27,7 @@ const puppet = setup({
   actions: { hear: on('heard', ({ heard }, { effects }) => [{ heard: heard + 1 }, effects]) },
 }).createMachine({ id: 'puppet', context: { heard: 0 }, on: { heard: { actions: 'hear' } } });
 
-/**
- * What the puppet does when it hears of an input: `timer t`, `persisted 3`, or a message's name.
- */
+/** The test actor's effects for each input: `timer t`, `persisted 3`, or a message's name. */
 type Script = Readonly<Record<string, readonly Effect[]>>;
 
 function nameOf(input: Input): string {
@@ -102,7 +100,7 @@ const durable = (name: string): Effect => ({ type: 'send', name, after: 'durable
 const persist = (token: number): Effect => ({ type: 'persist', token });
 const arm = (timer: string, micros: Micros): Effect => ({ type: 'setTimer', timer, micros });
 
-test('actor: a turn sends what may go now, syncs once, then sends what waited and hears persisted', async (t) => {
+test('actor: a turn sends immediate messages, syncs once, then sends durable ones and handles persisted', async (t) => {
   const script = { first: [durable('d1'), persist(1), now('n1')], second: [persist(2), now('n2')] };
   const { journal, hear } = stage(script, 'sync');
   hear('first', 'second');
@@ -251,7 +249,7 @@ test('actor: a timer that re-arms itself with no delay fires once a turn', async
   }
 });
 
-test('actor: the host hears of the alarm only when it moves', async (t) => {
+test('actor: the host is notified only when the alarm time changes', async (t) => {
   const { actor, time, hear } = stage({ start: [arm('t', 100)], later: [arm('u', 200)] }, 'sync');
   hear('start');
   time.alarm = -1;

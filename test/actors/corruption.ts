@@ -20,7 +20,7 @@ const WRONG: readonly Encodable[] = [
   [[[]]],
 ];
 
-/** Whole messages, with something else in the place of each field, and of each within a field. */
+/** Well-formed messages in which one field, or one nested field, has a wrong value. */
 export function* mistyped(bytes: Uint8Array): Generator<Uint8Array> {
   for (const value of replaced(decode(bytes) as Encodable)) yield encode(value);
 }

@@ -16,7 +16,7 @@ test('wire: progress says which record is in hand, if one is', (t) => {
   t.end();
 });
 
-test('wire: the death of a worker names its life, and anything else is refused', (t) => {
+test("wire: a worker's death notice must name its incarnation", (t) => {
   const lost = { worker: 'mr-worker-1', incarnation: 2 };
   t.same(decodeWorkerId(encodeWorkerId(lost)), lost);
   t.throws(() => decodeWorkerId(encodeWorkerId({ ...lost, incarnation: -1 })), MalformedMessage);

@@ -31,18 +31,18 @@ test('bench election: unequal latencies and timers of whole steps split votes be
   const plain = { ...PLAIN, latenciesMs: [1] };
   t.ok(splits(plain) < 0.2);
   t.ok(splits({ ...plain, latenciesMs: [0.5, 1, 1.5, 2] }) > 0.4);
-  t.ok(splits({ ...plain, timerMs: 1 }) < 0.3, 'whoever asks first is heard first, by all');
+  t.ok(splits({ ...plain, timerMs: 1 }) < 0.3, "the first candidate's request reaches every node first");
   t.ok(splits({ ...plain, latenciesMs: [0.9, 1, 1.1], timerMs: 1 }) > 0.7);
 });
 
 test('bench election: a model whose elections hardly end gives way, and can be stopped', async (t) => {
-  // Messages take eight times as long as time-outs differ: 20 000 crashes would take half an hour.
+  // The latency is eight times the timeout range, so 20,000 crashes would take half an hour.
   const endless = { ...PLAIN, minMs: 150, maxMs: 151, latenciesMs: [8], timerMs: 1 };
   const stop = new AbortController();
   const limits = { crashes: 20_000, millis: 1, signal: stop.signal };
   const odds = await oddsWithin(endless, limits, stream(1, 'odds'));
   t.ok(odds.elections > 0 && odds.elections > odds.splits, 'what there was time for');
-  // Somebody else's turn comes, and ends it.
+  // The model yields to the event loop, so this callback can abort it.
   setImmediate(() => stop.abort(new Error('stopped')));
   const all = oddsWithin(endless, { ...limits, millis: 60_000 }, stream(1, 'odds'));
   await t.rejects(all, /stopped/);

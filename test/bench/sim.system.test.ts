@@ -15,7 +15,7 @@ test('bench sim: the steady load alone has its ratio', async (t) => {
   t.same(names, ['real time', 'raft, 3 nodes, 50 proposals/s, no faults: simulated time']);
 });
 
-test('bench sim: a signal is heard between two seeds', async (t) => {
+test('bench sim: a signal is handled between two seeds', async (t) => {
   const controller = new AbortController();
   setImmediate(() => controller.abort(new Error('stopped by SIGINT')));
   // A run of so many seeds would take minutes.

@@ -44,7 +44,7 @@ async function refuses(t: Test, server: ServerProcess, line: RegExp): Promise<vo
   );
 }
 
-/** What may mend without this server is waited for. */
+/** The server waits if the problem can be fixed elsewhere. */
 async function waits(t: Test, server: ServerProcess, what: string, remedy: RegExp): Promise<void> {
   await server.until(() => server.stderr.includes(what));
   const line = server.stderr.split('\n').find((it) => it.includes(what));
@@ -101,14 +101,14 @@ test('bad input: a certificate that ends soon is told of at once', withOpenssl, 
   t.match(server.stderr, /server\.crt expires on .*: renew it before then/);
 });
 
-test('bad input: a certificate that does not name who joins', withOpenssl, async (t) => {
+test('bad input: a certificate that does not name the joining server', withOpenssl, async (t) => {
   const { first, ports, start, certs } = await twoPlaces(t);
   const words = ['--certs', certs('both'), '--replicas', '1'];
   await start(0, first, words).ready();
   const misnamed = start(1, first, [...words, '--advertise', 'localhost']);
   await refuses(t, misnamed, /does not name localhost, .*give --advertise .*127\.0\.0\.1/);
   await start(1, first, words).ready();
-  // Linux has that address, and nobody has it while a server listens at all of them.
+  // Linux has this loopback address. Binding it fails if a server listens on all interfaces.
   const beside = createServer().listen(ports[1], '127.0.0.2');
   await t.resolves(once(beside, 'listening'), 'servers of one machine listen on loopback only');
   beside.close();
@@ -136,7 +136,7 @@ test('bad input: two servers with one name, as founders and later', async (t) =>
   await waits(t, start(1, first, words), "'a' is known", /a name of its own \(--name\)/);
 });
 
-test('bad input: a name, an address or time-outs that cannot be', async (t) => {
+test('bad input: an invalid name, address or timeout', async (t) => {
   const { both, start } = await twoPlaces(t);
   await refuses(t, start(0, both, ['--name', 'a@b']), /invalid server name/);
   await refuses(t, start(0, both, ['--advertise', '0.0.0.0']), /give the name or the address/);

@@ -179,9 +179,7 @@ export class Fleet {
   }
 }
 
-/**
- * One request on a connection of its own, again while nobody leads: for what may be done twice.
- */
+/** Sends an idempotent request on a new connection, and retries while there is no leader. */
 export function ask(port: number, ...words: string[]): Promise<Shown> {
   return askOn(new WireClient(port), words);
 }
@@ -220,7 +218,7 @@ function reserveBlock(): Promise<void> {
   });
 }
 
-/** Nobody listens at them, and no earlier call has given them. */
+/** Returns free ports that no earlier call has returned. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {

@@ -27,7 +27,7 @@ function introduction(name: string, also: Partial<Introduction> = {}): Introduct
 
 const ABC = ['a', 'b', 'c'].map((name) => introduction(name)) as [Introduction, ...Introduction[]];
 
-/** What the first of them decides when it has heard all. */
+/** The first server's decision once it has a reply from every server. */
 function decided(replies: readonly PeerReply[], self = replies[0] as Introduction): Decision {
   return decide(self, new Map(replies.map((it, at) => [LIST[at] as string, it])), clusterOf);
 }
@@ -54,7 +54,7 @@ test('bootstrap: all agree to the same cluster, and begin when all have agreed',
     founders.map(({ name }) => name),
     ['a', 'b', 'c'],
   );
-  for (const self of ABC) t.same(decided(ABC, self), first, 'whoever decides');
+  for (const self of ABC) t.same(decided(ABC, self), first, 'every server makes the same decision');
   const agreed = ABC.map((it) => ({ ...it, consent: cluster }));
   t.same(
     decided([...agreed.slice(0, 2), ABC[2] as PeerReply], agreed[0]),
@@ -64,7 +64,7 @@ test('bootstrap: all agree to the same cluster, and begin when all have agreed',
   t.same(decided(agreed), { ...first, type: 'found' });
 });
 
-test('bootstrap: who is missing, or wants something else, is waited for by name', (t) => {
+test('bootstrap: a server waits for missing or disagreeing peers, and names them', (t) => {
   const [a, b, c] = ABC as [Introduction, Introduction, Introduction];
   const gone = { failure: 'connection refused' };
   t.equal(reasonsOf(decided([a, gone, c])), 'b:1: connection refused');

@@ -123,7 +123,7 @@ export class Machines {
     return servers.some(({ server, isConnected }) => server === other && isConnected);
   }
 
-  /** Who leads each group, and in which term, as that server knows it. */
+  /** The leader and term of each group, as that server sees them. */
   async offices(name: Name): Promise<{ leader: string | null; term: number | null }[]> {
     const { groups } = JSON.parse(String(await this.ask(name, 'CONCLAVE.STATUS')));
     return groups.map(({ leader, term }: Record<string, unknown>) => ({ leader, term }));

@@ -47,11 +47,11 @@ for (const { what, ways, ms } of CUTS) {
     t.same(await writers.lost((...words) => machines.ask('c', ...words)), []);
     t.same(writers.failures, []);
     t.ok(writers.gapMs < 600, `the longest gap in writes: ${writers.gapMs} ms`);
-    t.same(await machines.offices('b'), offices, 'the leader has stayed in office');
+    t.same(await machines.offices('b'), offices, 'the leader has not changed');
   });
 }
 
-test('network: long values, a move and a snapshot at 100 Mbit/s depose nobody', {
+test('network: long values, a move and a snapshot at 100 Mbit/s cause no leader change', {
   skip,
 }, async (t) => {
   const machines = new Machines(t, { words: ['--groups', '2', '--shards', '4'] });

@@ -6,7 +6,7 @@ import type { Shown, WireClient } from '../redis/wire-client.js';
 const PACE_MS = 20;
 
 export class Writers {
-  /** What was answered in the place of an acknowledgement. */
+  /** The replies that were not acknowledgements. */
   readonly failures: string[] = [];
   /** The longest time without an acknowledged write on any one connection. */
   gapMs = 0;

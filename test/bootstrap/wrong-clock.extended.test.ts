@@ -114,7 +114,7 @@ test('servers: one whose clock is hours ahead goes by the others, and leads with
   const wrong = fleet.get('c');
   await wrong.until(() => /clock is 8\.0 hours ahead of/.test(wrong.stderr));
   t.equal(await ask(wrong, 'SET', 'k', 'v', 'EX', String(HOUR)), 'OK');
-  // Who leads is stopped, and comes back, until it is the one with the wrong clock.
+  // Restart the leader until the server with the wrong clock is elected.
   for (;;) {
     const leader = await leaderAt('c', wrong);
     if (leader === 'c') break;
@@ -123,7 +123,7 @@ test('servers: one whose clock is hours ahead goes by the others, and leads with
     t.equal(await ask(wrong, 'SET', 'other', 'v'), 'OK');
     await fleet.start(leader).ready();
   }
-  // It may have led from the first moment, before it had heard what time the others have.
+  // It may have been leader from the start, before it learned the other servers' time.
   while (Math.abs((await timeAt(wrong)) - Date.now() / 1000) > 60);
   const at = Math.floor(Date.now() / 1000) + HOUR;
   t.equal(await ask(wrong, 'SET', 'at', 'v', 'EXAT', String(at)), 'OK');

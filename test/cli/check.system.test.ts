@@ -89,7 +89,7 @@ test('check: a violation names the failed operations that it rests on', async (t
   t.notMatch(other.stdout, /violation assumes/);
 });
 
-test('check: --missing is advised where keys that nobody wrote answer a text for nothing', async (t) => {
+test('check: it suggests --missing if unwritten keys return a placeholder string', async (t) => {
   const other = (operation: object) => ({ ...operation, key: 'other' });
   const zero = get('a', '0', [0, 1]);
   const histories = {

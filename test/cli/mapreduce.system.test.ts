@@ -111,7 +111,7 @@ export const reduce = () => '';`,
   });
   t.equal(killed.signal, 'SIGKILL');
   const pid = Number(readFileSync(join(cwd, 'begun'), 'utf8'));
-  // Only the time-out of the test ends this if it lives on.
+  // If the process survives, this waits until the test times out.
   while (isAlive(pid)) await new Promise((resolve) => setTimeout(resolve, 10));
   t.notOk(isAlive(pid));
 });

@@ -98,7 +98,7 @@ test('proof: a seed that failed stands on the page with its command', (t) => {
   t.end();
 });
 
-test('proof: wrong changes that nobody noticed are named, and why', (t) => {
+test('proof: surviving mutants are listed with a reason', (t) => {
   const folder = t.testdir();
   const file = join(folder, 'mutants.json');
   const mutant = {

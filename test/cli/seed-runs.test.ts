@@ -24,7 +24,7 @@ function reversedRuns() {
   };
 }
 
-test('seeds: results come in the order of the seeds, whoever ends first', async (t) => {
+test('seeds: results are in seed order, whichever run finishes first', async (t) => {
   for (const jobs of [1, 3, 50]) {
     const seen: number[] = [];
     let most = 0;

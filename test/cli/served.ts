@@ -23,7 +23,7 @@ export async function served(
   cwd?: string,
   runtime: Runtime = NODE,
 ): Promise<Served> {
-  // Other tests run beside this one.
+  // Other tests run concurrently.
   const http = words.includes('--no-http') ? [] : ['--http-port', '0'];
   const [command, ...args] = runtime;
   const child = spawn(command, [...args, MAIN, 'serve', ...http, ...words], {

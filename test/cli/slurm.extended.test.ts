@@ -190,7 +190,7 @@ const doing = (what: string) => `import fs from 'node:fs';
 export async function map(file, contents, emit) { ${what}; emit('a', 1); }
 export const reduce = () => '';`;
 
-/** One reduce has all, and goes on when the user has heard of it. */
+/** One reduce task gets all the data, and blocks until the user has been warned. */
 const UNEVEN = `import { existsSync } from 'node:fs';
 export const map = (file, contents, emit) => emit('the', 'x'.repeat(2 << 20));
 export async function reduce() {

@@ -4,7 +4,7 @@ import { UncoveredCode } from '../../src/tools/cli/uncovered-code.js';
 
 const HALF = new URL('../fixtures/half-run.js', import.meta.url).href;
 
-test('coverage: code that never ran is named by the line that somebody wrote', async (t) => {
+test('coverage: code that never ran is reported by its source line', async (t) => {
   const coverage = new CodeCoverage((url) => url === HALF);
   const { Counter, longest } = (await import(HALF)) as typeof import('../fixtures/half-run.js');
   const dark = new UncoveredCode();

@@ -30,7 +30,7 @@ async function serve(t: Test, ...words: readonly string[]): Promise<Served> {
   return { address: new URL(line), child };
 }
 
-test('viz: hands out the page to this machine, and to whoever asks by its name', async (t) => {
+test('viz: serves the page only locally, and only under its own host name', async (t) => {
   const { address, child } = await serve(t, '--scenario', 'kv', '--seed', '17');
   t.equal(address.hostname, '127.0.0.1');
   t.equal(address.hash, '#scenario=kv&seed=17&faults=on&nodes=5');

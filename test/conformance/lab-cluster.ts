@@ -9,7 +9,7 @@ import type { LabNetwork } from './lab-network.js';
 import { LabFailure, type LabWorld, type Traffic } from './lab-world.js';
 import { awaited, type Pending, type Script, sleep } from './script.js';
 
-/** The labs' election time-out, in milliseconds: what a tester waits until things settle. */
+/** The labs' election timeout in milliseconds. Tests wait this long for the cluster to settle. */
 export const ELECTION_MILLIS = 1000;
 const LEADER_TRIES = 10;
 
@@ -83,7 +83,7 @@ export class LabCluster {
     return sleep(millis);
   }
 
-  /** Starts a client, or any script, beside the test. */
+  /** Starts a client or another script that runs concurrently with the test. */
   go<T>(script: Script<T>): Pending<T> {
     return this.world.go(script);
   }
@@ -111,7 +111,7 @@ export class LabCluster {
     }
   }
 
-  /** Back on it, with links to everybody who is. */
+  /** Reconnects the server to all connected servers. */
   connect(...servers: readonly number[]): void {
     for (const server of servers) {
       this.#isConnected[server] = true;
@@ -133,7 +133,7 @@ export class LabCluster {
     }
   }
 
-  /** A new life, of one that runs too. It is not on the network until `connect`. */
+  /** Starts or restarts a server. It stays disconnected until `connect`. */
   *start(...servers: readonly number[]): Script {
     for (const server of servers) {
       if (this.isAlive(server)) yield* this.crash(server);
@@ -143,7 +143,7 @@ export class LabCluster {
     }
   }
 
-  /** A new life, on the network at once. */
+  /** Restarts a server and connects it at once. */
   *restart(...servers: readonly number[]): Script {
     for (const server of servers) {
       yield* this.start(server);
@@ -151,7 +151,7 @@ export class LabCluster {
     }
   }
 
-  /** Called before each new life but the first: what the tester knew of it is void. */
+  /** Called before each restart, to discard the tester's state for that server. */
   protected began(_server: number): void {}
 
   // ---- roles
@@ -172,8 +172,8 @@ export class LabCluster {
   }
 
   /**
-   * The only leader. Mended: the labs are content with a claimant in the newest term that has one;
-   * here nobody else on the network may claim to lead, nor be in a newer term.
+   * Returns the only leader. The labs accept the leader of the newest term that has one. This check
+   * is stricter: no other connected server may claim to lead or have a newer term.
    */
   *checkOneLeader(): Script<number> {
     for (let attempt = 0; attempt < LEADER_TRIES; attempt++) {

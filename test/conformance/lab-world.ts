@@ -13,11 +13,11 @@ export interface LabWorld {
   readonly random: Prng;
   readonly network: Network;
   nowMillis(): number;
-  /** Starts a script beside those that run; the test goes on. */
+  /** Starts a concurrent script without waiting for it. */
   go<T>(script: Script<T>): Pending<T>;
   /** The test has failed; the first reason counts. For what is no script: scripts throw. */
   fail(reason: string): void;
-  /** A new life from what its disk has. */
+  /** Restarts a server from its disk. */
   start(server: Address): Pending<void>;
   /** At this instant, without warning; what it had not synced may be lost. */
   kill(server: Address): Pending<void>;

@@ -43,7 +43,7 @@ test('labs: each test of Raft can fail: it catches a bug, without the invariants
   t.end();
 });
 
-test('labs: the invariants judge the same runs', (t) => {
+test('labs: the invariants check the same runs', (t) => {
   const run = LAB_TESTS.find((it) => it.name === 'Rejoin')?.run;
   t.match(run?.({ seed: 1, bug: 'B3-commits-unverified' }).failure, /; raft\.S\d+b?: /);
   t.end();

@@ -198,7 +198,7 @@ function isUsage(error: unknown): error is Error {
   );
 }
 
-// Whoever reads may have had enough: `| head`.
+// The reader may close the pipe early, as `| head` does.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
   process.exit();

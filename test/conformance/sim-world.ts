@@ -92,7 +92,7 @@ export class SimWorld implements LabWorld {
     this.fail(`it has not ended after ${limitMillis / 1000} s`);
   }
 
-  /** The first life of a server. */
+  /** Starts a server for the first time. */
   spawn(server: Address, binding: ActorBinding, options: SpawnOptions): void {
     this.#servers.add(server);
     this.sim.spawn(server, binding, options);

@@ -12,7 +12,7 @@ const CATCHES = [
   [
     'kvraft/2024-B/SnapshotUnreliableRecover',
     'F7-sessions-not-saved',
-    // Or a client's session is gone, and nobody can say whether its append was executed.
+    // Alternatively, a client's session is lost and the outcome of its append is unknown.
     /what client \d reads|'x \d+ \d+ y' is missing|was told nothing definite/,
   ],
   ['kvraft/2025-B/Concurrent', 'I15-version-not-judged', /S14: the versioned-kv history/],

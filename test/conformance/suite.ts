@@ -13,7 +13,7 @@ export interface RunOptions {
   readonly seed: number;
   /** A bug of the zoo, to see a test catch it. */
   readonly bug?: string | undefined;
-  /** False: no invariants, so that only the lab's own checks judge. Default true. */
+  /** If false, invariants are off and only the lab's own checks run. Default true. */
   readonly isJudged?: boolean;
   readonly recorder?: Recorder | undefined;
   readonly crc?: Crc32 | undefined;
@@ -24,7 +24,7 @@ export interface Outcome {
   /** What was wrong; undefined: passed. */
   readonly failure: string | undefined;
   readonly millis: number;
-  /** On threads nobody counts them, and there is no hash. */
+  /** Runs on threads have no such count, and no hash. */
   readonly calls: number | undefined;
   readonly bytes: number | undefined;
   /** Commands, or whatever the lab counts. */

@@ -8,7 +8,7 @@ export const NO_OPENSSL = hasOpenssl() ? false : 'there is no openssl: install t
 
 const EC = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
 
-/** Whoever signs; `issue` makes the folder of a server. */
+/** A certificate authority. `issue` creates the certificate folder of a server. */
 export class Authority {
   readonly #directory: string;
 

@@ -17,7 +17,7 @@ const SLOW = ['tcp sport @seen accept', 'tcp flags == syn add @seen { tcp sport 
 const dialFrom = (ports: string) =>
   configure(`echo ${ports} > /proc/sys/net/ipv4/ip_local_port_range`);
 
-test('dialling: a socket that reaches itself is taken for nobody', { skip }, async (t) => {
+test('dialling: a socket that connects to itself is not treated as a peer', { skip }, async (t) => {
   const a = await serverOf(t, 'a');
   dialFrom('20000 20000');
   const mirror = connect(20_000, '127.0.0.1');
@@ -43,7 +43,7 @@ test('dialling: one address of a name is dead, and the other slow', { skip }, as
     const dataDir = join(folder, `${peerPort}`);
     return joinCluster({ join: [`both.test:${peerPort}`], peerPort, certs, dataDir });
   });
-  await t.resolves(Promise.all(found), 'founders find who is on their list');
+  await t.resolves(Promise.all(found), 'bootstrapping servers find the peers on their list');
   const a = await serverOf(t, 'a', { certs, listen: ':6370', peers: { b: 'both.test:6371' } });
   await serverOf(t, 'b', { certs, listen: ':6371', peers: { a: 'both.test:6370' } });
   await t.resolves(a.system.servers.connected('b'));

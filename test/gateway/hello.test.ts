@@ -19,7 +19,7 @@ const judge = (hello: Partial<Hello>) =>
     diskOf: () => ({ id: 'disk', life: 5 }),
   });
 
-test('gateway: whoever belongs to the cluster is welcome, all others hear why not', (t) => {
+test('gateway: cluster members are accepted, and others are refused with a reason', (t) => {
   t.equal(judge({}), undefined);
   t.match(judge({ cluster: 'test' }), /cluster 'shop', not 'test'/);
   t.match(judge({ instance: '2', server: 'b' }), /address of this server itself/);
@@ -53,7 +53,7 @@ test('gateway: a server accepts release 0.1.0 only until the cluster version is 
   t.end();
 });
 
-test('gateway: a dialler takes nobody for the server that it means but that one', (t) => {
+test('gateway: an outgoing connection accepts only the intended server', (t) => {
   t.equal(answerMismatch(b, a, 'b'), undefined);
   t.match(answerMismatch(a, a, 'b'), /connection refused/, 'its own hello is no answer');
   t.match(answerMismatch({ ...b, server: 'c' }, a, 'b'), /server 'c'/);

@@ -218,7 +218,7 @@ test('lane: it dials again, at first at once, and then with pauses', (t) => {
   t.end();
 });
 
-test('lane: an attempt that nobody answers is given up', (t) => {
+test('lane: an unanswered connection attempt times out', (t) => {
   const far = new FarEnd('log');
   far.tick(20);
   t.same(far.changes, ['it does not answer']);

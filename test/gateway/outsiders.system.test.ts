@@ -24,7 +24,7 @@ async function talk({ a, b }: { a: Server; b: Server }): Promise<void> {
     .request({ to: 'echo@b', kind: 'custom', payload: Uint8Array.of(1) });
 }
 
-test('outsiders: a copy that has run beside its original stays out until told', async (t) => {
+test('outsiders: a copy that ran at the same time as its original is refused until it is admitted', async (t) => {
   const folder = t.testdir();
   const dataOf = (name: string) => ({ dataDir: join(folder, name) });
   const a = await serverOf(t, 'a', dataOf('a'));
@@ -65,7 +65,7 @@ test('outsiders: two clusters whose lists cross refuse each other, and go on', a
   await t.resolves(Promise.all([red, blue].map(talk)));
 });
 
-test('outsiders: strangers at a port with TLS are sent away', { skip: NO_OPENSSL }, async (t) => {
+test('outsiders: a TLS port rejects unauthenticated connections', { skip: NO_OPENSSL }, async (t) => {
   const folder = t.testdir();
   const certs = new Authority(join(folder, 'ca')).issue(join(folder, 'good'));
   const other = new Authority(join(folder, 'other')).issue(join(folder, 'wrong'));

@@ -26,7 +26,7 @@ function link() {
   return { ...lanes, clock, send };
 }
 
-test('relief: a heartbeat behind many bytes has a sign of life go ahead', (t) => {
+test('relief: a liveness message overtakes a heartbeat that is queued behind much data', (t) => {
   const { control, log, clock, send } = link();
   const where = { prevIndex: 9, prevTerm: 3, commitIndex: 8, first: 10, last: 9, runs: [] };
   const beat = appendHeader({ type: 'replicate', to: '', term: 3, round: 7, ...where });

@@ -29,7 +29,7 @@ export function spawnReplica(
       electionMinMicros: 500_000,
       electionMaxMicros: 1_000_000,
       heartbeatMicros: 100_000,
-      // Who is the only voter has nobody to give way to.
+      // A single voter never needs to step down.
       checkQuorum: members.voters.length > 1,
     },
     configuration: simpleConfiguration(members),

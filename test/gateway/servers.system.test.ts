@@ -126,7 +126,7 @@ test('gateway: frames come whole out of a network that cuts them anywhere', asyn
   }
 });
 
-test('gateway: servers prove by certificates who they are', { skip: NO_OPENSSL }, async (t) => {
+test('gateway: servers authenticate each other with certificates', { skip: NO_OPENSSL }, async (t) => {
   const folder = t.testdir();
   const authority = new Authority(join(folder, 'ca'));
   const certs = authority.issue(join(folder, 'good'));
@@ -136,7 +136,7 @@ test('gateway: servers prove by certificates who they are', { skip: NO_OPENSSL }
   t.match(
     lines.find(({ type }) => type === 'log'),
     warning,
-    'the operator hears of its end',
+    'the operator is warned of the expiry',
   );
   await b.system.spawn({ name: 'echo', module: ECHO });
   await ask(a.system, 'echo@b');
@@ -226,7 +226,7 @@ test('gateway: two servers of one name, and one that is given its own address', 
   t.match(await itself, { reason: /address of this server itself/ });
 });
 
-test('gateway: strangers are sent away at once, and nobody else notices', async (t) => {
+test('gateway: unauthenticated connections are closed at once, and affect no others', async (t) => {
   const { a, b } = await pairOf(t);
   await b.system.spawn({ name: 'echo', module: ECHO });
   const huge = Buffer.from([0xff, 0xff, 0xff, 0xff, 0]);
@@ -241,7 +241,7 @@ test('gateway: strangers are sent away at once, and nobody else notices', async 
   await ask(a.system, 'echo@b');
 });
 
-test('gateway: it gets another life when it dies, and its port again', async (t) => {
+test('gateway: it restarts on the same port after a crash', async (t) => {
   const { a, b } = await pairOf(t);
   await b.system.spawn({ name: 'echo', module: ECHO });
   const gone = a.next(({ isConnected }) => !isConnected);

@@ -42,7 +42,7 @@ test('gateway: an actor of another server answers by its name, as one of this se
   t.equal(here.from, 'echo', 'the whole address works at home, too');
 });
 
-test('gateway: who is no member yet may ask, and is answered or refused', async (t) => {
+test('gateway: a non-member can send a request, and gets a reply or a refusal', async (t) => {
   const { system } = await serverOf(t, 'a', { listen: HERE });
   const transport = new SocketTransport(undefined);
   const place = { host: '127.0.0.1', port: system.servers.port };

@@ -34,14 +34,14 @@ export async function sendSnapshot(
   const { clerk } = clientOf(a.system, [leader]);
   for (let at = 0; at < sizeBytes; at += VALUE.length) await clerk.put(`key-${at}`, VALUE);
   clerk.close();
-  // It is written on, also when whoever asked for it has lost patience.
+  // Writing the snapshot continues even if the request times out.
   await until(() =>
     here.snapshot([leader]).then(
       () => true,
       () => false,
     ),
   );
-  // A new life has begun no transfer of an earlier, smaller snapshot.
+  // Restart, so that no transfer of an earlier, smaller snapshot is in progress.
   await here.restart(leader);
   await spawnReplica(b.system, 'b', members);
   const link = { bytesPerSecond: BYTES_PER_SECOND, cutBytes };

@@ -84,7 +84,7 @@ test('gateway: a store on three servers loses nothing when any of them is killed
   t.equal(await clerk.get('log'), expected, `${count} writes, each once and in order`);
 });
 
-test('gateway: writes go on while a leader and one of the others do not hear each other', async (t) => {
+test('gateway: writes continue while the link between the leader and one follower is cut', async (t) => {
   const servers = await Promise.all(SERVERS.map((name) => serverOf(t, name)));
   const taps = new Map<string, WireTap>();
   for (const [at, { system }] of servers.entries()) {
@@ -105,7 +105,7 @@ test('gateway: writes go on while a leader and one of the others do not hear eac
   const deaf = SERVERS.findLast((name) => name !== leader) as Server;
   const noticed = servers[SERVERS.indexOf(deaf)]?.next(({ isConnected }) => !isConnected);
   for (const way of [`${leader}${deaf}`, `${deaf}${leader}`]) taps.get(way)?.silence(true);
-  // That takes longer than the deaf one's patience with a leader.
+  // This takes longer than the election timeout of the follower that is cut off.
   await noticed;
   await clerk.put('key', 'during');
   for (const way of [`${leader}${deaf}`, `${deaf}${leader}`]) taps.get(way)?.silence(false);

@@ -99,7 +99,7 @@ test('actor thread: dead is when the control port has closed, not when the task 
 
   const crashed = makeThread(pool);
   pool.last.abort();
-  t.equal(await outcome(crashed.dead), 'open', 'also when nobody has asked for its end');
+  t.equal(await outcome(crashed.dead), 'open', 'also when no stop was requested');
   pool.last.end();
   t.match(await crashed.dead, { cause: 'failed', error: { message: 'aborted' } });
 });
@@ -115,7 +115,7 @@ function makeCell(pool: PlayedPool): Cell {
   return new Cell(owner, SPECS, { supervision: { backoffMs: 1 } });
 }
 
-test('cell: the next life waits until nothing of the last one runs, whoever asks for it', async (t) => {
+test('actor thread: every restart waits until the previous incarnation has fully stopped', async (t) => {
   const pool = new PlayedPool();
   const cell = makeCell(pool);
   const spawned = cell.spawn();

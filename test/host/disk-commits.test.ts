@@ -110,7 +110,7 @@ test('host: a turn waits for a quick disk, and not for one that was slow', async
   t.ok(write(2));
   t.same(journal, ['write', 'sync'], 'at once');
   time.syncMicros = 300 * MILLI;
-  t.ok(write(3), 'nobody could know');
+  t.ok(write(3), 'the first slow sync cannot be predicted');
   t.equal(commits.syncMicros, 300 * MILLI);
   journal.length = 0;
   t.notOk(write(4));
@@ -127,7 +127,7 @@ test('host: a turn waits for a quick disk, and not for one that was slow', async
   t.equal(commits.takeDurable(), 6);
 });
 
-test('host: those who have waited for a sync together may ask again before the next', async (t) => {
+test('host: clients that shared a sync can send again before the next one', async (t) => {
   const { commits, time, journal, write, end, wakes } = stage();
   time.syncMicros = 300 * MILLI;
   write(2);
@@ -221,7 +221,7 @@ test('host: a log is closed when the disk has said what became of it', async (t)
   t.same(records, [1, 2, 3, 4]);
 });
 
-test('host: a log in memory keeps nobody waiting', async (t) => {
+test('host: an in-memory log causes no waiting', async (t) => {
   const log = new MemoryLog();
   let now = 0;
   const commits = new DiskCommits({

@@ -31,7 +31,7 @@ test('host: an actor that gets no thread is refused, with the reason, and can be
   t.same(
     answers,
     [...up.slice(1).map((name) => [name, 1]), [again, 2]],
-    'each is there once, and who was refused only when it was asked for again',
+    'each actor runs once, and a refused one only after a second spawn',
   );
   t.end();
 });

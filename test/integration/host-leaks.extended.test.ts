@@ -25,7 +25,7 @@ test('host: lives of actors and endpoints leave nothing behind, in their thread 
   t.equal(held.length, BATCHES);
   const [first, last] = [held[0] as Holdings, held.at(-1) as Holdings];
   t.comment(JSON.stringify([first, last]));
-  for (const { lives } of held) t.equal(lives, 0, 'no object of a life that is over is held');
+  for (const { lives } of held) t.equal(lives, 0, 'no object of an ended incarnation is retained');
   t.equal(last.ports, first.ports, 'ports');
   t.equal(last.peerPorts, first.peerPorts, 'ports of a thread that goes on');
   t.equal(last.workers, first.workers, 'workers');

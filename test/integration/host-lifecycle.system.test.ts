@@ -7,7 +7,7 @@ file.setTimeout(0);
 
 const QUICK = { supervision: { backoffMs: 5 } };
 
-test('host: deaths of every kind cost the actor a life, and nothing else', async (t) => {
+test('host: every kind of crash restarts the actor and has no other effect', async (t) => {
   const { system, event, tell, ask, events } = await scene(t);
   await system.spawn({ name: 'bystander', module: UNRULY });
   const limits = { maxOldGenerationSizeMb: 24, maxYoungGenerationSizeMb: 4 };
@@ -69,7 +69,7 @@ test('host: the operator’s last order wins over the supervisor’s and over ea
   const second = system.restart('a');
   t.match(await first, { code: 'ACTOR_FAILED', message: /later command/ });
   await second;
-  t.equal(system.incarnationOf('a'), 2, 'two restarts at once are one life');
+  t.equal(system.incarnationOf('a'), 2, 'two concurrent restarts create one incarnation');
   t.same(await ask('a', 'ping'), ['a', 2]);
 
   tell('a', 'throw', 'again');
@@ -110,7 +110,7 @@ test('host: an actor that cannot be made says why, and frees its name', async (t
   t.match(await rejection(system.kill('nobody')), { code: 'NO_SUCH_ACTOR' });
 });
 
-test('host: a boot that fails in a later life is a death like others', async (t) => {
+test('host: a failed boot during a restart is handled like any other crash', async (t) => {
   const { system, event, tell, ask } = await scene(t);
   const bootFailures = new SharedArrayBuffer(4);
   await system.spawn({ name: 'a', module: UNRULY, input: { bootFailures }, ...QUICK });
@@ -148,7 +148,7 @@ test('host: actors that share a thread live, die and stop together', async (t) =
   t.same(await ask('c', 'ping'), ['c', 4]);
 });
 
-test('host: pause stands still at a turn boundary; messages wait, a timer fires late, once', async (t) => {
+test('host: an actor pauses between turns; messages queue, and a timer fires late and once', async (t) => {
   const { system, ask, tell, event, watcher } = await scene(t);
   const word = new SharedArrayBuffer(4);
   const count = new Int32Array(word);
@@ -164,7 +164,8 @@ test('host: pause stands still at a turn boundary; messages wait, a timer fires 
   void answers[0]?.then(() => {
     isAnswered = true;
   });
-  // It stands still at latest when the first message wakes it: then its interval stops counting.
+  // The actor pauses at the latest when the first message wakes it. Its interval then stops
+  // counting.
   for (let last = -1; last !== count[0] || system.now() < due; ) {
     last = count[0] as number;
     await new Promise((resolve) => setTimeout(resolve, 60));
@@ -245,8 +246,8 @@ test('host: spawns and kills at any instant leak no thread or port', async (t) =
   const before = { ports: portCount(), threads: threadCount() };
   for (let i = 0; i < 30; i++) await round(i);
   await ask('peer', 'ping');
-  // A thread that was aborted before it was up is ended by Piscina a moment later. A leak ends in
-  // this test's time-out.
+  // Piscina ends a thread that was aborted during startup a moment later. A leak makes this test
+  // time out.
   while (portCount() > before.ports || threadCount() > before.threads) {
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

@@ -127,11 +127,11 @@ test('host: the labs’ network reports what is lost, to endpoints and to actors
   t.match(await rejection(watcher.request({ to: 'b', ...request })), { message: /network lost/ });
   const got = heard(1);
   tell('a', 'ask', 'b', 5, 60_000_000);
-  t.same(await got, [['noReply', 'b', 5]], 'an actor hears of a dead addressee');
-  t.ok(system.now() - started < 20_000_000, 'long before the time-outs');
+  t.same(await got, [['noReply', 'b', 5]], 'an actor is notified that the recipient is dead');
+  t.ok(system.now() - started < 20_000_000, 'long before the timeouts');
 });
 
-test('host: time-outs, late replies, the dead and the unknown', async (t) => {
+test('host: timeouts, late replies, and dead or unknown recipients', async (t) => {
   const { system, watcher, ask, tell, heard } = await pair(t);
   const payload = encode(['ping']);
   const delay = { kind: 'constant', micros: 80_000 } as const;
@@ -140,11 +140,11 @@ test('host: time-outs, late replies, the dead and the unknown', async (t) => {
   t.match(await rejection(early), { code: 'TIMEOUT', message: /from 'a' in time/ });
   while (system.network.counters('a', 'watcher').refused < 1) await ask('b', 'ping');
 
-  // The first that it hears: the late reply was dropped, and counted as refused.
+  // This is the first message received: the late reply was dropped and counted as refused.
   const got = heard(1);
   tell('b', 'ask', 'a', 9, 20_000);
   tell('b', 'ask', 'nobody', 10, 20_000);
-  t.match(await got, [['noReply', 'a', 9]]) || t.comment('the actor’s own time-out');
+  t.match(await got, [['noReply', 'a', 9]]) || t.comment("the actor's own timeout");
   t.equal((await system.stats('b')).unknownCount, 1);
   await system.kill('a');
   tell('a', 'ping');
@@ -196,7 +196,7 @@ test('host: names come and go without end; only as many at once as there is room
   system.endpoint('one more').close();
 });
 
-test('host: a life that cannot start, and questions about names, take no names away', async (t) => {
+test('host: failed starts and name lookups use up no name slots', async (t) => {
   const dataDir = t.testdir();
   const { system, ask } = await scene(t, { namesMax: 4, dataDir });
   // A file where the actors' directories should be.

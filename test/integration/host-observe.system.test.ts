@@ -85,7 +85,7 @@ test('observe: messages, steps, timers, writes, lives and deaths, and nothing be
   watcher.close();
 });
 
-test('observe: who stops first has all until then, and the other goes on without a gap', async (t) => {
+test('observe: an observer that stops gets all events so far, and the other continues without a gap', async (t) => {
   const { system, ask } = await scene(t);
   await system.spawn({ name: 'a', module: UNRULY });
   const first: TraceEvent[] = [];
@@ -102,7 +102,7 @@ test('observe: who stops first has all until then, and the other goes on without
   t.equal(received(second), 12);
 });
 
-test('observe: who begins is told what each actor is, and who is not up', async (t) => {
+test('observe: a new observer learns the kind of each actor and which ones are down', async (t) => {
   const { system, ask } = await scene(t);
   await system.spawn({ name: 'a', module: UNRULY });
   await system.spawn({ name: 'b', module: UNRULY });

@@ -14,7 +14,7 @@ test('host: killed in the middle of large writes: one writer, nothing acknowledg
   await killWriter(t, { parts: 2, killsOfPart: 5 });
 });
 
-test('host: no life begins, and no kill is over, while the last life still writes', async (t) => {
+test('host: restarts and kills wait until the previous incarnation has stopped writing', async (t) => {
   const directory = t.testdir();
   const word = new SharedArrayBuffer(4);
   const begun = new Int32Array(word);
@@ -37,8 +37,8 @@ test('host: no life begins, and no kill is over, while the last life still write
     const [, atBirth] = (await ask(name, 'fileBytes')) as [number, number];
     await system.stop(name);
     const atEnd = statSync(path).size;
-    if (order === 'kill') t.equal(atEnd, atDeath, 'nobody has written since kill() resolved');
-    t.equal(atEnd, atBirth, 'nor since the next life began');
+    if (order === 'kill') t.equal(atEnd, atDeath, 'nothing was written after kill() resolved');
+    t.equal(atEnd, atBirth, 'nothing was written after the next incarnation started');
     t.ok(atEnd > 0);
     rmSync(path);
   }

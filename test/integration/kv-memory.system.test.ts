@@ -33,7 +33,7 @@ for (const shards of [undefined, 2]) {
     await t.rejects(store.clerk({ ownEndpoint: true }).putIf('new', '', 0), full);
     if (shards !== undefined) await t.rejects(store.admin().addReplica(1), { code: 'MEMORY_FULL' });
     t.same(await clerk.getBytes('k0'), value);
-    t.ok(await lock.renew(), 'who has a lock can go on');
+    t.ok(await lock.renew(), 'a lock holder can continue');
     // The one that was refused is not there.
     for (let at = 0; at < count - 1; at++) t.ok(await clerk.delete(`k${at}`));
     while (told.length < 2) await clerk.get('k0');

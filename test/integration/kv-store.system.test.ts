@@ -74,7 +74,7 @@ test('store: a lock has one holder, tokens that grow, and an end; an election ha
   t.ok(short.token > first.token);
   const next = await a.lock('job').acquire({ ttlMs: 60_000 });
   t.ok(next.token > short.token, 'the lock ended by itself');
-  t.equal(await short.renew(), false, 'who was late has lost it');
+  t.equal(await short.renew(), false, 'a holder that was late has lost the lock');
 
   for (let isRenewed = false; !isRenewed; ) {
     const it = await a.election('renewed').campaign({ value: 'a', ttlMs: 600 });
@@ -217,7 +217,7 @@ for (const shards of [undefined, 2]) {
     await t.rejects(clerk.putIf('c', '2', 0), full);
     t.equal(await alone.get('a'), '1');
     t.ok(await clerk.delete('b'));
-    t.ok(await lock.renew(), 'who has a lock can go on');
+    t.ok(await lock.renew(), 'a lock holder can continue');
 
     await free(100);
     t.equal(await clerk.put('a', '2'), 2, 'it ends by itself');

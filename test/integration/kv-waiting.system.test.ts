@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import { startStore } from '../../src/services/kv/index.js';
 
-test('store: without a majority every call of a lock ends by its time-out or signal', async (t) => {
+test('store: without a majority, every lock call ends on its timeout or signal', async (t) => {
   const store = await startStore({ replicas: 3 });
   t.teardown(() => store.close());
   const held = await store.clerk().lock('held').acquire();
@@ -33,7 +33,7 @@ test('store: without a majority every call of a lock ends by its time-out or sig
   await untimed;
 });
 
-test('store: who looks for a leader among dead replicas hears that it is closed', async (t) => {
+test('store: closing fails a call that is searching dead replicas for a leader', async (t) => {
   const store = await startStore({ replicas: 1 });
   await store.kill(store.leader());
   const looked = t.rejects(store.leader(), { code: 'CLOSED' });
@@ -47,7 +47,7 @@ test('store: a misspelt option of a clerk is refused', async (t) => {
   t.throws(() => store.clerk({ timeout: 100 } as object), /did you mean 'timeoutMs'/);
 });
 
-test('store: an answer that came while the thread stood still is no time-out', async (t) => {
+test('store: a reply that arrived while the thread was stalled does not count as a timeout', async (t) => {
   const store = await startStore({ groups: 1 });
   t.teardown(() => store.close());
   await store.clerk().put('a', '1');

@@ -22,7 +22,7 @@ async function rejection(promise: Promise<unknown>): Promise<ConclaveError> {
 }
 
 test('a killed worker costs its attempt, and a new one takes over', async (t) => {
-  // By the time-out its attempt would be given again when the test has long been given up.
+  // The task timeout is longer than the test's, so it cannot cause the retry.
   const more = { workers: 2, reduces: 2, taskTimeoutMs: 1_000_000 };
   const { out, options } = prepare(t, fixture('slow'), more);
   const events: string[] = [];
@@ -69,7 +69,7 @@ test('an exception, an exit, no memory: each costs one attempt', async (t) => {
   t.equal(report.map.attempts, names.length + 4);
 });
 
-test('an endless loop costs an attempt and the time-out', async (t) => {
+test('an endless loop times out and uses one attempt', async (t) => {
   const { out, options } = fates(t, ['fine', 'loops'], { taskTimeoutMs: 5000 });
   const report = await mapReduce(options);
   t.same(lines(out), ['fine 1', 'loops 1']);
@@ -160,7 +160,7 @@ test('a bad record is skipped and reported, and nothing else is', async (t) => {
 });
 
 test('a job outlives its coordinator, whose leader is killed at random instants', async (t) => {
-  // No time-out gives a task again: what the leaders knew must be known to the next ones.
+  // No timeout reassigns a task, so each new leader must have the previous leader's state.
   const more = { workers: 2, reduces: 3, taskTimeoutMs: 1_000_000, replicatedCoordinator: true };
   const { out, options } = prepare(t, fixture('slow'), more);
   const killed: string[] = [];
@@ -174,7 +174,7 @@ test('a job outlives its coordinator, whose leader is killed at random instants'
   const report = await mapReduce({
     ...options,
     onStart: (control) => {
-      // When the job ends before the last kill there is nobody to kill any more.
+      // If the job ends before the last kill, no leader is left to kill.
       killing = kill(control).catch(() => {});
     },
   });

@@ -106,7 +106,7 @@ test('raft on threads: a leader cut off with a minority commits nothing', async 
     const { commitIndex } = await raft.status(old);
     t.ok(commitIndex < index, 'the old leader does not know');
     raft.network.heal();
-    // Where the machine stood still for an election time-out, it had resigned already.
+    // If the machine stalled for an election timeout, the leader has already stepped down.
     if (!placed.isLeader) continue;
     t.equal(await raft.settled({ node: old, ...placed }), 'lost');
     break;
@@ -116,7 +116,7 @@ test('raft on threads: a leader cut off with a minority commits nothing', async 
   t.notOk(log.includes('of the minority'));
 });
 
-test('raft on threads: a leader that hears nobody, or that nobody hears, is replaced', async (t) => {
+test('raft on threads: a leader that cannot receive, or cannot send, is replaced', async (t) => {
   const raft = await five;
   for (const direction of ['in', 'out'] as const) {
     const old = await raft.leader();
@@ -133,7 +133,7 @@ test('raft on threads: a leader that hears nobody, or that nobody hears, is repl
   }
 });
 
-test('raft on threads: a leader that stands still is replaced, and then follows', async (t) => {
+test('raft on threads: a paused leader is replaced, and then becomes a follower', async (t) => {
   const raft = await five;
   const old = await raft.leader();
   const { term } = await raft.getState(old);
@@ -167,7 +167,7 @@ test('raft on threads: snapshots shorten the log; nodes restart from them and ar
 
   await raft.addNode('late');
   t.same(await raft.changeMembership({ voters: [...others(raft)], learners: [] }), { ok: true });
-  t.same(await commandsOf(raft, 'late', 'behind it'), wanted, 'sent to who has nothing');
+  t.same(await commandsOf(raft, 'late', 'behind it'), wanted, 'the snapshot is sent to an empty node');
   const { snapshotIndex } = await raft.status('late');
   t.equal(snapshotIndex, index);
   const skipped: string[] = [];
@@ -201,7 +201,7 @@ test('raft on threads: the members change one for one, and the leader can go', a
   t.match(await raft.transferLeadership('n1'), { ok: false, error: 'invalid' });
 });
 
-test('raft on threads: a service runs beside each node, with snapshots of its own', async (t) => {
+test('raft on threads: each node runs a service that takes its own snapshots', async (t) => {
   const root = t.testdir({ data: {}, reports: {} });
   const dataDir = join(root, 'data');
   const folder = join(root, 'reports');

@@ -2,7 +2,7 @@ import { test } from 'tap';
 import { RaftCluster } from '../../src/index.js';
 import { PATIENT } from './raft-systems.js';
 
-/** It leads in that term: whoever leads later does so in another. */
+/** This node leads in that term, so any later leader has a different term. */
 async function leaderOf(raft: RaftCluster): Promise<{ old: string; term: number }> {
   for (;;) {
     const old = await raft.leader();
@@ -23,7 +23,7 @@ test('raft on threads: orders given in the moment of an election are carried out
   ];
   for (const voters of memberships) {
     const { old, term } = await leaderOf(raft);
-    // It hears nobody, so it gives up its office.
+    // The leader receives no messages, so it steps down.
     for (const node of raft.nodes) if (node !== old) raft.network.cut(node, old);
     const leader = await raft.leader({ newerThan: term });
     raft.network.heal();

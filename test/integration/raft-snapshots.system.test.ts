@@ -52,7 +52,7 @@ test('raft on threads: a large snapshot goes to disk, to other nodes and back in
   await raft.close();
   t.match(reportOf('n1'), { sum: 1116, restored: 0 }, 'n1 has applied all of it');
   const late = reportOf('late');
-  t.match(late, { sum: 1116, isRight: true }, 'who came late has the same state');
+  t.match(late, { sum: 1116, isRight: true }, 'the node that joined late has the same state');
   t.ok(late.pieces > 70, `it came from its disk in ${late.pieces} pieces`);
 
   const exits: Extract<RaftClusterEvent, { type: 'exited' }>[] = [];

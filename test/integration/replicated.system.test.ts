@@ -85,7 +85,7 @@ test('replicated: an operation that goes on after its end is refused (I8)', asyn
   t.throws(() => resultOf(result), { code: 'APP', message: /returned a promise/ });
 });
 
-test('replicated: an operation that nobody can answer is an unknown outcome', async (t) => {
+test('replicated: an operation that no replica can answer has an unknown outcome', async (t) => {
   const bank = await startReplicated({ stateMachine: BANK, replicas: 3 });
   t.teardown(() => bank.close());
   await bank.submit({ open: 'a', amount: 1 });

@@ -88,7 +88,7 @@ test('sharded store: groups and replicas come and go; what cannot be is refused 
   t.same(await Promise.all(KEYS.map((key) => clerk.get(key))), KEYS);
   await store.kill(store.leader(7));
   const hasty = store.admin({ timeoutMs: 50 });
-  await t.rejects(hasty.leave(7), { code: 'TIMEOUT' }, 'nobody is left who could hand shards over');
+  await t.rejects(hasty.leave(7), { code: 'TIMEOUT' }, 'no replica is left to hand the shards over');
 });
 
 test('sharded store: orders of two operators are carried out, or given up in their time', async (t) => {
@@ -123,6 +123,6 @@ test('sharded store: shards that are asked most move apart by themselves (balanc
     ({ owners } = await admin.query());
   } while (owners[0] === owners[1]);
   await load.stop();
-  t.same(owners.slice(2), [2, 2], 'what nobody asks for stays');
+  t.same(owners.slice(2), [2, 2], 'idle shards do not move');
   t.equal(checkLinearizable(load.history, models.kv).verdict, 'linearizable');
 });

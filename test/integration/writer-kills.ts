@@ -61,7 +61,7 @@ function fault(recovered: readonly (readonly number[])[], acknowledged: number) 
   for (const record of recovered) {
     const [life = 0, counter = 0] = record;
     const [lastLife = 0, lastCounter = 0] = last;
-    if (life < lastLife) return `life ${life} wrote after life ${lastLife}`;
+    if (life < lastLife) return `incarnation ${life} wrote after incarnation ${lastLife}`;
     if (counter <= lastCounter) return `${counter} follows ${lastCounter}`;
     highest = counter;
     last = record;
@@ -99,7 +99,7 @@ export async function killWriter(t: Test, { parts, killsOfPart }: KillPlan): Pro
       }
       await system.restart('writer');
       const [life, recovered] = (await ask('writer', 'recovered')) as [number, number[][]];
-      if (life !== kill + 2) t.fail(`life ${life} after kill ${kill + 1}`);
+      if (life !== kill + 2) t.fail(`incarnation ${life} after kill ${kill + 1}`);
       const wrong = fault(recovered, acknowledged);
       if (wrong !== undefined) t.fail(`kill ${kill + 1} of part ${part}: ${wrong}`);
       recoveredMost = Math.max(recoveredMost, recovered.length);

@@ -99,7 +99,7 @@ test('docs/servers.md: systemd reads its unit, whose command serves', { skip }, 
 });
 
 test('docs/servers.md: its manifest is by the schema, and its probes are answered', async (t) => {
-  // A folder of its own: another file of tests may be installing beside this one.
+  // Use a separate folder, because another test file may be installing at the same time.
   const folder = join(ROOT, 'dist/kubernetes-servers');
   await install(join(ROOT, 'test/kubernetes'), folder);
   const { parse } = createRequire(join(folder, 'package.json'))('yaml');

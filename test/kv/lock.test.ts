@@ -92,7 +92,7 @@ const WAYS: readonly (readonly [code: string, (store: CutStore) => Promise<unkno
   ],
 ];
 
-test('lock: one that comes after a time-out or an abort goes back', async (t) => {
+test('lock: a lock that is granted after a timeout or an abort is released', async (t) => {
   const tries = WAYS.map(async ([code, take]) => {
     const store = new CutStore();
     store.cut();
@@ -117,7 +117,7 @@ test('lock: tries in vain leave one request behind, and the next one gets the lo
   t.match(await new Lock('a', store.context()).holder(), { owner: 'next' });
 });
 
-test("election: resigning ends by the clerk's time-out", async (t) => {
+test("election: resigning is bounded by the clerk's timeout", async (t) => {
   const store = new CutStore();
   const leadership = await new Election('a', store.context(1)).campaign({ value: 'me' });
   store.cut();
@@ -157,7 +157,7 @@ test('lock: a misspelt option is refused', async (t) => {
   );
 });
 
-test('election: a renewal that comes after the end gives the office back', async (t) => {
+test('election: a renewal that arrives after the leadership has ended is released', async (t) => {
   const store = new CutStore();
   const election = new Election('a', store.context());
   const clock = clockOf(t);

@@ -31,7 +31,7 @@ test('audit: a known hole of high severity in what ships fails the build', (t) =
   t.end();
 });
 
-test('audit: lesser holes do not, and who cannot ask says so', (t) => {
+test('audit: less severe vulnerabilities pass, and an audit that cannot run says so', (t) => {
   const quiet = audited(t, { vulnerabilities: {}, metadata: { vulnerabilities: counts } });
   t.match(quiet, { status: 0, stdout: /no known hole of high severity in what ships \(2 lesser/ });
   const offline = audited(t, { message: 'getaddrinfo ENOTFOUND', error: { summary: '' } });

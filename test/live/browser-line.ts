@@ -10,7 +10,7 @@ export interface Answer {
   readonly text: string;
 }
 
-/** The path goes as it is: nobody tidies it up. */
+/** Sends the path without normalizing it. */
 export function ask(address: URL, path: string, more: object = {}): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const { hostname, port } = address;
@@ -69,7 +69,7 @@ export class BrowserLine {
     return this.heard.flatMap((it) => (it.type === 'events' ? it.events : []));
   }
 
-  /** The first that is true of what is heard, past or to come. */
+  /** Waits for the first match among past and future messages. */
   until<T>(find: (line: this) => T | undefined): Promise<T> {
     return new Promise((resolve) => {
       const look = (): void => {

@@ -3,7 +3,7 @@ import { test } from 'tap';
 import type { WebSocket } from 'ws';
 import { Browser } from '../../src/tools/live/browser.js';
 
-test('live page: who asks on and on and reads no answer is cut off', (t) => {
+test('live page: a client that keeps sending and reads no replies is disconnected', (t) => {
   const socket = Object.assign(new EventEmitter(), {
     bufferedAmount: 0,
     readyState: 1,

@@ -35,10 +35,10 @@ test('command client: each of hundreds of commands gets its own reply, however i
     await Promise.all(asked),
     asked.map((_, at) => textOf(at)),
   );
-  await t.rejects(client.line(' \n '), { code: 'INPUT' }, 'nobody answers an empty line');
+  await t.rejects(client.line(' \n '), { code: 'INPUT' }, 'an empty line gets no reply');
 });
 
-test('live page: what browsers say and hear is whole and in order, however it was cut', async (t) => {
+test('live page: messages in both directions arrive complete and in order, however they are split', async (t) => {
   const page = await LivePage.listen({ port: 0 });
   t.teardown(() => page.close());
   const { host, origin, port, hash } = new URL(page.address);

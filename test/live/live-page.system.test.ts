@@ -25,7 +25,7 @@ async function shown(
   return { ...stage, page, address: new URL(page.address) };
 }
 
-test('live page: who has the token sees the actors, and may break them', async (t) => {
+test('live page: a client with the token sees the actors and can inject faults', async (t) => {
   const { address, system } = await shown(t, { allowFaults: true });
   const line = await BrowserLine.join(address);
   const hello = await line.until(({ heard }) => heard.find((it) => it.type === 'hello'));
@@ -50,7 +50,7 @@ test('live page: who has the token sees the actors, and may break them', async (
 
   const later = await BrowserLine.join(address);
   const cut = await later.until(({ events }) => events.find((it) => it.type === 'fault'));
-  t.match(cut, { fault: 'cut', detail: { from: 'a' } }, 'who comes later is told');
+  t.match(cut, { fault: 'cut', detail: { from: 'a' } }, 'a client that connects later is notified');
   await later.until(({ events }) => events.find((it) => it.type === 'state' && it.actor === 'b'));
   t.match(await line.do(5, { type: 'heal' }), { isError: false });
   t.ok(system.network.isUp('a', 'b'));
@@ -81,7 +81,7 @@ test('live page: without leave for faults it only shows', async (t) => {
   t.match(await ask(address, '/'), { status: 200 });
 });
 
-test('live page: an answer goes to who asked, not to the next that has its number', async (t) => {
+test('live page: a reply goes to its requester, not to a later client with the same number', async (t) => {
   let [begin, end] = [(): void => {}, (_: string): void => {}];
   const begun = new Promise<void>((resolve) => {
     begin = resolve;

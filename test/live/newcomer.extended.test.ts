@@ -7,7 +7,7 @@ import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 
 const FOCUSED = 'document.activeElement.textContent';
 
-/** As somebody without a mouse finds it. */
+/** Reaches the element by keyboard only. */
 async function tabTo(page: Page, words: string): Promise<void> {
   for (let pressed = 0; pressed < 100; pressed++) {
     if (String(await page.evaluate(FOCUSED)).startsWith(words)) return;
@@ -45,7 +45,7 @@ test('newcomer: steps back through Figure 8, by keyboard', inChromium, async (t)
   while ((await next.textContent()) !== 'Restart story') {
     const shown = await story.innerHTML();
     await page.keyboard.press('Enter');
-    // Who presses again before the page has answered goes on further, or tells it from the start.
+    // Wait for the update. Another key press before it would skip ahead or restart the story.
     while ((await story.innerHTML()) === shown) await page.waitForTimeout(20);
   }
   await page

@@ -14,7 +14,7 @@ const turns = fc.array(
   { maxLength: 400, size: 'max' },
 );
 
-test('outbox: in any turns few messages are under way, in order, and what is missing is counted', (t) => {
+test('outbox: messages in flight are bounded and ordered, and dropped ones are counted', (t) => {
   let overflows = 0;
   fc.assert(
     fc.property(turns, (all) => {
@@ -25,7 +25,7 @@ test('outbox: in any turns few messages are under way, in order, and what is mis
         const batches = outbox.next(0);
         if (batches === undefined) return;
         underWay++;
-        assert.ok(underWay <= UNTAKEN_MAX, `${underWay} under way`);
+        assert.ok(underWay <= UNTAKEN_MAX, `${underWay} in flight`);
         assert.ok(batches.length <= WAITING_MAX + 1);
         for (const batch of batches) told += countEvents(batch);
         const places = batches.flatMap(({ words }) => words.map(Number));
@@ -46,7 +46,7 @@ test('outbox: in any turns few messages are under way, in order, and what is mis
           outbox.taken();
           underWay--;
         } else if (turn === 'leave') {
-          // Who looked has gone, and the next one comes while messages are still under way.
+          // The viewer disconnects, and the next one connects while messages are still in flight.
           outbox.clear();
           [added, told] = [0, 0];
         }

@@ -167,7 +167,7 @@ test('live page, from a socket: tokens, nonsense, size, haste', async (t) => {
   t.ok(answers.some((it) => it.type === 'answer' && it.isError && /per second/.test(it.text)));
 });
 
-test('live page: who does not read is left out, and told how much', (t) => {
+test('live page: a client that does not read misses events, and is told how many', (t) => {
   const sent: string[] = [];
   const socket = Object.assign(new EventEmitter(), {
     bufferedAmount: 0,
@@ -197,14 +197,14 @@ test('live page: who does not read is left out, and told how much', (t) => {
   t.end();
 });
 
-test('page server: who sends half a request is not waited for; bodies are not read', async (t) => {
+test('page server: incomplete requests time out, and bodies are not read', async (t) => {
   const times = { headersMs: 100, requestMs: 200 };
   const server = await PageServer.listen({ port: 0, contents: new Map(), times });
   t.teardown(() => server.close());
   const address = new URL(server.address);
   t.match(await raw(address, 'GET / HTTP/1.1\r\nHost: x'), /^(HTTP\/1.1 408 |$)/);
   const head = `POST / HTTP/1.1\r\nHost: ${address.host}\r\nContent-Length: 99999999\r\n\r\n`;
-  // Who goes on sending may not get to read the answer.
+  // A client that keeps sending may never receive the response.
   t.match(await raw(address, `${head}${'x'.repeat(100_000)}`), /^(HTTP\/1.1 405 |$)/);
 });
 
@@ -217,7 +217,7 @@ test('live page: a Unix socket is for one user; names and tokens count there too
   t.teardown(() => page.close());
   t.match(page.address, new RegExp(`^unix:${socket}#t=[0-9a-f]{32}$`));
   t.equal(statSync(socket).mode & 0o777, 0o600);
-  // As through a port that somebody forwards.
+  // Simulates a forwarded port.
   const local = new URL('http://localhost:9999');
   const own = (headers: object) => ask(local, '/', { socketPath: socket, headers });
   t.match(await own({ host: 'localhost:9999' }), { status: 200 });
@@ -258,7 +258,7 @@ test('live page: its thread may die, and the system and the address stay', async
   await page.kill();
   t.type(await failure, Error);
   t.equal(await line.closed, 1006);
-  t.equal((await askActor('a', 'about'))[0], 1, 'the actor lives its first life');
+  t.equal((await askActor('a', 'about'))[0], 1, 'the actor has not restarted');
   for (;;) {
     const again = await BrowserLine.join(address).catch(() => undefined);
     const found = await again?.until(({ events }) => events.find((it) => it.type === 'state'));

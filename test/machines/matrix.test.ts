@@ -14,7 +14,7 @@ const noted = { actions: 'note' };
 const problemsOf = (config: object, ignored: Ignored = {}) =>
   matrixProblems({ name: 'm', machine: createMachine(config), ignored });
 
-test('matrix: a state that nobody thought about is found', async (t) => {
+test('matrix: a state that neither handles nor excludes an event is reported', async (t) => {
   const config = {
     initial: 'a',
     states: {

@@ -98,7 +98,7 @@ function childrenOf(node: AnyStateNode): AnyStateNode[] {
   return Object.values(node.states);
 }
 
-/** By name, by `prefix.*` or by `*`; a guarded handler counts, because somebody thought of it. */
+/** Matches by name, `prefix.*` or `*`. A guarded handler counts: the event was not overlooked. */
 function handles(node: AnyStateNode, event: string): boolean {
   return Object.keys(node.on).some((descriptor) => {
     if (!descriptor.endsWith('*')) return descriptor === event;

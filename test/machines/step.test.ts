@@ -250,7 +250,7 @@ test('step: only what leaves every state active and runs reducers goes without X
   const added = steady.take(state, { type: 'add', by: 4 } as Event);
   t.same(added?.[0].context, { n: 4 });
   t.equal(added?.[0].value, state.value);
-  t.equal(steady.take(state, { type: 'unknown' })?.[0], state, 'nobody hears it');
+  t.equal(steady.take(state, { type: 'unknown' })?.[0], state, 'no state handles the event');
   t.equal(steady.take(state, { type: 'go' }), undefined, 'it has a target');
   t.equal(steady.take(state, { type: 'add', by: 11 } as Event), undefined, 'an always follows');
 });

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'tap';
 
-/** Puts the newest version that is installed beside the pinned one in its place. */
+/** Replaces the pinned version with the newest installed version. */
 const HOOK = `
 import { register } from 'node:module';
 const source = \`export const resolve = (name, context, next) =>

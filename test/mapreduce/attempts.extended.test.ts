@@ -227,7 +227,7 @@ test('attempts: what goes wrong in user code costs the attempt and says what it 
   );
 });
 
-test('attempts: what nobody awaited costs the attempt, and says so', async (t) => {
+test('attempts: an unhandled rejection fails the attempt and is reported', async (t) => {
   const directory = scratchDirectory(t);
   const worker = new Worker(t);
   const late = /emit was called after map had ended; await the code that calls it/;

@@ -52,7 +52,7 @@ test('byte table: counts keys of any length, also those at the very end of a sou
   t.end();
 });
 
-test('line feeds are counted whatever stands beside them and however many there are', (t) => {
+test('any number of line feeds is counted correctly, whatever the adjacent bytes', (t) => {
   const bytes = Buffer.alloc(10_000);
   for (let i = 0; i < bytes.length; i++) bytes[i] = [9, 10, 11, 138, 0, 255, 10][i % 7] as number;
   for (const [start, end] of [

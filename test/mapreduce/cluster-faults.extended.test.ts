@@ -41,7 +41,7 @@ function failsWith(t: Test, { code, stderr }: Ended, cause: RegExp): void {
 
 const allIn = (out: string) => readdirSync(out, { recursive: true, encoding: 'utf8' }).sort();
 
-test('cluster: a folder that shows plan and results late, beside old output', async (t) => {
+test('cluster: a folder with old output, in which the plan and results become visible late', async (t) => {
   const cwd = workshop(t, BOOKS);
   const old = join(cwd, 'mr-out', 'mr-out-0');
   mkdirSync(join(cwd, 'mr-out'));

@@ -7,7 +7,7 @@ import type { Mutant } from './mutant.js';
 import { SWITCH, SWITCH_TEXT } from './switch.js';
 import { isForChecker } from './worlds.js';
 
-/** The copies for judges. */
+/** The unmutated copies that checkers use. */
 const RIGHT = 'right';
 
 /** `numberOf` tells the number under which a mutant is chosen. */

@@ -21,7 +21,7 @@ export interface CampaignOptions {
   readonly seeds: number;
   readonly durationMicros: number;
   readonly jobs: number;
-  /** Then no seed begins any more, and who is at large has survived so far. */
+  /** No seed starts after this. Mutants that are not yet caught count as survivors. */
   readonly signal: AbortSignal;
   readonly onResult: (result: Result) => void;
   readonly onSpoilt: (run: Run, failure: Failure) => void;
@@ -182,8 +182,8 @@ export class Campaign {
   }
 
   /**
-   * The next seed of those who have taken the least time: a seed of some scenarios takes ten times
-   * as long as one of others.
+   * Picks the next seed from the group that has used the least time, because seeds of some
+   * scenarios take ten times as long as others.
    */
   #take(): Task | undefined {
     if (this.#options.signal.aborted) return undefined;
@@ -203,7 +203,7 @@ export class Campaign {
         group.waiting.push({ group, run, suspects: suspects.filter((it) => some.has(it.number)) });
       }
     }
-    // Nobody has this seed before him: all have gone further in an earlier campaign.
+    // If an earlier campaign ran this seed for all of these mutants, take the next one.
     return group.waiting.shift() ?? this.#take();
   }
 

@@ -19,7 +19,7 @@ function changesOf(source: string): (rule: Rule | 'harmless') => readonly string
   }
 }
 
-test('mutants: each rule makes its wrong changes, and none of what nobody can observe', (t) => {
+test('mutants: each rule produces its mutations, and no unobservable ones', (t) => {
   const of = changesOf(`
 interface Log { readonly lastIndex: number; readonly firstIndex: number; readonly term: number }
 type Effect = { readonly type: 'persist' | 'send'; readonly after: 'now' | 'durable' };

@@ -53,7 +53,7 @@ function mutantsOf(name: string, file: ts.SourceFile, checker: ts.TypeChecker): 
   return nameChanges(name, file.text, [...changes.values()]);
 }
 
-/** Types, and what is there for whoever reads or watches: no change of it is a wrong one. */
+/** Types, descriptions and diagnostics. Changing them cannot cause a bug. */
 function tellsOnly(node: ts.Node, textOf: (node: ts.Node) => string): boolean {
   if (ts.isTypeNode(node) || ts.isInterfaceDeclaration(node)) return true;
   if (ts.isTypeAliasDeclaration(node) || ts.isImportDeclaration(node)) return true;

@@ -9,7 +9,7 @@ type Test = (node: ts.Node, rule: Rule) => boolean;
 
 /** Names of readings of a clock, and of spans of time. */
 const TIME = /(\bnow|\buntil|[dD]eadline|[mM]icros|MICROS\w*|[a-z](At|Until))\b(?!\()/;
-/** Names of sizes that somebody has chosen. One more of what is counted can be a wrong change. */
+/** Names of tunable byte limits. Counts are excluded, because an off-by-one there can be a bug. */
 const BOUND = /(_BYTES|_BYTES_MAX|[bB]ytesMax)\b/;
 
 const KINDS: readonly (readonly [what: string, isOne: Test])[] = [

@@ -11,7 +11,7 @@ import { readSources } from './sources.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 
-test('mutants: who judges has the right functions, so half a quorum is caught', async (t) => {
+test('mutants: checkers use unmutated functions, so a halved quorum is caught', async (t) => {
   const all = findMutants(readSources(ROOT, ['machines/raft/configuration.ts']));
   const of = (text: string) => all.filter(({ after }) => after === text);
   const half = of('return count >= voters.length / 2;');
@@ -38,5 +38,5 @@ test('mutants: who judges has the right functions, so half a quorum is caught', 
     }
   }
   t.match(found.get(1), /^raft\.S\d+$/);
-  t.notOk(found.has(2), 'who only shared its run is not');
+  t.notOk(found.has(2), 'a mutant that only shared the run is not caught');
 });

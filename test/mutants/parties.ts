@@ -3,7 +3,7 @@ import type { Verdict } from './judging.js';
 
 /** Each has so many runs for itself first. */
 const FIRST_ALONE = 1;
-/** And so many more when it has failed with others, and nobody knows whose fault it was. */
+/** Additional solo runs after a shared run has failed for an unknown cause. */
 const SUSPECTED_ALONE = 6;
 /** Those that left their last run as it was hardly disturb each other. */
 const QUIET_MAX = 12;

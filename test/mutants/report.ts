@@ -7,7 +7,7 @@ export interface Result {
   readonly mutant: Mutant;
   /** Undefined: no seed saw it. */
   readonly caught?: Run & Failure;
-  /** Why nobody could: then no seed ran. */
+  /** The reason why no check could catch the mutant. If set, no seed ran. */
   readonly explained?: string;
   /** Seeds that ran, those in which its place was reached, and those in which it decided. */
   readonly runs: number;

@@ -106,7 +106,7 @@ async function judgeAll(
     }),
   );
   const keep = (result: Result): void => {
-    // What does not load nobody would have shipped.
+    // A mutant that fails to load could never be released.
     if (result.caught?.invariant === 'at load') results.delete(result.mutant.id);
     else results.set(result.mutant.id, result);
     if (json === undefined) return;

@@ -5,8 +5,7 @@ import ts from 'typescript';
 /** What decides what the system does. */
 const CHANGED = ['machines/**/*.ts', 'actors/{mover,raft,rsm,shards}/**/*.ts'];
 /**
- * Tables of names and reasons, what draws or tells a state, and the invariants themselves, which
- * judge and change nothing.
+ * Tables of names and reasons, code that displays state, and the invariants, which only read state.
  */
 const LEFT_ALONE = ['**/{index,charts,chart,ignored,invariants,overview,job-status}.ts'];
 

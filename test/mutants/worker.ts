@@ -17,7 +17,7 @@ export type Said =
   | { readonly type: 'outcome'; readonly outcome: Outcome };
 
 const { chooser: chooserUrl, watcher: watcherUrl, chosen } = workerData as WorkerData;
-/** For those that have no right run beside them. */
+/** The event limit for mutants that have no unmutated run to compare with. */
 const EVENTS_MAX = 300_000;
 const say = (said: Said): void => parentPort?.postMessage(said);
 

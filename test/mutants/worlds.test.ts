@@ -16,7 +16,7 @@ const IMPORTS = /^import \{([^}]*)\} from '(\.[^']*)\.js'/gm;
 /** Classes, and the definitions of actors. */
 const IS_PART = /^([A-Z][a-z]+[A-Za-z]*|[a-z]+Actor)$/;
 
-test('mutants: no judge builds the system, for it would build one without a mutant', (t) => {
+test('mutants: no checker constructs the system, which would then lack the mutant', (t) => {
   let count = 0;
   for (const entry of pathsBelow(join(ROOT, FOLDER))) {
     const file = `${FOLDER}/${entry}`;

@@ -5,8 +5,8 @@
  */
 
 /**
- * Files of scenarios that build the system or use it, as clients do. All others judge it.
- * `worlds.test.ts` finds a part of the system that a judge has built for the system.
+ * Scenario files that construct the system or use it as clients do. All others are checkers.
+ * `worlds.test.ts` fails if a checker constructs a part of the system.
  */
 const BUILDERS = [
   /^[a-z-]+\.ts$/,
@@ -21,7 +21,7 @@ const BUILDERS = [
 
 const SCENARIOS = 'src/tools/sim/scenarios/';
 
-/** `importer` and `imported` are names from the root, of a module that is no copy for judges. */
+/** `importer` and `imported` are relative to the root. The importer is not a checker's copy. */
 export function isForChecker(importer: string, imported: string): boolean {
   const isProtocol = /^(machines|actors|src\/services\/redis\/(store|lua))\//.test(imported);
   if (!isProtocol || !importer.startsWith('src/tools/sim/')) return false;

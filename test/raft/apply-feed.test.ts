@@ -55,7 +55,7 @@ function laggingBehind() {
   return { feed, open, put, takeBytesRead };
 }
 
-test('raft: whoever lags is given a large snapshot in pieces, a turn no more than its window', async (t) => {
+test('raft: a lagging reader gets a large snapshot in chunks, at most one window per turn', async (t) => {
   const { feed, open, put, takeBytesRead } = laggingBehind();
   const toStream: FromNode[] = [];
   const toNode: ToNode[] = [];
@@ -90,7 +90,7 @@ test('raft: whoever lags is given a large snapshot in pieces, a turn no more tha
   t.same([...open], ['second'], 'the older one is let go with its last piece');
 });
 
-test('raft: a snapshot that nobody waits for any more is let go', async (t) => {
+test('raft: a snapshot is released when no reader needs it', async (t) => {
   for (const leave of ['end', 'drop'] as const) {
     const { feed, open, put } = laggingBehind();
     const port: FeedPort = { postMessage: () => {} };

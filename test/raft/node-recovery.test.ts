@@ -69,7 +69,7 @@ function boot(directory: string, fsync: 'always' | 'never' = 'never'): Node {
   return {
     log,
     turn: (...inputs) => {
-      // Longer than any election time-out: nobody is loyal to an old leader.
+      // Longer than any election timeout, so leader stickiness has expired.
       now += 1000;
       actor.turn(inputs);
     },
@@ -135,7 +135,7 @@ function install(from: string, term: number, lastIndex: number, state: string): 
 const commands = (...texts: string[]): Uint8Array => packCommands(texts.map(bytes));
 const noOp = packEntries([ownEntry(null)]);
 
-/** A life with everything that is ever written, a turn each. */
+/** Inputs that write every kind of record, one turn each. */
 const LIFE: readonly (readonly Input[])[] = [
   [vote('c', 1, 0, 0)],
   [
@@ -223,7 +223,7 @@ test('raft node: a log that is cut at any byte gives back the node of the last w
     const voted = JSON.stringify(node.persistent());
     node.close();
     const again = boot(directory);
-    if (JSON.stringify(again.persistent()) !== voted) t.fail(`the life after the cut at ${cut}`);
+    if (JSON.stringify(again.persistent()) !== voted) t.fail(`the restart after truncation at ${cut}`);
     again.close();
   }
   t.pass(`${size - 511} cuts`);

@@ -230,7 +230,7 @@ test('raft: after a power failure all replicas have what the most complete disk 
     t.same(directories.map(read), [wanted, wanted, wanted], what);
     t.equal(told.length, lines, `${what}: ${told.join('; ')}`);
     const aside = directories.filter((it) => existsSync(`${it}.lost`));
-    t.equal(aside.length, lines, 'nothing is thrown away that nobody can replace');
+    t.equal(aside.length, lines, 'data that no replica can replace is kept');
     data.close();
   }
 });

@@ -28,7 +28,7 @@ export interface Start {
   readonly terms: readonly number[];
   readonly term: number;
   readonly appendBytesMax?: number;
-  /** Default: 0, all followers hear everything at once, as in the paper. */
+  /** Default: 0, which replicates to all followers at once, as in the paper. */
   readonly reserveMicros?: number;
   /** Default: false, as in the paper. */
   readonly staggeredElections?: boolean;
@@ -98,7 +98,8 @@ export class ScriptCluster {
   campaign(name: string): void {
     const { electionDeadline, electionMicros } = this.#of(name).state.context;
     this.#now = Math.max(this.#now, electionDeadline);
-    // The shortest time-out is over, and draws the rest, or that is over too.
+    // The first timer ends the minimum timeout and picks the random remainder. The second ends
+    // that.
     const timers = electionMicros === null ? 2 : 1;
     for (let fired = 0; fired < timers; fired++) {
       this.step(name, { type: 'electionTimer', now: this.#now, draw: 0 });
@@ -167,7 +168,7 @@ export class ScriptCluster {
     this.#wire = this.#wire.filter(({ from, to }) => !links.includes(`${from}->${to}`));
   }
 
-  /** Delivers until nobody has anything to say. */
+  /** Delivers messages until none is left. */
   stabilize(): void {
     for (let round = 0; this.#wire.length > 0; round++) {
       if (round > 200) throw new Error('the cluster does not come to rest');

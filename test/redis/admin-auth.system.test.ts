@@ -1,4 +1,4 @@
-/** Who may run admin commands on a server that has a password. */
+/** Authorization of admin commands on a server that has a password. */
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';

@@ -28,7 +28,7 @@ test('one Redis: applications with other databases in their URLs leave each othe
   t.same(await Promise.all([shop, blog, wiki].map((it) => it.get('user'))), ['shop', null, 'wiki']);
 });
 
-test('one Redis: who asks finds no cluster, and the names of subcommands', async (t) => {
+test('one Redis: the server reports no cluster, and lists its subcommands', async (t) => {
   const client = new WireClient(server.port);
   t.teardown(() => client.close());
   for (const line of ['NODES', 'SLOTS', 'SHARDS', 'INFO'].map((it) => ['CLUSTER', it])) {

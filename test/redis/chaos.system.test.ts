@@ -55,7 +55,7 @@ const MOVE = ['CONCLAVE.ADMIN', 'move', '0,2,4,6'];
 
 test('serve: nothing acknowledged is lost by kill -9 of the whole process', async (t) => {
   const data = join(t.testdir(), 'data');
-  // One replica a group: nobody else has what it has lost.
+  // With one replica per group, no other replica can restore lost data.
   const words = ['--port', '0', '--data', data, '--replicas', '1'];
   const history: Operation[] = [];
   const positions = [0, 0, 0, 0];

@@ -34,7 +34,7 @@ test('CLUSTER NODES: the port that is asked is among them, also when its group h
   t.end();
 });
 
-test('SENTINEL: a port that has only some of the slots names nobody', (t) => {
+test('SENTINEL: a server with only some of the slots names no master', (t) => {
   const services = {
     cluster: new GroupNodes(2, { announced: { host: undefined, port: 0 }, port: 6380 }),
   };

@@ -17,7 +17,7 @@ async function cli(...words: readonly (string | number)[]): Promise<string> {
   return (await promisify(execFile)('redis-cli', words.map(String))).stdout.trim();
 }
 
-/** Resolves when all tell the same: slots are with their leaders, who are on so many servers. */
+/** Resolves when all servers agree that slots are at their leaders, on that many servers. */
 function agreed(fleet: Fleet, names: readonly string[], leadingMin: number): Promise<void> {
   const ports = names.map((name) => fleet.get(name).port);
   return until(async () => {
@@ -76,5 +76,5 @@ test('cluster of servers: slots follow leaders, and clients the slots', { skip }
 
   await fleet.start('a').ready();
   await agreed(fleet, NAMES, 3);
-  t.equal(await io.get(key), 'later', 'who comes back leads a group again');
+  t.equal(await io.get(key), 'later', 'a restarted server leads a group again');
 });

@@ -17,7 +17,7 @@ interface Plan {
   /** Chances in ten that a client reads, and that a shard answers, before the next round. */
   readonly reads: number;
   readonly answers: number;
-  /** Requests under way that fill the store. */
+  /** The number of requests in flight at which the store is full. */
   readonly openMax: number;
   /** The round in which the first client goes away. */
   readonly leaves: number;
@@ -100,7 +100,7 @@ async function play(plan: Plan): Promise<void> {
     await nextRound();
   }
   if (services.store.client.pending.requests > 0)
-    throw new Error('the store waits for what nobody wants');
+    throw new Error('the store is waiting for an abandoned request');
   for (const { socket, expected } of clients) {
     const isWhole = socket.writableFinished;
     socket.destroy();
@@ -112,7 +112,7 @@ async function play(plan: Plan): Promise<void> {
   }
 }
 
-test('connection: replies are right and in order, whoever is slow', async (t) => {
+test('connection: replies are correct and in order, whichever side is slow', async (t) => {
   await fc.assert(fc.asyncProperty(plans, play), { numRuns: 20, seed: 1, endOnFailure: true });
   t.ok(met.pauses > 0, `input beyond ${INPUT_BYTES_HIGH} bytes was not read ${met.pauses} times`);
   t.ok(met.fullOutputs > 0, `${met.fullOutputs} times a client had not read ${OUTPUT_BYTES_HIGH}`);
@@ -122,7 +122,7 @@ test('connection: replies are right and in order, whoever is slow', async (t) =>
   t.ok(met.refused > 0, `${met.refused} times it did not`);
 });
 
-test('connection: who has sent a whole request is not cut because the store is full', async (t) => {
+test('connection: a client that sent a complete request is not disconnected because the store is full', async (t) => {
   const shards = new PatientShards();
   const services = makeServices(shards, 1);
   const [first, second] = [connect(services, 1), connect(services, 2)];
@@ -149,10 +149,10 @@ test('connection: who has sent a whole request is not cut because the store is f
   t.equal(shards.open.length, 1);
   for (const { socket } of [first, second]) socket.destroy();
   await nextRound();
-  t.equal(shards.open.length, 0, 'for who has gone nothing is asked');
+  t.equal(shards.open.length, 0, 'no request is sent for a disconnected client');
 });
 
-test('connection: who waits for room in the store comes before who was just answered', async (t) => {
+test('connection: a client that waits for store capacity precedes one that just got a reply', async (t) => {
   const shards = new PatientShards();
   const services = makeServices(shards, 1);
   const sockets = [1, 2, 3].map((id) => connect(services, id).socket);

@@ -50,7 +50,7 @@ test('damage: the store starts while most of a group is well, and says what to d
   t.match(
     new Set(deaths.map((it) => it.type === 'exited' && it.actor)),
     new Set(['c1', 'g1n2']),
-    'they have one life each',
+    'no replica has restarted',
   );
   t.match(
     deaths.find((it) => it.type === 'exited' && it.actor === 'g1n2'),

@@ -49,7 +49,7 @@ function shown(reply: unknown): unknown {
   return `${reply.length} ${createHash('md5').update(reply).digest('hex')}`;
 }
 
-/** All are under way at once. */
+/** All requests are in flight at once. */
 async function replies(client: Redis, commands: readonly Words[]): Promise<unknown> {
   const all = commands.map(([name, ...rest]) => client.callBuffer(name, ...rest).catch(shown));
   return shown(await Promise.all(all));

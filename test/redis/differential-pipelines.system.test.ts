@@ -18,7 +18,7 @@ const load = { seed, clients: 6, commands, valueBytes: 200_000 };
 const ours = await startServed({});
 file.teardown(() => ours.stop());
 
-test('pipelines: hundreds under way of each client are answered in order, whoever is slow', async (t) => {
+test('pipelines: hundreds of requests in flight per client are answered in order, whichever side is slow', async (t) => {
   t.same(differencesOf(await answersOf(ours, load), await rightAnswers(load)), [], `SEED=${seed}`);
 });
 

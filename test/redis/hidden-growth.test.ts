@@ -4,7 +4,7 @@ import { VALUE_BYTES_MAX } from '../../src/services/redis/protocol/limits.js';
 import { HiddenGrowth } from '../../src/services/redis/requests/hidden-growth.js';
 import { commandOf } from '../../src/services/redis/store/commands.js';
 
-test('memory: what a command adds beside its words counts until replicas have told of it', (t) => {
+test("memory: growth beyond a command's arguments is counted until the replicas report it", (t) => {
   const growth = new HiddenGrowth();
   const add = (words: string): void => {
     const argv = words.split(' ').map(bulk);

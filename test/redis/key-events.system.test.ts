@@ -35,7 +35,7 @@ async function listen(server: RedisServer, events: string) {
   return { ask, next, close };
 }
 
-test('key events: a key that nobody looks at is told to have expired', async (t) => {
+test('key events: expiry is published even for a key that is never accessed', async (t) => {
   const server = await startServer({ replicas: 1, memory: true, port: 0 });
   t.teardown(() => server.close());
   const { ask, next, close } = await listen(server, 'Ex');

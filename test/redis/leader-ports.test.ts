@@ -9,7 +9,7 @@ function tell(from: LeaderPorts, to: LeaderPorts): void {
   if (from !== to) to.hear(from.own, { address, claims: from.claims });
 }
 
-test('LeaderPorts: whatever each port has heard, no client is sent in a circle', async (t) => {
+test('LeaderPorts: clients are never redirected in a loop, however stale each server is', async (t) => {
   const step = fc.tuple(fc.constantFrom('elect', 'tell', 'tell', 'lose'), fc.nat(2), fc.nat(2));
   let longest = 0;
   const property = fc.property(fc.array(step, { minLength: 40 }), (steps) => {

@@ -63,7 +63,7 @@ test('clients: ioredis', { skip: io ? false : 'ioredis is not installed (npm ci)
   t.match(piped, [[null, 'OK'], [{ message: /not an integer/ }], [null, 'x']]);
   await client.watch('a');
   await other.set('a', '3');
-  t.equal(await client.multi().set('a', '4').exec(), null, 'somebody was faster');
+  t.equal(await client.multi().set('a', '4').exec(), null, 'another client wrote first');
   t.same(await client.multi().incr('a').get('a').exec(), [
     [null, 4],
     [null, '4'],

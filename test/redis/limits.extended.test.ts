@@ -35,7 +35,7 @@ test('bounds: one client too many is told so, and there is room again when one l
   t.equal(await infoOf(clients[1] as WireClient, 'maxclients'), 3);
 });
 
-test('bounds: who stands still is cut, and a client that works is not', async (t) => {
+test('bounds: a stalled client is disconnected, and an active one is not', async (t) => {
   const times = { partialMs: 300, authMs: 400, stalledMs: 500 };
   const server = await opened({ times, password: 'secret' });
   const worker = new WireClient(server.port);
@@ -171,7 +171,7 @@ test('bounds: an idle client is asked after a minute whether it is still there',
   t.ok(ms > 50_000 && ms <= 60_000, `${ms} ms`);
 });
 
-test('bounds: who guesses passwords waits and is cut; nothing tells the password', async (t) => {
+test('bounds: password guessing is delayed and disconnected, and the password never leaks', async (t) => {
   const password = 'open sesame';
   const server = await opened({ password });
   const guesser = new WireClient(server.port);
@@ -195,7 +195,7 @@ test('bounds: who guesses passwords waits and is cut; nothing tells the password
   }
 });
 
-test('bounds: writes that nobody can commit wait outside, and have their turn', async (t) => {
+test('bounds: writes are held back while nothing can commit, and run later', async (t) => {
   // Only the end of the file ends the waiting: a busy machine takes long for so many bytes.
   const server = await opened({ replicas: 3, times: { requestMs: 600_000 } });
   const nodes = server.groups[0]?.nodes ?? [];

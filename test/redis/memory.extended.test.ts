@@ -83,7 +83,7 @@ for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
       acknowledged.delete(key);
     }
     while ((await client.ask('APPEND', 'last', '.')) instanceof Error) {
-      // A moment after a deletion the port has heard of it.
+      // The Redis server learns of a deletion after a short delay.
     }
     t.equal(await client.ask('DEL', 'last'), 1);
     const refilled = await fill();
@@ -98,7 +98,7 @@ for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
     t.ok(await isAllThere(again), 'what was acknowledged is there');
     t.equal(await again.ask('FLUSHALL'), 'OK');
     while ((await again.ask('SET', 'k', 'v')) !== 'OK') {
-      // A moment after a deletion the port has heard of it.
+      // The Redis server learns of a deletion after a short delay.
     }
     t.notMatch((await second.stop('SIGTERM')).stderr, /failed/);
   });

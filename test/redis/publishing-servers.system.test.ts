@@ -5,7 +5,7 @@ import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
 
-test('publishing: subscribers on every server hear what is published on any', async (t) => {
+test('publishing: subscribers on every server receive messages published on any server', async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c']);
   await fleet.startAll();
   const [a, b, c] = ['a', 'b', 'c'].map((name) => new WireClient(fleet.get(name).port)) as [
@@ -25,7 +25,7 @@ test('publishing: subscribers on every server hear what is published on any', as
   t.same(await a.reply(), ['message', 'news', 'hello']);
   t.same(await b.reply(), ['pmessage', '*', 'news', 'hello']);
   t.equal(await c.ask('CONFIG', 'SET', 'notify-keyspace-events', 'E$'), 'OK');
-  // The other server hears of the setting from the port at which it was made.
+  // The server that received the setting passes it to the other server.
   while ((await told(fleet.get('b').port)) !== '$E');
   t.equal(await c.ask('SET', 'k', 'v'), 'OK');
   t.same(await b.reply(), ['pmessage', '*', '__keyevent@0__:set', 'k']);

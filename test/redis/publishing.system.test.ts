@@ -44,7 +44,7 @@ test('publishing: what a client publishes to itself comes behind the reply', asy
   t.same(await client.reply(), ['message', 'a', 'script']);
 });
 
-test('publishing: who hears a message finds what was written before it', async (t) => {
+test('publishing: a subscriber can read the writes that preceded a message', async (t) => {
   const server = await startServer({ memory: true, port: 0 });
   t.teardown(() => server.close());
   const [writer, reader, listener] = [1, 2, 3].map(() => new WireClient(server.port)) as [
@@ -67,7 +67,7 @@ test('publishing: who hears a message finds what was written before it', async (
   }
 });
 
-test('publishing: a client that does not read is cut, and nobody else notices', async (t) => {
+test('publishing: a client that does not read is disconnected without affecting others', async (t) => {
   const server = await startServer({ replicas: 1, memory: true, port: 0 });
   t.teardown(() => server.close());
   const [publisher, slow, quick] = [1, 2, 3].map(() => new WireClient(server.port)) as [

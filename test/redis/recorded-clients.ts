@@ -28,7 +28,7 @@ function asked(client: number, at: number): Asked {
   }
 }
 
-/** A definite reply, a definite failure, or undefined: nobody knows. */
+/** A definite reply, a definite failure, or undefined if the outcome is unknown. */
 function resultOf({ op }: Asked, reply: Shown): Operation['result'] | undefined {
   if (reply instanceof Error) {
     if (reply.message.startsWith('TRYAGAIN')) return { ok: false };

@@ -38,7 +38,7 @@ test('reply reader: replies come out whole and in order, wherever the stream was
       const got: string[] = [];
       for (const piece of inPieces(Buffer.from(sent.join('')), cuts)) {
         reader.push(piece);
-        // Whoever reads may be late, and does not always take all.
+        // The consumer may read late, and does not always take every reply.
         for (let left = cuts.next().value as number; left > 0; left--) {
           const next = reader.next();
           if (next === undefined) break;

@@ -181,7 +181,7 @@ test('requests: what is no RESP ends the connection in the words of Redis', (t) 
   t.end();
 });
 
-test('requests: a stranger may send little', (t) => {
+test('requests: an unauthenticated client can send only small requests', (t) => {
   const arrays = parse([bytesOf('*11\r\n')], true);
   t.same(arrays.refusals, ['ERR Protocol error: unauthenticated multibulk length']);
   const bulk = parse([bytesOf('*2\r\n$4\r\nAUTH\r\n$16385\r\n')], true);

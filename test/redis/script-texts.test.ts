@@ -14,7 +14,7 @@ const NAME = 'e0e1f9fabfc9d4800c877a703b823ac0578ff8db';
 test('scripts: EVALSHA leaves the port with the text, also within a session', (t) => {
   const texts = new ScriptTexts();
   const call = words('EVALSHA', NAME.toUpperCase(), '1', 'k', 'v');
-  t.equal(texts.withText(call), call, 'a replica refuses what nobody knows');
+  t.equal(texts.withText(call), call, 'a replica refuses an unknown script');
   texts.withText(words('eval', SCRIPT, '0'));
   t.same(plain(texts.withText(call)), ['EVAL', SCRIPT, '1', 'k', 'v']);
   const reading = texts.withText(words('evalsha_ro', NAME, '0'));

@@ -83,7 +83,7 @@ test('sentinel: redis-py finds a master under the configured names', {
   t.equal(await masterOfRedisPy('mymaster', addresses), 0);
 });
 
-test('sentinel: who loses the server that it has dialled goes on with another', async (t) => {
+test('sentinel: a client that loses its server continues with another', async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c']);
   await fleet.startAll();
   const processes = ['a', 'b', 'c'].map((it) => fleet.get(it));
@@ -92,7 +92,7 @@ test('sentinel: who loses the server that it has dialled goes on with another', 
   const known = (await asked.ask('SENTINEL', 'SENTINELS', name)) as readonly string[][];
   asked.close();
   t.same(known.map((it) => Number(it[it.indexOf('port') + 1])).sort(), ports.slice(1).sort());
-  // Both know one server only, and hear of the others there.
+  // Both clients know only one server, and discover the others through it.
   const stores = [ofIoredis(t, ports.slice(0, 1)), await ofNodeRedis(t, ports.slice(0, 1))];
   for (const [at, store] of stores.entries()) t.equal(await store.set(`k${at}`, 'before'), 'OK');
   const pids = await Promise.all(

@@ -51,7 +51,7 @@ test('port: commands are executed in the order of their client, pipelined or not
   client.close();
 });
 
-test('port: whoever stops sending is still answered', async (t) => {
+test('port: a client that half-closes its connection still gets its replies', async (t) => {
   const client = open();
   client.socket.end(Buffer.concat([asArray(['SET', 'half', 'x']), asArray(['GET', 'half'])]));
   t.equal(await client.closed(), '+OK\r\n$1\r\nx\r\n');

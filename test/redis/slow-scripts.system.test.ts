@@ -31,7 +31,7 @@ async function whenBusy(client: WireClient, lines: readonly string[]): Promise<S
   return replies;
 }
 
-test('slow scripts: others hear BUSY, and the KILL of its kind ends one', async (t) => {
+test('slow scripts: other clients get BUSY, and the matching KILL command stops the script', async (t) => {
   const [runner, other] = await clientsOf(t);
   await runner.ask('FUNCTION', 'LOAD', LIBRARY);
   for (const [call, own, wrong] of [

@@ -4,7 +4,7 @@ import { startServer } from '../../src/services/redis/server/serve-redis.js';
 
 const HOUR_MS = 3_600_000;
 
-test('serve: a signal ends a start that is under way, and all that it has begun', async (t) => {
+test('serve: a signal aborts startup and stops everything that has started', async (t) => {
   const ending = new AbortController();
   const reason = new Error('enough');
   let alive = 0;
@@ -12,7 +12,7 @@ test('serve: a signal ends a start that is under way, and all that it has begun'
     port: 0,
     groups: 2,
     memory: true,
-    // Nobody campaigns, so the start does not come to its end by itself.
+    // No node starts an election, so startup never completes.
     electionMs: [HOUR_MS, 2 * HOUR_MS],
     signal: ending.signal,
     onEvent: ({ type }) => {
@@ -39,7 +39,7 @@ test('serve: after a clean stop no replica has much to execute again', async (t)
     [0, 0, 0],
     'none was due',
   );
-  // A follower hears of the last commits with the next heartbeat.
+  // A follower learns of the last commits from the next heartbeat.
   const committed = Math.min(...before.map(({ commitIndex }) => commitIndex));
   await first.close();
   const second = await startServer(options);

@@ -80,7 +80,7 @@ test('port: a request has the time that disks need, and no more', (t) => {
     const store = createStore(shards, { requestMs: shortest });
     write(store, answers);
     wait(shortest / 2);
-    // The first slow sync is known only when it is over: the request is under way.
+    // The first slow sync is measured only when it ends, while the request is in flight.
     store.timeout.micros = 1000 * timeWithDisk(shortest, syncMicros);
     wait(limitMs - shortest / 2 - 1);
     t.same(answers, [], `not within ${limitMs} ms`);
@@ -104,11 +104,11 @@ test('port: time in which its process stood still is not taken from a request', 
   t.end();
 });
 
-test('port: after a standstill the mailbox comes before any time-out, but not for ever', (t) => {
+test('port: after a stall, queued messages are handled before timeouts, for a limited time', (t) => {
   for (const requestMs of [1, 50, 100]) {
     const { shards, wait } = silentStore();
     const answers: string[] = [];
-    // A standstill in which nobody had to be spared does not count.
+    // A stall with no pending request does not count.
     shards.giveUp(shards.ask('read', new Uint8Array(1), () => {}, 0, { micros: 1000 }));
     wait(700, 700);
     write(createStore(shards, { requestMs }), answers);

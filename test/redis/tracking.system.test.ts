@@ -6,7 +6,7 @@ import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
 
-test('tracking: who has read a key is told when it changes, and nobody else', async (t) => {
+test('tracking: only clients that have read a key are notified when it changes', async (t) => {
   const server = await startServer({ replicas: 1, memory: true, port: 0 });
   t.teardown(() => server.close());
   const [reader, writer] = [new WireClient(server.port), new WireClient(server.port)];
@@ -39,7 +39,7 @@ test('tracking: who has read a key is told when it changes, and nobody else', as
   t.equal(await reader.ask('PING'), 'PONG', 'it has forgotten that');
 });
 
-test('tracking: in RESP2 another connection hears it', async (t) => {
+test('tracking: in RESP2, invalidations go to another connection', async (t) => {
   const server = await startServer({ replicas: 1, memory: true, port: 0 });
   t.teardown(() => server.close());
   const [reader, listener] = [new WireClient(server.port), new WireClient(server.port)];
@@ -67,7 +67,7 @@ test('tracking: node-redis keeps no value that has changed, while leaders die', 
     const dead = round % 4 === 2 ? await server.leader() : undefined;
     if (dead !== undefined) await server.kill(dead);
     await writer.set('k', `${round}`);
-    // It may hear of the change a moment later, but it must hear of it.
+    // The invalidation may be slightly late, but it must arrive.
     while ((await reader.get('k')) !== `${round}`) await reader.ping();
     if (dead !== undefined) await server.restart(dead);
   }

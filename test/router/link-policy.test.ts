@@ -79,7 +79,7 @@ test('link table: two views of one shared buffer are one table', (t) => {
   control.setDown(0, 1, DOWN_CUT, true);
   t.notOk(thread.isUp(0, 1));
   control.set(0, 1, { ...PLAIN_LINK, dropPpm: 5 });
-  t.notOk(thread.isUp(0, 1), 'settings do not mend a cut');
+  t.notOk(thread.isUp(0, 1), 'settings do not heal a cut link');
   control.setDown(0, 1, DOWN_CUT, false);
   t.ok(thread.isUp(0, 1));
   t.notOk(thread.isPlain(0, 1));
@@ -294,7 +294,7 @@ test('labs: an unreliable request waits 0 … 26 ms and a tenth is lost, reporte
   t.end();
 });
 
-test('labs: a one-way message is a call, or the answer to one, by its kind; nobody hears', (t) => {
+test('labs: a one-way message counts as a call or a reply by its kind, and its loss is not reported', (t) => {
   const { policy, network } = makeNet();
   network.preset('labs-chaos');
   const draw = (kind: MessageKind): Fate[] => {

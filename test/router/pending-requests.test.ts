@@ -5,7 +5,7 @@ function open(pending: PendingRequests, correlation: number, deadline: number): 
   pending.open({ to: 'server', kind: 'custom', correlation, deadline });
 }
 
-test('requests: time-outs come in deadline order, then by correlation', (t) => {
+test('requests: timeouts fire in deadline order, then by correlation id', (t) => {
   const pending = new PendingRequests();
   for (const [correlation, deadline] of [
     [1, 30],
@@ -51,7 +51,7 @@ test('requests: a correlation in use is refused, and may be used again when free
   t.end();
 });
 
-test('requests: one without a time-out waits, and answered ones do not pile up', (t) => {
+test('requests: a request without a timeout waits, and answered requests do not accumulate', (t) => {
   const pending = new PendingRequests();
   open(pending, 0, Number.POSITIVE_INFINITY);
   t.equal(pending.nextDeadline(), undefined);

@@ -149,7 +149,7 @@ test('router: what is on the wire for a name that is gone never reaches the next
   await flushed();
   t.same(inherited, [3], 'the new name gets its own, and does not wait behind the old’s');
   settle(100);
-  t.same([received, inherited], [[], [3]], 'nobody gets the old’s');
+  t.same([received, inherited], [[], [3]], 'messages for the old name are not delivered');
   t.match(table.counters(ALICE, heir), { sent: 1, delivered: 1, refused: 0, dropped: 0 });
   t.equal(bob.unknownCount, 2, 'both that were on the wire');
   t.equal(alice.unknownCount, 1, 'the one that was sent later');

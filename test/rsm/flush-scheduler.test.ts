@@ -35,7 +35,7 @@ function roundsUntilSent(brought: (round: number) => readonly number[], isMoreNe
   return first;
 }
 
-test('flush scheduler: who is alone waits for no round of the loop', (t) => {
+test('flush scheduler: a single request does not wait for the event loop', (t) => {
   t.equal(
     roundsUntilSent(() => [10], false),
     0,
@@ -60,7 +60,7 @@ test('flush scheduler: it goes on for as long as rounds bring requests', (t) => 
   t.end();
 });
 
-test('flush scheduler: a trickle keeps nobody for long, and what is enough leaves at once', (t) => {
+test('flush scheduler: a trickle of requests causes little delay, and a full batch is sent at once', (t) => {
   t.equal(
     roundsUntilSent(() => [10]),
     8,

@@ -43,7 +43,7 @@ async function snapshotsWith(
   return asked;
 }
 
-test('last snapshots: only who would have much to execute again writes one', async (t) => {
+test('last snapshots: only a replica with a long log to replay writes one', async (t) => {
   t.same(await snapshotsWith({}), ['worth']);
 });
 

@@ -54,7 +54,7 @@ test('memory: nothing may be added from the bound on, and from half of any heap 
   t.end();
 });
 
-test('memory: where nobody says how much, threads, logs, copies and garbage have room, too', (t) => {
+test('memory: the default limit leaves space for threads, logs, copies and garbage', (t) => {
   for (const [machine, replicas] of [
     [512, 1],
     [1024, 6],

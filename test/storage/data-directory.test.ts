@@ -141,7 +141,7 @@ test('data directory: a file system without sockets is none that is refused', (t
     ...[failure('ENOTSUP', -95), failure('Unknown system error -524', -524)],
   ];
   for (const it of lasting) t.ok(isSocketUnsupported(it), it.message);
-  // There may be sockets: who passed them by could have what another container has.
+  // Sockets may work despite these errors. Skipping them could take another container's lock.
   const passing = [
     ...[failure('EMFILE', -24), failure('ENOMEM', -12), failure('ENOSPC', -28)],
     ...[failure('Unknown system error -122', -122), new TypeError('a mistake'), undefined],

@@ -53,9 +53,9 @@ test('data lock: a killed process loses it at once, a stopped one keeps it', asy
   await t.rejects(DataDirectory.open(directory), { code: 'DATA_LOCKED', message: locked });
   holder.child.kill('SIGSTOP');
   await t.rejects(DataDirectory.open(directory), { code: 'DATA_LOCKED', message: locked });
-  // Whoever comes in the moment of its death waits for the end of it.
+  // A process that arrives while the holder is dying waits until it has exited.
   const ended = killed(holder);
-  await assertFree(t, directory, 'also for who comes while it dies');
+  await assertFree(t, directory, 'also for a process that arrives while the holder is dying');
   await ended;
 });
 
@@ -135,7 +135,7 @@ test('data lock: a copy of what a running process has opens', async (t) => {
   }
 });
 
-/** Its first thread ends, which makes it a zombie for all who look; another thread goes on. */
+/** The main thread exits, so the process looks like a zombie while another thread still runs. */
 const ZOMBIE = `
 import ctypes, json, os, socket, sys, threading
 pid = os.getpid()

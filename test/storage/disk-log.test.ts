@@ -37,7 +37,7 @@ function hasty(directory: string): SegmentedLog {
   return new SegmentedLog({ files, crc: crc32, logId, segmentSizes: SMALL, fsync: 'never' });
 }
 
-/** What the next life reads. */
+/** The records that a restart reads. */
 function recordsIn(directory: string, fsync: FsyncPolicy = 'always'): string[] {
   const log = open(directory, fsync);
   try {
@@ -138,7 +138,7 @@ test('disk log: records pass through many segments, and whole old ones can be le
   t.same(recordsIn(directory), written.slice(300));
 });
 
-test('disk log: a segment that nobody prepared grows ahead of small batches', async (t) => {
+test('disk log: a segment that was not preallocated grows ahead of small batches', async (t) => {
   const directory = t.testdir();
   const segmentSizes = { firstBytes: 2 * 1024 * 1024, maxBytes: 4 * 1024 * 1024 };
   const log = openDiskLog({ directory, segmentSizes });
@@ -232,7 +232,7 @@ const WRITER = `
     await new Promise(setImmediate);
   }`;
 
-test('disk log: what a killed process had synced is there, in order, life after life', async (t) => {
+test('disk log: synced records survive repeated kills, in order', async (t) => {
   const directory = t.testdir();
   const module = new URL('../../src/runtime/storage/disk-log.js', import.meta.url).href;
   for (let life = 1; life <= 4; life++) {
@@ -253,11 +253,11 @@ test('disk log: what a killed process had synced is there, in order, life after 
     for (const record of log.records()) {
       count++;
       if (Number(Buffer.from(record.subarray(0, 10))) !== count || record.length !== 3010) {
-        t.fail(`life ${life}: record ${count} is wrong`);
+        t.fail(`incarnation ${life}: record ${count} is wrong`);
       }
     }
     log.close();
-    t.ok(durable > 0 && count >= durable, `life ${life}: ${count} of at least ${durable}`);
+    t.ok(durable > 0 && count >= durable, `incarnation ${life}: ${count} of at least ${durable}`);
     t.equal(count % 20, 0, 'batches are whole or not there');
   }
   t.ok(readdirSync(directory).length > 3, 'it went through several segments');

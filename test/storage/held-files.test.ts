@@ -21,7 +21,7 @@ function outcomeOf(times: number, code: string, shouldRetry = true) {
 
 test('storage: a file that a scanner has open is changed when that has closed it', (t) => {
   t.same(outcomeOf(2, 'EPERM'), { pausedMs: 15 });
-  t.same(outcomeOf(100, 'EBUSY'), { pausedMs: 5115, code: 'EBUSY' }, 'nobody waits for ever');
+  t.same(outcomeOf(100, 'EBUSY'), { pausedMs: 5115, code: 'EBUSY' }, 'the wait is bounded');
   t.same(outcomeOf(2, 'ENOENT'), { pausedMs: 0, code: 'ENOENT' }, 'nor for what does not pass');
   t.same(outcomeOf(2, 'EPERM', false), { pausedMs: 0, code: 'EPERM' }, 'nor on other systems');
   t.end();

@@ -122,7 +122,7 @@ test('log format: what no torn write explains is damage', async (t) => {
   far[far.length - 1] = 1;
   t.equal(verdict(far), 'damage', 'further away than a batch reaches');
   const garbage = Uint8Array.from({ length: 100 }, (_, at) => at + 1);
-  t.equal(verdict(garbage), 'damage', 'bytes that nobody wrote');
+  t.equal(verdict(garbage), 'damage', 'bytes that were never written');
   const torn = sealed(3000).fill(0, 1048, 1560);
   t.equal(verdict(torn), 'torn');
   const followed = new Uint8Array(torn.length + 1).fill(1, torn.length);

@@ -33,7 +33,7 @@ test('log: a new one waits for its disk no more often than it must', (t) => {
   });
   const log = disk.open();
   t.same([...log.records()], []);
-  // Once for the name of the file, and once for what others have made beside it.
+  // Once for the file's name, and once for the other new entries in its directory.
   t.same(waits, ['the file', 'the directory', 'the directory']);
   log.append(Buffer.from('first'), 1);
   log.begin();

@@ -35,7 +35,7 @@ function commit(log: SimulatedLog, batch: readonly string[]): void {
   log.complete();
 }
 
-/** What one life does: batches that it syncs, one that it does not, and how it ends. */
+/** The plan of one incarnation: its synced batches, one unsynced batch, and how it ends. */
 interface LifePlan {
   readonly synced: readonly (readonly number[])[];
   readonly last: readonly number[];
@@ -170,7 +170,7 @@ test('simulated disk: a sync that failed is fatal, and what it dropped is not be
     );
     disk.crash('process');
 
-    // The cache still shows the record. Whoever reads it must not lose it to a power failure.
+    // The cache still has the record. Once it has been read, it must survive a power failure.
     const found = texts(disk.open().records());
     if (found.length === 2) wasShown++;
     disk.crash('power');

@@ -67,7 +67,7 @@ function errorOf(run: () => unknown): { code: string; message: string } {
   return { code: 'none', message: '' };
 }
 
-test('snapshot files: any size comes back, whole and in pieces, in this life and the next', async (t) => {
+test('snapshot files: any size can be read whole or in chunks, before and after a restart', async (t) => {
   const directory = t.testdir();
   const snapshots = smallBlocks(directory);
   const sizes = [0, 1, BLOCK - 1, BLOCK, BLOCK + 1, 5 * BLOCK, 1000];
@@ -98,7 +98,7 @@ test('snapshot files: any size comes back, whole and in pieces, in this life and
   );
 });
 
-test('snapshot files: what was not finished is not there in the next life', async (t) => {
+test('snapshot files: an unfinished file is gone after a restart', async (t) => {
   const directory = join(t.testdir({ first: {} }), 'first');
   const snapshots = openDiskSnapshots(directory);
   const file = write(snapshots, bytesOf(3_000_000), 100_000);
@@ -108,7 +108,7 @@ test('snapshot files: what was not finished is not there in the next life', asyn
   discarded.discard();
   const folder = join(directory, 'snapshots');
   t.equal(readdirSync(folder).length, 2, 'one that is finished, and one that is not');
-  // A life that has ended has no file open: one that is would keep its name on Windows.
+  // Close the files as a process exit would. On Windows an open file keeps its name.
   const left = join(t.testdirName, 'left');
   fs.cpSync(directory, left, { recursive: true });
   const next = openDiskSnapshots(left);
@@ -140,7 +140,7 @@ test('snapshot files: one that is written behind its writer is the same, and don
   t.pass('what is not wanted any more goes, also in the middle of a write');
 });
 
-test('snapshot files: a write that fails behind its writer is the next thing that it hears', async (t) => {
+test("snapshot files: a failed background write is reported on the writer's next call", async (t) => {
   const directory = t.testdir();
   const { writev } = fs;
   t.teardown(() => {
@@ -167,9 +167,9 @@ test('snapshot files: a write that fails behind its writer is the next thing tha
   writer.discard();
 });
 
-test('snapshot files: their directory is durable, whichever life made it', async (t) => {
+test('snapshot files: their directory is durable, whichever incarnation created it', async (t) => {
   const directory = t.testdir({ snapshots: {} });
-  // An earlier life made it, and was over before it could sync the directory above.
+  // An earlier incarnation created it, and crashed before it synced the parent directory.
   const { ino } = statSync(directory);
   const synced: number[] = [];
   const { fsyncSync } = fs;

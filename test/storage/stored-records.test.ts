@@ -31,7 +31,7 @@ function numbersIn(records: Iterable<Uint8Array>): number[] {
 const range = (from: number, to: number): number[] =>
   Array.from({ length: Math.max(0, to + 1 - from) }, (_, at) => from + at);
 
-test('stored records: any of them are read again, of this life and of earlier ones', (t) => {
+test('stored records: any record can be reread, including those from before a restart', (t) => {
   // A directory for each run: the log of the last may still be removing a file from its own.
   const root = t.testdir();
   const step = fc.record({ batch: fc.integer({ min: 1, max: 30 }), isLast: fc.boolean() });

@@ -78,7 +78,7 @@ test('unsynced log: a power failure leaves a beginning of it, with all that was 
     model.live(model.disk.open());
     for (let life = 1; life <= LIVES; life++) {
       const problem = model.problemAfterCrash();
-      if (problem !== undefined) t.fail(`seed ${seed}, life ${life}: ${problem}`);
+      if (problem !== undefined) t.fail(`seed ${seed}, incarnation ${life}: ${problem}`);
       if (problem !== undefined) break;
     }
     cuts += model.cuts;
@@ -86,7 +86,7 @@ test('unsynced log: a power failure leaves a beginning of it, with all that was 
   t.ok(cuts > SEEDS / 2, `${cuts} logs were cut`);
 });
 
-/** A life on a real disk, which ends cleanly or not; then the first record loses a byte. */
+/** Writes a log to a real disk, stops cleanly or not, then corrupts a byte of the first record. */
 function damaged(directory: string, fsync: FsyncPolicy, isClosed: boolean): void {
   const log = openDiskLog({ directory, fsync });
   for (const text of ['one', 'two', 'three']) {

@@ -16,7 +16,7 @@ test('volume: it becomes a data directory, whose reserve is for the data alone',
   t.equal((await diskSpaceReader(top)()).reserveBytes, reserveBytes);
 });
 
-test("volume: one with somebody's files is refused, and stays as it is", async (t) => {
+test('volume: a volume with unrelated files is refused and left unchanged', async (t) => {
   const top = t.testdir({ ...VOLUME, '.profile': '' });
   const before = readdirSync(top);
   await t.rejects(DataDirectory.open(top), { code: 'DATA_VERSION' });

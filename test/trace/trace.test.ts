@@ -101,7 +101,7 @@ function message(by: number, payload = new Uint8Array([by])): Input {
   return { type: 'message', envelope } as Input;
 }
 
-/** Lives a short life on a host whose disk is synchronous, as on threads. */
+/** Runs an actor briefly on a host with a synchronous disk, as on threads. */
 function live(): { recording: ActorRecording; sent: Outgoing[] } {
   let now = 100;
   let alarm: number | undefined;
@@ -136,9 +136,9 @@ function live(): { recording: ActorRecording; sent: Outgoing[] } {
   return { recording: recorder.finish(actor.state), sent };
 }
 
-test('recording: a life on a synchronous disk replays, also from its bytes', (t) => {
+test('recording: a run on a synchronous disk replays, also after serialization', (t) => {
   const { recording, sent } = live();
-  t.ok(sent.length > 15, 'the life is worth recording');
+  t.ok(sent.length > 15, 'the run is not trivial');
   t.ok(recording.batches.some(({ inputs }) => inputs[0]?.type === 'timer'));
   t.ok(recording.batches.some(({ inputs }) => inputs[0]?.type === 'persisted'));
   const same = { type: 'same', batches: recording.batches.length };

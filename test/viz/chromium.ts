@@ -17,7 +17,7 @@ export const PAGE = new URL('../../playground/index.html', import.meta.url).href
 export async function openBrowser(t: Test): Promise<Browser> {
   const browser = await chromium.launch({
     executablePath: chromiumPath as string,
-    // The page asks nobody for anything; a sandbox needs rights that a container has not.
+    // The page makes no external requests, and the sandbox needs privileges that containers lack.
     args: ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run'],
   });
   t.teardown(() => browser.close());

@@ -37,10 +37,10 @@ test('keys: after a click the space bar plays, and does not click again', inChro
   await page.locator('.actions [data-do="kill"], .actions [data-do="restart"]').focus();
   await page.keyboard.press(' ');
   await page.waitForFunction('conclave.player.session.actions.length === 3');
-  t.pass('who has gone to a button by the keyboard presses it');
+  t.pass('a button that was focused by keyboard is pressed');
 });
 
-test('keys: who goes by them keeps the focus when somebody comes', inChromium, async (t) => {
+test('keys: the keyboard focus is kept when a new actor appears', inChromium, async (t) => {
   const page = await open(t);
   await page.keyboard.press('e');
   await page.locator('.node.leader').focus();

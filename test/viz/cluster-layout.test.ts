@@ -6,7 +6,7 @@ const names = (prefix: string, count: number) =>
 const SHARDS = [...names('c', 3), ...names('g1n', 3), ...names('g2n', 3), ...names('g3n', 3)];
 const CLIENTS = ['client-1', 'client-2', 'you'];
 
-/** What the picture has at 1440×900, 1280×800, 1024×768, beside a story, and on a telephone. */
+/** The drawing area at 1440×900, 1280×800 and 1024×768, next to a story, and on a phone. */
 const ROOMS = [
   { width: 680, height: 380 },
   { width: 610, height: 290 },
@@ -15,7 +15,7 @@ const ROOMS = [
   { width: 356, height: 290 },
 ];
 
-test('layout: nodes and their words touch nobody, and stay in the picture', (t) => {
+test('layout: nodes and labels do not overlap, and stay in the picture', (t) => {
   for (const room of ROOMS) {
     for (const count of [1, 3, 5, 7]) {
       const { places } = layoutCluster(names('n', count), CLIENTS, room);
@@ -26,7 +26,7 @@ test('layout: nodes and their words touch nobody, and stay in the picture', (t) 
           boxes.slice(at + 1).some((other) => areTouching(box, other)),
           `${size}: node ${at + 1} stands free`,
         );
-        t.ok(box.x >= 60 && box.x + box.width <= room.width, `${size}: beside the clients`);
+        t.ok(box.x >= 60 && box.x + box.width <= room.width, `${size}: next to the clients`);
         t.ok(box.y >= -1 && box.y + box.height <= room.height + 1, `${size}: not cut off`);
       }
     }

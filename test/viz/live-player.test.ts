@@ -38,7 +38,7 @@ test('live player: the attempts of a job stay when it is over, until another one
   t.match(recording.stateOf('mr-coordinator', 3), { status: 'down', hasStopped: true });
   t.match(shownAt(3), [{ task: 'map 0' }, { task: 'map 1' }]);
   t.equal(shownAt(1).length, 1, 'as it was then');
-  // A new coordinator has the name, and lives its first life.
+  // A new coordinator has the same name, and is in its first incarnation.
   addEvents(state());
   t.match(recording.stateOf('mr-coordinator', 4), { status: 'up', hasStopped: false });
   t.same(shownAt(4), []);
@@ -93,7 +93,7 @@ test('live player: a follower never shows more as committed than its leader', (t
   sample('n1');
   t.same(committed(), [2, 2]);
 
-  // A leader that nobody hears of any more holds nobody up.
+  // A leader that has gone silent does not hold back the others.
   run.act(propose('n1', 'x=2'));
   run.advance(200_000);
   sample('n2');

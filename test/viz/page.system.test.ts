@@ -46,7 +46,7 @@ test('page: views and actions of the playground, from a disk', inChromium, async
   await page.locator('.log-cells .entry.committed').first().waitFor();
   t.equal(await page.locator('.log-name').count(), 5, 'a log for each');
 
-  // Another way round: back over the election, where nobody leads, and forth again.
+  // Take another path: rewind to before the election, when there is no leader, then go forward.
   const eventOf = async () =>
     Number(/event (\d+)/.exec((await page.locator('.time').textContent()) ?? '')?.[1]);
   const here = await eventOf();

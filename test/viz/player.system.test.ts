@@ -30,7 +30,7 @@ function shown(player: Player) {
 
 function leaderOf(player: Player): string {
   const mark = player.recording.marks.before(player.position + 1, 'election');
-  if (mark === undefined) throw new Error('nobody was elected');
+  if (mark === undefined) throw new Error('no leader was elected');
   return mark.actor;
 }
 
@@ -78,7 +78,7 @@ test('player: ten thousand events back and forth, event by event where it counts
   t.end();
 });
 
-test('player: who acts in the past forks the run, and it is the run of those actions', (t) => {
+test('player: an action in the past forks the run, and the fork matches a replay of its actions', (t) => {
   const player = new Player(LAB);
   player.advance(SECOND);
   player.act({ type: 'kill', actor: leaderOf(player) });
@@ -199,7 +199,7 @@ test('share: a link holds the whole run, and is read strictly', (t) => {
   t.end();
 });
 
-test('player: clients stand in the order of their numbers, whoever came first', (t) => {
+test('player: clients are sorted by number, not by arrival', (t) => {
   const player = new Player({ ...LAB, scenario: 'raft', seed: '3', nodes: 2, isCalm: false });
   player.advance(SECOND);
   const first = player.recording.events.find(({ actor }) => actor.startsWith('client'))?.actor;

@@ -2,7 +2,7 @@ import { test } from 'tap';
 import { shortName } from '../../src/tools/viz/model/groups.js';
 import { Recording } from '../../src/tools/viz/model/recording.js';
 
-test('servers: a replica is down with its server, and up in whichever life comes', async (t) => {
+test('servers: a replica goes down with its server, and is up again in any later incarnation', async (t) => {
   const recording = new Recording();
   const state = { type: 'state', machine: 'm', value: 'idle', context: null } as const;
   const server = { type: 'server', actors: ['c1@b'] } as const;

@@ -56,6 +56,6 @@ test('story: told to a part at once, it is where it was told step by step', (t) 
   t.equal(quick.player.session.sim.traceHash(), slow.player.session.sim.traceHash());
   t.ok(quick.isUnmodified);
   quick.player.act(kill('n4'));
-  t.notOk(quick.isUnmodified, 'somebody has done something else');
+  t.notOk(quick.isUnmodified, 'the user has taken a different action');
   t.end();
 });

@@ -22,7 +22,7 @@ async function tellsWhy(page: Page): Promise<void> {
   await page.locator('.logs-pane .why', { hasText: sentence }).waitFor();
 }
 
-/** Whoever opens the address sees the contradiction, with the same entry chosen. */
+/** Opening the URL shows the violation, with the same entry selected. */
 async function isSeenByOthers(t: Test, page: Page): Promise<void> {
   await page.waitForFunction("location.hash.includes('event=')");
   const other = await open(t, page.url());

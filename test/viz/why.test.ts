@@ -18,7 +18,7 @@ import { StoryRun } from '../../src/tools/viz/stories/story-run.js';
 
 const ROUND = 200_000;
 
-/** Five nodes, of which n1 leads term 1; nobody campaigns but who is told to. */
+/** Five nodes, of which n1 leads term 1. A node starts an election only on command. */
 function led(settings = PLAIN): Player {
   const player = new Player(lab(5, settings));
   player.act(timeOut('n1'));
@@ -79,7 +79,7 @@ test('why: what a leader takes that can send nothing has a name, too', (t) => {
   t.end();
 });
 
-test('why: who is down, and who has what, is told with an entry that waits', (t) => {
+test('why: an uncommitted entry shows which nodes are down and which have it', (t) => {
   const player = led();
   t.equal(
     entryOf(player, 'n3', 1),
@@ -122,7 +122,7 @@ test('why: a refused vote says by which rule', (t) => {
   );
   t.match(nodeOf(player, 'n5'), /its log is more up to date: it ends with entry 2 of term 1, /);
   const refusal = player.recording.flights.all.findLast(({ kind }) => kind === 'raftVoteResult');
-  if (refusal === undefined) throw new Error('nobody answered');
+  if (refusal === undefined) throw new Error('no node replied');
   t.match(
     whyMessage(player, refusal),
     /^n\d refuses to vote for n5: its log is .* \(Raft §5\.4\.1\)\.$/,
@@ -130,7 +130,7 @@ test('why: a refused vote says by which rule', (t) => {
   t.end();
 });
 
-test('why: a leader that hears no quorum steps down, and says so', (t) => {
+test('why: a leader that loses its quorum steps down, with an explanation', (t) => {
   const player = led({});
   player.act(alone(['n1'], 5));
   player.advance(5_000_000);

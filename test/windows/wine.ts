@@ -77,7 +77,7 @@ export class Wine {
     return this.#run('wine', [join(BIN, 'node.exe'), ...args], cwd);
   }
 
-  /** Calls `heard` when a program has printed more, until what this returns is called. */
+  /** Calls `onOutput` whenever a program prints. Returns a function that unsubscribes. */
   listen(heard: () => void): () => void {
     watchFile(this.#output, heard);
     return () => unwatchFile(this.#output, heard);

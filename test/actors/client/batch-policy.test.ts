@@ -42,7 +42,7 @@ function sizes(clients: number, tookMicros: number, thinkMicros: number): readon
   return sent.slice(20);
 }
 
-test('traffic: one or two clients wait for nobody', (t) => {
+test('traffic: requests of one or two clients are not delayed', (t) => {
   t.ok(sizes(1, QUICK, 20).every((size) => size === 1));
   t.ok(sizes(2, QUICK, 20).every((size) => size === 1));
   t.ok(sizes(1, SLOW, 20).every((size) => size === 1));
@@ -59,7 +59,7 @@ test('traffic: many clients are in few messages', (t) => {
   t.end();
 });
 
-test('traffic: who does not ask again is not waited for long', (t) => {
+test('traffic: a batch waits only briefly for a client that has stopped sending', (t) => {
   const traffic = new BatchPolicy();
   traffic.sent(10);
   const waitMicros = traffic.answered(10, 1, SLOW);

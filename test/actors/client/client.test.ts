@@ -88,7 +88,7 @@ function commandsOf(payload: Uint8Array) {
 
 const ok = (...texts: string[]) => encodeResults(texts.map((it) => new TextEncoder().encode(it)));
 
-test('rsm client: one envelope for all that was asked; answers find who asked', (t) => {
+test('rsm client: requests share one envelope, and each reply reaches its caller', (t) => {
   const table = new Table();
   table.ask('once', 'x');
   table.ask('once', 'y');
@@ -122,7 +122,7 @@ test('rsm client: a copy has the same session and number, whomever it is sent to
   t.match(table.outcomes, [['x', { ok: true, isRepeated: true }]]);
   table.ask('once', 'y');
   table.client.flush();
-  t.match(table.sent[0], { to: 'c' }, 'it remembers who answered');
+  t.match(table.sent[0], { to: 'c' }, 'the client remembers which node replied');
   t.same(commandsOf(table.sent[0]?.payload as Uint8Array), [[1, 2, 'y']]);
   t.end();
 });
@@ -159,7 +159,7 @@ test('rsm client: all of its list are asked, whatever one of them believes', (t)
   t.end();
 });
 
-test('rsm client: when nobody does what is asked it pauses, longer each time', (t) => {
+test('rsm client: it backs off while no node accepts the request', (t) => {
   const table = new Table();
   table.ask('read', 'q');
   table.client.flush();
@@ -256,7 +256,7 @@ test('rsm client: closing tells everybody, and what was sent is unknown', (t) =>
   t.end();
 });
 
-test('rsm client: who gives up early still learns that a node is silent', (t) => {
+test('rsm client: a silent node is detected even if callers give up early', (t) => {
   const table = new Table();
   for (const silent of ['a', 'b', 'c']) {
     const request = table.ask('read', 'x');

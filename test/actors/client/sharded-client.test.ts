@@ -153,7 +153,7 @@ test('shards: a request for several shards that was refused or lost is made agai
   t.end();
 });
 
-test('shards: what comes while a group is at work is gathered; who is alone does not wait', (t) => {
+test('shards: requests are batched while a group is busy, and a single request is sent at once', (t) => {
   const world = new World();
   world.ask('read');
   world.answerAll();
@@ -329,7 +329,7 @@ test('shards: what a silent group still has is taken back when the controller ha
   world.configure();
   world.answer('g2', sentAway(1, false));
   world.answer('g1');
-  t.same(world.receivers, ['g1', 'controller'], 'nobody has said where else the shard is');
+  t.same(world.receivers, ['g1', 'controller'], 'no other owner of the shard is known');
   world.configure();
   t.same(world.receivers, ['g1', 'g2']);
   t.end();

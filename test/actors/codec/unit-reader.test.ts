@@ -38,7 +38,7 @@ test('codec: units are read whole and in order, wherever their bytes are cut', (
     for (const [at, size] of sizes.entries()) writer.bytes(new Uint8Array(size).fill(at + 1));
     const wanted = sizes.map((size, at) => `${size === 0 ? undefined : at + 1}:${size}`);
     const found = unitsOf(writer.finish(), pieces, stopAt);
-    if (found.join() !== wanted.join()) throw new Error(`${found} in the place of ${wanted}`);
+    if (found.join() !== wanted.join()) throw new Error(`expected ${wanted}, found ${found}`);
   };
   const stopAt = fc.constantFrom(1, 3, 1000);
   t.doesNotThrow(() => fc.assert(fc.property(lengths, cuts, stopAt, check), { seed: 1 }));

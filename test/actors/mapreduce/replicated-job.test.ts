@@ -68,7 +68,7 @@ const COMMANDS = [
 
 const at = (index: number) => ({ index, timeMicros: (1000 + index) * SECOND });
 
-test('replicated-job: a worker that waits is answered by a command of somebody else', async (t) => {
+test('replicated-job: a command from another source triggers the reply to a waiting worker', async (t) => {
   const machine = job();
   const given = decodeJobReplies(machine.apply(ask('w1'), at(1)));
   t.same(
@@ -76,7 +76,8 @@ test('replicated-job: a worker that waits is answered by a command of somebody e
     [['w1', 'nextTaskResult', 7]],
   );
   t.same(decodeJobReplies(machine.apply(ask('w2'), at(2))), [], 'there is nothing to give');
-  // Twice the time-out later the first has lost its attempt, and who waits has long been told.
+  // After twice the timeout, the first worker's attempt has ended and the waiting worker has a
+  // reply.
   const told = decodeJobReplies(machine.apply(encodeJobSweep(), at(5)));
   t.same(
     told.map(({ to }) => to),

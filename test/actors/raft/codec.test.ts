@@ -119,7 +119,7 @@ test('raft codec: random bytes are refused or decoded, never anything else', (t)
   t.end();
 });
 
-/** A disk of one life: records in order. */
+/** The records that one incarnation wrote to disk, in order. */
 function disk() {
   const records: Uint8Array[] = [];
   const write = (record: Uint8Array | readonly Uint8Array[]) => {

@@ -83,7 +83,7 @@ test('raft: the file of a snapshot that came too late is removed, and no other',
   t.same(files.names, ['file 1'], 'what the log names stays');
 });
 
-test('raft: files stay until the machine has heard of each of them', (t) => {
+test('raft: snapshot files are kept until the machine has been notified of each one', (t) => {
   const files = filesInMemory();
   const store = new SnapshotStore({ files, recordBytesMax: 10 });
   const [first, second] = [1, 2].map(() => {
@@ -93,7 +93,7 @@ test('raft: files stay until the machine has heard of each of them', (t) => {
   }) as [Uint8Array, Uint8Array];
   store.put({ index: 10, term: 1, configuration }, first);
   store.forgetOlder();
-  t.same(files.names, ['file 1', 'file 2'], 'a node that stood still hears of the second later');
+  t.same(files.names, ['file 1', 'file 2'], 'a stalled node learns of the second snapshot later');
   store.put({ index: 20, term: 1, configuration }, second);
   store.forgetOlder();
   t.same(files.names, ['file 2']);
@@ -164,7 +164,7 @@ function onSlowDisk(snapshots: SnapshotStore) {
   return {
     actor,
     records: () => records,
-    /** Hears of an entry, which is committed, and has a snapshot of it. Returns the last token. */
+    /** Receives a committed entry and takes a snapshot of it. Returns the last token. */
     take: (index: number): number => {
       const [prevIndex, prevTerm] = [index - 1, index === 1 ? 0 : 1];
       const place = { prevIndex, prevTerm, first: index, last: index, commitIndex: index };

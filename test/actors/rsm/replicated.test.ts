@@ -54,7 +54,7 @@ test('rsm: a number beyond the window of its session is never executed', (t) => 
   t.end();
 });
 
-test('rsm: who answers nobody comes to the same state (S19)', (t) => {
+test('rsm: a replica that sends no replies reaches the same state (S19)', (t) => {
   const [leader, follower] = [opened(), opened()];
   const entries = [append(1, 2, 3), append(1, 1, 2), append(3, 3, 4), append(1, 1, 5)];
   for (const [at, entry] of entries.entries()) {

@@ -11,7 +11,7 @@ import type { RaftEvent } from '../../../machines/raft/messages.js';
 
 const HOUR = 3_600_000_000;
 
-test('rsm: a read that comes as the office ends is refused once', (t) => {
+test('rsm: a read that arrives as the leader steps down is refused once', (t) => {
   const sent: Outgoing[] = [];
   const replicated = new Replicated(new KvMachine(), new Sessions(HOUR));
   const host = { log: new LogCache(), complete: () => {}, snapshot: () => false };
@@ -24,7 +24,7 @@ test('rsm: a read that comes as the office ends is refused once', (t) => {
   const events: RaftEvent[] = [];
   const ports = { logger: { log: () => {} }, timers: { set: () => {}, cancel: () => {} } };
   rsm.receive([{ type: 'message', envelope }], { now: 1, draw: () => 0 }, ports, events);
-  // The same turn has brought the next leader's word, which is heard first.
+  // A message from the next leader arrived in the same turn and is handled first.
   rsm.resigned();
   const [asked] = events;
   if (asked?.type !== 'readsRequested') throw new Error('no read was asked for');

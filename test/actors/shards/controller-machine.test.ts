@@ -104,7 +104,7 @@ test('controller: a configuration is complete when all whom it concerns have set
   t.equal(machine.complete, 1);
   apply(machine, leave(1));
   settle(2, 2);
-  t.equal(machine.complete, 1, 'who leaves has something to give away');
+  t.equal(machine.complete, 1, 'the leaving group has shards to hand over');
   settle(1, 2);
   t.equal(machine.complete, 2);
   const progress = decodeProgress(machine.read(encodeProgressQuery()));
@@ -129,7 +129,7 @@ test('controller: the history is bounded; what a group may still need is kept', 
   t.end();
 });
 
-test('controller: who takes shards from a group that has left finds its new members', (t) => {
+test("controller: a group that takes shards from a departed group finds that group's new members", (t) => {
   const machine = new ControllerMachine({ shards: SHARDS });
   const settle = (gid: number, number: number) => machine.apply(encodeSettled(gid, number));
   const where = (gid: number) => decodeServers(machine.read(encodeServersQuery(gid)));
@@ -227,7 +227,7 @@ test('controller: of two placements that follow the same one, the first is taken
   const restored = new ControllerMachine({ shards: SHARDS });
   restored.restore(machine.snapshot());
   t.same(newerThan(1, restored), { number: 2, text: 'second' });
-  t.equal(newerThan(2, restored).text, '', 'who has it is not told again');
+  t.equal(newerThan(2, restored).text, '', 'a group that is up to date is not notified again');
   t.end();
 });
 

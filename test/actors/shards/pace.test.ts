@@ -19,7 +19,7 @@ test('content comes at its pace while the group is asked for other things', (t) 
   t.end();
 });
 
-test('a group that nobody asks takes content as fast as it comes', (t) => {
+test('an idle group accepts shard data without throttling', (t) => {
   const pace = new Pace(1000);
   pace.took(500, 0, 7);
   t.equal(pace.waitMicros(0), SECOND / 2, 'it was asked a moment ago');

@@ -113,7 +113,7 @@ test('shards: however much was written since the copy began, little is left at t
   t.end();
 });
 
-test('shards: a shard is not frozen while one of the groups stands still', (t) => {
+test('shards: a shard is not frozen while either group is stalled', (t) => {
   const roundsBefore = (latencies: readonly number[]): number => {
     const world = new World();
     const left = [...latencies];

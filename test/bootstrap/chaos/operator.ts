@@ -1,4 +1,4 @@
-/** An impatient operator, who abandons, repeats and contradicts admin commands at any server. */
+/** Simulates an operator that abandons, repeats and contradicts admin commands on any server. */
 import type { Prng } from '../../../src/runtime/random/prng.js';
 import { NAMES_WITH_SPARE, type Name } from '../machines.js';
 import type { Run } from './run.js';

@@ -29,7 +29,7 @@ export interface Versioned {
   readonly version: number;
 }
 
-/** By the models that judge them. */
+/** The histories, keyed by the model that checks them. */
 export interface LabHistories {
   readonly kv: HistoryOperation[];
   readonly 'versioned-kv': HistoryOperation[];

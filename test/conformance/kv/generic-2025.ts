@@ -26,7 +26,7 @@ interface Watch {
 
 const ITERATIONS = 3;
 const MILLIS = 1000;
-/** Mended: with the labs' times the first partition comes when the clients have ended. */
+/** Differs from the labs: with their timing, the clients finish before the first partition. */
 const PARTITIONED_MILLIS = 3000;
 const KEYS = 100;
 const PAUSE_MILLIS = 2;

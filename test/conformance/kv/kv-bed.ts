@@ -34,7 +34,7 @@ export interface KvLabPlan {
   /** Default -1: never a snapshot. */
   readonly maxRaftState?: number;
   readonly options?: Partial<RaftOptions>;
-  /** In the place of the store. */
+  /** Replaces the store. */
   readonly machine?: () => StateMachine;
   /** How many names there may be. */
   readonly capacity?: number;
@@ -42,7 +42,7 @@ export interface KvLabPlan {
 
 export type KvScript = (lab: KvLab) => Script;
 
-/** The labs' network for clerks: a call to nobody fails after at most 100 ms. */
+/** The labs' network for clerks: a call to an unreachable server fails within 100 ms. */
 const NETWORK: LabSettings = { unreliable: false, longReordering: false, longDelays: false };
 const EPOCH_MICROS = 1_700_000_000_000_000;
 
@@ -141,7 +141,7 @@ class KvBed {
     return replicaPorts(checkers, this.#rsm, this.#broken.parts, clockOf);
   }
 
-  /** Nobody watches: only the tests' own checks judge. */
+  /** No invariants are checked, so only the tests' own checks can fail. */
   #plainPorts(): SimPorts {
     const { parts } = this.#broken;
     const { sessionTtlMicros } = this.#rsm;

@@ -16,7 +16,7 @@ export interface KvLabParts {
   readonly sessionTtlMicros: number;
   /** Bytes of the server's latest snapshot. */
   readonly snapshotBytes: (server: Address) => number;
-  /** The state machine of the server's present life, where it is the test's own. */
+  /** The state machine of the server's current incarnation, if the test supplied it. */
   readonly machineOf: (server: Address) => StateMachine | undefined;
   /** What is behind a clerk. */
   readonly makeClient: MakeClient;
@@ -113,7 +113,7 @@ export class KvLab extends LabCluster {
   /** `factor` times the bound, as the labs allow; without snapshots there must be none. */
   *checkSizes(maxRaftState: number, factor = 8): Script {
     if (maxRaftState < 0) {
-      this.equal(this.snapshotSize(), 0, 'the size of a snapshot that nobody asked for');
+      this.equal(this.snapshotSize(), 0, 'the snapshot size when snapshots are disabled');
       return;
     }
     const bytes = yield* this.logSize();
@@ -125,7 +125,9 @@ export class KvLab extends LabCluster {
     return Math.max(...this.names.map((name) => this.#parts.snapshotBytes(name)));
   }
 
-  /** What all clerks were told is one history. Mended: not to know is a failure, too. */
+  /**
+   * Checks the replies to all clerks as one history. Unlike in the labs, an undecided check fails.
+   */
   checkHistories(): void {
     const wrong = checkHistories(this.histories);
     if (wrong !== undefined) this.fail(wrong);

@@ -130,7 +130,7 @@ function onePartition(store: Store): (lab: KvLab) => Script {
     yield* sleep(1000);
     yield* sleep(put.isSettled && got.isSettled ? 0 : 3000);
     lab.expect(put.isSettled, 'the put has not completed');
-    // Mended: the labs do not wait for the get.
+    // Differs from the labs, which do not wait for the get.
     lab.expect(got.isSettled, 'the get has not completed');
     lab.equal(yield* store.get(clerk, '1'), '15', 'the value at the end');
     lab.checkHistories();

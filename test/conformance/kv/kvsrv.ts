@@ -29,7 +29,7 @@ function* reliablePut(lab: KvLab): Script {
   lab.checkHistories();
 }
 
-/** Mended: the history of ten clients on one key is decided, whatever it takes. */
+/** Differs from the labs: the check of ten clients on one key must reach a verdict. */
 function* putConcurrent(lab: KvLab): Script {
   const clock = { isOver: false };
   const clients = Array.from({ length: 10 }, (_, client) => {
@@ -98,7 +98,7 @@ function lock(clients: number): (lab: KvLab) => Script {
     clock.isOver = true;
     let rounds = 0;
     for (const client of running) rounds += yield* awaited(client);
-    lab.expect(rounds > 0, 'nobody ever had the lock');
+    lab.expect(rounds > 0, 'no client ever held the lock');
     lab.checkHistories();
   };
 }

@@ -35,7 +35,7 @@ export class LabClient {
   readonly name: Address;
   protected readonly world: SimWorld;
   readonly #client: Client;
-  /** Requests begun: they may be under way still when the test ends. */
+  /** The number of requests started. Some may still be in flight when the test ends. */
   operations = 0;
 
   constructor(name: Address, { names, world, sessionTtlMicros, makeClient }: LabClientParts) {

@@ -91,7 +91,7 @@ function usedBytes(): number {
 /** What the clerks do; what is wrong by then. */
 type Use = (server: Server) => string | undefined;
 
-/** Two clerks read a large value, which is then replaced: nobody keeps it. */
+/** Two clerks read a large value, which is then replaced. No copy of it may remain. */
 function get(server: Server): string | undefined {
   const clerk = server.open();
   server.do(clerk, 1, encodePut('k', new Uint8Array(LARGE)));

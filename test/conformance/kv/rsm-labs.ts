@@ -68,7 +68,7 @@ function* one(lab: KvLab, servers: readonly number[], operation = INC): Script<n
     }
     yield* sleep(50);
   }
-  return lab.fail('nobody executed it for 10 s');
+  return lab.fail('no server executed it within 10 s');
 }
 
 /** Waits until that many servers have that counter. */
@@ -140,8 +140,8 @@ function* restartReplay(lab: KvLab): Script {
 }
 
 /**
- * Everybody who has submitted something to servers that are shut down is told. The labs wait 20 ms,
- * in which here everything would be done.
+ * Every pending submit returns when the servers shut down. The labs wait 20 ms first, but here all
+ * requests would complete in that time.
  */
 function* submitAndShutDown(lab: KvLab): Script {
   yield* one(lab, lab.all(), NULL);
@@ -151,7 +151,7 @@ function* submitAndShutDown(lab: KvLab): Script {
   lab.shutDown(...lab.all());
   yield* sleep(11_000);
   const told = all.some(({ isSettled, value }) => isSettled && value?.status === 'shutDown');
-  lab.expect(told, 'nobody was told that the server was shut down');
+  lab.expect(told, 'no client was notified of the shutdown');
   lab.expect(
     all.every(({ isSettled }) => isSettled),
     'a submission has not returned although its server was shut down',
@@ -189,7 +189,7 @@ export const RSM: readonly LabTest[] = [
   rsm('Basic', basic),
   rsm('Concurrent', concurrent),
   rsm('LeaderFailure', leaderFailure),
-  // A leader that hears nobody would give up, and tell those who wait: the labs' does not.
+  // An isolated leader would step down and fail its pending requests. The labs' leader does not.
   rsm('LeaderPartition', leaderPartition, { options: { checkQuorum: false, preVote: false } }),
   rsm('RestartReplay', restartReplay),
   rsm('Shutdown', submitAndShutDown),

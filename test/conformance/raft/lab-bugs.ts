@@ -18,7 +18,7 @@ const right = RAFT_REDUCERS;
 
 export const LAB_BUGS: Readonly<Record<string, Sabotage>> = {
   'time-outs-below-heartbeats': {
-    what: 'nobody waits long enough to hear a heartbeat',
+    what: 'election timeouts expire before a heartbeat arrives',
     options: { electionMinMicros: 60_000, electionMaxMicros: 90_000 },
   },
   'heartbeats-too-often': {
@@ -40,13 +40,13 @@ export const LAB_BUGS: Readonly<Record<string, Sabotage>> = {
     },
   },
   'votes-in-one-term-only': {
-    what: 'nobody votes after the first term',
+    what: 'no node votes after the first term',
     reducers: {
       answerVote: (c, e) => right.answerVote(c, e.term > 1 ? { ...e, lastTerm: -1 } : e),
     },
   },
   'followers-do-not-commit': {
-    what: 'what the leader says of its commit index is not heard',
+    what: "followers ignore the leader's commit index",
     reducers: { acceptAppend: (c, e) => right.acceptAppend(c, { ...e, commitIndex: 0 }) },
   },
   'everything-sent-twice': {

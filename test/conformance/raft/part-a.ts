@@ -5,8 +5,8 @@ import type { RaftLab } from './raft-lab.js';
 import { raftTest } from './raft-test.js';
 
 /**
- * Mended: the labs only warn when the term changes although nothing has failed. On a real clock
- * that stays so: a machine that is busy may be late with a heartbeat.
+ * Differs from the labs, which only warn if the term changes without a failure. On a real clock it
+ * is still only a warning, because a busy machine may send a heartbeat late.
  */
 function* initialElection(lab: RaftLab): Script {
   yield* lab.checkOneLeader();

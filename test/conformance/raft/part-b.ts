@@ -81,7 +81,7 @@ function* failNoAgree(lab: RaftLab): Script {
   yield* lab.sleep(2 * ELECTION_MILLIS);
   lab.checkUncommitted(2);
   lab.connect(...away);
-  // The three may have a leader of their own, who has not heard of index 2.
+  // The three may have elected their own leader, which lacks index 2.
   const next = yield* lab.propose(yield* lab.checkOneLeader(), 30);
   lab.expect(next?.index === 2 || next?.index === 3, `index ${next?.index} is neither 2 nor 3`);
   yield* lab.one(1000, { servers: 5, retry: true });

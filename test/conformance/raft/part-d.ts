@@ -70,7 +70,7 @@ function* snapshotAllCrash(lab: RaftLab): Script {
   }
 }
 
-/** Who writes its state anew after a restart must not lose the snapshot. */
+/** A server that rewrites its state after a restart must not lose the snapshot. */
 function* snapshotInit(lab: RaftLab): Script {
   for (let n = 0; n < SNAPSHOT_EVERY + 1; n++) {
     yield* lab.one(lab.command(), { servers: 3, retry: true });

@@ -23,7 +23,7 @@ export interface Started {
   readonly at: number;
 }
 
-/** What a server has applied in this life. */
+/** The commands that a server has applied since it last started. */
 interface Applied {
   at: number;
   /** Index 1 is the first. */
@@ -58,12 +58,12 @@ export class RaftLab extends LabCluster {
     return Math.max(...this.#applied.map(({ commands }) => commands.length));
   }
 
-  /** How many commands that server has applied in this life. */
+  /** How many commands that server has applied since it last started. */
   appliedBy(server: number): number {
     return this.#of(server).commands.length;
   }
 
-  /** The last of Raft's own indices that it has applied in this life. */
+  /** The last Raft index that the server has applied since it last started. */
   appliedAt(server: number): number {
     return this.#of(server).at;
   }
@@ -158,12 +158,14 @@ export class RaftLab extends LabCluster {
     return { count: having.length, command: having[0] };
   }
 
-  /** Where it stands, or somebody else's command in its place; undefined until one is applied. */
+  /**
+   * The index of this command, or of the one that replaced it. Undefined until either is applied.
+   */
   indexOf({ index, at }: Started): number | undefined {
     return index ?? this.#indexAt.get(at);
   }
 
-  /** Demands that nobody has applied that index. */
+  /** Asserts that no server has applied that index. */
   checkUncommitted(index: number): void {
     const { count } = this.nCommitted(index);
     this.equal(count, 0, `servers that have committed ${index}`);

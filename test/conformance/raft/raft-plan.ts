@@ -30,7 +30,7 @@ export interface RaftLabPlan {
   readonly onThreads?: boolean;
 }
 
-/** A network that delivers everything; a call to nobody costs up to 7 s. */
+/** A reliable network. A call to an unreachable server takes up to 7 s to fail. */
 const LAB_NETWORK: LabSettings = {
   unreliable: false,
   longReordering: false,

@@ -36,7 +36,7 @@ export class ThreadWorld implements LabWorld {
     return this.#failed.isSettled ? this.#failed.value : undefined;
   }
 
-  /** From now on what the servers apply is reported, each life from its beginning. */
+  /** Starts reporting the entries that servers apply, from the start of each incarnation. */
   follow(report: (server: Address, report: Report) => void): void {
     this.#report = report;
     for (const server of this.#raft.nodes) this.#follow(server);
@@ -74,7 +74,7 @@ export class ThreadWorld implements LabWorld {
   }
 
   start(server: Address): Pending<void> {
-    // What the last life applied is void.
+    // Discard the entries that the previous incarnation applied.
     void this.#streams.get(server)?.return();
     this.#streams.delete(server);
     const restarted = this.#raft.restart(server).then(() => this.#follow(server));

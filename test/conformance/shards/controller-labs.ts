@@ -32,7 +32,7 @@ function* checkServers(lab: KvLab, clerk: ControllerClerk, gid: number, servers:
   lab.equal(groups.find((it) => it.gid === gid)?.servers.join(), servers, `servers of ${gid}`);
 }
 
-/** What stands under a number never changes, whoever is asked. */
+/** A numbered configuration never changes, and is the same on every server. */
 function* checkHistory(
   lab: KvLab,
   clerk: ControllerClerk,
@@ -126,7 +126,7 @@ function* checkTransfers(lab: KvLab, clerk: ControllerClerk, isAtOnce: boolean):
   }
   const joined = yield* clerk.query();
   for (const [shard, owner] of joined.owners.entries()) {
-    // Mended: the labs look at the groups 1 to 10, which are not there by then.
+    // Differs from the labs, which check groups 1 to 10 although they no longer exist.
     const isKept = gids.includes(owner) || before.owners[shard] === owner;
     lab.expect(isKept, `shard ${shard} moved to an old group when others joined`);
   }

@@ -37,7 +37,7 @@ export class LabController {
     return yield* this.clerk.query(complete);
   }
 
-  /** The labs' `ChangeConfigTo`. False: somebody else was first, and nothing has been done. */
+  /** The labs' `ChangeConfigTo`. Returns false, with no effect, if another controller was first. */
   *changeTo(configuration: ShardConfiguration): Script<boolean> {
     const result = yield* this.clerk.change({ type: 'set', configuration });
     if (!result.ok) return false;

@@ -12,7 +12,7 @@ function* joinLeave(lab: ShardLab): Script {
   yield* lab.shutDown(1);
   const before = yield* tester.controller.query();
   const joining = lab.go(tester.controller.join(2));
-  // Mended: the labs wait 2 ns.
+  // Differs from the labs, which wait 2 ns.
   lab.expect(!(yield* lab.within(joining, 2000)), 'a join ended without the group that gives');
   yield* lab.startAgain(1);
   lab.expect(yield* lab.within(joining, 2000), 'the join has not ended');

@@ -35,7 +35,7 @@ export interface ShardLabPlan {
 
 export type ShardScript = (lab: ShardLab) => Script;
 
-/** The labs' network for clerks: a call to nobody fails after at most 100 ms. */
+/** The labs' network for clerks: a call to an unreachable server fails within 100 ms. */
 const NETWORK: LabSettings = { unreliable: false, longReordering: false, longDelays: false };
 const EPOCH_MICROS = 1_700_000_000_000_000;
 const REPLICAS = 3;

@@ -90,7 +90,7 @@ export class ShardLab {
 
   // ---- groups
 
-  /** Starts the servers of a group, which nobody knows yet. */
+  /** Starts the servers of a group that has not joined yet. */
   found(gid: GroupId): LabCluster {
     const group = this.#parts.startGroup(gid);
     this.#groups.set(gid, group);
@@ -185,7 +185,7 @@ export class ShardLab {
     for (const group of this.#groups.values()) {
       if (maxRaftState < 0) {
         const bytes = Math.max(...group.names.map((name) => this.#parts.snapshotBytes(name)));
-        this.equal(bytes, 0, 'the size of a snapshot that nobody asked for');
+        this.equal(bytes, 0, 'the snapshot size when snapshots are disabled');
         continue;
       }
       const bytes = yield* group.logSize();

@@ -75,7 +75,7 @@ function* rejection(lab: ShardLab): Script {
   const expected = new Expected();
   yield* expected.put(lab, clerk, 10, 20);
   yield* expected.check(lab, clerk);
-  // The first configuration is over: nobody tells where a shard went.
+  // Wait for the first configuration to complete, so that no group redirects clients.
   yield* sleep(1000);
   const other = lab.secondController();
   yield* lab.controllerClerk(other).join({ 100: lab.group(100).names });
@@ -239,7 +239,10 @@ function* concurrent2(lab: ShardLab): Script {
   lab.checkHistories();
 }
 
-/** Mended: a hop takes 1 ms, and clients that never pause would do 12 s of it; they pause 20 ms. */
+/**
+ * Differs from the labs: clients pause for 20 ms. Otherwise they would send requests for 12 s at 1
+ * ms per hop.
+ */
 function* concurrent3(lab: ShardLab): Script {
   const clerk = lab.clerk();
   yield* lab.join(100);

@@ -18,7 +18,7 @@ const PLAN: ShardLabPlan = {
   gids: [1],
 };
 const GROUPS = [2, 3, 4, 5, 6, 7, 8, 9];
-/** Mended: the labs' clients put for 20 s; a hop takes 1 ms here, and 3 s are as many puts. */
+/** Differs from the labs, whose clients put for 20 s. At 1 ms per hop, 3 s gives as many puts. */
 const CLERKS_MILLIS = 3000;
 
 function* initQuery(lab: ShardLab): Script {
@@ -92,7 +92,7 @@ function* shutdown(lab: ShardLab): Script {
   yield* tester.check(clerk);
 }
 
-/** What living groups have is served whoever else is down. */
+/** Running groups serve their shards even if other groups are down. */
 function* progressShutdown(lab: ShardLab): Script {
   const tester = new Tester(lab);
   const clerk = yield* tester.begin();

@@ -114,7 +114,7 @@ class Table {
     return answer?.kind === 'taskProgressResult' ? answer.body.verdict : 'nothing';
   }
 
-  /** Lets time pass; returns who was answered what. */
+  /** Advances time, and returns the reply to each worker. */
   pass(micros: number): Record<string, string> {
     this.now += micros;
     const answers = this.answers({ type: 'sweepDue', now: this.now });
@@ -159,7 +159,7 @@ test('job: map, reduce, commit, and only then the workers are sent home', (t) =>
       ['a', 'accepted, r0.1'],
       ['b', 'accepted, r1.1'],
     ],
-    'who waits is served at once when the phase changes',
+    'a waiting worker gets a task as soon as the phase changes',
   );
   t.equal(table.ask('a', finished('r0.1')), 'parked');
   t.equal(table.ask('b', finished('r1.1')), 'parked');
@@ -171,7 +171,7 @@ test('job: map, reduce, commit, and only then the workers are sent home', (t) =>
   const told = table.answers({ type: 'outputCommitted', now: table.now });
   t.equal(short(told['a']), 'accepted, terminate');
   t.equal(short(told['b']), 'accepted, terminate');
-  t.equal(table.ask('c'), 'terminate', 'who joins late is sent home');
+  t.equal(table.ask('c'), 'terminate', 'a worker that joins late is told to exit');
   t.equal(table.phase, 'succeeded');
   const { map, reduce } = reportOf(table.context);
   t.match(map, { tasks: 2, attempts: 2, retries: 0, backups: 0, recordsIn: 20 });
@@ -196,18 +196,18 @@ test('job: only the worker on record reports an attempt', (t) => {
   t.equal(table.ask('a'), 'm0.1');
   t.equal(table.ask('b', finished('m0.1')), 'rejected, m1.1');
   t.equal(table.context.mapsDone, 0);
-  t.equal(table.ask('a', null, 2), 'm0.2', 'a new life frees what the last one had');
-  t.equal(table.ask('a', finished('m0.1'), 1), 'parked', 'the dead life is not answered');
+  t.equal(table.ask('a', null, 2), 'm0.2', "a restart frees the worker's previous task");
+  t.equal(table.ask('a', finished('m0.1'), 1), 'parked', 'the old incarnation gets no reply');
   t.equal(table.ask('a', finished('m0.1'), 2), 'rejected, m0.3');
   t.end();
 });
 
-test('job: without progress for the time-out the task is given to another worker too (MapReduce §3.3)', (t) => {
+test('job: a task without progress for the timeout is also given to another worker (MapReduce §3.3)', (t) => {
   const table = new Table({}, 1);
   t.equal(table.ask('a'), 'm0.1');
   t.same(table.pass(9 * SECOND), {});
   t.equal(table.ask('b'), 'parked');
-  t.equal(table.progress('a', 'm0.1', 5), 'continue', 'progress moves the time-out');
+  t.equal(table.progress('a', 'm0.1', 5), 'continue', 'progress resets the timeout');
   t.same(table.pass(2 * SECOND), { b: 'wait' });
   table.ask('b');
   t.same(table.pass(9 * SECOND), { b: 'm0.2' });
@@ -220,7 +220,7 @@ test('job: without progress for the time-out the task is given to another worker
   t.end();
 });
 
-test('job: after twice the time-out an attempt ends, and counts unless its worker was silent', (t) => {
+test('job: an attempt ends after twice the timeout, and counts unless its worker was silent', (t) => {
   const table = new Table({ maxAttempts: 2 }, 1);
   t.equal(table.ask('a'), 'm0.1');
   table.pass(20 * SECOND);
@@ -237,7 +237,7 @@ test('job: after twice the time-out an attempt ends, and counts unless its worke
   t.end();
 });
 
-test('job: the time-out counts from when the thread or process of an attempt runs', (t) => {
+test("job: the timeout starts when the attempt's thread or process is running", (t) => {
   const table = new Table({ maxAttempts: 1 }, 1);
   table.ask('a');
   for (let i = 0; i < 50; i++) {
@@ -274,7 +274,7 @@ test('job: fails for good after max attempts, naming task, input, cause and what
   const output = new Table();
   output.ask('a');
   output.ask('a', failed('m0.1', { kind: 'badOutput', message: 'a key has a line feed' }));
-  t.equal(output.phase, 'failed', 'what no attempt can mend fails at once');
+  t.equal(output.phase, 'failed', 'a permanent error fails the job at once');
   t.end();
 });
 
@@ -372,16 +372,16 @@ test('job: what a worker had is given again as soon as its death is told', (t) =
   t.same(lost('a'), { b: 'm0.2' }, 'to the worker that waits, at once');
   t.same(lost('a'), {}, 'told twice');
   t.match(table.context.tally, { lostWorkers: 1, revocations: 1, staleCalls: 0 });
-  t.equal(table.ask('a', finished('m0.1')), 'parked', 'no answer to a late call of the dead life');
+  t.equal(table.ask('a', finished('m0.1')), 'parked', 'a late call from the old incarnation gets no reply');
   t.equal(table.progress('a', 'm0.1', 5), 'nothing');
   t.equal(table.context.tally.staleCalls, 2);
-  t.equal(table.ask('a', null, 2), 'parked', 'its next life is another matter');
-  t.same(lost('a', 1), {}, 'late news of an earlier life');
+  t.equal(table.ask('a', null, 2), 'parked', 'the next incarnation is treated separately');
+  t.same(lost('a', 1), {}, 'a late notice about an old incarnation is ignored');
   t.same(lost('b'), { a: 'm0.3' });
   t.same(lost('c'), {}, 'a worker that had not called yet');
   t.equal(table.ask('c'), 'parked', 'no answer either');
   t.equal(table.context.tally.staleCalls, 3);
-  t.equal(table.context.maps[0]?.context.failuresCount, 0, 'nobody’s failure');
+  t.equal(table.context.maps[0]?.context.failuresCount, 0, 'no failure is counted');
   t.end();
 });
 

@@ -50,7 +50,7 @@ test('pipeline: nothing is committed before the leader itself has it on disk', (
   t.end();
 });
 
-test('pipeline: a new life of the leader begins an epoch at the end of its log', (t) => {
+test('pipeline: a restarted leader starts an epoch at the end of its log', (t) => {
   const [context, effects] = beginEpoch(leader({ lastIndex: 7 }));
   t.match(context, {
     epoch: 2,

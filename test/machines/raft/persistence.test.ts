@@ -36,7 +36,7 @@ function follower() {
   };
 }
 
-test('raft: a snapshot on disk lets go what is before it, whatever is under way', (t) => {
+test('raft: a durable snapshot releases the log before it, even with writes in flight', (t) => {
   const { take, persisted } = follower();
   const last = (count: number) => 1 + count * SNAPSHOT_TOKENS;
   const forgets = (snapshotIndex: number, before: number) => {

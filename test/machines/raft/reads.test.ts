@@ -51,7 +51,7 @@ function leader() {
   return { ask, answer, step };
 }
 
-test('raft: reads that come while a round is under way share the next one (thesis §6.4)', (t) => {
+test('raft: reads that arrive during a round share the next one (thesis §6.4)', (t) => {
   const { ask, answer, step } = leader();
   t.same(ask('one'), { rounds: [2], answered: [] });
   t.same(ask('two'), { rounds: [], answered: [] });

@@ -10,7 +10,7 @@ import { createStepper } from '../../../machines/step.js';
 const MILLI = 1000;
 const SECOND = 1_000_000;
 
-/** From 150 to 300 ms; each event a node hears, and what it says. */
+/** A node with a timeout of 150 to 300 ms. Takes each event and returns the node's output. */
 function node() {
   const configuration = simpleConfiguration({ voters: ['a', 'b', 'c'], learners: [] });
   const stepper = createStepper(raftMachine);
@@ -52,7 +52,7 @@ function leader(syncMicros: number) {
   return hear;
 }
 
-test('raft: a heartbeat is answered while a write is under way, with what is on disk', async (t) => {
+test('raft: during a write, a heartbeat reply reports only the durable entries', async (t) => {
   const hear = node();
   const first = hear(append(10 * MILLI, { count: 2 }));
   t.match(first.sent, [{ after: 'durable', message: { matchIndex: 2 } }], 'and nothing else');
@@ -87,7 +87,7 @@ test('raft: no answer names a term that is not on disk (Figure 2)', async (t) =>
   t.match(hear(append(310 * MILLI, { term: 5 })).sent, [{ after: 'now', message: { term: 5 } }]);
 });
 
-test('raft: time-outs grow with what a sync takes, up to a bound, and shrink again', async (t) => {
+test('raft: timeouts grow with the sync latency up to a limit, and shrink again', async (t) => {
   const hear = node();
   const silenceAfter = (syncMicros: number, now: number) => {
     hear({ type: 'persisted', now, upTo: 0, syncMicros });
@@ -103,7 +103,7 @@ test('raft: time-outs grow with what a sync takes, up to a bound, and shrink aga
   t.equal(idle, 150 * MILLI, 'what it took a minute ago says nothing');
 });
 
-test('raft: nobody campaigns anew while its disk has not even the last term', async (t) => {
+test('raft: a node starts no new election until its current term is on disk', async (t) => {
   const hear = node();
   hear({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
   t.equal(hear(grant('preVoteResult', 300 * MILLI, 2)).context.currentTerm, 2);

@@ -34,7 +34,7 @@ function heartbeat(now: number): RaftEvent {
   return { type: 'appendEntries', from: 'b', now, term: 1, ...fields, entries, configurations: [] };
 }
 
-test('raft: each silence draws a time-out of its own, once it is long enough (Raft §5.2)', async (t) => {
+test('raft: each long enough silence gets a new random timeout (Raft §5.2)', async (t) => {
   const hear = follower();
   t.equal(hear(heartbeat(100_000)).context.electionDeadline, 100_000 + SHORTEST);
   const early = hear({ type: 'electionTimer', now: SHORTEST, draw: 1 });
@@ -50,7 +50,7 @@ test('raft: each silence draws a time-out of its own, once it is long enough (Ra
   );
 });
 
-test('raft: who notices a silence late campaigns as soon as the time-out is drawn', async (t) => {
+test('raft: a node that detects silence late campaigns as soon as it has picked its timeout', async (t) => {
   const hear = follower();
   hear(heartbeat(10_000));
   const late = hear({ type: 'electionTimer', now: 400_000, draw: 100_000 });
@@ -60,7 +60,7 @@ test('raft: who notices a silence late campaigns as soon as the time-out is draw
 });
 
 test('raft: a deadline that moves down takes the timer with it, at boot and later', async (t) => {
-  // The longest time-out was drawn; then a leader is heard, and soon falls silent.
+  // The node picks the longest timeout. Then a leader contacts it and soon goes silent.
   const booted = follower({ draw: 150_000 });
   const timer = { type: 'setTimer', timer: 'election', delayMicros: SHORTEST };
   t.match(booted(heartbeat(10_000)).effects.slice(0, 1), [timer]);
@@ -72,7 +72,7 @@ test('raft: a deadline that moves down takes the timer with it, at boot and late
   t.match(
     voted.effects.filter((it) => it.type === 'setTimer'),
     [timer],
-    'a vote that is given begins a time-out too',
+    'granting a vote also resets the timeout',
   );
 
   const wide = follower({ draw: 0, electionMaxMicros: 1_000_000 });

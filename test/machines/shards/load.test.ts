@@ -27,7 +27,7 @@ function meanOf(groups: readonly GroupSpec[], rates: readonly number[]): number 
   return rates.reduce((sum, rate) => sum + rate, 0) / weight;
 }
 
-/** Until nothing moves any more; the loads on the way are judged. */
+/** Rebalances until no shard moves, and checks the loads after each step. */
 function settle(owners: readonly number[], groups: readonly GroupSpec[], rates: readonly number[]) {
   let now = owners;
   for (let rounds = 0; rounds < 100; rounds++) {
@@ -91,7 +91,7 @@ test('load: a load that sways by a twentieth moves nothing that was well placed'
   t.end();
 });
 
-test('load: the hottest shards go to whoever has least, by weight', (t) => {
+test('load: the hottest shards move to the group with the lowest weighted load', (t) => {
   const groups = [group(1), group(2), group(3, 2)];
   const rates = [1000, 900, 800, 700, 10, 10, 10, 10];
   t.same(relieve([1, 1, 1, 1, 2, 2, 3, 3], groups, rates), [3, 2, 1, 3, 2, 2, 3, 3]);
@@ -102,7 +102,7 @@ test('load: one hot shard stays, for it would be as hot elsewhere', (t) => {
   const owners = [1, 1, 2, 2];
   t.equal(relieve(owners, [group(1), group(2)], [5000, 0, 10, 10]), owners);
   t.same(relieve(owners, [group(1), group(2)], [5000, 900, 10, 10]), [1, 2, 2, 2]);
-  t.equal(relieve(owners, [group(1), group(2)], [0, 0, 0, 0]), owners, 'nobody asks anything');
-  t.equal(relieve(owners, [group(1)], [1, 1, 1, 1]), owners, 'there is nobody else');
+  t.equal(relieve(owners, [group(1), group(2)], [0, 0, 0, 0]), owners, 'there is no load');
+  t.equal(relieve(owners, [group(1)], [1, 1, 1, 1]), owners, 'there is no other group');
   t.end();
 });

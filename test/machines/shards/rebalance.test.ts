@@ -64,7 +64,7 @@ test('rebalance: what is balanced stays as it is', (t) => {
       const next = rebalance(owners, groups);
       assert.ok(isBalanced(next, groups));
       assert.deepEqual(rebalance(next, groups), next);
-      // Balanced by another measure too: nobody of equal weight has two more than another.
+      // A second measure of balance: groups of equal weight differ by at most one shard.
       for (const a of groups) {
         for (const b of groups.filter(({ weight }) => weight === a.weight)) {
           const count = (gid: number) => next.filter((owner) => owner === gid).length;
@@ -77,7 +77,7 @@ test('rebalance: what is balanced stays as it is', (t) => {
   t.end();
 });
 
-test('rebalance: without groups nobody has a shard; weights are shares', (t) => {
+test('rebalance: without groups no shard is assigned, and shares follow the weights', (t) => {
   t.same(rebalance([1, 2], []), [NO_GROUP, NO_GROUP]);
   const shares = rebalance(
     Array.from({ length: 12 }, () => NO_GROUP),

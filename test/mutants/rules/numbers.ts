@@ -11,7 +11,7 @@ const BOUNDARIES: ReadonlyMap<ts.SyntaxKind, string> = new Map([
   [SyntaxKind.GreaterThanEqualsToken, '>'],
 ]);
 
-/** Names without a word in common that stand beside each other. */
+/** Related names that have no word in common. */
 const PAIRS: readonly (readonly [string, string])[] = [
   ['first', 'last'],
   ['from', 'to'],
@@ -20,7 +20,7 @@ const PAIRS: readonly (readonly [string, string])[] = [
 
 /** Settings: another number is another system, and no wrong one. */
 const SETTINGS = /(^|\.#?)options$/;
-/** So many others in the place of one: what is found in one place is found in the next. */
+/** The maximum number of replacements for one name. More would find the same gaps. */
 const OTHERS_MAX = 2;
 
 export function changeNumbers(node: ts.Node, place: Place): void {

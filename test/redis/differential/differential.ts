@@ -25,7 +25,7 @@ export interface DifferentialResult {
   readonly differences: readonly Difference[];
 }
 
-/** Beside what the servers are apart. */
+/** Allowed in addition to the time difference between the servers. */
 const TOLERANCE_MS = 20;
 const DIFFERENCES_MAX = 20;
 const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
@@ -134,8 +134,8 @@ class Pair {
     const name = nameOf(argv);
     // Pages are not the same ones; one that has everything is.
     if (name === 'scan' && this.isInTransaction) argv = [...argv, latin1('count'), latin1('1000')];
-    // Redis counts what has expired until somebody looks at it. Where a word was left out, a value
-    // is a key.
+    // Redis counts an expired key until it is accessed. If an argument was dropped, a value may
+    // have become a key.
     if (name === 'dbsize') await this.compare([latin1('exists'), ...KEYS, ...VALUES.map(latin1)]);
     const [ours, theirs] = await this.#both(argv);
     const isQueued = ours.value === 'QUEUED' && theirs.value === 'QUEUED';

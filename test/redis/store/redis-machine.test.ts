@@ -114,7 +114,7 @@ test('redis: a key expires by the time of the log; a read that meets one before 
 
 test('redis: what has expired is not there for a command, deleted or not', (t) => {
   const server = new Server();
-  // More than are deleted beside one command.
+  // More keys than one command deletes as a side effect.
   for (let i = 0; i < 300; i++) server.do(`SET k${i} v PX 10`);
   server.timeMs += 11;
   t.equal(server.do('APPEND k299 x'), 1, 'nothing of the old value, and none of its time');
@@ -288,7 +288,7 @@ test('redis: RANDOMKEY and the keys of a slot', (t) => {
   const server = new Server();
   for (const key of ['a', 'b', 'c', '{a}x']) server.do(`SET ${key} v`);
   const drawn = new Set([...Array(20).keys()].map((random) => server.read('RANDOMKEY', 0, random)));
-  t.same([...drawn].sort(), ['a', 'b', 'c', '{a}x'], 'chance comes with the query');
+  t.same([...drawn].sort(), ['a', 'b', 'c', '{a}x'], 'the query supplies the randomness');
   t.equal(server.read('CLUSTER COUNTKEYSINSLOT 15495'), 2);
   t.same(server.read('CLUSTER GETKEYSINSLOT 15495 1'), ['a']);
   t.match(server.read('CLUSTER COUNTKEYSINSLOT 16384'), { error: 'ERR Invalid slot' });

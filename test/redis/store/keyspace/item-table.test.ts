@@ -58,7 +58,7 @@ function walkOn(walk: Walk, count: number): boolean {
   return true;
 }
 
-/** A table beside a `Map`, whose entries are in the order of their births, too. */
+/** A table and a reference `Map`. Both keep their entries in insertion order. */
 class Pair {
   readonly table = new ItemTable();
   readonly model = new Map<string, Known>();

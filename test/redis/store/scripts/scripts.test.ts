@@ -24,7 +24,7 @@ test('scripts: KEYS, ARGV and what redis.call gives, in one entry', (t) => {
   t.end();
 });
 
-test('scripts: time, chance and tables are the same on every replica', (t) => {
+test('scripts: time, random numbers and tables are the same on every replica', (t) => {
   const script = `
     local order, drawn = {}, math.random()
     for name in pairs({[{}] = 1, [{}] = 2, a = 1, [print_nothing or 2.5] = 1}) do
@@ -40,7 +40,7 @@ test('scripts: time, chance and tables are the same on every replica', (t) => {
   });
   t.equal(replies[0], replies[1], 'whatever they executed before');
   t.match(replies[0], /"1700000000","0"/);
-  t.not(one.do(['EVAL', script, '0'], 8), replies[0], 'chance comes with the entry');
+  t.not(one.do(['EVAL', script, '0'], 8), replies[0], 'the log entry supplies the randomness');
   t.end();
 });
 
@@ -117,7 +117,7 @@ test('scripts: a command that copies a long value takes steps for it', (t) => {
   t.end();
 });
 
-test('scripts: one that leaves no memory, or asks for endless strings, harms nobody', (t) => {
+test('scripts: a script that exhausts memory or builds huge strings does not affect others', (t) => {
   const full = 'local l pcall(function() while true do l = {l} end end)';
   const long = "local s, t = ('x'):rep(1e6), {} for i = 1, 7000 do t[i] = s end";
   const greedy = [
