@@ -12,20 +12,20 @@ type Effect =
   | { readonly type: 'persist'; readonly token: number }
   | { readonly type: 'setTimer'; readonly timer: string; readonly micros: Micros }
   | { readonly type: 'cancelTimer'; readonly timer: string };
-type Event = { readonly type: 'heard'; readonly effects: readonly Effect[] };
+type Event = { readonly type: 'received'; readonly effects: readonly Effect[] };
 
-const on = reducerFor<{ readonly heard: number }, Event, Effect>();
+const on = reducerFor<{ readonly received: number }, Event, Effect>();
 
 /** Does what it is told: an event carries the effects that it causes. */
 const puppet = setup({
   types: {} as {
-    context: { readonly heard: number };
+    context: { readonly received: number };
     events: Event;
     emitted: Effect;
     input: object;
   },
-  actions: { hear: on('heard', ({ heard }, { effects }) => [{ heard: heard + 1 }, effects]) },
-}).createMachine({ id: 'puppet', context: { heard: 0 }, on: { heard: { actions: 'hear' } } });
+  actions: { deliver: on('received', ({ received }, { effects }) => [{ received: received + 1 }, effects]) },
+}).createMachine({ id: 'puppet', context: { received: 0 }, on: { received: { actions: 'deliver' } } });
 
 /** The test actor's effects for each input: `timer t`, `persisted 3`, or a message's name. */
 type Script = Readonly<Record<string, readonly Effect[]>>;
@@ -72,7 +72,7 @@ function stage(script: Script, disk: 'sync' | 'later') {
     receive: (inputs) =>
       inputs.map((input) => {
         const text = nameOf(input);
-        return { type: 'heard', effects: [{ type: 'note', text }, ...(script[text] ?? [])] };
+        return { type: 'received', effects: [{ type: 'note', text }, ...(script[text] ?? [])] };
       }),
     perform: {
       note: ({ text }, { logger }) => logger.log('info', text),
@@ -84,9 +84,9 @@ function stage(script: Script, disk: 'sync' | 'later') {
   });
   const actor = new Actor(definition, host);
   actor.start({ name: 'a', incarnation: 1, input: {}, records: [] });
-  const hear = (...names: string[]) =>
+  const deliver = (...names: string[]) =>
     actor.turn(names.map((name) => ({ type: 'completed', port: 'test', event: name })));
-  return { actor, journal, time, hear };
+  return { actor, journal, time, deliver };
 }
 
 const message = (to: string, after: SendTiming): Outgoing => ({
@@ -102,8 +102,8 @@ const arm = (timer: string, micros: Micros): Effect => ({ type: 'setTimer', time
 
 test('actor: a turn sends immediate messages, syncs once, then sends durable ones and handles persisted', async (t) => {
   const script = { first: [durable('d1'), persist(1), now('n1')], second: [persist(2), now('n2')] };
-  const { journal, hear } = stage(script, 'sync');
-  hear('first', 'second');
+  const { journal, deliver } = stage(script, 'sync');
+  deliver('first', 'second');
   t.same(journal, [
     'first',
     'write 1',
@@ -118,17 +118,17 @@ test('actor: a turn sends immediate messages, syncs once, then sends durable one
 });
 
 test('actor: a durable send of a turn without writes waits for nothing', async (t) => {
-  const { journal, hear } = stage({ ask: [durable('d'), now('n')] }, 'sync');
-  hear('ask');
+  const { journal, deliver } = stage({ ask: [durable('d'), now('n')] }, 'sync');
+  deliver('ask');
   t.same(journal, ['ask', 'send n', 'send d']);
 });
 
 test('actor: a durable send waits for the writes of its own and of earlier turns', async (t) => {
   const script = { put: [persist(1), durable('d1')], get: [durable('d2')], put2: [persist(2)] };
-  const { actor, journal, hear } = stage(script, 'later');
-  hear('put');
-  hear('get');
-  hear('put2');
+  const { actor, journal, deliver } = stage(script, 'later');
+  deliver('put');
+  deliver('get');
+  deliver('put2');
   t.same(journal, ['put', 'write 1', 'sync 1', 'get', 'put2', 'write 2', 'sync 2']);
   t.equal(actor.heldCount, 2);
   actor.durable(1);
@@ -142,8 +142,8 @@ test('actor: what persisted causes is written and synced in the same turn, until
     'persisted 1': [persist(5), durable('d')],
     'persisted 5': [now('done')],
   };
-  const { journal, hear } = stage(script, 'sync');
-  hear('put');
+  const { journal, deliver } = stage(script, 'sync');
+  deliver('put');
   t.same(journal.slice(1), [
     'write 1',
     'sync 1',
@@ -157,9 +157,9 @@ test('actor: what persisted causes is written and synced in the same turn, until
 });
 
 test('actor: a report of the disk that is not news changes nothing', async (t) => {
-  const { actor, journal, hear } = stage({ put: [persist(1)], put2: [persist(2)] }, 'later');
-  hear('put');
-  hear('put2');
+  const { actor, journal, deliver } = stage({ put: [persist(1)], put2: [persist(2)] }, 'later');
+  deliver('put');
+  deliver('put2');
   actor.durable(2);
   const length = journal.length;
   actor.durable(2);
@@ -175,7 +175,7 @@ test('actor: durable sends never overtake each other nor their writes, whatever 
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const script: Record<string, readonly Effect[]> = {};
-      const { actor, journal, hear } = stage(script, 'later');
+      const { actor, journal, deliver } = stage(script, 'later');
       let token = 0;
       let onDisk = 0;
       /** For each durable send, in order: the last token written up to the end of its turn. */
@@ -191,7 +191,7 @@ test('actor: durable sends never overtake each other nor their writes, whatever 
           for (let i = 0; i < each.sends; i++) needs.push(token);
           const sends = needs.slice(first).map((_, i) => durable(`${first + i}`));
           script[`turn ${index}`] = [...sends, ...(each.write ? [persist(token)] : [])];
-          hear(`turn ${index}`);
+          deliver(`turn ${index}`);
         }
         const sent = journal.filter((line) => line.startsWith('send'));
         const due = needs.filter((need) => need <= onDisk).map((_, i) => `send ${i}`);
@@ -204,8 +204,8 @@ test('actor: durable sends never overtake each other nor their writes, whatever 
 
 test('actor: a token that does not increase is a mistake of the actor', async (t) => {
   for (const tokens of [[1, 1], [3, 2], [0]]) {
-    const { hear } = stage({ put: tokens.map(persist) }, 'sync');
-    t.throws(() => hear('put'), /storage tokens must increase/);
+    const { deliver } = stage({ put: tokens.map(persist) }, 'sync');
+    t.throws(() => deliver('put'), /storage tokens must increase/);
   }
 });
 
@@ -214,11 +214,11 @@ test('actor: timers come after the messages of the turn, and a message can push 
     start: [arm('election', 100), arm('sweep', 50)],
     heartbeat: [arm('election', 100)],
   };
-  const { journal, time, hear } = stage(script, 'sync');
-  hear('start');
+  const { journal, time, deliver } = stage(script, 'sync');
+  deliver('start');
   t.equal(time.alarm, 50);
   time.now = 120;
-  hear('heartbeat');
+  deliver('heartbeat');
   t.same(journal.slice(1), ['heartbeat', 'timer sweep']);
   t.equal(time.alarm, 220);
 });
@@ -228,8 +228,8 @@ test('actor: due timers fire in the order of their deadlines, each may cancel th
     start: [arm('late', 30), arm('early', 10), arm('second', 20), arm('also early', 10)],
     'timer second': [{ type: 'cancelTimer', timer: 'late' }],
   } as const;
-  const { actor, journal, time, hear } = stage(script, 'sync');
-  hear('start');
+  const { actor, journal, time, deliver } = stage(script, 'sync');
+  deliver('start');
   time.now = 40;
   actor.turn([]);
   t.same(journal.slice(1), ['timer early', 'timer also early', 'timer second']);
@@ -237,11 +237,11 @@ test('actor: due timers fire in the order of their deadlines, each may cancel th
 });
 
 test('actor: a timer that re-arms itself with no delay fires once a turn', async (t) => {
-  const { actor, journal, time, hear } = stage(
+  const { actor, journal, time, deliver } = stage(
     { start: [arm('again', 0)], 'timer again': [arm('again', 0)] },
     'sync',
   );
-  hear('start');
+  deliver('start');
   for (const each of [1, 2, 3]) {
     time.now = each;
     actor.turn([]);
@@ -250,10 +250,10 @@ test('actor: a timer that re-arms itself with no delay fires once a turn', async
 });
 
 test('actor: the host is notified only when the alarm time changes', async (t) => {
-  const { actor, time, hear } = stage({ start: [arm('t', 100)], later: [arm('u', 200)] }, 'sync');
-  hear('start');
+  const { actor, time, deliver } = stage({ start: [arm('t', 100)], later: [arm('u', 200)] }, 'sync');
+  deliver('start');
   time.alarm = -1;
-  hear('later');
+  deliver('later');
   t.equal(time.alarm, -1, 'the earliest deadline is still 100');
   time.now = 100;
   actor.turn([]);
@@ -262,9 +262,9 @@ test('actor: the host is notified only when the alarm time changes', async (t) =
 
 test('actor: what a turn throws reaches the host', async (t) => {
   const bad: Effect[] = [{ type: 'setTimer', timer: 't', micros: 0.5 }];
-  t.throws(() => stage({ break: bad }, 'sync').hear('break'), /whole microseconds/);
+  t.throws(() => stage({ break: bad }, 'sync').deliver('break'), /whole microseconds/);
   const unknown = [{ type: 'typo' }] as unknown as Effect[];
-  t.throws(() => stage({ break: unknown }, 'sync').hear('break'), /no handler for .*'typo'/);
+  t.throws(() => stage({ break: unknown }, 'sync').deliver('break'), /no handler for .*'typo'/);
 });
 
 test('actor: an observer sees every step, a recorder every input with its time', async (t) => {
@@ -283,7 +283,7 @@ test('actor: an observer sees every step, a recorder every input with its time',
     boot: ({ input }) => input,
     receive: (inputs, { draw }) => {
       seen.push(draw());
-      return inputs.map(() => ({ type: 'heard', effects: [] }));
+      return inputs.map(() => ({ type: 'received', effects: [] }));
     },
     perform: { note: drop, send: drop, persist: drop, setTimer: drop, cancelTimer: drop },
   });
@@ -291,8 +291,8 @@ test('actor: an observer sees every step, a recorder every input with its time',
   actor.start({ name: 'a', incarnation: 1, input: {}, records: [] });
   const input: Input = { type: 'completed', port: 'test', event: 1 };
   actor.turn([input, input]);
-  t.same(seen, [[7, 'boot'], [7, 2], 4, [7, 'heard'], [7, 'heard']]);
-  t.same(actor.state.context, { heard: 2 });
+  t.same(seen, [[7, 'boot'], [7, 2], 4, [7, 'received'], [7, 'received']]);
+  t.same(actor.state.context, { received: 2 });
 });
 
 test('defineActor: a missing row, an unknown row and a wrong port do not compile', async (t) => {

@@ -109,9 +109,9 @@ test('bad input: a certificate that does not name the joining server', withOpens
   await refuses(t, misnamed, /does not name localhost, .*give --advertise .*127\.0\.0\.1/);
   await start(1, first, words).ready();
   // Linux has this loopback address. Binding it fails if a server listens on all interfaces.
-  const beside = createServer().listen(ports[1], '127.0.0.2');
-  await t.resolves(once(beside, 'listening'), 'servers of one machine listen on loopback only');
-  beside.close();
+  const otherListener = createServer().listen(ports[1], '127.0.0.2');
+  await t.resolves(once(otherListener, 'listening'), 'servers of one machine listen on loopback only');
+  otherListener.close();
 });
 
 test('bad input: a key that does not fit', withOpenssl, async (t) => {

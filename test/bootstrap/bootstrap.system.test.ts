@@ -40,7 +40,7 @@ class Seeker {
   }
 
   /** Resolves with the first line that has it. */
-  async hears(words: RegExp): Promise<string> {
+  async waitForLog(words: RegExp): Promise<string> {
     for (;;) {
       const line = this.told.find((it) => words.test(it));
       if (line !== undefined) return line;
@@ -97,13 +97,13 @@ test('bootstrap: a list, a name or a port that cannot be is told in a line', asy
   await t.rejects(seek('3', { join: ['a.example'] }).found, /not on this machine: .*--certs/);
 
   const a = seek('a', { join: [place(own), place(other)], peerPort: own, name: 'shop' });
-  await a.hears(new RegExp(`${place(other)}: connection refused`));
+  await a.waitForLog(new RegExp(`${place(other)}: connection refused`));
   const rival = seek('4', { join: [place(own)], peerPort: own });
   await t.rejects(rival.found, { code: 'LISTEN', message: /the port is in use.*--peer-port/ });
   const b = seek('b', { join: [place(own), place(other)], peerPort: other, name: 'shop' });
-  await b.hears(/called 'shop' too: give each server a unique --name/);
+  await b.waitForLog(/called 'shop' too: give each server a unique --name/);
   const unlisted = seek('c', { join: [place(own)], peerPort: third });
-  await unlisted.hears(/was started with another list|does not name this server/);
+  await unlisted.waitForLog(/was started with another list|does not name this server/);
 });
 
 test('bootstrap: certificates that do not go together are told in a line', async (t) => {
@@ -128,5 +128,5 @@ test('bootstrap: certificates that do not go together are told in a line', async
   });
   const a = seek('a', own, 'ours-server');
   seek('b', other, 'theirs-server');
-  t.match(await a.hears(/authority/), `127.0.0.1:${other}`);
+  t.match(await a.waitForLog(/authority/), `127.0.0.1:${other}`);
 });

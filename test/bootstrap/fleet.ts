@@ -157,9 +157,9 @@ export class Fleet {
       readonly main?: string;
     } = {},
   ): ServerProcess {
-    const who = ['--join', list, '--name', name, '--peer-port', `${this.peerPorts.get(name)}`];
+    const identityFlags = ['--join', list, '--name', name, '--peer-port', `${this.peerPorts.get(name)}`];
     const where = ['--data', this.dataOf(name), '--port', '0', '--no-http'];
-    const process = new ServerProcess([...who, ...where, ...words], nodeOptions, [], main);
+    const process = new ServerProcess([...identityFlags, ...where, ...words], nodeOptions, [], main);
     this.#processes.set(name, process);
     return process;
   }

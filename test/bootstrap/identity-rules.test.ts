@@ -10,8 +10,8 @@ test('identity: a caller without a known majority does not stop a healthy cluste
     'a forgotten server of an earlier cluster': report('old', 'c', { expects: 'a', support: 0 }),
     'release 0.2.0 with a stale --join address': reportIn({ cluster: 'old', name: 'c' }, 'a'),
   };
-  for (const [who, caller] of Object.entries(callers)) {
-    t.equal(conflictWith(own, caller, false), undefined, who);
+  for (const [label, caller] of Object.entries(callers)) {
+    t.equal(conflictWith(own, caller, false), undefined, label);
     t.match(conflictWith(own, caller, true), /expects a member/, 'but it stops a lone server');
   }
   t.match(conflictWith(own, report('old', 'c', { expects: 'a' }), false), /expects a member/);

@@ -73,8 +73,8 @@ test('bootstrap: a server waits for missing or disagreeing peers, and names them
   const larger = { ...b, wishes: { ...b.wishes, replicas: 5 } };
   t.match(reasonsOf(decided([a, larger, c])), /--replicas 5, not 3/);
   t.match(reasonsOf(decided([a, { ...b, name: 'a' }, c])), /called 'a' too.*--name/);
-  const stranger = { ...a, instance: 'elsewhere', name: null, place: null };
-  t.match(reasonsOf(decided(ABC, stranger)), /does not name this server/);
+  const unknownServer = { ...a, instance: 'elsewhere', name: null, place: null };
+  t.match(reasonsOf(decided(ABC, unknownServer)), /does not name this server/);
   t.end();
 });
 

@@ -6,49 +6,49 @@ import { isRunByNpm } from '../../src/tools/cli/npm-shell.js';
 function listening(hasTerminal = true) {
   let nowMs = 1000;
   const source = new EventEmitter();
-  const heard: string[] = [];
+  const received: string[] = [];
   const interruption = new Interruption(() => nowMs);
   interruption.listen(source as unknown as NodeJS.Process, {
     hasTerminal,
-    onFirst: () => heard.push('first'),
-    onSecond: (exitCode) => heard.push(`second ${exitCode}`),
+    onFirst: () => received.push('first'),
+    onSecond: (exitCode) => received.push(`second ${exitCode}`),
   });
   const send = (signal: string, atMs: number) => {
     nowMs = atMs;
     source.emit(signal);
   };
-  return { interruption, heard, send };
+  return { interruption, received, send };
 }
 
 test('signals: the first aborts with its exit code, the second ends at once', (t) => {
-  const { interruption, heard, send } = listening();
+  const { interruption, received, send } = listening();
   t.equal(interruption.exitCode, undefined);
   t.equal(interruption.signal.aborted, false);
   send('SIGTERM', 1000);
   t.equal(interruption.exitCode, 143);
   t.match(interruption.signal.reason, { code: 'INTERRUPTED', message: 'stopped by SIGTERM' });
-  t.same(heard, ['first']);
+  t.same(received, ['first']);
   send('SIGINT', 1200);
-  t.same(heard, ['first', 'second 130']);
+  t.same(received, ['first', 'second 130']);
   t.equal(interruption.exitCode, 143, 'the first one says why the work ended');
   t.end();
 });
 
 test('signals: one Ctrl-C that npm passes on a second time is one request', (t) => {
-  const { heard, send } = listening();
+  const { received, send } = listening();
   send('SIGINT', 1000);
   send('SIGINT', 1004);
-  t.same(heard, ['first']);
+  t.same(received, ['first']);
   send('SIGINT', 2000);
-  t.same(heard, ['first', 'second 130']);
+  t.same(received, ['first', 'second 130']);
   t.end();
 });
 
 test('signals: a closed terminal ends what writes to it, and nothing else, as under nohup', (t) => {
-  const { interruption, heard, send } = listening();
+  const { interruption, received, send } = listening();
   send('SIGHUP', 1000);
   send('SIGHUP', 2000);
-  t.same([interruption.exitCode, heard], [129, ['first']], 'it may say so twice');
+  t.same([interruption.exitCode, received], [129, ['first']], 'it may say so twice');
   const apart = listening(false);
   apart.send('SIGHUP', 1000);
   t.same([apart.interruption.signal.aborted, apart.interruption.isHungUp], [false, true]);

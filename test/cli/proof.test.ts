@@ -108,7 +108,7 @@ test('proof: surviving mutants are listed with a reason', (t) => {
     before: 'a < b',
     after: 'a <= b',
   };
-  const judged = [
+  const mutantResults = [
     { mutant, caught: { invariant: 'S1' }, runs: 3, reached: 9 },
     { mutant, caught: { invariant: 'S2' }, runs: 5, reached: 9 },
     { mutant, caught: { invariant: 'watchdog.events' }, runs: 90, reached: 9 },
@@ -117,7 +117,7 @@ test('proof: surviving mutants are listed with a reason', (t) => {
     { mutant, explained: 'It is as good.', runs: 0, reached: 0 },
     { mutant, draw: 7, caught: { invariant: 'S1' }, runs: 1, reached: 1 },
   ];
-  writeFileSync(file, JSON.stringify(judged));
+  writeFileSync(file, JSON.stringify(mutantResults));
   const { mutants = null } = readDocuments([file]);
   t.match(mutants, { total: 5, caught: 3, explained: 1, endless: 1, medianSeeds: 5 });
   t.same(mutants?.passedOver, [['a wording', 1]]);

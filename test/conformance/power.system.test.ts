@@ -38,7 +38,7 @@ const CATCHES: Readonly<Record<string, readonly [bug: string, message: RegExp]>>
 test('labs: each test of Raft can fail: it catches a bug, without the invariants', (t) => {
   for (const { name, run } of LAB_TESTS.filter(({ lab }) => lab === 'raft')) {
     const [bug, message] = CATCHES[name] ?? ['none is named', /^$/];
-    t.match(run({ seed: 1, bug, isJudged: false }).failure, message, `${name}: ${bug}`);
+    t.match(run({ seed: 1, bug, checksInvariants: false }).failure, message, `${name}: ${bug}`);
   }
   t.end();
 });

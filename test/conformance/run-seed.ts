@@ -12,7 +12,7 @@ export interface SeedTask {
   readonly path: string;
   readonly seed: number;
   readonly bug: string | undefined;
-  readonly isJudged: boolean;
+  readonly checksInvariants: boolean;
   readonly isTraced: boolean;
 }
 

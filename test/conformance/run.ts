@@ -33,7 +33,7 @@ interface Plan {
   readonly jobs: number;
   readonly onThreads: boolean;
   readonly bug: string | undefined;
-  readonly isJudged: boolean;
+  readonly checksInvariants: boolean;
   readonly trace: string | undefined;
 }
 
@@ -63,15 +63,15 @@ function readArguments(): Plan | undefined {
   if (values.help || values.list) return undefined;
   const { first, last } = rangeOf(values.seeds ?? values.seed ?? (onThreads ? '1' : '1..20'));
   const { trace, zoo, bug = zoo } = values;
-  const isJudged = !values['no-oracle'];
+  const checksInvariants = !values['no-oracle'];
   if (trace !== undefined && (tests.length > 1 || first !== last)) {
     throw new UsageError('--trace takes one test and one seed');
   }
-  if (onThreads && (bug !== undefined || trace !== undefined || !isJudged)) {
+  if (onThreads && (bug !== undefined || trace !== undefined || !checksInvariants)) {
     throw new UsageError('--threads cannot be combined with --bug, --trace or --no-oracle');
   }
   const jobs = wholeNumber(values.jobs ?? String(availableParallelism()));
-  return { tests, first, last, jobs, onThreads, bug, isJudged, trace };
+  return { tests, first, last, jobs, onThreads, bug, checksInvariants, trace };
 }
 
 function testsNamed(name: string): readonly LabTest[] {
@@ -130,10 +130,10 @@ function runInPool(
   pool: Piscina<SeedTask, SeedVerdict>,
 ): Promise<readonly SeedVerdict[]> {
   const path = pathOf(test);
-  const { bug, isJudged, trace } = plan;
+  const { bug, checksInvariants, trace } = plan;
   const isTraced = trace !== undefined;
   return Promise.all(
-    seedsOf(plan).map((seed) => pool.run({ path, seed, bug, isJudged, isTraced })),
+    seedsOf(plan).map((seed) => pool.run({ path, seed, bug, checksInvariants, isTraced })),
   );
 }
 
@@ -163,9 +163,9 @@ function report(test: LabTest, plan: Plan, verdicts: readonly SeedVerdict[]): nu
   return failures.length;
 }
 
-function optionsOf({ onThreads, bug, isJudged }: Plan): string {
+function optionsOf({ onThreads, bug, checksInvariants }: Plan): string {
   const zoo = bug === undefined ? '' : ` --bug ${bug}`;
-  return `${onThreads ? ' --threads' : ''}${zoo}${isJudged ? '' : ' --no-oracle'}`;
+  return `${onThreads ? ' --threads' : ''}${zoo}${checksInvariants ? '' : ' --no-oracle'}`;
 }
 
 /** The means of what the labs print: seconds, servers, calls, bytes, commands. */

@@ -50,7 +50,7 @@ export class SimWorld implements LabWorld {
   constructor({ seed, recorder, crc, capacity = 64 }: SimWorldOptions) {
     this.sim = new Simulation({ seed, recorder, crc, capacity });
     this.random = this.sim.stream('tester');
-    this.#tester = this.sim.endpoint(TESTER, (input) => this.#hear(input));
+    this.#tester = this.sim.endpoint(TESTER, (input) => this.#receive(input));
     this.traffic = this.#count();
   }
 
@@ -137,7 +137,7 @@ export class SimWorld implements LabWorld {
     return answer;
   }
 
-  #hear(input: Input): void {
+  #receive(input: Input): void {
     if (input.type !== 'message') return;
     const { correlation, payload } = input.envelope;
     this.#questions.get(correlation)?.settle(payload);

@@ -22,7 +22,7 @@ const CATCHES = [
 function failureOf(path: string, bug: string): string | undefined {
   const run = LAB_TESTS.find((it) => `${it.lab}/${it.part}/${it.name}` === path)?.run;
   try {
-    return run?.({ seed: 1, bug, isJudged: false }).failure;
+    return run?.({ seed: 1, bug, checksInvariants: false }).failure;
   } catch (error) {
     return messageOf(error);
   }

@@ -14,7 +14,7 @@ export interface RunOptions {
   /** A bug of the zoo, to see a test catch it. */
   readonly bug?: string | undefined;
   /** If false, invariants are off and only the lab's own checks run. Default true. */
-  readonly isJudged?: boolean;
+  readonly checksInvariants?: boolean;
   readonly recorder?: Recorder | undefined;
   readonly crc?: Crc32 | undefined;
 }

@@ -76,15 +76,15 @@ export class TestCluster {
     address = 'test',
   ): TestProcess {
     const settings = settingsOf({ machines: { m: machine }, ...options });
-    const life = { isOver: false };
+    const incarnation = { isOver: false };
     let held: (() => void)[] | undefined;
     const host: Host = new Host(
       {
-        loop: this.#loop(life),
+        loop: this.#loop(incarnation),
         address,
         shards: this.store.shards,
         request: (shard, kind, bytes, done) => {
-          if (life.isOver || shard === this.unavailableShard) return;
+          if (incarnation.isOver || shard === this.unavailableShard) return;
           if (held?.push(() => host.ports.request(shard, kind, bytes, done))) return;
           // Any host may be a remote client, whose requests a server validates.
           DURABLE_CONTENT.check(bytes, { address, shard, shards: this.store.shards });
@@ -97,7 +97,7 @@ export class TestCluster {
             this.onLostReply();
           }
           queueMicrotask(() => {
-            if (!life.isOver) done(isLost ? LOST : { ok: true, result, isRepeated: false });
+            if (!incarnation.isOver) done(isLost ? LOST : { ok: true, result, isRepeated: false });
           });
         },
         clusterVersion: () => this.clusterVersion,
@@ -131,8 +131,8 @@ export class TestCluster {
         for (const send of requests) send();
       },
       kill: () => {
-        life.isOver = true;
-        for (const timer of this.#timers) if (timer.owner === life) this.#timers.delete(timer);
+        incarnation.isOver = true;
+        for (const timer of this.#timers) if (timer.owner === incarnation) this.#timers.delete(timer);
       },
       close: () => new Promise((resolve) => host.close(resolve)),
     };

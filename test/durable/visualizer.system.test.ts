@@ -202,7 +202,7 @@ test('visualizer: needs the token, only reads, and closes with the store', async
   const unauthenticated = new BrowserLine(address);
   await unauthenticated.opened();
   unauthenticated.say(request('{"type":"machines"}'));
-  t.same([await unauthenticated.closed, unauthenticated.heard], [4401, []]);
+  t.same([await unauthenticated.closed, unauthenticated.received], [4401, []]);
 
   const browser = new BrowserLine(address);
   await browser.opened();

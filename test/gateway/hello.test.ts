@@ -13,28 +13,28 @@ const disk = { id: 'disk', life: 5 };
 const a = { cluster: 'shop', server: 'a', instance: '1', disk };
 const b = { cluster: 'shop', server: 'b', instance: '2' };
 const toB = helloOf(a, 'b', 'log');
-const judge = (hello: Partial<Hello>) =>
+const verdictFor = (hello: Partial<Hello>) =>
   refusalOf({ ...toB, ...hello }, b, {
     has: (server) => server === 'a',
     diskOf: () => ({ id: 'disk', life: 5 }),
   });
 
 test('gateway: cluster members are accepted, and others are refused with a reason', (t) => {
-  t.equal(judge({}), undefined);
-  t.match(judge({ cluster: 'test' }), /cluster 'shop', not 'test'/);
-  t.match(judge({ instance: '2', server: 'b' }), /address of this server itself/);
-  t.match(judge({ server: 'b' }), /also named 'b'/);
-  t.match(judge({ settings: '--lease-reads' }), /defaults and this server with '--lease-reads'/);
-  t.match(judge({ to: 'c' }), /named 'b', not 'c'/);
-  t.match(judge({ server: 'd' }), /does not list 'd' as a member/);
-  t.match(judge({ protocol: 99 }), /version \d+ .* not 99/);
-  t.equal(judge({ disk: { id: 'disk', life: 6 } }), undefined, 'it was started again');
+  t.equal(verdictFor({}), undefined);
+  t.match(verdictFor({ cluster: 'test' }), /cluster 'shop', not 'test'/);
+  t.match(verdictFor({ instance: '2', server: 'b' }), /address of this server itself/);
+  t.match(verdictFor({ server: 'b' }), /also named 'b'/);
+  t.match(verdictFor({ settings: '--lease-reads' }), /defaults and this server with '--lease-reads'/);
+  t.match(verdictFor({ to: 'c' }), /named 'b', not 'c'/);
+  t.match(verdictFor({ server: 'd' }), /does not list 'd' as a member/);
+  t.match(verdictFor({ protocol: 99 }), /version \d+ .* not 99/);
+  t.equal(verdictFor({ disk: { id: 'disk', life: 6 } }), undefined, 'it was started again');
   t.match(
-    judge({ disk: { id: 'other', life: 6 } }),
+    verdictFor({ disk: { id: 'other', life: 6 } }),
     /directory of server 'a' is not its original one/,
   );
-  t.match(judge({ disk: undefined }), /is not its original one/);
-  t.match(judge({ disk: { id: 'disk', life: 4 } }), /outdated copy/);
+  t.match(verdictFor({ disk: undefined }), /is not its original one/);
+  t.match(verdictFor({ disk: { id: 'disk', life: 4 } }), /outdated copy/);
   t.end();
 });
 

@@ -42,9 +42,9 @@ test('outsiders: a copy that ran at the same time as its original is refused unt
     await refused;
     return copy;
   };
-  const beside = await refusedCopy();
+  const concurrentCopy = await refusedCopy();
   await t.resolves(talk({ a, b: original }), 'the original goes on');
-  await Promise.all([beside, original, a].map(({ system }) => system.close()));
+  await Promise.all([concurrentCopy, original, a].map(({ system }) => system.close()));
 
   const peers = { b: original.place };
   const again = await serverOf(t, 'a', { ...dataOf('a'), listen: a.place, peers });
@@ -80,7 +80,7 @@ test('outsiders: a TLS port rejects unauthenticated connections', { skip: NO_OPE
   });
   const ways: (() => Socket)[] = [
     () => connect(place),
-    ...[{}, wrong, right].map((who) => () => connectTls({ ...place, ...who })),
+    ...[{}, wrong, right].map((credentials) => () => connectTls({ ...place, ...credentials })),
   ];
   const words = ['', 'GET / HTTP/1.1\r\n\r\n', Buffer.from([0xff, 0xff, 0xff, 0xff, 0])];
   const visits = ways.flatMap((dial) =>

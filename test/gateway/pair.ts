@@ -12,19 +12,19 @@ export async function serverOf(t: Test, server: string, options: ActorSystemOpti
     server,
     listen: HERE,
     onServer: (event) => {
-      for (const hear of waiting) hear(event);
+      for (const notify of waiting) notify(event);
     },
     ...options,
   });
   t.teardown(() => system.close());
   const next = (fits: (event: ServerEvent) => boolean): Promise<ServerEvent> =>
     new Promise((resolve) => {
-      const hear = (event: ServerEvent): void => {
+      const notify = (event: ServerEvent): void => {
         if (!fits(event)) return;
-        waiting.delete(hear);
+        waiting.delete(notify);
         resolve(event);
       };
-      waiting.add(hear);
+      waiting.add(notify);
     });
   return { system, next, place: `127.0.0.1:${system.servers.port}` };
 }

@@ -31,7 +31,7 @@ export async function scene(t: Test, options: ActorSystemOptions = {}): Promise<
     ...options,
     onEvent: (event) => {
       events.push(event);
-      for (const hear of waiting) hear(event);
+      for (const notify of waiting) notify(event);
     },
   });
   t.teardown(() => system.close());
@@ -42,13 +42,13 @@ export async function scene(t: Test, options: ActorSystemOptions = {}): Promise<
     events,
     event: (type, condition = () => true) =>
       new Promise((resolve) => {
-        const hear = (event: SystemEvent): void => {
+        const notify = (event: SystemEvent): void => {
           if (event.type !== type || !condition(event as never)) return;
-          waiting.delete(hear);
+          waiting.delete(notify);
           resolve(event as never);
         };
-        waiting.add(hear);
-        for (const event of events) hear(event);
+        waiting.add(notify);
+        for (const event of events) notify(event);
       }),
     tell: (to, ...words) => watcher.send({ to, kind: 'custom', payload: encode(words) }),
     ask: async (to, ...words) => {

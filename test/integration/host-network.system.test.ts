@@ -9,7 +9,7 @@ file.setTimeout(0);
 
 interface Pair extends Scene {
   /** Resolves with the next messages to the watcher, also those that came before the call. */
-  heard(count: number): Promise<unknown[]>;
+  received(count: number): Promise<unknown[]>;
 }
 
 async function pair(t: Parameters<typeof scene>[0], together = false): Promise<Pair> {
@@ -23,7 +23,7 @@ async function pair(t: Parameters<typeof scene>[0], together = false): Promise<P
   const specs = ['a', 'b'].map((name) => ({ name, module: UNRULY }));
   if (together) await stage.system.spawnTogether(specs);
   else for (const spec of specs) await stage.system.spawn(spec);
-  const heard = (count: number): Promise<unknown[]> => {
+  const received = (count: number): Promise<unknown[]> => {
     return new Promise((resolve) => {
       look = () => {
         if (got.length < count) return;
@@ -33,7 +33,7 @@ async function pair(t: Parameters<typeof scene>[0], together = false): Promise<P
       look();
     });
   };
-  return { ...stage, heard };
+  return { ...stage, received };
 }
 
 const INSTANT = { kind: 'custom', timeoutMs: 100 } as const;
@@ -60,11 +60,11 @@ test('host: cuts and partitions stop what they should, in the direction they sho
 });
 
 test('host: what is on the wire survives the sender’s kill; a cut meanwhile stops it', async (t) => {
-  const { system, ask, heard } = await pair(t);
+  const { system, ask, received } = await pair(t);
   const delay = { kind: 'constant', micros: 1_000_000 } as const;
   system.network.setLink('a', 'b', { delay });
   await ask('a', 'forward', 'b', 3);
-  const got = heard(3);
+  const got = received(3);
   await system.kill('a');
   t.equal(system.network.counters('a', 'b').delivered, 0, 'still on the wire');
   t.same(await got, [
@@ -87,7 +87,7 @@ test('host: what is on the wire survives the sender’s kill; a cut meanwhile st
 for (const together of [false, true]) {
   const where = together ? 'one thread' : 'two threads';
   test(`host: loss, duplication, delay and bandwidth, between actors of ${where}`, async (t) => {
-    const { system, ask, heard } = await pair(t, together);
+    const { system, ask, received } = await pair(t, together);
     const { network } = system;
     network.setLink('a', 'b', { dropPpm: 300_000, duplicatePpm: 300_000 });
     await ask('a', 'forward', 'b', 1_000);
@@ -95,25 +95,25 @@ for (const together of [false, true]) {
     t.equal(sent, 1_000);
     t.ok(dropped > 200 && dropped < 400, `${dropped} lost`);
     t.ok(duplicated > 120 && duplicated < 320, `${duplicated} twice`);
-    await heard(sent - dropped + duplicated);
+    await received(sent - dropped + duplicated);
     t.equal(network.counters('a', 'b').delivered, sent - dropped + duplicated);
 
     const delay = { kind: 'constant', micros: 40_000 } as const;
     network.setLink('a', 'b', { ...PLAIN_LINK, delay });
     let started = system.now();
     await ask('a', 'forward', 'b', 1);
-    await heard(1);
+    await received(1);
     t.ok(system.now() - started >= 40_000, 'a delay');
     network.setLink('a', 'b', { ...PLAIN_LINK, bytesPerSecond: 1_000 });
     started = system.now();
     await ask('a', 'forward', 'b', 4);
-    await heard(4);
+    await received(4);
     t.ok(system.now() - started >= 50_000, 'at least 50 bytes at 1000 bytes/s');
   });
 }
 
 test('host: the labs’ network reports what is lost, to endpoints and to actors', async (t) => {
-  const { system, watcher, tell, heard } = await pair(t);
+  const { system, watcher, tell, received } = await pair(t);
   system.network.preset('labs');
   const request = { kind: 'custom', payload: encode(['ping']), timeoutMs: 60_000 } as const;
   const started = system.now();
@@ -125,14 +125,14 @@ test('host: the labs’ network reports what is lost, to endpoints and to actors
   system.network.heal();
   await system.kill('b');
   t.match(await rejection(watcher.request({ to: 'b', ...request })), { message: /network lost/ });
-  const got = heard(1);
+  const got = received(1);
   tell('a', 'ask', 'b', 5, 60_000_000);
   t.same(await got, [['noReply', 'b', 5]], 'an actor is notified that the recipient is dead');
   t.ok(system.now() - started < 20_000_000, 'long before the timeouts');
 });
 
 test('host: timeouts, late replies, and dead or unknown recipients', async (t) => {
-  const { system, watcher, ask, tell, heard } = await pair(t);
+  const { system, watcher, ask, tell, received } = await pair(t);
   const payload = encode(['ping']);
   const delay = { kind: 'constant', micros: 80_000 } as const;
   system.network.setLink('a', 'watcher', { delay });
@@ -141,7 +141,7 @@ test('host: timeouts, late replies, and dead or unknown recipients', async (t) =
   while (system.network.counters('a', 'watcher').refused < 1) await ask('b', 'ping');
 
   // This is the first message received: the late reply was dropped and counted as refused.
-  const got = heard(1);
+  const got = received(1);
   tell('b', 'ask', 'a', 9, 20_000);
   tell('b', 'ask', 'nobody', 10, 20_000);
   t.match(await got, [['noReply', 'a', 9]]) || t.comment("the actor's own timeout");
@@ -226,11 +226,11 @@ test('host: closing an endpoint, or the system, rejects what it waits for', asyn
   for (const promise of open) {
     t.match(await rejection(promise), { code: 'CLOSED', message: /'early' is closed/ });
   }
-  const heard: unknown[] = [];
+  const received: unknown[] = [];
   const next = system.endpoint('early');
-  next.onMessage = (envelope) => heard.push(envelope);
+  next.onMessage = (envelope) => received.push(envelope);
   while (system.network.counters('a', 'early').refused < 2) await ask('b', 'ping');
-  t.same(heard, [], 'its late replies are not its successor’s');
+  t.same(received, [], 'its late replies are not its successor’s');
   const unanswered = rejection(watcher.request({ ...request, payload: encode(['ignore']) }));
   await system.close();
   t.match(await unanswered, { code: 'CLOSED' });

@@ -20,8 +20,8 @@ test('host: restarts and kills wait until the previous incarnation has stopped w
   const begun = new Int32Array(word);
   const { system, tell, ask } = await scene(t);
   // Twice: a kill that did not wait would be seen in three of four.
-  for (const [life, order] of (['kill', 'kill', 'restart'] as const).entries()) {
-    const name = `writer-${life}`;
+  for (const [incarnation, order] of (['kill', 'kill', 'restart'] as const).entries()) {
+    const name = `writer-${incarnation}`;
     const path = join(directory, name);
     await system.spawn({ name, module: UNRULY, input: { word, path } });
     begun[0] = 0;

@@ -59,9 +59,9 @@ function fault(recovered: readonly (readonly number[])[], acknowledged: number) 
   let last: readonly number[] = [0, 0];
   let highest = 0;
   for (const record of recovered) {
-    const [life = 0, counter = 0] = record;
-    const [lastLife = 0, lastCounter = 0] = last;
-    if (life < lastLife) return `incarnation ${life} wrote after incarnation ${lastLife}`;
+    const [incarnation = 0, counter = 0] = record;
+    const [lastIncarnation = 0, lastCounter = 0] = last;
+    if (incarnation < lastIncarnation) return `incarnation ${incarnation} wrote after incarnation ${lastIncarnation}`;
     if (counter <= lastCounter) return `${counter} follows ${lastCounter}`;
     highest = counter;
     last = record;
@@ -98,8 +98,8 @@ export async function killWriter(t: Test, { parts, killsOfPart }: KillPlan): Pro
         t.same(lastWrites(directory), before, 'no file changes after kill() has resolved');
       }
       await system.restart('writer');
-      const [life, recovered] = (await ask('writer', 'recovered')) as [number, number[][]];
-      if (life !== kill + 2) t.fail(`incarnation ${life} after kill ${kill + 1}`);
+      const [incarnation, recovered] = (await ask('writer', 'recovered')) as [number, number[][]];
+      if (incarnation !== kill + 2) t.fail(`incarnation ${incarnation} after kill ${kill + 1}`);
       const wrong = fault(recovered, acknowledged);
       if (wrong !== undefined) t.fail(`kill ${kill + 1} of part ${part}: ${wrong}`);
       recoveredMost = Math.max(recoveredMost, recovered.length);

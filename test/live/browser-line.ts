@@ -29,7 +29,7 @@ export function ask(address: URL, path: string, more: object = {}): Promise<Answ
 
 export class BrowserLine {
   readonly socket: WebSocket;
-  readonly heard: ToPage[] = [];
+  readonly received: ToPage[] = [];
   /** The code with which it was closed. */
   readonly closed: Promise<number>;
   readonly #waiting = new Set<() => void>();
@@ -37,7 +37,7 @@ export class BrowserLine {
   constructor(address: URL, headers: Record<string, string> = { origin: address.origin }) {
     this.socket = new WebSocket(`ws://${address.host}${LIVE_PATH}`, { headers });
     this.socket.on('message', (data: Buffer) => {
-      this.heard.push(JSON.parse(data.toString()) as ToPage);
+      this.received.push(JSON.parse(data.toString()) as ToPage);
       for (const look of this.#waiting) look();
     });
     this.closed = new Promise((resolve) => {
@@ -66,7 +66,7 @@ export class BrowserLine {
   }
 
   get events(): TraceEvent[] {
-    return this.heard.flatMap((it) => (it.type === 'events' ? it.events : []));
+    return this.received.flatMap((it) => (it.type === 'events' ? it.events : []));
   }
 
   /** Waits for the first match among past and future messages. */
@@ -86,8 +86,8 @@ export class BrowserLine {
   /** What comes of doing something. */
   async do(id: number, deed: unknown): Promise<Extract<ToPage, { type: 'answer' }>> {
     this.say({ type: 'do', id, deed });
-    return this.until(({ heard }) => {
-      return heard.find((it) => it.type === 'answer' && it.id === id) as never;
+    return this.until(({ received }) => {
+      return received.find((it) => it.type === 'answer' && it.id === id) as never;
     });
   }
 }

@@ -16,16 +16,16 @@ test(
     });
     t.teardown(() => stop());
     const browser = await openBrowser(t);
-    const heard = async (pattern: RegExp): Promise<string> => {
+    const waitFor = async (pattern: RegExp): Promise<string> => {
       while (!pattern.test(said)) await new Promise((resolve) => setTimeout(resolve, 50));
       return pattern.exec(said)?.[1] ?? '';
     };
-    const page = await openPage(t, browser, await heard(/live in the visualizer: (\S+)/));
+    const page = await openPage(t, browser, await waitFor(/live in the visualizer: (\S+)/));
     const chart = page.locator('.gantt');
     await chart.locator('.attempt.live').first().waitFor({ state: 'attached' });
     t.equal(await chart.locator('.subject').count(), 3, 'a row for each worker');
 
-    await heard(/(keeps running)/);
+    await waitFor(/(keeps running)/);
     await page.getByRole('button', { name: 'run a MapReduce job' }).click();
     await page
       .locator('#status.shown', { hasText: /an inverted index of \d+ documents/ })

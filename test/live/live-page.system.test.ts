@@ -28,7 +28,7 @@ async function shown(
 test('live page: a client with the token sees the actors and can inject faults', async (t) => {
   const { address, system } = await shown(t, { allowFaults: true });
   const line = await BrowserLine.join(address);
-  const hello = await line.until(({ heard }) => heard.find((it) => it.type === 'hello'));
+  const hello = await line.until(({ received }) => received.find((it) => it.type === 'hello'));
   t.match(hello, { title: 'two actors', refusal: null, header: { host: 'threads', seed: '1' } });
   const stateOf = (actor: string) => {
     return line.until(({ events }) =>
@@ -67,7 +67,7 @@ test('live page: a client with the token sees the actors and can inject faults',
 test('live page: without leave for faults it only shows', async (t) => {
   const { address, system } = await shown(t);
   const line = await BrowserLine.join(address);
-  const hello = await line.until(({ heard }) => heard.find((it) => it.type === 'hello'));
+  const hello = await line.until(({ received }) => received.find((it) => it.type === 'hello'));
   t.match(hello, { refusal: /--allow-faults/ });
   const deeds = [
     { type: 'kill', actor: 'a' },
@@ -107,7 +107,7 @@ test('live page: a reply goes to its requester, not to a later client with the s
   end('the job of another');
   t.match(await second.do(2, { type: 'heal' }), { isError: false });
   t.same(
-    second.heard.flatMap((it) => (it.type === 'answer' ? it.id : [])),
+    second.received.flatMap((it) => (it.type === 'answer' ? it.id : [])),
     [2],
   );
 });

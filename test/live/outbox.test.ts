@@ -19,13 +19,13 @@ test('outbox: messages in flight are bounded and ordered, and dropped ones are c
   fc.assert(
     fc.property(turns, (all) => {
       const outbox = new Outbox();
-      let [underWay, added, told] = [0, 0, 0];
+      let [inFlight, added, told] = [0, 0, 0];
       let latest = -1;
       const send = (): void => {
         const batches = outbox.next(0);
         if (batches === undefined) return;
-        underWay++;
-        assert.ok(underWay <= UNTAKEN_MAX, `${underWay} in flight`);
+        inFlight++;
+        assert.ok(inFlight <= UNTAKEN_MAX, `${inFlight} in flight`);
         assert.ok(batches.length <= WAITING_MAX + 1);
         for (const batch of batches) told += countEvents(batch);
         const places = batches.flatMap(({ words }) => words.map(Number));
@@ -42,16 +42,16 @@ test('outbox: messages in flight are bounded and ordered, and dropped ones are c
           outbox.add(batch);
           added += turn;
         } else if (turn === 'next') send();
-        else if (turn === 'taken' && underWay > 0) {
+        else if (turn === 'taken' && inFlight > 0) {
           outbox.taken();
-          underWay--;
+          inFlight--;
         } else if (turn === 'leave') {
           // The viewer disconnects, and the next one connects while messages are still in flight.
           outbox.clear();
           [added, told] = [0, 0];
         }
       }
-      for (; underWay > 0; underWay--) outbox.taken();
+      for (; inFlight > 0; inFlight--) outbox.taken();
       send();
       assert.equal(told, added);
     }),

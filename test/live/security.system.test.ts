@@ -87,7 +87,7 @@ test('live page, from outside: addresses, names, origins, methods and paths', as
   for (const headers of evil) {
     const line = new BrowserLine(address, headers as Record<string, string>);
     t.equal(await line.closed, 1006, JSON.stringify(headers));
-    t.same(line.heard, []);
+    t.same(line.received, []);
   }
   // There are no files behind addresses.
   const paths = [
@@ -130,7 +130,7 @@ test('live page, from a socket: tokens, nonsense, size, haste', async (t) => {
     else if (typeof said === 'string') line.socket.send(said);
     else line.say(said);
     const code = await line.closed;
-    t.same(line.heard, [], 'it is told nothing');
+    t.same(line.received, [], 'it is told nothing');
     return code;
   };
   const { token: wrong, nonsense } = CLOSED_FOR;
@@ -160,8 +160,8 @@ test('live page, from a socket: tokens, nonsense, size, haste', async (t) => {
   }
   const line = await BrowserLine.join(address);
   for (let id = 1; id <= 200; id++) line.say({ type: 'do', id, deed: { type: 'heal' } });
-  const answers = await line.until(({ heard }) => {
-    const found = heard.filter((it) => it.type === 'answer');
+  const answers = await line.until(({ received }) => {
+    const found = received.filter((it) => it.type === 'answer');
     return found.length === 200 ? found : undefined;
   });
   t.ok(answers.some((it) => it.type === 'answer' && it.isError && /per second/.test(it.text)));

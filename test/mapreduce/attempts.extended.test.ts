@@ -29,7 +29,7 @@ const BURST = "'ab '.repeat(1e8).match(/\\w+/g)";
 class Worker {
   readonly events: AttemptEvent[] = [];
   readonly tasks: PiscinaTasks;
-  #heard: () => void = () => {};
+  #notify: () => void = () => {};
   #stop: () => void | Promise<void> = () => {};
 
   constructor(t: { teardown(cleanup: () => unknown): void }) {
@@ -39,7 +39,7 @@ class Worker {
       input: undefined,
       complete: (_port, event) => {
         this.events.push(event as AttemptEvent);
-        this.#heard();
+        this.#notify();
       },
       onStop: (cleanup) => {
         this.#stop = cleanup;
@@ -48,7 +48,7 @@ class Worker {
     t.teardown(() => this.#stop());
   }
 
-  async heard<T extends AttemptEvent['type']>(
+  async waitFor<T extends AttemptEvent['type']>(
     type: T,
     isMeant: (event: Extract<AttemptEvent, { type: T }>) => boolean = () => true,
   ): Promise<Extract<AttemptEvent, { type: T }>> {
@@ -58,26 +58,26 @@ class Worker {
       });
       if (found !== undefined) return found as Extract<AttemptEvent, { type: T }>;
       await new Promise<void>((resolve) => {
-        this.#heard = resolve;
+        this.#notify = resolve;
       });
     }
   }
 
   /** Its first report of that. */
   async progress(isMeant: (progress: Progress) => boolean): Promise<Progress> {
-    return (await this.heard('attemptProgress', (it) => isMeant(it.progress))).progress;
+    return (await this.waitFor('attemptProgress', (it) => isMeant(it.progress))).progress;
   }
 
   async fails(attempt: TaskAttempt): Promise<AttemptFailure> {
     this.events.length = 0;
     this.tasks.start(attempt);
-    return (await this.heard('attemptFailed')).failure;
+    return (await this.waitFor('attemptFailed')).failure;
   }
 
   async finishes(attempt: TaskAttempt) {
     this.events.length = 0;
     this.tasks.start(attempt);
-    return await this.heard('attemptFinished');
+    return await this.waitFor('attemptFinished');
   }
 }
 

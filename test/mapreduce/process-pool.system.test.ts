@@ -49,8 +49,8 @@ test('process pool: each attempt gets its own reply and progress, and all that i
   const job = makeJob(directory, { app, reduces: 1 });
   const pool = new ProcessPool();
   t.teardown(() => pool.close());
-  const heard = overheard();
-  t.teardown(heard.giveBack);
+  const received = overheard();
+  t.teardown(received.giveBack);
   const printed: string[] = [];
   for (let number = 0; number < ATTEMPTS; number++) {
     const lines = Array.from({ length: 1 + (number % LINES) }, (_, at) => `${number}é😀${at}`);
@@ -78,9 +78,9 @@ test('process pool: each attempt gets its own reply and progress, and all that i
     if (name === 'plain') printed.push(...lines);
   }
   await pool.close();
-  heard.giveBack();
+  received.giveBack();
   const plain = new Set(printed);
-  const came = heard.texts.join('').split('\n');
+  const came = received.texts.join('').split('\n');
   t.same(
     came.filter((line) => plain.has(line)),
     printed,

@@ -11,7 +11,7 @@ import type { Failure, Run, Verdict, Watched } from './judging.js';
 import type { Mutant } from './mutant.js';
 import { type Conduct, conductAfter, partiesOf, UNKNOWN } from './parties.js';
 import { runsFor, scenariosFor } from './plans.js';
-import { JudgeThread, Lost } from './pool.js';
+import { MutantThread, Lost } from './pool.js';
 import type { Result } from './report.js';
 import type { WorkerData } from './worker.js';
 
@@ -156,17 +156,17 @@ export class Campaign {
 
   async #lane(data: WorkerData): Promise<void> {
     for (let it = this.#untried.shift(); it !== undefined; it = this.#untried.shift()) {
-      await this.#judgeAlone(it, data, FIRST_SEEDS);
+      await this.#evaluateAlone(it, data, FIRST_SEEDS);
       if (!it.isOver) this.#alone.push(it);
     }
-    let thread: JudgeThread | undefined;
+    let thread: MutantThread | undefined;
     for (let task = this.#take(); task !== undefined; task = this.#take()) {
       if (thread === undefined) {
-        thread = new JudgeThread(data);
+        thread = new MutantThread(data);
         await thread.loaded();
       }
       const startedMs = performance.now();
-      const isSound = await this.#judge(thread, task);
+      const isSound = await this.#evaluate(thread, task);
       const { length } = task.group.suspects.filter((it) => !it.isOver);
       task.group.spentMs += (performance.now() - startedMs) / Math.max(1, length);
       if (!isSound) {
@@ -176,7 +176,7 @@ export class Campaign {
     }
     await thread?.close();
     for (let it = this.#alone.shift(); it !== undefined; it = this.#alone.shift()) {
-      await this.#judgeAlone(it, data, this.#options.seeds);
+      await this.#evaluateAlone(it, data, this.#options.seeds);
       this.#end(it);
     }
   }
@@ -208,10 +208,10 @@ export class Campaign {
   }
 
   /** Whether the thread can go on. */
-  async #judge(thread: JudgeThread, { group, run, suspects }: Task): Promise<boolean> {
+  async #evaluate(thread: MutantThread, { group, run, suspects }: Task): Promise<boolean> {
     const open = suspects.filter((it) => !it.isOver);
     if (open.length === 0) return true;
-    const hear = (verdict: Verdict): void => {
+    const onVerdict = (verdict: Verdict): void => {
       const { party, failure } = verdict;
       for (const it of open.filter(({ number }) => party.includes(number))) {
         it.conduct = conductAfter(it.conduct, verdict);
@@ -219,19 +219,19 @@ export class Campaign {
       }
     };
     try {
-      const outcome = await thread.judge({ run, parties: partiesOf(open) });
+      const outcome = await thread.evaluate({ run, parties: partiesOf(open) });
       if (outcome.isUnclean) return this.#again(run, open);
       if (outcome.spoilt !== undefined) this.#options.onSpoilt(run, outcome.spoilt);
       // A known seed comes out of turn, and counts when its turn has come.
       if (group.runs.includes(run)) for (const it of open) note(it, outcome);
-      outcome.verdicts.forEach(hear);
+      outcome.verdicts.forEach(onVerdict);
       return true;
     } catch (error) {
       if (!(error instanceof Lost) || error.party.length === 0) throw error;
       const { party, message: detail } = error;
       const only = open.find(({ number }) => party.length === 1 && number === party[0]);
       if (only !== undefined) note(only, { reached: party, differed: party });
-      hear({ party, failure: { invariant: 'lost', detail }, isSame: false });
+      onVerdict({ party, failure: { invariant: 'lost', detail }, isSame: false });
       group.waiting.unshift({ group, run, suspects: open });
       return false;
     }
@@ -256,10 +256,10 @@ export class Campaign {
   }
 
   /** Chosen before anything is loaded. */
-  async #judgeAlone(suspect: Suspect, data: WorkerData, seeds: number): Promise<void> {
+  async #evaluateAlone(suspect: Suspect, data: WorkerData, seeds: number): Promise<void> {
     const { number, mutant } = suspect;
     if (this.#options.signal.aborted || suspect.runs >= seeds) return;
-    const thread = new JudgeThread({ ...data, chosen: number });
+    const thread = new MutantThread({ ...data, chosen: number });
     let run: Run | undefined;
     try {
       await thread.loaded();
@@ -267,7 +267,7 @@ export class Campaign {
       const next = this.#runsFor(mutant.file).slice(suspect.runs, seeds);
       for (run of known === undefined ? next : [known, ...next]) {
         if (this.#options.signal.aborted) break;
-        const outcome = await thread.judge({ run, parties: [[number]] });
+        const outcome = await thread.evaluate({ run, parties: [[number]] });
         if (run !== known) note(suspect, outcome);
         const failure = outcome.verdicts[0]?.failure;
         if (failure !== undefined) return this.#end(suspect, { ...run, ...failure });
@@ -307,7 +307,7 @@ function note(suspect: Suspect, { reached, differed }: Watched): void {
 
 /** What the modules run when they are loaded, and keep. */
 async function reachedAtLoad(data: WorkerData): Promise<ReadonlySet<number>> {
-  const thread = new JudgeThread(data);
+  const thread = new MutantThread(data);
   try {
     return new Set((await thread.loaded()).reached);
   } finally {

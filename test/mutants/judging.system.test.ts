@@ -5,7 +5,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { test } from 'tap';
 import { bundleMutants } from './bundle.js';
 import { findMutants } from './find.js';
-import { type Bundle, judge } from './judging.js';
+import { type Bundle, evaluate } from './judging.js';
 import type { Mutant } from './mutant.js';
 import { readSources } from './sources.js';
 
@@ -31,7 +31,7 @@ test('mutants: checkers use unmutated functions, so a halved quorum is caught', 
   const found = new Map<number, string>();
   for (let seed = 1; seed <= 20 && found.size === 0; seed++) {
     const run = { scenario: 'raft', seed, durationMicros: 3_000_000 };
-    const outcome = judge(bundles, { run, parties: [[1, 2]] });
+    const outcome = evaluate(bundles, { run, parties: [[1, 2]] });
     t.notOk(outcome.isUnclean);
     for (const { party, failure } of outcome.verdicts) {
       if (failure !== undefined) for (const mutant of party) found.set(mutant, failure.invariant);

@@ -68,7 +68,7 @@ const TIMES_MAX = 10;
 const EVENTS_MIN = 40_000;
 
 /** `onParty` is called before those mutants run. */
-export function judge(
+export function evaluate(
   { chooser, watcher }: Bundles,
   { run, parties }: Task,
   onParty?: (party: readonly number[]) => void,

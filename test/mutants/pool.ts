@@ -22,7 +22,7 @@ export class Lost extends Error {
   }
 }
 
-export class JudgeThread {
+export class MutantThread {
   readonly #worker: Worker;
   readonly #waiting: Said[] = [];
   #wake: () => void = () => {};
@@ -50,7 +50,7 @@ export class JudgeThread {
   }
 
   /** Rejects with `Lost`: the thread is of no use any more. */
-  async judge(task: Task): Promise<Outcome> {
+  async evaluate(task: Task): Promise<Outcome> {
     this.#party = [];
     this.#worker.postMessage(task);
     for (;;) {

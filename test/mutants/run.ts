@@ -91,7 +91,7 @@ function readResults(file: string | undefined): ReadonlyMap<string, Result> {
   return new Map(results.map((it) => [it.mutant.id, it]));
 }
 
-async function judgeAll(
+async function evaluateAll(
   chosen: readonly Mutant[],
   passed: readonly Mutant[],
   explained: Explained,
@@ -165,7 +165,7 @@ async function main(): Promise<void> {
   const drawn = isNamed ? chosen : chosen.slice(0, numberOf('count'));
   const way = order.slice(0, order.indexOf(drawn.at(-1) as Mutant) + 1);
   const passed = values.harmless ? [] : way.filter((it) => !isMeant(it));
-  const results = await judgeAll(drawn, passed, isNamed ? new Map() : explained);
+  const results = await evaluateAll(drawn, passed, isNamed ? new Map() : explained);
   const seconds = (performance.now() - started) / 1000;
   const stale = staleOf(explained, all);
   say(reportOf(results, { possible: all.length, passed: passed.length, stale, seconds }));

@@ -1,6 +1,6 @@
 /** A thread that runs seeds with mutants. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { type Bundle, judge, type Outcome, runWith, type Task, type Watched } from './judging.js';
+import { type Bundle, evaluate, type Outcome, runWith, type Task, type Watched } from './judging.js';
 
 export interface WorkerData {
   /** The files that `bundleMutants` made. */
@@ -26,7 +26,7 @@ if (chosen === 0) {
   say({ type: 'loaded', watched: bundles.watcher.watched() });
   const onParty = (party: readonly number[]): void => say({ type: 'party', party });
   parentPort?.on('message', (task: Task) => {
-    say({ type: 'outcome', outcome: judge(bundles, task, onParty) });
+    say({ type: 'outcome', outcome: evaluate(bundles, task, onParty) });
   });
 } else {
   // What the modules have made of it when they were loaded is in all runs.

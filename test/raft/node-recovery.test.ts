@@ -136,7 +136,7 @@ const commands = (...texts: string[]): Uint8Array => packCommands(texts.map(byte
 const noOp = packEntries([ownEntry(null)]);
 
 /** Inputs that write every kind of record, one turn each. */
-const LIFE: readonly (readonly Input[])[] = [
+const TURNS: readonly (readonly Input[])[] = [
   [vote('c', 1, 0, 0)],
   [
     append(
@@ -189,7 +189,7 @@ function live(directory: string): { ends: number[]; states: string[] } {
   const node = boot(directory, 'always');
   const ends = [512];
   const states = [JSON.stringify(node.persistent())];
-  for (const inputs of LIFE) {
+  for (const inputs of TURNS) {
     node.turn(...inputs);
     ends.push(node.log.stats().writtenBytes);
     states.push(JSON.stringify(node.persistent()));
@@ -202,8 +202,8 @@ test('raft node: a log that is cut at any byte gives back the node of the last w
   const root = t.testdir({ source: {} });
   const source = join(root, 'source');
   const { ends, states } = live(source);
-  t.equal(new Set(states).size, LIFE.length + 1, 'each turn has changed what must survive');
-  t.equal(new Set(ends).size, LIFE.length + 1, 'and has written');
+  t.equal(new Set(states).size, TURNS.length + 1, 'each turn has changed what must survive');
+  t.equal(new Set(ends).size, TURNS.length + 1, 'and has written');
   const size = ends.at(-1) as number;
   for (let cut = 512; cut <= size; cut++) {
     const directory = join(root, `cut-${cut}`);

@@ -14,21 +14,21 @@ const never = new AbortController().signal;
 
 test('admin client: an answer is whole, in how many pieces it may come', async (t) => {
   const status = JSON.stringify({ names: Array.from({ length: 3000 }, (_, at) => `é😀${at}`) });
-  const heard: string[] = [];
+  const received: string[] = [];
   const server = createServer((socket) => {
     const asked = new ReplyReader();
     void eachChunk(socket, async (chunk) => {
       asked.push(chunk);
       const words = asked.next()?.toString();
       if (words === undefined) return;
-      heard.push(words);
+      received.push(words);
       const answer = words.includes('AUTH') ? '+OK' : `$${Buffer.byteLength(status)}\r\n${status}`;
       await writeCut(socket, Buffer.from(`${answer}\r\n`), 'answer');
     });
   });
   const port = await listening(t, server);
   t.equal(await askServer({ host, port, password: 'é' }, ['status'], never), status);
-  t.same(heard, [
+  t.same(received, [
     '*2\r\n$4\r\nAUTH\r\n$2\r\né\r\n',
     '*2\r\n$14\r\nCONCLAVE.ADMIN\r\n$6\r\nstatus\r\n',
   ]);

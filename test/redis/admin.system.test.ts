@@ -87,7 +87,7 @@ test('admin: repeated and impossible commands change nothing', async (t) => {
 
 test('admin: the command line asks the same', async (t) => {
   const port = ['--port', String(server.port)];
-  const [status, refused, wrong, nobody] = await Promise.all([
+  const [status, refused, wrong, unreachable] = await Promise.all([
     conclave(['admin', ...port, 'status']),
     conclave(['admin', ...port, 'leave', '9', '--json']),
     conclave(['admin', ...port, 'mvoe', '1', '2']),
@@ -97,5 +97,5 @@ test('admin: the command line asks the same', async (t) => {
   t.match(refused, { code: 1 });
   t.match(JSON.parse(refused.stdout), { error: { code: 'UNKNOWN_GROUP' } });
   t.match(wrong, { code: 2, stderr: /unknown verb 'mvoe'/ });
-  t.match(nobody, { code: 1, stderr: /no server answers at 127\.0\.0\.1:1/ });
+  t.match(unreachable, { code: 1, stderr: /no server answers at 127\.0\.0\.1:1/ });
 });

@@ -88,11 +88,11 @@ async function play(plan: Plan): Promise<void> {
   const clients = Array.from({ length: plan.clients }, (_, at) => {
     return new Played(services, at + 1, plan, random);
   });
-  const isUnderWay = ({ socket }: Played) => !socket.writableFinished && !socket.destroyed;
-  for (let round = 0; clients.some(isUnderWay); round++) {
+  const isActive = ({ socket }: Played) => !socket.writableFinished && !socket.destroyed;
+  for (let round = 0; clients.some(isActive); round++) {
     if (round > ROUNDS_MAX) throw new Error('a client waits for ever');
     if (round === plan.leaves && plan.clients > 1) clients[0]?.socket.destroy();
-    for (const client of clients.filter(isUnderWay)) {
+    for (const client of clients.filter(isActive)) {
       client.send(random.below(30));
       if (random.chance(plan.reads, 10)) client.socket.readOne();
     }

@@ -48,7 +48,7 @@ test('bounds: a stalled client is disconnected, and an active one is not', async
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
   })();
-  const stranger = new WireClient(server.port);
+  const unauthenticated = new WireClient(server.port);
   const dribblers = [1, 2, 3].map(() => new WireClient(server.port));
   for (const dribbler of dribblers) {
     await dribbler.ask('AUTH', 'secret');
@@ -59,7 +59,7 @@ test('bounds: a stalled client is disconnected, and an active one is not', async
   }
   const idler = new WireClient(server.port);
   t.equal(await idler.ask('AUTH', 'secret'), 'OK');
-  t.equal(await stranger.closed(), '', 'no password');
+  t.equal(await unauthenticated.closed(), '', 'no password');
   for (const dribbler of dribblers) await dribbler.closed();
   t.equal(await idler.ask('PING'), 'PONG', 'an idle connection is kept: pools have them');
   isOver = true;

@@ -103,8 +103,8 @@ test('publishing: ioredis and node-redis, while a leader dies', async (t) => {
   const other = await createClient({ url, RESP: 3 }).connect();
   t.teardown(() => other.close());
   await subscriber.subscribe('a');
-  const heard: string[] = [];
-  await other.pSubscribe('a*', (message) => heard.push(message));
+  const received: string[] = [];
+  await other.pSubscribe('a*', (message) => received.push(message));
   await server.kill(server.leader());
   const messages = Array.from({ length: 50 }, (_, at) => `m${at}`);
   const came: string[] = [];
@@ -114,5 +114,5 @@ test('publishing: ioredis and node-redis, while a leader dies', async (t) => {
   t.same(came, messages);
   // Behind all that was published.
   await other.ping();
-  t.same(heard, messages);
+  t.same(received, messages);
 });

@@ -238,9 +238,9 @@ test('port: a client that leaves takes nothing with it', async (t) => {
   const watcher = open();
   const clients = async (): Promise<number> => {
     const info = String(await watcher.ask('INFO', 'clients'));
-    const [, connected, underWay] =
+    const [, connected, inFlight] =
       /connected_clients:(\d+)[\s\S]*requests_under_way:(\d+)/.exec(info) ?? [];
-    return Number(connected) + Number(underWay);
+    return Number(connected) + Number(inFlight);
   };
   // This client and its question, which has no request to the store.
   while ((await clients()) > 1 + 1) await new Promise((resolve) => setTimeout(resolve, 10));

@@ -91,9 +91,9 @@ test('labs: in the simulator 81 % of unreliable calls are answered, and losses a
 test('sim: an endpoint hears a link in the order sent, whatever order the seed explores', (t) => {
   for (let seed = 0; seed < 20; seed++) {
     const sim = new Simulation({ seed, order: 'random' });
-    const heard: number[] = [];
+    const received: number[] = [];
     sim.endpoint('ear', (input) => {
-      if (input.type === 'message') heard.push(input.envelope.payload[0] as number);
+      if (input.type === 'message') received.push(input.envelope.payload[0] as number);
     });
     const mouth = sim.endpoint('mouth', () => undefined);
     const words = [0, 1, 2, 3, 4];
@@ -104,7 +104,7 @@ test('sim: an endpoint hears a link in the order sent, whatever order the seed e
       mouth.send({ to: 'ear', kind: 'custom', payload });
     }
     sim.runFor(10_000);
-    t.same(heard, words, `seed ${seed}`);
+    t.same(received, words, `seed ${seed}`);
   }
   t.end();
 });

@@ -235,7 +235,7 @@ const WRITER = `
 test('disk log: synced records survive repeated kills, in order', async (t) => {
   const directory = t.testdir();
   const module = new URL('../../src/runtime/storage/disk-log.js', import.meta.url).href;
-  for (let life = 1; life <= 4; life++) {
+  for (let incarnation = 1; incarnation <= 4; incarnation++) {
     const child = spawn(
       process.execPath,
       ['--input-type=module', '-e', WRITER, '--', module, directory],
@@ -244,7 +244,7 @@ test('disk log: synced records survive repeated kills, in order', async (t) => {
     let said = '';
     child.stdout.on('data', (chunk) => {
       said += chunk;
-      if (said.length > 100 * life) child.kill('SIGKILL');
+      if (said.length > 100 * incarnation) child.kill('SIGKILL');
     });
     await once(child, 'close');
     const durable = Number(said.slice(0, said.lastIndexOf('\n')).split('\n').at(-1));
@@ -253,11 +253,11 @@ test('disk log: synced records survive repeated kills, in order', async (t) => {
     for (const record of log.records()) {
       count++;
       if (Number(Buffer.from(record.subarray(0, 10))) !== count || record.length !== 3010) {
-        t.fail(`incarnation ${life}: record ${count} is wrong`);
+        t.fail(`incarnation ${incarnation}: record ${count} is wrong`);
       }
     }
     log.close();
-    t.ok(durable > 0 && count >= durable, `incarnation ${life}: ${count} of at least ${durable}`);
+    t.ok(durable > 0 && count >= durable, `incarnation ${incarnation}: ${count} of at least ${durable}`);
     t.equal(count % 20, 0, 'batches are whole or not there');
   }
   t.ok(readdirSync(directory).length > 3, 'it went through several segments');

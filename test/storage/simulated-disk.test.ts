@@ -36,7 +36,7 @@ function commit(log: SimulatedLog, batch: readonly string[]): void {
 }
 
 /** The plan of one incarnation: its synced batches, one unsynced batch, and how it ends. */
-interface LifePlan {
+interface IncarnationPlan {
   readonly synced: readonly (readonly number[])[];
   readonly last: readonly number[];
   readonly end: Crash | 'write fails' | 'sync fails' | 'naming fails' | 'recovery fails';
@@ -46,7 +46,7 @@ const batch = fc.array(
   fc.oneof(fc.integer({ min: 0, max: 80 }), fc.integer({ min: 0, max: 3000 })),
   { minLength: 1, maxLength: 4 },
 );
-const life: fc.Arbitrary<LifePlan> = fc.record({
+const incarnationPlan: fc.Arbitrary<IncarnationPlan> = fc.record({
   synced: fc.array(batch, { maxLength: 4 }),
   last: batch,
   end: fc.constantFrom(
@@ -60,14 +60,14 @@ const life: fc.Arbitrary<LifePlan> = fc.record({
 });
 
 /** Runs lives on one disk; after each, what is read back must be what the rules allow. */
-function liveThrough(seed: number, lives: readonly LifePlan[]): void {
+function liveThrough(seed: number, incarnations: readonly IncarnationPlan[]): void {
   const disk = diskOf(seed);
   const content = stream(seed, 'content');
   let durable: string[] = [];
   /** The batch that was written and not known to be synced; it may be there, whole, or not. */
   let unknown: string[] = [];
   const fill = (sizes: readonly number[]) => sizes.map((size) => payload(content.uint32(), size));
-  for (const plan of lives) {
+  for (const plan of incarnations) {
     if (plan.end === 'recovery fails') {
       disk.failNext((['write', 'sync', 'directory'] as const)[seed % 3] ?? 'write');
       codeOf(() => texts(disk.open().records()));
@@ -116,7 +116,7 @@ function payload(random: number, size: number): string {
 
 test('simulated disk: a crash keeps all that was synced, and the last batch whole or not', async (t) => {
   t.doesNotThrow(() =>
-    fc.assert(fc.property(fc.nat(), fc.array(life, { minLength: 1, maxLength: 5 }), liveThrough), {
+    fc.assert(fc.property(fc.nat(), fc.array(incarnationPlan, { minLength: 1, maxLength: 5 }), liveThrough), {
       numRuns: 1000,
       seed: 1,
     }),

@@ -9,7 +9,7 @@ import { SYNC_MARK } from '../../src/runtime/storage/sync-mark.js';
 import { SimulatedDisk, type SimulatedLog } from '../../src/tools/sim/simulated-disk.js';
 
 const SEEDS = 150;
-const LIVES = 4;
+const INCARNATIONS = 4;
 
 /** A log that does not wait for its disk, and what it must have. */
 class Model {
@@ -76,9 +76,9 @@ test('unsynced log: a power failure leaves a beginning of it, with all that was 
   for (let seed = 1; seed <= SEEDS; seed++) {
     const model = new Model(seed);
     model.live(model.disk.open());
-    for (let life = 1; life <= LIVES; life++) {
+    for (let incarnation = 1; incarnation <= INCARNATIONS; incarnation++) {
       const problem = model.problemAfterCrash();
-      if (problem !== undefined) t.fail(`seed ${seed}, incarnation ${life}: ${problem}`);
+      if (problem !== undefined) t.fail(`seed ${seed}, incarnation ${incarnation}: ${problem}`);
       if (problem !== undefined) break;
     }
     cuts += model.cuts;

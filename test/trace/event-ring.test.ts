@@ -127,10 +127,10 @@ test('event ring: the messages of two systems have numbers of their own', (t) =>
 
 test('event hub: events of several threads come in one order, the late ones last', async (t) => {
   let now = 1_000_000;
-  const heard: TraceEvent[] = [];
+  const received: TraceEvent[] = [];
   const hub = new EventHub(
     () => now,
-    (events) => heard.push(...events),
+    (events) => received.push(...events),
   );
   const batch = (...ats: number[]): EventBatch => {
     const ring = new EventRing(ats.length);
@@ -140,12 +140,12 @@ test('event hub: events of several threads come in one order, the late ones last
   hub.take(batch(1_000_010, 1_000_030));
   hub.take(batch(1_000_005, 1_000_020, 5_000_000));
   now = 2_000_000;
-  while (heard.length < 4) await new Promise((resolve) => setTimeout(resolve, 5));
+  while (received.length < 4) await new Promise((resolve) => setTimeout(resolve, 5));
   hub.take(batch(1_000_007));
   hub.close();
   hub.take(batch(6_000_000));
   t.same(
-    heard.map((event) => [event.seq, event.at, event.type === 'mark' && event.text]),
+    received.map((event) => [event.seq, event.at, event.type === 'mark' && event.text]),
     [
       [0, 1_000_005, '1000005'],
       [1, 1_000_010, '1000010'],

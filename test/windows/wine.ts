@@ -78,9 +78,9 @@ export class Wine {
   }
 
   /** Calls `onOutput` whenever a program prints. Returns a function that unsubscribes. */
-  listen(heard: () => void): () => void {
-    watchFile(this.#output, heard);
-    return () => unwatchFile(this.#output, heard);
+  listen(onOutput: () => void): () => void {
+    watchFile(this.#output, onOutput);
+    return () => unwatchFile(this.#output, onOutput);
   }
 
   /** Ends all that still runs in it. */

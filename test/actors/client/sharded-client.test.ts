@@ -192,13 +192,13 @@ test('shards: a client keeps nothing of other shards with the last write of one'
     flush(world.client);
     while (world.asked.length > 0) world.answerAll();
   };
-  const beside = write(0);
+  const concurrent = write(0);
   write(1);
   settle();
   write(0);
   settle();
   await collect();
-  t.equal(beside.deref(), undefined);
+  t.equal(concurrent.deref(), undefined);
 });
 
 test('shards: what is given up while no session can be opened is not kept', async (t) => {

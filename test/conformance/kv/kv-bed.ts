@@ -108,11 +108,11 @@ class KvBed {
     this.#world.spawn(name, { definition: singleActor }, { ports });
   }
 
-  #spawnReplicas({ isJudged = true }: RunOptions): void {
+  #spawnReplicas({ checksInvariants = true }: RunOptions): void {
     const { names } = this.lab;
     const { machine, options } = this.#plan;
     const configuration = simpleConfiguration({ voters: names, learners: [] });
-    const isWatched = isJudged && machine === undefined;
+    const isWatched = checksInvariants && machine === undefined;
     const checkers = isWatched ? this.#checkers(configuration) : undefined;
     const make = checkers === undefined ? this.#plainPorts() : this.#checkedPorts(checkers);
     const input = { options: { ...LAB_OPTIONS, ...options }, configuration, rsm: this.#rsm };
@@ -147,13 +147,13 @@ class KvBed {
     const { sessionTtlMicros } = this.#rsm;
     return ({ name, complete, onStop }) => {
       const clock = () => EPOCH_MICROS + this.#world.sim.now;
-      const life = { name, clock, checkers: { sometimes: () => {} } as unknown as Checkers };
-      const machine = this.#plan.machine?.() ?? parts.machine(life);
+      const incarnation = { name, clock, checkers: { sometimes: () => {} } as unknown as Checkers };
+      const machine = this.#plan.machine?.() ?? parts.machine(incarnation);
       this.#machines.set(name, machine);
-      const replicated = new Replicated(machine, parts.sessions(sessionTtlMicros, life));
+      const replicated = new Replicated(machine, parts.sessions(sessionTtlMicros, incarnation));
       const log = new LogCache();
       const host = { log, complete, snapshot: inMemorySnapshots(complete) };
-      const service = new Rsm(replicated, this.#rsm, host, { waiters: parts.waiters(life) });
+      const service = new Rsm(replicated, this.#rsm, host, { waiters: parts.waiters(incarnation) });
       onStop(() => service.shutDown());
       return { log, snapshots: new SnapshotStore(), service };
     };

@@ -72,12 +72,12 @@ class RaftBed {
   /** `term.at` → the index that the labs would have answered to `Start`. */
   readonly #indices = new Map<string, number>();
 
-  constructor(world: SimWorld, plan: RaftLabPlan, { bug, isJudged = true }: RunOptions) {
+  constructor(world: SimWorld, plan: RaftLabPlan, { bug, checksInvariants = true }: RunOptions) {
     const names = serverNames(plan);
     this.#world = world;
     this.#snapshotEvery = plan.snapshotEvery ?? 0;
     const initial = simpleConfiguration({ voters: names, learners: [] });
-    this.#oracle = isJudged ? new RaftChecker(world.sim, { names, initial }) : undefined;
+    this.#oracle = checksInvariants ? new RaftChecker(world.sim, { names, initial }) : undefined;
     const network = new LabNetwork(world.network, networkOf(plan));
     this.lab = new RaftLab(world, network, names, (term, at) => this.#indices.get(`${term}.${at}`));
     this.#watchProposals();

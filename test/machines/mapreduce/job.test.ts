@@ -88,18 +88,18 @@ class Table {
     return Object.fromEntries(replies.map((it) => [it.replyTo.address, it.answer]));
   }
 
-  call(worker: string, previous: Report | null, life = 1, sequence?: number) {
-    const key = `${worker}#${life}`;
+  call(worker: string, previous: Report | null, incarnation = 1, sequence?: number) {
+    const key = `${worker}#${incarnation}`;
     const next = sequence ?? (this.#sequences.get(key) ?? 0) + 1;
     this.#sequences.set(key, next);
-    const call = { worker, incarnation: life, sequence: next, previous };
+    const call = { worker, incarnation, sequence: next, previous };
     const replyTo = { address: worker, correlation: ++this.#correlation };
     return this.answers({ type: 'taskAsked', now: this.now, replyTo, call });
   }
 
   /** The answer to a worker's `nextTask`, in short: an attempt's id, `wait`, `parked`… */
-  ask(worker: string, previous: Report | null = null, life = 1, sequence?: number): string {
-    return short(this.call(worker, previous, life, sequence)[worker]);
+  ask(worker: string, previous: Report | null = null, incarnation = 1, sequence?: number): string {
+    return short(this.call(worker, previous, incarnation, sequence)[worker]);
   }
 
   progress(worker: string, attempt: string, bytes = 0, record?: RecordId): string {

@@ -20,7 +20,7 @@ function follower() {
     now: 0,
     draw: 0,
   });
-  const hear = (event: RaftEvent) => {
+  const deliver = (event: RaftEvent) => {
     const [next, effects] = stepper.step(state, event);
     state = next;
     return effects.filter(({ type }) => type === 'forgetRecords');
@@ -28,11 +28,11 @@ function follower() {
   const place = { prevIndex: 0, prevTerm: 0, commitIndex: 90, round: 1 };
   const entries = { runs: [[1, 90] as const], count: 90, entries: new Uint8Array(900) };
   const rest = { ...place, ...entries, configurations: [] };
-  hear({ type: 'appendEntries', from: 'b', now: 1, term: 1, ...rest });
+  deliver({ type: 'appendEntries', from: 'b', now: 1, term: 1, ...rest });
   return {
     take: (index: number) =>
-      hear({ type: 'snapshotTaken', index, bytes: new Uint8Array(), now: 2 }),
-    persisted: (upTo: number) => hear({ type: 'persisted', upTo, now: 3 }),
+      deliver({ type: 'snapshotTaken', index, bytes: new Uint8Array(), now: 2 }),
+    persisted: (upTo: number) => deliver({ type: 'persisted', upTo, now: 3 }),
   };
 }
 

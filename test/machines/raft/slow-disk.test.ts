@@ -44,54 +44,54 @@ const grant = (type: 'preVoteResult' | 'voteResult', now: number, term: number) 
 
 /** Elected in term 2, with a disk that takes so long. */
 function leader(syncMicros: number) {
-  const hear = node();
-  hear({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
-  hear(grant('preVoteResult', 300 * MILLI, 2));
-  hear({ type: 'persisted', now: 310 * MILLI, upTo: 1, syncMicros });
-  hear(grant('voteResult', 320 * MILLI, 2));
-  return hear;
+  const deliver = node();
+  deliver({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
+  deliver(grant('preVoteResult', 300 * MILLI, 2));
+  deliver({ type: 'persisted', now: 310 * MILLI, upTo: 1, syncMicros });
+  deliver(grant('voteResult', 320 * MILLI, 2));
+  return deliver;
 }
 
 test('raft: during a write, a heartbeat reply reports only the durable entries', async (t) => {
-  const hear = node();
-  const first = hear(append(10 * MILLI, { count: 2 }));
+  const deliver = node();
+  const first = deliver(append(10 * MILLI, { count: 2 }));
   t.match(first.sent, [{ after: 'durable', message: { matchIndex: 2 } }], 'and nothing else');
-  const beat = hear(append(60 * MILLI, { prevIndex: 2 }));
+  const beat = deliver(append(60 * MILLI, { prevIndex: 2 }));
   t.match(beat.sent, [{ after: 'now', message: { isSuccess: true, round: 7, matchIndex: 0 } }]);
-  const next = hear(append(70 * MILLI, { count: 1, prevIndex: 2 }));
+  const next = deliver(append(70 * MILLI, { count: 1, prevIndex: 2 }));
   t.match(next.sent, [
     { after: 'now', message: { matchIndex: 0 } },
     { after: 'durable', message: { matchIndex: 3 } },
   ]);
-  hear({ type: 'persisted', now: 400 * MILLI, upTo: 1, syncMicros: 390 * MILLI });
-  const later = hear(append(410 * MILLI, { prevIndex: 3 }));
+  deliver({ type: 'persisted', now: 400 * MILLI, upTo: 1, syncMicros: 390 * MILLI });
+  const later = deliver(append(410 * MILLI, { prevIndex: 3 }));
   t.match(later.sent, [{ after: 'now', message: { matchIndex: 2 } }]);
 });
 
 test('raft: a quick disk costs no message: answers leave with the writes of their turn', async (t) => {
-  const hear = node();
+  const deliver = node();
   for (const [token, now] of [10, 20, 30].entries()) {
     const event = append(now * MILLI, { count: 1, prevIndex: token });
-    const { sent } = hear(event);
+    const { sent } = deliver(event);
     t.match(sent, [{ after: 'durable', message: { matchIndex: token + 1 } }]);
     t.equal(sent.length, 1);
-    hear({ type: 'persisted', now: now * MILLI + 100, upTo: token + 1, syncMicros: 100 });
+    deliver({ type: 'persisted', now: now * MILLI + 100, upTo: token + 1, syncMicros: 100 });
   }
 });
 
 test('raft: no answer names a term that is not on disk (Figure 2)', async (t) => {
-  const hear = node();
-  t.match(hear(append(10 * MILLI, { term: 5 })).sent, [{ after: 'durable' }]);
-  t.match(hear(append(60 * MILLI, { term: 5 })).sent, [{ after: 'durable' }]);
-  hear({ type: 'persisted', now: 300 * MILLI, upTo: 1, syncMicros: 290 * MILLI });
-  t.match(hear(append(310 * MILLI, { term: 5 })).sent, [{ after: 'now', message: { term: 5 } }]);
+  const deliver = node();
+  t.match(deliver(append(10 * MILLI, { term: 5 })).sent, [{ after: 'durable' }]);
+  t.match(deliver(append(60 * MILLI, { term: 5 })).sent, [{ after: 'durable' }]);
+  deliver({ type: 'persisted', now: 300 * MILLI, upTo: 1, syncMicros: 290 * MILLI });
+  t.match(deliver(append(310 * MILLI, { term: 5 })).sent, [{ after: 'now', message: { term: 5 } }]);
 });
 
 test('raft: timeouts grow with the sync latency up to a limit, and shrink again', async (t) => {
-  const hear = node();
+  const deliver = node();
   const silenceAfter = (syncMicros: number, now: number) => {
-    hear({ type: 'persisted', now, upTo: 0, syncMicros });
-    return hear(append(now)).context.electionDeadline - now;
+    deliver({ type: 'persisted', now, upTo: 0, syncMicros });
+    return deliver(append(now)).context.electionDeadline - now;
   };
   t.equal(silenceAfter(1 * MILLI, SECOND), 150 * MILLI);
   t.equal(silenceAfter(300 * MILLI, 2 * SECOND), 1200 * MILLI);
@@ -99,48 +99,48 @@ test('raft: timeouts grow with the sync latency up to a limit, and shrink again'
   t.equal(silenceAfter(60 * SECOND, 4 * SECOND), 10 * SECOND);
   t.equal(silenceAfter(1 * MILLI, 5 * SECOND), 150 * MILLI);
   silenceAfter(2 * SECOND, 6 * SECOND);
-  const idle = hear(append(70 * SECOND)).context.electionDeadline - 70 * SECOND;
+  const idle = deliver(append(70 * SECOND)).context.electionDeadline - 70 * SECOND;
   t.equal(idle, 150 * MILLI, 'what it took a minute ago says nothing');
 });
 
 test('raft: a node starts no new election until its current term is on disk', async (t) => {
-  const hear = node();
-  hear({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
-  t.equal(hear(grant('preVoteResult', 300 * MILLI, 2)).context.currentTerm, 2);
+  const deliver = node();
+  deliver({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
+  t.equal(deliver(grant('preVoteResult', 300 * MILLI, 2)).context.currentTerm, 2);
   for (const now of [500, 800, 1100]) {
-    const { context, sent } = hear({ type: 'electionTimer', now: now * MILLI, draw: 0 });
+    const { context, sent } = deliver({ type: 'electionTimer', now: now * MILLI, draw: 0 });
     t.same([context.currentTerm, sent.length], [2, 0]);
   }
-  hear({ type: 'persisted', now: 1200 * MILLI, upTo: 1, syncMicros: 900 * MILLI });
-  t.ok(hear(grant('voteResult', 2100 * MILLI, 2)).context.leader, 'its votes count all the time');
+  deliver({ type: 'persisted', now: 1200 * MILLI, upTo: 1, syncMicros: 900 * MILLI });
+  t.ok(deliver(grant('voteResult', 2100 * MILLI, 2)).context.leader, 'its votes count all the time');
 });
 
 test('raft: a leader that a slow disk has stopped is not deposed for it', async (t) => {
   const fields = { from: 'c', term: 2, lastIndex: 9, lastTerm: 1, isTransfer: false };
   for (const [syncMicros, isGranted] of [[MILLI, true] as const, [SECOND, false] as const]) {
-    const hear = node();
-    hear(append(10 * MILLI));
-    hear({ type: 'persisted', now: SECOND, upTo: 0, syncMicros });
-    const { sent } = hear({ type: 'preVote', now: SECOND, ...fields });
+    const deliver = node();
+    deliver(append(10 * MILLI));
+    deliver({ type: 'persisted', now: SECOND, upTo: 0, syncMicros });
+    const { sent } = deliver({ type: 'preVote', now: SECOND, ...fields });
     t.match(sent, [{ message: { type: 'preVoteResult', isGranted } }]);
   }
 });
 
 test('raft: a candidate waits as long as the disks of its voters take', async (t) => {
-  const hear = node();
-  hear({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
+  const deliver = node();
+  deliver({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
   const told = { ...grant('preVoteResult', 300 * MILLI, 2), syncMicros: SECOND };
-  t.equal(hear(told).context.electionDeadline, 4300 * MILLI);
+  t.equal(deliver(told).context.electionDeadline, 4300 * MILLI);
 });
 
 test('raft: a leader with a slow disk stays, and its lease is no longer for that', async (t) => {
-  const hear = leader(SECOND);
+  const deliver = leader(SECOND);
   const answer = { type: 'appendResult', from: 'b', term: 2, round: 1, isSuccess: true } as const;
   const where = { matchIndex: 0, rejectedIndex: 0, conflictIndex: 0, conflictTerm: 0 };
-  const { context } = hear({ ...answer, ...where, now: 330 * MILLI });
+  const { context } = deliver({ ...answer, ...where, now: 330 * MILLI });
   const { leaseFrom = null } = context.leader ?? {};
   t.ok((leaseEnd(context) ?? 0) <= (leaseFrom ?? 0) + 150 * MILLI, 'what voters promise');
-  t.ok(hear({ type: 'heartbeatTimer', now: 2 * SECOND }).context.leader, 'four syncs');
-  t.notOk(hear({ type: 'heartbeatTimer', now: 5 * SECOND }).context.leader, 'and no more');
+  t.ok(deliver({ type: 'heartbeatTimer', now: 2 * SECOND }).context.leader, 'four syncs');
+  t.notOk(deliver({ type: 'heartbeatTimer', now: 5 * SECOND }).context.leader, 'and no more');
   t.notOk(leader(MILLI)({ type: 'heartbeatTimer', now: 2 * SECOND }).context.leader);
 });

@@ -35,14 +35,14 @@ function heartbeat(now: number): RaftEvent {
 }
 
 test('raft: each long enough silence gets a new random timeout (Raft §5.2)', async (t) => {
-  const hear = follower();
-  t.equal(hear(heartbeat(100_000)).context.electionDeadline, 100_000 + SHORTEST);
-  const early = hear({ type: 'electionTimer', now: SHORTEST, draw: 1 });
+  const deliver = follower();
+  t.equal(deliver(heartbeat(100_000)).context.electionDeadline, 100_000 + SHORTEST);
+  const early = deliver({ type: 'electionTimer', now: SHORTEST, draw: 1 });
   t.same(early.effects, [{ type: 'setTimer', timer: 'election', delayMicros: 100_000 }]);
-  const drawn = hear({ type: 'electionTimer', now: 100_000 + SHORTEST, draw: 40_000 });
+  const drawn = deliver({ type: 'electionTimer', now: 100_000 + SHORTEST, draw: 40_000 });
   t.same(drawn.effects, [{ type: 'setTimer', timer: 'election', delayMicros: 40_000 }]);
   t.equal(drawn.context.electionDeadline, 100_000 + SHORTEST + 40_000);
-  const moved = hear(heartbeat(280_000));
+  const moved = deliver(heartbeat(280_000));
   t.equal(moved.context.electionDeadline, 280_000 + SHORTEST);
   t.notOk(
     moved.effects.some(({ type }) => type === 'setTimer'),
@@ -51,11 +51,11 @@ test('raft: each long enough silence gets a new random timeout (Raft §5.2)', as
 });
 
 test('raft: a node that detects silence late campaigns as soon as it has picked its timeout', async (t) => {
-  const hear = follower();
-  hear(heartbeat(10_000));
-  const late = hear({ type: 'electionTimer', now: 400_000, draw: 100_000 });
+  const deliver = follower();
+  deliver(heartbeat(10_000));
+  const late = deliver({ type: 'electionTimer', now: 400_000, draw: 100_000 });
   t.same(late.effects, [{ type: 'setTimer', timer: 'election', delayMicros: 1 }]);
-  const over = hear({ type: 'electionTimer', now: 400_001, draw: 7 });
+  const over = deliver({ type: 'electionTimer', now: 400_001, draw: 7 });
   t.match(over.effects, [{ type: 'send', message: { type: 'preVote' } }]);
 });
 

@@ -67,7 +67,7 @@ class Comparison implements DifferentialResult {
   /** The longest that one command has taken. */
   apartMs = 0;
 
-  judge(argv: Argv, ours: Frame, theirs: Frame, queued: readonly Argv[]): void {
+  compareReplies(argv: Argv, ours: Frame, theirs: Frame, queued: readonly Argv[]): void {
     const name = nameOf(argv);
     this.compared++;
     this.byCommand.set(name, (this.byCommand.get(name) ?? 0) + 1);
@@ -143,7 +143,7 @@ class Pair {
     const isScan = name === 'scan' && !isQueued && isPage(ours.value) && isPage(theirs.value);
     if (isScan && latin1Of(argv[1] as Uint8Array) !== '0') return;
     if (isScan) await this.#scan(argv, ours, theirs);
-    else this.#comparison.judge(argv, ours, theirs, this.#queued ?? []);
+    else this.#comparison.compareReplies(argv, ours, theirs, this.#queued ?? []);
     this.#follow(name, argv, isQueued);
     if (name !== 'randomkey') return;
     for (const { value } of [ours, theirs]) {
@@ -166,7 +166,7 @@ class Pair {
       scanned(this.#theirs, argv, theirs),
     ]);
     const frames = found.map((names) => ({ raw: Buffer.from(names.join('\n')), value: names }));
-    this.#comparison.judge(argv, frames[0] as Frame, frames[1] as Frame, []);
+    this.#comparison.compareReplies(argv, frames[0] as Frame, frames[1] as Frame, []);
   }
 
   #follow(name: string, argv: Argv, isQueued: boolean): void {

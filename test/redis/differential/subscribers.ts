@@ -66,7 +66,7 @@ class Listener {
   }
 
   /** What it is told until all of that is answered. */
-  async hear(commands: readonly Words[]): Promise<string> {
+  async exchange(commands: readonly Words[]): Promise<string> {
     const word = `<${++this.#count}>`;
     const all = [...commands, ['ping', word]].map((words) => {
       return commandBytes(words.map((it) => Buffer.from(it, 'latin1')));
@@ -95,12 +95,12 @@ export async function compareSubscribers(
 ): Promise<string | undefined> {
   const [ours, redis] = [await connect(servers[0], CLIENTS), await connect(servers[1], CLIENTS)];
   // What it says of itself is not the same.
-  await Promise.all([ours, redis].map((all) => all[1]?.hear([['hello', '3']])));
+  await Promise.all([ours, redis].map((all) => all[1]?.exchange([['hello', '3']])));
   for (let left = steps; left > 0; left--) {
     const { client, line, commands } = draw(random, CLIENTS);
     for (const [at, listener] of [client, ...ours.keys()].entries()) {
       const given = at === 0 ? commands : [];
-      const texts = await Promise.all([ours, redis].map((all) => all[listener]?.hear(given)));
+      const texts = await Promise.all([ours, redis].map((all) => all[listener]?.exchange(given)));
       // Any of a client's patterns that fit a channel may be told first, too.
       const isUnordered = at === 0 ? UNORDERED.test(line) : texts[0]?.includes('pmessage');
       const [a, b] = isUnordered ? texts.map((text) => [...(text ?? '')].sort().join('')) : texts;
