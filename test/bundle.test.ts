@@ -3,7 +3,7 @@ import { bundleOfActors } from '../src/runtime/platform/bundle.js';
 
 const source = (place: string): string => new URL(`../src/${place}`, import.meta.url).href;
 
-test('bundle: threads that load something of a user see the classes of the package', (t) => {
+test("bundle: threads that load user modules share the package's classes", (t) => {
   const own = source('services/kv/kv-replica.js');
   const user = new URL('./fixtures/echo-actor.js', import.meta.url).href;
   t.equal(bundleOfActors([user]), undefined);

@@ -9,7 +9,7 @@ import {
 } from '../src/index.js';
 import { refuseMisspelt } from '../src/runtime/support/misspelt.js';
 
-test('options: a slip is refused with the name that was meant, before anything starts', async (t) => {
+test('options: a typo is refused with a suggestion before anything starts', async (t) => {
   const replicated = { stateMachine: './none.js' };
   const cases: readonly (readonly [(given: never) => Promise<unknown>, object, RegExp])[] = [
     [startStore, { datadir: 'd' }, /startStore has no option 'datadir'; did you mean 'dataDir'/],

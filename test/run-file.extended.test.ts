@@ -6,7 +6,7 @@ const HEAD = `import { test } from 'tap';
 test('first', async (t) => t.pass());
 `;
 
-test('test files: one that crashes, hangs or leaves something open is told by name', async (t) => {
+test('test files: a file that crashes, hangs or leaks a handle is reported by name', async (t) => {
   const cases = {
     crashes: [`test('last', () => process.kill(process.pid, 'SIGKILL'));`, /killed by SIGKILL/],
     ends: [`test('last', async () => process.exit(3));`, /exit code/],
@@ -26,7 +26,7 @@ test('test files: one that crashes, hangs or leaves something open is told by na
   await Promise.all(ended);
 });
 
-test('test files: no bound of its own ends a file on a busy machine', async (t) => {
+test("test files: a file's own timeout does not end it on a busy machine", async (t) => {
   const code = `import { t as file, test } from 'tap';
 file.setTimeout(1);
 test('waits', () => new Promise((resolve) => setTimeout(resolve, 100)));
@@ -36,7 +36,7 @@ test('waits', () => new Promise((resolve) => setTimeout(resolve, 100)));
   t.match(run, { passed: 1, failed: 0, failures: [] });
 });
 
-test('test files: what one has started ends with it, also when it crashes', async (t) => {
+test('test files: child processes end with their file, even if it crashes', async (t) => {
   const code = `import { spawn } from 'node:child_process';
 import { test } from 'tap';
 test('crashes', () => {

@@ -14,11 +14,11 @@ function sourcesWith(pattern: RegExp): string[] {
   return sources.filter((path) => pattern.test(read(path)));
 }
 
-test('systems: one file knows them by their names', async (t) => {
+test('portability: only one source file checks the name of the OS', async (t) => {
   t.same(sourcesWith(/'(win32|darwin|linux)'/), ['src/runtime/platform/system.ts']);
 });
 
-test('systems: what is renamed or removed may be held by a scanner', async (t) => {
+test('portability: renames and removals tolerate a scanner that holds the file', async (t) => {
   // The last two remove a socket, and a lock file whose next holder must not be waited for.
   const known = [
     'runtime/storage/held-files',
@@ -32,14 +32,14 @@ test('systems: what is renamed or removed may be held by a scanner', async (t) =
   );
 });
 
-test('systems: the scripts of the package are commands for cmd.exe too', async (t) => {
+test('portability: the package scripts also work in cmd.exe', async (t) => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
   for (const command of Object.values(scripts).flatMap((it) => it.split(' && '))) {
     t.match(command, /^(node|npm|biome|depcruise|knip|tap)( [\w./:=-]+| "[^"$%`\\]*")*$/, command);
   }
 });
 
-test('systems: each can check out all files, with the same ends of lines', async (t) => {
+test('portability: every OS can check out all files, with the same line endings', async (t) => {
   const folders = ['machines', 'actors', 'src', 'test', 'bench', 'docs', 'build', 'lint'];
   const paths = below(...folders).map((path) => path.toLowerCase());
   t.equal(new Set(paths).size, paths.length, 'no two names differ in case only');

@@ -17,11 +17,11 @@ ok 2 - second claim
 const report = (tap: string, problem = '', stderr = '') =>
   readReport({ name: 'a.test.js', tap, problem, stderr });
 
-test('test report: a test is a claim, however many assertions it makes', async (t) => {
+test('test report: a test counts once, however many assertions it makes', async (t) => {
   t.same(report(passing), { passed: 2, failed: 0, skipped: [], failures: [] });
 });
 
-test('test report: a failing assertion fails its claim once and is named in full', async (t) => {
+test('test report: a failing assertion fails its test once, and is reported in full', async (t) => {
   const failing = passing
     .replace('    ok 2 - two', '    not ok 2 - two')
     .replace('ok 1 - first claim', 'not ok 1 - first claim');
@@ -33,14 +33,14 @@ test('test report: a failing assertion fails its claim once and is named in full
   );
 });
 
-test('test report: a skipped test is neither passed nor lost', async (t) => {
+test('test report: a skipped test is reported, and does not count as passed', async (t) => {
   const skipping = passing.replace('- second claim', '- second claim # SKIP needs redis-server');
   const { passed, failed, skipped } = report(skipping);
   t.same([passed, failed], [1, 0]);
   t.same(skipped, [{ name: 'a.test.js > second claim', reason: 'needs redis-server' }]);
 });
 
-test('test report: a file that fails outside its tests is a failure, told by name', async (t) => {
+test('test report: a file that fails outside its tests is reported by name', async (t) => {
   const { passed, failed, failures } = report(passing, 'killed by SIGSEGV', 'why');
   t.same([passed, failed], [2, 1]);
   t.same(failures, [
@@ -51,7 +51,7 @@ test('test report: a file that fails outside its tests is a failure, told by nam
   ]);
 });
 
-test('test report: output that breaks off, is empty or has no test is a failure', async (t) => {
+test('test report: output that is truncated, empty or without tests is a failure', async (t) => {
   t.equal(report(passing.slice(0, 100)).failed, 1);
   t.equal(report('').failed, 1);
   t.equal(report('TAP version 14\n1..0\n').failed, 1);

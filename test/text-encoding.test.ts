@@ -26,7 +26,7 @@ const line = fc.array(fc.constantFrom('a', 'é', '語', '😀', ' ', '\r\n', '\n
   maxLength: 30,
 });
 
-test('text: is the same however it was saved, also when it is compressed', (t) => {
+test('text: it decodes the same from every encoding, also when compressed', (t) => {
   for (const [name, save] of Object.entries(SAVED)) {
     fc.assert(
       fc.property(line, fc.constantFrom(Buffer.from, ...PACKINGS), (parts, pack) => {
@@ -41,7 +41,7 @@ test('text: is the same however it was saved, also when it is compressed', (t) =
   t.end();
 });
 
-test('text: what does not say what it is is refused by name, or read as it is named', (t) => {
+test('text: an undetectable encoding is refused unless the user names it', (t) => {
   const refused: (readonly [Buffer, RegExp])[] = [
     [Buffer.from('caf\xe9\n', 'latin1'), /^line 1 is not UTF-8:/],
     [Buffer.from([0x61, 10, 0x83, 0x65]), /^line 2 is not UTF-8:/],

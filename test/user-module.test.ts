@@ -42,7 +42,7 @@ function written(t: Test, sources: Record<string, string>): readonly [string, st
   return Object.keys(sources).map((name) => [name, pathToFileURL(join(directory, name)).href]);
 }
 
-test('modules: an app is found in whatever form it was written, and its methods know it', async (t) => {
+test('modules: an app is found in any export form, and its methods keep their `this`', async (t) => {
   const map = 'map(file, text, emit) { for (const it of text.split(this.between)) emit(it, 1); }';
   const reduce = 'reduce(key, values) { return values.join(this.between); }';
   for (const [name, url] of written(t, forms('between', "'-'", [map, reduce]))) {
@@ -54,7 +54,7 @@ test('modules: an app is found in whatever form it was written, and its methods 
   }
 });
 
-test('modules: so is a state machine', async (t) => {
+test('modules: a state machine is found in any export form', async (t) => {
   const methods = [
     'apply(by) { return (this.total += by); }',
     'snapshot() { return this.total; }',
@@ -71,7 +71,7 @@ test('modules: so is a state machine', async (t) => {
   t.equal((await loadStateMachine(url))().apply(1, { index: 1, timeMicros: 0 }), 2);
 });
 
-test('modules: so is the service of a node, by its name or as all that there is', async (t) => {
+test("modules: a node's service is found by name, or as the whole module", async (t) => {
   const own = forms('applied', '0', ['apply(index) { this.applied = index; }', 'restore() {}']);
   const service = 'export const service = ({ name }) => ({ name, apply() {}, restore() {} });';
   const named = {
@@ -93,7 +93,7 @@ test('modules: so is the service of a node, by its name or as all that there is'
   }
 });
 
-test('modules: a path is from the current folder, a URL and a package are what they are', (t) => {
+test('modules: paths resolve from the current folder, and URLs and packages are unchanged', (t) => {
   const directory = t.testdir({ 'a b%.mjs': '', 'x.cjs': '' });
   const [odd, plain] = ['a b%.mjs', 'x.cjs'].map((name) => join(directory, name)) as [
     string,
@@ -113,7 +113,7 @@ test('modules: a path is from the current folder, a URL and a package are what t
   t.end();
 });
 
-test('modules: what Node.js does not load says what to do', async (t) => {
+test('modules: a module that Node.js cannot load gets advice', async (t) => {
   const directory = t.testdir({ 'none.cjs': 'throw new Error("its own")' });
   const at = (name: string): string => pathToFileURL(join(directory, name)).href;
   writeFileSync(join(directory, 'enum.ts'), 'enum Kind { A }; export default Kind;');

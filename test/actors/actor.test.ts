@@ -136,7 +136,7 @@ test('actor: a durable send waits for the writes of its own and of earlier turns
   t.equal(actor.heldCount, 0);
 });
 
-test('actor: what persisted causes is written and synced in the same turn, until it is quiet', async (t) => {
+test('actor: writes caused by a persisted event are synced in the same turn', async (t) => {
   const script = {
     put: [persist(1)],
     'persisted 1': [persist(5), durable('d')],
@@ -156,7 +156,7 @@ test('actor: what persisted causes is written and synced in the same turn, until
   ]);
 });
 
-test('actor: a report of the disk that is not news changes nothing', async (t) => {
+test('actor: a stale disk notification changes nothing', async (t) => {
   const { actor, journal, deliver } = stage({ put: [persist(1)], put2: [persist(2)] }, 'later');
   deliver('put');
   deliver('put2');
@@ -202,7 +202,7 @@ test('actor: durable sends never overtake each other nor their writes, whatever 
   );
 });
 
-test('actor: a token that does not increase is a mistake of the actor', async (t) => {
+test('actor: a storage token that does not increase throws', async (t) => {
   for (const tokens of [[1, 1], [3, 2], [0]]) {
     const { deliver } = stage({ put: tokens.map(persist) }, 'sync');
     t.throws(() => deliver('put'), /storage tokens must increase/);
@@ -260,7 +260,7 @@ test('actor: the host is notified only when the alarm time changes', async (t) =
   t.equal(time.alarm, 200);
 });
 
-test('actor: what a turn throws reaches the host', async (t) => {
+test('actor: an exception in a turn reaches the host', async (t) => {
   const bad: Effect[] = [{ type: 'setTimer', timer: 't', micros: 0.5 }];
   t.throws(() => stage({ break: bad }, 'sync').deliver('break'), /whole microseconds/);
   const unknown = [{ type: 'typo' }] as unknown as Effect[];

@@ -17,7 +17,7 @@ function entriesOf(cache: LogCache, first: number, last: number): [number, strin
   return entries;
 }
 
-test('log cache: gives back any range of what was appended, whole and packed', (t) => {
+test('log cache: returns any range of entries, unpacked or packed', (t) => {
   const blocks = fc.array(fc.array(fc.string({ maxLength: 70_000 }), { minLength: 1 }), {
     minLength: 1,
     maxLength: 8,
@@ -57,7 +57,7 @@ test('log cache: an empty range is empty, and a gap or a wrong count is refused'
   t.end();
 });
 
-test('log cache: what is cut off is gone, and others take its place', (t) => {
+test('log cache: truncated entries are replaced by new ones', (t) => {
   const cache = new LogCache({ chunkBytes: 64 });
   const block = (text: string) => packEntries([...text].map((letter) => Buffer.from(letter)));
   cache.append(1, 20, block('abcdefghijklmnopqrst'));
@@ -118,7 +118,7 @@ class Records implements LogArchive {
   }
 }
 
-test('log cache: truncated, compacted and reset, it is what a plain list would be', (t) => {
+test('log cache: matches a plain list after truncation, compaction and reset', (t) => {
   const step = fc.oneof(
     fc.record({ op: fc.constant('append' as const), n: fc.integer({ min: 1, max: 5 }) }),
     fc.record({ op: fc.constant('truncate' as const), n: fc.nat(6) }),
@@ -179,7 +179,7 @@ test('log cache: truncated, compacted and reset, it is what a plain list would b
   t.end();
 });
 
-test('log cache: what is not recent is read from the archive, once for all of a chunk', (t) => {
+test('log cache: old entries are read from the archive, once per chunk', (t) => {
   const archive = new Records();
   const cache = new LogCache({ archive, recentBytes: 10_000, chunkBytes: 4096 });
   const entry = Buffer.alloc(1000, 'x');
@@ -199,7 +199,7 @@ test('log cache: what is not recent is read from the archive, once for all of a 
   t.end();
 });
 
-test('log cache: a view that was given out survives truncation and what is appended then', (t) => {
+test('log cache: a returned view survives truncation and later appends', (t) => {
   const cache = new LogCache();
   cache.append(1, 2, packEntries([Buffer.from('one'), Buffer.from('two')]));
   const [view] = cache.slice(2, 2) as [Uint8Array];
@@ -216,7 +216,7 @@ test('log cache: a view that was given out survives truncation and what is appen
   t.end();
 });
 
-test('log cache: packed entries are walked and cut by number, and damage is refused', (t) => {
+test('log cache: packed entries can be iterated and sliced, and corruption is rejected', (t) => {
   const packed = packEntries([Buffer.from('a'), Buffer.from(''), Buffer.from('bc')]);
   const seen: string[] = [];
   t.equal(

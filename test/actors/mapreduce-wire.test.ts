@@ -7,7 +7,7 @@ import {
   MalformedMessage,
 } from '../../actors/mapreduce/wire.js';
 
-test('wire: progress says which record is in hand, if one is', (t) => {
+test('wire: a progress report names the current record, if any', (t) => {
   const call = { worker: 'mr-worker-1', incarnation: 2, attempt: 'm0.1' };
   const counts = { bytes: 2 ** 33, records: 7, pairs: 8 };
   for (const progress of [counts, { ...counts, record: { input: 3, offset: 2 ** 40 } }]) {

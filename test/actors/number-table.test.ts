@@ -2,7 +2,7 @@ import { test } from 'tap';
 import { NumberTable } from '../../actors/number-table.js';
 import { stream } from '../../src/runtime/random/prng.js';
 
-test('number table: it holds what a map holds, whatever comes and goes', (t) => {
+test('number table: matches a Map under random inserts and deletes', (t) => {
   const random = stream('1', 'number-table');
   const table = new NumberTable<string>();
   const map = new Map<number, string>();

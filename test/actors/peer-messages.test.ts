@@ -146,7 +146,7 @@ function isSound(value: unknown): boolean {
   return Object.values(value).every((it) => it === undefined || isSound(it));
 }
 
-test('peers: whatever comes for a message is malformed, or a message of sound fields', (t) => {
+test('peers: any input is either rejected as malformed or has valid fields', (t) => {
   for (const [kind, samples] of Object.entries(SAMPLES)) {
     for (const sample of samples) {
       t.ok(isSound(sample.read(sample.bytes) ?? 0), `${kind} is read`);

@@ -136,13 +136,13 @@ const SAMPLES: readonly Sample[] = [
   ...NEWS.map((news) => sample('jobStatus', news, wire.encodeClientNews, wire.decodeClientNews)),
 ];
 
-test('mapreduce wire: every message comes out as it went in', (t) => {
+test('mapreduce wire: every message survives a round trip', (t) => {
   for (const { kind, value, bytes, decode: decodeIt } of SAMPLES)
     t.same(decodeIt(bytes), value, kind);
   t.end();
 });
 
-test('mapreduce wire: damaged bytes are malformed or another message, never another error', (t) => {
+test('mapreduce wire: corrupt bytes either decode or are reported as malformed', (t) => {
   let malformed = 0;
   for (const { kind, bytes, decode: decodeIt } of SAMPLES) {
     for (const bad of [...damaged(bytes), ...mistyped(bytes)]) {
@@ -182,7 +182,7 @@ test('mapreduce: an actor drops a malformed message with a log line', (t) => {
   t.end();
 });
 
-test('codec: hostile bytes leave the decoder as it was', (t) => {
+test('codec: malicious input does not affect later decoding', (t) => {
   const value = [64, 127, { b: 2 }, 'text', [32]];
   const bytes = encode(value);
   // The definition of a record 0x40, which a decoder with shared structures would keep: 64 after.

@@ -26,7 +26,7 @@ class TinyServer extends Duplex {
 
 const server = { open: () => Promise.resolve(new TinyServer()) };
 
-test('bench: the check of answers counts right ones, and rejects at a wrong one', async (t) => {
+test('bench: the reply check counts correct replies and fails on a wrong one', async (t) => {
   t.equal(await checkAnswers(await server.open(), 2, new AbortController().signal), 200);
   for (const fault of FAULTS) {
     const socket = await faulty(server, fault).open();

@@ -19,7 +19,7 @@ function splits(electorate: Electorate): number {
   return (100 * odds.splits) / odds.elections;
 }
 
-test('bench election: the model of elections is the formula where that holds (thesis §9.2)', async (t) => {
+test('bench election: the model matches the formula where the formula applies (thesis §9.2)', async (t) => {
   for (const latencyMs of [1, 10, 20]) {
     const wanted = 100 * expectedSplits(latencyMs / 100);
     const found = splits({ ...PLAIN, latenciesMs: [latencyMs] });
@@ -27,7 +27,7 @@ test('bench election: the model of elections is the formula where that holds (th
   }
 });
 
-test('bench election: unequal latencies and timers of whole steps split votes between two', async (t) => {
+test('bench election: unequal latencies and coarse timers split votes between two candidates', async (t) => {
   const plain = { ...PLAIN, latenciesMs: [1] };
   t.ok(splits(plain) < 0.2);
   t.ok(splits({ ...plain, latenciesMs: [0.5, 1, 1.5, 2] }) > 0.4);
@@ -35,7 +35,7 @@ test('bench election: unequal latencies and timers of whole steps split votes be
   t.ok(splits({ ...plain, latenciesMs: [0.9, 1, 1.1], timerMs: 1 }) > 0.7);
 });
 
-test('bench election: a model whose elections hardly end gives way, and can be stopped', async (t) => {
+test('bench election: a long-running model yields to the event loop and can be aborted', async (t) => {
   // The latency is eight times the timeout range, so 20,000 crashes would take half an hour.
   const endless = { ...PLAIN, minMs: 150, maxMs: 151, latenciesMs: [8], timerMs: 1 };
   const stop = new AbortController();

@@ -18,7 +18,7 @@ test('bench election: a trial ends when all other nodes know the new leader', as
   }
 });
 
-test('bench election: the leader that is killed comes back from its disk', async (t) => {
+test('bench election: the killed leader restarts from its disk', async (t) => {
   const { signal } = new AbortController();
   const range = { minMs: 60, maxMs: 120, isProtected: true, kills: true };
   const trials = await ElectionTrials.start({ ...range, dataDir: t.testdir(), seed: 2, signal });

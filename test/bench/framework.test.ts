@@ -38,13 +38,13 @@ const settings = {
   signal: new AbortController().signal,
 };
 
-test('bench: a figure is the median of the measured runs with its spread', async (t) => {
+test('bench: a result is the median of the measured runs, with its spread', async (t) => {
   const { rows } = await runBenchmark(drifting, settings);
   t.match(rows[0], { name: 'fast', median: 200, max: 400, min: 400 / 3 });
   t.equal(rows[0]?.values.length, 3, 'the warm-up does not count');
 });
 
-test('bench: ratios are taken within each run, and a missed bound is said', async (t) => {
+test('bench: ratios are computed per run, and a missed target is reported', async (t) => {
   const report = await runBenchmark(drifting, settings);
   t.same(report.comparisons[0]?.values, [4, 4, 4]);
   t.equal(report.comparisons[0]?.holds, false);
@@ -85,7 +85,7 @@ test('bench: options have a default, a quick default and the value that the user
   t.equal(await sizeOf({ quick: true, options: { size: 9 } }), 9);
 });
 
-test('bench: the page draws every row and plot and asks for nothing', async (t) => {
+test('bench: the HTML report has every row and plot, and makes no requests', async (t) => {
   const report = await runBenchmark(drifting, settings);
   const machine = { cpu: 'a <cpu>', cores: 2, memoryGB: 4, system: 'linux' };
   const page = htmlReport({ machine, versions: { node: '20' }, benchmarks: [report] });
@@ -133,7 +133,7 @@ test('bench: an aborted run stops with the reason', async (t) => {
   await t.rejects(runBenchmark(stops, { ...settings, signal }), { message: 'stopped by SIGINT' });
 });
 
-test('bench: what was measured is kept when a later benchmark fails', async (t) => {
+test('bench: results are kept when a later benchmark fails', async (t) => {
   const page = join(t.testdir(), 'bench.html');
   const written: string[] = [];
   const output = { write: (text: string) => void written.push(text), progress: () => {} };
@@ -158,7 +158,7 @@ test('bench: an unknown name, peer or option is refused before anything runs', a
   await t.rejects(ask({ names: ['step'], options: { sise: 1 } }), { code: 'USAGE' });
 });
 
-test('bench: the JSON document says on what its figures were measured', async (t) => {
+test('bench: the JSON report describes the machine', async (t) => {
   const written: string[] = [];
   const output = { write: (text: string) => void written.push(text), progress: () => {} };
   const request = { names: ['step'], json: true, runs: 1, options: { events: 70 } };
@@ -169,7 +169,7 @@ test('bench: the JSON document says on what its figures were measured', async (t
   t.match(document.benchmarks, [{ name: 'step', seed: 1, runs: 1, rows: [{ unit: 'µs' }] }]);
 });
 
-test('bench statistics: even counts, percentiles by rank, and no figure out of nothing', async (t) => {
+test('bench statistics: even counts, percentiles by rank, and empty samples', async (t) => {
   t.match(summarise([3, 1, 2, 10]), { median: 2.5, min: 1, max: 10 });
   t.throws(() => summarise([]), RangeError);
   t.throws(() => summarise([1, Number.NaN]), RangeError);

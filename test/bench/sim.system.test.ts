@@ -9,7 +9,7 @@ function run(seeds: number, signal: AbortSignal) {
   return runBenchmark(simBenchmark, { ...settings, options: { ...OPTIONS, seeds } });
 }
 
-test('bench sim: the steady load alone has its ratio', async (t) => {
+test('bench sim: with no seeds, it still compares the steady load with real time', async (t) => {
   const { rows } = await run(0, new AbortController().signal);
   const names = rows.map(({ name }) => name);
   t.same(names, ['real time', 'raft, 3 nodes, 50 proposals/s, no faults: simulated time']);

@@ -93,7 +93,7 @@ test('bad input: a certificate that has expired', withOpenssl, async (t) => {
   await refuses(t, server, /server\.crt has expired on .*conclave cert server/);
 });
 
-test('bad input: a certificate that ends soon is told of at once', withOpenssl, async (t) => {
+test('bad input: a certificate that expires soon is reported at once', withOpenssl, async (t) => {
   const { first, start, certs } = await twoPlaces(t);
   const server = start(0, first, ['--certs', certs('soon', 5), '--replicas', '1']);
   await server.ready();
@@ -114,19 +114,19 @@ test('bad input: a certificate that does not name the joining server', withOpens
   otherListener.close();
 });
 
-test('bad input: a key that does not fit', withOpenssl, async (t) => {
+test('bad input: a key that does not match the certificate', withOpenssl, async (t) => {
   const { both, start, certs } = await twoPlaces(t);
   const own = certs('a');
   copyFileSync(join(certs('b'), 'server.key'), join(own, 'server.key'));
   await refuses(t, start(0, both, ['--certs', own]), /does not match server\.crt: copy the two/);
 });
 
-test('bad input: a list without oneself', async (t) => {
+test('bad input: a join list that omits this server', async (t) => {
   const { second, start } = await twoPlaces(t);
   await waits(t, start(0, second), 'does not name this server', /add its address/);
 });
 
-test('bad input: two servers with one name, as founders and later', async (t) => {
+test('bad input: two servers with the same name, at bootstrap and later', async (t) => {
   const { first, both, start } = await twoPlaces(t);
   const words = ['--name', 'a', '--replicas', '1'];
   const founders = [start(0, both, words), start(1, both, words)];

@@ -56,7 +56,7 @@ function answerAs({ cluster, name }: Membership, options: JoinOptions) {
   return openBootstrapListener(transport, listenPlace(options), async () => answer);
 }
 
-test('bootstrap: two that have found each other belong to one cluster', async (t) => {
+test('bootstrap: two servers that find each other form one cluster', async (t) => {
   const folder = t.testdir();
   const ports = await freePorts(2);
   const list = ports.map((port) => `127.0.0.1:${port}`);
@@ -86,7 +86,7 @@ test('bootstrap: two that have found each other belong to one cluster', async (t
   });
 });
 
-test('bootstrap: a list, a name or a port that cannot be is told in a line', async (t) => {
+test('bootstrap: an invalid list, name or port gets a one-line error', async (t) => {
   const folder = t.testdir();
   const [own = 0, other = 0, third = 0] = await freePorts(3);
   const place = (port: number): string => `127.0.0.1:${port}`;
@@ -106,7 +106,7 @@ test('bootstrap: a list, a name or a port that cannot be is told in a line', asy
   await unlisted.waitForLog(/was started with another list|does not name this server/);
 });
 
-test('bootstrap: certificates that do not go together are told in a line', async (t) => {
+test('bootstrap: mismatched certificates get a one-line error', async (t) => {
   const folder = t.testdir();
   const hosts = { hosts: ['127.0.0.1'], days: 1 };
   for (const authority of ['ours', 'theirs']) {

@@ -45,7 +45,7 @@ test('bootstrap: a restored server warns that a running cluster may have newer w
   );
 });
 
-test('bootstrap: all agree to the same cluster, and begin when all have agreed', async (t) => {
+test('bootstrap: servers start only when all have agreed on the same cluster', async (t) => {
   const first = decided(ABC);
   t.equal(first.type, 'agree');
   if (first.type !== 'agree') return;
@@ -78,7 +78,7 @@ test('bootstrap: a server waits for missing or disagreeing peers, and names them
   t.end();
 });
 
-test('bootstrap: an emptied disk founds nothing anew', (t) => {
+test('bootstrap: a server with a wiped disk does not create a new cluster', (t) => {
   const [a, b, c] = ABC as [Introduction, Introduction, Introduction];
   const agreed = decided(ABC);
   const consent = agreed.type === 'agree' ? agreed.cluster : null;

@@ -45,7 +45,7 @@ test('serve --join: a store of one server grows to three while it is written to'
   t.equal(await ask(third, 'GET', 'old'), 'kept');
 });
 
-test('admin: a server whose data is lost is refused, and begins anew when it is told', async (t) => {
+test('admin: a server that lost its data is refused until an operator replaces it', async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c']);
   await fleet.startAll();
   const { port } = fleet.get('a');
@@ -67,7 +67,7 @@ test('admin: a server whose data is lost is refused, and begins anew when it is 
   t.equal(await ask(empty.port, 'GET', 'key'), 'value', 'its new replicas count');
 });
 
-test('admin: a fourth server takes the place of one that leaves', async (t) => {
+test('admin: a fourth server replaces one that leaves', async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c', 'd']);
   const list = fleet.list.split(',').slice(0, 3).join();
   const founders = ['a', 'b', 'c'].map((name) => fleet.start(name, { list }));

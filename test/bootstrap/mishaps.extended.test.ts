@@ -72,10 +72,10 @@ async function wipeTwo(t: Test, fleet: Fleet): Promise<void> {
   t.equal(await ask(await third.ready(), 'GET', 'key'), 'value', 'which only the third had');
 }
 
-test('serve --join: mishaps', async (t) => {
+test('serve --join: restarts, unreachable servers and lost disks', async (t) => {
   const fleet = await Fleet.of(t, NAMES);
   await fleet.startAll();
-  await t.test('no request fails while all are stopped in turn', (t) => stopInTurn(t, fleet));
-  await t.test('an unreachable server is added, and taken out', (t) => addUnreachable(t, fleet));
-  await t.test('two of three come back empty, and first', (t) => wipeTwo(t, fleet));
+  await t.test('no request fails during a rolling restart', (t) => stopInTurn(t, fleet));
+  await t.test('an unreachable server is added and removed', (t) => addUnreachable(t, fleet));
+  await t.test('two of three servers are wiped and start first', (t) => wipeTwo(t, fleet));
 });

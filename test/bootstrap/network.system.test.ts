@@ -15,7 +15,7 @@ file.setTimeout(0);
 test('network: three machines', { skip }, async (t) => {
   const machines = new Machines(t);
 
-  await t.test('founders that are divided say for whom they wait, and found one', async (t) => {
+  await t.test('partitioned servers name the peers they wait for, then bootstrap one cluster', async (t) => {
     machines.cut('ac', 'ca', 'bc', 'cb');
     const started = machines.startAll();
     const [a, c] = [machines.get('a'), machines.get('c')];
@@ -48,7 +48,7 @@ test('network: three machines', { skip }, async (t) => {
     });
   }
 
-  await t.test('all get new addresses behind their names while they run', async (t) => {
+  await t.test('every host name resolves to a new address while the servers run', async (t) => {
     machines.renumber(77);
     // A server disconnects its clients while it is cut off from the others.
     const set = (name: (typeof NAMES)[number]) =>

@@ -16,7 +16,7 @@ function commandsOf(markdown: string): string[][] {
   return lines.map((line) => line.trim().split(/\s+/).slice(1));
 }
 
-test('docs/servers.md: its commands lead from nothing to three servers', async (t) => {
+test('docs/servers.md: its commands set up three servers from scratch', async (t) => {
   const folder = t.testdir();
   const commands = commandsOf(readFileSync(join(ROOT, 'docs/servers.md'), 'utf8'));
   t.ok(commands.length <= 10);

@@ -6,7 +6,7 @@ file.setTimeout(0);
 
 const NAMES = ['a', 'b', 'c'];
 
-test('serve --join: three servers found one store, which outlives each of them', async (t) => {
+test('serve --join: three servers bootstrap one store, which survives the loss of any of them', async (t) => {
   const fleet = await Fleet.of(t, NAMES);
   await fleet.startAll();
   for (const name of NAMES) t.equal(await ask(fleet.get(name).port, 'SET', name, '1'), 'OK');
@@ -22,7 +22,7 @@ test('serve --join: three servers found one store, which outlives each of them',
   }
 });
 
-test('serve --join: a server that is told to stop ends with 0, and comes back', async (t) => {
+test('serve --join: a stopped server exits with 0 and can rejoin', async (t) => {
   const fleet = await Fleet.of(t, NAMES);
   await fleet.startAll();
   await ask(fleet.get('a').port, 'SET', 'key', 'value');
@@ -35,7 +35,7 @@ test('serve --join: a server that is told to stop ends with 0, and comes back', 
   t.equal(await ask(fleet.get('c').port, 'GET', 'key'), 'value');
 });
 
-test('serve --join: a founder that is missing, or has another list, is waited for', async (t) => {
+test('serve --join: bootstrap waits for a server that is missing or has a different list', async (t) => {
   const fleet = await Fleet.of(t, NAMES);
   const [a, b, c] = fleet.list.split(',');
   const early = fleet.start('a');

@@ -5,7 +5,7 @@ import { freePorts } from './fleet.js';
 
 file.setTimeout(0);
 
-test('startStore: programs that join each other have one store, whichever of them goes', async (t) => {
+test('startStore: joined programs share one store, which survives the loss of any of them', async (t) => {
   const ports = await freePorts(3);
   const list = ports.map((port) => `127.0.0.1:${port}`);
   const folder = t.testdir();

@@ -79,13 +79,13 @@ async function otherPlace(t: Test, fleet: Fleet, list: string): Promise<void> {
   t.equal(await ask(await moved.ready(), 'GET', 'key'), 'value');
 }
 
-test('serve --join: odd orders', async (t) => {
+test('serve --join: unusual sequences of operations', async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c', 'd']);
   const list = fleet.list.split(',').slice(0, 3).join();
   const steps = {
-    'a store grows whose new servers were started before it': emptyOnesFirst,
-    'a disk that was given up is found again, and lost again': foundAgain,
-    'a server that was removed joins anew under its name': joinTwice,
+    'a store can grow onto servers that started before it': emptyOnesFirst,
+    'a replaced disk reappears, and is lost again': foundAgain,
+    'a server that was removed rejoins under the same name': joinTwice,
     'a member that is not in its own --join list moves to another address': otherPlace,
   };
   for (const [claim, step] of Object.entries(steps)) {

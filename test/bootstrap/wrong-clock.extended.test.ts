@@ -107,7 +107,7 @@ test('time: downtime of the whole cluster counts when the clocks agree', async (
   t.ok(left > HOUR / 2 && left < 1.5 * HOUR, `${left} s are left`);
 });
 
-test('servers: one whose clock is hours ahead goes by the others, and leads without harm', async (t) => {
+test("servers: a server whose clock is hours ahead uses the majority's time, and leads safely", async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c']);
   const started = [fleet.start('a'), fleet.start('b'), fleet.start('c', aheadOptions(t))];
   await Promise.all(started.map((it) => it.ready()));

@@ -55,7 +55,7 @@ for (const model of MODELS) {
   });
 }
 
-test('charts: a machine that leaves its guards unnamed is drawn all the same', async (t) => {
+test('charts: a machine with unnamed guards can be drawn', async (t) => {
   const machine = createMachine({
     id: 'odd',
     initial: 'a',

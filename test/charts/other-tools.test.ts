@@ -66,7 +66,7 @@ const nested = chartOf(
 
 const MODELS = [...CHARTS.map((chart) => chartModel(chart)), awkward, nested];
 
-test("charts: Mermaid's identifiers are apart from each other and from its words", (t) => {
+test('charts: Mermaid identifiers are unique and avoid its keywords', (t) => {
   for (const { name, root } of MODELS) {
     const text = toMermaid({ name, root });
     const ids = [...text.matchAll(/^ *state ".*" as (.*)$/gm)].map(([, id]) => id as string);
@@ -85,7 +85,7 @@ test("charts: Mermaid's identifiers are apart from each other and from its words
   t.end();
 });
 
-test('charts: Mermaid gets no arrow between a state and what is in it', (t) => {
+test('charts: Mermaid output has no arrow between a state and its descendants', (t) => {
   const text = toMermaid(nested);
   t.match(text, '  root_any --> idle_ : RESET\n');
   t.match(text, '  work_any --> work_left_two_ : SKIP\n');
@@ -93,7 +93,7 @@ test('charts: Mermaid gets no arrow between a state and what is in it', (t) => {
   t.end();
 });
 
-test('charts: what a text says is neither Mermaid nor Markdown', (t) => {
+test('charts: Mermaid and Markdown syntax in labels is escaped', (t) => {
   const description = '1. Waits; see www.example.com, *or* `x`\n%% a_b _c_ direction LR [x](y)';
   const model = chartOf(
     createMachine({ id: 'a: b', initial: 'x', states: { x: { description } } }),
@@ -136,7 +136,7 @@ test("charts: Graphviz's arrows are cut off at clusters that hold one end only",
   t.end();
 });
 
-test('charts: an interpreter of SCXML starts each chart, and comes to rest', (t) => {
+test('charts: an SCXML interpreter starts each chart and reaches a stable state', (t) => {
   for (const model of MODELS) {
     const ids = scxmlIds(model);
     t.equal(new Set(ids).size, ids.length);
@@ -157,7 +157,7 @@ test('charts: an interpreter of SCXML starts each chart, and comes to rest', (t)
   t.end();
 });
 
-test('charts: eventless transitions that go round without a guard have one in SCXML', (t) => {
+test('charts: unguarded cycles of eventless transitions get a guard in SCXML', (t) => {
   const round = createMachine({
     id: 'round',
     initial: 'first',

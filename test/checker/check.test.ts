@@ -59,7 +59,7 @@ test('checker: bad histories of a register and of kv are violations', (t) => {
   t.end();
 });
 
-test('checker: an unknown outcome may have happened late, or never, but once', (t) => {
+test('checker: an operation with an unknown outcome takes effect late or never, but at most once', (t) => {
   const lost = put('a', '1', [0, null]);
   t.equal(verdict([lost, get('b', null, [5, 6])]), 'linearizable');
   t.equal(verdict([lost, get('b', '1', [5, 6])]), 'linearizable');
@@ -75,7 +75,7 @@ test('checker: an unknown outcome may have happened late, or never, but once', (
   t.end();
 });
 
-test('checker: append creates a missing key, and values may be empty or hold each other', (t) => {
+test('checker: append creates a missing key, and values may be empty or contain each other', (t) => {
   t.equal(verdict([append('a', 'x', [0, 1]), get('a', 'x', [2, 3])]), 'linearizable');
   t.equal(verdict([append('a', '', [0, 1]), get('a', '', [2, 3])]), 'linearizable');
   t.equal(verdict([append('a', '', [0, 1]), get('a', null, [2, 3])]), 'violation');
@@ -86,7 +86,7 @@ test('checker: append creates a missing key, and values may be empty or hold eac
   t.end();
 });
 
-test('checker: versioned writes happen at their version, and errors must have been so', (t) => {
+test("checker: versioned writes and their errors must match the key's version", (t) => {
   const created = putIf('a', { value: '1', version: 0 }, [0, 1]);
   const error = (version: number, name: string, at: number) =>
     putIf('b', { value: 'x', version }, [at, at + 1], { ok: false, error: name });
@@ -172,7 +172,7 @@ test('checker: keys are independent, and the smallest failing key is explained',
   t.end();
 });
 
-test('checker: a violation in a long history is cut down to what fails', (t) => {
+test('checker: a violation in a long history is reduced to the failing operations', (t) => {
   const shape = {
     seed: 3,
     model: 'kv',
@@ -217,7 +217,7 @@ const opaque: Model<readonly string[]> = {
       : [true, [...new Set([...state, value as string])].sort()],
 };
 
-test('checker: without a verdict in time it says so, and names the key', (t) => {
+test('checker: a timeout is reported with the undecided key', (t) => {
   const history = puzzle(25).map((o) =>
     o.op === 'get' ? { ...o, result: { ok: true, value: 99 } } : o,
   );
@@ -265,7 +265,7 @@ test('checker: a model of your own needs init and step', (t) => {
   t.end();
 });
 
-test('checker: an operation out of form, or of another model, is refused with its place', (t) => {
+test('checker: a malformed operation, or one of another model, is rejected with its position', (t) => {
   const good = put('a', '1', [0, 1]);
   const refused = (bad: object, message: RegExp, model?: Model) => {
     const history = model === undefined ? [good, bad] : [bad];
@@ -292,7 +292,7 @@ test('checker: an operation out of form, or of another model, is refused with it
   t.end();
 });
 
-test('checker: it bundles for a browser page, without anything of Node', async (t) => {
+test('checker: it bundles for a browser without Node.js modules', async (t) => {
   const entry = fileURLToPath(new URL('../../src/tools/checker/public.js', import.meta.url));
   const { outputFiles, errors } = await build({
     entryPoints: [entry],

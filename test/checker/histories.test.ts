@@ -16,7 +16,7 @@ const verdict = (history: readonly Operation[], model: Model = kv): string =>
 const read = (text: string): Operation[] => parseHistory(text, kv.refuse);
 const stale = [put('a', '1', [0, 1]), put('a', '2', [2, 3]), get('b', '1', [4, 5])];
 
-test('histories: an array is read as lines are, however they are laid out', (t) => {
+test('histories: a JSON array in any layout is read like JSON lines', (t) => {
   const lines = stale.map((operation) => JSON.stringify(operation)).join('\r\n');
   t.same(read(lines), stale);
   for (const indent of [0, 2, '\t']) {
@@ -66,7 +66,7 @@ test('histories: times of a wall clock keep their order, to the nanosecond', (t)
   t.end();
 });
 
-test('histories: what is none is told what a line looks like, and that line is right', (t) => {
+test('histories: invalid input gets an error with a valid example line', (t) => {
   const texts = ['hello', 'client,op,key\na,get,k', '<xml/>', '42', '"text"', '{}', '{"op":"get"}'];
   for (const text of texts) {
     try {
@@ -81,7 +81,7 @@ test('histories: what is none is told what a line looks like, and that line is r
   t.end();
 });
 
-test('histories: a missing key may read as a text', (t) => {
+test('histories: a placeholder string can stand for a missing key', (t) => {
   const empty = withMissing(kv, '');
   const first = get('a', '', [0, 1]);
   t.equal(verdict([first]), 'violation');
@@ -147,7 +147,7 @@ test("histories: Jepsen's events become operations, whatever they are wrapped in
   t.end();
 });
 
-test('histories: keys of Jepsen stand in :key, or before each value', (t) => {
+test('histories: Jepsen keys are read from :key or from key-value pairs', (t) => {
   const named = [
     '{:process 0, :type :invoke, :f :append, :key "k 1", :value "x \\"0\\"\\n"}',
     '{:process 0, :type :ok, :f :append, :key "k 1", :value "x \\"0\\"\\n"}',
@@ -173,7 +173,7 @@ test('histories: keys of Jepsen stand in :key, or before each value', (t) => {
   t.end();
 });
 
-test('histories: what Jepsen cannot have written is named with its line', (t) => {
+test('histories: invalid Jepsen input is reported with its line', (t) => {
   const call = event(0, 'invoke', 'write', '1');
   const cases = {
     [`${call}\n${call}`]: /^line 2: .*0 calls again/,

@@ -36,7 +36,7 @@ function opened(page: string): FakeDocument {
   return document;
 }
 
-test('history page: it is one file, asks for nothing else, and no value breaks out of it', (t) => {
+test('history page: it is one self-contained file, and values are escaped', (t) => {
   const page = pageOf(history);
   t.same(
     scriptsOf(page).map(({ kind }) => kind),
@@ -50,7 +50,7 @@ test('history page: it is one file, asks for nothing else, and no value breaks o
   t.end();
 });
 
-test('history page: the failing key comes first, its failing operation marked and told', (t) => {
+test('history page: the failing key comes first, with its failing operation marked and explained', (t) => {
   const document = opened(pageOf(history));
   const byId = (id: string) => document.getElementById(id);
   const [first, second] = byId('key').children;
@@ -66,7 +66,7 @@ test('history page: the failing key comes first, its failing operation marked an
   t.end();
 });
 
-test('history page: hover and keys tell the states around an operation', (t) => {
+test('history page: hovering and the keyboard show the states around an operation', (t) => {
   const document = opened(pageOf(history));
   const byId = (id: string) => document.getElementById(id);
   const plot = byId('plot');
@@ -94,7 +94,7 @@ test('history page: hover and keys tell the states around an operation', (t) => 
   t.end();
 });
 
-test('history page: what the order has is not dimmed; failures are spoken of where one is', (t) => {
+test('history page: linearized operations are not dimmed, and failures are mentioned only if present', (t) => {
   const document = opened(pageOf(history));
   const steps = document.getElementById('steps').children.length;
   const bars = document.getElementById('plot').all();

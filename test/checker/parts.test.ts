@@ -3,7 +3,7 @@ import { ConfigurationTable } from '../../src/tools/checker/configuration-table.
 import { overlapGroups } from '../../src/tools/checker/overlap-groups.js';
 import { timelineOf } from '../../src/tools/checker/timeline.js';
 
-test('configurations: position, state and each word of the mask tell them apart', (t) => {
+test('configurations: position, state and every word of the mask distinguish them', (t) => {
   const table = new ConfigurationTable(2);
   let isNew = true;
   for (let n = 0; n < 6000; n++) {
@@ -32,7 +32,7 @@ test('timeline: a slot is used again after the return, an ignored operation has 
   t.end();
 });
 
-test('overlap groups: offers meet through demands only, and touching is meeting', (t) => {
+test('overlap groups: offers are linked only through demands, and touching intervals overlap', (t) => {
   const span = (start: number, end: number) => ({ start, end });
   const [a, b, c] = [span(0, 10), span(5, 15), span(40, 50)];
   const apart = overlapGroups([a, b, c], [span(0, 3), span(12, 14), span(60, 70)]);

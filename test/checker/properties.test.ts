@@ -117,7 +117,7 @@ function isLinearization(
 }
 
 for (const [name, { model, histories }] of Object.entries(generated)) {
-  test(`checker: ${name}: the verdict is that of trying every order`, (t) => {
+  test(`checker: ${name}: the verdict matches a brute-force search`, (t) => {
     const count = { linearizable: 0, violation: 0 };
     fc.assert(
       fc.property(histories, (history) => {
@@ -154,7 +154,7 @@ const shapes = fc.record({
   lostPerMille: fc.constantFrom(0, 0, 20),
 }) satisfies fc.Arbitrary<HistoryShape>;
 
-test('checker: what a correct store did is linearizable, in any order of the lines', (t) => {
+test("checker: a correct store's history is linearizable in any line order", (t) => {
   let quiet = 0;
   fc.assert(
     fc.property(shapes, fc.boolean(), (shape, isReversed) => {
@@ -177,7 +177,7 @@ test('checker: what a correct store did is linearizable, in any order of the lin
   t.end();
 });
 
-test('checker: a read of a value that has long been overwritten is found, wherever it is', (t) => {
+test('checker: a stale read is found at any position', (t) => {
   fc.assert(
     fc.property(shapes, fc.nat(), (shape, n) => {
       const asked = { ...shape, model: 'kv' as const, values: 0, lostPerMille: 0 };

@@ -9,7 +9,7 @@ import { drawMachine } from '../../src/tools/charts/index.js';
 import { writeDrawing } from '../../src/tools/cli/draw-charts.js';
 import { conclave } from './child.js';
 
-test('charts: a list, one on standard output, all as files', async (t) => {
+test('charts: lists the charts, prints one, or writes all to files', async (t) => {
   const cwd = mkdtempSync(join(tmpdir(), 'conclave-charts-'));
   t.teardown(() => rmSync(cwd, { recursive: true }));
   const names = CHARTS.map(({ name }) => name);
@@ -37,7 +37,7 @@ test('charts: a list, one on standard output, all as files', async (t) => {
   t.match(readFileSync(join(cwd, 'drawn', 'job.dot'), 'utf8'), 'digraph "job"');
 });
 
-test('charts: drawings are drawn anew, and files that are none are left alone', async (t) => {
+test('charts: overwrites earlier drawings, but no other files', async (t) => {
   const cwd = t.testdir({ 'job.json': '{"mine": true}\n', 'raft.svg': '<svg>mine</svg>' });
   const chart = CHARTS.find(({ name }) => name === 'task') as Chart;
   for (const format of ['mermaid', 'scxml', 'json', 'dot'] as const) {
@@ -58,13 +58,13 @@ test('charts: drawings are drawn anew, and files that are none are left alone', 
   }
 });
 
-test('charts: where no directory can be made is said', async (t) => {
+test('charts: reports a directory that cannot be created', async (t) => {
   const { code, stderr } = await conclave(['charts', 'task', '--out', '/proc/no/such/directory']);
   t.equal(code, 1);
   t.match(stderr, /cannot write '.*task\.svg': E.*; choose another --out/);
 });
 
-test('charts: what is not there is wrong usage, with the names', async (t) => {
+test('charts: an unknown name is a usage error that lists the valid names', async (t) => {
   const { code, stderr } = await conclave(['charts', 'raf']);
   t.equal(code, 2);
   const names = CHARTS.map(({ name }) => name).join(', ');

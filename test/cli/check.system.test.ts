@@ -65,7 +65,7 @@ test('check: the exit code is the verdict', async (t) => {
   t.match(late, { code: 3, stdout: /^unknown: 1 key of 20,000 operations .* "key-0"\n/ });
 });
 
-test('check: a violation names the failed operations that it rests on', async (t) => {
+test('check: a violation names the failed operations that it depends on', async (t) => {
   const failed = (value: string, error: string) => put('a', value, [0, 1], { ok: false, error });
   const folder = t.testdir({
     'late.jsonl': lines([failed('0', 'refused'), failed('1', 'timeout'), get('b', '1', [4, 5])]),
@@ -112,7 +112,7 @@ test('check: it suggests --missing if unwritten keys return a placeholder string
   t.notMatch(ended.map(({ stdout }) => stdout).join(''), /--missing "1"/);
 });
 
-test('check: what is no history is named with its line, and is not a verdict', async (t) => {
+test('check: invalid input is reported with its line, not as a verdict', async (t) => {
   const good = lines(stale.slice(0, 1));
   const folder = t.testdir({
     'torn.jsonl': `${good}\n${good}{"client":`,
@@ -140,7 +140,7 @@ test('check: what is no history is named with its line, and is not a verdict', a
   t.ok(readFileSync(join(folder, 'torn.jsonl')), 'inputs are left alone');
 });
 
-test('a file that is named twice is not written over, whatever leads to it', async (t) => {
+test('a file that is named twice is not overwritten, even through different paths', async (t) => {
   const cwd = t.testdir({ 'h.jsonl': '', other: '', link: t.fixture('symlink', 'h.jsonl') });
   const at = (name: string): string => join(cwd, name);
   t.ok(isSameFile(at('h.jsonl'), `${cwd}/./h.jsonl`));

@@ -73,7 +73,7 @@ const refusalOf = (line: string): string => {
   return 'accepted';
 };
 
-test('command line: values have their defaults, and what is given wins', (t) => {
+test('command line: explicit values override the defaults', (t) => {
   t.same(valuesOf('weigh apple'), {
     count: 10,
     share: 0.5,
@@ -119,7 +119,7 @@ test('command line: a bad value names the option and what it accepts', (t) => {
   t.end();
 });
 
-test('command line: what is unknown is named, with what was probably meant', (t) => {
+test('command line: an unknown name is reported with a suggestion', (t) => {
   t.match(refusalOf('wiegh apple'), /unknown command 'wiegh'; did you mean 'weigh'\?/);
   t.match(refusalOf('zzz --help'), /unknown command 'zzz'; the commands are weigh/);
   t.match(refusalOf('help zzz'), /unknown command 'zzz'/);
@@ -139,7 +139,7 @@ test('command line: what is unknown is named, with what was probably meant', (t)
   t.end();
 });
 
-test('command line: the shared options stand before or after the command', (t) => {
+test('command line: shared options work before or after the command', (t) => {
   const settings = (line: string) => {
     const request = parse(line);
     return request.kind === 'run' ? request.settings : undefined;
@@ -213,7 +213,7 @@ test('output: colours only where they are wanted', (t) => {
   t.end();
 });
 
-test('output: quantities and tables read well', (t) => {
+test('output: quantities and tables are formatted readably', (t) => {
   t.same([0, 1023, 1024, 3_301_104].map(formatBytes), ['0 B', '1023 B', '1.0 KiB', '3.1 MiB']);
   t.equal(formatBytes(2 ** 20 - 9), '1.0 MiB');
   t.same([0.42, 87.4, 1240, 59_990, 185_000].map(formatDuration), [

@@ -2,7 +2,7 @@ import { test } from 'tap';
 import { ConclaveError } from '../../src/runtime/support/errors.js';
 import { atFirstFree, portsFrom } from '../../src/tools/cli/demo/ports.js';
 
-test('demo: listens at the port that was named, or at the usual one, or at any that is free', async (t) => {
+test('demo: listens on the requested port, the default port, or any free port', async (t) => {
   const tried: number[] = [];
   const taken = async (port: number): Promise<string> => {
     tried.push(port);

@@ -24,7 +24,7 @@ function sandbox(t: Test): { folder: string; env: NodeJS.ProcessEnv } {
   return { folder, env: { TMPDIR: folder, TMP: folder, TEMP: folder } };
 }
 
-test('demo: npm start runs it: a job and its store lose threads, and nothing else', async (t) => {
+test('demo: npm start runs it, and the job and the store survive killed threads', async (t) => {
   const { folder, env } = sandbox(t);
   const visits: Promise<readonly [page: number, entry: string]>[] = [];
   const visitor = (text: string, kill: (signal: NodeJS.Signals) => void) => {

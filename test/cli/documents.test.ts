@@ -52,7 +52,7 @@ test('documents: found below a clone, and around an installed package', (t) => {
   t.end();
 });
 
-test('documents: none is an error that says where and what to do', (t) => {
+test('documents: if none is found, the error names the folder and the remedy', (t) => {
   const root = tree({ 'node_modules/one/index.js': 'code' });
   t.teardown(() => rmSync(root, { recursive: true }));
   t.throws(() => findDocuments(root), {
@@ -62,14 +62,14 @@ test('documents: none is an error that says where and what to do', (t) => {
   t.end();
 });
 
-test('documents: the installation that these tests run in has some', (t) => {
+test('documents: the installation under test includes them', (t) => {
   const found = findDocuments();
   t.ok(found.files.length > 10);
   t.ok(found.packageCount > 5);
   t.end();
 });
 
-test('documents: each has a title of its own that says where it is from', (t) => {
+test('documents: each has a unique title that names its source', (t) => {
   const files = [
     '/app/node_modules/@scope/two/read me.md',
     '/app/node_modules/one/README.md',

@@ -27,11 +27,11 @@ test('entry: wrong usage exits 2, says what to write, and shows no stack', async
   t.same(started, text, 'npm start takes any command');
 });
 
-test('entry: a reader that leaves early is no error', async (t) => {
+test('entry: a pipe that closes early is not an error', async (t) => {
   t.match(await conclave(['--help'], { closeStdout: true }), { code: 0, stderr: '' });
 });
 
-test('bench: lists, and refuses what it does not know before it measures', async (t) => {
+test('bench: lists the benchmarks, and rejects unknown names before measuring', async (t) => {
   const [list, json, name, option, value] = await Promise.all([
     conclave(['bench', '--list']),
     conclave(['bench', '--list', '--json']),

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { hanging } from '../../src/tools/cli/hanging.js';
 
-test('hanging: lines end at a space, and go on below the text', (t) => {
+test('hanging indent: lines wrap at spaces and align with the text', (t) => {
   const head = 'sim  ';
   t.equal(hanging(head, 'one two three', 100), 'sim  one two three');
   t.equal(hanging(head, 'one two three', 12), 'sim  one two\n     three');

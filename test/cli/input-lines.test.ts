@@ -42,7 +42,7 @@ const KINDS = {
 } as const;
 
 for (const [kind, { write, read }] of Object.entries(KINDS)) {
-  test(`${kind}: line ends, a mark of the byte order and blank ends change nothing`, (t) => {
+  test(`${kind}: line endings, a byte order mark and trailing blanks change nothing`, (t) => {
     fc.assert(
       fc.property(
         fc.array(texts),
@@ -63,7 +63,7 @@ for (const [kind, { write, read }] of Object.entries(KINDS)) {
     t.end();
   });
 
-  test(`${kind}: a file cut at any byte gives whole lines, or names the one that is not`, (t) => {
+  test(`${kind}: a truncated file yields complete lines, or names the incomplete one`, (t) => {
     const lines = write(['é', '😀語']);
     const whole = Buffer.from(lines.join(''));
     const file = join(t.testdir(), 'cut');
@@ -81,7 +81,7 @@ for (const [kind, { write, read }] of Object.entries(KINDS)) {
   });
 }
 
-test('input: bytes that are not UTF-8 are refused with their line, not taken for each other', (t) => {
+test('input: invalid UTF-8 is rejected with its line, not replaced', (t) => {
   const file = join(t.testdir(), 'file');
   const line = (byte: number) => Buffer.from([0x22, byte, 0x22, 0x0a]);
   writeFileSync(file, Buffer.concat([line(0x61), line(0xc3), line(0xc4)]));

@@ -20,7 +20,7 @@ function listening(hasTerminal = true) {
   return { interruption, received, send };
 }
 
-test('signals: the first aborts with its exit code, the second ends at once', (t) => {
+test('signals: the first aborts with its exit code, and the second exits at once', (t) => {
   const { interruption, received, send } = listening();
   t.equal(interruption.exitCode, undefined);
   t.equal(interruption.signal.aborted, false);
@@ -34,7 +34,7 @@ test('signals: the first aborts with its exit code, the second ends at once', (t
   t.end();
 });
 
-test('signals: one Ctrl-C that npm passes on a second time is one request', (t) => {
+test('signals: a Ctrl-C that npm forwards again counts once', (t) => {
   const { received, send } = listening();
   send('SIGINT', 1000);
   send('SIGINT', 1004);
@@ -44,7 +44,7 @@ test('signals: one Ctrl-C that npm passes on a second time is one request', (t) 
   t.end();
 });
 
-test('signals: a closed terminal ends what writes to it, and nothing else, as under nohup', (t) => {
+test('signals: closing the terminal stops only commands that write to it, as under nohup', (t) => {
   const { interruption, received, send } = listening();
   send('SIGHUP', 1000);
   send('SIGHUP', 2000);
@@ -57,7 +57,7 @@ test('signals: a closed terminal ends what writes to it, and nothing else, as un
   t.end();
 });
 
-test('signals: the shell of npm is watched where it waits for this command', (t) => {
+test("signals: npm's shell is monitored if it waits for this command", (t) => {
   const waits = [
     'node dist/src/cli/start.js',
     "'conclave'",

@@ -26,7 +26,7 @@ const outputIn = (cwd: string, out: string): Record<string, string> =>
     readdirSync(join(cwd, out)).map((name) => [name, readFileSync(join(cwd, out, name), 'utf8')]),
   );
 
-test('mapreduce --task: tasks in processes of their own make the bytes of the job here', async (t) => {
+test('mapreduce --task: tasks in separate processes produce the same bytes as a local job', async (t) => {
   const cwd = workshop(t, { ...BOOKS, 'in/c.txt': LINES, 'places.mjs': PLACES });
   const apps = [['sort'], ['./places.mjs', '--split-size', '4K']];
   for (const [number, app] of apps.entries()) {
@@ -54,7 +54,7 @@ test('mapreduce --task: tasks in processes of their own make the bytes of the jo
   }
 });
 
-test('mapreduce --task: takes its number from the array that it is part of', async (t) => {
+test('mapreduce --task: takes its task number from the job array', async (t) => {
   const cwd = workshop(t, BOOKS);
   const plan = ['mapreduce', 'wc', 'in', '--reduces', '1', '--on', 'elsewhere'];
   for (const stray of ['--number', '--job', '--on-option']) {
@@ -73,7 +73,7 @@ test('mapreduce --task: takes its number from the array that it is part of', asy
   t.same(readdirSync(join(cwd, 'mr-out')), ['mr-out-0']);
 });
 
-test('mapreduce --task: what is killed or fails leaves a task that can run again', async (t) => {
+test('mapreduce --task: a killed or failed task can run again', async (t) => {
   const cwd = workshop(t, {
     ...BOOKS,
     'app.mjs': `import { existsSync, writeFileSync } from 'node:fs';

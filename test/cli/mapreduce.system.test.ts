@@ -26,7 +26,7 @@ test('mapreduce: refuses to overwrite, unless it is forced to; reports as JSON',
   });
 });
 
-test('mapreduce: what cannot be run is refused with what to do, and makes nothing', async (t) => {
+test('mapreduce: an invalid job is refused with advice, and creates no files', async (t) => {
   const cwd = workshop(t, {
     ...BOOKS,
     'empty.mjs': 'export const nothing = 1;',
@@ -51,7 +51,7 @@ test('mapreduce: what cannot be run is refused with what to do, and makes nothin
   t.notOk(existsSync(at('out')));
 });
 
-test('mapreduce: an app is shown by its name or path; an empty pattern is a pattern', async (t) => {
+test('mapreduce: an app is shown by name or path, and an empty pattern is valid', async (t) => {
   const cwd = workshop(t, {
     ...BOOKS,
     'a b.mjs': 'export const map = () => []; export const reduce = () => "";',

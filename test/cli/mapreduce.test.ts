@@ -4,7 +4,7 @@ import { test } from 'tap';
 import { conclave } from './child.js';
 import { BOOKS, outputOf, workshop } from './workshop.js';
 
-test('mapreduce: counts words in processes of its own, and says what it did', async (t) => {
+test('mapreduce: counts words in child processes and prints a summary', async (t) => {
   const cwd = workshop(t, BOOKS);
   const job = ['mapreduce', 'wc', 'in', '--reduces', '3', '--workers', '2'];
   const first = await conclave(job, { cwd });

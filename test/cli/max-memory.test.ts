@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { serveOptions } from '../../src/tools/cli/serve-options.js';
 
-test('serve: --max-memory takes sizes as Redis writes them, and says what it wants instead', (t) => {
+test('serve: --max-memory accepts Redis size syntax, and explains invalid values', (t) => {
   const parse = (text: string) => serveOptions.maxMemory.parse?.(text, undefined);
   t.equal(parse('512mb'), 512 * 2 ** 20);
   t.equal(parse('2gb'), 2 ** 31);

@@ -6,7 +6,7 @@ import { conclave } from './child.js';
 /** Five seconds of a processor, however busy it is. */
 file.setTimeout(0);
 
-test('proof: runs, covers and hunts, and writes what it found', async (t) => {
+test('proof: runs seeds, coverage and mutants, and writes a report', async (t) => {
   const out = join(t.testdir(), 'proof.md');
   const small = ['proof', '--scenario', 'exactly-once', '--quick'];
   const { code, stdout } = await conclave([...small, '--out', out, '--json']);

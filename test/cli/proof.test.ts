@@ -62,7 +62,7 @@ const EVIDENCE: Evidence = {
   mutants: null,
 };
 
-test('proof: the page has each figure with what it is of', (t) => {
+test('proof: the report labels each number', (t) => {
   const page = proofPage(EVIDENCE);
   const lines = page.split('\n');
   const has = (line: string) => t.ok(lines.includes(line), line);
@@ -90,7 +90,7 @@ test('proof: the page has each figure with what it is of', (t) => {
   t.end();
 });
 
-test('proof: a seed that failed stands on the page with its command', (t) => {
+test('proof: the report lists a failed seed with its command', (t) => {
   const failure = { seed: 7, scenario: 'kv', invariant: 'kv.S14', detail: 'not linearizable' };
   const page = proofPage({ ...EVIDENCE, runs: { ...EVIDENCE.runs, failures: [failure] } });
   t.match(page, '| Seeds run | 30, 1 failure |');
@@ -132,7 +132,7 @@ test('proof: surviving mutants are listed with a reason', (t) => {
   t.end();
 });
 
-test('proof: documents of earlier runs are joined, and none counts twice', (t) => {
+test('proof: results of earlier runs are merged without duplicates', (t) => {
   const folder = t.testdir();
   const write = (name: string, document: unknown): string => {
     const file = join(folder, name);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { conclave } from './child.js';
 
-test('replay: a trace that sim wrote goes the same way again', async (t) => {
+test('replay: a trace from sim replays identically', async (t) => {
   const file = join(t.testdir(), 'run.jsonl');
   const run = ['sim', '--scenario', 'exactly-once', '--seed', '7', '--duration', '2', '--json'];
   const simulated = JSON.parse((await conclave([...run, '--trace', file])).stdout);
@@ -25,7 +25,7 @@ test('replay: a trace that sim wrote goes the same way again', async (t) => {
   t.match(cut.stdout, /seed 7: the trace ends after 14 events, but the replay continues with \{/);
 });
 
-test('replay: a trace of a failure fails again, and what is no trace is refused', async (t) => {
+test('replay: a failing trace fails again, and an invalid file is refused', async (t) => {
   const file = join(t.testdir({ 'no.jsonl': '{}\n' }), 'bug.jsonl');
   const run = ['sim', '--zoo', 'adds-twice', '--seed', '1', '--duration', '5'];
   const [failed, missing, wrong, none] = await Promise.all([

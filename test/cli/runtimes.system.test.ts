@@ -38,7 +38,7 @@ for (const runtime of RUNTIMES) {
     t.same(counts, await countWords(folder, NODE));
   });
 
-  test(`${name}: what serve acknowledged is there after kill -9`, { skip }, async (t) => {
+  test(`${name}: acknowledged writes survive kill -9 of serve`, { skip }, async (t) => {
     const data = join(t.testdir(), 'data');
     const words = ['--port', '0', '--no-http', '--data', data];
     const first = await served([...words, '--groups', '1'], undefined, runtime);

@@ -15,7 +15,7 @@ for (const seed of [1, 2, 3]) results.push((await pool.run({ seed, scenario: 'ra
 await pool.destroy();
 console.log(JSON.stringify(results));`;
 
-test('a seed that uses up the heap fails by its number, and the next one runs', async (t) => {
+test('a seed that exhausts the heap is reported, and the next one runs', async (t) => {
   const folder = t.testdir({ 'worker.mjs': WORKER, 'main.mjs': MAIN });
   const runtime = [...NODE, '--max-old-space-size=48'] as const;
   const { stdout, stderr } = await conclave([], { runtime, entry: join(folder, 'main.mjs') });

@@ -10,7 +10,7 @@ import { withFile } from '../../src/tools/cli/serve-run.js';
 
 const colours = coloursFor({ isTerminal: false, env: {}, isPlain: true });
 
-test('serve: the command line outranks its file, also where two options exclude each other', (t) => {
+test('serve: flags override the config file, including mutually exclusive options', (t) => {
   const config = join(t.testdir(), 'options.json');
   const merged = (file: object, line: string): ServeInvocation['values'] => {
     writeFileSync(config, JSON.stringify(file));

@@ -26,7 +26,7 @@ async function allHaveAll(client: WireClient): Promise<void> {
   }
 }
 
-test('serve --fsync never: after a power failure it has what the best disk had', async (t) => {
+test('serve --fsync never: after a power failure it recovers from the most complete disk', async (t) => {
   const dataDir = t.testdir();
   const words = ['--no-http', '--port', '0', '--groups', '1', '--fsync', 'never'];
   /** As if a block had not reached the disk. */

@@ -8,7 +8,7 @@ import { served } from './served.js';
 
 file.setTimeout(0);
 
-test('serve: what was acknowledged is there after a clean stop', async (t) => {
+test('serve: acknowledged writes survive a clean stop', async (t) => {
   const data = join(t.testdir(), 'data');
   const one = ['--port', '0', '--groups', '1'];
   const first = await served([...one, '--data', data, '--shards', '1']);
@@ -56,7 +56,7 @@ const stopping = /stopping; interrupt again to exit immediately\n.*\[stopped\] s
 
 const serveHere = (words: readonly string[]) => runHere(['serve', '--no-http', ...words]);
 
-test('serve: what cannot be is refused with what to write instead', async (t) => {
+test('serve: invalid options are refused with advice', async (t) => {
   const dir = t.testdir({ empty: '\n', config: '{"prot": 1}', list: '[]', bad: '{"port": "x"}' });
   const at = (name: string): string => join(dir, name);
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
@@ -78,7 +78,7 @@ test('serve: what cannot be is refused with what to write instead', async (t) =>
   await t.rejects(missing, { code: 'INPUT', message: /cannot read the password file/ });
 });
 
-test('serve: a file of options, and a password that is asked for', async (t) => {
+test('serve: reads a config file, and requires the password', async (t) => {
   const dir = t.testdir({ secret: 'open sesame\nrest\n' });
   const config = join(dir, 'options.json');
   const options = {

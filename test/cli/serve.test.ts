@@ -9,7 +9,7 @@ import { served } from './served.js';
 
 file.setTimeout(0);
 
-test('serve: a store that is killed (-9) has what it acknowledged when it starts again', async (t) => {
+test('serve: acknowledged writes survive kill -9', async (t) => {
   const data = join(t.testdir(), 'data');
   const first = await served(['--port', '0', '--data', data, '--groups', '1', '--shards', '1']);
   t.teardown(() => first.child.kill('SIGKILL'));

@@ -11,7 +11,7 @@ file.setTimeout(0);
 const ROOT = new URL('../../../', import.meta.url);
 const WORDS = ['serve', '--memory', '--groups', '1', '--replicas', '1', '--port', '0', '--no-http'];
 
-test('signals: a server whose output is no terminal outlives the terminal, as under nohup', async (t) => {
+test('signals: a server with redirected output survives its terminal, as under nohup', async (t) => {
   const it = await served(WORDS.slice(1));
   t.teardown(() => it.child.kill('SIGKILL'));
   it.child.kill('SIGHUP');

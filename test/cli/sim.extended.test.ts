@@ -43,7 +43,7 @@ test('sim: the hash and the failures do not depend on the number of jobs', async
   );
 });
 
-test('sim: --zoo all tells for each bug which invariant saw it, and after how many seeds', async (t) => {
+test('sim: --zoo all reports which invariant caught each bug, and after how many seeds', async (t) => {
   const zoo = ['sim', '--scenario', 'exactly-once', '--zoo', 'all'];
   const [json, blind] = await Promise.all([
     conclave([...zoo, '--duration', '8', '--jobs', '2', '--json']),
@@ -62,7 +62,7 @@ test('sim: --zoo all tells for each bug which invariant saw it, and after how ma
   t.match(blind.stdout, new RegExp(`\\d of ${kills.length} bugs caught`));
 });
 
-test('sim: one seed has the hash of the library, and its trace can be read', async (t) => {
+test('sim: a seed has the same hash as in the library, and a readable trace', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'conclave-sim-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const file = join(folder, 'run.jsonl');
@@ -118,7 +118,7 @@ test('sim: fuzzers is an alias of the scenario drills', (t) => {
   t.end();
 });
 
-test('sim: a run that is stopped says how far it has come', async (t) => {
+test('sim: an interrupted run reports its progress', async (t) => {
   let isStopped = false;
   const words = ['sim', '--seeds', '1..1000000', '--zoo', 'answers-early', '--duration', '8'];
   const { code, stderr } = await conclave(words, {
@@ -156,7 +156,7 @@ test('sim: bad options are refused before anything runs', async (t) => {
   t.notOk(existsSync('x'));
 });
 
-test('sim: a signal ends it with its exit code; a reader that leaves ends it too', async (t) => {
+test('sim: it stops on a signal, with that exit code, and on a closed pipe', async (t) => {
   const endless = ['sim', '--seeds', '1..100000000', '--zoo', 'adds-twice'];
   const killer = (signal: NodeJS.Signals) => {
     let isSent = false;

@@ -55,7 +55,7 @@ async function said(path: string): Promise<string> {
 
 const skip = lacksSlurm();
 
-test('mapreduce --on slurm: the bytes of the job here, by any app', { skip }, async (t) => {
+test('mapreduce --on slurm: every app produces the same bytes as a local job', { skip }, async (t) => {
   const { env } = await cluster(t);
   const cwd = workshop(t, { ...BOOKS, 'waits.mjs': WAITS, 'map-go': '', 'reduce-go': '' });
   const apps = ['wc', 'indexer', './waits.mjs'];
@@ -91,7 +91,7 @@ test('mapreduce --on slurm: outlives the loss of a node in either phase', { skip
   t.same(outputOf(join(cwd, 'mr-out')), WAITED);
 });
 
-test('mapreduce --on slurm: the same command takes up its job, Ctrl-C ends it', {
+test('mapreduce --on slurm: the same command reattaches to its job, and Ctrl-C cancels it', {
   skip,
 }, async (t) => {
   const slurm = await cluster(t);
@@ -120,7 +120,7 @@ test('mapreduce --on slurm: the same command takes up its job, Ctrl-C ends it', 
   t.equal(slurm.ask('squeue', '--noheader', '--states=pending,running'), '', 'nor in the queue');
 });
 
-test('docs/clusters.md: its lines lead from a job here to the cluster', { skip }, async (t) => {
+test('docs/clusters.md: its commands take a local job to a cluster', { skip }, async (t) => {
   const { env } = await cluster(t);
   const cwd = workshop(t, { 'in/a.txt': '' });
   mkdirSync(join(cwd, 'books'));
@@ -136,7 +136,7 @@ test('docs/clusters.md: its lines lead from a job here to the cluster', { skip }
   t.match(readFileSync(join(cwd, 'sorted', 'mr-out-9'), 'utf8'), 'to be or not to be\n');
 });
 
-test('mapreduce --on slurm: what goes wrong is one line with its cause', { skip }, async (t) => {
+test('mapreduce --on slurm: a failure is reported in one line with its cause', { skip }, async (t) => {
   const { env } = await cluster(t);
   const cwd = workshop(t, {
     ...BOOKS,
@@ -161,7 +161,7 @@ test('mapreduce --on slurm: what goes wrong is one line with its cause', { skip 
   t.same(readdirSync(cwd).sort(), ['bad.mjs', 'in'], 'nothing is left');
 });
 
-test('mapreduce --on slurm: --resume runs what a failed job has left', { skip }, async (t) => {
+test('mapreduce --on slurm: --resume runs the remaining tasks of a failed job', { skip }, async (t) => {
   const slurm = await cluster(t);
   const app = `import fs from 'node:fs';
 export function map(file, contents, emit) { fs.appendFileSync('maps', 'x'); emit('a', 1); }
@@ -198,7 +198,7 @@ export async function reduce() {
   return '';
 }`;
 
-test('mapreduce --on slurm: what a node or the folder does reaches the user', {
+test('mapreduce --on slurm: problems with a node or the shared folder are reported', {
   skip,
 }, async (t) => {
   const { env } = await cluster(t);

@@ -71,7 +71,7 @@ test('viz: --export writes the page, with the run in its address', async (t) => 
   t.match(nowhere, { code: 1, stderr: /choose another file/ });
 });
 
-test('viz: what makes no sense is refused before anything is served', async (t) => {
+test('viz: invalid options are refused before the server starts', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'conclave-viz-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const file = join(folder, 'bad.jsonl');

@@ -2,7 +2,7 @@ import { test } from 'tap';
 import { LAB_TESTS } from './labs.js';
 import { runOneSeed } from './one-seed.js';
 
-test('labs: a seed is a run: the same trace hash in the first and a later run', (t) => {
+test('labs: a seed gives the same trace hash in the first run and a later one', (t) => {
   const run = LAB_TESTS.find(({ name }) => name === 'UnreliableAgree')?.run;
   const first = run?.({ seed: 7 }).traceHash;
   t.not(run?.({ seed: 8 }).traceHash, first);

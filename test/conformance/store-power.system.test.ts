@@ -28,7 +28,7 @@ function failureOf(path: string, bug: string): string | undefined {
   }
 }
 
-test("labs: the store's own checks catch bugs of the zoo, without the invariants", (t) => {
+test("labs: the store's own checks catch injected bugs without the invariants", (t) => {
   for (const [path, bug, message] of CATCHES) {
     t.match(failureOf(path, bug), message, `${path} catches ${bug}`);
   }

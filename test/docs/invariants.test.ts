@@ -22,7 +22,7 @@ function table(): string {
   return `${lines.join('\n')}\n`;
 }
 
-test('docs/invariants.md: the table is the register (UPDATE=1 writes it anew)', (t) => {
+test('docs/invariants.md: the table matches the registry (UPDATE=1 regenerates it)', (t) => {
   const page = readFileSync(PAGE, 'utf8');
   const from = page.search(/^\| Id /m);
   t.ok(from > 0);

@@ -9,7 +9,7 @@ import { anchorsOf, DOCUMENTS, fileNamesOf, linksOf, pathsOf, ROOT } from './doc
 
 const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
 
-test('documents: each link leads somewhere, and each path that is named is there', (t) => {
+test('documents: every link and every mentioned path exists', (t) => {
   const folders = ['machines', 'actors', 'src', 'test', 'bench'];
   const files = folders.flatMap((it) => pathsBelow(join(ROOT, it)));
   const names = new Set(files.map((path) => basename(path)));
@@ -30,7 +30,7 @@ test('documents: each link leads somewhere, and each path that is named is there
   t.end();
 });
 
-test('charts: a source that is a document of ours names a heading of it', (t) => {
+test('charts: a reference to one of our documents names an existing heading', (t) => {
   const visit = (node: AnyStateNode): void => {
     const { source = '' } = (node.meta ?? {}) as { source?: string };
     const [, path, anchor] = /^(docs\/[^#, ]+)(?:#([\w-]+))?/.exec(source) ?? [];
@@ -54,7 +54,7 @@ test('documents: each script that is named is in package.json', (t) => {
   t.end();
 });
 
-test('README: all that it links to is in the package', (t) => {
+test('README: every linked file is in the package', (t) => {
   const { files } = JSON.parse(read('package.json')) as { files: string[] };
   for (const target of linksOf(read('README.md'))) {
     const path = target.split('#')[0] as string;

@@ -39,7 +39,7 @@ test('docs/redis.md: each command is answered as the page says', async (t) => {
   }
 });
 
-test('docs/redis.md: each command that there is has its name in the page', (t) => {
+test('docs/redis.md: every supported command is listed', (t) => {
   for (const name of COMMANDS.keys()) t.match(DOCUMENT, name.toUpperCase(), name);
   t.end();
 });

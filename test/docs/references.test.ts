@@ -8,7 +8,7 @@ import { References } from './references.js';
 const page = readFileSync(join(ROOT, 'docs/inside/rules.md'), 'utf8');
 const faults = [...page.matchAll(/^\| ([A-K]\d{1,2}) /gm)].map(([, code = '']) => code);
 const references = new References(ROOT, [...faults, ...INVARIANTS.keys()]);
-test('comments and strings: what they refer to is there', (t) => {
+test('comments and strings: every reference has a target', (t) => {
   const lost = [...references.sources].map(([path, text]) => {
     return [path, references.lostIn(text)] as const;
   });
@@ -16,7 +16,7 @@ test('comments and strings: what they refer to is there', (t) => {
   t.end();
 });
 
-test('references: each kind that leads nowhere is found', (t) => {
+test('references: every kind of broken reference is detected', (t) => {
   const lost = (text: string): string[] => references.lostIn(text);
   t.same(lost('/** One a turn (MANUAL § 4). */'), ['§ 4', 'MANUAL']);
   t.same(lost('/**\n * It ends (MANUAL\n * § 4.2).\n */'), ['§ 4.2', 'MANUAL']);

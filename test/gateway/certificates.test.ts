@@ -8,7 +8,7 @@ import {
 } from '../../src/runtime/gateway/make-certificates.js';
 import { describeSocketError } from '../../src/runtime/gateway/socket-connection.js';
 
-test('certificates: files that do not fit are refused, and while they are replaced the old ones hold', async (t) => {
+test('certificates: mismatched files are refused, and the old ones stay in use during replacement', async (t) => {
   const folder = t.testdir();
   const [a, b] = [join(folder, 'a'), join(folder, 'b')];
   await makeAuthority(folder, 1);
@@ -26,7 +26,7 @@ test('certificates: files that do not fit are refused, and while they are replac
   t.ok(certificates.credentials);
 });
 
-test('gateway: what a socket has failed by is said in words', (t) => {
+test('gateway: socket errors get readable descriptions', (t) => {
   const failed = (code: string): Error => Object.assign(new Error('as it was'), { code });
   t.match(describeSocketError(failed('ENOTFOUND')), /host name does not resolve/);
   t.match(describeSocketError(failed('EADDRINUSE')), /port is in use/);

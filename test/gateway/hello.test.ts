@@ -61,7 +61,7 @@ test('gateway: an outgoing connection accepts only the intended server', (t) => 
   t.end();
 });
 
-test('gateway: greetings arrive as they were sent, and nothing else is one', (t) => {
+test('gateway: handshake messages survive a round trip, and other input is rejected', (t) => {
   t.same(decodeHello(encodeGreeting(toB)), toB);
   t.same(decodeAnswer(encodeGreeting(b)), b);
   t.same(decodeAnswer(encodeGreeting({ refused: 'no' })), { refused: 'no' });

@@ -10,7 +10,7 @@ import {
 
 const DAY_MS = 86_400_000;
 
-test('cert: a server gets a folder of its own, which its authority has signed', async (t) => {
+test('cert: each server gets a folder with a certificate that the authority signed', async (t) => {
   const certs = join(t.testdir(), 'certs');
   await makeAuthority(certs, 10);
   const folder = join(certs, 'a');

@@ -47,7 +47,7 @@ function* forever(lengths: readonly number[]): Generator<number, never> {
   for (;;) yield* lengths;
 }
 
-test('gateway: any messages arrive as they were sent, in order, however the network cuts them', (t) => {
+test('gateway: messages arrive intact and in order, however the stream is split', (t) => {
   const lengths = fc.array(fc.integer({ min: 1, max: 3000 }), { minLength: 1 });
   fc.assert(
     fc.property(fc.array(envelope, { maxLength: 60 }), lengths, (sent, cuts) => {
@@ -61,7 +61,7 @@ test('gateway: any messages arrive as they were sent, in order, however the netw
   t.end();
 });
 
-test('gateway: more names than there are numbers for, and messages of all sizes', (t) => {
+test('gateway: more names than the name table holds, and messages of all sizes', (t) => {
   const { writer, got, move } = lane();
   const plain = { kind: 'custom', rpc: 'none', incarnation: 1, correlation: 0 } as const;
   for (let at = 0; at < 10_000; at++) {
@@ -81,7 +81,7 @@ test('gateway: more names than there are numbers for, and messages of all sizes'
   t.end();
 });
 
-test('gateway: a frame that says that it is too long is refused at its length', (t) => {
+test('gateway: an oversized frame is refused by its length prefix', (t) => {
   const { frames } = lane(4096);
   const head = Buffer.alloc(4);
   head.writeUInt32LE(0xffff_ffff);
@@ -92,7 +92,7 @@ test('gateway: a frame that says that it is too long is refused at its length', 
   t.end();
 });
 
-test('gateway: garbage in a frame ends the connection, and no process', (t) => {
+test('gateway: a garbage frame closes the connection without crashing the process', (t) => {
   const frame = fc.tuple(fc.integer({ min: 0, max: 8 }), fc.uint8Array({ maxLength: 40 }));
   fc.assert(
     fc.property(fc.array(frame, { maxLength: 10 }), (garbage) => {
@@ -107,7 +107,7 @@ test('gateway: garbage in a frame ends the connection, and no process', (t) => {
   t.end();
 });
 
-test('gateway: a kind that only a later version knows is counted, and what follows arrives', (t) => {
+test('gateway: a message kind from a later version is counted and skipped', (t) => {
   const { writer, reader, frames, got, move } = lane();
   const plain = { kind: 'custom', rpc: 'none', incarnation: 1, correlation: 0 } as const;
   writer.add({ ...plain, payload: Uint8Array.of(1) }, 'a', 'b');

@@ -121,7 +121,7 @@ const message = (n: number, sizeBytes = 1): Envelope => ({
 const microtasks = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const numbers = ({ got }: FarEnd): number[] => got.map(({ correlation }) => correlation);
 
-test('lane: what is sent while it connects arrives; what waits for a dead server does not', async (t) => {
+test('lane: messages sent while connecting arrive, and those for a dead server are dropped', async (t) => {
   const far = new FarEnd('log');
   far.lane.send(message(1), 'me', 'you');
   far.open();
@@ -141,7 +141,7 @@ test('lane: what is sent while it connects arrives; what waits for a dead server
   t.same(far.changes, [true, 'gone', true]);
 });
 
-test('lane: what waited for a process is not given to the next one of that name', async (t) => {
+test('lane: messages queued for a process are not delivered to its successor', async (t) => {
   const far = new FarEnd('log');
   far.open('first');
   far.fail();
@@ -155,7 +155,7 @@ test('lane: what waited for a process is not given to the next one of that name'
   t.same(numbers(far), [2]);
 });
 
-test('lane: a full one drops, counts, and holds no more memory', (t) => {
+test('lane: a full lane drops and counts messages, and uses no more memory', (t) => {
   const far = new FarEnd('control');
   far.open();
   far.take();
@@ -171,7 +171,7 @@ test('lane: a full one drops, counts, and holds no more memory', (t) => {
   t.end();
 });
 
-test('lane: one that is limited sends pieces, and nothing between two of them', (t) => {
+test('lane: a rate-limited lane sends chunks, with nothing between them', (t) => {
   const far = new FarEnd('bulk');
   far.open();
   far.take();
@@ -187,7 +187,7 @@ test('lane: one that is limited sends pieces, and nothing between two of them', 
   t.end();
 });
 
-test('lane: control measures also while it is busy, and no clock by a slow ping', async (t) => {
+test('lane: a busy control lane still pings, and slow pings are not used as clock samples', async (t) => {
   const far = new FarEnd('control');
   far.open();
   far.take();
@@ -204,7 +204,7 @@ test('lane: control measures also while it is busy, and no clock by a slow ping'
   t.has(await pingOf(60_000_000), { roundTripMicros: 60_000_000, clockMicros });
 });
 
-test('lane: it dials again, at first at once, and then with pauses', (t) => {
+test('lane: it reconnects at once, and then with backoff', (t) => {
   const far = new FarEnd('log');
   const dials: number[] = [];
   for (let tick = 0; tick < 20; tick++) {
@@ -225,7 +225,7 @@ test('lane: an unanswered connection attempt times out', (t) => {
   t.end();
 });
 
-test('lane: the last messages leave before it ends', (t) => {
+test('lane: pending messages are flushed before it closes', (t) => {
   const far = new FarEnd('log');
   far.open();
   far.take();

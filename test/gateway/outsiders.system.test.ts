@@ -24,7 +24,7 @@ async function talk({ a, b }: { a: Server; b: Server }): Promise<void> {
     .request({ to: 'echo@b', kind: 'custom', payload: Uint8Array.of(1) });
 }
 
-test('outsiders: a copy that ran at the same time as its original is refused until it is admitted', async (t) => {
+test('admission: a copy that ran at the same time as its original is refused until it is admitted', async (t) => {
   const folder = t.testdir();
   const dataOf = (name: string) => ({ dataDir: join(folder, name) });
   const a = await serverOf(t, 'a', dataOf('a'));
@@ -53,7 +53,7 @@ test('outsiders: a copy that ran at the same time as its original is refused unt
   await t.resolves(talk({ a: again, b: instead }));
 });
 
-test('outsiders: two clusters whose lists cross refuse each other, and go on', async (t) => {
+test('admission: two clusters with overlapping lists refuse each other and keep serving', async (t) => {
   const [red, blue] = [await pairOf(t, { cluster: 'red' }), await pairOf(t, { cluster: 'blue' })];
   const refusals = [red, blue].map(({ a }) => a.next(says(/cluster/)));
   red.a.system.servers.add('c', blue.b.place);
@@ -65,7 +65,7 @@ test('outsiders: two clusters whose lists cross refuse each other, and go on', a
   await t.resolves(Promise.all([red, blue].map(talk)));
 });
 
-test('outsiders: a TLS port rejects unauthenticated connections', { skip: NO_OPENSSL }, async (t) => {
+test('admission: a TLS port rejects unauthenticated connections', { skip: NO_OPENSSL }, async (t) => {
   const folder = t.testdir();
   const certs = new Authority(join(folder, 'ca')).issue(join(folder, 'good'));
   const other = new Authority(join(folder, 'other')).issue(join(folder, 'wrong'));

@@ -2,7 +2,7 @@ import { isIPv6 } from 'node:net';
 import { test } from 'tap';
 import { isLoopback, parsePlace } from '../../src/runtime/gateway/place.js';
 
-test('gateway: addresses as people write them', (t) => {
+test('gateway: common address formats are parsed', (t) => {
   t.same(parsePlace('b.example:7000'), { host: 'b.example', port: 7000 });
   t.same(parsePlace('b.example'), { host: 'b.example', port: 6370 });
   t.same(parsePlace('[::1]:7000'), { host: '::1', port: 7000 });
@@ -13,7 +13,7 @@ test('gateway: addresses as people write them', (t) => {
   t.end();
 });
 
-test('gateway: an address of IPv6 is what node:net takes for one', (t) => {
+test('gateway: IPv6 addresses are recognized as in node:net', (t) => {
   const some = ['::', 'fe80::1%eth0', '1:2:3:4:5:6:7:8', '::ffff:1.2.3.4', '1:2'];
   const none = ['1::2::3', '12345::', 'g::1', '::1%', '1:2:3:4:5:6:7:8:9', ':', '::1/', '::1]'];
   for (const text of [...some, ...none]) {
@@ -28,7 +28,7 @@ test('gateway: an address of IPv6 is what node:net takes for one', (t) => {
   t.end();
 });
 
-test('gateway: only names and numbers of this machine are taken for it', (t) => {
+test("gateway: only this machine's names and addresses count as local", (t) => {
   for (const host of ['localhost', '127.0.0.1', '127.8.0.1', '::1']) t.ok(isLoopback(host), host);
   for (const host of ['127.example', '10.0.0.1', 'localhost.example', '0.0.0.0', '::']) {
     t.notOk(isLoopback(host), host);

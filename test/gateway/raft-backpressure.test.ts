@@ -26,7 +26,7 @@ function link() {
   return { ...lanes, clock, send };
 }
 
-test('relief: a liveness message overtakes a heartbeat that is queued behind much data', (t) => {
+test('backpressure: a liveness message overtakes a heartbeat that is queued behind much data', (t) => {
   const { control, log, clock, send } = link();
   const where = { prevIndex: 9, prevTerm: 3, commitIndex: 8, first: 10, last: 9, runs: [] };
   const beat = appendHeader({ type: 'replicate', to: '', term: 3, round: 7, ...where });
@@ -47,7 +47,7 @@ test('relief: a liveness message overtakes a heartbeat that is queued behind muc
   t.end();
 });
 
-test('relief: a piece of a snapshot is repeated only when it is not on its way', (t) => {
+test('backpressure: a snapshot chunk is resent only if it is no longer in flight', (t) => {
   const { bulk, send } = link();
   const of = { term: 1, configuration: simpleConfiguration({ voters: ['leader'], learners: [] }) };
   let round = 0;

@@ -63,7 +63,7 @@ test('gateway: a server that is killed and started again is reached again', asyn
   t.equal(second.exitCode, 0, 'a server that closes ends');
 });
 
-test('gateway: a peer that falls silent is noticed, and reached again when it speaks', async (t) => {
+test('gateway: a silent peer is detected, and reconnected when it responds', async (t) => {
   const a = await serverOf(t, 'a');
   const toA = await wireTap(t, a.system.servers.port);
   const b = await serverOf(t, 'b', { peers: { a: `127.0.0.1:${toA.port}` } });
@@ -87,7 +87,7 @@ test('gateway: a peer that falls silent is noticed, and reached again when it sp
   await ask(a.system, 'echo@b');
 });
 
-test('gateway: a server can be taken off the network, and what is sent last leaves', async (t) => {
+test('gateway: a server can be disconnected, and its last messages are flushed', async (t) => {
   const { a, b } = await pairOf(t);
   await b.system.spawn({ name: 'echo', module: ECHO });
   const me = a.system.endpoint('me');
@@ -107,7 +107,7 @@ test('gateway: a server can be taken off the network, and what is sent last leav
   t.equal((await last).payload.byteLength, 1_000_000);
 });
 
-test('gateway: frames come whole out of a network that cuts them anywhere', async (t) => {
+test('gateway: frames arrive intact however the stream is split', async (t) => {
   const a = await serverOf(t, 'a');
   const toA = await cutting(t, a.system.servers.port);
   const b = await serverOf(t, 'b', { peers: { a: `127.0.0.1:${toA}` } });
@@ -171,7 +171,7 @@ test('gateway: servers authenticate each other with certificates', { skip: NO_OP
   await renewed.system.servers.connected('a');
 });
 
-test('gateway: a server whose data directory was emptied is let in only when that is said', async (t) => {
+test('gateway: a server with a wiped data directory must be admitted explicitly', async (t) => {
   const folder = t.testdir();
   const dataDir = join(folder, 'b');
   const a = await serverOf(t, 'a', { dataDir: join(folder, 'a') });
@@ -199,7 +199,7 @@ test('gateway: a server whose data directory was emptied is let in only when tha
   });
 });
 
-test('gateway: a server whose disk fails can meet others, and says that it will forget them', async (t) => {
+test('gateway: a server with a failing disk can connect, and warns that it cannot store its peers', async (t) => {
   const dataDir = join(t.testdir(), 'a');
   const warnings: string[] = [];
   const a = await serverOf(t, 'a', {
@@ -251,7 +251,7 @@ test('gateway: it restarts on the same port after a crash', async (t) => {
   await ask(a.system, 'echo@b');
 });
 
-test('gateway: what cannot be started says what to do', async (t) => {
+test('gateway: a failed start gives advice', async (t) => {
   const { a } = await pairOf(t);
   const start = (options: object) => serverOf(t, 'c', options);
   await t.rejects(start({ listen: a.place }), { code: 'LISTEN', message: /port is in use/ });

@@ -4,7 +4,7 @@ import { askPlace } from '../../src/runtime/gateway/questions.js';
 import { SocketTransport } from '../../src/runtime/gateway/socket-transport.js';
 import { ECHO, HERE, pairOf, serverOf } from './pair.js';
 
-test('gateway: an actor of another server answers by its name, as one of this server does', async (t) => {
+test('gateway: a remote actor is addressed by name, like a local one', async (t) => {
   const { a, b } = await pairOf(t);
   await b.system.spawn({ name: 'echo', module: ECHO });
   const me = a.system.endpoint('me');

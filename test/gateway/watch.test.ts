@@ -26,7 +26,7 @@ test('gateway: both ends notice within 2 s that the other is silent', (t) => {
   t.end();
 });
 
-test('gateway: a slow link on which something arrives is not a silent one', (t) => {
+test('gateway: a slow link that still delivers data does not count as silent', (t) => {
   const sender = new SenderWatch();
   const verdicts = new Set<string>();
   for (let tick = 1; tick <= 1000; tick++) {

@@ -86,7 +86,7 @@ async function outcome(promise: Promise<unknown>): Promise<'open' | 'settled'> {
   return state;
 }
 
-test('actor thread: dead is when the control port has closed, not when the task has rejected', async (t) => {
+test('actor thread: it counts as dead when its control port closes, not when its task rejects', async (t) => {
   const pool = new PlayedPool();
   const thread = makeThread(pool);
   const killed = thread.kill();

@@ -105,7 +105,7 @@ function stage() {
   };
 }
 
-test('host: a turn waits for a quick disk, and not for one that was slow', async (t) => {
+test('host: a turn syncs inline on a fast disk, but not after a slow sync', async (t) => {
   const { commits, time, journal, write, end, wakes } = stage();
   t.ok(write(2));
   t.same(journal, ['write', 'sync'], 'at once');
@@ -150,7 +150,7 @@ test('host: clients that shared a sync can send again before the next one', asyn
   t.equal(commits.takeDurable(), 7);
 });
 
-test('host: turns wait for a disk again when it has been quick for a while', async (t) => {
+test('host: inline syncs resume once the disk has been fast for a while', async (t) => {
   const { time, journal, write, end, commits } = stage();
   time.syncMicros = 300 * MILLI;
   write(2);
@@ -184,7 +184,7 @@ test('host: pauses of the process do not count as disk latency, however many', a
   t.equal(commits.syncMicros, 700 * MILLI, 'a slow sync still counts in full');
 });
 
-test('host: a sync that fails behind an actor is the end of it, and never repeated', async (t) => {
+test('host: a failed background sync crashes the actor and is never retried', async (t) => {
   const { disk, log, commits, time, journal, write, end } = stage();
   time.syncMicros = 300 * MILLI;
   write(2);
@@ -199,7 +199,7 @@ test('host: a sync that fails behind an actor is the end of it, and never repeat
   disk.crash('power');
 });
 
-test('host: a log is closed when the disk has said what became of it', async (t) => {
+test('host: a log closes only after its pending sync has finished', async (t) => {
   const { disk, log, commits, time, write, end } = stage();
   time.syncMicros = 300 * MILLI;
   write(2);

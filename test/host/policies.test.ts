@@ -7,7 +7,7 @@ import { Supervisor } from '../../src/runtime/host/supervision.js';
 import { Directory, NOWHERE } from '../../src/runtime/router/thread-directory.js';
 import { ConclaveError } from '../../src/runtime/support/errors.js';
 
-test('directory: every thread sees names, places and lives that the main thread writes', (t) => {
+test('directory: every thread sees the names, locations and incarnations that the main thread writes', (t) => {
   const main = new Registrar({ capacity: 4 });
   const thread = new Directory(main.buffer);
   t.equal(thread.idOf('a'), undefined);
@@ -30,7 +30,7 @@ test('directory: every thread sees names, places and lives that the main thread 
   t.end();
 });
 
-test('directory: a full table gives the longest gone name’s slot to a new one, under a new id', (t) => {
+test('directory: a full table reuses the oldest freed slot under a new id', (t) => {
   const added: string[] = [];
   const forgotten: string[] = [];
   const main = new Registrar({
@@ -69,7 +69,7 @@ test('directory: a full table gives the longest gone name’s slot to a new one,
   t.end();
 });
 
-test('directory: a reader never sees half of a name while slots change hands', async (t) => {
+test('directory: a reader never sees a partial name while slots are reused', async (t) => {
   const main = new Registrar({ capacity: 2 });
   main.claim('stays');
   main.release(main.claim('first'));
@@ -101,7 +101,7 @@ test('directory: a reader never sees half of a name while slots change hands', a
   t.same(await torn, []);
 });
 
-test('supervision: pauses double within the window, then it gives up; old deaths are forgotten', (t) => {
+test('supervision: the backoff doubles within the window until it gives up, and old crashes expire', (t) => {
   const supervisor = new Supervisor({ restartsMax: 3, windowMs: 1_000, backoffMs: 10 });
   t.same(
     [0, 1, 2, 3].map((at) => supervisor.onDeath(at)),
@@ -117,7 +117,7 @@ test('supervision: pauses double within the window, then it gives up; old deaths
   t.end();
 });
 
-test('supervision: a full disk is waited for however long, a damaged one is left alone', (t) => {
+test('supervision: a full disk is retried indefinitely, and a corrupt one is not retried', (t) => {
   const supervisor = new Supervisor({ restartsMax: 3, windowMs: 60_000, backoffMs: 1_000 });
   const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
   const death = new ConclaveError('STORAGE', 'the log failed to write', { cause: full });

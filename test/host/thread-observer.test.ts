@@ -5,7 +5,7 @@ import { ThreadObserver } from '../../src/runtime/host/thread-observer.js';
 import type { ThreadRouter } from '../../src/runtime/router/thread-router.js';
 import { type EventBatch, unpackEvents } from '../../src/runtime/trace/event-ring.js';
 
-test('thread observer: one batch at a time; the next waits until that has been taken', async (t) => {
+test('thread observer: the next batch waits until the previous one has been consumed', async (t) => {
   const router = { observer: undefined } as ThreadRouter;
   const batches: EventBatch[] = [];
   let isTaken = true;
@@ -44,7 +44,7 @@ test('thread observer: one batch at a time; the next waits until that has been t
   );
 });
 
-test('thread observer: the last state of an actor is told, however soon it follows another', (t) => {
+test("thread observer: an actor's last state is reported, however quickly it changed", (t) => {
   const machine = { id: 'job' };
   let state = { value: 'reducing', context: { done: 3 }, machine };
   const batches: EventBatch[] = [];

@@ -21,7 +21,7 @@ const PROGRAM = `
   console.log('works');
 `;
 
-test('threads: they start under the flags of a whole process, with and without a loader', async (t) => {
+test('threads: they start despite process-wide flags, with and without a loader', async (t) => {
   const program = join(t.testdir(), 'main.mjs');
   writeFileSync(program, PROGRAM);
   const ofProcess = ['--title=shop', '--v8-pool-size=2', '--use-openssl-ca', '--optimize-for-size'];

@@ -12,7 +12,7 @@ const BATCHES = 3;
 const ROUNDS_IN_BATCH = 8;
 const MIB = 1024 * 1024;
 
-test('host: lives of actors and endpoints leave nothing behind, in their thread or in others', async (t) => {
+test('host: stopped actors and endpoints leak nothing in any thread', async (t) => {
   // Each round: spawn, kill, restart, stop, and ten endpoints that close with a request open.
   const program = ['--expose-gc', ROUNDS, String(BATCHES), String(ROUNDS_IN_BATCH)];
   // Where modules have hooks, as a test runner gives them, Node keeps a port for each thread.
@@ -38,7 +38,7 @@ test('host: lives of actors and endpoints leave nothing behind, in their thread 
   t.ok(last.residentBytes - first.residentBytes < 48 * MIB, 'memory of the process');
 });
 
-test('host: threads have the flags of the process, but no loaders and none that are refused', (t) => {
+test("host: threads inherit the process's flags, except for loaders and unsupported flags", (t) => {
   const flags = ['--import=a.mjs', '--require', 'b.cjs', '-r', 'c.cjs', '--enable-source-maps'];
   const ofV8 = ['--max-old-space-size=99', '--interpreted-frames-native-stack', '--stack_size=900'];
   const refusal = new Error(`Initiated Worker with invalid execArgv flags: ${ofV8.join(', ')}`);

@@ -52,7 +52,7 @@ test('host: an actor whose disk is full comes back by itself, however often it d
   t.same(await ask('a', 'ping'), ['a', 7]);
 });
 
-test('host: the operator’s last order wins over the supervisor’s and over earlier ones', async (t) => {
+test("host: the operator's latest command overrides the supervisor and earlier commands", async (t) => {
   const { system, event, tell, ask, events } = await scene(t);
   const slow = { supervision: { backoffMs: 50 } };
   await system.spawn({ name: 'a', module: UNRULY, ...slow });
@@ -81,7 +81,7 @@ test('host: the operator’s last order wins over the supervisor’s and over ea
   t.same(await ask('a', 'ping'), ['a', 3], 'a name that is used again goes on counting lives');
 });
 
-test('host: an actor that cannot be made says why, and frees its name', async (t) => {
+test('host: a failed spawn reports its cause and frees the name', async (t) => {
   const { system, events, ask } = await scene(t);
   const missing = new URL('./no-such-module.js', import.meta.url);
   const bad = [
@@ -120,7 +120,7 @@ test('host: a failed boot during a restart is handled like any other crash', asy
   t.same(await ask('a', 'ping'), ['a', 4], 'two boots failed, the third did not');
 });
 
-test('host: actors that share a thread live, die and stop together', async (t) => {
+test('host: actors that share a thread start, crash and stop together', async (t) => {
   const { system, event, tell, ask } = await scene(t);
   const specs = ['a', 'b', 'c'].map((name) => ({ name, module: UNRULY }));
   await system.spawnTogether(specs, QUICK);
@@ -192,7 +192,7 @@ test('host: an actor pauses between turns; messages queue, and a timer fires lat
   t.match(await unanswered, { code: 'CLOSED' });
 });
 
-test('host: what does not stop is killed, and close() may be called in any mess', async (t) => {
+test('host: an actor that does not stop is killed, and close() works in any state', async (t) => {
   const { system, event, tell, ask } = await scene(t);
   const word = new SharedArrayBuffer(4);
   await system.spawn({ name: 'spinner', module: UNRULY, input: { word }, stopTimeoutMs: 50 });
@@ -223,7 +223,7 @@ test('host: what does not stop is killed, and close() may be called in any mess'
   t.throws(() => system.endpoint('y'), { code: 'CLOSED' });
 });
 
-test('host: a log line with odd fields arrives, and does not kill', async (t) => {
+test('host: a log line with unusual fields arrives and causes no crash', async (t) => {
   const { system, event, ask } = await scene(t);
   await system.spawn({ name: 'a', module: UNRULY });
   await ask('a', 'log');

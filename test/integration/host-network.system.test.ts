@@ -38,7 +38,7 @@ async function pair(t: Parameters<typeof scene>[0], together = false): Promise<P
 
 const INSTANT = { kind: 'custom', timeoutMs: 100 } as const;
 
-test('host: cuts and partitions stop what they should, in the direction they should', async (t) => {
+test('host: cuts and partitions block only the intended links and directions', async (t) => {
   const { system, watcher, ask } = await pair(t);
   const { network } = system;
   const request = { ...INSTANT, payload: encode(['ping']) };
@@ -59,7 +59,7 @@ test('host: cuts and partitions stop what they should, in the direction they sho
   t.same(await ask('b', 'ping'), ['b', 1]);
 });
 
-test('host: what is on the wire survives the sender’s kill; a cut meanwhile stops it', async (t) => {
+test('host: a message in flight survives a kill of its sender, but not a cut link', async (t) => {
   const { system, ask, received } = await pair(t);
   const delay = { kind: 'constant', micros: 1_000_000 } as const;
   system.network.setLink('a', 'b', { delay });
@@ -112,7 +112,7 @@ for (const together of [false, true]) {
   });
 }
 
-test('host: the labs’ network reports what is lost, to endpoints and to actors', async (t) => {
+test("host: the labs' network reports lost messages to endpoints and actors", async (t) => {
   const { system, watcher, tell, received } = await pair(t);
   system.network.preset('labs');
   const request = { kind: 'custom', payload: encode(['ping']), timeoutMs: 60_000 } as const;
@@ -163,7 +163,7 @@ test('host: timeouts, late replies, and dead or unknown recipients', async (t) =
   t.same(decode(reply.payload), ['b', 1], 'the name is free for another endpoint');
 });
 
-test('host: names come and go without end; only as many at once as there is room for', async (t) => {
+test('host: only the number of simultaneous names is limited', async (t) => {
   const { system, ask } = await scene(t, { namesMax: 6 });
   await system.spawn({ name: 'server', module: UNRULY });
   const payload = encode(['ping']);
@@ -214,7 +214,7 @@ test('host: failed starts and name lookups use up no name slots', async (t) => {
   t.same(await ask('good', 'ping'), ['good', 1]);
 });
 
-test('host: closing an endpoint, or the system, rejects what it waits for', async (t) => {
+test('host: closing an endpoint or the system rejects its pending requests', async (t) => {
   const { system, watcher, ask } = await pair(t);
   const request = { to: 'a', kind: 'custom', timeoutMs: 60_000 } as const;
   const early = system.endpoint('early');

@@ -18,7 +18,7 @@ function ofType<E extends UnplacedEvent, T extends E['type']>(
   return events.filter((event): event is Extract<E, { type: T }> => event.type === type);
 }
 
-test('observe: messages, steps, timers, writes, lives and deaths, and nothing before or after', async (t) => {
+test('observe: messages, steps, timers, writes, starts and crashes are reported only while observing', async (t) => {
   const { system, ask, tell, event, watcher } = await scene(t, { dataDir: t.testdir() });
   await system.spawn({ name: 'a', module: UNRULY, supervision: { backoffMs: 5 } });
   await ask('a', 'ping');
@@ -119,7 +119,7 @@ test('observe: a new observer learns the kind of each actor and which ones are d
   t.equal(ofType(events, 'state').length, 1);
 });
 
-test('observe: what the operator does to the network', async (t) => {
+test("observe: the operator's network changes are reported", async (t) => {
   const { system } = await scene(t);
   const events: TraceEvent[] = [];
   const stop = system.observe((batch) => events.push(...batch));
@@ -148,7 +148,7 @@ test('observe: what the operator does to the network', async (t) => {
   );
 });
 
-test('observe: a flood lets events go and counts them; messages do not wait for the observer', async (t) => {
+test('observe: excess events are dropped and counted, and messages do not wait for the observer', async (t) => {
   const { system, watcher, ask } = await scene(t);
   await system.spawn({ name: 'a', module: UNRULY });
   const events: TraceEvent[] = [];
@@ -164,7 +164,7 @@ test('observe: a flood lets events go and counts them; messages do not wait for 
   t.ok(lost > 0 && seen >= 2_000 && seen < count, `${seen} seen, ${lost} let go`);
 });
 
-test('observe: a trace file of threads is read like any other, and cannot be run again', async (t) => {
+test('observe: a trace from real threads can be read, but not rerun', async (t) => {
   const path = join(t.testdir(), 'threads.jsonl');
   const { system, ask } = await scene(t);
   await system.spawn({ name: 'a', module: UNRULY });

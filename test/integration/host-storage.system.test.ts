@@ -44,7 +44,7 @@ test('host: restarts and kills wait until the previous incarnation has stopped w
   }
 });
 
-test('host: what an actor wrote is there in a new system; its directory is locked meanwhile', async (t) => {
+test("host: an actor's data survives into a new system, and its directory is locked while in use", async (t) => {
   const dataDir = t.testdir();
   const first = await scene(t, { dataDir });
   await first.system.spawn({ name: 'a', module: UNRULY });
@@ -71,7 +71,7 @@ test('host: what an actor wrote is there in a new system; its directory is locke
   (await DataDirectory.open(dataDir)).close();
 });
 
-test('host: a damaged log keeps its actor from booting, with the file and the code', async (t) => {
+test('host: a corrupt log fails the boot, with the file and an error code', async (t) => {
   const dataDir = t.testdir();
   const { system, ask } = await scene(t, { dataDir });
   await system.spawn({ name: 'a', module: UNRULY });

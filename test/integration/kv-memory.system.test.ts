@@ -7,7 +7,7 @@ const MB = 2 ** 20;
 
 for (const shards of [undefined, 2]) {
   const kind = shards === undefined ? 'one group' : 'shards';
-  test(`store: before its memory is full, what adds data is refused, all else goes on (${kind})`, async (t) => {
+  test(`store: near the memory limit, only operations that add data are refused (${kind})`, async (t) => {
     const told: string[] = [];
     const store = await startStore({
       replicas: 1,
@@ -41,7 +41,7 @@ for (const shards of [undefined, 2]) {
   });
 }
 
-test('store: a bound of memory that is no number of bytes is refused', async (t) => {
+test('store: an invalid memory limit is refused', async (t) => {
   for (const maxMemory of [0, Number.NaN, 1.5]) {
     await t.rejects(startStore({ maxMemory }), { code: 'USAGE', message: /maxMemory/ });
     await t.rejects(startStore({ maxMemory, groups: 1 }), { code: 'USAGE' });

@@ -5,7 +5,7 @@ file.setTimeout(0);
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-test('store: clerks see one copy while leaders die, and the disks keep what was acknowledged', async (t) => {
+test('store: clerks see consistent data during failovers, and acknowledged writes are durable', async (t) => {
   const dataDir = t.testdir();
   const options = { replicas: 3, dataDir, maxRaftState: 8192 };
   const store = await startStore(options);
@@ -60,7 +60,7 @@ test('store: clerks see one copy while leaders die, and the disks keep what was 
   t.same(kept, wanted, 'from the disks');
 });
 
-test('store: a lock has one holder, tokens that grow, and an end; an election has one leader', async (t) => {
+test('store: locks are exclusive, expire and have increasing tokens; an election has one leader', async (t) => {
   const store = await startStore({ replicas: 3, memory: true });
   t.teardown(() => store.close());
   const [a, b] = [store.clerk(), store.clerk({ ownEndpoint: true })];
@@ -100,7 +100,7 @@ test('store: a lock has one holder, tokens that grow, and an end; an election ha
   await t.rejects(never, { code: 'INTERRUPTED' });
 });
 
-test('store: clerks share a way to the replicas, and end each for itself', async (t) => {
+test('store: clerks share a connection but close independently', async (t) => {
   const store = await startStore({ replicas: 3, memory: true });
   t.teardown(() => store.close());
   const [a, b] = [store.clerk(), store.clerk()];
@@ -120,7 +120,7 @@ test('store: clerks share a way to the replicas, and end each for itself', async
   t.match(await b.get('k'), /^a?ba?$/, 'the other goes on');
 });
 
-test('store: one server without replicas, on a bad network, is the same to its clerks', async (t) => {
+test('store: an unreplicated server on an unreliable network behaves the same', async (t) => {
   const server = await startKvServer({ network: { seed: 3, preset: 'labs-unreliable' } });
   t.teardown(() => server.close());
   const clerks = [1, 2, 3].map(() => server.clerk());
@@ -141,7 +141,7 @@ test('store: one server without replicas, on a bad network, is the same to its c
   }
 });
 
-test('store: what cannot be is refused', async (t) => {
+test('store: invalid input is refused', async (t) => {
   await t.rejects(startStore({ groups: 0 }), { code: 'USAGE' });
   await t.rejects(startStore({ memory: true, dataDir: t.testdir() }), { code: 'USAGE' });
   for (const wrong of [
@@ -186,7 +186,7 @@ test('store: what cannot be is refused', async (t) => {
 
 for (const shards of [undefined, 2]) {
   const kind = shards === undefined ? 'one group' : 'shards';
-  test(`store: before its disk is full, what adds data is refused, all else goes on (${kind})`, async (t) => {
+  test(`store: when the disk is nearly full, only operations that add data are refused (${kind})`, async (t) => {
     const told: string[] = [];
     let freeBytes = 100;
     const store = await startStore({

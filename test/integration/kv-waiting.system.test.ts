@@ -56,7 +56,7 @@ test('store: a reply that arrived while the thread was stalled does not count as
   await t.resolves(read);
 });
 
-test('store: a leadership ends when its clerk closes, or the store', async (t) => {
+test('store: a leadership ends when its clerk or the store closes', async (t) => {
   for (const options of [{ replicas: 1 }, { replicas: 1, groups: 1 }]) {
     const store = await startStore(options);
     const clerks = [store.clerk(), store.clerk(), store.clerk({ ownEndpoint: true })];

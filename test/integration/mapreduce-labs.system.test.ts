@@ -54,7 +54,7 @@ test('labs: no map runs twice, however slow it is', async (t) => {
   t.same(lines(out), ['a 8']);
 });
 
-test('labs: nothing finishes before all output is final', async (t) => {
+test('labs: the job does not return before all output is final', async (t) => {
   const { out, options } = prepare(t, fixture('early-exit'), { workers: 3 });
   await mapReduce(options);
   const atTheEnd = lines(out);

@@ -47,7 +47,7 @@ test('raft on threads: a leader is elected, and all nodes apply the same command
   for (const log of logs) t.same(log, first, 'in one order');
 });
 
-test('raft on threads: what was acknowledged survives kills of all nodes under load', async (t) => {
+test('raft on threads: acknowledged commands survive kills of all nodes under load', async (t) => {
   const dataDir = t.testdir();
   const raft = await system(t, { nodes: 3, dataDir });
   const acknowledged: string[] = [];
@@ -181,7 +181,7 @@ test('raft on threads: snapshots shorten the log; nodes restart from them and ar
   t.same(await commandsOf(again, 'late', 'behind it'), wanted, 'from its own disk');
 });
 
-test('raft on threads: the members change one for one, and the leader can go', async (t) => {
+test('raft on threads: members are replaced one by one, including the leader', async (t) => {
   const raft = await system(t, { nodes: 3, dataDir: t.testdir() });
   await raft.submit('of three');
   await Promise.all(['m1', 'm2', 'm3'].map((name) => raft.addNode(name)));
@@ -234,7 +234,7 @@ test('raft on threads: each node runs a service that takes its own snapshots', a
   }
 });
 
-test('raft on threads: a stream that is not read holds nothing up, and is given a snapshot', async (t) => {
+test('raft on threads: an unread stream blocks nothing, and later gets a snapshot', async (t) => {
   const raft = await system(t, { nodes: 1, dataDir: t.testdir() });
   const stream = raft.applied('n1');
   t.match(await stream.next(), { value: { type: 'entry', index: 1, command: null } });
@@ -254,7 +254,7 @@ test('raft on threads: a stream that is not read holds nothing up, and is given 
   t.match(await stream.next(), { done: true }, 'it was ended by leaving the loop');
 });
 
-test('raft on threads: what cannot be has a code', async (t) => {
+test('raft on threads: invalid calls fail with an error code', async (t) => {
   const start = RaftCluster.start;
   await t.rejects(start({ nodes: 0 }), { code: 'USAGE' });
   await t.rejects(start({ nodes: ['a', 'a'] }), { code: 'USAGE' });

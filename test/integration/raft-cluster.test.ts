@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { commandsOf, system } from './raft-systems.js';
 
-test('raft on threads: the leader is killed; another leads, and the dead catches up', async (t) => {
+test('raft on threads: a killed leader is replaced, and catches up after a restart', async (t) => {
   const raft = await system(t, { nodes: 3, dataDir: t.testdir() });
   await raft.submit('before');
   const first = await raft.leader();

@@ -11,7 +11,7 @@ async function leaderOf(raft: RaftCluster): Promise<{ old: string; term: number 
   }
 }
 
-test('raft on threads: orders given in the moment of an election are carried out', async (t) => {
+test('raft on threads: admin commands that are sent during an election complete', async (t) => {
   const raft = await RaftCluster.start({ nodes: 3, memory: true, ...PATIENT });
   t.teardown(() => raft.close());
   await raft.addNode('n4');

@@ -19,7 +19,7 @@ async function applied(raft: RaftCluster, node: string, index: number): Promise<
   for await (const item of raft.applied(node, { from: index })) if (item.index >= index) return;
 }
 
-test('raft on threads: a large snapshot goes to disk, to other nodes and back in pieces', async (t) => {
+test('raft on threads: a large snapshot is written, transferred and read in chunks', async (t) => {
   const root = t.testdir({ data: {}, reports: {} });
   const dataDir = join(root, 'data');
   const folder = join(root, 'reports');

@@ -64,7 +64,7 @@ test('replicated: a bank that loses no money, whatever happens to its replicas',
   await t.rejects(again.read('x'), { code: 'APP', message: /no account 'x'/ });
 });
 
-test('replicated: what is no state machine is said so', async (t) => {
+test('replicated: a module that is not a state machine is reported', async (t) => {
   const wrong = (text: string) => new URL(`data:text/javascript,${encodeURIComponent(text)}`);
   const start = (text: string) => startReplicated({ stateMachine: wrong(text), replicas: 1 });
   await t.rejects(start('export const x = 1'), { code: 'APP', message: /does not export a state/ });
@@ -75,7 +75,7 @@ test('replicated: what is no state machine is said so', async (t) => {
   await t.rejects(start(late), { code: 'APP', message: /'apply' of .* is async/ });
 });
 
-test('replicated: an operation that goes on after its end is refused (I8)', async (t) => {
+test('replicated: an operation that returns a promise is refused (I8)', async (t) => {
   const machine = {
     apply: () => Promise.reject(new Error()),
     snapshot: () => 0,

@@ -4,7 +4,7 @@ import { t as file, test } from 'tap';
 
 file.setTimeout(0);
 
-test('time: a clock that is set changes Unix time in the log, and no time to live', async (t) => {
+test('time: setting the clock changes Unix time in the log, but no TTL', async (t) => {
   const folder = t.testdir();
   const path = join(folder, 'clock.txt');
   process.env['SET_CLOCK'] = path;

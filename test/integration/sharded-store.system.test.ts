@@ -8,7 +8,7 @@ file.setTimeout(0);
 
 const KEYS = Array.from({ length: 12 }, (_, at) => `k${at}`);
 
-test('sharded store: one copy to its clerks while shards move, leaders die, links are cut and members change', async (t) => {
+test('sharded store: clerks see consistent data during moves, failovers, partitions and membership changes', async (t) => {
   const dataDir = t.testdir();
   const store = await startStore({ groups: 2, replicas: 3, shards: 6, dataDir });
   t.teardown(() => store.close());
@@ -50,7 +50,7 @@ test('sharded store: one copy to its clerks while shards move, leaders die, link
   t.same((await again.admin().query()).owners, [1, 2, 1, 2, 1, 1]);
 });
 
-test('sharded store: groups and replicas come and go; what cannot be is refused and harms nothing', async (t) => {
+test('sharded store: groups and replicas are added and removed, and invalid changes are refused', async (t) => {
   const store = await startStore({ groups: 1, replicas: 1, shards: 4, memory: true });
   t.teardown(() => store.close());
   const [admin, clerk] = [store.admin(), store.clerk()];
@@ -91,7 +91,7 @@ test('sharded store: groups and replicas come and go; what cannot be is refused 
   await t.rejects(hasty.leave(7), { code: 'TIMEOUT' }, 'no replica is left to hand the shards over');
 });
 
-test('sharded store: orders of two operators are carried out, or given up in their time', async (t) => {
+test('sharded store: concurrent commands of two operators complete or time out', async (t) => {
   const store = await startStore({ groups: 1, shards: 2, memory: true, electionMs: [400, 600] });
   t.teardown(() => store.close());
   const leader = await store.leader(1);
@@ -109,7 +109,7 @@ test('sharded store: orders of two operators are carried out, or given up in the
   t.equal(await store.leader(1), target);
 });
 
-test('sharded store: shards that are asked most move apart by themselves (balanceMs)', async (t) => {
+test('sharded store: the busiest shards are spread out automatically (balanceMs)', async (t) => {
   const options = { groups: 2, replicas: 1, shards: 4, memory: true, balanceMs: 100 };
   const store = await startStore(options);
   t.teardown(() => store.close());

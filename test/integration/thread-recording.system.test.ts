@@ -8,7 +8,7 @@ const LEDGER = new URL('../../src/tools/sim/scenarios/ledger.js', import.meta.ur
 const SERVER_INPUT = { answersEarly: false, addsTwice: false, forgets: false };
 const GOAL = 8;
 
-test('recording: what actors did on worker threads replays in the simulator’s host', async (t) => {
+test("recording: a run on worker threads replays in the simulator's host", async (t) => {
   const system = await ActorSystem.start({ recording: true, network: { seed: 1 } });
   t.teardown(() => system.close());
   await system.spawn({

@@ -22,7 +22,7 @@ interface Schema {
   readonly Job: new (data: object) => { validate(): void };
 }
 
-test('mapreduce --on kubernetes: jobs by the schema, whose commands do the job', async (t) => {
+test('mapreduce --on kubernetes: the manifests match the schema, and their commands run the job', async (t) => {
   const folder = join(ROOT, 'dist/kubernetes');
   await install(join(ROOT, 'test/kubernetes'), folder);
   const entry = join(folder, 'node_modules/kubernetes-models/batch/v1/index.js');

@@ -84,7 +84,7 @@ test('docs/servers.md: no example sends the password in clear text', async (t) =
   for (const line of lines) t.match(line, / --tls\b/);
 });
 
-test('docs/servers.md: systemd reads its unit, whose command serves', { skip }, async (t) => {
+test('docs/servers.md: systemd accepts the unit, and its command starts a server', { skip }, async (t) => {
   const unit = blockOf('ini');
   const path = join(t.testdir(), 'conclave.service');
   const complaintsOf = (text: string): readonly string[] => {
@@ -95,10 +95,10 @@ test('docs/servers.md: systemd reads its unit, whose command serves', { skip }, 
   t.same(complaintsOf(unit), []);
   t.match(complaintsOf(unit.replace('RestartSec', 'RestartSeconds')), [/Unknown key/]);
   const [, words = ''] = /conclave serve (.*)/.exec(unit.replaceAll('\\\n', '')) ?? [];
-  await t.test('its command', (t) => serveWith(t, words.split(/ +/), ['/readyz']));
+  await t.test("the unit's command starts a server", (t) => serveWith(t, words.split(/ +/), ['/readyz']));
 });
 
-test('docs/servers.md: its manifest is by the schema, and its probes are answered', async (t) => {
+test('docs/servers.md: the manifest matches the schema, and its probes succeed', async (t) => {
   // Use a separate folder, because another test file may be installing at the same time.
   const folder = join(ROOT, 'dist/kubernetes-servers');
   await install(join(ROOT, 'test/kubernetes'), folder);

@@ -104,7 +104,7 @@ test('lock: a lock that is granted after a timeout or an abort is released', asy
   await Promise.all(tries);
 });
 
-test('lock: tries in vain leave one request behind, and the next one gets the lock', async (t) => {
+test('lock: failed attempts leave one pending request, and the next attempt gets the lock', async (t) => {
   const store = new CutStore();
   store.cut();
   for (let tries = 0; tries < 20; tries++) {
@@ -134,7 +134,7 @@ function clockOf(t: Test): { pass(ms: number): void } {
   return { pass: (ms) => (passedMs += ms) };
 }
 
-test('election: a campaign that waited for a majority leads for its whole time', async (t) => {
+test('election: a campaign that waited for a majority still gets its full TTL', async (t) => {
   const [clock, store, ttlMs] = [clockOf(t), new CutStore(), 600_000];
   store.cut();
   const campaign = new Election('a', store.context()).campaign({ value: 'me', ttlMs });
@@ -172,7 +172,7 @@ test('election: a renewal that arrives after the leadership has ended is release
   t.equal(await election.leader(), null);
 });
 
-test('election: a leadership that begins as its clerk closes ends', async (t) => {
+test('election: a leadership that is granted while its clerk closes is ended', async (t) => {
   const store = new CutStore();
   const campaign = new Election('a', store.context()).campaign({ value: 'me', ttlMs: 600_000 });
   store.notifyClosed();

@@ -54,7 +54,7 @@ function verdict({ works }: Outcome, undisturbed: Outcome): string {
   return `no: \`${(undisturbed.why ?? '').replace(/,? (with args|script: ).*/, '')}\``;
 }
 
-test('libraries: what is said of each in docs/redis.md is so', async (t) => {
+test('libraries: each behaves as docs/redis.md says', async (t) => {
   await install();
   const server = await startServer({ dataDir: t.testdir(), port: 0 });
   t.teardown(() => server.close());

@@ -41,7 +41,7 @@ test('libraries: a lock of redlock never has two holders while leaders die', asy
   t.same(ended, [0, null]);
 });
 
-test('libraries: nor when the whole process is killed', async (t) => {
+test('libraries: a redlock lock never has two holders when the whole process is killed', async (t) => {
   const data = join(t.testdir(), 'data');
   let server = await served(['--port', '0', '--data', data]);
   const { port } = server;

@@ -22,7 +22,7 @@ function audited(t: Test, answer: unknown) {
 
 const counts = { info: 0, low: 1, moderate: 1, high: 0, critical: 0, total: 2 };
 
-test('audit: a known hole of high severity in what ships fails the build', (t) => {
+test('audit: a high-severity vulnerability in a shipped dependency fails the build', (t) => {
   const metadata = { vulnerabilities: { ...counts, high: 1, total: 3 } };
   const ws = { name: 'ws', severity: 'high', range: '<8.17.1' };
   const { status, stdout } = audited(t, { vulnerabilities: { ws }, metadata });

@@ -13,7 +13,7 @@ const MESSAGES = 400;
 /** Some are longer than a piece; all have characters of several bytes. */
 const textOf = (at: number): string => `${at}: ${'é😀\r\n$'.repeat(at % 7 === 0 ? 150 : at % 5)}`;
 
-test('command client: each of hundreds of commands gets its own reply, however it was cut', async (t) => {
+test('command client: hundreds of commands each get their own reply, however the stream is split', async (t) => {
   const server = createServer((socket) => {
     // Commands have the form of replies; each is answered by what it says.
     const commands = new ReplyReader();

@@ -64,7 +64,7 @@ test('live page: a client with the token sees the actors and can inject faults',
   });
 });
 
-test('live page: without leave for faults it only shows', async (t) => {
+test('live page: it is read-only unless faults are allowed', async (t) => {
   const { address, system } = await shown(t);
   const line = await BrowserLine.join(address);
   const hello = await line.until(({ received }) => received.find((it) => it.type === 'hello'));

@@ -18,7 +18,7 @@ import { LivePage } from '../../src/tools/live/live-page.js';
 
 file.setTimeout(100_000);
 
-test('live page: only the socket of a dead server gives way; any other file stays', async (t) => {
+test("live page: only a dead server's socket is replaced, never another file", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'conclave-'));
   t.teardown(() => rmSync(directory, { recursive: true }));
   const at = (name: string): string => join(directory, name);

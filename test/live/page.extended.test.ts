@@ -101,7 +101,7 @@ test('live page: groups join and leave, shards move, members change', inChromium
 });
 
 test(
-  'live page: what messages say, and whether the store keeps its word',
+  'live page: shows message contents and the consistency verdict',
   inChromium,
   async (t) => {
     const { server, page } = await watched(t, '--groups', '1');

@@ -54,7 +54,7 @@ function rawAt(
   });
 }
 
-test('live page, from outside: addresses, names, origins, methods and paths', async (t) => {
+test('live page: HTTP addresses, host names, origins, methods and paths are checked', async (t) => {
   const { address, system } = await shown(t);
   const { host, port, origin } = address;
   t.equal(address.hostname, '127.0.0.1');
@@ -119,7 +119,7 @@ test('live page, from outside: addresses, names, origins, methods and paths', as
   t.equal(system.incarnationOf('a'), 1);
 });
 
-test('live page, from a socket: tokens, nonsense, size, haste', async (t) => {
+test('live page: socket tokens, message formats, sizes and rates are checked', async (t) => {
   const { address } = await shown(t);
   const token = address.hash.slice('#t='.length);
   t.match(token, /^[0-9a-f]{32}$/, '128 bits');
@@ -208,7 +208,7 @@ test('page server: incomplete requests time out, and bodies are not read', async
   t.match(await raw(address, `${head}${'x'.repeat(100_000)}`), /^(HTTP\/1.1 405 |$)/);
 });
 
-test('live page: a Unix socket is for one user; names and tokens count there too', async (t) => {
+test('live page: a Unix socket is private to one user, and still checks host names and tokens', async (t) => {
   // Its name has few characters at most.
   const directory = mkdtempSync(join(tmpdir(), 'conclave-'));
   t.teardown(() => rmSync(directory, { recursive: true }));
@@ -247,7 +247,7 @@ test('live page: a Unix socket is for one user; names and tokens count there too
   await next.close();
 });
 
-test('live page: its thread may die, and the system and the address stay', async (t) => {
+test("live page: the system and the URL survive a crash of the page's thread", async (t) => {
   let died: (error: Error) => void = () => {};
   const failure = new Promise<Error>((resolve) => {
     died = resolve;

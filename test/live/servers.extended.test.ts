@@ -7,7 +7,7 @@ import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 
 file.setTimeout(0);
 
-test('live page: replicas by server, and a server that dies and is back', inChromium, async (t) => {
+test("live page: groups replicas by server, and shows a server's crash and restart", inChromium, async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c']);
   const withPage = (name: string): ServerProcess => {
     const server = new ServerProcess([

@@ -10,7 +10,7 @@ function shown(from: string, to: string, own = '@a'): string {
   return events.map((it) => 'kind' in it && `${it.type} ${it.from} ${it.to}`).join(', ');
 }
 
-test('page of servers: a message is told once, by the server where it arrives', async (t) => {
+test('live page: a message between servers is reported once, by the receiver', async (t) => {
   t.equal(shown('g1n1', 'g1n4@b'), '');
   t.equal(shown('g1n1@a', 'g1n4@b', '@b'), 'send g1n1 g1n4@b', 'by the names of the layout');
   t.equal(shown('g1n1', 'g1n5@c'), 'send g1n1 g1n5@c, drop g1n1 g1n5@c', 'or where it is lost');

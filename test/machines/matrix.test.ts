@@ -28,7 +28,7 @@ test('matrix: a state that neither handles nor excludes an event is reported', a
   t.same(problemsOf(config, { b: { go: 'It is there already.' } }), []);
 });
 
-test('matrix: children inherit handlers, and a compound excuses its children', async (t) => {
+test("matrix: children inherit their parent's handlers and exclusions", async (t) => {
   const inner = { initial: 'x', states: { x: { description: 'X.' }, y: { description: 'Y.' } } };
   const outer = { description: 'Outer.', ...inner };
   const config = { initial: 'a', states: { a: outer, b: { description: 'B.', on: { go: 'a' } } } };
@@ -40,7 +40,7 @@ test('matrix: children inherit handlers, and a compound excuses its children', a
   ]);
 });
 
-test('matrix: one region of a parallel state is enough, half of one is not', async (t) => {
+test('matrix: a parallel state is covered if one whole region handles the event', async (t) => {
   const region = (on: object, more: object) => ({
     description: 'A region.',
     initial: 'p',
@@ -54,7 +54,7 @@ test('matrix: one region of a parallel state is enough, half of one is not', asy
   );
 });
 
-test('matrix: wildcards handle, and xstate wants them after a dot', async (t) => {
+test('matrix: wildcards count as handlers, and must follow a dot', async (t) => {
   const state = (on: object) => ({ description: 'S.', on });
   const events = { 'disk.full': noted, other: noted };
   const config = (on: object) => ({ initial: 'a', states: { a: state(events), b: state(on) } });
@@ -62,7 +62,7 @@ test('matrix: wildcards handle, and xstate wants them after a dot', async (t) =>
   t.same(problemsOf(config({ 'disk.*': noted })), ["m: b neither handles nor ignores 'other'"]);
 });
 
-test('matrix: the table must be true: no reason, no state, or a handled event is a mistake', async (t) => {
+test('matrix: an exclusion needs a reason, an existing state and an unhandled event', async (t) => {
   const config = {
     initial: 'a',
     states: { a: { description: 'A.', on: { go: 'b' } }, b: { description: 'B.' } },

@@ -230,7 +230,7 @@ test('step: agrees with transition() on generated charts of reducers', async (t)
   agreesOnGeneratedCharts(t, COUNTERS.reducer);
 });
 
-test('step: wildcards, and actions of both kinds, are as XState has them', async (t) => {
+test('step: wildcards and both kinds of actions behave as in XState', async (t) => {
   const { assign: byAssign, reducer } = COUNTERS;
   const machine = createMachine({
     context: { n: 0 },
@@ -244,7 +244,7 @@ test('step: wildcards, and actions of both kinds, are as XState has them', async
   t.equal(firstDifference(machine, events), undefined);
 });
 
-test('step: only what leaves every state active and runs reducers goes without XState', async (t) => {
+test('step: only transitions that run reducers and exit no state bypass XState', async (t) => {
   const steady = new SteadySteps(rich);
   const [state] = createStepper(rich).initial(undefined);
   const added = steady.take(state, { type: 'add', by: 4 } as Event);
@@ -266,7 +266,7 @@ test('step: the same arguments give the same result, whatever was stepped betwee
   t.same(first[1], [{ type: 'entered', state: 'b' }], 'an earlier result does not change');
 });
 
-test('step: what a reducer throws comes through, and the stepper is whole after it', async (t) => {
+test("step: a reducer's exception propagates, and the stepper stays usable", async (t) => {
   const machine = setup({
     types: {} as { context: Context; events: Event; emitted: Effect },
     actions: {
@@ -289,7 +289,7 @@ test('step: what a reducer throws comes through, and the stepper is whole after 
   t.same(effects, [{ type: 'said', n: 2 }], 'effects of the failed step are gone');
 });
 
-test('step: an entry action that throws comes through from initial() too', async (t) => {
+test("step: an entry action's exception propagates from initial()", async (t) => {
   const fails = () => {
     throw new Error('no such record');
   };
@@ -298,7 +298,7 @@ test('step: an entry action that throws comes through from initial() too', async
   });
 });
 
-test('step: a machine that asks for what no host performs throws', async (t) => {
+test('step: a machine that uses an unsupported feature throws', async (t) => {
   const child = createMachine({});
   const forbidden = [
     ['xstate.raise', raise({ type: 'later' }, { delay: 10 })],

@@ -109,7 +109,7 @@ function mapAttempt(
   return { id: `m${number}.1`, attempt: 1, task, skip: changes.skip ?? [], job };
 }
 
-test('attempts: what goes wrong in user code costs the attempt and says what it was', async (t) => {
+test('attempts: an error in user code fails the attempt and is reported', async (t) => {
   const directory = scratchDirectory(t);
   const cases: readonly (readonly [string, string, AttemptFailure['kind'], RegExp])[] = [
     [
@@ -249,7 +249,7 @@ test('attempts: an unhandled rejection fails the attempt and is reported', async
   t.equal(recordsIn(files), 1, 'what a module has of its own is no such work');
 });
 
-test('attempts: a line or word that no heap holds costs a built-in app its attempt', async (t) => {
+test("attempts: a line or word that exceeds the heap fails a built-in app's attempt", async (t) => {
   const directory = scratchDirectory(t);
   const worker = new Worker(t);
   for (const name of ['wc', 'indexer', 'sort', 'grep']) {
@@ -268,7 +268,7 @@ test('attempts: a line or word that no heap holds costs a built-in app its attem
   }
 });
 
-test('attempts: an endless loop reports progress while it has any, and can be aborted', async (t) => {
+test('attempts: an endless loop reports only real progress, and can be aborted', async (t) => {
   const directory = scratchDirectory(t);
   const worker = new Worker(t);
   const source = `export function map(f, c, emit) { for (let i = 0; i < 5; i++) emit('k', i); for (;;); } ${REDUCE}`;
@@ -315,7 +315,7 @@ test('attempts: record by record, a crash names its record, and a skipped one do
   }
 });
 
-test('attempts: modules of all kinds are loaded, and what they print is not on standard output', async (t) => {
+test('attempts: all module formats load, and their output stays off standard output', async (t) => {
   const directory = scratchDirectory(t);
   const source =
     'console.log("chatter"); exports["map"] = async (f, c) => { console.log(c); return [["k", 1]] }; exports["reduce"] = (k, v) => v[0];';
@@ -337,7 +337,7 @@ test('attempts: modules of all kinds are loaded, and what they print is not on s
   t.equal(output, 'finished');
 });
 
-test('attempts: damaged map output is found, and whose it was', async (t) => {
+test('attempts: corrupt map output is detected and traced to its task', async (t) => {
   const directory = scratchDirectory(t);
   const worker = new Worker(t);
   const source = `export function map(f, c, emit) { emit('k', 'v'.repeat(5000)) } export const partition = () => 0; ${REDUCE}`;
@@ -371,7 +371,7 @@ test('attempts: damaged map output is found, and whose it was', async (t) => {
   t.match(await worker.fails(reduce(4)), { kind: 'inputLost', lostMap: map.id, message: /ENOENT/ });
 });
 
-test('apps: what is no app is refused before the job begins', async (t) => {
+test('apps: an invalid app is refused before the job starts', async (t) => {
   const directory = scratchDirectory(t);
   const write = (name: string, source: string): string => {
     writeFileSync(join(directory, name), source);

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { BackgroundWork } from '../../src/services/mapreduce/attempt/background-work.js';
 
-test('mapreduce: work that never ends holds up one attempt, and is told once', async (t) => {
+test('mapreduce: endless background work delays one attempt, and is reported once', async (t) => {
   const told: string[] = [];
   let active = ['MessagePort', 'Timeout'];
   const backgroundWork = new BackgroundWork({ active: () => active, warn: (it) => told.push(it) });

@@ -68,7 +68,7 @@ test('any number of line feeds is counted correctly, whatever the adjacent bytes
   t.end();
 });
 
-test('words: as the expression finds them, whatever lies in and across spans of 32 bytes', (t) => {
+test('words: splitting matches the regular expression, within and across 32-byte blocks', (t) => {
   const ascii = [
     'a',
     'Z',
@@ -125,7 +125,7 @@ test('words: as the expression finds them, whatever lies in and across spans of 
   t.end();
 });
 
-test('words: are what readers of the language call words', (t) => {
+test("words: splitting matches each language's idea of a word", (t) => {
   const texts = {
     'हिन्दी में लिखी किताब': ['हिन्दी', 'में', 'लिखी', 'किताब'],
     'ที่นี่ ร้อน': ['ที่นี่', 'ร้อน'],

@@ -81,7 +81,7 @@ test('cluster: a folder without locks, and clocks that are days apart', async (t
   t.same(outputOf(out), COUNTS);
 });
 
-test('cluster: a quota is reached, and the task runs again when there is room', async (t) => {
+test('cluster: a task that hit a quota runs again once there is space', async (t) => {
   const cwd = workshop(t, BOOKS);
   const { run, out } = await plan(t, cwd, 'wc in/a.txt --reduces 1 --max-attempts 1');
   for (const kind of ['map', 'reduce']) {
@@ -123,7 +123,7 @@ export const reduce = () => '';`;
   t.same(allIn(out), before);
 });
 
-test('cluster: a frequent key is named while it takes long, and when memory ends', async (t) => {
+test('cluster: a hot key is reported when it is slow and when memory runs out', async (t) => {
   const app = `import { existsSync } from 'node:fs';
 export function map(file, contents, emit) {
   for (let i = 0; i < 200_000; i++) emit('the', i);

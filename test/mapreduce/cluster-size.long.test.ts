@@ -39,7 +39,7 @@ async function runMaps(job: PlannedJob): Promise<void> {
   }
 }
 
-test('cluster: 2 000 maps and 200 reduces have two files a task', async (t) => {
+test('cluster: 2,000 maps and 200 reduces create two files per task', async (t) => {
   const cwd = workshop(t, {});
   const word = (n: number) => n.toString().replace(/\d/g, (digit) => 'abcdefghij'.charAt(+digit));
   for (let line = 0; line < 2000; line++) {

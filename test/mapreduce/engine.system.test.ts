@@ -64,7 +64,7 @@ async function compare(
   else t.same(run.lines, wanted, claim);
 }
 
-test('engine: every built-in app gives what a sequential run gives, on awkward text', async (t) => {
+test('engine: every built-in app matches a sequential run on unusual text', async (t) => {
   const directory = scratchDirectory(t);
   for (const [message, contents] of AWKWARD) {
     const inputs = writeInputs(directory, contents);

@@ -184,7 +184,7 @@ test('output: files appear at the commit, and nothing else stays', async (t) => 
   t.equal(readFileSync(join(out, 'mr-out-0'), 'utf8'), 'x 1\n');
 });
 
-test('output: where no directory can be made is an error and no endless attempt', async (t) => {
+test('output: a directory that cannot be created is an error, not an endless retry', async (t) => {
   const directory = scratchDirectory(t);
   writeFileSync(join(directory, 'file'), '');
   for (const out of [join(directory, 'file', 'a', 'b'), '/proc/no/such/directory']) {
@@ -220,7 +220,7 @@ test('output: old files are refused, or replaced at the commit if forced', async
 /** As `newJobId()` makes them. */
 const DEAD = 'mjbx3k2q-0123abcd';
 
-test('output: what others keep under such a name is theirs', async (t) => {
+test('output: unrelated files with similar names are left alone', async (t) => {
   const out = scratchDirectory(t);
   t.match(newJobId(), /^[0-9a-z]+-[0-9a-f]{8}$/);
   const theirs = ['.conclave-data', '.conclave-notes', `.conclave-${DEAD}-copy`, '.conclave-'];
@@ -229,7 +229,7 @@ test('output: what others keep under such a name is theirs', async (t) => {
   t.same(readdirSync(out).sort(), theirs.sort());
 });
 
-test('output: what a killed job left is removed, and a commit that had begun is finished', async (t) => {
+test("output: a killed job's leftovers are removed, and its interrupted commit is completed", async (t) => {
   const out = scratchDirectory(t);
   const module = new URL('../../src/services/mapreduce/output-directory.js', import.meta.url).href;
   const killed = (body: string) => {

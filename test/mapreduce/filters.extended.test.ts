@@ -21,7 +21,7 @@ function sorted(text: string): string {
   return execFileSync('sort', { input: text, env: { ...process.env, LC_ALL: 'C' } }).toString();
 }
 
-test('mapreduce: map, sort and reduce as filters make what the job makes', async (t) => {
+test('mapreduce: map, sort and reduce filters produce the same output as the job', async (t) => {
   const cwd = workshop(t, { ...BOOKS, 'text.txt': TEXT, 'tabs.mjs': TABS });
   const env = { mapreduce_map_input_file: 'text.txt' };
   const apps: Record<string, string[]> = {
@@ -48,7 +48,7 @@ test('mapreduce: map, sort and reduce as filters make what the job makes', async
   }
 });
 
-test('mapreduce: a filter refuses what is not for it, and says what is', async (t) => {
+test('mapreduce: a filter refuses unsuitable input, and says what it expects', async (t) => {
   const cwd = workshop(t, BOOKS);
   const cases: [string[], string, RegExp][] = [
     [['map'], '', /usage: conclave mapreduce map <app>/],

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { reduce } from '../../src/services/mapreduce/apps/indexer.js';
 
-test('indexer: names stand in the order of their bytes, which thousands get without encoding', (t) => {
+test('indexer: names are sorted in byte order, and thousands are sorted without encoding', (t) => {
   const names = ['ｚ.md', 'b.md', '😀.md', 'é.md', 'b.md', 'a.md'];
   t.equal(reduce('word', names), '5 a.md,b.md,é.md,ｚ.md,😀.md');
   const { encode } = TextEncoder.prototype;

@@ -18,7 +18,7 @@ async function grouped(text: string, size = 1000): Promise<KeyValues[]> {
   return groups;
 }
 
-test('mapreduce: any key and value survives its way as a line, wherever a pipe cuts it', async (t) => {
+test('mapreduce: any key and value survives line encoding, however the pipe splits it', async (t) => {
   const texts = ['', ' ', '\t', '\n', '\r', '\r\n', '\\', '\\t', 'ä\u2028🙂', 'a\tb\\\n'];
   for (const [number, key] of texts.entries()) {
     const text = texts.map((value) => lineOfPair(key, value)).join('');
@@ -28,7 +28,7 @@ test('mapreduce: any key and value survives its way as a line, wherever a pipe c
   }
 });
 
-test('mapreduce: lines of others have no tab, or end in CR LF, or in nothing', async (t) => {
+test('mapreduce: lines from other tools may lack a tab, end in CR LF, or lack a line ending', async (t) => {
   t.same(await grouped('a\r\nb\t1\r\nb\t2'), [
     { key: 'a', values: [''] },
     { key: 'b', values: ['1', '2'] },

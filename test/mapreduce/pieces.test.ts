@@ -27,7 +27,7 @@ const copy = (from: Uint8Array, start: number, end: number): Uint8Array =>
 const shown = (pairs: readonly Pair[]): string[] =>
   pairs.map((pair) => pair.map((it) => Buffer.from(it).toString('hex')).join(':'));
 
-test('sections: sorted runs merge into one row, whatever their buffers hold at a time', (t) => {
+test('sections: sorted runs merge into one sequence with any buffer size', (t) => {
   const path = join(t.testdir(), 'run');
   fc.assert(
     fc.property(

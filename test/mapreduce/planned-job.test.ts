@@ -41,7 +41,7 @@ test('planned job: a machine with very many cores needs no --workers', async (t)
   t.equal(plan.workersCount, 64);
 });
 
-test('planned job: of two processes that end a task one has made its result', async (t) => {
+test('planned job: if two processes finish the same task, only one result is kept', async (t) => {
   const { job } = await planned(t);
   t.ok(finish(job, 'map', 'first'));
   t.notOk(finish(job, 'map', 'second'));
@@ -50,7 +50,7 @@ test('planned job: of two processes that end a task one has made its result', as
   t.same([...job.done('reduce')], []);
 });
 
-test('planned job: a reduce without a map says what it misses, and where', async (t) => {
+test('planned job: a reduce reports missing map output and its path', async (t) => {
   const { job } = await planned(t);
   const options = { kind: 'reduce', index: 0, onRetry() {}, onSlow() {}, ...AT_ONCE } as const;
   const message = /^reduce task 0 cannot find the result of map task 0 in /;

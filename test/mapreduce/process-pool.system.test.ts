@@ -41,7 +41,7 @@ function overheard(): { readonly texts: string[]; giveBack(): void } {
   };
 }
 
-test('process pool: each attempt gets its own reply and progress, and all that is printed comes', async (t) => {
+test('process pool: each attempt gets its own reply and progress, and no output is lost', async (t) => {
   const directory = scratchDirectory(t);
   const module = join(directory, 'app.mjs');
   writeFileSync(module, SOURCE);

@@ -43,7 +43,7 @@ async function begun(t: Test, count: number) {
   return { job, run, change, asked: () => readFileSync(join(folder, 'asked'), 'utf8') };
 }
 
-test('slurm job: finished maps are kept, for the same job alone', inShell, async (t) => {
+test('slurm job: finished maps are reused only for the same job', inShell, async (t) => {
   const { job, run, change, asked } = await begun(t, 1);
   const kept = { ...REFUSED, message: /--resume continues with 1 of 2 maps done/ };
   await t.rejects(run(), kept);
@@ -58,7 +58,7 @@ test('slurm job: finished maps are kept, for the same job alone', inShell, async
   t.notOk(existsSync(job.directory));
 });
 
-test('slurm job: a changed module and a further file are other sources', async (t) => {
+test('slurm job: a changed module or an added file counts as different input', async (t) => {
   const folder = t.testdir({ in: { a: 'a' }, 'app.mjs': '' });
   const options = { app: join(folder, 'app.mjs'), inputs: [join(folder, 'in')] };
   for (const name of ['app.mjs', 'in/b']) {
@@ -69,17 +69,17 @@ test('slurm job: a changed module and a further file are other sources', async (
   t.equal(hashSources({ ...options, inputs: ['/dev/stdin'] }), undefined);
 });
 
-test('slurm job: the report of one that ended unwatched', inShell, async (t) => {
-  await t.test('is given', async (t) => {
+test('slurm job: the report of a job that finished while detached', inShell, async (t) => {
+  await t.test('is returned', async (t) => {
     const { job, run } = await begun(t, 3);
     t.match(await run({ force: true }), { jobId: job.plan.spec.jobId });
   });
-  await t.test('does not stand for other input', async (t) => {
+  await t.test('is not reused for different input', async (t) => {
     const { run, change } = await begun(t, 3);
     change();
     await t.rejects(run({ force: true }), REFUSED);
   });
-  await t.test('does not stand for output that has gone', async (t) => {
+  await t.test('is not reused if the output is missing', async (t) => {
     const { job, run } = await begun(t, 3);
     rmSync(join(job.out, 'mr-out-0'));
     await t.rejects(run(), REFUSED);

@@ -11,7 +11,7 @@ import {
 
 const inShell = { skip: process.platform === 'win32' && 'needs the /bin/sh of a node of Slurm' };
 
-test('slurm: the script of a task names the node and what it lacks', inShell, (t) => {
+test("slurm: a task's script reports the node and its missing requirements", inShell, (t) => {
   const folder = t.testdir({ bin: {} });
   const program = (name: string, text: string): string => {
     writeFileSync(join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
@@ -35,14 +35,14 @@ test('slurm: the script of a task names the node and what it lacks', inShell, (t
   t.end();
 });
 
-test('slurm: an array has the processes that have something to do', async (t) => {
+test('slurm: a job array includes only processes that have work', async (t) => {
   t.equal(pendingElements(2500, new Set()), '0-999');
   t.equal(pendingElements(6, new Set([0, 4])), '1-3,5');
   t.equal(pendingElements(1002, new Set([0, 1, 1001])), '0,2-999');
   t.equal(pendingElements(1, new Set([0])), '');
 });
 
-test('slurm: a machine without its commands is told so', async (t) => {
+test('slurm: missing Slurm commands are reported', async (t) => {
   const { PATH } = process.env;
   t.teardown(() => {
     process.env['PATH'] = PATH;

@@ -53,7 +53,7 @@ test('texts: a job reads the text in a file, whatever the file was saved as', as
   t.match(grep.toString(), /:1 id,name\n$/);
 });
 
-test('texts: a line is the same with the ends of Windows', async (t) => {
+test('texts: Windows line endings give the same lines', async (t) => {
   const run = jobsIn(scratchDirectory(t));
   const lines = ['one fish\r\n\r\nred\rfish\r\n', 'one fish\n\nblue fish\r'];
   const sorted = await run({ app: 'sort' }, ...lines);
@@ -89,7 +89,7 @@ test('texts: legacy encodings are sorted as they are, read as named, or refused'
   await t.rejects(run({ app: 'wc', encoding: 'latin-99' }, 'a'), { code: 'USAGE' });
 });
 
-test('texts: what has no size is read to its end, also by a module in a process of its own', async (t) => {
+test('texts: input of unknown size is read completely, also by a module in a child process', async (t) => {
   const directory = scratchDirectory(t);
   const at = (name: string): string => join(directory, name);
   writeFileSync(at('count.mjs'), COUNT);
@@ -110,7 +110,7 @@ test('texts: what has no size is read to its end, also by a module in a process 
   t.equal(read('grep', ['/proc/version', '--pattern', 'Linux'], ''), `/proc/version:1 ${version}`);
 });
 
-test('indexer: files of one base name are told apart by their paths, all others are not', async (t) => {
+test('indexer: paths are shown only for files that share a base name', async (t) => {
   const directory = scratchDirectory(t);
   const inputs = ['a/README.md', 'b/README.md', 'b/c.md'].map((name) => join(directory, name));
   for (const [i, path] of inputs.entries()) {
@@ -123,7 +123,7 @@ test('indexer: files of one base name are told apart by their paths, all others 
   t.equal(readFileSync(files[0] as string, 'utf8'), `bird 2 ${b},c.md\nfish 3 ${a},${b},c.md\n`);
 });
 
-test('texts: a file that no string holds is refused with what to do, before it is read', async (t) => {
+test('texts: a file that is too large for a string is refused with advice before it is read', async (t) => {
   const directory = scratchDirectory(t);
   const [app, large] = [join(directory, 'count.mjs'), join(directory, 'large.txt')];
   writeFileSync(app, COUNT);

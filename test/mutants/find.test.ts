@@ -54,7 +54,7 @@ export class Counter {
   t.end();
 });
 
-test('mutants: the form of a change tells that it is harmless, and not of its neighbours', (t) => {
+test('mutants: harmless mutations are recognized by their form, and similar ones are not', (t) => {
   const of = changesOf(`
 export function wait(now, deadline, index, old) {
   use(now < deadline);

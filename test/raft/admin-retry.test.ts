@@ -20,7 +20,7 @@ function leader(...answers: readonly AdminOutcome[]) {
   return { ask, count: () => asked };
 }
 
-test('raft: what passes by itself is asked for again, within the time of the caller', async (t) => {
+test("raft: transient errors are retried within the caller's timeout", async (t) => {
   const late = leader(refused('busy'), refused('timeout'), { ok: true });
   const deadline = new Deadline(60_000);
   t.same(await retryAdminRequest(transfer, { deadline, ask: late.ask }), { ok: true });
@@ -33,7 +33,7 @@ test('raft: what passes by itself is asked for again, within the time of the cal
   t.equal(never.count(), 1);
 });
 
-test('raft: what the caller must decide comes back at once', async (t) => {
+test("raft: errors that need the caller's decision are returned at once", async (t) => {
   const deadline = new Deadline(60_000);
   for (const [request, error] of [
     [transfer, 'invalid'],
@@ -46,7 +46,7 @@ test('raft: what the caller must decide comes back at once', async (t) => {
   }
 });
 
-test('raft: an order whose target is dead, or that is carried out already, is not repeated', async (t) => {
+test('raft: an admin command is not retried if its target is dead or it has already completed', async (t) => {
   const deadline = new Deadline(60_000);
   const dead = leader(refused('timeout'));
   const isPossible = () => false;

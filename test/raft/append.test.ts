@@ -4,7 +4,7 @@ import { simpleConfiguration } from '../../machines/raft/configuration.js';
 import { appendTo, logAfter } from '../../machines/raft/log-metadata.js';
 import { DEFAULT_OPTIONS, initialContext } from '../../machines/raft/state.js';
 
-test('raft: a snapshot on its way is let go when the log has caught up with it (L12)', (t) => {
+test('raft: a snapshot in transfer is released when the log has caught up with it (L12)', (t) => {
   const configuration = simpleConfiguration({ voters: ['a', 'b', 'c'], learners: [] });
   const empty = logAfter({ index: 0, term: 0, configuration });
   const runs = [[1, 5]] as const;

@@ -198,7 +198,7 @@ function live(directory: string): { ends: number[]; states: string[] } {
   return { ends, states };
 }
 
-test('raft node: a log that is cut at any byte gives back the node of the last whole turn', (t) => {
+test('raft node: a log that is truncated at any byte recovers the last complete turn', (t) => {
   const root = t.testdir({ source: {} });
   const source = join(root, 'source');
   const { ends, states } = live(source);

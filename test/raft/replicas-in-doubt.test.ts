@@ -217,7 +217,7 @@ const CASES: readonly {
   },
 ];
 
-test('raft: after a power failure all replicas have what the most complete disk had', async (t) => {
+test('raft: after a power failure all replicas recover from the most complete disk', async (t) => {
   for (const [at, { what, disks, wanted, lines = 0 }] of CASES.entries()) {
     const data = await DataDirectory.open(join(t.testdir(), String(at)));
     const nodes = ['a', 'b', 'c'];

@@ -5,7 +5,7 @@ import { runScript } from './script.js';
 /** The scripts stand in the sources: this file is compiled to `dist/test/raft`. */
 const FOLDER = new URL('../../../test/scripts/', import.meta.url);
 
-test('raft scripts: each tricky sequence goes as it is written down (UPDATE=1 writes it anew)', (t) => {
+test('raft scripts: each script matches its recorded output (UPDATE=1 regenerates it)', (t) => {
   const names = readdirSync(FOLDER).filter((name) => name.endsWith('.txt'));
   t.ok(names.length >= 6, 'all scripts are there');
   for (const name of names) {

@@ -55,7 +55,7 @@ test('prng: below() is uniform and keeps its bound (chi-square)', (t) => {
   t.end();
 });
 
-test('prng: exponential() has the distribution, from integers alone (chi-square)', (t) => {
+test('prng: exponential() has the right distribution, using only integers (chi-square)', (t) => {
   const prng = stream(2, 'exponential');
   const mean = 1_000_000;
   const cells = 20;
@@ -77,7 +77,7 @@ test('prng: exponential() has the distribution, from integers alone (chi-square)
   t.end();
 });
 
-test('prng: seek() makes the draws depend on the key and the counter only', (t) => {
+test('prng: after seek(), values depend only on the key and the counter', (t) => {
   const prng = new Prng([1, 0, 0, 0]);
   const at = (n: number): number[] => {
     prng.seek(0xdead, 0xbeef, n);
@@ -96,7 +96,7 @@ test('prng: seek() makes the draws depend on the key and the counter only', (t) 
   t.end();
 });
 
-test('prng: a tap sees every raw draw', (t) => {
+test('prng: a tap sees every raw random value', (t) => {
   const seen: number[] = [];
   const prng = stream(3, 'tapped', (value) => seen.push(value));
   const drawn = [prng.uint32(), prng.uint32()];

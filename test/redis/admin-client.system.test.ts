@@ -12,7 +12,7 @@ file.setTimeout(0);
 const host = '127.0.0.1';
 const never = new AbortController().signal;
 
-test('admin client: an answer is whole, in how many pieces it may come', async (t) => {
+test('admin client: a reply is reassembled from any number of chunks', async (t) => {
   const status = JSON.stringify({ names: Array.from({ length: 3000 }, (_, at) => `é😀${at}`) });
   const received: string[] = [];
   const server = createServer((socket) => {
@@ -34,7 +34,7 @@ test('admin client: an answer is whole, in how many pieces it may come', async (
   ]);
 });
 
-test('admin client: what is no answer is no success', async (t) => {
+test('admin client: an invalid reply is an error', async (t) => {
   const cases: readonly (readonly [string, { code: string; message?: RegExp | string }])[] = [
     ['HTTP/1.1 400 Bad Request\r\n\r\n', { code: 'UNREACHABLE', message: /not a Conclave server/ }],
     [':1\r\n', { code: 'UNREACHABLE' }],

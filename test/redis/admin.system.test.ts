@@ -31,7 +31,7 @@ interface Queried {
 
 const query = async (): Promise<Queried> => JSON.parse(await admin('query'));
 
-test('admin: groups come and go, and nothing is lost', async (t) => {
+test('admin: groups join and leave without data loss', async (t) => {
   for (let at = 0; at < 50; at++) await client.ask('SET', `k${at}`, `${at}`);
   t.equal(await admin('join 3 4:2'), 'OK');
   t.match(await query(), { number: 2, isComplete: true, groups: { length: 4 } });
@@ -85,7 +85,7 @@ test('admin: repeated and impossible commands change nothing', async (t) => {
   t.same(both.sort(), ['OK', 'OK'], 'overlapping commands both succeed');
 });
 
-test('admin: the command line asks the same', async (t) => {
+test('admin: the CLI runs the same commands', async (t) => {
   const port = ['--port', String(server.port)];
   const [status, refused, wrong, unreachable] = await Promise.all([
     conclave(['admin', ...port, 'status']),

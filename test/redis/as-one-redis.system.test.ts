@@ -16,7 +16,7 @@ const server = await startServer({
 });
 file.teardown(() => server.close());
 
-test('one Redis: applications with other databases in their URLs leave each other alone', async (t) => {
+test('standalone mode: applications with different databases in their URLs are isolated', async (t) => {
   const url = (database: number): string => `redis://127.0.0.1:${server.port}/${database}`;
   const [shop, blog] = [new Redis(url(0)), new Redis(url(1))];
   const wiki = await createClient({ url: url(2) }).connect();
@@ -28,7 +28,7 @@ test('one Redis: applications with other databases in their URLs leave each othe
   t.same(await Promise.all([shop, blog, wiki].map((it) => it.get('user'))), ['shop', null, 'wiki']);
 });
 
-test('one Redis: the server reports no cluster, and lists its subcommands', async (t) => {
+test('standalone mode: the server reports no cluster, and lists its subcommands', async (t) => {
   const client = new WireClient(server.port);
   t.teardown(() => client.close());
   for (const line of ['NODES', 'SLOTS', 'SHARDS', 'INFO'].map((it) => ['CLUSTER', it])) {
@@ -38,7 +38,7 @@ test('one Redis: the server reports no cluster, and lists its subcommands', asyn
   t.ok(((await client.ask('COMMAND', 'LIST')) as string[]).includes('client|kill'));
 });
 
-test('one Redis: a command may have a million arguments', async (t) => {
+test('standalone mode: a command may have a million arguments', async (t) => {
   const client = new WireClient(server.port);
   t.teardown(() => client.close());
   const count = ARGUMENTS_MAX - 1;

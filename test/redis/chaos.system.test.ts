@@ -16,7 +16,7 @@ file.setTimeout(0);
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-test('port: a history under dying and lonely leaders is linearizable', async (t) => {
+test('Redis server: the history is linearizable while leaders are killed and isolated', async (t) => {
   const dataDir = t.testdir();
   const server: RedisServer = await startServer({ dataDir, port: 0, maxRaftState: 65_536 });
   t.teardown(() => server.close());

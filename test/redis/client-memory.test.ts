@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { clientBytesMax, clientsToEvict } from '../../src/services/redis/clients/client-memory.js';
 
-test('clients: while all together keep too much, those that keep the most have to go', (t) => {
+test('clients: over the total memory limit, the largest clients are disconnected', (t) => {
   const state = {
     collected: undefined,
     watched: [],

@@ -26,7 +26,7 @@ function nodes(announced: Announced): readonly string[][] {
   });
 }
 
-test('CLUSTER NODES: the port that is asked is among them, also when its group has left', (t) => {
+test('CLUSTER NODES: it lists the queried node, even after its group has left', (t) => {
   t.match(nodes({ host: undefined, port: 0 }), [
     [/:6380@6380 myself,master .* 0-16383$/],
     [/:6380@6380 master/, /myself,master/],
@@ -44,7 +44,7 @@ test('SENTINEL: a server with only some of the slots names no master', (t) => {
   t.end();
 });
 
-test('CLUSTER NODES: ports are where they are announced, one after the other', (t) => {
+test('CLUSTER NODES: nodes have the announced address and consecutive ports', (t) => {
   t.match(nodes({ host: 'redis.example', port: 7000 })[1], [
     / redis\.example:7000@7000 master/,
     / redis\.example:7001@7001 myself,master/,

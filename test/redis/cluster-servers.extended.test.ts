@@ -35,7 +35,7 @@ function agreed(fleet: Fleet, names: readonly string[], leadingMin: number): Pro
   });
 }
 
-test('cluster of servers: slots follow leaders, and clients the slots', { skip }, async (t) => {
+test('cluster of servers: slots follow leaders, and clients follow slots', { skip }, async (t) => {
   const fleet = await Fleet.of(t, NAMES, '--cluster');
   await fleet.startAll();
   await agreed(fleet, NAMES, 3);

@@ -8,7 +8,7 @@ import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
 
-test('damage: the store starts while most of a group is well, and says what to do', async (t) => {
+test('corruption: the store starts if a majority of the group is intact, and gives advice', async (t) => {
   const dataDir = t.testdir();
   const logOf = (node: string): string => {
     const directory = join(dataDir, 'actors', node);

@@ -4,7 +4,7 @@ import { RedisMachine } from '../../src/services/redis/store/redis-machine.js';
 import { encodeCommand } from '../../src/services/redis/store/request.js';
 import { InProcessClient } from './in-process.js';
 
-test('MEMORY USAGE: it is what the key adds to the memory usage of a replica', async (t) => {
+test('MEMORY USAGE: it equals the memory that the key adds to a replica', async (t) => {
   const client = new InProcessClient('several groups');
   for (const value of ['', 'x'.repeat(5000)]) {
     const set = ['SET', 'key', value];

@@ -59,7 +59,7 @@ const ALL = ['1', '0'].flatMap((index): Words[] => {
   return [['SELECT', index], ['DBSIZE'], ...KEYS.map((key): Words => ['GET', key])];
 });
 
-test('lengths: replies and what is stored are as in Redis', { skip }, async (t) => {
+test('lengths: replies and stored values match Redis', { skip }, async (t) => {
   const options = { dataDir: t.testdir(), replicas: 1, port: 0 };
   const real = await startRedis();
   let server = await startServer(options);

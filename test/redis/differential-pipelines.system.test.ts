@@ -22,13 +22,13 @@ test('pipelines: hundreds of requests in flight per client are answered in order
   t.same(differencesOf(await answersOf(ours, load), await rightAnswers(load)), [], `SEED=${seed}`);
 });
 
-test('pipelines: Redis answers the same', { skip: whyNoRedis() ?? false }, async (t) => {
+test('pipelines: real Redis gives the same replies', { skip: whyNoRedis() ?? false }, async (t) => {
   const redis = await startRedis();
   t.teardown(() => redis.stop());
   t.same(differencesOf(await answersOf(redis, load), await rightAnswers(load)), [], `SEED=${seed}`);
 });
 
-test('pipelines: what overtakes, is lost, comes twice or changes places is seen', async (t) => {
+test('pipelines: the check detects overtaking, loss, duplication and reordering', async (t) => {
   for (const [at, fault] of FAULTS.entries()) {
     const other = { seed: 1_000_000 + at, clients: 3, commands: 120, valueBytes: 10_000 };
     const answers = await answersOf(faulty(ours, fault), other);
@@ -36,7 +36,7 @@ test('pipelines: what overtakes, is lost, comes twice or changes places is seen'
   }
 });
 
-test('pipelines: large values are answered although writes stand between them', async (t) => {
+test('pipelines: reads of large values are answered when interleaved with writes', async (t) => {
   const value = Buffer.alloc(1024 * 1024, 'x');
   const read = asArray(['GET', 'large']);
   const [socket, chunks] = [await ours.open(), [] as Buffer[]];

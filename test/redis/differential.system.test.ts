@@ -41,7 +41,7 @@ test('redis: random scripts are answered as Redis answers them, byte for byte', 
   t.same(await compareScripts(new MachineServer(), redis, { scripts, seed }), [], `SEED=${seed}`);
 });
 
-test('redis: and so they are through the port, with the log between', { skip }, async (t) => {
+test('redis: replies also match through the server and the replicated log', { skip }, async (t) => {
   const [redis, ours] = [await startRedis(), await startServed()];
   t.teardown(() => Promise.all([redis.stop(), ours.stop()]));
   const served = Math.ceil(commands / 5);

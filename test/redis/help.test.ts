@@ -2,7 +2,7 @@ import { test } from 'tap';
 import { HELP, helpOf } from '../../src/services/redis/dispatch/help.js';
 import { COMMANDS } from '../../src/services/redis/store/commands.js';
 
-test('HELP: each container tells of each of its subcommands', (t) => {
+test('HELP: each container command lists all its subcommands', (t) => {
   for (const spec of COMMANDS.values()) {
     if (spec.subcommands.size === 0) continue;
     const told = new Set(Object.keys(HELP[spec.name] ?? {}).map((it) => it.split(' ')[0]));

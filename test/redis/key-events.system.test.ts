@@ -12,7 +12,7 @@ file.setTimeout(0);
 const seed = Number(process.env['SEED'] ?? 1);
 const commands = Number(process.env['COMMANDS'] ?? 500);
 
-test('key events: they are those of Redis', { skip: whyNoRedis() ?? false }, async (t) => {
+test('key events: they match those of Redis', { skip: whyNoRedis() ?? false }, async (t) => {
   const [redis, ours] = [await startRedis(), await startServed()];
   t.teardown(() => Promise.all([redis.stop(), ours.stop()]));
   const random = stream(seed, 'key events');
@@ -44,7 +44,7 @@ test('key events: expiry is published even for a key that is never accessed', as
   t.equal(await next(), '__keyevent@0__:expired k');
 });
 
-test('key events: they go on when a leader dies and when replicas come back', async (t) => {
+test('key events: they continue across a failover and replica restarts', async (t) => {
   const server = await startServer({ groups: 2, dataDir: t.testdir(), port: 0 });
   t.teardown(() => server.close());
   const { ask, next, close } = await listen(server, 'K$');

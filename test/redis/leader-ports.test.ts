@@ -31,7 +31,7 @@ test('LeaderPorts: clients are never redirected in a loop, however stale each se
   t.equal(longest, 3, 'some were sent on twice');
 });
 
-test('LeaderPorts: the slots of a server that is away are with one that lives', async (t) => {
+test('LeaderPorts: the slots of an unavailable server are assigned to a live one', async (t) => {
   const [a, b, c] = [new LeaderPorts('@a'), new LeaderPorts('@b'), new LeaderPorts('@c')];
   a.claim({ gid: 1, term: 4, server: '@a' });
   for (const from of [a, b, c]) for (const to of [a, b, c]) tell(from, to);

@@ -19,7 +19,7 @@ async function infoOf(client: WireClient, field: string, section = 'all'): Promi
   return Number(new RegExp(`${field}:(\\d+)`).exec(info)?.[1]);
 }
 
-test('bounds: one client too many is told so, and there is room again when one leaves', async (t) => {
+test('limits: a client over the limit gets an error, and can connect once another leaves', async (t) => {
   const server = await opened({ clientsMax: 3 });
   const clients = [1, 2, 3].map(() => new WireClient(server.port));
   for (const client of clients) t.equal(await client.ask('PING'), 'PONG');
@@ -35,7 +35,7 @@ test('bounds: one client too many is told so, and there is room again when one l
   t.equal(await infoOf(clients[1] as WireClient, 'maxclients'), 3);
 });
 
-test('bounds: a stalled client is disconnected, and an active one is not', async (t) => {
+test('limits: a stalled client is disconnected, and an active one is not', async (t) => {
   const times = { partialMs: 300, authMs: 400, stalledMs: 500 };
   const server = await opened({ times, password: 'secret' });
   const worker = new WireClient(server.port);
@@ -67,7 +67,7 @@ test('bounds: a stalled client is disconnected, and an active one is not', async
   t.ok((await infoOf(worker, 'cut_connections')) >= 4);
 });
 
-test('bounds: a client that takes no replies is not executed further, and then cut', async (t) => {
+test('limits: a client that reads no replies is paused, then disconnected', async (t) => {
   const server = await opened({ times: { stalledMs: 800 } });
   const watcher = new WireClient(server.port);
   t.equal(await watcher.ask('SET', 'big', 'x'.repeat(MIB)), 'OK');
@@ -98,7 +98,7 @@ test('bounds: a client that takes no replies is not executed further, and then c
   t.ok(executed < 25_000, `${executed} commands of 35 000 were executed`);
 });
 
-test('bounds: one client with an endless pipeline does not keep others waiting', async (t) => {
+test('limits: one client with an endless pipeline does not keep others waiting', async (t) => {
   const server = await opened({});
   const [flood, other] = [new WireClient(server.port), new WireClient(server.port)];
   const part = Buffer.concat(Array.from({ length: 20_000 }, () => asArray(['PING'])));
@@ -117,7 +117,7 @@ test('bounds: one client with an endless pipeline does not keep others waiting',
   isOver = true;
 });
 
-test('bounds: without a majority the error says what is known of the outcome', async (t) => {
+test('limits: without a majority, the error says whether the outcome is known', async (t) => {
   const server = await startServer({
     groups: 1,
     memory: true,
@@ -156,7 +156,7 @@ function keepAliveMs(serverPort: number, clientPort: number): number | undefined
 
 const isLinux = process.platform === 'linux';
 
-test('bounds: an idle client is asked after a minute whether it is still there', {
+test('limits: an idle client gets a keepalive probe after a minute', {
   skip: isLinux ? false : 'only Linux shows the timers of a socket',
 }, async (t) => {
   const server = await opened({});
@@ -171,7 +171,7 @@ test('bounds: an idle client is asked after a minute whether it is still there',
   t.ok(ms > 50_000 && ms <= 60_000, `${ms} ms`);
 });
 
-test('bounds: password guessing is delayed and disconnected, and the password never leaks', async (t) => {
+test('limits: password guessing is delayed and disconnected, and the password never leaks', async (t) => {
   const password = 'open sesame';
   const server = await opened({ password });
   const guesser = new WireClient(server.port);
@@ -195,7 +195,7 @@ test('bounds: password guessing is delayed and disconnected, and the password ne
   }
 });
 
-test('bounds: writes are held back while nothing can commit, and run later', async (t) => {
+test('limits: writes are held back while nothing can commit, and run later', async (t) => {
   // Only the end of the file ends the waiting: a busy machine takes long for so many bytes.
   const server = await opened({ replicas: 3, times: { requestMs: 600_000 } });
   const nodes = server.groups[0]?.nodes ?? [];

@@ -4,7 +4,7 @@ import { test } from 'tap';
 import { isLoopback, plainHost } from '../../src/runtime/support/addresses.js';
 import { assertFree, listenAt, listenError, portOf } from '../../src/runtime/support/listening.js';
 
-test('port: localhost is opened at all addresses that it has, under one number', async (t) => {
+test('Redis server: it listens on every address of localhost, on the same port', async (t) => {
   const servers = await listenAt('localhost', 0, createServer);
   t.teardown(() => {
     for (const server of servers) server.close();
@@ -22,7 +22,7 @@ test('port: localhost is opened at all addresses that it has, under one number',
   }
 });
 
-test('port: what is refused says what to write instead', (t) => {
+test('Redis server: a refused address gets advice', (t) => {
   const refusal = { port: 80, code: 'EACCES', message: 'permission denied' };
   const { message } = listenError('::1', refusal);
   t.equal(
@@ -32,7 +32,7 @@ test('port: what is refused says what to write instead', (t) => {
   t.end();
 });
 
-test('port: [::1] and LOCALHOST are hosts of this machine', (t) => {
+test('Redis server: [::1] and LOCALHOST count as local', (t) => {
   const hosts = ['[::1]', '::1', 'LocalHost', '127.0.0.1'].map(plainHost);
   t.same(hosts, ['::1', '::1', 'localhost', '127.0.0.1']);
   t.ok(hosts.every(isLoopback));

@@ -38,7 +38,7 @@ function read(change: readonly string[], asks: number): readonly string[] {
   });
 }
 
-test('long reads: a value is never of two, and what is read behind it is not older', (t) => {
+test('long reads: a value never mixes two versions, and later reads are not older', (t) => {
   for (const change of [
     ['MSET long NEW short N'],
     ['SWAPDB 0 1'],

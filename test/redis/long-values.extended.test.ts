@@ -38,7 +38,7 @@ test('long values: they are written and read whole, also while the leader dies',
   t.equal(await client.ask('DBSIZE'), 2);
 });
 
-test('long values: 32 MiB, and not a byte more', async (t) => {
+test('long values: the limit is exactly 32 MiB', async (t) => {
   const server = await startServer({ replicas: 1, memory: true, port: 0 });
   t.teardown(() => server.close());
   const client = new Redis(server.port);
@@ -58,7 +58,7 @@ test('long values: 32 MiB, and not a byte more', async (t) => {
   t.equal(await client.dbsize(), 2);
 });
 
-test('long values: transactions, scripts and sessions have them too, after a restart', async (t) => {
+test('long values: they work in transactions, scripts and sessions, and survive a restart', async (t) => {
   const options = { dataDir: t.testdir(), replicas: 1, port: 0 };
   let server = await startServer(options);
   t.teardown(() => server.close());
@@ -97,7 +97,7 @@ test('long values: transactions, scripts and sessions have them too, after a res
   client.close();
 });
 
-test('long values: one that changes while it is read is read anew', async (t) => {
+test('long values: a read restarts if the value changes', async (t) => {
   const server = await startServer({ replicas: 1, memory: true, port: 0 });
   t.teardown(() => server.close());
   const [reader, writer] = [new WireClient(server.port), new WireClient(server.port)];

@@ -36,7 +36,7 @@ const BOUNDS: readonly Bound[] = [
 ];
 
 for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
-  test(`memory: a server that is full reads, deletes, and has all after kill -9 (${name})`, async (t) => {
+  test(`memory: a full server still reads and deletes, and loses nothing on kill -9 (${name})`, async (t) => {
     const data = join(t.testdir(), 'data');
     const runtime = [process.execPath, `--max-old-space-size=${heapMb}`] as const;
     const words = ['--no-http', '--port', '0', '--data', data, ...flags];

@@ -12,7 +12,7 @@ const open = (): WireClient => new WireClient(server.port);
 /** In shards 11 and 4 of 16. */
 const [a, b] = ['foo', 'bar'] as const;
 
-test('one group: what concerns several shards takes place in one step', async (t) => {
+test('one group: commands across shards are atomic', async (t) => {
   const [client, other] = [open(), open()];
   t.equal(server.groups.length, 1);
   t.equal(await client.ask('MSETNX', a, '1', b, '2'), 1);
@@ -37,7 +37,7 @@ test('one group: what concerns several shards takes place in one step', async (t
   for (const it of [client, other]) it.close();
 });
 
-test('one group: no client ever sees a half of what another writes', async (t) => {
+test('one group: no client sees a partial write', async (t) => {
   const [writer, reader] = [open(), open()];
   const keys = Array.from({ length: 8 }, (_, at) => `half${at}`);
   let isOver = false;
@@ -82,7 +82,7 @@ test('one group: databases have keys of their own', async (t) => {
   for (const it of [client, other]) it.close();
 });
 
-test('one group: less memory can be allowed while it serves, and errors are counted', async (t) => {
+test('one group: the memory limit can be lowered at runtime, and errors are counted', async (t) => {
   const client = open();
   t.equal(await client.ask('CONFIG', 'RESETSTAT'), 'OK');
   t.equal(await client.ask('CONFIG', 'SET', 'maxmemory', '1'), 'OK');
@@ -97,7 +97,7 @@ test('one group: less memory can be allowed while it serves, and errors are coun
   client.close();
 });
 
-test('one group: when another joins it is told apart, and when that leaves it is one again', async (t) => {
+test('one group: single-group behavior ends when a second group joins, and returns when it leaves', async (t) => {
   const client = open();
   const both = async (): Promise<Shown> => {
     client.send(Buffer.concat([['MULTI'], ['INCR', a], ['INCR', b]].map(asArray)));

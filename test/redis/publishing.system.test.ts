@@ -15,7 +15,7 @@ file.setTimeout(0);
 const seed = Number(process.env['SEED'] ?? 1);
 const steps = Number(process.env['COMMANDS'] ?? 500);
 
-test('publishing: subscribers are told what Redis tells them, byte for byte', {
+test('publishing: subscribers receive the same bytes as from Redis', {
   skip: whyNoRedis() ?? false,
 }, async (t) => {
   const [redis, ours] = [await startRedis(), await startServed()];
@@ -24,7 +24,7 @@ test('publishing: subscribers are told what Redis tells them, byte for byte', {
   t.equal(await compareSubscribers([ours, redis], steps, random), undefined, `SEED=${seed}`);
 });
 
-test('publishing: what a client publishes to itself comes behind the reply', async (t) => {
+test('publishing: a client receives its own message after the reply', async (t) => {
   const server = await startServer({ replicas: 1, memory: true, port: 0 });
   t.teardown(() => server.close());
   const client = new WireClient(server.port);

@@ -42,7 +42,7 @@ async function collected(connection: Connection, line: string): Promise<string> 
   return (await Promise.all(replies))[1] as string;
 }
 
-test('transactions: what Redis refuses to collect is refused, in its words', {
+test('transactions: commands that Redis refuses to queue get the same error', {
   skip: whyNoRedis() ?? false,
 }, async (t) => {
   const redis = await startRedis();
@@ -67,7 +67,7 @@ test('transactions: what Redis refuses to collect is refused, in its words', {
   t.same(shown(ours), shown(expected));
 });
 
-test('transactions: nothing is executed of one in which a command was refused', async (t) => {
+test('transactions: a refused command aborts the whole transaction', async (t) => {
   const client = await served.connect();
   for (const refused of ['CONFIG GET', 'CONFIG NOSUCH', 'CLIENT SETNAME', 'INFO', 'WAIT 0 0']) {
     t.equal(await ask(client, 'MULTI'), '+OK\r\n');
@@ -104,7 +104,7 @@ CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2/PING/PING/SLOWLOG LEN/SLO
 RESTORE k 0 x IDLETIME 1 FREQ 1/RESTORE k 0 x FREQ 1 IDLETIME 1
 `;
 
-test('port: what concerns connections and the server is answered in the words of Redis', {
+test('Redis server: connection and server commands get the same replies as in Redis', {
   skip: whyNoRedis() ?? false,
 }, async (t) => {
   const redis = await startRedis();

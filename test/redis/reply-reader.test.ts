@@ -55,7 +55,7 @@ test('reply reader: replies come out whole and in order, wherever the stream was
   t.end();
 });
 
-test('reply reader: what no Redis server says is refused', (t) => {
+test('reply reader: invalid RESP is rejected', (t) => {
   for (const said of ['HTTP/1.1 400 Bad Request\r\n', '\r\n', '$x\r\n', '*1\r\nx']) {
     const reader = new ReplyReader();
     reader.push(Buffer.from(said));

@@ -40,13 +40,13 @@ test('replies: each kind in RESP2 and in RESP3', (t) => {
   t.end();
 });
 
-test('replies: an error stays one frame, whatever it repeats', (t) => {
+test('replies: an error stays one frame, whatever input it quotes', (t) => {
   const reply = { error: "ERR unknown command 'a\r\n+OK\r\n\0\xff'" };
   t.equal(written(reply, 2), "-ERR unknown command 'a  +OK   \xff'\r\n");
   t.end();
 });
 
-test('replies: a writer grows, gives out what it has, and begins anew', (t) => {
+test('replies: a writer grows, returns its bytes, and resets', (t) => {
   const writer = new ReplyWriter();
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 9000 }), { maxLength: 12 }), (values) => {

@@ -83,7 +83,7 @@ const mutated = fc.tuple(stream, fc.nat(), noise, fc.nat(4)).map(([text, at, wha
 });
 const lengths = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 5 });
 
-test('requests: every input in every chunking is read as the reference reads it whole', (t) => {
+test('requests: the parser matches the reference for every input and chunking', (t) => {
   const inputs = fc.oneof(stream, mutated, noise);
   const counts = { requests: 0, broken: 0 };
   const check = (text: string, pieces: readonly number[]): void => {
@@ -114,7 +114,7 @@ const longStream = fc
   })
   .map((parts) => parts.join(''));
 
-test('requests: they keep their order, whatever waits when more comes', (t) => {
+test('requests: they stay in order when more data arrives while some are queued', (t) => {
   let waitedCount = 0;
   const check = (text: string, cuts: number[], order: [number, number][]): void => {
     const reader = new Reader();
@@ -146,7 +146,7 @@ test('requests: a stream of commands may be cut in two at every byte', (t) => {
   t.end();
 });
 
-test('requests: what is no RESP ends the connection in the words of Redis', (t) => {
+test("requests: invalid RESP closes the connection with Redis's error", (t) => {
   const multibulk = 'ERR Protocol error: invalid multibulk length (at most 1048576 arguments)';
   const bulk = 'ERR Protocol error: invalid bulk length';
   const cases: readonly (readonly [string, string])[] = [
@@ -193,7 +193,7 @@ test('requests: an unauthenticated client can send only small requests', (t) => 
   t.end();
 });
 
-test('requests: what is too large is passed over and refused, and the next is read', (t) => {
+test('requests: an oversized request is skipped and refused, and the next one is read', (t) => {
   const value = asArray(['SET', 'k', 'x'.repeat(MIB + 1)]);
   const parts = asArray(['MSET', ...Array<string>(5).fill('y'.repeat(MIB))]);
   const fits = asArray(['SET', 'k', 'z'.repeat(MIB)]);
@@ -215,7 +215,7 @@ test('requests: what is too large is passed over and refused, and the next is re
   t.end();
 });
 
-test('requests: what a client announces allocates nothing', (t) => {
+test('requests: a declared length allocates no memory', (t) => {
   const announced = ['*65536\r\n$1048576\r\nx', '*2\r\n$4\r\nECHO\r\n$536870912\r\nx', '*65536'];
   const parsers: RequestParser[] = [];
   const before = process.memoryUsage();
@@ -237,7 +237,7 @@ test('requests: a megabyte that comes in single bytes takes linear time', (t) =>
   t.end();
 });
 
-test('parser: a copy of a word does not keep what the socket has brought with it', (t) => {
+test("parser: a copied argument does not retain the socket's buffer", (t) => {
   const parser = new RequestParser();
   parser.push(Buffer.from(`*2\r\n$5\r\nWATCH\r\n$1\r\nk\r\n${'PING\r\n'.repeat(10_000)}`));
   const [, key] = parser.next() as Uint8Array[];

@@ -11,7 +11,7 @@ const plain = (argv: Argv): string[] => argv.map((it) => Buffer.from(it).toStrin
 const SCRIPT = 'return 1';
 const NAME = 'e0e1f9fabfc9d4800c877a703b823ac0578ff8db';
 
-test('scripts: EVALSHA leaves the port with the text, also within a session', (t) => {
+test('scripts: EVALSHA is forwarded with the script text, also within a session', (t) => {
   const texts = new ScriptTexts();
   const call = words('EVALSHA', NAME.toUpperCase(), '1', 'k', 'v');
   t.equal(texts.withText(call), call, 'a replica refuses an unknown script');
@@ -24,7 +24,7 @@ test('scripts: EVALSHA leaves the port with the text, also within a session', (t
   t.end();
 });
 
-test('scripts: what is loaded can be used at once, and is forgotten if it is no script', (t) => {
+test('scripts: a loaded script is usable at once, and is dropped if it is invalid', (t) => {
   const texts = new ScriptTexts();
   const load = texts.execute(words('script', 'load', SCRIPT)) as StoreRequest;
   t.ok(load instanceof StoreRequest && load.isRead);
@@ -39,7 +39,7 @@ test('scripts: what is loaded can be used at once, and is forgotten if it is no 
   t.end();
 });
 
-test('scripts: what was not used for longest is forgotten before the texts take too much', (t) => {
+test('scripts: the least recently used scripts are evicted at the size limit', (t) => {
   const texts = new ScriptTexts(10_000);
   const large = (at: number): string => `return ${at}${' '.repeat(1000)}`;
   const used = words('evalsha', NAME, '0');

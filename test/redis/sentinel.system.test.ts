@@ -45,7 +45,7 @@ async function ofNodeRedis(t: Test, ports: readonly number[]): Promise<Store> {
   };
 }
 
-test('sentinel: a server that is alone names itself, as it is announced', async (t) => {
+test('sentinel: a single server returns its own announced address', async (t) => {
   const server = await startServer({ memory: true, port: 0, groups: 1, replicas: 1 });
   t.teardown(() => server.close());
   const { port } = server;

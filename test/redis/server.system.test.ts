@@ -11,7 +11,7 @@ const open = (): WireClient => new WireClient(server.port);
 
 const messageOf = (shown: Shown): string => (shown instanceof Error ? shown.message : '');
 
-test('port: commands are executed in the order of their client, pipelined or not', async (t) => {
+test('Redis server: commands are executed in the order of their client, pipelined or not', async (t) => {
   const client = open();
   const commands = [
     ['SET', 'order', '1'],
@@ -51,13 +51,13 @@ test('port: commands are executed in the order of their client, pipelined or not
   client.close();
 });
 
-test('port: a client that half-closes its connection still gets its replies', async (t) => {
+test('Redis server: a client that half-closes its connection still gets its replies', async (t) => {
   const client = open();
   client.socket.end(Buffer.concat([asArray(['SET', 'half', 'x']), asArray(['GET', 'half'])]));
   t.equal(await client.closed(), '+OK\r\n$1\r\nx\r\n');
 });
 
-test('port: transactions take effect together, or not at all', async (t) => {
+test('Redis server: transactions take effect together, or not at all', async (t) => {
   const [client, other] = [open(), open()];
   t.same(await client.ask('EXEC'), new Error('ERR EXEC without MULTI'));
   t.same(await client.ask('DISCARD'), new Error('ERR DISCARD without MULTI'));
@@ -94,7 +94,7 @@ test('port: transactions take effect together, or not at all', async (t) => {
   other.close();
 });
 
-test('port: the commands of a connection', async (t) => {
+test('Redis server: the commands of a connection', async (t) => {
   const client = open();
   t.equal(await client.ask('ECHO', 'a\0\xff'), 'a\0\xff');
   t.equal(await client.ask('PING', 'hello'), 'hello');
@@ -140,7 +140,7 @@ test('port: the commands of a connection', async (t) => {
   t.equal(await client.closed(), '+OK\r\n');
 });
 
-test('port: what concerns keys of several shards is answered as by one server', async (t) => {
+test('Redis server: commands across shards are answered as by a single server', async (t) => {
   const client = open();
   t.equal(await client.ask('FLUSHALL'), 'OK');
   const names = Array.from({ length: 40 }, (_, at) => `many:${at}`);
@@ -169,7 +169,7 @@ test('port: what concerns keys of several shards is answered as by one server', 
   client.close();
 });
 
-test('port: what must be atomic is refused over several shards', async (t) => {
+test('Redis server: atomic commands across shards are refused', async (t) => {
   const client = open();
   const refused = { message: /^CROSSSLOT .* not executed.* \{tag\}.* 'conclave admin leave'/ };
   const refusedAll = { message: /^CROSSSLOT .* all keys.* not executed.* 'conclave admin leave'/ };
@@ -204,7 +204,7 @@ test('port: what must be atomic is refused over several shards', async (t) => {
 
 const ARITY = "ERR wrong number of arguments for 'mset' command";
 
-test('port: an error stays one frame, and what is no RESP ends the connection', async (t) => {
+test('Redis server: an error stays one frame, and invalid RESP closes the connection', async (t) => {
   const client = open();
   t.match(messageOf(await client.ask('a\r\nb')), /^ERR unknown command 'a {2}b'/);
   t.match(messageOf(await client.ask('__proto__')), /^ERR unknown command '__proto__'/);
@@ -226,7 +226,7 @@ test('port: an error stays one frame, and what is no RESP ends the connection', 
   t.equal(await open().ask('GET', 'a'), null);
 });
 
-test('port: a client that leaves takes nothing with it', async (t) => {
+test('Redis server: a client that disconnects leaks no connection or request', async (t) => {
   for (let at = 0; at < 40; at++) {
     const client = open();
     await client.ask('PING');

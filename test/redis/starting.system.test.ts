@@ -25,7 +25,7 @@ test('serve: a signal aborts startup and stops everything that has started', asy
   t.equal(alive, 0);
 });
 
-test('serve: after a clean stop no replica has much to execute again', async (t) => {
+test('serve: after a clean stop no replica has much log to replay', async (t) => {
   const options = { port: 0, dataDir: t.testdir({}) };
   const value = 'x'.repeat(100_000);
   const keys = Array.from({ length: 20 }, (_, at) => `key${at}`);

@@ -47,7 +47,7 @@ function replyTo(request: StoreRequest | SpreadRequest, outcomes: readonly Outco
 const words = (line: string) => line.split(' ').map((word) => new TextEncoder().encode(word));
 const mayHaveTakenEffect = (outcome: Outcome) => outcome.ok || outcome.isUnknown;
 
-test('port: no client is told to try again what may have taken effect', (t) => {
+test('Redis server: a client is never told to retry a command that may have taken effect', (t) => {
   const append = { request: { argv: words('APPEND a 1'), random: 0 }, isRead: false, shard: 0 };
   for (const outcome of FAILURES) {
     const reply = replyTo(new StoreRequest(append), [outcome]);
@@ -66,7 +66,7 @@ test('port: no client is told to try again what may have taken effect', (t) => {
   t.end();
 });
 
-test('port: a request has the time that disks need, and no more', (t) => {
+test('Redis server: the request timeout is extended only by the disk latency', (t) => {
   const [second, shortest] = [1_000_000, 5000];
   const cases = [
     { syncMicros: 0, limitMs: shortest },
@@ -91,7 +91,7 @@ test('port: a request has the time that disks need, and no more', (t) => {
   t.end();
 });
 
-test('port: time in which its process stood still is not taken from a request', (t) => {
+test('Redis server: a process stall does not count toward the request timeout', (t) => {
   const { shards, wait } = silentStore();
   const answers: string[] = [];
   write(createStore(shards, { requestMs: 5000 }), answers);
@@ -104,7 +104,7 @@ test('port: time in which its process stood still is not taken from a request', 
   t.end();
 });
 
-test('port: after a stall, queued messages are handled before timeouts, for a limited time', (t) => {
+test('Redis server: after a stall, queued messages are handled before timeouts, for a limited time', (t) => {
   for (const requestMs of [1, 50, 100]) {
     const { shards, wait } = silentStore();
     const answers: string[] = [];

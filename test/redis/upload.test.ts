@@ -7,7 +7,7 @@ import { LONG_WORD_BYTES } from '../../src/services/redis/protocol/limits.js';
 import type { Store } from '../../src/services/redis/requests/store.js';
 import { StoreRequest } from '../../src/services/redis/requests/store-request.js';
 
-test('upload: after a part others have the log for as long as it took, up to a bound', (t) => {
+test('upload: after each part it yields the log for as long as the part took, up to a limit', (t) => {
   let nowMs = 0;
   const tookMs = [3, 500, 1, 7];
   const pauses: number[] = [];

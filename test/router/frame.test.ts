@@ -26,7 +26,7 @@ function unpack(packed: Uint8Array): Sent[] {
   return got;
 }
 
-test('frame: any envelopes come out as they went in, in order, whole or in parts', (t) => {
+test('frame: envelopes survive a round trip in order, whole or in parts', (t) => {
   const packer = new FramePacker();
   fc.assert(
     fc.property(frames, fc.nat(300), (sent, cut) => {
@@ -72,7 +72,7 @@ test('frame: a packer grows for a large message, and gives the memory back', (t)
   t.end();
 });
 
-test('frame: a delay beyond an unsigned word is cut to it', (t) => {
+test('frame: a delay is clamped to an unsigned word', (t) => {
   const packer = new FramePacker();
   const link = { from: 0, to: 0, kind: 'custom', rpc: 'none' } as const;
   const what = { ...link, lost: false, inOrder: true, message: 0, elsewhere: '' };
@@ -81,7 +81,7 @@ test('frame: a delay beyond an unsigned word is cut to it', (t) => {
   t.end();
 });
 
-test('frame: a kind that only a later version knows is counted, and what follows it arrives', (t) => {
+test('frame: a message kind from a later version is counted and skipped', (t) => {
   const packer = new FramePacker();
   const link = { from: 1, to: 2, rpc: 'none', lost: false, inOrder: true, elsewhere: '' } as const;
   const what = { ...link, incarnation: 1, correlation: 0, delayMicros: 0, message: 0 };

@@ -158,7 +158,7 @@ test('router: a preset applies to actors that come later', (t) => {
   t.end();
 });
 
-test('router: asking about a name gives it no id', (t) => {
+test('router: looking up a name does not allocate an id', (t) => {
   const given: string[] = [];
   const idOf = (name: string): number => {
     if (!given.includes(name)) given.push(name);
@@ -195,7 +195,7 @@ test('router: counters add up, by kind of rpc', (t) => {
   t.end();
 });
 
-test('router: the n-th fate of a link depends on the seed, the link and n only', (t) => {
+test("router: the outcome of a link's n-th message depends only on the seed, the link and n", (t) => {
   const settings = { ...PLAIN_LINK, dropPpm: 300_000, reorder: true } as const;
   const alone = makeNet();
   alone.table.set(0, 1, settings);
@@ -363,7 +363,7 @@ test('labs: a call over a cut link fails after 0 … 99 ms, or 0 … 6999 ms wit
   t.end();
 });
 
-test('presets: lan, wan and lossy do what they say', (t) => {
+test('presets: lan, wan and lossy behave as described', (t) => {
   t.ok(fates(PRESETS.lan, 10_000).every((fate) => fate.copies === 1 && fate.delayMicros <= 501));
   const wan = fates(PRESETS.wan, 100_000);
   t.ok(isBinomial(wan.filter((fate) => fate.copies === 0).length, 100_000, 0.001));

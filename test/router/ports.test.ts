@@ -42,7 +42,7 @@ function stamped(place: number, size: number): Uint8Array {
   return new Uint8Array(size + 1).fill(place % 251);
 }
 
-test('router: a message within a thread is a copy, though it be a Buffer', (t) => {
+test('router: a message within a thread is copied, even if it is a Buffer', (t) => {
   const [alice] = makeRouters();
   const received: string[] = [];
   const deliver = ({ payload }: { readonly payload: Uint8Array }): undefined => {
@@ -58,7 +58,7 @@ test('router: a message within a thread is a copy, though it be a Buffer', (t) =
   t.end();
 });
 
-test('router: what left before a port closed arrives, whole and in order, whenever ports come', async (t) => {
+test('router: messages sent before a port closed arrive in order, whenever ports are attached', async (t) => {
   await fc.assert(
     fc.asyncProperty(turns, async (all) => {
       const [alice, bob] = makeRouters();

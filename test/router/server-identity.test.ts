@@ -17,7 +17,7 @@ test('identity: a copy does not become the original by being started often', (t)
   t.end();
 });
 
-test('identity: a twin stays out, and never locks out its original', (t) => {
+test('identity: a clone is refused, and never locks out the original', (t) => {
   const known = withTwin(withTwin(after('ab'), after('abx')), after('ab'));
   const verdicts = ['abx', 'abxy', 'ab', 'abc'].map((it) => identityMismatch(known, after(it)));
   t.strictSame(verdicts, ['copy', 'copy', undefined, undefined]);

@@ -87,7 +87,7 @@ const EMPTY = new Uint8Array(0);
 const inOrder = Array.from({ length: 200 }, (_, n) => n);
 const delay = { kind: 'uniform', minMicros: 0, maxMicros: 500 } as const;
 
-test('router: what one turn sends over a delaying link arrives in the order sent', async (t) => {
+test('router: the messages of one turn stay in order on a delayed link', async (t) => {
   t.same(await travelled(t, { delay }), inOrder);
   const shuffled = await travelled(t, { delay, reorder: true });
   t.not(shuffled.join(), inOrder.join(), 'unless the link reorders');
@@ -97,7 +97,7 @@ test('router: what one turn sends over a delaying link arrives in the order sent
   );
 });
 
-test('router: a message does not overtake those still held when its link is plain again', async (t) => {
+test('router: a message does not overtake delayed ones after the delay is removed', async (t) => {
   const { table, clock, bob, received, send, flushed, settle } = makePair(t);
   table.set(ALICE, BOB, { ...PLAIN_LINK, delay: { kind: 'constant', micros: 500 } });
   send(1);
@@ -128,7 +128,7 @@ function fill(directory: Registrar): void {
   while (directory.size < CAPACITY) directory.claim(`filler${directory.size}`);
 }
 
-test('router: what is on the wire for a name that is gone never reaches the next in its slot', async (t) => {
+test("router: a message in flight to a removed name never reaches the slot's next owner", async (t) => {
   const { directory, table, alice, bob, attach, received, send, flushed, settle } = makePair(t);
   const delay = { kind: 'constant', micros: 500 } as const;
   table.set(ALICE, BOB, { ...PLAIN_LINK, delay });
@@ -155,7 +155,7 @@ test('router: what is on the wire for a name that is gone never reaches the next
   t.equal(alice.unknownCount, 1, 'the one that was sent later');
 });
 
-test('router: a message of a name that is gone is not taken for the next one’s', async (t) => {
+test("router: a message from a removed name is not attributed to the slot's next owner", async (t) => {
   const { directory, table, bob, received, send, flushed, settle } = makePair(t);
   table.set(ALICE, BOB, { ...PLAIN_LINK, delay: { kind: 'constant', micros: 500 } });
   send(1);
@@ -170,7 +170,7 @@ test('router: a message of a name that is gone is not taken for the next one’s
   t.match(table.counters(heir, BOB), { sent: 0, delivered: 0 });
 });
 
-test('router: a slot that is given away at any look leaves no message without names', async (t) => {
+test('router: messages keep their names if a slot is reused during any lookup', async (t) => {
   for (let look = 1; look <= 4; look++) {
     const { directory, alice, bob, send, flushed } = makePair(t);
     fill(directory);
@@ -199,7 +199,7 @@ test('router: a slot that is given away at any look leaves no message without na
   }
 });
 
-test('router: what a full wire drops for a name that is gone is not counted for the next', async (t) => {
+test("router: drops for a removed name are not counted against the slot's next owner", async (t) => {
   const { directory, table, bob, send, flushed } = makePair(t, 1);
   table.set(ALICE, BOB, { ...PLAIN_LINK, delay: { kind: 'constant', micros: 500 } });
   send(1);
@@ -214,7 +214,7 @@ test('router: what a full wire drops for a name that is gone is not counted for 
   t.equal(bob.unknownCount, 1);
 });
 
-test('router: the fates of a new name’s link are the same in a slot that another had', (t) => {
+test("router: a link's random faults do not depend on the slot's previous owner", (t) => {
   const fates = (used: boolean): unknown[] => {
     const directory = new Registrar({ capacity: 2 });
     const table = new LinkTable(new ArrayBuffer(LinkTable.bytes(2)), 2);
@@ -238,7 +238,7 @@ test('router: the fates of a new name’s link are the same in a slot that anoth
   t.end();
 });
 
-test('router: a wire that is full drops the newest', (t) => {
+test('router: a full link drops the newest message', (t) => {
   const held = new HeldFrames(2);
   const payload = new Uint8Array(0);
   const frame = (delayMicros: number, isInOrder: boolean) => ({

@@ -14,7 +14,7 @@ import { isShort } from '../../src/store/replicas/shortage.js';
 
 const MB = 1024 * 1024;
 
-test('disk space: the reserve is what is there, which the next snapshots may need', async (t) => {
+test('disk space: the reserve for the next snapshots equals the size of the existing data', async (t) => {
   const dataDir = t.testdir();
   const { freeBytes, reserveBytes } = await diskSpaceReader(dataDir)();
   t.ok(freeBytes > 0);
@@ -50,7 +50,7 @@ function source(
   return made;
 }
 
-test('disk space: blocks are counted in their own size, or the room is unknown', async (t) => {
+test('disk space: free space uses the real block size, or is reported as unknown', async (t) => {
   const rows: readonly [string, FreeSpaceSource, number | undefined][] = [
     ['a local disk', source({}), 500 * 4096],
     ['a full one', source({ bavail: 0 }), 0],
@@ -84,13 +84,13 @@ test('disk space: blocks are counted in their own size, or the room is unknown',
   t.ok(own !== undefined && own > 0 && own < plain, 'df of this machine is understood');
 });
 
-test('disk space: a write that fails for lack of room is believed, not the numbers', async (t) => {
+test('disk space: a write that fails for lack of space overrides the reported free space', async (t) => {
   const dataDir = t.testdir();
   t.notOk(isShort({ ...(await diskSpaceReader(dataDir)()), reserveBytes: 1 }));
   t.ok(isShort(await diskSpaceReader(dataDir, () => true)()));
 });
 
-test('errors: a full disk, quota or file is one thing, by whichever name Node.js has', async (t) => {
+test('errors: a full disk, an exceeded quota and an oversized file are treated alike', async (t) => {
   const of = (code: string, errno: number, message = 'none'): Error =>
     Object.assign(new Error(message), { code, errno });
   const quota = of('UNKNOWN', -122, 'UNKNOWN: unknown error, write');

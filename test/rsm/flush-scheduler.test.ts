@@ -43,7 +43,7 @@ test('flush scheduler: a single request does not wait for the event loop', (t) =
   t.end();
 });
 
-test('flush scheduler: it goes on for as long as rounds bring requests', (t) => {
+test('flush scheduler: it keeps batching while each loop iteration brings requests', (t) => {
   t.equal(
     roundsUntilSent(() => []),
     2,

@@ -47,7 +47,7 @@ test('last snapshots: only a replica with a long log to replay writes one', asyn
   t.same(await snapshotsWith({}), ['worth']);
 });
 
-test('last snapshots: none on a disk that is short of room, or does not say', async (t) => {
+test('last snapshots: none is written if free disk space is low or unknown', async (t) => {
   t.same(await snapshotsWith({ space: async () => ({ ...ROOMY, freeBytes: MIB }) }), []);
   t.same(await snapshotsWith({ space: () => Promise.reject(new Error('unknown')) }), []);
 });

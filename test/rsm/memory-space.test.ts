@@ -18,7 +18,7 @@ function holding(megabytes: number): ReplicaMemory {
   return { ...NO_HEAP, dataBytes: megabytes * MB };
 }
 
-test('memory: each replica holds a copy, also one that is behind, dead or about to begin', (t) => {
+test('memory: every replica counts as a copy, even if it is lagging, dead or starting', (t) => {
   const groups = [
     [holding(10), { ...holding(12), index: 7 }, undefined],
     [holding(3)],
@@ -32,7 +32,7 @@ test('memory: each replica holds a copy, also one that is behind, dead or about 
   t.end();
 });
 
-test('memory: nothing may be added from the bound on, and from half of any heap on', (t) => {
+test('memory: additions are refused at the limit, or at half of any heap', (t) => {
   const [below, at] = [9, 10].map((used) => memorySpaceOf([[holding(used)]], 10 * MB));
   t.notOk(isMemoryShort(below));
   t.ok(isMemoryShort(at));
@@ -75,7 +75,7 @@ test('memory: the default limit leaves space for threads, logs, copies and garba
   t.end();
 });
 
-test('memory: what is deleted is counted no more, at once', (t) => {
+test('memory: deleted data stops counting at once', (t) => {
   const keyspace = new Keyspace();
   const value = new Uint8Array(1000);
   const bytesOf = ({ memoryUse }: Keyspace) => memoryUse.heapBytes + memoryUse.bufferBytes;

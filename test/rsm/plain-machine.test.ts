@@ -17,7 +17,7 @@ const OPERATIONS = [
   Object.assign(new Array(3), { 2: -0 }),
 ];
 
-test('replicated: operations, results and snapshots keep the kinds of their values', (t) => {
+test('replicated: operations, results and snapshots preserve value types', (t) => {
   const machine = new PlainMachine(new Notes());
   for (const operation of OPERATIONS) {
     const result = resultOf(machine.apply(bytesOf(operation), CONTEXT));
@@ -59,7 +59,7 @@ class Linked {
   }
 }
 
-test('replicated: a replica that began with a snapshot answers as one that began with the log', (t) => {
+test('replicated: a replica restored from a snapshot answers like one that replayed the log', (t) => {
   const first = new PlainMachine(new Linked());
   for (const name of ['a', 'b', 'a']) first.apply(bytesOf(name), CONTEXT);
   const second = new PlainMachine(new Linked());

@@ -61,7 +61,7 @@ async function timersOf(...counts: readonly number[]): Promise<string[]> {
   return set;
 }
 
-test('replica: a follower rests in what it had at first, not in what comes later', async (t) => {
+test('replica: a follower throttles only its initial backlog, not later entries', async (t) => {
   t.same(await timersOf(3), ['slice']);
   t.same(await timersOf(1, 3), []);
 });

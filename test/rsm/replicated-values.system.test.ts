@@ -28,7 +28,7 @@ function noteOf(i: number): unknown {
   }
 }
 
-test('replicated: the logs and snapshots of version 0.1.0 open, and go on with any value', async (t) => {
+test('replicated: logs and snapshots of version 0.1.0 open, and then accept any value', async (t) => {
   const dataDir = t.testdir();
   const files = JSON.parse(gunzipSync(readFileSync(RELEASED)).toString()) as object;
   for (const [name, content] of Object.entries(files)) {
@@ -57,7 +57,7 @@ test('replicated: the logs and snapshots of version 0.1.0 open, and go on with a
   t.ok(isDeepStrictEqual(await notes.read(null), kept), 'from the disk');
 });
 
-test('raft: a command that is neither text nor bytes is refused, and not cut', async (t) => {
+test('raft: a command that is neither text nor bytes is refused, not truncated', async (t) => {
   const raft = await RaftCluster.start({ nodes: 1 });
   t.teardown(() => raft.close());
   for (const command of [Float64Array.of(1.5), new ArrayBuffer(2), { a: 1 }, 'half \ud83d']) {

@@ -52,7 +52,7 @@ const VALUES: Readonly<Record<string, unknown>> = {
   cyclic: cyclic(),
 };
 
-test('codec: what structured cloning carries arrives as it does from there', (t) => {
+test('codec: a round trip matches structured cloning', (t) => {
   for (const [name, value] of Object.entries(VALUES)) {
     t.ok(isDeepStrictEqual(copy(value), structuredClone(value)), name);
   }
@@ -62,7 +62,7 @@ test('codec: what structured cloning carries arrives as it does from there', (t)
   t.end();
 });
 
-test('codec: random values arrive as they were', (t) => {
+test('codec: random values survive a round trip', (t) => {
   const leaf = fc.oneof(
     fc.anything({ withBigInt: true, withDate: true, withTypedArray: true, withSparseArray: true }),
     fc.anything({ withMap: true, withSet: true, withBoxedValues: true }),
@@ -73,7 +73,7 @@ test('codec: random values arrive as they were', (t) => {
   t.end();
 });
 
-test('codec: views have a buffer of their own, with nothing in it but what they show', (t) => {
+test('codec: a decoded view has its own buffer, with only the viewed bytes', (t) => {
   const pooled = Buffer.from('pooled');
   for (const view of [pooled, new Float32Array(new ArrayBuffer(64), 8, 2), { in: pooled }]) {
     const given = copy(view) as ArrayBufferView | { in: Uint8Array };
@@ -84,7 +84,7 @@ test('codec: views have a buffer of their own, with nothing in it but what they 
   t.end();
 });
 
-test('codec: errors keep their class, name, message, code, cause and where they were made', (t) => {
+test('codec: errors keep their class, name, message, code, cause and stack', (t) => {
   class Mine extends RangeError {
     override readonly name = 'Mine';
     readonly code = 'E_MINE';
@@ -98,7 +98,7 @@ test('codec: errors keep their class, name, message, code, cause and where they 
   t.end();
 });
 
-test('codec: an instance of a class is its fields, or what its toJSON says', (t) => {
+test('codec: a class instance is encoded as its fields, or by its toJSON', (t) => {
   class Point {
     readonly x = 1;
     readonly #hidden = 2;
@@ -112,7 +112,7 @@ test('codec: an instance of a class is its fields, or what its toJSON says', (t)
   t.end();
 });
 
-test('codec: what is no data is refused by its name and place, or left out', (t) => {
+test('codec: an unserializable value is omitted, or refused with its name and path', (t) => {
   const refused: readonly (readonly [unknown, RegExp])[] = [
     [() => 1, /^a function cannot be encoded$/],
     [{ a: [{ run: () => 1 }] }, /a function cannot be encoded \(at 'run'\)/],
@@ -132,7 +132,7 @@ test('codec: what is no data is refused by its name and place, or left out', (t)
   t.end();
 });
 
-test('codec: plain data has the bytes that every version has written', (t) => {
+test('codec: plain data encodes to the same bytes as in every release', (t) => {
   const bytes = Uint8Array.of(1, 2);
   const plain = { text: 'é', list: [1, -2.5, null, true, undefined], bytes };
   t.same(encodeStructured(plain, { isStrict: true }), encode(plain as never));

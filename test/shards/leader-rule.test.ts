@@ -19,12 +19,12 @@ function ofC(now: GroupHealth[], before = now) {
   return nextTakeover({ server: 'c', serverOf: (node) => node, now, before });
 }
 
-test('leaders: a server takes a group from one that leads two more', async (t) => {
+test('leaders: a server takes over a group from a server that leads two more groups', async (t) => {
   t.same(ofC(led('abb')), { from: 'b', to: 'c' });
   for (const even of ['a', 'ab', 'abc', 'aabbc']) t.equal(ofC(led(even)), undefined, even);
 });
 
-test('leaders: none is taken while it would make clients wait', async (t) => {
+test('leaders: leadership is not transferred if that would delay clients', async (t) => {
   t.equal(ofC(led('bb', { away: 'a' })), undefined, 'a replica is away');
   t.equal(ofC(led('bb'), led('bb', { commitIndex: 9 })), undefined, 'its own is behind');
   t.equal(ofC(led('bb', { currentTerm: 2 }), led('bb')), undefined, 'the leader is new');

@@ -34,7 +34,7 @@ function check(
   });
 }
 
-test('shards: a group is given no shards, and the server no copy, that its memory cannot hold', (t) => {
+test('shards: shards and replicas are refused if they would not fit in memory', (t) => {
   const full = {
     code: 'MEMORY_FULL',
     message: /memory for .*: delete keys, or allow more memory$/,

@@ -15,7 +15,7 @@ async function toldWhile(isAway: boolean, isUnserved: (ms: number) => boolean): 
   return told;
 }
 
-test('reach: clients are sent away while a server is cut off, and for nothing else', async (t) => {
+test('partition watch: clients are turned away only while the server is partitioned', async (t) => {
   t.same(await toldWhile(true, (ms) => ms < 15_000), [
     '3000 no leader',
     '13000 no leader',

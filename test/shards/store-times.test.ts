@@ -6,7 +6,7 @@ function millisOf(...given: Parameters<typeof raftOptions>): number[] {
   return [electionMinMicros, heartbeatMicros, reserveMicros].map((micros) => micros / 1000);
 }
 
-test('store times: the reserve waits a fifth of a heartbeat, 20 ms at most, or as is said', (t) => {
+test('store times: a deferred follower waits a fifth of a heartbeat, at most 20 ms, unless configured', (t) => {
   t.same(millisOf({}, 'sharded'), [300, 100, 20]);
   t.same(millisOf({}, 'cluster'), [600, 100, 20]);
   t.same(millisOf({ electionMs: [30, 60] }, 'cluster'), [30, 10, 2]);

@@ -11,7 +11,7 @@ import {
 /** Linux has one file system that syncs no directory and is always there. */
 const NO_SYNC = '/proc/self';
 
-test('disk: where directories cannot be synced, files are written all the same', async (t) => {
+test('disk: files are written even if directories cannot be synced', async (t) => {
   const soon = (path: string): Promise<Error | null> => {
     return new Promise((resolve) => syncDirectorySoon(path, resolve));
   };

@@ -27,7 +27,7 @@ async function refusal(path: string): Promise<string> {
 
 const OWN = ['actors', 'conclave-data.json'];
 
-test('data directory: one has it at a time, and leaves no lock behind', async (t) => {
+test('data directory: it has one owner at a time, and closing removes the lock', async (t) => {
   const directory = join(t.testdir(), 'new', 'x'.repeat(120), 'data');
   const data = await DataDirectory.open(directory);
   await t.rejects(DataDirectory.open(directory), {
@@ -45,7 +45,7 @@ test('data directory: one has it at a time, and leaves no lock behind', async (t
   t.same(readdirSync(directory).sort(), OWN);
 });
 
-test('data directory: a process id that is in use again does not keep the lock', async (t) => {
+test('data directory: a reused process id does not keep the lock', async (t) => {
   const directory = t.testdir();
   (await DataDirectory.open(directory)).close();
   const boot = HAS_PROC ? readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim() : null;
@@ -100,7 +100,7 @@ test('data directory: every actor has a directory of its own, whatever its name'
   );
 });
 
-test('data directory: none has the name of a device, but what is there stays', async (t) => {
+test('data directory: new directories avoid device names, and existing ones are kept', async (t) => {
   const data = await DataDirectory.open(t.testdir({ '.DS_Store': '' }));
   mkdirSync(join(data.path, 'actors', 'aux'));
   const names = ['con', 'com1', 'console', 'aux'].map((it) => basename(data.actorDirectory(it)));
@@ -126,14 +126,14 @@ test('atomic file: the old content stays until the new one is whole', async (t) 
   t.same(readdirSync(directory).sort(), ['file', 'taken'], 'and no temporary file is left');
 });
 
-test('data directory: where none can be made is said', async (t) => {
+test('data directory: a directory that cannot be created is reported', async (t) => {
   const file = join(t.testdir({ file: '' }), 'file');
   for (const path of [join(file, 'a', 'b'), ...(HAS_PROC ? ['/proc/no/such/directory'] : [])]) {
     t.equal(await refusal(path), 'STORAGE', path);
   }
 });
 
-test('data directory: a file system without sockets is none that is refused', (t) => {
+test('data directory: missing socket support is distinguished from transient errors', (t) => {
   const failure = (code: string, errno: number) => Object.assign(new Error(code), { code, errno });
   // Shared folders of virtual machines, FUSE, network mounts; the last has no name in Node.js.
   const lasting = [

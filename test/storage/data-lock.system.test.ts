@@ -59,7 +59,7 @@ test('data lock: a killed process loses it at once, a stopped one keeps it', asy
   await ended;
 });
 
-test('data lock: without /proc, as on macOS, a long path has its socket too', async (t) => {
+test('data lock: a long path gets a socket even without /proc, as on macOS', async (t) => {
   const folder = t.testdir({
     'mac.cjs': "Object.defineProperty(process, 'platform', { value: 'darwin' });",
   });
@@ -78,7 +78,7 @@ const noNamespace =
     ? false
     : 'needs Linux, unshare (package util-linux) and the right to make a process namespace';
 
-test('data lock: of two containers that share a directory one gets it', {
+test('data lock: only one of two containers that share a directory gets it', {
   skip: noNamespace,
 }, async (t) => {
   const directory = t.testdir();
@@ -92,7 +92,7 @@ test('data lock: of two containers that share a directory one gets it', {
   await assertFree(t, directory, 'it goes with its container');
 });
 
-test('data lock: of many that find a dead one’s lock at the same time one gets it', async (t) => {
+test('data lock: only one of many concurrent processes takes over a stale lock', async (t) => {
   const directory = t.testdir();
   const dead = await opener(t, [process.execPath, HOLDER, directory]);
   t.equal(await dead.open(), 'held');
@@ -103,7 +103,7 @@ test('data lock: of many that find a dead one’s lock at the same time one gets
   t.equal(outcomes.filter((it) => it === 'held').length, 1, outcomes.join('\n'));
 });
 
-test('data lock: the first release keeps this one out, and loses it when it is killed', async (t) => {
+test('data lock: a process of the first release holds it against this release until it is killed', async (t) => {
   const directory = join(t.testdir(), 'data');
   const data = await DataDirectory.open(directory);
   data.actorDirectory('a');
@@ -119,7 +119,7 @@ test('data lock: the first release keeps this one out, and loses it when it is k
   await assertFree(t, directory, 'and nothing when it is dead');
 });
 
-test('data lock: a copy of what a running process has opens', async (t) => {
+test("data lock: a copy of a running process's directory can be opened", async (t) => {
   const directory = join(t.testdir(), 'data');
   const data = await DataDirectory.open(directory);
   t.teardown(() => data.close());
@@ -158,7 +158,7 @@ threading.Thread(target=work).start()
 ctypes.CDLL(None).pthread_exit(None)
 `;
 
-test('data lock: a process whose first thread has ended keeps it while others go on', {
+test('data lock: a process keeps it after its main thread exits, while other threads run', {
   skip: spawnSync('python3', ['--version']).status !== 0 && 'needs python3, of the package python3',
 }, async (t) => {
   for (const kind of ['file', 'socket']) {

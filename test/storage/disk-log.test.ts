@@ -93,7 +93,7 @@ const BATCHES = [
   ['last', 'of all', 'y'.repeat(300)],
 ];
 
-test('disk log: a restart gives back all records in order, and the log goes on', async (t) => {
+test('disk log: a restart recovers all records in order, and appends continue', async (t) => {
   const directory = t.testdir();
   const log = open(directory);
   t.equal(log.append([Buffer.from('a'), Buffer.from('b')], 5), 1, 'the first sequence is 1');
@@ -110,7 +110,7 @@ test('disk log: a restart gives back all records in order, and the log goes on',
   t.same(readdirSync(directory), [FIRST], 'no temporary file is left');
 });
 
-test('disk log: records pass through many segments, and whole old ones can be let go', async (t) => {
+test('disk log: records span many segments, and old segments can be deleted', async (t) => {
   const directory = t.testdir();
   const log = open(directory);
   const written: string[] = [];
@@ -160,7 +160,7 @@ test('disk log: a segment that was not preallocated grows ahead of small batches
   t.same(others, ['a', ...'b'.repeat(100)]);
 });
 
-test('disk log: a file cut at any byte gives all batches before the cut, and goes on', async (t) => {
+test('disk log: a file truncated at any byte recovers all earlier batches, and appends continue', async (t) => {
   const root = t.testdir();
   const source = directoryIn(root, 'source');
   const ends = writeBatches(source, BATCHES);

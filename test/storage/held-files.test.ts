@@ -19,7 +19,7 @@ function outcomeOf(times: number, code: string, shouldRetry = true) {
   }
 }
 
-test('storage: a file that a scanner has open is changed when that has closed it', (t) => {
+test('storage: a change to a file waits until a scanner has closed it', (t) => {
   t.same(outcomeOf(2, 'EPERM'), { pausedMs: 15 });
   t.same(outcomeOf(100, 'EBUSY'), { pausedMs: 5115, code: 'EBUSY' }, 'the wait is bounded');
   t.same(outcomeOf(2, 'ENOENT'), { pausedMs: 0, code: 'ENOENT' }, 'nor for what does not pass');

@@ -54,7 +54,7 @@ function codeOf(run: () => unknown): { code: string; message: string } {
   return { code: 'none', message: '' };
 }
 
-test('crc32: the checksum without node: equals that of zlib', async (t) => {
+test('crc32: the portable implementation matches zlib', async (t) => {
   const random = stream(1, 'crc');
   for (let length = 0; length < 300; length++) {
     const bytes = Uint8Array.from({ length }, () => random.below(256));
@@ -66,7 +66,7 @@ test('crc32: the checksum without node: equals that of zlib', async (t) => {
   t.equal(crc32(Buffer.from('123456789')), 0xcbf43926);
 });
 
-test('log format: a batch that any subset of sectors or any cut leaves behind is torn', async (t) => {
+test('log format: a truncated batch, or one with missing sectors, counts as torn', async (t) => {
   const batch = sealed(3000);
   const edges = [0];
   for (let at = 512 - (1000 % 512); at < batch.length; at += 512) edges.push(at);
@@ -104,7 +104,7 @@ test('log format: a header that straddles two sectors may lose either part', asy
   }
 });
 
-test('log format: what no torn write explains is damage', async (t) => {
+test('log format: a defect that no torn write explains is corruption', async (t) => {
   const first = sealed(100);
   const both = new Uint8Array(first.length + 2000);
   both.set(first);
@@ -153,7 +153,7 @@ test('log format: lengths that do not fit are refused before anything is allocat
   t.equal(splitBody(body, 1), undefined, 'no trailer');
 });
 
-test('log format: a header of another version is told from a damaged one', async (t) => {
+test('log format: a header of another version is distinguished from a corrupt one', async (t) => {
   const header = {
     number: 3,
     firstSequence: 2 ** 40 + 5,

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { MemorySnapshots } from '../../src/runtime/storage/memory-snapshots.js';
 
-test('snapshots in memory: any range is what was appended, until it is not kept', (t) => {
+test('snapshots in memory: any range can be read back until the snapshot is discarded', (t) => {
   const snapshots = new MemorySnapshots();
   const writer = snapshots.create();
   const parts = [[1, 2, 3], [], [4], [5, 6]];

@@ -24,7 +24,7 @@ function watched(files: LogFiles, waits: string[]): LogFiles {
   });
 }
 
-test('log: a new one waits for its disk no more often than it must', (t) => {
+test('log: creating a log uses the minimum number of syncs', (t) => {
   const waits: string[] = [];
   const disk = new SimulatedDisk({
     name: 'disk',

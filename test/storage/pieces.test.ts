@@ -26,7 +26,7 @@ const turns = fc.array(
   { maxLength: 80, size: 'max' },
 );
 
-test('disk log: any records, batches and lives give one row of records, as they went in', (t) => {
+test('disk log: records are read back in order after any batching and restarts', (t) => {
   const root = t.testdir();
   fc.assert(
     fc.property(turns, fc.infiniteStream(fc.nat(200)), (all, cuts) => {
@@ -69,7 +69,7 @@ test('disk log: any records, batches and lives give one row of records, as they 
   t.end();
 });
 
-test('snapshot files: any pieces written, at once or behind, are read back in any others', async (t) => {
+test('snapshot files: chunks written inline or in the background can be read in any other sizes', async (t) => {
   const snapshots = new StoredSnapshots({
     files: new NodeFiles(t.testdir(), SNAPSHOT_NAME),
     crc: crc32,

@@ -114,7 +114,7 @@ function payload(random: number, size: number): string {
   return letter.repeat(size);
 }
 
-test('simulated disk: a crash keeps all that was synced, and the last batch whole or not', async (t) => {
+test('simulated disk: a crash keeps all synced data, and all or none of the last batch', async (t) => {
   t.doesNotThrow(() =>
     fc.assert(fc.property(fc.nat(), fc.array(incarnationPlan, { minLength: 1, maxLength: 5 }), liveThrough), {
       numRuns: 1000,
@@ -123,7 +123,7 @@ test('simulated disk: a crash keeps all that was synced, and the last batch whol
   );
 });
 
-test('simulated disk: a segment whose name may not be on the disk is made anew (SEED=149)', async (t) => {
+test('simulated disk: a segment whose name may not be durable is recreated (SEED=149)', async (t) => {
   for (let seed = 0; seed < 40; seed++) {
     const disk = diskOf(seed);
     const fail = (run: () => unknown): void => {
@@ -146,7 +146,7 @@ test('simulated disk: a segment whose name may not be on the disk is made anew (
   }
 });
 
-test('simulated disk: a sync that failed is fatal, and what it dropped is not believed', async (t) => {
+test('simulated disk: a failed sync is fatal, and its data is not trusted', async (t) => {
   let wasShown = 0;
   for (let seed = 0; seed < 60; seed++) {
     const disk = diskOf(seed);
@@ -179,7 +179,7 @@ test('simulated disk: a sync that failed is fatal, and what it dropped is not be
   t.ok(wasShown > 30, `${wasShown} of 60 lives were shown the record`);
 });
 
-test('simulated disk: the cut of a torn tail that failed half way brings nothing back', async (t) => {
+test('simulated disk: an interrupted truncation of a torn tail resurrects no records', async (t) => {
   let torn = 0;
   for (let seed = 1; seed <= 300; seed++) {
     const disk = diskOf(seed);
@@ -205,7 +205,7 @@ test('simulated disk: the cut of a torn tail that failed half way brings nothing
   t.ok(torn > 100, `${torn} tails were torn`);
 });
 
-test('simulated disk: a bit that rots in what was synced is reported, never cut', async (t) => {
+test('simulated disk: bit rot in synced data is reported, never truncated', async (t) => {
   let harmless = 0;
   for (let seed = 0; seed < 500; seed++) {
     const disk = diskOf(seed);
@@ -235,7 +235,7 @@ test('simulated disk: a bit that rots in what was synced is reported, never cut'
   t.ok(harmless < 150, `${harmless} of 500 hit nothing but zeros`);
 });
 
-test('simulated disk: a full disk stops the log at the next segment, and lets it go on', async (t) => {
+test('simulated disk: a full disk stops the log at the next segment, and the log can resume', async (t) => {
   const disk = diskOf(1);
   let log = disk.open();
   disk.faults.isFull = true;
@@ -259,7 +259,7 @@ test('simulated disk: a full disk stops the log at the next segment, and lets it
   t.equal(texts(disk.open().records()).length, synced + 1);
 });
 
-test('simulated disk: a log that starts again goes on in another segment, or where it was', async (t) => {
+test('simulated disk: a reopened log continues in a new segment or in its last one', async (t) => {
   // A segment of 4096 bytes with a third of them in use.
   const begun = (seed: number): SimulatedDisk => {
     const disk = diskOf(seed);
@@ -282,7 +282,7 @@ test('simulated disk: a log that starts again goes on in another segment, or whe
   t.ok(placeOfNext(full) > SEGMENT_HEADER_BYTES, 'a full disk has room there only');
 });
 
-test('simulated disk: what is appended during a sync waits for the next one', async (t) => {
+test('simulated disk: records appended during a sync wait for the next sync', async (t) => {
   const disk = new SimulatedDisk({
     name: 'slow',
     random: stream(7, 'disk'),
@@ -314,7 +314,7 @@ test('simulated disk: a seed gives the same run', async (t) => {
   t.same(run(), run());
 });
 
-test('simulated disk: a removal that failed leaves no gap in the row of segments', (t) => {
+test('simulated disk: a failed removal leaves no gap between segments', (t) => {
   for (let seed = 0; seed < 40; seed++) {
     const disk = diskOf(seed);
     const first = disk.open();

@@ -117,7 +117,7 @@ test('snapshot files: an unfinished file is gone after a restart', async (t) => 
   t.not(write(next, bytesOf(1)).file, file.file, 'no name is used twice');
 });
 
-test('snapshot files: one that is written behind its writer is the same, and done when it says so', async (t) => {
+test('snapshot files: a background write produces the same file, and is complete when it reports so', async (t) => {
   const directory = t.testdir();
   const snapshots = openDiskSnapshots(directory);
   const bytes = bytesOf(3_000_000);
@@ -233,7 +233,7 @@ test('snapshot files: a flipped bit in any byte is reported with file and offset
   t.same(readAll(snapshots, file), bytesOf(300));
 });
 
-test('snapshot files: a block of another file, or in another place, is none', async (t) => {
+test('snapshot files: a misplaced block, or one from another file, is rejected', async (t) => {
   const directory = t.testdir();
   mkdirSync(join(directory, 'other'));
   const snapshots = smallBlocks(directory);
@@ -250,7 +250,7 @@ test('snapshot files: a block of another file, or in another place, is none', as
   );
 });
 
-test('snapshot files: a crash at any point leaves the old ones, and the new one whole or not', async (t) => {
+test('snapshot files: a crash at any point keeps the old files, and all or none of the new one', async (t) => {
   let kept = 0;
   for (let seed = 1; seed <= 300; seed++) {
     const random = new Prng([seed, 1, 2, 3]);

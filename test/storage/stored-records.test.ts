@@ -75,7 +75,7 @@ test('stored records: any record can be reread, including those from before a re
   t.end();
 });
 
-test('stored records: a log that is never read again forgets the places of what it drops', (t) => {
+test('stored records: a log that is never reread still frees the positions of dropped records', (t) => {
   const log = open(t.testdir({}));
   t.teardown(() => log.close());
   for (const number of range(1, 2000)) {

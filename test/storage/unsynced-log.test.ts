@@ -71,7 +71,7 @@ class Model {
   }
 }
 
-test('unsynced log: a power failure leaves a beginning of it, with all that was secured', async (t) => {
+test('unsynced log: a power failure leaves a prefix that includes all synced records', async (t) => {
   let cuts = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
     const model = new Model(seed);
@@ -104,7 +104,7 @@ function damaged(directory: string, fsync: FsyncPolicy, isClosed: boolean): void
   writeFileSync(file, bytes);
 }
 
-test('unsynced log: damage is cut only where a power failure explains it', async (t) => {
+test('unsynced log: corrupt data is truncated only if a power failure explains it', async (t) => {
   const rows = [
     { written: 'never', isClosed: false, opened: 'never', isCut: true },
     { written: 'never', isClosed: false, opened: 'always', isCut: true },
@@ -130,7 +130,7 @@ test('unsynced log: damage is cut only where a power failure explains it', async
   }
 });
 
-test('unsynced log: one of an older release, which left no mark, is taken for one', async (t) => {
+test("unsynced log: an older release's log without a marker is treated as unsynced", async (t) => {
   const directory = t.testdir();
   damaged(directory, 'always', true);
   t.match(repairIfInDoubt(directory, 'never'), /^byte 552 of .*00000001\.log$/);

@@ -8,7 +8,7 @@ import { diskSpaceReader } from '../../src/store/replicas/disk-space.js';
 
 const VOLUME = { 'lost+found': { '#12': '' }, 'System Volume Information': {}, '.Trashes': {} };
 
-test('volume: it becomes a data directory, whose reserve is for the data alone', async (t) => {
+test('volume: it can be a data directory, and its reserve counts only the data', async (t) => {
   const top = t.testdir(VOLUME);
   (await DataDirectory.open(top)).close();
   const { reserveBytes } = await diskSpaceReader(top)();
@@ -23,7 +23,7 @@ test('volume: a volume with unrelated files is refused and left unchanged', asyn
   t.same(readdirSync(top), before);
 });
 
-test('volume: a job reads its own folders only if they are named', async (t) => {
+test("volume: a job reads a volume's system folders only if they are named", async (t) => {
   const cwd = t.testdir({ top: { ...VOLUME, 'a.txt': '' } });
   const found = (arg: string) => findInputs([arg], { cwd, out: 'out' }).map((it) => it.file);
   t.same(found('top'), ['top/a.txt']);

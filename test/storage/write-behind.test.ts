@@ -9,7 +9,7 @@ function blockOf(byte: number): Uint8Array {
   return new Uint8Array(BLOCK_BYTES).fill(byte);
 }
 
-test('write-behind: what is given while it writes is written in its place, and memory comes back', async (t) => {
+test('write-behind: data queued during a write lands at the right offset, and its memory is freed', async (t) => {
   const path = join(t.testdir(), 'file');
   closeSync(openSync(path, 'w'));
   const file = new WriteBehind(path);

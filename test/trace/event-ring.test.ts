@@ -23,7 +23,7 @@ const MESSAGE = {
 } as const;
 const NAMED = { ...MESSAGE, from: 'alice', to: 'bob', sizeBytes: 99 };
 
-test('event ring: what goes in comes out, in order, after a clone', (t) => {
+test('event ring: events stay in order after a clone', (t) => {
   const ring = new EventRing(10);
   t.ok(ring.isEmpty);
   ring.sent(1, MESSAGE, 99);
@@ -45,7 +45,7 @@ test('event ring: what goes in comes out, in order, after a clone', (t) => {
   t.end();
 });
 
-test('event ring: each kind of event there may be many of comes back as it was', (t) => {
+test('event ring: every frequent kind of event survives a round trip', (t) => {
   const ring = new EventRing(10, { perSlot: 100, payloadBytes: 8 });
   const state = { role: 'leader', snapshot: 'idle' };
   const events: UnplacedEvent[] = [
@@ -71,7 +71,7 @@ test('event ring: each kind of event there may be many of comes back as it was',
   t.end();
 });
 
-test('event ring: what does not fit is counted, in a gap at the end', (t) => {
+test('event ring: overflow is counted in a gap event at the end', (t) => {
   const ring = new EventRing(2);
   for (let at = 1; at <= 5; at++) {
     if (at % 2 === 0) ring.record(at, 'bob', { type: 'timerFired', timer: `${at}` });
@@ -92,7 +92,7 @@ test('event ring: what does not fit is counted, in a gap at the end', (t) => {
   t.end();
 });
 
-test('event ring: of a flood each slot of time keeps its beginning, and all that is rare', (t) => {
+test('event ring: in a flood, each time slot keeps its first events and all rare ones', (t) => {
   const ring = new EventRing(100, { perSlot: 2, payloadBytes: 0 });
   const keptOf = (slot: number, count: number): number[] => {
     const start = slot * 100_000;
@@ -111,7 +111,7 @@ test('event ring: of a flood each slot of time keeps its beginning, and all that
   t.end();
 });
 
-test('event ring: the messages of two systems have numbers of their own', (t) => {
+test('event ring: messages of two systems get distinct ids', (t) => {
   const ring = new EventRing(10);
   ring.sent(1, MESSAGE, 1);
   ring.delivered(2, { ...MESSAGE, message: 0 }, 1);
@@ -125,7 +125,7 @@ test('event ring: the messages of two systems have numbers of their own', (t) =>
   t.end();
 });
 
-test('event hub: events of several threads come in one order, the late ones last', async (t) => {
+test('event hub: events of several threads are merged in order, with late ones last', async (t) => {
   let now = 1_000_000;
   const received: TraceEvent[] = [];
   const hub = new EventHub(

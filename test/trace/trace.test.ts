@@ -147,7 +147,7 @@ test('recording: a run on a synchronous disk replays, also after serialization',
   t.end();
 });
 
-test('recording: a changed actor, input, draw or answer shows as a difference', (t) => {
+test('recording: a changed actor, input, random value or reply is detected', (t) => {
   const { recording } = live();
   t.match(replay(recording, makeDefinition(2)), {
     type: 'differs',
@@ -166,7 +166,7 @@ test('recording: a changed actor, input, draw or answer shows as a difference', 
   t.end();
 });
 
-test('recording: bytes that are none are refused', (t) => {
+test('recording: invalid bytes are refused', (t) => {
   const named = [1, 'a', 1, 0, null, [], [], [], []];
   const wrong = [encode([...named, 5, [], '', null]), encode([1, null, ...named.slice(2), [], []])];
   const noise = [new Uint8Array(), new Uint8Array([1, 2, 3]), new Uint8Array([0x91, 9])];
@@ -176,7 +176,7 @@ test('recording: bytes that are none are refused', (t) => {
   t.end();
 });
 
-test('trace: what is written is read again', (t) => {
+test('trace: events survive a round trip', (t) => {
   const recorder = new MemoryRecorder();
   const sent = {
     message: 1,
@@ -200,7 +200,7 @@ test('trace: what is written is read again', (t) => {
   t.end();
 });
 
-test('trace: the reader refuses what it does not know, and names the line', (t) => {
+test('trace: the reader rejects unknown input, and names the line', (t) => {
   const header = JSON.stringify(HEADER);
   const event = { type: 'pause', at: 5, seq: 1, actor: 'a' };
   const bad: [lines: unknown[], problem: RegExp][] = [

@@ -12,7 +12,7 @@ async function open(t: Test, address = PAGE): Promise<Page> {
 
 const down = '.node.down';
 
-test('keys: after a click the space bar plays, and does not click again', inChromium, async (t) => {
+test('keyboard: after a click the space bar plays, and does not click again', inChromium, async (t) => {
   const page = await open(t);
   await page.keyboard.press('e');
   await page.locator('.node.leader').waitFor();
@@ -40,7 +40,7 @@ test('keys: after a click the space bar plays, and does not click again', inChro
   t.pass('a button that was focused by keyboard is pressed');
 });
 
-test('keys: the keyboard focus is kept when a new actor appears', inChromium, async (t) => {
+test('keyboard: the keyboard focus is kept when a new actor appears', inChromium, async (t) => {
   const page = await open(t);
   await page.keyboard.press('e');
   await page.locator('.node.leader').focus();
@@ -51,7 +51,7 @@ test('keys: the keyboard focus is kept when a new actor appears', inChromium, as
   t.pass('the drawing is another one');
 });
 
-test('why: one click on an entry or a node, one sentence', inChromium, async (t) => {
+test('explanations: clicking an entry or a node shows a one-sentence explanation', inChromium, async (t) => {
   const page = await open(t);
   await page.keyboard.press('e');
   const leader = (await page.locator('.node.leader').getAttribute('data-actor')) ?? '';
@@ -70,7 +70,7 @@ test('why: one click on an entry or a node, one sentence', inChromium, async (t)
   t.pass('a dead node keeps its log');
 });
 
-test('broken: the invariant has a name, and both entries are marked', inChromium, async (t) => {
+test('violation: the invariant has a name, and both entries are marked', inChromium, async (t) => {
   const page = await open(t, `${PAGE}#story=figure-8-without`);
   for (let part = 1; part < 5; part++) await page.locator('#story-next').click();
   await page
@@ -84,7 +84,7 @@ test('broken: the invariant has a name, and both entries are marked', inChromium
 });
 
 test(
-  'fits: at 1024×768 nothing is pushed, cut off, or too small to read',
+  'fits: at 1024×768 nothing is displaced, clipped or too small to read',
   inChromium,
   async (t) => {
     const page = await open(t, `${PAGE}#story=figure-7`);
@@ -113,7 +113,7 @@ test(
   },
 );
 
-test('share: another page opens on the moment, with what is chosen', inChromium, async (t) => {
+test('share: a link opens at the same moment, with the same selection', inChromium, async (t) => {
   const page = await open(t);
   await page.keyboard.press('e');
   await page.keyboard.press('m');
@@ -140,7 +140,7 @@ test('share: another page opens on the moment, with what is chosen', inChromium,
   await told.locator('.story .source', { hasText: 'part 2 of' }).waitFor();
 });
 
-test('another run: Start starts it', inChromium, async (t) => {
+test('new run: the Start button starts it', inChromium, async (t) => {
   const page = await open(t);
   await page.locator('.run-title').click();
   await page.locator('dialog.setup button.primary').click();
@@ -149,7 +149,7 @@ test('another run: Start starts it', inChromium, async (t) => {
 });
 
 test(
-  'past: what was done there can be taken back; heal all wakes the dead',
+  'rewind: an action in the past can be undone, and heal all restarts dead nodes',
   inChromium,
   async (t) => {
     const page = await open(t);
@@ -174,7 +174,7 @@ test(
 );
 
 test(
-  'fits: all that is said and offered at the contradiction is in view',
+  'fits: all text and controls are visible at a violation',
   inChromium,
   async (t) => {
     const page = await open(t, `${PAGE}#story=figure-8-without`);

@@ -34,7 +34,7 @@ test('layout: nodes and labels do not overlap, and stay in the picture', (t) => 
   t.end();
 });
 
-test('layout: three groups and their controller fit, each on its island', (t) => {
+test('layout: three groups and their controller fit in separate areas', (t) => {
   for (const room of ROOMS) {
     const { places, islands } = layoutCluster(SHARDS, ['client-1'], room);
     t.equal(islands.length, 4);

@@ -8,7 +8,7 @@ import {
 import { queriesText, shortened } from '../../src/tools/viz/model/command-text.js';
 import { answerText } from '../../src/tools/viz/model/words.js';
 
-test('page: commands of Redis are shown by their words, however they are answered', async (t) => {
+test('page: Redis commands are shown with their arguments, however they are answered', async (t) => {
   const argv = ['set', 'greeting', 'hello'].map((word) => Buffer.from(word));
   const request = { argv, random: 0, database: 3 };
   for (const marks of [[], [IN_PORTIONS], [ON_ALL_SHARDS], [ON_ALL_SHARDS, IN_PORTIONS]]) {
@@ -17,7 +17,7 @@ test('page: commands of Redis are shown by their words, however they are answere
   }
 });
 
-test('page: a text that has no room keeps what tells it from others', (t) => {
+test('page: shortened text keeps its distinguishing part', (t) => {
   t.equal(shortened('set user:17 x', 12), 'set user:17');
   t.equal(shortened('set user:17 x', 8), 'user:17');
   t.equal(shortened('append clients:0:c x', 8), '…nts:0:c');

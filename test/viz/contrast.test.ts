@@ -32,7 +32,7 @@ function contrast(one: string, other: string): number {
   return (light + 0.05) / (dark + 0.05);
 }
 
-test('page: words and drawings stand out from what is behind them, in both themes', (t) => {
+test('page: text and graphics have enough contrast in both themes', (t) => {
   const css = readFileSync(STYLE, 'utf8');
   for (const theme of THEMES) {
     const colours = coloursOf(css, theme);

@@ -18,7 +18,7 @@ function elected(): Player {
   return player;
 }
 
-test('events: sentences, with heartbeats in one line', (t) => {
+test('events: they are shown as sentences, with heartbeats collapsed into one line', (t) => {
   const player = elected();
   const rows = rowsAround(player, ALL, LIMITS);
   const texts = rows.map(({ actorName, text }) => `${actorName} ${text}`);
@@ -37,7 +37,7 @@ test('events: sentences, with heartbeats in one line', (t) => {
   t.end();
 });
 
-test('events: what is lost where it leaves is told once', (t) => {
+test('events: a message that is dropped at its sender is shown once', (t) => {
   const player = elected();
   player.act({ type: 'cut', from: 'n1', to: 'n2' });
   player.act(propose('n1', 'y=2'));
@@ -48,7 +48,7 @@ test('events: what is lost where it leaves is told once', (t) => {
   t.end();
 });
 
-test('events: faults in words', (t) => {
+test('events: faults have readable descriptions', (t) => {
   t.equal(faultText('cut', { from: 'n1', to: 'n3' }), 'the link from n1 to n3 is cut');
   t.equal(
     faultText('lose', { from: '*', to: '*', ppm: 300_000 }),

@@ -45,7 +45,7 @@ test('live player: the attempts of a job stay when it is over, until another one
   t.end();
 });
 
-test('live player: histories grow by their answers, and forget whole keys', (t) => {
+test('live player: histories grow with each reply, and are evicted by key', (t) => {
   const log = new OperationLog();
   const asked = { client: 'a', op: 'get', key: 'k0', call: 5 };
   log.add({ ...asked, result: null, return: null });

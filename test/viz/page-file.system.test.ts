@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { inChromium, openBrowser, openPage } from './chromium.js';
 
-test('page: opens from a disk, elects a leader and shows what it does', inChromium, async (t) => {
+test('page: opens from a file, elects a leader and shows its activity', inChromium, async (t) => {
   const page = await openPage(t, await openBrowser(t));
   t.equal(await page.locator('.node').count(), 5, 'five nodes');
   await page.keyboard.press('e');

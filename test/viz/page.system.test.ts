@@ -26,7 +26,7 @@ async function leaderOn(page: Page): Promise<string> {
   return (await page.locator('.node.leader').getAttribute('data-actor')) ?? '';
 }
 
-test('page: views and actions of the playground, from a disk', inChromium, async (t) => {
+test("page: the playground's views and actions work from a file", inChromium, async (t) => {
   const page = await open(t);
 
   t.equal(await page.locator('.node').count(), 5, 'five nodes');
@@ -165,7 +165,7 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
   t.end();
 });
 
-test('page: a story is told, step by step, and back', inChromium, async (t) => {
+test('page: a story can be stepped forward and back', inChromium, async (t) => {
   const page = await open(t, `${PAGE}#story=figure-8-without`);
   const next = page.locator('#story-next');
   for (let part = 1; part < 5; part++) {

@@ -34,7 +34,7 @@ function leaderOf(player: Player): string {
   return mark.actor;
 }
 
-test('player: a moment of the past is what it was when it was the present', (t) => {
+test('player: rewinding restores the exact earlier state', (t) => {
   const player = new Player(LAB);
   player.advance(SECOND);
   player.act({ type: 'kill', actor: leaderOf(player) });
@@ -60,7 +60,7 @@ function withoutMessages(all: unknown): unknown {
   return (all as unknown[][]).map((row) => row.slice(0, -1));
 }
 
-test('player: ten thousand events back and forth, event by event where it counts', (t) => {
+test('player: stepping back and forth over 10,000 events is consistent', (t) => {
   const player = new Player({ ...LAB, settings: { operationsPerMinute: 6000 } });
   while (player.recording.length < 10_500) player.advance(10 * SECOND);
   player.seekPosition(player.recording.length);
@@ -103,7 +103,7 @@ test('player: an action in the past forks the run, and the fork matches a replay
   t.end();
 });
 
-test('player: in the middle of an instant a fork goes to the end of its event', (t) => {
+test('player: a fork in the middle of an instant first completes its event', (t) => {
   for (const back of [0, 1, 2, 5, 9, 14, 23, 37]) {
     const player = new Player(LAB);
     player.advance(SECOND);
@@ -120,7 +120,7 @@ test('player: in the middle of an instant a fork goes to the end of its event', 
   t.end();
 });
 
-test('player: jumps go to elections and commits, and run on for those to come', (t) => {
+test('player: jumps go to elections and commits, and simulate ahead if needed', (t) => {
   const player = new Player(LAB);
   const election = player.jumpForward('election');
   t.match(election?.text, /^n\d becomes leader of term 1$/);
@@ -136,7 +136,7 @@ test('player: jumps go to elections and commits, and run on for those to come', 
   t.end();
 });
 
-test('player: the messages in the air are those sent and not yet ended', (t) => {
+test('player: the messages in flight are those sent but not yet delivered or dropped', (t) => {
   const player = new Player(LAB);
   player.advance(SECOND);
   player.act({ type: 'lose', from: '*', to: '*', ppm: 300_000 });
@@ -172,7 +172,7 @@ test('player: a run with the faults of its seed ends with its verdict', (t) => {
   t.end();
 });
 
-test('share: a link holds the whole run, and is read strictly', (t) => {
+test('share: a link encodes the whole run, and is validated', (t) => {
   const player = new Player({ ...LAB, settings: { preVote: false } });
   player.advance(SECOND);
   player.act({ type: 'kill', actor: leaderOf(player) });

@@ -16,7 +16,7 @@ test('servers: a replica goes down with its server, and is up again in any later
   t.same(seen, ['up false', 'down true', 'down false', 'up false']);
 });
 
-test('servers: a message whose sending is told late does not stay in the air', async (t) => {
+test('servers: a message whose send is reported late does not stay in flight', async (t) => {
   const recording = new Recording();
   const way = { message: 7, from: 'c1@a', to: 'c2@b', kind: 'raftAppend' } as const;
   const fields = { ...way, rpc: 'none', correlation: 0, sizeBytes: 0 } as const;
@@ -25,7 +25,7 @@ test('servers: a message whose sending is told late does not stay in the air', a
   t.match(recording.flights.all, [{ end: 'delivered', arrivesAt: 9 }]);
 });
 
-test('servers: short names keep what tells ports apart', async (t) => {
+test('servers: shortened names still distinguish ports', async (t) => {
   const servers = ['b.example', 'conclave-2.conclave', '10.0.0.17', '127.0.0.1-7001'];
   const names = servers.map((server) => shortName(`redis-port@${server}`));
   t.same(names, ['port b', 'port 2', 'port 17', 'port 7001']);

@@ -9,7 +9,7 @@ import { STORIES } from '../../src/tools/viz/stories/index.js';
 import { kill } from '../../src/tools/viz/stories/phrases.js';
 import { StoryRun } from '../../src/tools/viz/stories/story-run.js';
 
-test('share: a link is the moment: event, time, what is chosen, and the tab', (t) => {
+test('share: a link encodes the event, time, selection and tab', (t) => {
   const chosen = [
     { type: 'none' },
     { type: 'actor', actor: 'n1' },
@@ -35,14 +35,14 @@ test('share: a link is the moment: event, time, what is chosen, and the tab', (t
   t.end();
 });
 
-test('share: a page from a disk says that the file must be sent along', (t) => {
+test('share: a page opened from a file says that the file must be shared too', (t) => {
   t.match(reachText(new URL('file:///tmp/index.html')), /send that file too/);
   t.match(reachText(new URL('http://127.0.0.1:8090/')), /--export/);
   t.match(reachText(new URL('https://example.org/conclave/')), /Anyone who opens it/);
   t.end();
 });
 
-test('story: told to a part at once, it is where it was told step by step', (t) => {
+test('story: jumping to a part gives the same state as stepping to it', (t) => {
   const [story] = STORIES.filter(({ id }) => id === 'figure-8');
   if (story === undefined) throw new Error('no such story');
   const slow = new StoryRun(story);

@@ -4,7 +4,7 @@ import { Stats } from '../../src/tools/viz/model/stats.js';
 
 const SECOND = 1_000_000;
 
-test('figures: counted on the way or anew, they are the same', (t) => {
+test('statistics: incremental counts match a recount', (t) => {
   const player = new Player({ scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true });
   const counter = new Stats(player.recording);
   for (let at = 0; at < 30; at++) {

@@ -4,7 +4,7 @@ import { STORIES } from '../../src/tools/viz/stories/index.js';
 import { claimsOf } from '../../src/tools/viz/stories/story.js';
 import { StoryRun } from '../../src/tools/viz/stories/story-run.js';
 
-test('stories: what the text of each claims is what happens', (t) => {
+test('stories: each run matches the claims in its text', (t) => {
   t.ok(STORIES.length >= 10);
   t.equal(new Set(STORIES.map(({ id }) => id)).size, STORIES.length);
   for (const story of STORIES) {

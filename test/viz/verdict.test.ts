@@ -5,7 +5,7 @@ import { checkHistories } from '../../src/tools/viz/model/verdict.js';
 const put = { client: 'a', op: 'put', key: 'k', value: '1', result: { ok: true } };
 const get = { client: 'b', op: 'get', key: 'k' };
 
-test('verdict: what contradicts the rest is named, by client and time', (t) => {
+test('verdict: the conflicting operation is identified by client and time', (t) => {
   const written = { ...put, call: 0, return: 10 };
   const good = { ...get, result: { ok: true, value: '1' }, call: 20, return: 30 };
   const stale = { ...get, result: { ok: true, value: null }, call: 40, return: 50 };

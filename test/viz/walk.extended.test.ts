@@ -34,7 +34,7 @@ async function isSeenByOthers(t: Test, page: Page): Promise<void> {
   t.equal(await other.locator('.time').textContent(), await page.locator('.time').textContent());
 }
 
-test('walk: by mouse', inChromium, async (t) => {
+test('walkthrough: by mouse', inChromium, async (t) => {
   const page = await open(t);
   await page.locator('#next-election').click();
   const leader = page.locator('.node.leader');
@@ -56,7 +56,7 @@ test('walk: by mouse', inChromium, async (t) => {
   await isSeenByOthers(t, page);
 });
 
-test('walk: by keyboard', inChromium, async (t) => {
+test('walkthrough: by keyboard', inChromium, async (t) => {
   const page = await open(t);
   const press = async (...keys: readonly string[]) => {
     for (const key of keys) await page.keyboard.press(key);

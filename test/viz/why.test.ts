@@ -40,7 +40,7 @@ function told(id: string, parts: number): Player {
 const entryOf = (player: Player, actor: string, index: number) => whyEntry(player, actor, index);
 const nodeOf = (player: Player, actor: string) => whyNode(player, actor, player.time);
 
-test('why: a proposal to a leader that is cut off is on its disk only, and needs three', (t) => {
+test('explanations: an entry at an isolated leader is on one disk, and needs three', (t) => {
   const player = led();
   player.act(alone(['n1'], 5));
   player.act(propose('n1', 'x=1'));
@@ -68,7 +68,7 @@ test('why: a proposal to a leader that is cut off is on its disk only, and needs
   t.end();
 });
 
-test('why: what a leader takes that can send nothing has a name, too', (t) => {
+test('explanations: an entry has a name even if its leader cannot send it', (t) => {
   const player = new Player(lab(5));
   player.jumpForward('election');
   const leader = player.recording.marks.before(player.position + 1, 'election')?.actor ?? '';
@@ -79,7 +79,7 @@ test('why: what a leader takes that can send nothing has a name, too', (t) => {
   t.end();
 });
 
-test('why: an uncommitted entry shows which nodes are down and which have it', (t) => {
+test('explanations: an uncommitted entry shows which nodes are down and which have it', (t) => {
   const player = led();
   t.equal(
     entryOf(player, 'n3', 1),
@@ -97,7 +97,7 @@ test('why: an uncommitted entry shows which nodes are down and which have it', (
   t.end();
 });
 
-test('why: an entry of an earlier term is not counted (Raft §5.4.2)', (t) => {
+test('explanations: an entry of an earlier term is not counted (Raft §5.4.2)', (t) => {
   const player = told('figure-8', 5);
   t.match(entryOf(player, 'n1', 2), /on n1, n2 and n3, a majority, but is not committed/);
   t.match(
@@ -107,7 +107,7 @@ test('why: an entry of an earlier term is not counted (Raft §5.4.2)', (t) => {
   t.end();
 });
 
-test('why: a refused vote says by which rule', (t) => {
+test('explanations: a refused vote names the rule', (t) => {
   const player = led();
   player.act(alone(['n5'], 5));
   player.act(propose('n1', 'x=1'));
@@ -130,7 +130,7 @@ test('why: a refused vote says by which rule', (t) => {
   t.end();
 });
 
-test('why: a leader that loses its quorum steps down, with an explanation', (t) => {
+test('explanations: a leader that loses its quorum steps down, with an explanation', (t) => {
   const player = led({});
   player.act(alone(['n1'], 5));
   player.advance(5_000_000);
@@ -140,7 +140,7 @@ test('why: a leader that loses its quorum steps down, with an explanation', (t) 
   t.end();
 });
 
-test('why: messages speak as the paper does', (t) => {
+test('explanations: messages use the terms of the Raft paper', (t) => {
   const player = led();
   player.act(propose('n1', 'x=1'));
   player.advance(ROUND);
@@ -153,7 +153,7 @@ test('why: messages speak as the paper does', (t) => {
   t.end();
 });
 
-test('broken: the invariant has a name, and the two entries that contradict each other', (t) => {
+test('violation: the report names the invariant and the two conflicting entries', (t) => {
   const player = told('figure-8-without', 5);
   const broken = brokenAt(player);
   t.equal(broken?.name, 'leader completeness');

@@ -19,7 +19,7 @@ function scanned(t: Test, path: string, change: (path: string) => void): void {
   pauses.restore();
 }
 
-test('files: one that a scanner holds is renamed, replaced or removed after that', async (t) => {
+test('files: rename, replace and remove wait for a scanner to release the file', async (t) => {
   const folder = t.testdir({ a: 'old', c: '', d: { e: '' } });
   const at = (name: string) => join(folder, name);
   scanned(t, at('a'), (path) => renameFile(path, at('b')));
@@ -30,11 +30,11 @@ test('files: one that a scanner holds is renamed, replaced or removed after that
   t.equal(readFileSync(at('b'), 'utf8'), 'new');
 });
 
-test('files: a drive that is not there is named', async (t) => {
+test('files: a missing drive is reported', async (t) => {
   await t.rejects(DataDirectory.open('Q:\\a\\data'), { code: 'STORAGE', message: /ENOENT/ });
 });
 
-test('files: all spellings of a name lead to one', async (t) => {
+test('files: all spellings of a path resolve to the same one', async (t) => {
   const folder = t.testdir({ 'my app.mjs': '' });
   const path = join(folder, 'my app.mjs');
   t.ok(isSameFile(path, path.toUpperCase()));

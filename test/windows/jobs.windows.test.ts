@@ -6,7 +6,7 @@ import { findInputs } from '../../src/services/mapreduce/input/inputs.js';
 import { conclave } from '../cli/child.js';
 import { BOOKS, outputOf, workshop } from '../cli/workshop.js';
 
-test('inputs: \\ parts folders, case does not count, and apps are told names with /', async (t) => {
+test('inputs: backslashes separate folders, case is ignored, and apps get paths with /', async (t) => {
   const cwd = t.testdir({
     corpus: { 'a.txt': '', 'B.TXT': '', deep: { 'c.txt': '' } },
     'Files (x86) [old]': { 'd.txt': '' },
@@ -34,7 +34,7 @@ const DEATHS = [
   ],
 ] as const;
 
-test('mapreduce: an attempt without memory is called what it is called elsewhere', async (t) => {
+test('mapreduce: an out-of-memory attempt is reported as on other systems', async (t) => {
   for (const [death, stderr] of DEATHS) {
     const app = `export const map = () => { ${death}; }, reduce = () => '';`;
     const cwd = workshop(t, { ...BOOKS, 'app.mjs': app });

@@ -48,7 +48,7 @@ test('serve: Ctrl-C, Ctrl-Break and the closed window stop it cleanly', async (t
   }
 });
 
-test('serve: --http-socket says that there is none, before anything is made', async (t) => {
+test('serve: --http-socket is refused as unsupported before anything is created', async (t) => {
   const cwd = t.testdir();
   const ended = await conclave(['serve', ...WORDS, '--http-socket', 'page'], { cwd });
   t.match(ended, {

@@ -28,7 +28,7 @@ function succeeds(t: Test, { code, output }: WineRun, expected = /^/): void {
   t.ok(code === 0 && expected.test(output), `it ends with 0 and ${expected}`, { code, output });
 }
 
-test('windows: it is what Node.js runs on', options, async (t) => {
+test('windows: Node.js reports Windows as its platform', options, async (t) => {
   wine = new Wine();
   file.teardown(() => wine.close());
   succeeds(t, await wine.boot());
@@ -52,7 +52,7 @@ test(
   },
 );
 
-test('windows: the programs of the README print what it says', options, async (t) => {
+test("windows: the README's programs print the documented output", options, async (t) => {
   const { files, outputs } = examplesOf(readFileSync(join(ROOT, 'README.md'), 'utf8'));
   // It is inside the package, so that `import 'conclave'` finds it.
   const cwd = t.testdir(Object.fromEntries(files));
@@ -61,7 +61,7 @@ test('windows: the programs of the README print what it says', options, async (t
   succeeds(t, await wine.node(['build/playground.mjs']), /open file:\/\/\/Z:\/.*index\.html$/m);
 });
 
-test('windows: a seed is the same run as here', options, async (t) => {
+test('windows: a seed gives the same run as on the host OS', options, async (t) => {
   const cwd = t.testdir();
   const words = ['sim', '--scenario', 'exactly-once', '--seed', '17', '--trace'];
   await conclave([...words, 'here'], { cwd });
@@ -71,7 +71,7 @@ test('windows: a seed is the same run as here', options, async (t) => {
 
 // Wine makes no links, and shows those of Linux.
 test(
-  'windows: a job follows links, also in circles, and names files with /',
+  'windows: a job follows links, including cycles, and names files with /',
   options,
   async (t) => {
     const cwd = workshop(t, BOOKS);

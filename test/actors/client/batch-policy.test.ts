@@ -42,14 +42,14 @@ function sizes(clients: number, tookMicros: number, thinkMicros: number): readon
   return sent.slice(20);
 }
 
-test('traffic: requests of one or two clients are not delayed', (t) => {
+test('batch policy: requests of one or two clients are not delayed', (t) => {
   t.ok(sizes(1, QUICK, 20).every((size) => size === 1));
   t.ok(sizes(2, QUICK, 20).every((size) => size === 1));
   t.ok(sizes(1, SLOW, 20).every((size) => size === 1));
   t.end();
 });
 
-test('traffic: many clients are in few messages', (t) => {
+test('batch policy: requests of many clients share a few messages', (t) => {
   const mean = (all: readonly number[]) => all.reduce((sum, size) => sum + size, 0) / all.length;
   t.ok(mean(sizes(50, QUICK, 20)) >= 50 / 3, 'a third of them in each, at least');
   t.ok(
@@ -59,7 +59,7 @@ test('traffic: many clients are in few messages', (t) => {
   t.end();
 });
 
-test('traffic: a batch waits only briefly for a client that has stopped sending', (t) => {
+test('batch policy: a batch waits only briefly for a client that has stopped sending', (t) => {
   const traffic = new BatchPolicy();
   traffic.sent(10);
   const waitMicros = traffic.answered(10, 1, SLOW);

@@ -109,7 +109,7 @@ test('rsm client: requests share one envelope, and each reply reaches its caller
   t.end();
 });
 
-test('rsm client: a copy has the same session and number, whomever it is sent to (I3)', (t) => {
+test('rsm client: a retry keeps its session and sequence number on any node (I3)', (t) => {
   const table = new Table();
   table.ask('once', 'x');
   table.open();
@@ -127,7 +127,7 @@ test('rsm client: a copy has the same session and number, whomever it is sent to
   t.end();
 });
 
-test('rsm client: a leader that joined after its list was made is asked at once, and remembered', (t) => {
+test('rsm client: a leader that is missing from its list is contacted at once, and remembered', (t) => {
   const table = new Table();
   table.ask('read', 'x');
   table.client.flush();
@@ -140,7 +140,7 @@ test('rsm client: a leader that joined after its list was made is asked at once,
   t.end();
 });
 
-test('rsm client: all of its list are asked, whatever one of them believes', (t) => {
+test('rsm client: it tries every listed node despite a wrong leader hint', (t) => {
   const askedFor = (dead: string) => {
     const table = new Table();
     table.ask('read', 'x');
@@ -176,7 +176,7 @@ test('rsm client: it backs off while no node accepts the request', (t) => {
   t.end();
 });
 
-test('rsm client: giving up is an unknown outcome once it was sent, and a definite one before', (t) => {
+test('rsm client: an abandoned request has an unknown outcome only if it was sent', (t) => {
   const table = new Table();
   const early = table.ask('once', 'early');
   table.client.giveUp(early);
@@ -198,7 +198,7 @@ test('rsm client: giving up is an unknown outcome once it was sent, and a defini
   t.end();
 });
 
-test('rsm client: room that giving up has made is used by those that wait for it', (t) => {
+test('rsm client: abandoning a request frees capacity for waiting requests', (t) => {
   const table = new Table();
   const window = 32_768;
   const out = Array.from({ length: window }, () => table.ask('once', 'x'));
@@ -241,7 +241,7 @@ test('rsm client: a command without a session says that an earlier copy may have
   t.end();
 });
 
-test('rsm client: closing tells everybody, and what was sent is unknown', (t) => {
+test('rsm client: closing fails all requests, and sent ones have an unknown outcome', (t) => {
   const table = new Table();
   table.ask('once', 'x');
   table.open();
@@ -324,7 +324,7 @@ for (const isProbeLost of [true, false]) {
   });
 }
 
-test('rsm client: a name without a server is one of the server that says it', (t) => {
+test('rsm client: an unqualified node name refers to the server that sent it', (t) => {
   const table = new Table();
   table.ask('read', 'x');
   table.client.flush();
@@ -335,7 +335,7 @@ test('rsm client: a name without a server is one of the server that says it', (t
   t.end();
 });
 
-test('what is given up while no session can be opened is not kept', async (t) => {
+test('requests that are abandoned before a session opens are released', async (t) => {
   const { client } = new Table();
   const given = Array.from({ length: 100 }, () => {
     const bytes = new Uint8Array(1);

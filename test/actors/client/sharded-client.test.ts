@@ -119,7 +119,7 @@ function resultsOf(outcomes: readonly Outcome[]): readonly (number | undefined)[
   return outcomes.map((outcome) => (outcome.ok ? outcome.result[0] : undefined));
 }
 
-test('shards: what is asked of several shards of a group is one request to it', (t) => {
+test('shards: requests for several shards of one group are sent as one request', (t) => {
   const world = new World();
   world.ask('read');
   world.answerAll();
@@ -181,7 +181,7 @@ test('shards: requests are batched while a group is busy, and a single request i
   t.end();
 });
 
-test('shards: a client keeps nothing of other shards with the last write of one', async (t) => {
+test("shards: a shard's last write retains no data of other shards", async (t) => {
   const world = new World();
   const write = (shard: number): WeakRef<Uint8Array> => {
     const bytes = new Uint8Array(1);
@@ -201,7 +201,7 @@ test('shards: a client keeps nothing of other shards with the last write of one'
   t.equal(concurrent.deref(), undefined);
 });
 
-test('shards: what is given up while no session can be opened is not kept', async (t) => {
+test('shards: requests that are abandoned before a session opens are released', async (t) => {
   const world = new World();
   world.ask('read');
   world.answerAll();
@@ -216,7 +216,7 @@ test('shards: what is given up while no session can be opened is not kept', asyn
   t.equal(given.filter((it) => it.deref() !== undefined).length, 0);
 });
 
-test('shards: to give up all requests of a message looks at each a few times', (t) => {
+test('shards: abandoning all requests of a message takes linear time', (t) => {
   const world = new World();
   world.ask('read');
   world.answerAll();
@@ -293,7 +293,7 @@ function sentAway(gid: number, isNew: boolean): Uint8Array {
   return encodeResults([encodeRefused('misrouted', textOfElsewhere({ gid, isNew }))]);
 }
 
-test('shards: a client that the old owner has sent on waits where the shard is to come', (t) => {
+test("shards: a redirected client waits at the shard's new owner", (t) => {
   const world = new Wanderer(1);
   world.ask();
   world.configure();
@@ -308,7 +308,7 @@ test('shards: a client that the old owner has sent on waits where the shard is t
   t.end();
 });
 
-test('shards: what a group was asked that never answers is asked where the shard is now', (t) => {
+test("shards: requests to a silent group are resent to the shard's new owner", (t) => {
   const world = new Wanderer(2);
   world.ask();
   world.configure();
@@ -323,7 +323,7 @@ test('shards: what a group was asked that never answers is asked where the shard
   t.end();
 });
 
-test('shards: what a silent group still has is taken back when the controller has spoken', (t) => {
+test('shards: requests pending at a silent group are withdrawn after the controller replies', (t) => {
   const world = new Wanderer(2);
   world.ask();
   world.configure();

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { test } from 'tap';
 import { sha1 } from '../../../actors/codec/sha1.js';
 
-test('sha1: as Node has it, whatever the length', (t) => {
+test('sha1: matches Node.js for every input length', (t) => {
   const isSame = (bytes: Uint8Array): boolean => {
     return sha1(bytes) === createHash('sha1').update(bytes).digest('hex');
   };

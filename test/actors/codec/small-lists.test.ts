@@ -27,7 +27,7 @@ function drawValue(random: ReturnType<typeof stream>, depth: number): Encodable 
   return random.pick(NUMBERS);
 }
 
-test('codec: small lists are the same bytes as msgpackr makes of them, and the same values', (t) => {
+test('codec: small lists encode and decode exactly as in msgpackr', (t) => {
   const random = stream(7, 'small-lists');
   let smallCount = 0;
   for (let count = 0; count < 4000; count++) {
@@ -45,7 +45,7 @@ test('codec: small lists are the same bytes as msgpackr makes of them, and the s
   t.end();
 });
 
-test('codec: a small list that is cut off, or goes on, is none', (t) => {
+test('codec: a truncated small list, or one with trailing bytes, is rejected', (t) => {
   const bytes = encode([1, 300, true, [[70_000, 2]], 2 ** 31]);
   const longer = Uint8Array.of(...bytes, 0);
   t.same(smallLists.decode(longer, 0, bytes.length), [1, 300, true, [[70_000, 2]], 2 ** 31]);

@@ -65,7 +65,7 @@ class Table {
   }
 }
 
-test('kv: put replaces, append extends or creates, and says on request what was there before', (t) => {
+test('kv: put replaces, append extends or creates, and the old value is returned on request', (t) => {
   const table = new Table();
   t.equal(table.get('k'), null);
   t.same(decodeWrite(table.do(encodeAppend('k', bytes('a'), false))), { ok: true, version: 1 });
@@ -81,7 +81,7 @@ test('kv: put replaces, append extends or creates, and says on request what was 
   t.end();
 });
 
-test('kv: a put by version takes place at that version only', (t) => {
+test('kv: a versioned put succeeds only at that version', (t) => {
   const table = new Table();
   const putIf = (value: string, version: number) => {
     return decodeWrite(table.do(encodePutIf('k', bytes(value), version)));
@@ -95,7 +95,7 @@ test('kv: a put by version takes place at that version only', (t) => {
   t.end();
 });
 
-test('kv: keys and values are any bytes, and long keys are keys', (t) => {
+test('kv: keys and values may be any bytes, and keys may be long', (t) => {
   const table = new Table();
   const keys = ['', 'ключ', 'clé', '\u0000\uffff', '𝄞', 'x'.repeat(10_000)];
   for (const key of keys) table.do(encodePut(key, bytes(`value of ${key}`)));
@@ -106,7 +106,7 @@ test('kv: keys and values are any bytes, and long keys are keys', (t) => {
   t.end();
 });
 
-test('kv: what no version of this program knows has a result, and no effect', (t) => {
+test('kv: an unknown operation returns a result and has no effect', (t) => {
   const table = new Table();
   table.do(encodePut('k', bytes('v')));
   const before = whole(table.machine);
@@ -119,7 +119,7 @@ test('kv: what no version of this program knows has a result, and no effect', (t
   t.end();
 });
 
-test('kv: a lock ends by the time of the log; tokens only grow (fencing)', (t) => {
+test('kv: locks expire by log time, and fencing tokens only increase', (t) => {
   const table = new Table();
   const acquire = (owner: string) => decodeAcquired(table.do(encodeAcquire('l', owner, 500)));
   const first = acquire('a');
@@ -155,7 +155,7 @@ const command = fc.oneof(
   fc.nat(5).map((key) => encodeDelete(`k${key}`)),
 );
 
-test('kv: chunks of a snapshot are of the state as it was, whatever is applied meanwhile', (t) => {
+test('kv: a snapshot is unaffected by commands that are applied while it is written', (t) => {
   const steps = fc.array(fc.tuple(command, fc.nat(2)), { maxLength: 60 });
   fc.assert(
     fc.property(steps, fc.nat(20), (all, from) => {
@@ -189,7 +189,7 @@ test('kv: chunks of a snapshot are of the state as it was, whatever is applied m
   t.end();
 });
 
-test('kv: a state that is replaced while it is written is written as it was', (t) => {
+test('kv: a snapshot is unaffected if the state is replaced while it is written', (t) => {
   const table = new Table(new KvMachine({ wholeBytesMax: 0, chunkBytes: 20 }));
   for (let at = 0; at < 20; at++) table.do(encodePut(`k${at}`, bytes(`value ${at}`)));
   const before = whole(table.machine);
@@ -203,7 +203,7 @@ test('kv: a state that is replaced while it is written is written as it was', (t
   t.end();
 });
 
-test('kv: chunks that are given back are written over, and the snapshot is the same', (t) => {
+test('kv: reusing chunk buffers does not change the snapshot', (t) => {
   const table = new Table(new KvMachine({ wholeBytesMax: 0, chunkBytes: 100 }));
   for (let at = 0; at < 200; at++) table.do(encodePut(`k${at}`, bytes('v'.repeat(at))));
   const copies: Bytes[] = [];
@@ -219,7 +219,7 @@ test('kv: chunks that are given back are written over, and the snapshot is the s
   t.end();
 });
 
-test('kv: many deletions leave the order of the keys that stay', (t) => {
+test('kv: many deletions preserve the order of the remaining keys', (t) => {
   const table = new Table();
   for (let at = 0; at < 5000; at++) table.do(encodePut(`k${at}`, bytes('v')));
   for (let at = 0; at < 5000; at++) if (at % 10 > 0) table.do(encodeDelete(`k${at}`));
@@ -231,7 +231,7 @@ test('kv: many deletions leave the order of the keys that stay', (t) => {
   t.end();
 });
 
-test('kv: an owner is the same bytes on a replica that was restored', async (t) => {
+test("kv: a lock's owner has the same bytes after a restore", async (t) => {
   const owner = '\ufeffme';
   const table = new Table();
   table.do(encodeAcquire('l', owner, 500));
@@ -242,7 +242,7 @@ test('kv: an owner is the same bytes on a replica that was restored', async (t) 
   t.same(whole(copy.machine), whole(table.machine));
 });
 
-test('kv: a lock for ever can be held, and a snapshot of it restored', async (t) => {
+test('kv: a lock without expiry can be held, and survives a snapshot', async (t) => {
   const table = new Table();
   const forever = Number.MAX_SAFE_INTEGER;
   const { isHeld, holder } = decodeAcquired(table.do(encodeAcquire('l', 'me', forever)));

@@ -68,7 +68,7 @@ const COMMANDS = [
 
 const at = (index: number) => ({ index, timeMicros: (1000 + index) * SECOND });
 
-test('replicated-job: a command from another source triggers the reply to a waiting worker', async (t) => {
+test('replicated-job: a later sweep command triggers the reply to a waiting worker', async (t) => {
   const machine = job();
   const given = decodeJobReplies(machine.apply(ask('w1'), at(1)));
   t.same(
@@ -86,7 +86,7 @@ test('replicated-job: a command from another source triggers the reply to a wait
   t.equal(decodeNextTaskResult(told[0]?.payload as Uint8Array).next.type, 'wait');
 });
 
-test('replicated-job: replicas agree, also one that was restored on the way', async (t) => {
+test('replicated-job: replicas agree, including one that was restored from a snapshot', async (t) => {
   const [always, restored] = [job(), job()];
   for (const [index, command] of COMMANDS.entries()) {
     t.same(always.apply(command, at(index)), restored.apply(command, at(index)));
@@ -99,7 +99,7 @@ test('replicated-job: replicas agree, also one that was restored on the way', as
   t.same(restored.snapshot(), always.snapshot());
 });
 
-test('replicated-job: what makes no sense changes nothing', async (t) => {
+test('replicated-job: an invalid command changes nothing', async (t) => {
   const machine = job();
   const before = machine.snapshot();
   for (const command of [new Uint8Array(0), Uint8Array.of(1), Uint8Array.of(1, 255, 0)]) {

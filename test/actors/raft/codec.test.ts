@@ -24,7 +24,7 @@ function decoded(type: RaftMessage['type'], payload: Uint8Array) {
   return decodeMessage({ kind: KIND_OF[type], from: 'a', payload }, 9);
 }
 
-test('raft codec: every plain message comes back as it was', (t) => {
+test('raft codec: every plain message survives a round trip', (t) => {
   const messages = [
     { type: 'preVote', term: 3, lastIndex: 7, lastTerm: 2, isTransfer: false },
     { type: 'requestVote', term: 3, lastIndex: 7, lastTerm: 2, isTransfer: true },
@@ -77,7 +77,7 @@ test('raft codec: an append carries entries, their terms, and the configurations
   t.end();
 });
 
-test('raft codec: what no version has sent is refused, field by field', (t) => {
+test('raft codec: an invalid value in any field is rejected', (t) => {
   const entries = packCommands([Buffer.from('x')]);
   const append =
     (fields: unknown[], rest = entries) =>
@@ -204,7 +204,7 @@ test('raft recovery: a snapshot counts when its marker is there; any prefix is c
   t.end();
 });
 
-test('raft recovery: entries behind a snapshot may stay where they were written', (t) => {
+test('raft recovery: entries after a snapshot need not be rewritten', (t) => {
   const { records, storage } = disk();
   const cache = new LogCache();
   const write = (first: number, entries: string) => {

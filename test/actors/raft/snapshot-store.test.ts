@@ -51,7 +51,7 @@ function filesInMemory() {
   };
 }
 
-test('raft: the file of a snapshot that came too late is removed, and no other', async (t) => {
+test('raft: only the file of an outdated snapshot is removed', async (t) => {
   const files = filesInMemory();
   const store = new SnapshotStore({ files, recordBytesMax: 10 });
   const own = store.begin();
@@ -183,7 +183,7 @@ function onSlowDisk(snapshots: SnapshotStore) {
   };
 }
 
-test('raft: where snapshots follow each other quicker than the disk syncs, old ones go', (t) => {
+test('raft: old snapshots are removed even if snapshots outpace disk syncs', (t) => {
   const files = filesInMemory();
   const node = onSlowDisk(new SnapshotStore({ files, recordBytesMax: 10 }));
   let last = node.take(1);

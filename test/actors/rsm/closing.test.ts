@@ -9,7 +9,7 @@ function* numbers(): Generator<number> {
   yield 2;
 }
 
-test('closing: it ends once, when all was taken or it is given up, begun or not', (t) => {
+test('closing: cleanup runs once, when the iterator is exhausted or abandoned, even unstarted', (t) => {
   for (const take of [0, 1, 3]) {
     let ends = 0;
     const walk = closing(numbers(), () => ends++);
@@ -23,7 +23,7 @@ test('closing: it ends once, when all was taken or it is given up, begun or not'
   t.end();
 });
 
-test('closing: a copy of a shard that is dropped asks for nothing more, and lets go', (t) => {
+test('closing: a dropped shard copy stops fetching and releases its resources', (t) => {
   for (const chunks of [1, 2]) {
     let [taken, ends] = [0, 0];
     const pieces = function* (): Generator<Uint8Array> {

@@ -31,7 +31,7 @@ function walkOn(walk: Walk, count: number): boolean {
   return true;
 }
 
-test('frozen table: walks see it as it was, in the order of births, whatever changes meanwhile', (t) => {
+test('frozen table: iterators see the frozen state in insertion order, despite later changes', (t) => {
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 40 }), (operations) => {
       const table = new FrozenTable<number>();
@@ -69,7 +69,7 @@ test('frozen table: walks see it as it was, in the order of births, whatever cha
   t.end();
 });
 
-test('stepwise map: it has what a map has, in parts that are split one after the other', (t) => {
+test('stepwise map: matches a Map while its parts are split one at a time', (t) => {
   const step = fc.tuple(fc.nat(2), fc.string({ maxLength: 2 }));
   fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {

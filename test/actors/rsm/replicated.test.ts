@@ -35,7 +35,7 @@ function answered(answer: Uint8Array | undefined): readonly boolean[] {
   return decoded.results.map((result) => result !== undefined);
 }
 
-test('rsm: of a batch that comes again in part, each command has its own fate (thesis §6.3)', (t) => {
+test('rsm: each command of a partly repeated batch is deduplicated separately (thesis §6.3)', (t) => {
   const state = opened();
   t.same(answered(state.apply(2, append(1, 3, 4), true)), [true, true]);
   t.same(answered(state.apply(3, append(1, 1, 2, 3), true)), [true, true, true]);

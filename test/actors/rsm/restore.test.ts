@@ -38,7 +38,7 @@ function filled(sizes: readonly number[]): Replicated {
   return replicated;
 }
 
-test('rsm: a state that is restored in pieces, cut anywhere, is the state', (t) => {
+test('rsm: a snapshot restores the same state wherever its chunks are split', (t) => {
   const sizes = fc.array(fc.nat(60), { maxLength: 12 });
   const cuts = fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 20 });
   fc.assert(

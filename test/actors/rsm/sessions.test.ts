@@ -17,7 +17,7 @@ function readBack(bytes: Uint8Array, ttlMicros = 1000): Sessions {
   return sessions;
 }
 
-test('sessions: replies are kept by number until the client says that it has them (thesis §6.3)', (t) => {
+test('sessions: replies are kept until the client acknowledges them (thesis §6.3)', (t) => {
   const sessions = new Sessions(1000);
   const id = sessions.open(0);
   const session = sessions.use(id, 1, 0) as Session;
@@ -38,7 +38,7 @@ test('sessions: replies are kept by number until the client says that it has the
   t.end();
 });
 
-test('sessions: one that is idle for the whole time is forgotten, by the time of the log', (t) => {
+test('sessions: an idle session expires by log time', (t) => {
   const sessions = new Sessions(1600);
   const [a, b] = [sessions.open(0), sessions.open(0)];
   sessions.use(a, 1, 1000);
@@ -51,7 +51,7 @@ test('sessions: one that is idle for the whole time is forgotten, by the time of
   t.end();
 });
 
-test('sessions: equal tables are equal bytes, whatever way they came about (S18)', (t) => {
+test('sessions: equal tables encode to equal bytes, regardless of their history (S18)', (t) => {
   const first = new Sessions(1000);
   const id = first.open(0);
   const session = first.use(id, 1, 0) as Session;

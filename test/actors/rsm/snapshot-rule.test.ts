@@ -13,7 +13,7 @@ function dueAfter(logBytesMax: number, snapshotBytes: number): number | undefine
   return undefined;
 }
 
-test('snapshot rule: a start executes about as much as it reads, at most', async (t) => {
+test('snapshot rule: startup replays at most about as much log as the snapshot it reads', async (t) => {
   t.equal(dueAfter(64 * MIB, 30 * MIB), 31);
   t.equal(dueAfter(64 * MIB, 0), 5, 'a small state is not written all the time');
   t.equal(dueAfter(64 * MIB, 300 * MIB), 65, 'the bound of the log holds');

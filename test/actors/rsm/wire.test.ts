@@ -29,7 +29,7 @@ function told(entry: Uint8Array) {
   return parts;
 }
 
-test('rsm: a batch of commands is told as it was made, with the time that the leader gave it', (t) => {
+test("rsm: a command batch survives a round trip, with the leader's timestamp", (t) => {
   const numbers = fc.integer({ min: 0, max: 2 ** 31 });
   fc.assert(
     fc.property(
@@ -75,7 +75,7 @@ test('rsm: answers and queries are read as they were written', (t) => {
   t.end();
 });
 
-test('rsm: whatever the bytes, a reader takes them or says that they are malformed', (t) => {
+test('rsm: any bytes are either decoded or reported as malformed', (t) => {
   const commands = [[1, Uint8Array.of(1, 2, 3)]] as const;
   const right = encodeCommands({ session: 1, first: 1, commands });
   const cut = fc.nat(right.length).map((length) => right.slice(0, length));
@@ -99,7 +99,7 @@ test('rsm: whatever the bytes, a reader takes them or says that they are malform
   t.end();
 });
 
-test('rsm: a command whose number no snapshot could hold is no entry', (t) => {
+test('rsm: a sequence number that is too large for a snapshot is rejected', (t) => {
   const first = Number.MAX_SAFE_INTEGER;
   const batch = (offset: number) =>
     encodeCommands({ session: 7, first, commands: [[first + offset, new Uint8Array(1)]] });

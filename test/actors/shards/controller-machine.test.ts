@@ -40,7 +40,7 @@ function query(machine: ControllerMachine, number: number = NEWEST) {
   return decodeFound(machine.read(encodeQuery(number)));
 }
 
-test('controller: what makes no sense is refused, and changes nothing', (t) => {
+test('controller: an invalid command is refused and changes nothing', (t) => {
   const machine = new ControllerMachine({ shards: SHARDS });
   apply(machine, join(1, 2));
   const before = machine.snapshot();
@@ -78,7 +78,7 @@ test('controller: what makes no sense is refused, and changes nothing', (t) => {
   t.end();
 });
 
-test('controller: what is so already makes no configuration (J9)', (t) => {
+test('controller: a command that changes nothing creates no configuration (J9)', (t) => {
   const machine = new ControllerMachine({ shards: SHARDS });
   apply(machine, join(1, 2));
   const [owner = 0] = machine.newest.owners;
@@ -91,7 +91,7 @@ test('controller: what is so already makes no configuration (J9)', (t) => {
   t.end();
 });
 
-test('controller: a configuration is complete when all whom it concerns have settled it', (t) => {
+test('controller: a configuration is complete when all affected groups have settled it', (t) => {
   const machine = new ControllerMachine({ shards: SHARDS });
   const settle = (gid: number, number: number) => machine.apply(encodeSettled(gid, number));
   apply(machine, join(1, 2));
@@ -112,7 +112,7 @@ test('controller: a configuration is complete when all whom it concerns have set
   t.end();
 });
 
-test('controller: the history is bounded; what a group may still need is kept', (t) => {
+test('controller: the history is bounded, but keeps configurations that a group may still need', (t) => {
   const machine = new ControllerMachine({ shards: 4, historyMin: 3, pendingMax: 5 });
   apply(machine, join(1, 2));
   const move = (at: number): Change => ({ type: 'move', shards: [0], gid: (at % 2) + 1 });
@@ -151,7 +151,7 @@ test("controller: a group that takes shards from a departed group finds that gro
   t.end();
 });
 
-test('controller: shards move by load when all groups have told of it three times', (t) => {
+test('controller: shards are rebalanced after every group has reported its load three times', (t) => {
   const machine = new ControllerMachine({ shards: SHARDS });
   const tell = (gid: number, number: number, ...rates: (readonly [number, number])[]) => {
     return decodeChanged(machine.apply(encodeLoad(gid, number, rates)));
@@ -182,7 +182,7 @@ const changes = fc.array(
   { maxLength: 30 },
 );
 
-test('controller: a replica from a snapshot goes on as the others do (S23, J13)', (t) => {
+test('controller: a replica restored from a snapshot matches the others (S23, J13)', (t) => {
   fc.assert(
     fc.property(changes, fc.nat(30), (all, restoredAt) => {
       const first = new ControllerMachine({ shards: SHARDS });
@@ -213,7 +213,7 @@ function isUnchanged(result: Uint8Array): boolean {
   return changed.ok && !changed.isNew;
 }
 
-test('controller: of two placements that follow the same one, the first is taken', (t) => {
+test('controller: the first of two placements with the same predecessor wins', (t) => {
   const machine = new ControllerMachine({ shards: SHARDS });
   const place = (number: number, text: string) =>
     decodeChanged(machine.apply(encodePlace({ number, text })));

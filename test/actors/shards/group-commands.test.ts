@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { decodeGroupCommand, encodeFreeze } from '../../../actors/shards/group-commands.js';
 
-test('shards: a freeze of an older log, which names no copy, is still one', (t) => {
+test('shards: a freeze command from an older log is valid without a copy id', (t) => {
   const of = { shard: 3, number: 7 };
   const command = encodeFreeze(of, { copy: 5, at: 9 });
   t.same(decodeGroupCommand(command), { type: 'freeze', ...of, next: { copy: 5, at: 9 } });

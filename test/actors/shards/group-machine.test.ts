@@ -15,7 +15,7 @@ const nothing: StateMachine = {
   restore: () => {},
 };
 
-test('shards: a group that has left begins with what is true when it comes back', (t) => {
+test('shards: a group that rejoins starts from the current configuration', (t) => {
   const options = { gid: 1, shards: 1, sessionTtlMicros: 1, create: () => nothing };
   const machine = new GroupMachine(options);
   const apply = (command: Uint8Array) => {

@@ -12,7 +12,7 @@ const nothing: StateMachine = {
 };
 const timers: TimersPort = { set: () => {}, cancel: () => {} };
 
-test('mover: a question to controllers that are gone is asked of those that there are', async (t) => {
+test('mover: a query to removed controllers is resent to the current ones', async (t) => {
   const options = { gid: 1, shards: 1, sessionTtlMicros: 1, create: () => nothing };
   const mover = new Mover(new GroupMachine(options), { ...DEFAULT_MOVER, controllers: ['c1'] });
   const sent: Outgoing[] = [];

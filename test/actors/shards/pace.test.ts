@@ -4,7 +4,7 @@ import { Pace } from '../../../actors/shards/pace.js';
 
 const SECOND = 1_000_000;
 
-test('content comes at its pace while the group is asked for other things', (t) => {
+test('shard data is throttled while the group serves other requests', (t) => {
   const pace = new Pace(1000);
   let now = 0;
   let taken = 0;

@@ -83,7 +83,7 @@ class World {
   }
 }
 
-test('shards: the answer to a freeze is the rest: nothing is asked while clients wait', (t) => {
+test('shards: the reply to a freeze has the remaining data, so clients wait for no further fetch', (t) => {
   const world = new World();
   world.source.put('first');
   world.run();

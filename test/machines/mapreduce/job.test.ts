@@ -148,7 +148,7 @@ function failed(attempt: string, failure: AttemptFailure = EXCEPTION): Report {
   return { type: 'failed', attempt, failure };
 }
 
-test('job: map, reduce, commit, and only then the workers are sent home', (t) => {
+test('job: workers are told to exit only after map, reduce and commit', (t) => {
   const table = new Table();
   t.equal(table.ask('a'), 'm0.1');
   t.equal(table.ask('b'), 'm1.1');
@@ -191,7 +191,7 @@ test('job: a repeated call is answered again and counts once (K7)', (t) => {
   t.end();
 });
 
-test('job: only the worker on record reports an attempt', (t) => {
+test('job: only the assigned worker can report an attempt', (t) => {
   const table = new Table();
   t.equal(table.ask('a'), 'm0.1');
   t.equal(table.ask('b', finished('m0.1')), 'rejected, m1.1');
@@ -338,7 +338,7 @@ test('job: a record that killed three attempts is left out and reported (MapRedu
   t.end();
 });
 
-test('job: a record in which three attempts hang is the one that was told last, and left out', (t) => {
+test('job: after three attempts hang, the last reported record is skipped', (t) => {
   const table = new Table({ skipBadRecords: true, maxAttempts: 4 }, 1);
   for (const attempt of ['m0.1', 'm0.2', 'm0.3']) {
     t.equal(table.ask('a'), attempt);
@@ -357,7 +357,7 @@ test('job: a record in which three attempts hang is the one that was told last, 
   t.end();
 });
 
-test('job: what a worker had is given again as soon as its death is told', (t) => {
+test("job: a worker's task is reassigned as soon as its death is reported", (t) => {
   const table = new Table({}, 1);
   const lost = (worker: string, incarnation = 1) => {
     const answers = table.answers({
@@ -385,7 +385,7 @@ test('job: what a worker had is given again as soon as its death is told', (t) =
   t.end();
 });
 
-test('job: a cancelled job aborts what runs and sends everyone home', (t) => {
+test('job: cancelling aborts running attempts and tells all workers to exit', (t) => {
   const table = new Table();
   table.ask('a');
   table.answers({ type: 'jobCancelled', now: 1 });

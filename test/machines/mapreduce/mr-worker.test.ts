@@ -64,7 +64,7 @@ class Worker {
   }
 }
 
-test('mr-worker: reports what it ran with the next question, until that is answered', (t) => {
+test('mr-worker: each request repeats the last result until it gets a reply', (t) => {
   const worker = new Worker();
   t.equal(worker.calls[0]?.call.kind, 'workerConfig');
   t.match(worker.configure().calls[0]?.call.body, { sequence: 1, previous: null });
@@ -83,7 +83,7 @@ test('mr-worker: reports what it ran with the next question, until that is answe
   t.end();
 });
 
-test('mr-worker: speaks of what it runs, one call at a time, and stops it when told', (t) => {
+test('mr-worker: reports progress one call at a time, and aborts its task on request', (t) => {
   const worker = new Worker().configure().give('m0.1', 1);
   worker.step({
     type: 'attemptProgress',
@@ -105,7 +105,7 @@ test('mr-worker: speaks of what it runs, one call at a time, and stops it when t
   t.end();
 });
 
-test('mr-worker: stops when sent home, and after so many calls without an answer', (t) => {
+test('mr-worker: exits on request, or after too many unanswered calls', (t) => {
   const sent = new Worker().configure();
   sent.step({ type: 'terminateTold', sequence: 1, previous: 'none' });
   t.equal(sent.value, 'dismissed');

@@ -63,7 +63,7 @@ test('pipeline: a restarted leader starts an epoch at the end of its log', (t) =
   t.end();
 });
 
-test('pipeline: a follower of an earlier epoch cuts what the leader’s disk never had', (t) => {
+test('pipeline: a follower from an earlier epoch truncates entries that the leader never persisted', (t) => {
   const bases = [
     [1, 0],
     [2, 4],

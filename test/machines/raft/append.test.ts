@@ -39,7 +39,7 @@ const heartbeat = (term: number): RaftEvent => ({
   configurations: [],
 });
 
-test('raft: an answer confirms a round only in the term that counted it (thesis §6.4; H3)', async (t) => {
+test("raft: a reply confirms a round only in that round's term (thesis §6.4; H3)", async (t) => {
   t.match(answerTo(heartbeat(8)), { message: { term: 8, round: 23, isSuccess: true } });
   t.match(answerTo(heartbeat(6)), { message: { term: 8, round: 0, isSuccess: false } });
   const piece: RaftEvent = {

@@ -68,7 +68,7 @@ test('raft: during a write, a heartbeat reply reports only the durable entries',
   t.match(later.sent, [{ after: 'now', message: { matchIndex: 2 } }]);
 });
 
-test('raft: a quick disk costs no message: answers leave with the writes of their turn', async (t) => {
+test('raft: a fast disk needs no extra message, because replies follow the writes of their turn', async (t) => {
   const deliver = node();
   for (const [token, now] of [10, 20, 30].entries()) {
     const event = append(now * MILLI, { count: 1, prevIndex: token });
@@ -115,7 +115,7 @@ test('raft: a node starts no new election until its current term is on disk', as
   t.ok(deliver(grant('voteResult', 2100 * MILLI, 2)).context.leader, 'its votes count all the time');
 });
 
-test('raft: a leader that a slow disk has stopped is not deposed for it', async (t) => {
+test('raft: a leader that was stalled by a slow disk does not step down', async (t) => {
   const fields = { from: 'c', term: 2, lastIndex: 9, lastTerm: 1, isTransfer: false };
   for (const [syncMicros, isGranted] of [[MILLI, true] as const, [SECOND, false] as const]) {
     const deliver = node();
@@ -133,7 +133,7 @@ test('raft: a candidate waits as long as the disks of its voters take', async (t
   t.equal(deliver(told).context.electionDeadline, 4300 * MILLI);
 });
 
-test('raft: a leader with a slow disk stays, and its lease is no longer for that', async (t) => {
+test('raft: a slow disk neither deposes a leader nor extends its lease', async (t) => {
   const deliver = leader(SECOND);
   const answer = { type: 'appendResult', from: 'b', term: 2, round: 1, isSuccess: true } as const;
   const where = { matchIndex: 0, rejectedIndex: 0, conflictIndex: 0, conflictTerm: 0 };

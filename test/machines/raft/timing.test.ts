@@ -59,7 +59,7 @@ test('raft: a node that detects silence late campaigns as soon as it has picked 
   t.match(over.effects, [{ type: 'send', message: { type: 'preVote' } }]);
 });
 
-test('raft: a deadline that moves down takes the timer with it, at boot and later', async (t) => {
+test('raft: the timer is reset when the deadline moves earlier, at boot and later', async (t) => {
   // The node picks the longest timeout. Then a leader contacts it and soon goes silent.
   const booted = follower({ draw: 150_000 });
   const timer = { type: 'setTimer', timer: 'election', delayMicros: SHORTEST };

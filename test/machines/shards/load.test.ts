@@ -77,7 +77,7 @@ test('load: whatever the load, shards move a few times and then stay', (t) => {
   t.end();
 });
 
-test('load: a load that sways by a twentieth moves nothing that was well placed', (t) => {
+test('load: a 5% fluctuation moves no well-placed shard', (t) => {
   const sway = fc.infiniteStream(fc.double({ min: 0.95, max: 1.05, noNaN: true }));
   fc.assert(
     fc.property(store, sway, ({ owners, groups, rates }, factors) => {
@@ -98,7 +98,7 @@ test('load: the hottest shards move to the group with the lowest weighted load',
   t.end();
 });
 
-test('load: one hot shard stays, for it would be as hot elsewhere', (t) => {
+test('load: a single hot shard stays, because moving it would not help', (t) => {
   const owners = [1, 1, 2, 2];
   t.equal(relieve(owners, [group(1), group(2)], [5000, 0, 10, 10]), owners);
   t.same(relieve(owners, [group(1), group(2)], [5000, 900, 10, 10]), [1, 2, 2, 2]);

@@ -42,7 +42,7 @@ function fewestMoves(owners: readonly number[], groups: readonly GroupSpec[]): n
 const weights = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 3 });
 const few = fc.array(fc.nat(4), { minLength: 1, maxLength: 6 });
 
-test('rebalance: no assignment within one, by weight, moves fewer shards', (t) => {
+test('rebalance: no balanced assignment moves fewer shards', (t) => {
   fc.assert(
     fc.property(few, weights, (owners, ws) => {
       const groups = ws.map((weight, at) => group(at + 1, weight));
@@ -55,7 +55,7 @@ test('rebalance: no assignment within one, by weight, moves fewer shards', (t) =
   t.end();
 });
 
-test('rebalance: what is balanced stays as it is', (t) => {
+test('rebalance: a balanced assignment does not change', (t) => {
   const many = fc.array(fc.nat(9), { minLength: 1, maxLength: 64 });
   const gids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 9 });
   fc.assert(

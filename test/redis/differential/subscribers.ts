@@ -65,7 +65,7 @@ class Listener {
     });
   }
 
-  /** What it is told until all of that is answered. */
+  /** Sends the commands, and returns everything received up to their last reply. */
   async exchange(commands: readonly Words[]): Promise<string> {
     const word = `<${++this.#count}>`;
     const all = [...commands, ['ping', word]].map((words) => {

@@ -20,7 +20,7 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const words = (line: string): Uint8Array[] => line.split(' ').map(bytes);
 const keys = (line: string) => keysOf(words(line)).map((key) => new TextDecoder().decode(key));
 
-test('redis: the slot of a key is its CRC16, of what stands between braces if anything does', (t) => {
+test("redis: a key's slot is the CRC16 of the key, or of its hash tag", (t) => {
   // The check value of CRC16/XMODEM, and examples of the Redis Cluster specification.
   t.equal(slotOf(bytes('123456789')), 0x31c3 % SLOTS);
   t.equal(slotOf(bytes('{user1000}.following')), slotOf(bytes('{user1000}.followers')));
@@ -42,7 +42,7 @@ test('redis: every slot is in a shard, and shards differ by one slot at most', (
   t.end();
 });
 
-test('redis: the table says where the keys of a command are, and how many words it takes', (t) => {
+test("redis: the command table has each command's key positions and arity", (t) => {
   t.same(keys('GET k'), ['k']);
   t.same(keys('mset a 1 b 2'), ['a', 'b']);
   t.same(keys('DEL a b c'), ['a', 'b', 'c']);
@@ -63,7 +63,7 @@ test('redis: the table says where the keys of a command are, and how many words 
   t.end();
 });
 
-test('redis: replies and requests are what they were after their way as bytes', (t) => {
+test('redis: requests and replies survive a round trip', (t) => {
   const replies: Reply[] = [
     0,
     -1,

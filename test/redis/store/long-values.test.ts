@@ -27,7 +27,7 @@ function snapshotOf(machine: RedisMachine): Buffer {
   return Buffer.concat(Array.from(machine.snapshot(), (chunk) => Buffer.from(chunk)));
 }
 
-test('long values: any length of value and key comes in parts, and through a snapshot', (t) => {
+test('long values: keys and values of any length can be sent in parts, and survive a snapshot', (t) => {
   const lengths = [fc.integer({ min: 1, max: 500_000 }), fc.integer({ min: 1, max: 99 })] as const;
   const property = fc.property(...lengths, fc.boolean(), (more, keyLength, isTransaction) => {
     const value = Buffer.alloc(LIMITS.valueBytes + more, 'seventeen letters');

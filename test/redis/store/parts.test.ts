@@ -19,7 +19,7 @@ import {
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 
-test('redis: integers have 64 bits and one form', (t) => {
+test('redis: integers have 64 bits and one canonical form', (t) => {
   for (const [text, value] of [
     ['0', 0],
     ['-1', -1],
@@ -88,7 +88,7 @@ test('redis: sums of fractions have the digits of an x87 long double', (t) => {
   t.end();
 });
 
-test('redis: a pattern takes no longer than its length times that of the text', (t) => {
+test('redis: matching time is bounded by pattern length times text length', (t) => {
   const pattern = bytes(`${'a*'.repeat(2000)}b`);
   const start = process.cpuUsage().user;
   t.equal(matches(pattern, bytes('a'.repeat(5000))), false);
@@ -114,7 +114,7 @@ function matchesSlowly(pattern: string, text: string): boolean {
   );
 }
 
-test('redis: stars match as in a matcher that tries all there is', (t) => {
+test('redis: wildcards match as in a brute-force matcher', (t) => {
   const letters = (from: string) => fc.array(fc.constantFrom(...from), { maxLength: 8 });
   fc.assert(
     fc.property(letters('ab?**'), letters('abc'), (pattern, text) => {
@@ -131,7 +131,7 @@ test('redis: stars match as in a matcher that tries all there is', (t) => {
   t.end();
 });
 
-test('redis: the queue of expiry forgets times that have been changed', (t) => {
+test('redis: the expiry queue drops outdated times', (t) => {
   const keyspace = new Keyspace();
   const item = keyspace.put(bytes('k'), bytes('v'), 1_000_000);
   for (let at = 1; at <= 10_000; at++) keyspace.expire(item, 1_000_000 - at);

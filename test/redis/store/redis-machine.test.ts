@@ -84,7 +84,7 @@ class Server {
   }
 }
 
-test('redis: a key expires by the time of the log; a read that meets one before the log waits', (t) => {
+test('redis: keys expire by log time, and a read that sees an expiry first waits for the log', (t) => {
   const server = new Server();
   server.do('SET k v PX 100');
   server.do('SET other v');
@@ -112,7 +112,7 @@ test('redis: a key expires by the time of the log; a read that meets one before 
   t.end();
 });
 
-test('redis: what has expired is not there for a command, deleted or not', (t) => {
+test('redis: commands do not see an expired key, even before it is deleted', (t) => {
   const server = new Server();
   // More keys than one command deletes as a side effect.
   for (let i = 0; i < 300; i++) server.do(`SET k${i} v PX 10`);
@@ -127,7 +127,7 @@ test('redis: what has expired is not there for a command, deleted or not', (t) =
   t.end();
 });
 
-test('redis: expiry of any length is no harm to the timers', (t) => {
+test('redis: timers handle a TTL of any length', (t) => {
   const server = new Server();
   server.do('SET k v PXAT 9223372036854775807');
   t.ok(Number.isSafeInteger(server.machine.dueMicros()));
@@ -136,7 +136,7 @@ test('redis: expiry of any length is no harm to the timers', (t) => {
   t.end();
 });
 
-test('redis: times of day are Unix time, times to live are not touched when it is set', (t) => {
+test('redis: absolute times are Unix time, and setting the clock changes no TTL', (t) => {
   const server = new Server();
   server.offsetMs = -7_200_000;
   const unixMs = server.timeMs + server.offsetMs;
@@ -161,7 +161,7 @@ test('redis: times of day are Unix time, times to live are not touched when it i
   t.end();
 });
 
-test('redis: no version of a key comes twice, however often it is deleted', (t) => {
+test("redis: a key's version never repeats, however often it is deleted", (t) => {
   const server = new Server();
   t.equal(server.do('CONCLAVE.PUT k a 0'), 1);
   t.same(server.do('CONCLAVE.PUT k b 0'), { error: 'VERSION 1' });
@@ -243,7 +243,7 @@ test('redis: CONCLAVE.SESSION executes a command once and gives every copy the f
   t.end();
 });
 
-test('redis: limits are said in the error, and what is beyond has no effect', (t) => {
+test('redis: a command over a limit has no effect, and its error states the limit', (t) => {
   const server = new Server();
   const long = new Uint8Array(64 * 1024 + 1);
   const large = new Uint8Array(1024 * 1024 + 1);
@@ -262,7 +262,7 @@ test('redis: limits are said in the error, and what is beyond has no effect', (t
   t.end();
 });
 
-test('redis: a query changes nothing, and what is no request is answered', (t) => {
+test('redis: a query changes nothing, and a malformed request gets a reply', (t) => {
   const server = new Server();
   server.do('SET k v');
   const before = server.bytes();
@@ -327,7 +327,7 @@ function perform(server: Server, lines: readonly string[]): unknown[] {
   });
 }
 
-test('redis: chunks of a snapshot are of the state as it was, whatever is applied meanwhile', (t) => {
+test('redis: a snapshot is unaffected by commands that are applied while it is written', (t) => {
   fc.assert(
     fc.property(
       fc.array(change, { maxLength: 100 }),
@@ -354,7 +354,7 @@ test('redis: chunks of a snapshot are of the state as it was, whatever is applie
   t.end();
 });
 
-test('redis: a replica that was restored goes on as the one that was not', (t) => {
+test('redis: a restored replica behaves like the original', (t) => {
   fc.assert(
     fc.property(
       fc.array(change, { maxLength: 150 }),
@@ -373,7 +373,7 @@ test('redis: a replica that was restored goes on as the one that was not', (t) =
   t.end();
 });
 
-test('redis: a scan finds every key that is there from its first call to its last, and ends', (t) => {
+test('redis: a scan terminates, and finds every key that exists throughout it', (t) => {
   fc.assert(
     fc.property(
       fc.array(fc.array(change, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 60 }),
@@ -410,7 +410,7 @@ test('redis: a scan finds every key that is there from its first call to its las
   t.end();
 });
 
-test('redis: many holes in the table are closed, and a cursor still knows where it is', (t) => {
+test('redis: a cursor stays valid when the table is compacted', (t) => {
   const server = new Server();
   for (let i = 0; i < 4000; i++) server.do(`SET k${i} v`);
   const [cursor, first] = server.do('SCAN 0 COUNT 2000') as [string, string[]];

@@ -27,7 +27,7 @@ const COMPRESSED: readonly (readonly [value: string, dump: string])[] = [
   ],
 ];
 
-test('dumps: they are those of Redis, and those of Redis are read', (t) => {
+test('dumps: the format is compatible with Redis in both directions', (t) => {
   for (const [value, hex] of OF_REDIS) {
     t.equal(Buffer.from(dumpOf(latin1(value))).toString('hex'), hex);
   }
@@ -37,7 +37,7 @@ test('dumps: they are those of Redis, and those of Redis are read', (t) => {
   t.end();
 });
 
-test('dumps: no byte may be another', (t) => {
+test('dumps: a change to any byte is detected', (t) => {
   for (const [, hex] of [...OF_REDIS, ...COMPRESSED]) {
     const dump = Uint8Array.from(Buffer.from(hex, 'hex'));
     for (const at of dump.keys()) {
@@ -50,7 +50,7 @@ test('dumps: no byte may be another', (t) => {
   t.end();
 });
 
-test('dumps: what is no string is refused, also with a right checksum', (t) => {
+test('dumps: types other than strings are refused, even with a valid checksum', (t) => {
   const signed = (body: Uint8Array): Uint8Array => {
     const whole = Uint8Array.of(...body, 10, 0);
     return Uint8Array.of(...whole, ...crc64(whole));
@@ -64,7 +64,7 @@ test('dumps: what is no string is refused, also with a right checksum', (t) => {
   t.end();
 });
 
-test('dumps: a value comes back as it was', (t) => {
+test('dumps: a value survives a round trip', (t) => {
   const value = fc.oneof(
     fc.uint8Array({ maxLength: 300 }),
     fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }).map((it) => latin1(String(it))),

@@ -112,7 +112,7 @@ class Pair {
   }
 }
 
-test('item table: it is as a map, and walks see it as it was, whatever changes meanwhile', (t) => {
+test('item table: it matches a Map, and iterators are unaffected by later changes', (t) => {
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 40 }), (operations) => {
       const pair = new Pair();
@@ -135,7 +135,7 @@ test('item table: it is as a map, and walks see it as it was, whatever changes m
   t.end();
 });
 
-test('item table: gaps are closed, so that it takes little more than what is in it', (t) => {
+test('item table: compaction keeps its memory close to the size of its contents', (t) => {
   const table = new ItemTable();
   const write = (at: number, length: number): void => {
     const key = Buffer.from(`key-${at}`);
@@ -198,7 +198,7 @@ test('item table: compaction leaves alone the slabs that a snapshot still reads'
   t.end();
 });
 
-test('key index: it finds every place, however it grows and shrinks', (t) => {
+test('key index: it finds every entry while it grows and shrinks', (t) => {
   const hashOf = (place: number): number => Math.imul(place >>> 1, 0x9e3779b1) ^ (place >>> 9);
   const index = new KeyIndex();
   const has = (place: number): boolean => {

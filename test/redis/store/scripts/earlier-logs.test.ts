@@ -26,7 +26,7 @@ const WRITTEN = [
   ["redis.call('CONCLAVE.SESSION', 'me', 1, 'SET', 'n', 'once')", 'once'],
 ] as const;
 
-test('scripts: those of an earlier log write what they wrote then', (t) => {
+test('scripts: replaying an older log produces the original writes', (t) => {
   for (const [script, value] of WRITTEN) {
     const server = new ScriptServer();
     server.eval(script, ['n'], ['a']);
@@ -35,7 +35,7 @@ test('scripts: those of an earlier log write what they wrote then', (t) => {
   t.end();
 });
 
-test('scripts: beyond its steps for commands a script may still reply', (t) => {
+test('scripts: a script can still reply after it has used its step budget for commands', (t) => {
   const engine = newEngine(100_000);
   const server = new ScriptServer({ scripts: { ...ALONE, engine: () => engine } });
   const long = 'redis.sha1hex(ARGV[1])';
@@ -48,7 +48,7 @@ test('scripts: beyond its steps for commands a script may still reply', (t) => {
   t.end();
 });
 
-test('redis: a long value that FLUSHALL had cut off is not stored when the log is read', (t) => {
+test('redis: replay does not store a long value whose upload FLUSHALL interrupted', (t) => {
   const server = new ScriptServer();
   const part = encodePart({ id: Uint8Array.of(1), length: 2, offset: 0, bytes: Uint8Array.of(1) });
   server.machine.apply(part, { index: 0, timeMicros: server.timeMicros });

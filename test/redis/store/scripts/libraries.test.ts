@@ -12,7 +12,7 @@ function withOwnEngine(): ScriptServer {
   return new ScriptServer({ scripts: { ...ALONE, engine: () => engine } });
 }
 
-test('functions: a replica that begins with a snapshot answers as one that saw it all', (t) => {
+test('functions: a replica restored from a snapshot answers like one that applied the whole log', (t) => {
   const [first, second] = [withOwnEngine(), withOwnEngine()];
   first.do(load('f', 'calls = calls + 1 return {calls, tostring({})}', 'local calls = 0'));
   first.do(['FCALL', 'f', '0']);
@@ -25,7 +25,7 @@ test('functions: a replica that begins with a snapshot answers as one that saw i
   t.end();
 });
 
-test('scripts: where one runs out of steps does not depend on what was executed before', (t) => {
+test('scripts: the point at which the step budget runs out is independent of earlier scripts', (t) => {
   const pasts = [['DBSIZE'], load('f', ''), ['EVAL', "redis.pcall('nosuch')", '0']];
   const counts = pasts.map((past) => {
     const server = withOwnEngine();
@@ -40,7 +40,7 @@ test('scripts: where one runs out of steps does not depend on what was executed 
   t.end();
 });
 
-test('scripts: none begins within another', (t) => {
+test('scripts: a script cannot start another script', (t) => {
   const server = new ScriptServer();
   for (const words of ["'FCALL', 'f'", "'CONCLAVE.SESSION', 'me', 1, 'EVAL', 'return 1'"]) {
     t.match(server.eval(`return redis.call(${words}, 0)`), { err: /not allowed from script/ });

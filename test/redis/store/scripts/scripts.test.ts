@@ -11,7 +11,7 @@ const HASTY = { scripts: { ...ALONE, engine: () => hasty } };
 
 const state = ({ machine }: ScriptServer): Uint8Array => concatenate([...machine.snapshot()]);
 
-test('scripts: KEYS, ARGV and what redis.call gives, in one entry', (t) => {
+test('scripts: KEYS, ARGV and redis.call work within one log entry', (t) => {
   const server = new ScriptServer();
   const limit = `
     local used = redis.call('INCR', KEYS[1])
@@ -44,7 +44,7 @@ test('scripts: time, random numbers and tables are the same on every replica', (
   t.end();
 });
 
-test('scripts: replicas agree byte by byte, whatever one of them was asked besides', (t) => {
+test('scripts: replicas stay identical, even if one also serves queries', (t) => {
   const [one, other] = [newEngine(), newEngine()].map((engine) => {
     return new ScriptServer({ scripts: { ...ALONE, engine: () => engine } });
   }) as [ScriptServer, ScriptServer];
@@ -60,7 +60,7 @@ test('scripts: replicas agree byte by byte, whatever one of them was asked besid
   t.end();
 });
 
-test('scripts: nothing of a script is left for the next', (t) => {
+test('scripts: no state leaks from one script to the next', (t) => {
   const server = new ScriptServer();
   t.match(server.eval('KEYS[1] = 5 cjson.encode_number_precision(3) return 1'), 1);
   t.equal(server.eval('return cjson.encode(1/3)'), '0.33333333333333');
@@ -71,7 +71,7 @@ test('scripts: nothing of a script is left for the next', (t) => {
   t.end();
 });
 
-test('scripts: one that takes too long or too much ends with an error, and its writes stay', (t) => {
+test('scripts: a script over its time or memory limit fails, and its writes remain', (t) => {
   const endless = [
     'while true do end',
     'while true do pcall(error) end',
@@ -97,7 +97,7 @@ test('scripts: one that takes too long or too much ends with an error, and its w
   t.end();
 });
 
-test('scripts: a command that copies a long value takes steps for it', (t) => {
+test('scripts: copying a long value is charged to the step budget', (t) => {
   for (const lines of [
     ['COPY a b REPLACE'],
     ['CONCLAVE.SESSION me i COPY a b REPLACE'],
@@ -148,7 +148,7 @@ test('scripts: a script that exhausts memory or builds huge strings does not aff
   t.end();
 });
 
-test('scripts: no script adds more than the memory that its steps are worth', (t) => {
+test('scripts: the step budget bounds the memory that a script can add', (t) => {
   const server = new ScriptServer(HASTY);
   const fill = "for i = 1, 1e9 do redis.call('SETRANGE', 'k' .. i, 1048000, 'x') end";
   t.match(server.eval(fill), { err: /too many steps/ });
@@ -156,7 +156,7 @@ test('scripts: no script adds more than the memory that its steps are worth', (t
   t.end();
 });
 
-test('scripts: what only reads is a query, and cannot write', (t) => {
+test('scripts: a read-only script runs as a query and cannot write', (t) => {
   const server = new ScriptServer();
   server.do(['SET', 'k', 'v']);
   t.equal(server.ask(['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', 'k']), 'v');
@@ -169,7 +169,7 @@ test('scripts: what only reads is a query, and cannot write', (t) => {
   t.end();
 });
 
-test('scripts: they reach the keys of their shard, and are told how to have all', (t) => {
+test("scripts: they can access only their shard's keys, and the error says how to access all", (t) => {
   const server = new ScriptServer({ scripts: { ...ALONE, shard: 0, shards: 8 } });
   // Slots 15 495 and 509 of 16 384.
   t.match(server.eval("return redis.call('SET', 'a', 1)"), {
@@ -180,7 +180,7 @@ test('scripts: they reach the keys of their shard, and are told how to have all'
   t.end();
 });
 
-test('scripts: within a transaction, and once for each number of a session', (t) => {
+test('scripts: they run in transactions, and once per session sequence number', (t) => {
   const server = new ScriptServer();
   const add = ['EVAL', "return redis.call('INCRBY', KEYS[1], ARGV[1])", '1', 'n', '5'];
   t.same(server.transact([['SET', 'n', '1'], add, ['GET', 'n']]), ['OK', 6, '6']);
@@ -189,7 +189,7 @@ test('scripts: within a transaction, and once for each number of a session', (t)
   t.end();
 });
 
-test('scripts: what Redis refuses before it runs them', (t) => {
+test('scripts: invalid calls are refused before they run, as in Redis', (t) => {
   const server = new ScriptServer();
   const refused: readonly (readonly [string[], string])[] = [
     [['EVAL', 'return 1', '-1'], "ERR Number of keys can't be negative"],
