@@ -39,7 +39,7 @@ function stateOf(sim: Simulation, name: string): string {
   return [...words, isDeaf && 'deaf', isMute && 'mute'].filter(Boolean).join();
 }
 
-test('chaos: when it stops all is healed, but some expendable actors are lost for ever', (t) => {
+test('chaos: stopping heals all faults, but some expendable actors stay down', (t) => {
   const expendable = ['client-2', 'client-3'];
   const states = new Set<string>();
   for (let seed = 1; seed <= 25; seed++) {
@@ -64,7 +64,7 @@ test('chaos: when it stops all is healed, but some expendable actors are lost fo
   t.end();
 });
 
-test('chaos: a class that is forbidden never strikes, and shifts no other', (t) => {
+test('chaos: a disabled fault class never occurs, and does not change the others', (t) => {
   const firstCrash = (run: Run): TraceEvent | undefined => {
     run.sim.runFor(30 * SECOND);
     return run.faults().find((event) => event.type === 'fault' && event.fault === 'crash');
@@ -86,7 +86,7 @@ test('chaos: a class that is forbidden never strikes, and shifts no other', (t) 
   t.end();
 });
 
-test('chaos: an actor that something else restarts is left to it', (t) => {
+test('chaos: it does not restart an actor that has another supervisor', (t) => {
   const asked: string[] = [];
   const { sim, chaos } = makeRun(1, {
     classes: ['crash'],

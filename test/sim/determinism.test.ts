@@ -6,7 +6,7 @@ import { hashes } from './hashes.js';
 /** The hashes of this process' first runs. */
 const FIRST = hashes();
 
-/** Real time and chance throw while the simulator runs. */
+/** Makes the real clock and random functions throw while the simulator runs. */
 function banClocks(t: Test): void {
   const refuse = (name: string) => () => {
     throw new Error(`${name} was called within a simulation`);
@@ -19,8 +19,8 @@ function banClocks(t: Test): void {
   }
 }
 
-test('determinism: a seed gives the same hash twice, without any real clock or chance', (t) => {
-  t.test('within', (t) => {
+test('determinism: a seed gives the same hash twice, without real time or randomness', (t) => {
+  t.test('with real time and randomness disabled', (t) => {
     banClocks(t);
     t.same(hashes(), FIRST);
     t.equal(new Set(FIRST).size, FIRST.length, 'other seeds give other hashes');
@@ -29,7 +29,7 @@ test('determinism: a seed gives the same hash twice, without any real clock or c
   t.end();
 });
 
-test('determinism: options count, watching does not', (t) => {
+test('determinism: options change a run, and observers do not', (t) => {
   const seed = 3;
   const scenario = 'exactly-once';
   const { traceHash } = simulate({ scenario, seed });

@@ -12,7 +12,7 @@ function write(kernel: Kernel, disk: SimDisk, from: number, to: number): void {
   }
 }
 
-test('disk: an older copy has what was synced then, and a lost one nothing', (t) => {
+test('disk: an old copy has the data synced at that time, and a lost disk is empty', (t) => {
   const kernel = new Kernel({ seed: 4 });
   const disk = new SimDisk('d', kernel);
   const read = (): number[] => disk.open(owner).map((record) => record[0] as number);

@@ -20,7 +20,7 @@ function travelled(isSplit: boolean): number[] {
   return got;
 }
 
-test('simulator: messages of one lane stay in order, those of two overtake each other', (t) => {
+test('simulator: messages stay in order within a lane, but not across lanes', (t) => {
   const inOrder = Array.from({ length: 200 }, (_, n) => n);
   t.same(travelled(false), inOrder, 'a link without lanes keeps its order');
   const split = travelled(true);

@@ -46,7 +46,7 @@ test('mapreduce: a replicated coordinator survives replica failures with the sam
   t.end();
 });
 
-test('mapreduce: seeds that failed once', (t) => {
+test('mapreduce: regression seeds pass', (t) => {
   // Seed 668: a worker's last call was lost under faults and failed after them, so it never came
   // back. Seed 990: one turn gave out a backup in a step and lost another task in the next; K10
   // holds of each step.

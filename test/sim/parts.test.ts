@@ -4,7 +4,7 @@ import { stream } from '../../src/runtime/random/prng.js';
 import { SimClock } from '../../src/tools/sim/clock.js';
 import { Simulation } from '../../src/tools/sim/index.js';
 
-test('heap: gives back in order, whatever is pushed, popped and filtered', (t) => {
+test('heap: pops in order after any pushes, pops and filters', (t) => {
   const random = stream(1, 'heap');
   for (let round = 0; round < 200; round++) {
     const heap = new BinaryHeap<number>((a, b) => a < b);
@@ -30,7 +30,7 @@ test('heap: gives back in order, whatever is pushed, popped and filtered', (t) =
   t.end();
 });
 
-test('clock: never runs back, and whenAt() is the first time that shows it', (t) => {
+test('clock: it is monotonic, and whenAt() returns the earliest time of a reading', (t) => {
   const random = stream(2, 'clock');
   for (let round = 0; round < 300; round++) {
     let now = random.below(1_000_000);
@@ -57,7 +57,7 @@ test('clock: never runs back, and whenAt() is the first time that shows it', (t)
   t.end();
 });
 
-test('labs: in the simulator 81 % of unreliable calls are answered, and losses are told', (t) => {
+test('labs: in the simulator 81% of unreliable calls are answered, and losses are reported', (t) => {
   const sim = new Simulation({ seed: 3 });
   const calls = 20_000;
   let answered = 0;
@@ -79,7 +79,7 @@ test('labs: in the simulator 81 % of unreliable calls are answered, and losses a
     client.send({ to: 'server', kind: 'custom', rpc: 'request', correlation, payload });
   }
   sim.runFor(60_000);
-  t.equal(answered + unanswered, calls, 'every call ends, without a time-out');
+  t.equal(answered + unanswered, calls, 'every call ends without a timeout');
   // Six standard deviations of a binomial.
   t.ok(Math.abs(handled - 0.9 * calls) < 255, `${handled} handled`);
   t.ok(Math.abs(answered - 0.81 * calls) < 333, `${answered} answered`);
@@ -88,7 +88,7 @@ test('labs: in the simulator 81 % of unreliable calls are answered, and losses a
   t.end();
 });
 
-test('sim: an endpoint hears a link in the order sent, whatever order the seed explores', (t) => {
+test("sim: an endpoint receives a link's messages in send order under every schedule", (t) => {
   for (let seed = 0; seed < 20; seed++) {
     const sim = new Simulation({ seed, order: 'random' });
     const received: number[] = [];

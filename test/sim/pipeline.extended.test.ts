@@ -46,7 +46,7 @@ test('pipeline: every injected bug is caught within 200 seeds', (t) => {
   t.end();
 });
 
-test('swarm: the seed draws the scenario, each about as often as the others', (t) => {
+test('swarm: seeds choose each scenario about equally often', (t) => {
   const counts = new Map<string, number>(SCENARIOS.map(({ name }) => [name, 0]));
   const seeds = 60 * SCENARIOS.length;
   for (let seed = 1; seed <= seeds; seed++) {

@@ -32,7 +32,7 @@ for (const scenario of SCENARIOS) {
     t.end();
   });
 
-  test(`${scenario.name}: a bug is seen (${bug})`, (t) => {
+  test(`${scenario.name}: an injected bug is caught (${bug})`, (t) => {
     let seed = 1;
     while (run(seed, { bug }).violations.length === 0 && seed < 20) seed++;
     t.ok(seed < 20, `by seed ${seed}`);

@@ -23,7 +23,7 @@ function runToLeader(session: SimulationSession): string {
   return leaderOf(session) as string;
 }
 
-test('session: an event at a time, a run goes the way of simulate()', (t) => {
+test('session: stepping event by event matches simulate()', (t) => {
   for (const { name } of SCENARIOS) {
     const options = { scenario: name, seed: 3, nodes: 4, durationMicros: 500_000 };
     const expected = simulate(options);
@@ -40,7 +40,7 @@ test('session: an event at a time, a run goes the way of simulate()', (t) => {
   t.end();
 });
 
-test('session: seed and actions are the whole run, also out of a trace file', (t) => {
+test('session: the seed and the actions reproduce a run, also from a trace file', (t) => {
   const recorder = new MemoryRecorder();
   const session = new SimulationSession({ ...LAB, recorder });
   const first = runToLeader(session);
@@ -78,7 +78,7 @@ test('session: seed and actions are the whole run, also out of a trace file', (t
   t.end();
 });
 
-test('session: what cannot be done throws, and leaves no mark on the run', (t) => {
+test('session: an invalid action throws and does not change the run', (t) => {
   const session = new SimulationSession(LAB);
   const impossible: SimAction[] = [
     { type: 'kill', actor: 'nobody' },
@@ -95,7 +95,7 @@ test('session: what cannot be done throws, and leaves no mark on the run', (t) =
   t.end();
 });
 
-test('session: actions out of a link are read strictly', (t) => {
+test('session: actions from a URL are validated', (t) => {
   const good: PlacedAction[] = [
     { step: 0, at: 0, action: { type: 'kill', actor: 'n1' } },
     { step: 3, at: 5, action: { type: 'lose', from: '*', to: 'n1', ppm: 1000 } },

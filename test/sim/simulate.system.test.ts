@@ -57,7 +57,7 @@ test('sim: every addition counts once, whatever fails (exactly-once)', (t) => {
   t.end();
 });
 
-test('sim: every bug of the zoo is caught within 300 seeds', (t) => {
+test('sim: every injected bug is caught within 300 seeds', (t) => {
   for (const bug of Object.keys(exactlyOnce.bugs)) {
     let seed = 1;
     while (simulate({ scenario: exactlyOnce, seed, bug }).violations.length === 0) {

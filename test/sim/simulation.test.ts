@@ -136,11 +136,11 @@ function makeBench(options: Partial<SimulationOptions> = {}): Bench {
   };
 }
 
-test('sim: a durable message leaves only when its write is on disk, a now one before', (t) => {
+test('sim: a durable message waits for its write, and an immediate one does not', (t) => {
   const { sim, got, order } = makeBench();
   order(['tellDurable', 'b'], ['write', 1], ['tell', 'a']);
   sim.runFor(1500);
-  t.equal(sim.disk('p').records().length, 0, 'the sync is under way');
+  t.equal(sim.disk('p').records().length, 0, 'the sync is in progress');
   t.equal(sim.actor('p').heldCount, 1);
   sim.runFor(10_000);
   // 1 ms there, 1 ms for the sync, 1 ms back.
@@ -161,7 +161,7 @@ test('sim: a durable message is never sent when the write it waits for is lost',
   t.end();
 });
 
-test('sim: syncs come one at a time, and what waits is written together', (t) => {
+test('sim: syncs run one at a time, and waiting writes are batched', (t) => {
   const { sim, order, seen } = makeBench();
   for (let i = 1; i <= 5; i++) sim.after(i * 100, () => order(['write', i]));
   sim.runFor(1900);
@@ -177,7 +177,7 @@ test('sim: syncs come one at a time, and what waits is written together', (t) =>
   t.end();
 });
 
-test('sim: what is on the wire survives the crash of its sender', (t) => {
+test('sim: a message in flight survives the crash of its sender', (t) => {
   const { sim, got, order } = makeBench();
   order(['tell', 'last words']);
   sim.runFor(1001);
@@ -187,7 +187,7 @@ test('sim: what is on the wire survives the crash of its sender', (t) => {
   t.end();
 });
 
-test('sim: what is severed stays cut one way, whatever is healed', (t) => {
+test('sim: a severed link stays cut in one direction after healing', (t) => {
   const { sim, got, order, seen } = makeBench();
   sim.network.cut('sink', 'p');
   sim.sever('p', 'sink');
@@ -199,7 +199,7 @@ test('sim: what is severed stays cut one way, whatever is healed', (t) => {
   t.end();
 });
 
-test('sim: an old message comes once more, as it was, to whoever lives there by then', (t) => {
+test('sim: a replayed message arrives unchanged at the current incarnation', (t) => {
   const { sim, got, order } = makeBench();
   const flights: Flight[] = [];
   sim.watchFlights((flight) => flights.push(flight));
@@ -213,7 +213,7 @@ test('sim: an old message comes once more, as it was, to whoever lives there by 
   t.end();
 });
 
-test('sim: a restart has the disk, a new incarnation, and nothing else', (t) => {
+test('sim: a restart keeps only the disk, and starts a new incarnation', (t) => {
   const { sim, got, order, seen } = makeBench();
   order(['write', 1], ['timer', 500_000], ['tell', 'x']);
   sim.runFor(10_000);
@@ -222,7 +222,7 @@ test('sim: a restart has the disk, a new incarnation, and nothing else', (t) => 
   sim.runFor(5000);
   sim.restart('p');
   sim.runFor(1_000_000);
-  t.same(seen(), ['has 1'], 'no timer, no message of the earlier life');
+  t.same(seen(), ['has 1'], 'no timer or message survives the restart');
   t.equal(sim.actor('p').incarnation, 2);
   t.same(got, ['2 x']);
   t.end();
@@ -269,7 +269,7 @@ test('sim: while an actor is paused its messages queue, and its timers fire late
   t.end();
 });
 
-test('sim: where work costs time, what arrives meanwhile waits', (t) => {
+test('sim: messages queue while an actor is busy', (t) => {
   const { sim, got, sink } = makeBench();
   const costs = { turnMicros: 5000, messageMicros: 1000, kibibyteMicros: 0 };
   sim.spawn('busy', puppet, { costs });
@@ -285,7 +285,7 @@ test('sim: where work costs time, what arrives meanwhile waits', (t) => {
   t.end();
 });
 
-test('sim: a sync that ends while its actor is paused is heard of on resume', (t) => {
+test('sim: a sync that ends while its actor is paused is reported on resume', (t) => {
   const { sim, got, order } = makeBench();
   order(['write', 1], ['tellDurable', 'x']);
   sim.runFor(1500);
@@ -299,7 +299,7 @@ test('sim: a sync that ends while its actor is paused is heard of on resume', (t
   t.end();
 });
 
-test('sim: a one-way cut stops one direction, also for what is on the wire', (t) => {
+test('sim: a one-way cut blocks one direction, including messages in flight', (t) => {
   const { sim, got, order } = makeBench();
   order(['tell', 'on the wire']);
   sim.runFor(1500);
@@ -317,7 +317,7 @@ test('sim: a one-way cut stops one direction, also for what is on the wire', (t)
   t.end();
 });
 
-test('sim: a request ends once: by its reply, its time-out, or a reported loss', (t) => {
+test('sim: a request ends once, with a reply, a timeout or a reported loss', (t) => {
   const { sim, got, sink } = makeBench();
   const request = (correlation: number, ...orders: Order[]): void => {
     const payload = encode(orders);
@@ -382,7 +382,7 @@ test('sim: a full disk and a failed sync end the actor, and never acknowledge', 
   t.end();
 });
 
-test('sim: a crash keeps all that was synced, and of the write under way all or nothing', (t) => {
+test('sim: a crash keeps all synced data, and all or none of the write in flight', (t) => {
   const kept = new Set<number>();
   for (let seed = 1; seed <= 60; seed++) {
     const { sim, order, seen } = makeBench({ seed });
@@ -402,7 +402,7 @@ test('sim: a crash keeps all that was synced, and of the write under way all or 
   t.end();
 });
 
-test('sim: a process that dies leaves its writes to the cache, until the power fails', (t) => {
+test("sim: a crashed process's writes stay in the page cache until a power failure", (t) => {
   let lost = 0;
   for (let seed = 1; seed <= 30; seed++) {
     const { sim, order, seen } = makeBench({ seed });
@@ -418,7 +418,7 @@ test('sim: a process that dies leaves its writes to the cache, until the power f
   t.end();
 });
 
-test('sim: a disk that hangs tells nothing, until it goes on', (t) => {
+test('sim: a stalled disk completes nothing until it resumes', (t) => {
   const { sim, got, order } = makeBench();
   sim.disk('p').setFaults({ isHung: true });
   order(['write', 1], ['tellDurable', 'x']);
@@ -431,7 +431,7 @@ test('sim: a disk that hangs tells nothing, until it goes on', (t) => {
   t.end();
 });
 
-test('sim: a disk that rots is refused, for ever, and its actor stays dead', (t) => {
+test('sim: a corrupt disk is refused permanently, and its actor stays down', (t) => {
   let refused = 0;
   for (let seed = 1; seed <= 20; seed++) {
     const { sim, order } = makeBench({ seed });
@@ -453,7 +453,7 @@ test('sim: a disk that rots is refused, for ever, and its actor stays dead', (t)
   t.end();
 });
 
-test('sim: a log that gives back anything but what was synced is a violation', (t) => {
+test('sim: a log that returns anything other than the synced records is a violation', (t) => {
   const { sim, order } = makeBench();
   order(['write', 1]);
   sim.runFor(10_000);
@@ -478,7 +478,7 @@ test('sim: a clogged link holds messages back, in order, and loses none', (t) =>
   t.end();
 });
 
-test('sim: limits change while an actor lives: its mailbox, its turns, its timers', (t) => {
+test('sim: mailbox, turn and timer limits can change while an actor runs', (t) => {
   const { sim, got, order, seen } = makeBench({ seed: 2 });
   sim.actor('p').setLimits({ mailboxCapacity: 2, turnInputsMax: 1, latenessMicrosMax: 40_000 });
   order(['timer', 10_000]);
@@ -555,7 +555,7 @@ test('sim: names are used once, and unknown ones are errors', (t) => {
   t.end();
 });
 
-test('sim: the lives of an actor replay from their recordings', (t) => {
+test('sim: each incarnation of an actor replays from its recording', (t) => {
   const { sim, order } = makeBench();
   order(['write', 1], ['timer', 2000], ['tellDurable', 'a']);
   sim.runFor(10_000);
@@ -574,7 +574,7 @@ test('sim: the lives of an actor replay from their recordings', (t) => {
   t.end();
 });
 
-test('sim: an actor’s own ports complete later, and die with the life', (t) => {
+test("sim: an actor's custom ports complete asynchronously, and a crash cancels their work", (t) => {
   const { sim } = makeBench();
   const stopped: number[] = [];
   sim.spawn('q', puppet, {
@@ -589,7 +589,7 @@ test('sim: an actor’s own ports complete later, and die with the life', (t) =>
   sim.runFor(1000);
   sim.restart('q');
   sim.runFor(4500);
-  t.same(sim.state<{ context: Context }>('q')?.context.seen, [], 'the first life’s work died');
+  t.same(sim.state<{ context: Context }>('q')?.context.seen, [], "the first incarnation's work was cancelled");
   sim.runFor(1000);
   t.same(sim.state<{ context: Context }>('q')?.context.seen, ['done']);
   sim.stop('q');
@@ -597,7 +597,7 @@ test('sim: an actor’s own ports complete later, and die with the life', (t) =>
   t.end();
 });
 
-test('sim: the event record tells what happened, in order', (t) => {
+test('sim: the trace lists the events in order', (t) => {
   const recorder = new MemoryRecorder();
   const { sim, order } = makeBench({ recorder });
   order(['write', 1], ['timer', 2000], ['tell', 'x']);

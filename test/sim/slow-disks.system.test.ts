@@ -3,7 +3,7 @@ import { simulate } from '../../src/tools/sim/simulate.js';
 import { checkSeeds } from './seed-batch.js';
 
 for (const scenario of ['raft-slow-disks', 'kv-slow-disks']) {
-  test(`${scenario}: all that is promised comes true while a sync takes up to 2 s`, (t) => {
+  test(`${scenario}: all guarantees hold while a sync takes up to 2 s`, (t) => {
     const run = (seed: number) => simulate({ scenario, seed, durationMicros: 6_000_000 });
     checkSeeds(t, { seeds: 3, run, reached: [] });
     t.end();
