@@ -24,8 +24,14 @@ const puppet = setup({
     emitted: Effect;
     input: object;
   },
-  actions: { deliver: on('received', ({ received }, { effects }) => [{ received: received + 1 }, effects]) },
-}).createMachine({ id: 'puppet', context: { received: 0 }, on: { received: { actions: 'deliver' } } });
+  actions: {
+    deliver: on('received', ({ received }, { effects }) => [{ received: received + 1 }, effects]),
+  },
+}).createMachine({
+  id: 'puppet',
+  context: { received: 0 },
+  on: { received: { actions: 'deliver' } },
+});
 
 /** The test actor's effects for each input: `timer t`, `persisted 3`, or a message's name. */
 type Script = Readonly<Record<string, readonly Effect[]>>;
@@ -250,7 +256,10 @@ test('actor: a timer that re-arms itself with no delay fires once a turn', async
 });
 
 test('actor: the host is notified only when the alarm time changes', async (t) => {
-  const { actor, time, deliver } = stage({ start: [arm('t', 100)], later: [arm('u', 200)] }, 'sync');
+  const { actor, time, deliver } = stage(
+    { start: [arm('t', 100)], later: [arm('u', 200)] },
+    'sync',
+  );
   deliver('start');
   time.alarm = -1;
   deliver('later');

@@ -31,7 +31,10 @@ test('bench election: unequal latencies and coarse timers split votes between tw
   const plain = { ...PLAIN, latenciesMs: [1] };
   t.ok(splits(plain) < 0.2);
   t.ok(splits({ ...plain, latenciesMs: [0.5, 1, 1.5, 2] }) > 0.4);
-  t.ok(splits({ ...plain, timerMs: 1 }) < 0.3, "the first candidate's request reaches every node first");
+  t.ok(
+    splits({ ...plain, timerMs: 1 }) < 0.3,
+    "the first candidate's request reaches every node first",
+  );
   t.ok(splits({ ...plain, latenciesMs: [0.9, 1, 1.1], timerMs: 1 }) > 0.7);
 });
 

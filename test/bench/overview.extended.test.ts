@@ -11,7 +11,9 @@ const skip =
   !(isInstalled('etcd') && isInstalled('redis-server')) &&
   'needs the Debian packages etcd-server and redis-server';
 
-test('bench --overview: prints three results on one screen, and writes a report', { skip }, async (t) => {
+test('bench --overview: prints three results on one screen, and writes a report', {
+  skip,
+}, async (t) => {
   const directory = t.testdir();
   const options = { cwd: directory, env: { TMPDIR: directory } };
   const { code, stdout, stderr } = await conclave(

@@ -110,7 +110,10 @@ test('bad input: a certificate that does not name the joining server', withOpens
   await start(1, first, words).ready();
   // Linux has this loopback address. Binding it fails if a server listens on all interfaces.
   const otherListener = createServer().listen(ports[1], '127.0.0.2');
-  await t.resolves(once(otherListener, 'listening'), 'servers of one machine listen on loopback only');
+  await t.resolves(
+    once(otherListener, 'listening'),
+    'servers of one machine listen on loopback only',
+  );
   otherListener.close();
 });
 

@@ -157,9 +157,21 @@ export class Fleet {
       readonly main?: string;
     } = {},
   ): ServerProcess {
-    const identityFlags = ['--join', list, '--name', name, '--peer-port', `${this.peerPorts.get(name)}`];
+    const identityFlags = [
+      '--join',
+      list,
+      '--name',
+      name,
+      '--peer-port',
+      `${this.peerPorts.get(name)}`,
+    ];
     const where = ['--data', this.dataOf(name), '--port', '0', '--no-http'];
-    const process = new ServerProcess([...identityFlags, ...where, ...words], nodeOptions, [], main);
+    const process = new ServerProcess(
+      [...identityFlags, ...where, ...words],
+      nodeOptions,
+      [],
+      main,
+    );
     this.#processes.set(name, process);
     return process;
   }

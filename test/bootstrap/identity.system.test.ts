@@ -34,7 +34,14 @@ const admin = (it: Machine, ...words: string[]) =>
 
 function start(machine: Machine, list: readonly Machine[]): ServerProcess {
   const { name, data, peer, health } = machine;
-  const identityFlags = ['--name', name, '--peer-port', `${peer}`, '--join', `${list.map(addressOf)}`];
+  const identityFlags = [
+    '--name',
+    name,
+    '--peer-port',
+    `${peer}`,
+    '--join',
+    `${list.map(addressOf)}`,
+  ];
   const ports = ['--port', '0', '--health-port', `${health}`, '--no-http'];
   machine.process = new ServerProcess([...identityFlags, ...ports, '--data', data]);
   return machine.process;

@@ -15,22 +15,25 @@ file.setTimeout(0);
 test('network: three machines', { skip }, async (t) => {
   const machines = new Machines(t);
 
-  await t.test('partitioned servers name the peers they wait for, then bootstrap one cluster', async (t) => {
-    machines.cut('ac', 'ca', 'bc', 'cb');
-    const started = machines.startAll();
-    const [a, c] = [machines.get('a'), machines.get('c')];
-    await a.until(() => /waiting for .*c\.test:6370: it does not answer/.test(a.stderr));
-    await c.until(() => /waiting for .*a\.test.*b\.test/.test(c.stderr));
-    t.same(
-      NAMES.map((name) => machines.get(name).port),
-      [0, 0, 0],
-      'not even the majority serves',
-    );
-    machines.cut();
-    await started;
-    await machines.ask('a', 'SET', 'key', 'value');
-    t.equal(await machines.ask('c', 'GET', 'key'), 'value');
-  });
+  await t.test(
+    'partitioned servers name the peers they wait for, then bootstrap one cluster',
+    async (t) => {
+      machines.cut('ac', 'ca', 'bc', 'cb');
+      const started = machines.startAll();
+      const [a, c] = [machines.get('a'), machines.get('c')];
+      await a.until(() => /waiting for .*c\.test:6370: it does not answer/.test(a.stderr));
+      await c.until(() => /waiting for .*a\.test.*b\.test/.test(c.stderr));
+      t.same(
+        NAMES.map((name) => machines.get(name).port),
+        [0, 0, 0],
+        'not even the majority serves',
+      );
+      machines.cut();
+      await started;
+      await machines.ask('a', 'SET', 'key', 'value');
+      t.equal(await machines.ask('c', 'GET', 'key'), 'value');
+    },
+  );
 
   for (const ways of [['ac', 'ca'], ['ac']] as const) {
     await t.test(`writes go on while packets vanish: ${ways.join(', ')}`, async (t) => {

@@ -29,6 +29,10 @@ test('serve --join: a store of the released version grows, and outlives its firs
   t.same(await writers.lost((...words) => ask(port, ...words)), [], `gap: ${writers.gapMs} ms`);
   for (let at = 1; at <= 450; at += 7) t.equal(await ask(port, 'GET', `k${at}`), `v${at}`);
   const keys = (await ask(port, 'KEYS', '*')) as readonly string[];
-  t.equal(keys.filter((key) => !/^[\da-f-]{36}$/.test(key)).length, 457, 'together with the new ones');
+  t.equal(
+    keys.filter((key) => !/^[\da-f-]{36}$/.test(key)).length,
+    457,
+    'together with the new ones',
+  );
   t.equal(await ask(port, 'SET', 'new', 'value'), 'OK');
 });

@@ -55,7 +55,9 @@ async function said(path: string): Promise<string> {
 
 const skip = lacksSlurm();
 
-test('mapreduce --on slurm: every app produces the same bytes as a local job', { skip }, async (t) => {
+test('mapreduce --on slurm: every app produces the same bytes as a local job', {
+  skip,
+}, async (t) => {
   const { env } = await cluster(t);
   const cwd = workshop(t, { ...BOOKS, 'waits.mjs': WAITS, 'map-go': '', 'reduce-go': '' });
   const apps = ['wc', 'indexer', './waits.mjs'];
@@ -136,7 +138,9 @@ test('docs/clusters.md: its commands take a local job to a cluster', { skip }, a
   t.match(readFileSync(join(cwd, 'sorted', 'mr-out-9'), 'utf8'), 'to be or not to be\n');
 });
 
-test('mapreduce --on slurm: a failure is reported in one line with its cause', { skip }, async (t) => {
+test('mapreduce --on slurm: a failure is reported in one line with its cause', {
+  skip,
+}, async (t) => {
   const { env } = await cluster(t);
   const cwd = workshop(t, {
     ...BOOKS,
@@ -161,7 +165,9 @@ test('mapreduce --on slurm: a failure is reported in one line with its cause', {
   t.same(readdirSync(cwd).sort(), ['bad.mjs', 'in'], 'nothing is left');
 });
 
-test('mapreduce --on slurm: --resume runs the remaining tasks of a failed job', { skip }, async (t) => {
+test('mapreduce --on slurm: --resume runs the remaining tasks of a failed job', {
+  skip,
+}, async (t) => {
   const slurm = await cluster(t);
   const app = `import fs from 'node:fs';
 export function map(file, contents, emit) { fs.appendFileSync('maps', 'x'); emit('a', 1); }

@@ -132,7 +132,8 @@ export class TestCluster {
       },
       kill: () => {
         incarnation.isOver = true;
-        for (const timer of this.#timers) if (timer.owner === incarnation) this.#timers.delete(timer);
+        for (const timer of this.#timers)
+          if (timer.owner === incarnation) this.#timers.delete(timer);
       },
       close: () => new Promise((resolve) => host.close(resolve)),
     };

@@ -24,7 +24,10 @@ test('gateway: cluster members are accepted, and others are refused with a reaso
   t.match(verdictFor({ cluster: 'test' }), /cluster 'shop', not 'test'/);
   t.match(verdictFor({ instance: '2', server: 'b' }), /address of this server itself/);
   t.match(verdictFor({ server: 'b' }), /also named 'b'/);
-  t.match(verdictFor({ settings: '--lease-reads' }), /defaults and this server with '--lease-reads'/);
+  t.match(
+    verdictFor({ settings: '--lease-reads' }),
+    /defaults and this server with '--lease-reads'/,
+  );
   t.match(verdictFor({ to: 'c' }), /named 'b', not 'c'/);
   t.match(verdictFor({ server: 'd' }), /does not list 'd' as a member/);
   t.match(verdictFor({ protocol: 99 }), /version \d+ .* not 99/);

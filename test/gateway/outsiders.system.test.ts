@@ -65,7 +65,9 @@ test('admission: two clusters with overlapping lists refuse each other and keep 
   await t.resolves(Promise.all([red, blue].map(talk)));
 });
 
-test('admission: a TLS port rejects unauthenticated connections', { skip: NO_OPENSSL }, async (t) => {
+test('admission: a TLS port rejects unauthenticated connections', {
+  skip: NO_OPENSSL,
+}, async (t) => {
   const folder = t.testdir();
   const certs = new Authority(join(folder, 'ca')).issue(join(folder, 'good'));
   const other = new Authority(join(folder, 'other')).issue(join(folder, 'wrong'));

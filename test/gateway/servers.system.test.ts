@@ -126,7 +126,9 @@ test('gateway: frames arrive intact however the stream is split', async (t) => {
   }
 });
 
-test('gateway: servers authenticate each other with certificates', { skip: NO_OPENSSL }, async (t) => {
+test('gateway: servers authenticate each other with certificates', {
+  skip: NO_OPENSSL,
+}, async (t) => {
   const folder = t.testdir();
   const authority = new Authority(join(folder, 'ca'));
   const certs = authority.issue(join(folder, 'good'));

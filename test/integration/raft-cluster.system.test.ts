@@ -167,7 +167,11 @@ test('raft on threads: snapshots shorten the log; nodes restart from them and ar
 
   await raft.addNode('late');
   t.same(await raft.changeMembership({ voters: [...others(raft)], learners: [] }), { ok: true });
-  t.same(await commandsOf(raft, 'late', 'behind it'), wanted, 'the snapshot is sent to an empty node');
+  t.same(
+    await commandsOf(raft, 'late', 'behind it'),
+    wanted,
+    'the snapshot is sent to an empty node',
+  );
   const { snapshotIndex } = await raft.status('late');
   t.equal(snapshotIndex, index);
   const skipped: string[] = [];

@@ -88,7 +88,11 @@ test('sharded store: groups and replicas are added and removed, and invalid chan
   t.same(await Promise.all(KEYS.map((key) => clerk.get(key))), KEYS);
   await store.kill(store.leader(7));
   const hasty = store.admin({ timeoutMs: 50 });
-  await t.rejects(hasty.leave(7), { code: 'TIMEOUT' }, 'no replica is left to hand the shards over');
+  await t.rejects(
+    hasty.leave(7),
+    { code: 'TIMEOUT' },
+    'no replica is left to hand the shards over',
+  );
 });
 
 test('sharded store: concurrent commands of two operators complete or time out', async (t) => {

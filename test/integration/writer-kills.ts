@@ -61,7 +61,8 @@ function fault(recovered: readonly (readonly number[])[], acknowledged: number) 
   for (const record of recovered) {
     const [incarnation = 0, counter = 0] = record;
     const [lastIncarnation = 0, lastCounter = 0] = last;
-    if (incarnation < lastIncarnation) return `incarnation ${incarnation} wrote after incarnation ${lastIncarnation}`;
+    if (incarnation < lastIncarnation)
+      return `incarnation ${incarnation} wrote after incarnation ${lastIncarnation}`;
     if (counter <= lastCounter) return `${counter} follows ${lastCounter}`;
     highest = counter;
     last = record;

@@ -84,7 +84,9 @@ test('docs/servers.md: no example sends the password in clear text', async (t) =
   for (const line of lines) t.match(line, / --tls\b/);
 });
 
-test('docs/servers.md: systemd accepts the unit, and its command starts a server', { skip }, async (t) => {
+test('docs/servers.md: systemd accepts the unit, and its command starts a server', {
+  skip,
+}, async (t) => {
   const unit = blockOf('ini');
   const path = join(t.testdir(), 'conclave.service');
   const complaintsOf = (text: string): readonly string[] => {
@@ -95,7 +97,9 @@ test('docs/servers.md: systemd accepts the unit, and its command starts a server
   t.same(complaintsOf(unit), []);
   t.match(complaintsOf(unit.replace('RestartSec', 'RestartSeconds')), [/Unknown key/]);
   const [, words = ''] = /conclave serve (.*)/.exec(unit.replaceAll('\\\n', '')) ?? [];
-  await t.test("the unit's command starts a server", (t) => serveWith(t, words.split(/ +/), ['/readyz']));
+  await t.test("the unit's command starts a server", (t) =>
+    serveWith(t, words.split(/ +/), ['/readyz']),
+  );
 });
 
 test('docs/servers.md: the manifest matches the schema, and its probes succeed', async (t) => {

@@ -49,7 +49,9 @@ test('live page: messages in both directions arrive complete and in order, howev
   for (let id = 0; id < MESSAGES; id++) {
     line.say({ type: 'do', id, deed: { type: 'command', line: textOf(id) } });
   }
-  const answers = await line.until(({ received }) => (received.length < MESSAGES ? undefined : received));
+  const answers = await line.until(({ received }) =>
+    received.length < MESSAGES ? undefined : received,
+  );
   t.same(
     answers.map((it) => (it.type === 'answer' ? it.id : it.type)),
     answers.map((_, id) => id),

@@ -100,50 +100,46 @@ test('live page: groups join and leave, shards move, members change', inChromium
   t.equal((await server.stop('SIGTERM')).code, 0);
 });
 
-test(
-  'live page: shows message contents and the consistency verdict',
-  inChromium,
-  async (t) => {
-    const { server, page } = await watched(t, '--groups', '1');
-    const say = async (): Promise<void> => {
-      await page.getByLabel('A command for the store').fill('set greeting hello');
-      await page.keyboard.press('Enter');
-      await page.locator('.command output', { hasText: 'OK' }).waitFor();
-    };
-    await say();
-    // The entry was on its way to the followers, and has its name in their logs.
-    const selecting = `[...conclave.player.recording.flights.all].reverse().some((flight) => {
+test('live page: shows message contents and the consistency verdict', inChromium, async (t) => {
+  const { server, page } = await watched(t, '--groups', '1');
+  const say = async (): Promise<void> => {
+    await page.getByLabel('A command for the store').fill('set greeting hello');
+    await page.keyboard.press('Enter');
+    await page.locator('.command output', { hasText: 'OK' }).waitFor();
+  };
+  await say();
+  // The entry was on its way to the followers, and has its name in their logs.
+  const selecting = `[...conclave.player.recording.flights.all].reverse().some((flight) => {
     const isIt = String.fromCharCode(...(flight.payload ?? [])).includes('greeting');
     if (!isIt || flight.kind !== 'raftAppend') return false;
     conclave.select({ type: 'message', flight });
     return true;
   })`;
-    await page.locator('#tab-state').click();
-    const told = page.locator('.inspector td', { hasText: 'set greeting hello' });
-    // Where many messages come at once some are left out; a long one loses its end.
-    for (;;) {
-      const isSelected = await page.evaluate(selecting);
-      await page.waitForTimeout(500);
-      if (isSelected && (await told.count()) > 0) break;
-      await say();
-    }
-    const entry = page.locator('.log-cells title', { hasText: 'set greeting hello' });
-    await entry.first().waitFor({ state: 'attached' });
+  await page.locator('#tab-state').click();
+  const told = page.locator('.inspector td', { hasText: 'set greeting hello' });
+  // Where many messages come at once some are left out; a long one loses its end.
+  for (;;) {
+    const isSelected = await page.evaluate(selecting);
+    await page.waitForTimeout(500);
+    if (isSelected && (await told.count()) > 0) break;
+    await say();
+  }
+  const entry = page.locator('.log-cells title', { hasText: 'set greeting hello' });
+  await entry.first().waitFor({ state: 'attached' });
 
-    await page.getByRole('button', { name: 'Start test clients' }).click();
-    const leader = page.locator('.node.leader[data-actor^="g1"]');
-    const name = await leader.getAttribute('data-actor');
-    await leader.click();
-    await page.keyboard.press('k');
-    await page.locator(`.node.leader[data-actor^="g1"]:not([data-actor="${name}"])`).waitFor();
-    await until(page, 'conclave.player.histories.kv.length > 60');
-    await page.getByRole('button', { name: 'Check linearizability' }).click();
-    await page.locator('#tab-figures').click();
-    await page.locator('.verdict', { hasText: /kv: \d+ operations, linearizable/ }).waitFor();
-    await page.getByRole('button', { name: 'Stop test clients' }).click();
-    await page.getByRole('button', { name: 'Start test clients' }).waitFor();
-    // A page that is still open would complain that it cannot connect again.
-    await page.close();
-    t.equal((await server.stop('SIGTERM')).code, 0);
-  },
-);
+  await page.getByRole('button', { name: 'Start test clients' }).click();
+  const leader = page.locator('.node.leader[data-actor^="g1"]');
+  const name = await leader.getAttribute('data-actor');
+  await leader.click();
+  await page.keyboard.press('k');
+  await page.locator(`.node.leader[data-actor^="g1"]:not([data-actor="${name}"])`).waitFor();
+  await until(page, 'conclave.player.histories.kv.length > 60');
+  await page.getByRole('button', { name: 'Check linearizability' }).click();
+  await page.locator('#tab-figures').click();
+  await page.locator('.verdict', { hasText: /kv: \d+ operations, linearizable/ }).waitFor();
+  await page.getByRole('button', { name: 'Stop test clients' }).click();
+  await page.getByRole('button', { name: 'Start test clients' }).waitFor();
+  // A page that is still open would complain that it cannot connect again.
+  await page.close();
+  t.equal((await server.stop('SIGTERM')).code, 0);
+});

@@ -11,7 +11,7 @@ import type { Failure, Run, Verdict, Watched } from './judging.js';
 import type { Mutant } from './mutant.js';
 import { type Conduct, conductAfter, partiesOf, UNKNOWN } from './parties.js';
 import { runsFor, scenariosFor } from './plans.js';
-import { MutantThread, Lost } from './pool.js';
+import { Lost, MutantThread } from './pool.js';
 import type { Result } from './report.js';
 import type { WorkerData } from './worker.js';
 

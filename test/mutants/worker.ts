@@ -1,6 +1,13 @@
 /** A thread that runs seeds with mutants. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { type Bundle, evaluate, type Outcome, runWith, type Task, type Watched } from './judging.js';
+import {
+  type Bundle,
+  evaluate,
+  type Outcome,
+  runWith,
+  type Task,
+  type Watched,
+} from './judging.js';
 
 export interface WorkerData {
   /** The files that `bundleMutants` made. */

@@ -223,7 +223,8 @@ test('raft node: a log that is truncated at any byte recovers the last complete 
     const voted = JSON.stringify(node.persistent());
     node.close();
     const again = boot(directory);
-    if (JSON.stringify(again.persistent()) !== voted) t.fail(`the restart after truncation at ${cut}`);
+    if (JSON.stringify(again.persistent()) !== voted)
+      t.fail(`the restart after truncation at ${cut}`);
     again.close();
   }
   t.pass(`${size - 511} cuts`);

@@ -589,7 +589,11 @@ test("sim: an actor's custom ports complete asynchronously, and a crash cancels 
   sim.runFor(1000);
   sim.restart('q');
   sim.runFor(4500);
-  t.same(sim.state<{ context: Context }>('q')?.context.seen, [], "the first incarnation's work was cancelled");
+  t.same(
+    sim.state<{ context: Context }>('q')?.context.seen,
+    [],
+    "the first incarnation's work was cancelled",
+  );
   sim.runFor(1000);
   t.same(sim.state<{ context: Context }>('q')?.context.seen, ['done']);
   sim.stop('q');

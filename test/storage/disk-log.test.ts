@@ -257,7 +257,10 @@ test('disk log: synced records survive repeated kills, in order', async (t) => {
       }
     }
     log.close();
-    t.ok(durable > 0 && count >= durable, `incarnation ${incarnation}: ${count} of at least ${durable}`);
+    t.ok(
+      durable > 0 && count >= durable,
+      `incarnation ${incarnation}: ${count} of at least ${durable}`,
+    );
     t.equal(count % 20, 0, 'batches are whole or not there');
   }
   t.ok(readdirSync(directory).length > 3, 'it went through several segments');

@@ -116,10 +116,13 @@ function payload(random: number, size: number): string {
 
 test('simulated disk: a crash keeps all synced data, and all or none of the last batch', async (t) => {
   t.doesNotThrow(() =>
-    fc.assert(fc.property(fc.nat(), fc.array(incarnationPlan, { minLength: 1, maxLength: 5 }), liveThrough), {
-      numRuns: 1000,
-      seed: 1,
-    }),
+    fc.assert(
+      fc.property(fc.nat(), fc.array(incarnationPlan, { minLength: 1, maxLength: 5 }), liveThrough),
+      {
+        numRuns: 1000,
+        seed: 1,
+      },
+    ),
   );
 });
 

@@ -12,33 +12,37 @@ async function open(t: Test, address = PAGE): Promise<Page> {
 
 const down = '.node.down';
 
-test('keyboard: after a click the space bar plays, and does not click again', inChromium, async (t) => {
-  const page = await open(t);
-  await page.keyboard.press('e');
-  await page.locator('.node.leader').waitFor();
-  await page.locator('.actions [data-do="kill the leader"]').click();
-  await page.locator(down).waitFor();
-  const acted = () => page.evaluate('conclave.player.session.actions.length');
-  t.equal(await acted(), 1);
-  await page.keyboard.press(' ');
-  await page.locator('#play[aria-pressed="true"]').waitFor();
-  await page.keyboard.press(' ');
-  await page.locator('#play[aria-pressed="false"]').waitFor();
-  t.equal(await acted(), 1, 'nothing else was done');
+test(
+  'keyboard: after a click the space bar plays, and does not click again',
+  inChromium,
+  async (t) => {
+    const page = await open(t);
+    await page.keyboard.press('e');
+    await page.locator('.node.leader').waitFor();
+    await page.locator('.actions [data-do="kill the leader"]').click();
+    await page.locator(down).waitFor();
+    const acted = () => page.evaluate('conclave.player.session.actions.length');
+    t.equal(await acted(), 1);
+    await page.keyboard.press(' ');
+    await page.locator('#play[aria-pressed="true"]').waitFor();
+    await page.keyboard.press(' ');
+    await page.locator('#play[aria-pressed="false"]').waitFor();
+    t.equal(await acted(), 1, 'nothing else was done');
 
-  await page.locator('.speed').click();
-  await page.keyboard.press('1');
-  await page.locator('.node.selected').waitFor();
-  await page.keyboard.press('Escape');
-  await page.locator('.actions [data-do="loss"]').selectOption('10');
-  await page.keyboard.press('2');
-  await page.locator('.node.selected').waitFor();
+    await page.locator('.speed').click();
+    await page.keyboard.press('1');
+    await page.locator('.node.selected').waitFor();
+    await page.keyboard.press('Escape');
+    await page.locator('.actions [data-do="loss"]').selectOption('10');
+    await page.keyboard.press('2');
+    await page.locator('.node.selected').waitFor();
 
-  await page.locator('.actions [data-do="kill"], .actions [data-do="restart"]').focus();
-  await page.keyboard.press(' ');
-  await page.waitForFunction('conclave.player.session.actions.length === 3');
-  t.pass('a button that was focused by keyboard is pressed');
-});
+    await page.locator('.actions [data-do="kill"], .actions [data-do="restart"]').focus();
+    await page.keyboard.press(' ');
+    await page.waitForFunction('conclave.player.session.actions.length === 3');
+    t.pass('a button that was focused by keyboard is pressed');
+  },
+);
 
 test('keyboard: the keyboard focus is kept when a new actor appears', inChromium, async (t) => {
   const page = await open(t);
@@ -51,24 +55,28 @@ test('keyboard: the keyboard focus is kept when a new actor appears', inChromium
   t.pass('the drawing is another one');
 });
 
-test('explanations: clicking an entry or a node shows a one-sentence explanation', inChromium, async (t) => {
-  const page = await open(t);
-  await page.keyboard.press('e');
-  const leader = (await page.locator('.node.leader').getAttribute('data-actor')) ?? '';
-  await page.locator(`.node[data-actor="${leader}"]`).click();
-  await page.keyboard.press('i');
-  await page.keyboard.press('c');
-  await page.evaluate('conclave.player.advance(50_000); conclave.changed()');
-  await page.locator('.cluster-pane .why', { hasText: 'cannot reach' }).waitFor();
-  await page.locator(`.log-cells [data-actor="${leader}"][data-index]`).last().click();
-  const why = page.locator('.logs-pane .why', {
-    hasText: `it is on ${leader} only and needs 3 of`,
-  });
-  await why.waitFor();
-  await page.keyboard.press('k');
-  await page.locator(`.log-cells .dead[data-actor="${leader}"]`).first().waitFor();
-  t.pass('a dead node keeps its log');
-});
+test(
+  'explanations: clicking an entry or a node shows a one-sentence explanation',
+  inChromium,
+  async (t) => {
+    const page = await open(t);
+    await page.keyboard.press('e');
+    const leader = (await page.locator('.node.leader').getAttribute('data-actor')) ?? '';
+    await page.locator(`.node[data-actor="${leader}"]`).click();
+    await page.keyboard.press('i');
+    await page.keyboard.press('c');
+    await page.evaluate('conclave.player.advance(50_000); conclave.changed()');
+    await page.locator('.cluster-pane .why', { hasText: 'cannot reach' }).waitFor();
+    await page.locator(`.log-cells [data-actor="${leader}"][data-index]`).last().click();
+    const why = page.locator('.logs-pane .why', {
+      hasText: `it is on ${leader} only and needs 3 of`,
+    });
+    await why.waitFor();
+    await page.keyboard.press('k');
+    await page.locator(`.log-cells .dead[data-actor="${leader}"]`).first().waitFor();
+    t.pass('a dead node keeps its log');
+  },
+);
 
 test('violation: the invariant has a name, and both entries are marked', inChromium, async (t) => {
   const page = await open(t, `${PAGE}#story=figure-8-without`);
@@ -173,22 +181,19 @@ test(
   },
 );
 
-test(
-  'fits: all text and controls are visible at a violation',
-  inChromium,
-  async (t) => {
-    const page = await open(t, `${PAGE}#story=figure-8-without`);
-    await page.setViewportSize({ width: 1024, height: 768 });
-    const chartTop = () =>
-      page.locator('.chart-sheet').evaluate((it) => it.getBoundingClientRect().top);
-    const before = await chartTop();
-    await page.keyboard.press('Home');
-    t.equal(await chartTop(), before, 'the chart stays where it is, whatever is said above it');
-    await page.keyboard.press('End');
-    for (let part = 1; part < 5; part++) await page.locator('#story-next').click();
-    await page.locator('.log-cells .broken[data-actor="n1"]').click();
-    await page.locator('.logs-pane .why', { hasText: 'n5 has a different entry 2' }).waitFor();
-    const hidden = await page.evaluate(`
+test('fits: all text and controls are visible at a violation', inChromium, async (t) => {
+  const page = await open(t, `${PAGE}#story=figure-8-without`);
+  await page.setViewportSize({ width: 1024, height: 768 });
+  const chartTop = () =>
+    page.locator('.chart-sheet').evaluate((it) => it.getBoundingClientRect().top);
+  const before = await chartTop();
+  await page.keyboard.press('Home');
+  t.equal(await chartTop(), before, 'the chart stays where it is, whatever is said above it');
+  await page.keyboard.press('End');
+  for (let part = 1; part < 5; part++) await page.locator('#story-next').click();
+  await page.locator('.log-cells .broken[data-actor="n1"]').click();
+  await page.locator('.logs-pane .why', { hasText: 'n5 has a different entry 2' }).waitFor();
+  const hidden = await page.evaluate(`
     [...document.querySelectorAll('.actions > *, .logs-pane .why, .beat.now, .claims li')]
       .filter((it) => {
         const { top, bottom } = it.getBoundingClientRect();
@@ -197,14 +202,10 @@ test(
         return isCut || top < frame.top - 1 || bottom > frame.bottom + 1;
       })
       .map((it) => it.textContent)`);
-    t.same(hidden, []);
+  t.same(hidden, []);
 
-    await page.setViewportSize({ width: 390, height: 844 });
-    const topOf = (place: string) =>
-      page.locator(place).evaluate((it) => it.getBoundingClientRect().top);
-    t.ok(
-      (await topOf('svg.cluster')) < (await topOf('.transport')),
-      'a telephone shows the picture',
-    );
-  },
-);
+  await page.setViewportSize({ width: 390, height: 844 });
+  const topOf = (place: string) =>
+    page.locator(place).evaluate((it) => it.getBoundingClientRect().top);
+  t.ok((await topOf('svg.cluster')) < (await topOf('.transport')), 'a telephone shows the picture');
+});

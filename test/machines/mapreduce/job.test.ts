@@ -372,7 +372,11 @@ test("job: a worker's task is reassigned as soon as its death is reported", (t) 
   t.same(lost('a'), { b: 'm0.2' }, 'to the worker that waits, at once');
   t.same(lost('a'), {}, 'told twice');
   t.match(table.context.tally, { lostWorkers: 1, revocations: 1, staleCalls: 0 });
-  t.equal(table.ask('a', finished('m0.1')), 'parked', 'a late call from the old incarnation gets no reply');
+  t.equal(
+    table.ask('a', finished('m0.1')),
+    'parked',
+    'a late call from the old incarnation gets no reply',
+  );
   t.equal(table.progress('a', 'm0.1', 5), 'nothing');
   t.equal(table.context.tally.staleCalls, 2);
   t.equal(table.ask('a', null, 2), 'parked', 'the next incarnation is treated separately');

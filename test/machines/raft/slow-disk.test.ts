@@ -112,7 +112,10 @@ test('raft: a node starts no new election until its current term is on disk', as
     t.same([context.currentTerm, sent.length], [2, 0]);
   }
   deliver({ type: 'persisted', now: 1200 * MILLI, upTo: 1, syncMicros: 900 * MILLI });
-  t.ok(deliver(grant('voteResult', 2100 * MILLI, 2)).context.leader, 'its votes count all the time');
+  t.ok(
+    deliver(grant('voteResult', 2100 * MILLI, 2)).context.leader,
+    'its votes count all the time',
+  );
 });
 
 test('raft: a leader that was stalled by a slow disk does not step down', async (t) => {
