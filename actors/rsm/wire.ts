@@ -26,10 +26,6 @@ const HEADS_BYTES_MAX = 2 * (BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES) + 8;
 /** The maximum size of a command. It must fit in a log record, which is limited to 16 MiB. */
 export const COMMAND_BYTES_MAX = 15 * 1024 * 1024;
 
-/** The maximum size of a group command that wraps a shard's batch with one maximal command. */
-export const SHARD_COMMAND_BYTES_MAX =
-  COMMAND_BYTES_MAX + BATCH_HEAD_BYTES + COMMAND_HEAD_BYTES + 8;
-
 /**
  * A replica adds no more results to a reply of this size, and the client resends the requests that
  * have no result. The gateway drops a message of more than 64 MiB, so a batch with many large
