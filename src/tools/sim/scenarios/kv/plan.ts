@@ -31,7 +31,7 @@ export interface KvPlan {
 /** Gives 3 of 8 seeds a fault schedule, with the settings that the schedule needs. */
 export function withSchedule(plan: KvPlan, { sim, isCalm }: World, needs?: string): KvPlan {
   const random = sim.stream('plan.schedule');
-  const schedule = needs ?? ['leases', 'sessions', 'idleClocks'][random.below(8)];
+  const schedule = needs ?? ['leases', 'sessions', 'none', 'idleClocks'][random.below(8)];
   if (isCalm === true) return plan;
   const options = { ...plan.options, preVote: true, checkQuorum: true };
   const quiet = { ...plan, hasTransfers: false, load: { ...plan.load, slots: 0 } };
