@@ -52,7 +52,7 @@ export async function listening(t: Test, server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** A port that leads to another one, and cuts all that passes anew, both ways. */
+/** Starts a proxy to `port` that splits the data into new chunks, in both directions. */
 export function cutting(t: Test, port: number): Promise<number> {
   const pass = async (from: Socket, to: Socket, name: string): Promise<void> => {
     await eachChunk(from, (chunk) => writeCut(to, chunk, name));

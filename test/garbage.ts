@@ -6,7 +6,7 @@ import { runInNewContext } from 'node:vm';
 /** Makes garbage go, as a full collection does. */
 export async function collect(): Promise<void> {
   setFlagsFromString('--expose-gc');
-  // What a job has made a weak reference to is kept until that job ends.
+  // The target of a new weak reference stays alive until the current job ends.
   await setImmediate();
   (runInNewContext('gc') as () => void)();
 }

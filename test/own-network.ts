@@ -35,7 +35,7 @@ export function configure(script: string): void {
   execFileSync('sh', ['-ec', script], { env, stdio: 'pipe' });
 }
 
-/** What names mean from now on, as lines of `/etc/hosts`. */
+/** Sets name resolution, as lines of `/etc/hosts`. */
 export function setHosts(lines: readonly string[]): void {
   assertInside();
   writeFileSync('/run/hosts', `${lines.join('\n')}\n`);

@@ -24,14 +24,14 @@ function endGroup(leader: number): void {
   }
 }
 
-/** Ends what runs, when the run itself is told to end. */
+/** Kills all running test files when the runner is stopped. */
 export function endAll(): void {
   for (const leader of groups) endGroup(leader);
 }
 
 export interface FileRun extends FileReport {
   readonly seconds: number;
-  /** What tap wrote. */
+  /** The output of tap. */
   readonly tap: string;
 }
 

@@ -13,7 +13,7 @@ interface Skipped {
 interface Failure {
   /** File, tests and assertion. */
   readonly name: string;
-  /** What tap says of it: expected, found, where. */
+  /** The diagnostics from tap: expected value, actual value and location. */
   readonly details: unknown;
 }
 
@@ -23,7 +23,7 @@ export interface FileReport {
   readonly failed: number;
   /** Everything marked `skip` or `todo`, at any depth. */
   readonly skipped: readonly Skipped[];
-  /** What failed by itself: assertions, and the file. */
+  /** Direct failures: of assertions, and of the file itself. */
   readonly failures: readonly Failure[];
 }
 

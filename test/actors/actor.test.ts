@@ -16,7 +16,7 @@ type Event = { readonly type: 'received'; readonly effects: readonly Effect[] };
 
 const on = reducerFor<{ readonly received: number }, Event, Effect>();
 
-/** Does what it is told: an event carries the effects that it causes. */
+/** A scripted machine: each event carries the effects that it causes. */
 const puppet = setup({
   types: {} as {
     context: { readonly received: number };

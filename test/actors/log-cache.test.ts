@@ -85,7 +85,7 @@ test('log cache: truncated entries are replaced by new ones', (t) => {
   t.end();
 });
 
-/** The disk as the log has it: all that was written, until it is let go of. */
+/** A fake disk that keeps every record until the log releases it. */
 class Records implements LogArchive {
   /** By position, with the index of their first entries. */
   readonly #records: (readonly [first: number, packed: Uint8Array] | undefined)[] = [];
@@ -195,7 +195,7 @@ test('log cache: old entries are read from the archive, once per chunk', (t) => 
   t.ok(readCount > 10 && readCount < 30, `${readCount} chunks`);
   cache.hold(100);
   archive.forget(100);
-  t.equal(entriesOf(cache, 1, 100).length, 100, 'what the disk lets go of stays in memory');
+  t.equal(entriesOf(cache, 1, 100).length, 100, 'entries that the disk drops stay in memory');
   t.end();
 });
 

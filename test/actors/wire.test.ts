@@ -196,7 +196,7 @@ test('codec: malicious input does not affect later decoding', (t) => {
     try {
       decode(bad);
     } catch (error) {
-      if (!(error instanceof Error)) t.fail('what was thrown is no error');
+      if (!(error instanceof Error)) t.fail('the thrown value is not an Error');
     }
   }
   t.same(decode(bytes), value);

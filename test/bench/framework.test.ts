@@ -109,7 +109,7 @@ test('bench: the HTML report has every row and plot, and makes no requests', asy
     yLabel: 'op/s',
     series: [{ name: 's', points }],
   };
-  // What a text takes, by its place, its anchor and some 7 pixels a letter.
+  // Estimate each label's extent from its position, its anchor and about 7 pixels per letter.
   const texts = linePlot(plot).matchAll(
     /<text x="([\d.]+)" y="[\d.]+" text-anchor="(\w+)">([^<]*)/g,
   );

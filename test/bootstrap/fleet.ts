@@ -114,7 +114,7 @@ export class Fleet {
     this.#words = words;
   }
 
-  /** What `--join` is given. */
+  /** The value of `--join`. */
   get list(): string {
     return [...this.peerPorts.values()].map((port) => `127.0.0.1:${port}`).join(',');
   }

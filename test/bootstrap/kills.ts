@@ -24,7 +24,7 @@ async function record(client: number, wire: WireClient, history: Operation[]): P
   }
 }
 
-/** What explains a long gap: votes that were split, or a machine that had other work. */
+/** Describes possible causes of a long gap: split votes, or a busy machine. */
 async function circumstancesAt(port: number): Promise<string> {
   const { groups } = JSON.parse(String(await ask(port, 'CONCLAVE.STATUS')));
   return `term ${groups[0]?.term}, load ${loadavg()[0]?.toFixed(0)}`;

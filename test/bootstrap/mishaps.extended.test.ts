@@ -39,7 +39,7 @@ async function stopInTurn(t: Test, fleet: Fleet): Promise<void> {
 async function addUnreachable(t: Test, fleet: Fleet): Promise<void> {
   const [nowhere] = await freePorts(1);
   const a = fleet.get('a');
-  // What a server with a wrong --advertise asks.
+  // The request of a server with a wrong --advertise.
   const question = { type: 'join', name: 'd', place: `127.0.0.1:${nowhere}`, disk: 'new' };
   const place = { host: '127.0.0.1', port: fleet.peerPorts.get('a') as number };
   await askPlace(new SocketTransport(undefined), place, question, 600_000);

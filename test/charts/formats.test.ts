@@ -87,7 +87,7 @@ const plain =
     actions,
   });
 
-/** What the reader has understood, one line of JSON for each transition. */
+/** The transitions that the parser found, as one line of JSON each. */
 function transitionsOf(node: ReadNode, root: string): string[] {
   const own = node.transitions.map(({ eventType, cond, target, actions }) => ({
     from: node.id === '(machine)' || node.id === root ? '' : node.id,

@@ -97,7 +97,7 @@ test('charts: the documentation has pictures of charts that exist, and no others
   t.same(names.sort(), CHARTS.map(({ name }) => `${name}.svg`).sort());
 });
 
-/** What would be black, or not there, in programs that know no style sheet or no variables. */
+/** Elements that would be black or invisible in viewers without style sheets or CSS variables. */
 function uncoloured(svg: string): string[] {
   const shapes = elementsOf(xml2js(svg) as Element).filter(({ name = '' }) =>
     ['rect', 'path', 'circle', 'text'].includes(name),

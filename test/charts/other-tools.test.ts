@@ -16,7 +16,7 @@ import {
 const chartOf = (machine: AnyStateMachine): ChartModel =>
   chartModel({ name: machine.id, machine, ignored: {} });
 
-/** What actions say is not looked at. */
+/** Discards the log output of actions. */
 const QUIET = { logger: () => {} };
 
 /** Words of the formats, keys that differ in a sign only, and what people call their states. */

@@ -164,7 +164,7 @@ test('checker: keys are independent, and the smallest failing key is explained',
     failure: { key: 'small', failing: { op: 'get', call: 4, result: { value: '1' } } },
   });
   const failure = result.verdict === 'violation' ? result.failure : undefined;
-  t.same(failure?.core, on('small', stale), 'what is read afterwards does not matter');
+  t.same(failure?.core, on('small', stale), 'later reads do not matter');
   t.same(
     failure?.longestPrefix.map(({ state }) => state),
     ['"1"', '"2"'],

@@ -114,7 +114,7 @@ export class FakeDocument extends FakeElement {
     return new FakeElement();
   }
 
-  /** What the page's script finds around it. */
+  /** The globals of the page's script. */
   globals(): Record<string, unknown> {
     const Option = class extends FakeElement {
       constructor(text: string) {

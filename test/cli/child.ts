@@ -25,7 +25,7 @@ export interface RunOptions {
   readonly entry?: string;
   readonly cwd?: string;
   readonly env?: NodeJS.ProcessEnv;
-  /** What standard input gives; default nothing. */
+  /** The standard input. Default: empty. */
   readonly stdin?: string;
   /** Called with each piece of standard error; may send signals. */
   readonly onStderr?: (text: string, kill: (signal: NodeJS.Signals) => void) => void;

@@ -7,7 +7,7 @@ import { conclave, START } from './child.js';
 
 file.setTimeout(0);
 
-/** What the page answers, and what the index in the store has of a word. */
+/** Fetches the page, and looks up a word in the store's index. */
 async function visit({ http, resp }: Record<'http' | 'resp', string>) {
   const { status } = await fetch(http);
   const socket = connect({ port: Number(resp.split(':')[1]) });

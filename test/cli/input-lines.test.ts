@@ -18,7 +18,7 @@ const texts = fc.array(fc.constantFrom('a', 'é', '語', '😀', '\r\n', '\u2028
   maxLength: 5,
 });
 
-/** What a reader makes of a file's text, or the line that it complains of. */
+/** Parses a file's text, or reports the invalid line. */
 type Read = (text: string) => readonly unknown[];
 
 const KINDS = {

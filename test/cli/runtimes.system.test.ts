@@ -16,7 +16,7 @@ function missing([command]: Runtime): string | false {
   return status === 0 ? false : `there is no ${command} (npm install --global ${command})`;
 }
 
-/** What a job leaves, file by file. */
+/** Runs a job and returns its output files. */
 async function countWords(folder: string, runtime: Runtime): Promise<readonly string[]> {
   const out = join(folder, runtime[0].replaceAll('/', '-'));
   const words = ['mapreduce', 'wc', join(folder, 'text'), '--out', out, '--reduces', '2'];

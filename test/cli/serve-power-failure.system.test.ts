@@ -60,8 +60,8 @@ test('serve --fsync never: after a power failure it recovers from the most compl
 
   for (const node of ['g1n1', 'g1n2', 'g1n3']) lose(node, 4);
   const third = await start();
-  t.match(await third.client.ask('GET', 'k1'), /^1\./, 'what was before the hole is there');
-  t.equal(await third.client.ask('GET', 'k30'), null, 'and nothing of what was behind it');
+  t.match(await third.client.ask('GET', 'k1'), /^1\./, 'writes before the hole survive');
+  t.equal(await third.client.ask('GET', 'k30'), null, 'writes after the hole are gone');
   t.equal(await third.client.ask('SET', 'k30', 'newer'), 'OK');
   t.same(await third.stop('SIGTERM').then(({ code }) => code), 0);
 

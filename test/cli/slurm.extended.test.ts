@@ -47,7 +47,7 @@ export async function reduce(word, files) {
 }`;
 const WAITED = ['and in/a.txt', 'cat in/a.txt', 'dog in/a.txt', 'the in/a.txt,in/a.txt'];
 
-/** What a process writes into that file. */
+/** Returns the text that a process writes to that file. */
 async function said(path: string): Promise<string> {
   while (!existsSync(path) || readFileSync(path, 'utf8') === '') await pause(20);
   return readFileSync(path, 'utf8');
@@ -100,7 +100,7 @@ test('mapreduce --on slurm: the same command reattaches to its job, and Ctrl-C c
   const { env } = slurm;
   const cwd = workshop(t, { ...BOOKS, 'waits.mjs': WAITS });
   const job = ['mapreduce', './waits.mjs', 'in/a.txt', '--reduces', '1', '--on', 'slurm'];
-  // A terminal, and what the command is told when it closes.
+  // Run the command in a terminal, which signals it on closing.
   const line = [process.execPath, MAIN, ...job].join(' ');
   const terminal = spawn('script', ['-qefc', line, '/dev/null'], { cwd, env, stdio: 'ignore' });
   await said(join(cwd, 'map-on'));

@@ -26,5 +26,5 @@ test('coverage: code that never ran is reported by its source line', async (t) =
   t.equal(longest([]), 'none');
   t.equal(longest(['one', 'three']), 'three');
   dark.add(coverage.take());
-  t.same(shown(), [reset], 'what once ran stays lit');
+  t.same(shown(), [reset], 'code that ran once stays covered');
 });

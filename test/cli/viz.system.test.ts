@@ -56,7 +56,7 @@ test('viz: serves the page only locally, and only under its own host name', asyn
   t.match(taken.stderr, /choose another one with --port/);
   const ended = new Promise((resolve) => child.on('exit', resolve));
   child.kill('SIGINT');
-  t.equal(await ended, 0, 'it ends as it was told');
+  t.equal(await ended, 0, 'it exits on request');
 });
 
 test('viz: --export writes the page, with the run in its address', async (t) => {

@@ -88,7 +88,7 @@ export class LabCluster {
     return this.world.go(script);
   }
 
-  // ---- lives and links
+  // ---- restarts and links
 
   isAlive(server: number): boolean {
     return this.#isAlive[server] === true;
@@ -156,7 +156,7 @@ export class LabCluster {
 
   // ---- roles
 
-  /** What a server claims, the labs' `GetState`; undefined when it is dead, or dies now. */
+  /** The labs' `GetState`. Returns undefined if the server is dead or dies during the call. */
   *status(server: number): Script<Status | undefined> {
     if (!this.isAlive(server)) return undefined;
     return yield* awaited(this.world.status(this.name(server)));

@@ -21,10 +21,10 @@ export interface LabWorld {
   start(server: Address): Pending<void>;
   /** At this instant, without warning; what it had not synced may be lost. */
   kill(server: Address): Pending<void>;
-  // What a tester asks it asks over links without faults; undefined: the server died meanwhile.
+  // The tester's requests use reliable links. They yield undefined if the server dies meanwhile.
   /** Gives a server a command: the labs' `Start`. */
   propose(server: Address, command: Uint8Array): Pending<ProposeResult | undefined>;
-  /** What it says about itself: the labs' `GetState`, and `PersistBytes`. */
+  /** The server's status: the labs' `GetState` and `PersistBytes`. */
   status(server: Address): Pending<Status | undefined>;
   /** Undefined where it is not counted. */
   readonly traffic: Traffic | undefined;

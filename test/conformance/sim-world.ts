@@ -54,7 +54,7 @@ export class SimWorld implements LabWorld {
     this.traffic = this.#count();
   }
 
-  /** What went wrong first, by the tests and by the invariants. */
+  /** The first failure that a test or an invariant reported. */
   get failure(): string | undefined {
     const [violation] = this.sim.violations;
     if (violation === undefined) return this.#failure;

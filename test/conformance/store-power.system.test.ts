@@ -18,7 +18,7 @@ const CATCHES = [
   ['kvraft/2025-B/Concurrent', 'I15-version-not-judged', /S14: the versioned-kv history/],
 ] as const;
 
-/** What a lab's test finds, or how it ends. */
+/** Runs a lab test with an injected bug, and returns its failure. */
 function failureOf(path: string, bug: string): string | undefined {
   const run = LAB_TESTS.find((it) => `${it.lab}/${it.part}/${it.name}` === path)?.run;
   try {

@@ -11,7 +11,7 @@ export const LIMIT_MILLIS = 120_000;
 
 export interface RunOptions {
   readonly seed: number;
-  /** A bug of the zoo, to see a test catch it. */
+  /** An injected bug that the test should catch. */
   readonly bug?: string | undefined;
   /** If false, invariants are off and only the lab's own checks run. Default true. */
   readonly checksInvariants?: boolean;
@@ -19,9 +19,9 @@ export interface RunOptions {
   readonly crc?: Crc32 | undefined;
 }
 
-/** What the labs print of a test. */
+/** The results that the labs print for a test. */
 export interface Outcome {
-  /** What was wrong; undefined: passed. */
+  /** The failure message, or undefined if the test passed. */
   readonly failure: string | undefined;
   readonly millis: number;
   /** Runs on threads have no such count, and no hash. */

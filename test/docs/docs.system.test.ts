@@ -39,7 +39,7 @@ test('documents: each command line names a command and options that exist', asyn
       const help = helpOf.get(key) ?? run([CLI, ...command, '--help'], ROOT);
       helpOf.set(key, help);
       t.notMatch(help, /^exit /, `${document}: ${words.join(' ')}`);
-      // What is behind `--on-option` is an option of the batch system.
+      // The argument after `--on-option` belongs to the batch system.
       const own = words.filter((_, at) => words[at - 1] !== '--on-option');
       for (const option of own.filter((word) => word.startsWith('--'))) {
         t.match(help, option, `${document}: ${words.join(' ')}`);

@@ -16,7 +16,7 @@ function prose(markdown: string): string {
   return markdown.replace(/^```[\s\S]*?^```$/gm, '');
 }
 
-/** What links of the document lead to, but for those to other sites. */
+/** The targets of the document's links, except for external ones. */
 export function linksOf(markdown: string): string[] {
   const links = prose(markdown).matchAll(/\]\((?!https?:)([^)\s]+)\)/g);
   return [...links].map(([, target = '']) => target);

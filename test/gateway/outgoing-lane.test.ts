@@ -59,7 +59,7 @@ class FarEnd {
     handler?.closed(reason);
   }
 
-  /** What was written arrives. */
+  /** Delivers the written data. */
   take(): void {
     while (this.#waiting.length > 0) {
       for (const part of this.#waiting.splice(0)) {
@@ -137,7 +137,7 @@ test('lane: messages sent while connecting arrive, and those for a dead server a
   far.lane.send(message(4), 'me', 'you');
   far.open();
   far.take();
-  t.same(numbers(far), [1, 2, 4], 'names are told anew');
+  t.same(numbers(far), [1, 2, 4], 'names are sent again');
   t.same(far.changes, [true, 'gone', true]);
 });
 

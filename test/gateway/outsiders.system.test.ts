@@ -43,7 +43,7 @@ test('admission: a copy that ran at the same time as its original is refused unt
     return copy;
   };
   const concurrentCopy = await refusedCopy();
-  await t.resolves(talk({ a, b: original }), 'the original goes on');
+  await t.resolves(talk({ a, b: original }), 'the original keeps running');
   await Promise.all([concurrentCopy, original, a].map(({ system }) => system.close()));
 
   const peers = { b: original.place };

@@ -13,8 +13,8 @@ export const BYTES_PER_SECOND = 1_250_000;
 const VALUE = 'v'.repeat(500_000);
 
 /**
- * Resolves with the bytes that have passed, once it has arrived. No connection lives for more than
- * `cutBytes`: a transfer that began anew each time would never end.
+ * Resolves with the number of bytes transferred, once the snapshot has arrived. Each connection is
+ * cut after `cutBytes`, so a transfer that restarted every time would never finish.
  */
 export async function sendSnapshot(
   t: Test,

@@ -25,7 +25,7 @@ class Processes {
     });
   }
 
-  /** Starts it where it was before, if it was; the others are told by `introduce`. */
+  /** Starts a server at its previous address, if any. `introduce` notifies the others. */
   async start(name: Server): Promise<void> {
     const args = [PROCESS, name, this.places.get(name) ?? HERE, join(this.#folder, name)];
     const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] });

@@ -6,7 +6,7 @@ import { listening } from '../cut-streams.js';
 export interface WireTap {
   /** Leads to the port that it was made for. */
   readonly port: number;
-  /** True: nothing passes any more, and no connection ends. False: what stood still is cut. */
+  /** True blocks all traffic without closing connections. False closes the stalled connections. */
   silence(isSilent: boolean): void;
   /** Ends all connections. */
   cut(): void;

@@ -75,7 +75,7 @@ function makeThread(pool: PlayedPool): ActorThread {
   });
 }
 
-/** What a promise has come to, after everything that was on its way has arrived. */
+/** The state of a promise after all pending events have been handled. */
 async function outcome(promise: Promise<unknown>): Promise<'open' | 'settled'> {
   let state: 'open' | 'settled' = 'open';
   const note = (): void => {

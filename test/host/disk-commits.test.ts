@@ -116,7 +116,7 @@ test('host: a turn syncs inline on a fast disk, but not after a slow sync', asyn
   t.notOk(write(4));
   t.notOk(write(5));
   t.notOk(write(6));
-  t.same(journal, ['write', 'sync away'], 'what comes meanwhile waits for that sync');
+  t.same(journal, ['write', 'sync away'], 'later writes wait for that sync');
   t.equal(commits.takeDurable(), undefined);
   time.now += 200 * MILLI;
   end();

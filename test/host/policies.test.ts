@@ -44,7 +44,7 @@ test('directory: a full table reuses the oldest freed slot under a new id', (t) 
   t.same(thread.names(), ['a', 'b', 'c']);
   main.release(b);
   main.release(a);
-  t.equal(main.register('b'), b, 'with room for all, a gone name keeps its id');
+  t.equal(main.register('b'), b, 'a removed name keeps its id while the table has space');
   t.equal(thread.threadOf(b), NOWHERE);
   const d = main.claim('d');
   t.notOk([a, b, c].includes(d), 'no id comes twice');
@@ -53,15 +53,15 @@ test('directory: a full table reuses the oldest freed slot under a new id', (t) 
   t.equal(thread.threadOf(b), NOWHERE);
   main.place(d, 7, 1);
   t.same([thread.idOf('d'), thread.nameOf(d), thread.threadOf(d)], [d, 'd', 7]);
-  t.equal(thread.threadOf(b), NOWHERE, 'what is for the old name does not go to the new');
+  t.equal(thread.threadOf(b), NOWHERE, 'messages for the old name do not reach the new one');
   t.same(thread.names(), ['a', 'd', 'c']);
   t.same(added, ['a', 'b', 'c', 'd']);
 
   t.throws(() => main.claimAll(['e', 'f']), { code: 'NAMES_EXHAUSTED' });
   t.same(thread.idOf('e') !== undefined, true);
   const again = main.claim('b');
-  t.equal(forgotten.at(-1), 'e', 'what could not be claimed together is free again');
-  t.equal(main.incarnationOf(again), 9, 'a forgotten name goes on counting lives');
+  t.equal(forgotten.at(-1), 'e', 'a failed claim of several names frees all of them');
+  t.equal(main.incarnationOf(again), 9, 'an evicted name keeps its incarnation count');
   main.release(again);
   for (let n = 0; n < 20_000; n++) main.release(main.claim(`client-${n}`));
   t.equal(main.incarnationOf(main.claim('b')), 9, 'also when it is not remembered any more');

@@ -27,14 +27,14 @@ test('host: stopped actors and endpoints leak nothing in any thread', async (t) 
   t.comment(JSON.stringify([first, last]));
   for (const { lives } of held) t.equal(lives, 0, 'no object of an ended incarnation is retained');
   t.equal(last.ports, first.ports, 'ports');
-  t.equal(last.peerPorts, first.peerPorts, 'ports of a thread that goes on');
+  t.equal(last.peerPorts, first.peerPorts, 'ports of a surviving thread');
   t.equal(last.workers, first.workers, 'workers');
   t.ok(last.threads <= first.threads, 'threads');
   // Compiled code comes and goes: 0.1 MB was measured, and 16 rounds of a leak are a multiple.
   t.ok(last.heapBytes - first.heapBytes < MIB, 'heap');
-  t.ok(last.peerHeapBytes - first.peerHeapBytes < MIB, 'heap of a thread that goes on');
+  t.ok(last.peerHeapBytes - first.peerHeapBytes < MIB, 'heap of a surviving thread');
   t.ok(last.externalBytes - first.externalBytes < MIB / 4, 'memory outside the heap');
-  // What V8 knows nothing of: a thread that keeps its own is 5 MB and more for each of 32 lives.
+  // Memory outside V8: a leak would cost at least 5 MB for each of 32 incarnations.
   t.ok(last.residentBytes - first.residentBytes < 48 * MIB, 'memory of the process');
 });
 

@@ -78,7 +78,7 @@ test("host: the operator's latest command overrides the supervisor and earlier c
   t.equal(system.incarnationOf('a'), 2, 'a kill ends the restart before it');
   await system.stop('a');
   await system.spawn({ name: 'a', module: UNRULY });
-  t.same(await ask('a', 'ping'), ['a', 3], 'a name that is used again goes on counting lives');
+  t.same(await ask('a', 'ping'), ['a', 3], 'a reused name keeps its incarnation count');
 });
 
 test('host: a failed spawn reports its cause and frees the name', async (t) => {

@@ -161,7 +161,7 @@ test('observe: excess events are dropped and counted, and messages do not wait f
   await stop();
   const lost = ofType(events, 'gap').reduce((sum, gap) => sum + gap.events, 0);
   const seen = ofType(events, 'send').filter(({ to }) => to === 'a').length;
-  t.ok(lost > 0 && seen >= 2_000 && seen < count, `${seen} seen, ${lost} let go`);
+  t.ok(lost > 0 && seen >= 2_000 && seen < count, `${seen} seen, ${lost} dropped`);
 });
 
 test('observe: a trace from real threads can be read, but not rerun', async (t) => {

@@ -37,7 +37,7 @@ for (const shards of [undefined, 2]) {
     // The one that was refused is not there.
     for (let at = 0; at < count - 1; at++) t.ok(await clerk.delete(`k${at}`));
     while (told.length < 2) await clerk.get('k0');
-    await t.rejects(fill(), full, 'there was room again, until it was full');
+    await t.rejects(fill(), full, 'the freed space could be filled again');
   });
 }
 

@@ -79,7 +79,7 @@ test('store: locks are exclusive, expire and have increasing tokens; an election
   for (let isRenewed = false; !isRenewed; ) {
     const it = await a.election('renewed').campaign({ value: 'a', ttlMs: 600 });
     await pause(900);
-    // Where the machine stood still for so long, it has rightly lost it.
+    // If the machine stalled for that long, losing the leadership is correct.
     isRenewed = it.isLeading;
     await it.resign();
   }
@@ -117,7 +117,7 @@ test('store: clerks share a connection but close independently', async (t) => {
   await t.rejects(a.put('k', 'c'), { code: 'CLOSED', message: /no effect/ });
   store.network.heal();
   await late;
-  t.match(await b.get('k'), /^a?ba?$/, 'the other goes on');
+  t.match(await b.get('k'), /^a?ba?$/, 'the other clerk still works');
 });
 
 test('store: an unreplicated server on an unreliable network behaves the same', async (t) => {

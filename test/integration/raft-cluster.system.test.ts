@@ -179,7 +179,7 @@ test('raft on threads: snapshots shorten the log; nodes restart from them and ar
     skipped.push(item.type === 'entry' && item.command !== null ? textOf(item.command) : item.type);
     if (item.index >= behind) break;
   }
-  t.same(skipped, ['behind it'], 'a stream begins where it is told to');
+  t.same(skipped, ['behind it'], 'a stream starts at the requested index');
   await raft.close();
   const again = await system(t, { nodes: ['late', 'n1', 'n2', 'n3'], dataDir });
   t.same(await commandsOf(again, 'late', 'behind it'), wanted, 'from its own disk');
@@ -234,7 +234,7 @@ test('raft on threads: each node runs a service that takes its own snapshots', a
   for (const { sum, applied, restored } of reports()) {
     t.equal(sum, 6050);
     t.ok((restored[0] ?? 0) > 80, 'it was given its last snapshot');
-    t.ok(applied < 30, 'and only what came behind');
+    t.ok(applied < 30, 'and only the later entries');
   }
 });
 

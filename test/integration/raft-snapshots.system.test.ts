@@ -69,7 +69,7 @@ test('raft on threads: a large snapshot is written, transferred and read in chun
   const refused = system(t, { nodes, dataDir, service });
   await t.rejects(refused, { code: 'DATA_CORRUPT', message: `${path} is damaged at byte 0` });
   t.ok(readFileSync(path).equals(rotten), 'nothing was changed');
-  // What shows only when the service is given its state, between two turns, is fatal as well.
+  // Corruption that is found only while the service restores, between two turns, is also fatal.
   rotten.set(sound);
   rotten[rotten.length - 5] = (sound.at(-5) as number) ^ 1;
   writeFileSync(path, rotten);

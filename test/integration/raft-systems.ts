@@ -40,8 +40,8 @@ export function others(raft: RaftCluster, ...without: readonly string[]): string
 }
 
 /**
- * What is to be seen while one node leads. On a busy machine another may take over at any time:
- * then it is looked at again.
+ * Makes an observation while one node stays leader. On a busy machine the leader may change at any
+ * time, and then the observation is repeated.
  */
 export async function whileLeading<Seen>(
   raft: RaftCluster,

@@ -7,7 +7,7 @@ import { install, ROOT } from '../libraries/install.js';
 
 file.setTimeout(0);
 
-/** What is read of a job in the manifest. */
+/** The fields of a job in the manifest that the test reads. */
 interface Job {
   readonly spec: {
     readonly completions: number;

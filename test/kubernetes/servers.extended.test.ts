@@ -25,7 +25,7 @@ const skip = !isInstalled('systemd-analyze') && 'no systemd-analyze: install the
 type Container = Record<'command' | 'args', string[]> &
   Record<'livenessProbe' | 'readinessProbe', { httpGet: { path: string; port: number } }>;
 
-/** What is read of an object; all of `spec` only a StatefulSet has. */
+/** The fields of an object that the test reads. Only a StatefulSet has all of `spec`. */
 interface Described {
   apiVersion: string;
   kind: string;

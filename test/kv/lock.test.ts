@@ -125,7 +125,7 @@ test("election: resigning is bounded by the clerk's timeout", async (t) => {
   t.equal(leadership.isLeading, false);
 });
 
-/** Lets `performance.now()` jump, as it does for a thread that stood still. */
+/** Makes `performance.now()` jump, as it does for a stalled thread. */
 function clockOf(t: Test): { pass(ms: number): void } {
   const { now } = performance;
   let passedMs = 0;

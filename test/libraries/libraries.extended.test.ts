@@ -17,7 +17,7 @@ file.setTimeout(0);
 const DOCUMENT = join(ROOT, 'docs/redis.md');
 const TABLE = /(<!-- what libraries do -->\n\n)(?:\|.*\n)+/;
 
-/** What a program says. */
+/** The result that a program reports. */
 interface Outcome {
   readonly packages: readonly string[];
   readonly tried: string;

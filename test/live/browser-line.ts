@@ -83,7 +83,7 @@ export class BrowserLine {
     });
   }
 
-  /** What comes of doing something. */
+  /** Sends an action and returns its result. */
   async do(id: number, deed: unknown): Promise<Extract<ToPage, { type: 'answer' }>> {
     this.say({ type: 'do', id, deed });
     return this.until(({ received }) => {

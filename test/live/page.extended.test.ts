@@ -15,7 +15,7 @@ async function watched(t: Test, ...more: readonly string[]) {
   return { server, browser, page };
 }
 
-/** What the page has said is there until it says something else; it is shown for some seconds. */
+/** A notice is visible for a few seconds, but stays in the DOM until the next one. */
 const TOLD = { state: 'attached' } as const;
 
 /** Playwright's own way would need `eval`, which the page forbids. */

@@ -102,7 +102,7 @@ test('live page: HTTP addresses, host names, origins, methods and paths are chec
     `http://${host}/`,
   ];
   for (const path of paths) t.match(await ask(address, path), { status: 404, text: '' }, path);
-  // What the answer carries, and what it does not.
+  // Check which headers and contents the response has.
   const page = await ask(address, '/', { headers: { host, origin } });
   t.match(page.text, /Content-Security-Policy" content="default-src 'none'; script-src 'sha256-/);
   t.match(page.headers, {
@@ -114,7 +114,7 @@ test('live page: HTTP addresses, host names, origins, methods and paths are chec
   });
   t.equal(page.headers['access-control-allow-origin'], undefined);
   t.notMatch(page.text, address.hash.slice(3), 'the token is not in the page');
-  // What is no HTTP gets no answer.
+  // Input that is not HTTP gets no response.
   t.equal(await raw(address, 'nonsense\r\n\r\n'), '');
   t.equal(system.incarnationOf('a'), 1);
 });
@@ -130,7 +130,7 @@ test('live page: socket tokens, message formats, sizes and rates are checked', a
     else if (typeof said === 'string') line.socket.send(said);
     else line.say(said);
     const code = await line.closed;
-    t.same(line.received, [], 'it is told nothing');
+    t.same(line.received, [], 'it receives nothing');
     return code;
   };
   const { token: wrong, nonsense } = CLOSED_FOR;

@@ -50,7 +50,7 @@ test(
     const ways = events.flatMap((it) => (it.type === 'deliver' ? [`${it.from} ${it.to}`] : []));
     t.ok(
       ways.some((way) => /^g1n\d@[ab] g1n\d@c$/.test(way)),
-      'what another server gets is seen',
+      'messages to another server are shown',
     );
     await page.close();
 

@@ -56,7 +56,7 @@ class Walk {
     return below.reduce((best, gaps) => (gaps.length < best.length ? gaps : best));
   }
 
-  /** What holds for every state: a description, and no transition that does nothing. */
+  /** Checks that a state has a description and no empty transition. */
   checkNode(node: AnyStateNode): void {
     if (node.parent !== undefined && !/^[^\n]+$/.test(node.description ?? '')) {
       this.problems.push(`${this.#name(node)} has no one-line description`);

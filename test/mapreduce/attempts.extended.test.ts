@@ -246,7 +246,7 @@ test('attempts: an unhandled rejection fails the attempt and is reported', async
   }
   const busy = `const rest = setInterval(() => {}, 5); export const map = () => [['k', 1]]; ${REDUCE}`;
   const { files } = await worker.finishes(mapAttempt(directory, busy));
-  t.equal(recordsIn(files), 1, 'what a module has of its own is no such work');
+  t.equal(recordsIn(files), 1, "a module's own background work does not count");
 });
 
 test("attempts: a line or word that exceeds the heap fails a built-in app's attempt", async (t) => {

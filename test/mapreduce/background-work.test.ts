@@ -7,7 +7,7 @@ test('mapreduce: endless background work delays one attempt, and is reported onc
   const backgroundWork = new BackgroundWork({ active: () => active, warn: (it) => told.push(it) });
   await backgroundWork.begin();
   await backgroundWork.ended(10);
-  t.same(told, [], 'what was there before is not waited for');
+  t.same(told, [], 'work that existed before is not awaited');
   active = [...active, 'Timeout', 'TCPSocketWrap'];
   await backgroundWork.ended(10);
   t.match(told, [/background work \(Timeout, TCPSocketWrap\); any pairs .* are lost/]);

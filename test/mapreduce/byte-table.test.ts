@@ -12,7 +12,7 @@ function keysOf(count: number): Buffer[] {
   for (let i = 0; i < count; i++) {
     const length = i % 41;
     const key = Buffer.alloc(length, i % 3);
-    // What tells keys apart stands at their end, so that it may lie anywhere in an entry.
+    // Keys differ at their end, so the difference can be at any offset in an entry.
     for (let at = length - 1, rest = i >> 4; at >= 0 && rest > 0; at--, rest >>= 8) {
       key[at] = rest & 255;
     }
@@ -34,7 +34,7 @@ test('byte table: counts keys of any length, also those at the very end of a sou
     const isNew = table.add(source, start, start + key.length, count);
     if (isNew !== (known === undefined)) t.fail(`key ${i}: ${isNew ? 'new' : 'known'}`);
   }
-  t.ok(expected.size > 70_000, 'more than the table has room for at first, several times');
+  t.ok(expected.size > 70_000, 'several times the initial capacity of the table');
   const { arena, offsets, lengths, counts } = table.list();
   const counted = Array.from(counts, (count, key) => {
     const start = offsets[key] as number;
@@ -99,7 +99,7 @@ test('words: splitting matches the regular expression, within and across 32-byte
     '\u0e49',
     '\u200c',
   ];
-  // What is not UTF-8: a lone continuation, a cut sequence, an overlong one, a surrogate, 0xff.
+  // Invalid UTF-8: a lone continuation, a truncated and an overlong sequence, a surrogate, 0xff.
   const broken = ['80', 'c3', 'e6bc', 'c1a1', 'eda080', 'ff', 'f0908d'].map((hex) =>
     Buffer.from(hex, 'hex'),
   );

@@ -89,7 +89,7 @@ test('cluster: a task that hit a quota runs again once there is space', async (t
     for (const paths of ['\\.out', 'result\\.json']) {
       const env = faulty({ FOLDER_QUOTA: paths });
       failsWith(t, await run(kind, 0, { env }), /disk quota exceeded/);
-      t.same(allIn(out), before, 'it takes no room');
+      t.same(allIn(out), before, 'it uses no space');
     }
     t.match(await run(kind, 0), DONE);
   }

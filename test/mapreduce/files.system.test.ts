@@ -63,7 +63,7 @@ test('inputs: files, directories and globs, each file once, in the order of byte
   );
   t.same(found(join(cwd, 'd/a')), [join(cwd, 'd/a/z.txt')]);
   write(cwd, { 'out/notes.txt': 'mine', 'out/deep/mr-out-1': 'mine', 'out/.conclave-x': 'mine' });
-  t.same(found('out'), ['out/deep/mr-out-1', 'out/notes.txt'], 'only what jobs write is left out');
+  t.same(found('out'), ['out/deep/mr-out-1', 'out/notes.txt'], 'only job output is excluded');
   t.same(found('out/.conclave-x', 'out/mr-out-0', 'e.txt'), ['e.txt', 'out/.conclave-x']);
   rmSync(join(cwd, 'out/notes.txt'));
   rmSync(join(cwd, 'out/deep'), { recursive: true });
@@ -163,7 +163,7 @@ test('plan: options of the wrong type are refused with a typed error', async (t)
   t.notOk(existsSync(out));
 });
 
-/** What a reduce attempt leaves behind. */
+/** Creates the output of a reduce attempt. */
 function result(output: OutputDirectory, partition: number, content: string): ResultFile {
   const path = join(output.directory, `r${partition}.1.out`);
   writeFileSync(path, content);

@@ -25,7 +25,7 @@ export interface CampaignOptions {
   readonly signal: AbortSignal;
   readonly onResult: (result: Result) => void;
   readonly onSpoilt: (run: Run, failure: Failure) => void;
-  /** What has caught a mutant before, by its id: that is tried first. */
+  /** Earlier results by mutant id. The run that caught a mutant before is tried first. */
   readonly known: ReadonlyMap<string, Result>;
   /** Those that have survived some seeds, by their ids: they go on behind these. */
   readonly begun: ReadonlyMap<string, Result>;
@@ -62,7 +62,7 @@ interface Group {
   readonly suspects: Suspect[];
   next: number;
   readonly waiting: Task[];
-  /** What its seeds have taken so far, for each that was at large. */
+  /** The time that its seeds have taken so far, per uncaught mutant. */
   spentMs: number;
 }
 
@@ -305,7 +305,7 @@ function note(suspect: Suspect, { reached, differed }: Watched): void {
   if (differed.includes(suspect.number)) suspect.differed++;
 }
 
-/** What the modules run when they are loaded, and keep. */
+/** The mutants in code that runs when the modules load, whose results persist. */
 async function reachedAtLoad(data: WorkerData): Promise<ReadonlySet<number>> {
   const thread = new MutantThread(data);
   try {

@@ -38,7 +38,7 @@ function mutantsOf(name: string, file: ts.SourceFile, checker: ts.TypeChecker): 
   const visit = (node: ts.Node): void => {
     if (tellsOnly(node, textOf)) return;
     if (ts.isIfStatement(node) && onlyThrows(node.thenStatement)) {
-      // What is checked there never happens: without it the same comes to pass.
+      // The checked condition never holds, so removing the check changes nothing.
       if (node.elseStatement !== undefined) visit(node.elseStatement);
       return;
     }

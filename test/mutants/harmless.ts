@@ -19,7 +19,7 @@ const KINDS: readonly (readonly [what: string, isOne: Test])[] = [
   ['a choice between two wordings: texts with a blank in one of them', choosesWords],
 ];
 
-/** What kind of harmless change that is; undefined: it may be a wrong one. */
+/** The kind of harmless change, or undefined if the change may be a bug. */
 export function harmlessKind(...change: Parameters<Test>): string | undefined {
   return KINDS.find(([, isOne]) => isOne(...change))?.[0];
 }
@@ -54,7 +54,7 @@ function choosesWords(node: ts.Node): boolean {
   return texts.some((it) => it?.includes(' '));
 }
 
-/** What is fixed of a text; undefined: it is none. */
+/** The constant parts of a string expression, or undefined for other expressions. */
 function wordsOf(node: ts.Expression): string | undefined {
   if (ts.isStringLiteralLike(node)) return node.text;
   if (!ts.isTemplateExpression(node)) return undefined;

@@ -11,7 +11,7 @@ export interface Bundle {
   simulate(options: SimulateOptions): SimulationResult;
   /** From now on these mutants run. */
   choose(mutants: readonly number[]): void;
-  /** Loops are counted anew. */
+  /** Resets the loop counter. */
   eventEnded(): undefined;
   /** In a bundle that watches: which were reached, and which would have come to something else. */
   watched(): Watched;
@@ -41,7 +41,7 @@ export interface Task {
   readonly parties: readonly (readonly number[])[];
 }
 
-/** What came of a run with these mutants. */
+/** The result of a run with these mutants. */
 export interface Verdict {
   readonly party: readonly number[];
   /** With several: neither half of them fails without the other. */

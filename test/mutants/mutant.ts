@@ -23,12 +23,12 @@ export type Rule = keyof typeof RULES;
 /** A change as a rule finds it. */
 interface Change {
   readonly rule: Rule;
-  /** What is replaced, in characters of the file; the end is not included. */
+  /** The replaced range, as character offsets in the file. The end is exclusive. */
   readonly start: number;
   readonly end: number;
   /** `shorthand`: a property such as `term`, which stands for `term: term`. */
   readonly form: 'expression' | 'statement' | 'shorthand';
-  /** What stands there instead; nothing for a statement. */
+  /** The replacement text. Empty for a removed statement. */
   readonly text: string;
 }
 

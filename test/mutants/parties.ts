@@ -9,7 +9,7 @@ const SUSPECTED_ALONE = 6;
 const QUIET_MAX = 12;
 const LOUD_MAX = 4;
 
-/** What the runs of a mutant have shown of it. */
+/** A mutant's behavior in its runs so far. */
 export interface Conduct {
   /** So many more runs are its own. */
   readonly alone: number;

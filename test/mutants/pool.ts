@@ -4,8 +4,8 @@ import type { Outcome, Task, Watched } from './judging.js';
 import type { Said, WorkerData } from './worker.js';
 
 /**
- * What hangs where no loop is counted is given up then, as the last resort: a seed takes less than
- * a second. Processor time of all threads: a busy machine may take as long as it likes.
+ * Last-resort limit for a hang outside the counted loops. A seed takes less than a second. This is
+ * CPU time of all threads, so a busy machine does not trigger it.
  */
 const SILENT_CPU_MICROS = 20_000_000;
 const LOOK_MS = 10_000;
@@ -42,7 +42,9 @@ export class MutantThread {
     this.#worker.on('exit', (code) => this.#over(`the thread ended with ${code}`));
   }
 
-  /** What was reached while the modules were loaded. Rejects with `Lost` when they do not load. */
+  /**
+   * The mutants that were reached while loading. Rejects with `Lost` if the modules fail to load.
+   */
   async loaded(): Promise<Watched> {
     const said = await this.#next();
     if (said.type !== 'loaded') throw new Error(`a thread that begins says '${said.type}'`);

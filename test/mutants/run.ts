@@ -84,7 +84,7 @@ function choose(all: readonly Mutant[]): readonly Mutant[] {
   return chosen;
 }
 
-/** What an earlier run has found, by the mutants' ids. */
+/** The results of an earlier run, by mutant id. */
 function readResults(file: string | undefined): ReadonlyMap<string, Result> {
   if (file === undefined) return new Map();
   const results = JSON.parse(readFileSync(file, 'utf8')) as readonly Result[];

@@ -2,7 +2,7 @@
 import { globSync } from 'tinyglobby';
 import ts from 'typescript';
 
-/** What decides what the system does. */
+/** The files that determine the system's behavior. */
 const CHANGED = ['machines/**/*.ts', 'actors/{mover,raft,rsm,shards}/**/*.ts'];
 /**
  * Tables of names and reasons, code that displays state, and the invariants, which only read state.

@@ -18,7 +18,7 @@ export interface WorkerData {
 }
 
 export type Said =
-  /** What was reached while the modules were loaded. */
+  /** The mutants that were reached while the modules loaded. */
   | { readonly type: 'loaded'; readonly watched: Watched }
   | { readonly type: 'party'; readonly party: readonly number[] }
   | { readonly type: 'outcome'; readonly outcome: Outcome };
@@ -36,7 +36,7 @@ if (chosen === 0) {
     say({ type: 'outcome', outcome: evaluate(bundles, task, onParty) });
   });
 } else {
-  // What the modules have made of it when they were loaded is in all runs.
+  // The mutant's effect at load time persists in all runs.
   const bundle = await load(chooserUrl);
   say({ type: 'loaded', watched: { reached: [chosen], differed: [chosen] } });
   parentPort?.on('message', ({ run }: Task) => {

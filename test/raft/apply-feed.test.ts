@@ -87,7 +87,7 @@ test('raft: a lagging reader gets a large snapshot in chunks, at most one window
   t.equal(index, 100);
   t.equal(bytes.byteLength, SIZE_BYTES);
   t.ok(bytes.every((byte, at) => byte === fillOf(at)));
-  t.same([...open], ['second'], 'the older one is let go with its last piece');
+  t.same([...open], ['second'], 'the older snapshot is released after its last chunk');
 });
 
 test('raft: a snapshot is released when no reader needs it', async (t) => {

@@ -37,7 +37,7 @@ interface Node {
 
 /** The node `b` on a real log, as a thread runs it: one sync a turn. */
 function boot(directory: string, fsync: 'always' | 'never' = 'never'): Node {
-  // What is tested does not depend on waiting for the disk.
+  // The tested behavior does not depend on real syncs.
   const files = new NodeFiles(directory);
   const logId = new Uint8Array(LOG_ID_BYTES);
   const log = new SegmentedLog({ files, crc: crc32, logId, fsync, segmentSizes: SMALL });
@@ -202,7 +202,7 @@ test('raft node: a log that is truncated at any byte recovers the last complete 
   const root = t.testdir({ source: {} });
   const source = join(root, 'source');
   const { ends, states } = live(source);
-  t.equal(new Set(states).size, TURNS.length + 1, 'each turn has changed what must survive');
+  t.equal(new Set(states).size, TURNS.length + 1, 'each turn changed the durable state');
   t.equal(new Set(ends).size, TURNS.length + 1, 'and has written');
   const size = ends.at(-1) as number;
   for (let cut = 512; cut <= size; cut++) {
@@ -218,7 +218,7 @@ test('raft node: a log that is truncated at any byte recovers the last complete 
       node.close();
       continue;
     }
-    // It lives on from there.
+    // The node continues from the recovered state.
     node.turn(vote('c', 9, 1000, 8));
     const voted = JSON.stringify(node.persistent());
     node.close();

@@ -26,7 +26,7 @@ import { agreeAfterPowerFailure } from '../../src/store/replicas/power-failure-r
 
 const ABC = simpleConfiguration({ voters: ['a', 'b', 'c'], learners: [] });
 
-/** What a disk has of a replica. An entry says its term and its index. */
+/** A replica's data on disk. Each entry contains its term and index. */
 interface Disk {
   readonly term: number;
   /** From entry `first` on (default 1), so many of each term. */
@@ -107,7 +107,7 @@ function read(directory: string): string {
 const CASES: readonly {
   readonly what: string;
   readonly disks: readonly [Disk, Disk, Disk];
-  /** What all three shall have. */
+  /** The expected state of all three replicas. */
   readonly wanted: string;
   readonly lines?: number;
 }[] = [

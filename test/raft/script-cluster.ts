@@ -18,7 +18,7 @@ type State = ReturnType<ReturnType<typeof createStepper<typeof raftMachine>>['in
 interface Node {
   state: State;
   isHeld: boolean;
-  /** What waits for the disk. */
+  /** Messages that wait for a sync. */
   held: Message[];
   written: number;
 }
@@ -48,7 +48,7 @@ export class ScriptCluster {
   #now = 0;
   #out: string[] = [];
 
-  /** What has happened since the last call, a line each. */
+  /** The events since the last call, one per line. */
   takeOutput(): string[] {
     return this.#out.splice(0);
   }
@@ -90,7 +90,7 @@ export class ScriptCluster {
     this.#perform(name, effects);
   }
 
-  /** Time passes for everybody; no timer fires by itself. */
+  /** Advances time on all nodes without firing timers. */
   pass(millis: number): void {
     this.#now += millis * MILLI;
   }
@@ -110,7 +110,7 @@ export class ScriptCluster {
     this.step(name, { type: 'heartbeatTimer', now: this.#now });
   }
 
-  /** What was kept back from its reserve has waited for long enough. */
+  /** Ends the delay of entries for the node's deferred followers. */
   endReserve(name: string): void {
     this.#now += this.#of(name).state.context.options.reserveMicros;
     this.step(name, { type: 'reserveTimer', now: this.#now });

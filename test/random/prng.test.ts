@@ -111,7 +111,7 @@ test('prng: shuffle() keeps the elements and pick() takes one of them', (t) => {
   for (let i = 0; i < 2000; i++) {
     const shuffled = prng.shuffle(items);
     orders.add(shuffled.join(''));
-    if (!items.includes(prng.pick(items))) t.fail('picked what is not there');
+    if (!items.includes(prng.pick(items))) t.fail('picked an element that is not in the list');
   }
   t.equal(orders.size, 120, 'every order occurs');
   t.same([...prng.shuffle(items)].sort(), items);

@@ -69,9 +69,9 @@ test('cluster of servers: slots follow leaders, and clients follow slots', { ski
     await ask(b, 'CLUSTER', 'NODES'),
     new RegExp(`:${a}@${a} master,fail .* disconnected\\n`),
   );
-  t.same(await Promise.all(KEYS.map((it) => io.get(it))), KEYS, 'ioredis goes on');
+  t.same(await Promise.all(KEYS.map((it) => io.get(it))), KEYS, 'ioredis keeps working');
   t.equal(await cli('-c', '-p', c, 'SET', key, 'later'), 'OK');
-  // What node-redis has queued for a node fails when it gives that one up.
+  // node-redis fails the commands queued for a node when it drops that node.
   await until(async () => (await node.get(key).catch(() => null)) === 'later');
 
   await fleet.start('a').ready();

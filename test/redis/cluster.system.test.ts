@@ -12,7 +12,7 @@ import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
 
-/** What is used of `ioredis`. */
+/** The part of `ioredis` that the test uses. */
 interface ClusterClient {
   call(name: string, ...words: string[]): Promise<string | number | null>;
   disconnect(): void;
@@ -52,7 +52,7 @@ type Ask = (words: readonly string[]) => Promise<string | number | null>;
 
 const nanos = (): number => Math.round(performance.now() * 1e6);
 
-/** Asks one thing after the other until it is told to stop. */
+/** Sends requests one at a time until it is stopped. */
 async function drive(client: string, ask: Ask, history: Operation[], isOver: () => boolean) {
   for (let at = 0; !isOver(); at++) {
     const key = KEYS[at % KEYS.length] as string;
@@ -107,7 +107,7 @@ test('cluster: the history of clients is linearizable while shards move', { skip
     }),
     ...lines.map(({ ask }, at) => drive(`cli${at}`, ask, history, over)),
   ];
-  /** Whatever happened, they are answered some more. */
+  /** Waits until the clients have received more replies. */
   const progress = async (more: number): Promise<void> => {
     const wanted = history.length + more;
     while (history.length < wanted) await new Promise((resolve) => setTimeout(resolve, 5));

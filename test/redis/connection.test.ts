@@ -65,7 +65,7 @@ class Played {
     this.socket = connect(services, id).socket;
   }
 
-  /** What comes while the socket is paused waits in it, as in the system's buffers. */
+  /** Data that arrives while the socket is paused is buffered, as in the kernel. */
   send(count: number): void {
     const { socket } = this;
     if (socket.isPaused()) met.pauses++;

@@ -32,7 +32,7 @@ const SHARDS = 5;
 /** The size of the tracking table. */
 export const TRACKING_BYTES = 100_000;
 
-/** What was met on the way: a test that never comes to a limit tells nothing of it. */
+/** Records which limits were reached. A test that never reaches a limit proves nothing about it. */
 export const met = {
   ...{ pauses: 0, fullOutputs: 0, partialCommands: 0, partialQueries: 0 },
   ...{ whole: 0, refused: 0 },
@@ -48,7 +48,7 @@ interface Asked {
   readonly done: Done;
 }
 
-/** The shards, each of which answers when it is told to. */
+/** Fake shards that reply only when the test says so. */
 export class PatientShards {
   readonly open: Asked[] = [];
   readonly pending: PendingLoad = { requests: 0, bytes: 0 };
@@ -114,7 +114,7 @@ export class PatientShards {
   }
 }
 
-/** The server's end of a connection, whose client reads when it is told to. */
+/** The server's end of a connection whose client reads only when the test says so. */
 export class SlowSocket extends Duplex {
   readonly #taken: Buffer[] = [];
   #untaken: (() => void) | undefined;

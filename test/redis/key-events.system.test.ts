@@ -19,7 +19,7 @@ test('key events: they match those of Redis', { skip: whyNoRedis() ?? false }, a
   t.equal(await compareKeyEvents([ours, redis], commands, random), undefined, `SEED=${seed}`);
 });
 
-/** What a client that listens to all events is told; `ask` is of another. */
+/** Subscribes a client to all events. `ask` uses a second client. */
 async function listen(server: RedisServer, events: string) {
   const [listener, client] = [new WireClient(server.port), new WireClient(server.port)];
   await listener.ask('PSUBSCRIBE', '*');

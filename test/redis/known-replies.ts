@@ -20,7 +20,7 @@ export interface ScriptOptions {
 
 const KEYS = 8;
 const OK = '+OK\r\n';
-/** What a parser that lost its place would take for a request or a reply. */
+/** Bytes that a desynchronized parser would mistake for a request or a reply. */
 const MISLEADING = '\r\n*1\r\n$4\r\nPING\r\n+OK\r\n:1\r\n';
 
 export class Script {

@@ -40,5 +40,5 @@ test('LeaderPorts: the slots of an unavailable server are assigned to a live one
   t.same([b.serverOf(1), c.serverOf(1), c.elsewhere(1)], ['@b', '@b', undefined]);
   c.keep(['@b'], []);
   c.claim({ gid: 1, term: 1, server: '@c' });
-  t.equal(c.serverOf(1), '@c', 'a group that joins again counts its terms anew');
+  t.equal(c.serverOf(1), '@c', 'the terms of a group start over when it rejoins');
 });

@@ -10,7 +10,7 @@ file.setTimeout(0);
 const server = await startServer({ groups: 1, replicas: 1, memory: true, port: 0, password: 'pw' });
 file.teardown(() => server.close());
 
-/** What is used of `ioredis`. */
+/** The part of `ioredis` that the test uses. */
 interface Multi {
   set(key: string, value: string): Multi;
   incr(key: string): Multi;
@@ -82,7 +82,7 @@ test('clients: ioredis', { skip: io ? false : 'ioredis is not installed (npm ci)
   await Promise.all([client.quit(), other.quit()]);
 });
 
-/** What is used of `redis`. */
+/** The part of `redis` that the test uses. */
 interface NodeRedis {
   connect(): Promise<unknown>;
   set(key: string, value: string, options?: object): Promise<string | null>;

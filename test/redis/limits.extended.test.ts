@@ -138,7 +138,7 @@ test('limits: without a majority, the error says whether the outcome is known', 
   client.send(Buffer.concat([asArray(['PING']), asArray(['SET', 'k', 'w']), asArray(['PING'])]));
   t.equal(await client.reply(), 'PONG');
   t.match(await client.reply(), { message: /^ERR .*the outcome is unknown/ });
-  t.equal(await client.reply(), 'PONG', 'the port itself goes on');
+  t.equal(await client.reply(), 'PONG', 'the server keeps responding');
 });
 
 /** The timer of the server's end of a connection, in milliseconds, as Linux shows it. */

@@ -75,7 +75,7 @@ for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
     t.ok(filled > 50, `${filled} keys`);
     t.match(await client.ask('INFO', 'memory'), /memory_is_short:1/);
     const [[key, value] = []] = acknowledged;
-    t.equal(await client.ask('GET', String(key)), value, 'reads go on');
+    t.equal(await client.ask('GET', String(key)), value, 'reads still work');
     const gone = [...acknowledged.keys()].slice(0, Math.floor(filled / 2));
     client.send(Buffer.concat(gone.map((key) => asArray(['DEL', key]))));
     for (const key of gone) {
@@ -95,7 +95,7 @@ for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
     const second = await served(words, undefined, runtime);
     t.teardown(() => second.child.kill('SIGKILL'));
     const again = new WireClient(second.port);
-    t.ok(await isAllThere(again), 'what was acknowledged is there');
+    t.ok(await isAllThere(again), 'acknowledged writes survive');
     t.equal(await again.ask('FLUSHALL'), 'OK');
     while ((await again.ask('SET', 'k', 'v')) !== 'OK') {
       // The Redis server learns of a deletion after a short delay.

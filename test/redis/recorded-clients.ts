@@ -4,7 +4,7 @@ import type { Shown, WireClient } from './wire-client.js';
 
 export const nanos = (): number => Math.round(performance.now() * 1e6);
 
-/** What a client asked: an operation of the model `kv`, and the words that ask for it. */
+/** A client's request: an operation of the `kv` model, and its Redis command. */
 interface Asked {
   readonly op: 'get' | 'put' | 'append' | 'delete';
   readonly key: string;
@@ -38,7 +38,7 @@ function resultOf({ op }: Asked, reply: Shown): Operation['result'] | undefined 
   return op === 'get' ? { ok: true, value: reply } : { ok: true };
 }
 
-/** Asks one thing after the other until it is told to stop, or its connection ends. */
+/** Sends requests one at a time until it is stopped or its connection closes. */
 export async function drive(
   client: number,
   wire: WireClient,

@@ -36,7 +36,7 @@ async function ask(connection: Connection, line: string): Promise<string> {
   return String(frame.raw);
 }
 
-/** What the command is answered with when it is to be collected. */
+/** The reply to the command when it is queued in a transaction. */
 async function collected(connection: Connection, line: string): Promise<string> {
   const replies = ['MULTI', line, 'DISCARD'].map((it) => ask(connection, it));
   return (await Promise.all(replies))[1] as string;

@@ -12,7 +12,7 @@ file.setTimeout(0);
 const name = 'conclave';
 const host = '127.0.0.1';
 
-/** What an application does with its store, whichever library it has. */
+/** The operations that an application uses, with any client library. */
 interface Store {
   set(key: string, value: string): Promise<unknown>;
   get(key: string): Promise<unknown>;

@@ -28,7 +28,7 @@ const FAILURES = (['timeout', 'expired', 'closed', 'tooLarge'] as const).flatMap
 });
 const OUTCOMES: readonly Outcome[] = [{ ok: true, result, isRepeated: false }, ...FAILURES];
 
-/** What the client reads when each shard's part has had its outcome. */
+/** The reply that the client gets for these per-shard outcomes. */
 function replyTo(request: StoreRequest | SpreadRequest, outcomes: readonly Outcome[]): string {
   const shards = {
     ask: (_kind: string, _bytes: Uint8Array, done: Done, shard: number) => {

@@ -73,5 +73,5 @@ test('tracking: node-redis keeps no value that has changed, while leaders die', 
   }
   const { hitCount } = cache.stats();
   for (let count = 0; count < 5; count++) await reader.get('k');
-  t.ok(cache.stats().hitCount >= hitCount + 4, 'what has not changed is not asked for again');
+  t.ok(cache.stats().hitCount >= hitCount + 4, 'an unchanged key is not fetched again');
 });

@@ -105,7 +105,7 @@ test('router: a one-way cut stops one direction only', (t) => {
   network.cut('a', 'b');
   t.equal(policy.fate(0, 1, 1, 'none', 0).copies, 0);
   t.equal(policy.fate(1, 0, 1, 'none', 0).copies, 1);
-  t.notOk(policy.admits(0, 1), 'what is on the wire is stopped too');
+  t.notOk(policy.admits(0, 1), 'messages in flight are stopped too');
   t.ok(policy.admits(1, 0));
   t.match(network.counters('a', 'b'), { sent: 1, dropped: 1, refused: 1 });
   network.mend('a', 'b');
@@ -174,7 +174,7 @@ test('router: looking up a name does not allocate an id', (t) => {
   t.same(given, []);
   network.disconnect('a');
   t.notOk(network.isUp('b', 'a'));
-  t.same(given, ['a'], 'what is set for a name waits for it');
+  t.same(given, ['a'], 'settings for a name apply once it exists');
   t.end();
 });
 

@@ -91,7 +91,7 @@ test('router: messages sent before a port closed arrive in order, whenever ports
       alice.close();
       await closed;
       assert.equal(received.length, sizes.length);
-      // What was received is kept, and must not change with what came after it.
+      // Later messages must not overwrite the ones already received.
       for (const [place, size] of sizes.entries()) {
         const isSame = Buffer.compare(received[place] as Uint8Array, stamped(place, size)) === 0;
         assert.ok(isSame, `message ${place} of ${size} bytes`);

@@ -112,7 +112,7 @@ test('router: a message does not overtake delayed ones after the delay is remove
   t.equal(bob.nextDeadline(), 600);
   settle(100);
   t.same(received, [1, 2]);
-  // What is due, and only waits for the loop to look, goes first too.
+  // A message that is due but not yet polled also goes first.
   table.set(ALICE, BOB, { ...PLAIN_LINK, delay: { kind: 'constant', micros: 500 } });
   send(3);
   await flushed();
@@ -257,10 +257,10 @@ test('router: a full link drops the newest message', (t) => {
   t.equal(held.admit(frame(50, true), payload, 0), 'held');
   t.equal(held.admit(frame(10, true), payload, 0), 'held');
   t.equal(held.admit(frame(10, true), payload, 0), 'full');
-  t.equal(held.admit(frame(0, false), payload, 0), 'now', 'what needs no room passes');
+  t.equal(held.admit(frame(0, false), payload, 0), 'now', 'a message that needs no queue space is delivered');
   t.equal(held.takeDue(49), undefined);
   t.equal(held.takeDue(50)?.header.delayMicros, 50);
   t.equal(held.takeDue(50)?.header.delayMicros, 10, 'in order, also in one instant');
-  t.equal(held.admit(frame(10, true), payload, 60), 'held', 'there is room again');
+  t.equal(held.admit(frame(10, true), payload, 60), 'held', 'there is capacity again');
   t.end();
 });

@@ -27,7 +27,7 @@ test('memory: every replica counts as a copy, even if it is lagging, dead or sta
   t.equal(memorySpaceOf(groups, 100 * MB).usedBytes, (3 * 12 + 3) * MB);
   const deleted = [holding(10), { ...holding(0), index: 7 }];
   t.equal(memorySpaceOf([deleted], MB).usedBytes, 0, 'others will delete it, too');
-  t.notOk(isMemoryShort(memorySpaceOf([], 1)), 'what is not known is enough');
+  t.notOk(isMemoryShort(memorySpaceOf([], 1)), 'an unknown amount counts as enough');
   t.notOk(isMemoryShort(undefined));
   t.end();
 });
@@ -66,7 +66,7 @@ test('memory: the default limit leaves space for threads, logs, copies and garba
     t.ok(logBytes <= dataBytes / 4);
     t.ok(dataBytes + logBytes < 0.65 * machine * MB, `${machine} MB`);
   }
-  t.ok(defaultMaxBytes(128 * MB, 6) > 0, 'a machine that is too small begins all the same');
+  t.ok(defaultMaxBytes(128 * MB, 6) > 0, 'it starts even on a machine that is too small');
   t.equal(logBytesWithin(12_000 * MB, 6), 64 * MB);
   t.equal(logBytesWithin(48 * MB, 3), 4 * MB);
   for (const maxMemory of [0, -1, 0.5, Number.NaN, Number.POSITIVE_INFINITY]) {

@@ -58,7 +58,7 @@ test('codec: a round trip matches structured cloning', (t) => {
   }
   t.ok(Number.isNaN((copy(new Date(Number.NaN)) as Date).getTime()));
   const twice = copy([shared, { again: shared }]) as [object, { again: object }];
-  t.equal(twice[0], twice[1].again, 'what stands in two places is one object');
+  t.equal(twice[0], twice[1].again, 'shared references stay shared');
   t.end();
 });
 

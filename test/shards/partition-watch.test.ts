@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { CHECK_MS, PartitionWatch } from '../../src/store/topology/partition-watch.js';
 
-/** What is told when, in 20 s. */
+/** The notifications within 20 s, with their times. */
 async function toldWhile(isAway: boolean, isUnserved: (ms: number) => boolean): Promise<string[]> {
   const told: string[] = [];
   let ms = 0;

@@ -67,7 +67,7 @@ test('browser: the simulator bundles without node: and runs in a bare page', asy
   const text = outputFiles[0]?.text ?? '';
   t.notMatch(text, /from ?["']node:|require\(["']node:/);
   t.notMatch(text, /\beval\(|new Function\(/, 'a strict content-security policy allows it');
-  // What a page has of it; no process, no require, no Buffer.
+  // Only the globals of a browser page: no process, require or Buffer.
   const page: Record<string, unknown> = { TextEncoder, TextDecoder };
   runInNewContext(text, page);
   const run = runInNewContext(

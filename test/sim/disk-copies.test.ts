@@ -25,7 +25,7 @@ test('disk: an old copy has the data synced at that time, and a lost disk is emp
   t.throws(() => disk.putBack(copy), /alive/);
   disk.crash('power');
   disk.putBack(copy);
-  t.same(read(), [1, 2, 3], 'not what was on its way to the disk');
+  t.same(read(), [1, 2, 3], 'unsynced writes are not included');
   write(kernel, disk, 7, 7);
   disk.crash('process');
   t.same(read(), [1, 2, 3, 7], 'it is a disk like any other');

@@ -97,7 +97,7 @@ test("sim: an endpoint receives a link's messages in send order under every sche
     });
     const mouth = sim.endpoint('mouth', () => undefined);
     const words = [0, 1, 2, 3, 4];
-    // What a sender does to its buffer after the sending must not show.
+    // Changes to the sender's buffer after the send must not reach the receiver.
     const payload = new Uint8Array(1);
     for (const word of words) {
       payload[0] = word;

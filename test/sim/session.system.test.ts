@@ -68,7 +68,7 @@ test('session: the seed and the actions reproduce a run, also from a trace file'
   const resumed = new SimulationSession({ ...LAB, driven: JSON.parse(JSON.stringify(driven)) });
   resumed.runUntil(resumed.now + 500_000);
   session.runUntil(session.now + 500_000);
-  t.equal(resumed.sim.traceHash(), session.sim.traceHash(), 'it goes on from there');
+  t.equal(resumed.sim.traceHash(), session.sim.traceHash(), 'the run continues from there');
 
   const lines = [...formatTrace(session.header, recorder.events())].join('').split('\n');
   const replayed = replayTrace(readTrace(lines));

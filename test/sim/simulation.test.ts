@@ -264,7 +264,7 @@ test('sim: while an actor is paused its messages queue, and its timers fire late
   t.same(got, []);
   sim.resume('p');
   sim.runFor(10_000);
-  t.same(got, ['101 a', '101 b', '101 ring'], 'messages first, then what is due');
+  t.same(got, ['101 a', '101 b', '101 ring'], 'messages first, then due timers');
   t.same(seen(), ['timer', 'tell', 'tell', 'ring']);
   t.end();
 });

@@ -21,7 +21,7 @@ test('disk: files are written even if directories cannot be synced', async (t) =
   t.equal(await soon(directory), null);
   if (!SYNCS_DIRECTORIES) return;
   const missing = join(directory, 'none');
-  t.throws(() => syncDirectory(missing), { code: 'ENOENT' }, 'other failures are told');
+  t.throws(() => syncDirectory(missing), { code: 'ENOENT' }, 'other failures are reported');
   t.match(await soon(missing), { code: 'ENOENT' });
   if (!existsSync(NO_SYNC)) return;
   syncDirectory(NO_SYNC);

@@ -104,7 +104,7 @@ test('disk log: a restart recovers all records in order, and appends continue', 
   log.close();
   t.same(recordsIn(directory), ['ab', 'c']);
   const next = open(directory);
-  t.equal(next.append(Buffer.from('d'), 1), 3, 'records left unread are counted all the same');
+  t.equal(next.append(Buffer.from('d'), 1), 3, 'unread records are still counted');
   next.close();
   t.same(recordsIn(directory), ['ab', 'c', 'd']);
   t.same(readdirSync(directory), [FIRST], 'no temporary file is left');
@@ -149,7 +149,7 @@ test('disk log: a segment that was not preallocated grows ahead of small batches
     return statSync(join(directory, '00000002.log'), { throwIfNoEntry: false })?.size ?? 0;
   };
   const large = 'l'.repeat(1.5 * 1024 * 1024);
-  t.equal(write(large), 0, 'the first segment has room');
+  t.equal(write(large), 0, 'the first segment has free space');
   const written = write(large);
   const grown = write('a');
   t.ok(grown > written + 100_000, `from ${written} to ${grown} bytes`);
@@ -170,7 +170,7 @@ test('disk log: a file truncated at any byte recovers all earlier batches, and a
     copyFileSync(join(source, FIRST), join(directory, FIRST));
     truncateSync(join(directory, FIRST), cut);
     const whole = BATCHES.filter((_, n) => (ends[n] as number) <= cut).flat();
-    // What is tested does not depend on waiting for the disk, so most rounds do not.
+    // The tested behavior does not depend on real syncs, so most rounds skip them.
     const fsync = cut % 32 === 0 ? 'always' : 'never';
     const log = open(directory, fsync);
     const found = texts(log.records());
@@ -213,9 +213,7 @@ test('disk log: any flipped bit is reported with file and offset, and nothing ch
   t.same(recordsIn(directory), BATCHES.flat(), 'the file itself is sound');
 });
 
-/**
- * Writes batches for as long as it lives, and says after each sync how many records are durable.
- */
+/** Writes batches until it is killed, and prints the number of durable records after each sync. */
 const WRITER = `
   const [module, directory] = process.argv.slice(1);
   const { openDiskLog } = await import(module);

@@ -226,7 +226,7 @@ test('memory log: it keeps what was synced, and counts its bytes', async (t) => 
   next.truncateBefore(2);
   t.equal(next.sizeBytes, 2);
   t.equal(next.firstSequence(), 2);
-  t.equal(next.append(Buffer.from('f'), 1), 3, 'sequences go on');
+  t.equal(next.append(Buffer.from('f'), 1), 3, 'sequence numbers continue');
   next.close();
   t.same(next.survivors().records.length, 2, 'closing syncs');
   t.throws(() => next.append(Buffer.from('g'), 2));

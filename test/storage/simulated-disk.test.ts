@@ -59,7 +59,7 @@ const incarnationPlan: fc.Arbitrary<IncarnationPlan> = fc.record({
   ),
 });
 
-/** Runs lives on one disk; after each, what is read back must be what the rules allow. */
+/** Runs several incarnations on one disk, and checks the recovered records after each. */
 function liveThrough(seed: number, incarnations: readonly IncarnationPlan[]): void {
   const disk = diskOf(seed);
   const content = stream(seed, 'content');
@@ -179,7 +179,7 @@ test('simulated disk: a failed sync is fatal, and its data is not trusted', asyn
     disk.crash('power');
     t.same(texts(disk.open().records()), found);
   }
-  t.ok(wasShown > 30, `${wasShown} of 60 lives were shown the record`);
+  t.ok(wasShown > 30, `${wasShown} of 60 restarts saw the record`);
 });
 
 test('simulated disk: an interrupted truncation of a torn tail resurrects no records', async (t) => {

@@ -137,7 +137,7 @@ test('snapshot files: a background write produces the same file, and is complete
   discarded.append(bytes);
   discarded.discard();
   while (readdirSync(join(directory, 'snapshots')).length > 1) await setImmediate();
-  t.pass('what is not wanted any more goes, also in the middle of a write');
+  t.pass('an unwanted file is removed, even during a write');
 });
 
 test("snapshot files: a failed background write is reported on the writer's next call", async (t) => {

@@ -125,7 +125,7 @@ test('unsynced log: corrupt data is truncated only if a power failure explains i
       log.close();
       return texts.length;
     };
-    if (isCut) t.equal(read(), 1, `${what}: what is before stays`);
+    if (isCut) t.equal(read(), 1, `${what}: earlier records are kept`);
     else t.throws(read, { code: 'DATA_CORRUPT' }, `${what}: refused`);
   }
 });

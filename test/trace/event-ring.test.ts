@@ -88,7 +88,7 @@ test('event ring: overflow is counted in a gap event at the end', (t) => {
   );
   t.match(events.at(-1), { actor: '', events: 3 });
   ring.sent(6, MESSAGE, 1);
-  t.match(unpackEvents(ring.take(nameOf)), [{ type: 'send', at: 6 }], 'there is room again');
+  t.match(unpackEvents(ring.take(nameOf)), [{ type: 'send', at: 6 }], 'there is capacity again');
   t.end();
 });
 

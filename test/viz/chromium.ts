@@ -8,7 +8,7 @@ const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
 
 const chromiumPath = find();
 
-/** What a test of the page is given: whether it can run. */
+/** Test options that skip a browser test if Chromium is missing. */
 export const inChromium = { skip: chromiumPath === undefined && 'Chromium is not installed' };
 
 export const PAGE = new URL('../../playground/index.html', import.meta.url).href;

@@ -188,7 +188,7 @@ test('fits: all text and controls are visible at a violation', inChromium, async
     page.locator('.chart-sheet').evaluate((it) => it.getBoundingClientRect().top);
   const before = await chartTop();
   await page.keyboard.press('Home');
-  t.equal(await chartTop(), before, 'the chart stays where it is, whatever is said above it');
+  t.equal(await chartTop(), before, 'the chart does not move when the text above it changes');
   await page.keyboard.press('End');
   for (let part = 1; part < 5; part++) await page.locator('#story-next').click();
   await page.locator('.log-cells .broken[data-actor="n1"]').click();

@@ -24,7 +24,7 @@ test('layout: nodes and labels do not overlap, and stay in the picture', (t) => 
       for (const [at, box] of boxes.entries()) {
         t.notOk(
           boxes.slice(at + 1).some((other) => areTouching(box, other)),
-          `${size}: node ${at + 1} stands free`,
+          `${size}: node ${at + 1} overlaps nothing`,
         );
         t.ok(box.x >= 60 && box.x + box.width <= room.width, `${size}: next to the clients`);
         t.ok(box.y >= -1 && box.y + box.height <= room.height + 1, `${size}: not cut off`);

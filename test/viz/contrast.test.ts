@@ -3,7 +3,7 @@ import { test } from 'tap';
 
 const STYLE = new URL('../../../src/tools/viz/page/style.css', import.meta.url);
 const THEMES = [':root[data-theme="light"]', ':root[data-theme="dark"]'];
-/** What words are written in, and on. */
+/** Text colors and background colors. */
 const INKS = ['ink', 'soft', 'accent', 'good', 'bad'];
 const PAPERS = ['page', 'panel', 'raised', 'hover'];
 /** WCAG 2.2, level AA: 1.4.3 for text, 1.4.11 for what is drawn. */

@@ -161,7 +161,7 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
 
   const broken = await open(t, `${PAGE}#scenario=raft-lab&run={`);
   await broken.locator('#status.shown', { hasText: 'The link cannot be opened' }).waitFor();
-  t.equal(await broken.locator('.node').count(), 5, 'the usual run stands in its place');
+  t.equal(await broken.locator('.node').count(), 5, 'the default run is shown instead');
   t.end();
 });
 

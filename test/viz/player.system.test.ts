@@ -49,7 +49,7 @@ test('player: rewinding restores the exact earlier state', (t) => {
   for (const moment of moments.reverse()) {
     player.seek(moment.time);
     t.equal(player.position, moment.position);
-    // What was not decided then may be known now: which of the messages are lost.
+    // Messages are excluded, because their later loss may be known by now.
     t.same(withoutMessages(shown(player)), withoutMessages(moment.shown));
   }
   t.equal(player.session.steps, steps, 'looking back runs nothing');

@@ -28,7 +28,7 @@ export const noWine =
   (process.arch !== 'x64' || spawnSync('wine', ['--version']).status !== 0) &&
   'needs Wine on x64 (packages wine, wine64 and wine64-preloader)';
 
-/** What Windows calls a file of this machine. */
+/** The Windows path of a local file. */
 export function windowsPath(path: string): string {
   return `Z:${path.replaceAll('/', '\\')}`;
 }
@@ -91,7 +91,7 @@ export class Wine {
 
   async #run(command: string, args: readonly string[], cwd = ROOT): Promise<WineRun> {
     const path = this.#output;
-    // What goes on running keeps the file that it has.
+    // A process that is still running keeps its open file.
     rmSync(path, { force: true });
     const fd = openSync(path, 'a');
     const child = spawn(command, args, { cwd, env: this.#env, stdio: ['ignore', fd, fd] });

@@ -172,7 +172,7 @@ test('shards: requests are batched while a group is busy, and a single request i
   ask(2);
   t.same(sizes(), [1, 1]);
   world.answer(world.asked.shift() as Asked);
-  t.same(sizes(), [1, 3], 'what was gathered is one message');
+  t.same(sizes(), [1, 3], 'the batched requests are one message');
   ask(2);
   world.answer(world.asked.shift() as Asked);
   t.same(sizes(), [3], 'a small one does not follow a large one');

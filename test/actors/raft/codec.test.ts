@@ -198,7 +198,7 @@ test('raft recovery: a snapshot counts when its marker is there; any prefix is c
     t.match(found.log, { firstIndex: 4, lastIndex: 4, snapshot: { index: 3, term: 1 } });
   }
   const rest = reopened(records.slice(2));
-  t.same(commands(rest.cache), ['4d'], 'what is before the snapshot may be forgotten');
+  t.same(commands(rest.cache), ['4d'], 'records before the snapshot may be dropped');
   const part = reopened(records.slice(1));
   t.same(commands(part.cache), ['4d'], 'or only a part of it');
   t.end();

@@ -80,7 +80,7 @@ test('raft: only the file of an outdated snapshot is removed', async (t) => {
   store.discard(bytes);
   t.same(files.names, ['file 1']);
   store.discard(incoming);
-  t.same(files.names, ['file 1'], 'what the log names stays');
+  t.same(files.names, ['file 1'], 'the file that the log names is kept');
 });
 
 test('raft: snapshot files are kept until the machine has been notified of each one', (t) => {
@@ -193,7 +193,7 @@ test('raft: old snapshots are removed even if snapshots outpace disk syncs', (t)
     node.actor.durable(durable);
     t.same(files.names, [`file ${index - 1}`, `file ${index}`]);
     t.ok(node.records().length <= 4, `${node.records().length} records`);
-    // Whatever a crash leaves of what is not on disk yet: the node finds the file that it names.
+    // Whichever unsynced records survive a crash, the snapshot file that they name must exist.
     const sure = node.records().filter(({ token }) => token <= durable).length;
     for (let kept = sure; kept <= node.records().length; kept++) {
       const left = node.records().slice(0, kept);

@@ -39,7 +39,7 @@ test('rsm: each command of a partly repeated batch is deduplicated separately (t
   const state = opened();
   t.same(answered(state.apply(2, append(1, 3, 4), true)), [true, true]);
   t.same(answered(state.apply(3, append(1, 1, 2, 3), true)), [true, true, true]);
-  t.equal(valueIn(state), '3;4;1;2;', 'what was executed before is only answered');
+  t.equal(valueIn(state), '3;4;1;2;', 'a duplicate is answered without being executed');
   t.same(answered(state.apply(4, append(3, 5), true)), [true]);
   t.same(answered(state.apply(5, append(1, 1, 3, 6), true)), [false, true, true]);
   t.equal(valueIn(state), '3;4;1;2;5;6;', 'below the first of a later batch nothing is known');

@@ -34,7 +34,7 @@ test('sessions: replies are kept until the client acknowledges them (thesis §6.
   );
   t.equal(textOf(sessions.find(session, 4)), 'r4');
   sessions.use(id, 2, 2);
-  t.equal(session.first, 4, 'an old copy does not bring back what was dropped');
+  t.equal(session.first, 4, 'an old retry does not restore dropped replies');
   t.end();
 });
 

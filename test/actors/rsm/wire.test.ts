@@ -17,7 +17,7 @@ import {
 
 const bytes = fc.uint8Array({ maxLength: 40 });
 
-/** What an entry says. */
+/** Decodes an entry. */
 function told(entry: Uint8Array) {
   const parts: unknown[] = [];
   readEntry(entry, {

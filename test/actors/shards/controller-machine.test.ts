@@ -98,7 +98,7 @@ test('controller: a configuration is complete when all affected groups have sett
   settle(1, 1);
   t.equal(machine.complete, 0);
   settle(2, 9);
-  t.equal(machine.complete, 0, 'no group has settled what there is not');
+  t.equal(machine.complete, 0, 'a configuration that does not exist cannot be settled');
   settle(7, 1);
   settle(2, 1);
   t.equal(machine.complete, 1);

@@ -27,7 +27,7 @@ test('shards: a group that rejoins starts from the current configuration', (t) =
   };
   t.equal(configure(1, 1), 'done');
   t.equal(configure(2, 2), 'done');
-  t.equal(configure(9, 2), 'over', 'it still has what the other is to take');
+  t.equal(configure(9, 2), 'over', 'it still has the shard that the other group must fetch');
   const shard = { shard: 0, number: 2 };
   t.equal(apply(encodeFreeze(shard, { copy: 0, at: 0 })), 'done');
   t.equal(apply(encodeDelete(shard)), 'done');

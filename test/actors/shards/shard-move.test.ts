@@ -124,6 +124,6 @@ test('shards: a shard is not frozen while either group is stalled', (t) => {
   t.equal(roundsBefore([]), 3, 'three rounds say how long one takes');
   t.equal(roundsBefore([1000, 1000, 1000, 50_000]), 4, 'after a slow one there is another');
   const slower = Array.from({ length: 40 }, (_, at) => 1000 * 2 ** at);
-  t.equal(roundsBefore(slower), 16, 'but it is not put off for ever');
+  t.equal(roundsBefore(slower), 16, 'but it is not postponed forever');
   t.end();
 });

@@ -43,7 +43,7 @@ export class LabClerk extends LabClient {
     this.#histories = histories;
   }
 
-  /** The value; empty when there is none, as the first generation has it. */
+  /** Returns the value, or an empty string for a missing key, as in the first-generation labs. */
   *get(key: string): Script<string> {
     const call = this.world.sim.now;
     const { result } = yield* this.ask('read', encodeGet(key));

@@ -75,10 +75,10 @@ class KvBed {
   readonly #world: SimWorld;
   readonly #plan: KvLabPlan;
   readonly #rsm: RsmOptions;
-  /** The product's parts, or wrong ones of the zoo. */
+  /** The production components, or versions with an injected bug. */
   readonly #broken: ReturnType<typeof partsOf>;
   readonly #machines = new Map<string, StateMachine>();
-  /** The ports of the lives that go on. */
+  /** The ports of the running servers. */
   readonly #ports = new Map<string, Pick<RsmPorts, 'snapshots'>>();
 
   constructor(world: SimWorld, plan: KvLabPlan, options: RunOptions) {

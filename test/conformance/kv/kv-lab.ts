@@ -18,7 +18,7 @@ export interface KvLabParts {
   readonly snapshotBytes: (server: Address) => number;
   /** The state machine of the server's current incarnation, if the test supplied it. */
   readonly machineOf: (server: Address) => StateMachine | undefined;
-  /** What is behind a clerk. */
+  /** Creates the client that a clerk uses. */
   readonly makeClient: MakeClient;
 }
 
@@ -93,7 +93,7 @@ export class KvLab extends LabCluster {
     for (const server of servers) this.sim.sim.stop(this.name(server));
   }
 
-  /** Splits the servers anew, each by a coin, about every second, until told to stop. */
+  /** Partitions the servers at random about once a second, until `isOver` returns true. */
   *partitioner(isOver: () => boolean): Script {
     while (!isOver()) {
       const sides: [number[], number[]] = [[], []];

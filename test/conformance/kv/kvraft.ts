@@ -50,7 +50,7 @@ function special(
   return kvTest({ lab: 'kvraft', part, name }, plan, script);
 }
 
-/** What both generations can do: the second puts at the version that it reads. */
+/** Operations common to both lab generations. The second puts at the version that it has read. */
 interface Store {
   put(clerk: LabClerk, key: string, value: string): Script;
   get(clerk: LabClerk, key: string): Script<string>;

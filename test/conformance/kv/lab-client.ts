@@ -22,7 +22,7 @@ export interface LabClientParts {
   readonly names: readonly Address[];
   readonly world: SimWorld;
   readonly sessionTtlMicros: number;
-  /** What is behind it. */
+  /** Creates the underlying client. */
   readonly makeClient: MakeClient;
 }
 

@@ -26,7 +26,7 @@ import type { LabTest, Outcome } from '../suite.js';
 
 const MIB = 1024 * 1024;
 const LARGE = 10 * MIB;
-/** What a server without any keys may take, and what collections leave. */
+/** Allowance for an empty server and for uncollected garbage. */
 const SLACK = MIB / 2;
 const CLERKS = 100_000;
 
@@ -88,7 +88,7 @@ function usedBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-/** What the clerks do; what is wrong by then. */
+/** Runs the clerks' workload, and returns a failure message, if any. */
 type Use = (server: Server) => string | undefined;
 
 /** Two clerks read a large value, which is then replaced. No copy of it may remain. */

@@ -38,7 +38,7 @@ function valueIn(bytes: Uint8Array): number {
   return (bytes[0] as number) | ((bytes[1] as number) << 8);
 }
 
-/** What has become of a submission; undefined: the server died. */
+/** The outcome of a submission, or undefined if the server died. */
 type Submitted = Pending<BatchAnswer | undefined>;
 
 function submit(lab: KvLab, server: number, operation: number): Submitted {

@@ -42,7 +42,7 @@ export interface LabServicePlan {
 export class LabService implements RaftService {
   readonly #plan: LabServicePlan;
   #commands: Command[] = [];
-  /** A hash over all entries, for an oracle. */
+  /** A hash of all entries, for the checker. */
   #state = 0;
 
   constructor(plan: LabServicePlan) {

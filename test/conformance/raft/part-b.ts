@@ -4,7 +4,7 @@ import type { Script } from '../script.js';
 import type { RaftLab, Started } from './raft-lab.js';
 import { raftTest } from './raft-test.js';
 
-/** Where terms may change meanwhile, a test may begin anew so often. */
+/** The number of attempts for tests that a term change can disturb. */
 const TRIES = 5;
 
 function* basicAgree(lab: RaftLab): Script {
@@ -119,7 +119,7 @@ function* proposeTogether(
   return started;
 }
 
-/** What stands there when all servers have it; undefined when the term has moved on. */
+/** The commands at these indexes once all servers have them, or undefined if the term changed. */
 function* commandsOf(
   lab: RaftLab,
   started: readonly Started[],

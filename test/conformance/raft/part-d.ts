@@ -9,7 +9,7 @@ const SNAPSHOT_EVERY = 10;
 const LOG_BYTES_MAX = 2000;
 const ROUNDS = 30;
 
-/** What becomes of a server in each round. */
+/** The fault that a server suffers in each round. */
 type Trouble = 'none' | 'disconnect' | 'crash';
 
 function snapshots(trouble: Trouble): (lab: RaftLab) => Script {

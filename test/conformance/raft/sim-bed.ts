@@ -47,7 +47,7 @@ export function runInSimulator(
 
 type NodePorts = ReturnType<typeof raftPorts>;
 
-/** The server of the product, or one that has a bug of either zoo. */
+/** The production server, or one with an injected bug from the labs or the simulator. */
 function serverWith(bug: string | undefined) {
   if (bug === undefined) return { definition: raftActor, options: LAB_OPTIONS };
   const sabotage = LAB_BUGS[bug];
@@ -67,7 +67,7 @@ class RaftBed {
   readonly #world: SimWorld;
   readonly #oracle: RaftChecker | undefined;
   readonly #snapshotEvery: number;
-  /** By address, for the lives that go on. */
+  /** The ports of the running servers, by address. */
   readonly #ports = new Map<string, NodePorts>();
   /** `term.at` → the index that the labs would have answered to `Start`. */
   readonly #indices = new Map<string, number>();

@@ -18,7 +18,7 @@ export class ThreadWorld implements LabWorld {
   readonly isExact = false;
   readonly #raft: RaftCluster;
   readonly #startedAt = performance.now();
-  /** By address, for the lives that go on. */
+  /** The streams of the running servers, by address. */
   readonly #streams = new Map<Address, ApplyStream>();
   #report: (server: Address, report: Report) => void = () => {};
   readonly #failed = new Pending<string>();

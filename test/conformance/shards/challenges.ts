@@ -11,7 +11,7 @@ const KEY_BYTES = 1000;
 /** What the labs allow, with 3 keys rewritten in raft logs of 3 groups of 3. */
 const STORED_BYTES_MAX = 3 * ((KEYS - 3) * KEY_BYTES + 2 * 3 * KEY_BYTES + 6000);
 
-/** What has moved away is deleted, from the disk too. */
+/** Shards that have moved away are deleted, also from disk. */
 function* deletes(lab: ShardLab): Script {
   const clerk = lab.clerk();
   yield* lab.join(100);
@@ -81,7 +81,7 @@ function* unaffected(lab: ShardLab): Script {
   }
 }
 
-/** What has arrived is served although the rest can never come. */
+/** Shards that have arrived are served even if the others never arrive. */
 function* partial(lab: ShardLab): Script {
   const clerk = lab.clerk();
   yield* lab.join(100, 101, 102);

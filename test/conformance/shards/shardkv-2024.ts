@@ -16,7 +16,7 @@ const PLAN: ShardLabPlan = {
   gids: [100, 101, 102],
 };
 
-/** What the tester knows of each key. */
+/** The expected value of each key. */
 class Expected {
   readonly values = new Map<string, string>();
 

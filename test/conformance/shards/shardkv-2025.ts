@@ -50,7 +50,7 @@ function* joinBasic(lab: ShardLab): Script {
   }
 }
 
-/** What has moved takes its place in one group only. */
+/** A shard that has moved uses space in only one group. */
 function* deleteBasic(lab: ShardLab): Script {
   const tester = new Tester(lab);
   const clerk = yield* tester.begin(1000);

@@ -213,7 +213,7 @@ test('job: a task without progress for the timeout is also given to another work
   t.same(table.pass(9 * SECOND), { b: 'm0.2' });
   t.equal(table.ask('c'), 'parked', 'never a third one');
   t.equal(table.ask('b', finished('m0.2')).startsWith('accepted'), true);
-  t.equal(table.progress('a', 'm0.1', 9), 'abort', 'the one that was outrun is told so');
+  t.equal(table.progress('a', 'm0.1', 9), 'abort', 'the slower worker is notified');
   t.equal(table.ask('a', finished('m0.1')), 'parked');
   t.equal(table.context.workers['a']?.verdict, 'rejected');
   t.match(table.context.tally, { reissues: 1, backupsWon: 1, rejectedReports: 1 });
@@ -370,7 +370,7 @@ test("job: a worker's task is reassigned as soon as its death is reported", (t) 
   t.equal(table.ask('a'), 'm0.1');
   t.equal(table.ask('b'), 'parked');
   t.same(lost('a'), { b: 'm0.2' }, 'to the worker that waits, at once');
-  t.same(lost('a'), {}, 'told twice');
+  t.same(lost('a'), {}, 'a repeated notice');
   t.match(table.context.tally, { lostWorkers: 1, revocations: 1, staleCalls: 0 });
   t.equal(
     table.ask('a', finished('m0.1')),

@@ -78,7 +78,7 @@ test('mr-worker: each request repeats the last result until it gets a reply', (t
   t.not(worker.calls[0]?.correlation, correlation, 'a repeated call pairs with its own answer');
   t.same(worker.give('m1.1', 1).value, { asking: 'calling' }, 'a stale answer starts nothing');
   worker.give('m1.1', 2, 'rejected');
-  t.ok(worker.types().includes('abortAttempt'), 'the files of what did not win go');
+  t.ok(worker.types().includes('abortAttempt'), 'the files of a losing attempt are removed');
   t.equal(worker.value, 'running');
   t.end();
 });

@@ -8,7 +8,7 @@ import { createStepper } from '../../../machines/step.js';
 
 const configuration = simpleConfiguration({ voters: ['a', 'b', 'c'], learners: [] });
 
-/** What a follower in term 8 answers. */
+/** The reply of a follower in term 8. */
 function answerTo(event: RaftEvent): unknown {
   const stepper = createStepper(raftMachine);
   const [state] = stepper.initial({

@@ -100,7 +100,7 @@ test('raft: timeouts grow with the sync latency up to a limit, and shrink again'
   t.equal(silenceAfter(1 * MILLI, 5 * SECOND), 150 * MILLI);
   silenceAfter(2 * SECOND, 6 * SECOND);
   const idle = deliver(append(70 * SECOND)).context.electionDeadline - 70 * SECOND;
-  t.equal(idle, 150 * MILLI, 'what it took a minute ago says nothing');
+  t.equal(idle, 150 * MILLI, 'the latency of a minute ago is ignored');
 });
 
 test('raft: a node starts no new election until its current term is on disk', async (t) => {

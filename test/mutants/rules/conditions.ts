@@ -24,7 +24,7 @@ function decide(node: ts.Expression, { change }: Place): void {
   change('condition', node, 'false');
 }
 
-/** What a predicate says, or what is kept for a condition later. */
+/** Mutates the result of a predicate, or a value that is stored for a later condition. */
 function decideAnswer(node: ts.Node | undefined, place: Place): void {
   if (node === undefined) return;
   const isAsked =

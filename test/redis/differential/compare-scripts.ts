@@ -15,7 +15,9 @@ const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 
 const ADDRESS = /(table|function|thread|userdata): 0x[0-9a-f]+/g;
 
-/** What the two may differ in, and with it the lengths of strings. */
+/**
+ * Removes addresses, which may differ between the servers, and the string lengths that they affect.
+ */
 function withoutAddresses(reply: string): string {
   return reply.search(ADDRESS) >= 0 ? reply.replace(ADDRESS, '$1').replace(/\$\d+/g, '$') : reply;
 }

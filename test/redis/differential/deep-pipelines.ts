@@ -30,21 +30,21 @@ export interface PipelineDifference {
   readonly theirs: string;
 }
 
-/** What clients are answered, each until the server ends the connection, as it is asked to. */
+/** The replies to each client, until the server closes the connection on request. */
 export function answersOf(server: SocketServer, load: PipelineLoad): Promise<Buffer[]> {
   return eachClient(load, async (exchanges, random, isFirst) => {
     const socket = await server.open();
     const answer = readAll(socket, random.below(3));
     for (const piece of piecesOf(exchanges, random, isFirst)) {
       socket.write(piece);
-      // What is written in one round leaves as one piece.
+      // Writes in the same loop iteration are sent as one chunk.
       if (random.chance(1, 2)) await nextRound();
     }
     return answer;
   });
 }
 
-/** What they must be answered. */
+/** The expected replies. */
 export function rightAnswers(load: PipelineLoad): Promise<Buffer[]> {
   return eachClient(load, async (exchanges) => {
     return Buffer.concat(exchanges.map(({ reply }) => reply));

@@ -24,7 +24,7 @@ class Told {
     this.#sender = sender;
     this.#listener = listener;
     listener.on('data', (bytes: Buffer) => this.#frames.push(bytes));
-    // What it answers is compared elsewhere.
+    // The replies are compared elsewhere.
     sender.resume();
   }
 
@@ -38,7 +38,7 @@ class Told {
     this.send(['CONFIG', 'SET', 'notify-keyspace-events', events].map(latin1));
   }
 
-  /** What is told of the command: each channel and its message. */
+  /** The events that the command publishes: each channel and its message. */
   async events(argv: readonly Uint8Array[]): Promise<string> {
     this.send(argv);
     this.send(['SET', LAST, ''].map(latin1));

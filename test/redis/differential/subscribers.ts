@@ -94,7 +94,7 @@ export async function compareSubscribers(
   random: Prng,
 ): Promise<string | undefined> {
   const [ours, redis] = [await connect(servers[0], CLIENTS), await connect(servers[1], CLIENTS)];
-  // What it says of itself is not the same.
+  // The servers describe themselves differently, so these replies are not compared.
   await Promise.all([ours, redis].map((all) => all[1]?.exchange([['hello', '3']])));
   for (let left = steps; left > 0; left--) {
     const { client, line, commands } = draw(random, CLIENTS);

@@ -25,7 +25,7 @@ test("redis: a key's slot is the CRC16 of the key, or of its hash tag", (t) => {
   t.equal(slotOf(bytes('123456789')), 0x31c3 % SLOTS);
   t.equal(slotOf(bytes('{user1000}.following')), slotOf(bytes('{user1000}.followers')));
   t.equal(slotOf(bytes('foo{}{bar}')), slotOf(bytes('foo{}{bar}')));
-  t.not(slotOf(bytes('foo{}{bar}')), slotOf(bytes('bar')), 'nothing stands between the first');
+  t.not(slotOf(bytes('foo{}{bar}')), slotOf(bytes('bar')), 'the first pair of braces is empty');
   t.equal(slotOf(bytes('foo{{bar}}zap')), slotOf(bytes('{bar')));
   t.equal(slotOf(bytes('foo{bar}{zap}')), slotOf(bytes('bar')));
   t.equal(slotOf(bytes('foo')), 12182);

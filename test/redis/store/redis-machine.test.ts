@@ -95,7 +95,7 @@ test('redis: keys expire by log time, and a read that sees an expiry first waits
     t.equal(server.read(line, server.timeMs + 101), undefined, line);
   }
   t.equal(server.read('GET other', server.timeMs + 101), 'v');
-  t.equal(server.read('PTTL k', server.timeMs + 40), 60, 'time goes on without entries');
+  t.equal(server.read('PTTL k', server.timeMs + 40), 60, 'time advances without entries');
   server.timeMs += 101;
   for (const [line, reply] of [
     ['GET k', null],

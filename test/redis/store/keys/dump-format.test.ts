@@ -9,7 +9,7 @@ import {
 const valueIn = (dump: Uint8Array) => limitedValueIn(dump, 2 ** 20);
 const latin1 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'latin1'));
 
-/** What Redis 7.0.15 gives for each, in hexadecimal digits. */
+/** The dumps from Redis 7.0.15, in hexadecimal. */
 const OF_REDIS: readonly (readonly [value: string, dump: string])[] = [
   ['hello', '000568656c6c6f0a006372df766534200a'],
   ['12', '00c00c0a003c2af8515c04bcd5'],

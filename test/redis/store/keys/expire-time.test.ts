@@ -79,7 +79,7 @@ function found(line: string): unknown {
   const [at, left, atSeconds] = ['pexpiretime k', 'pttl k', 'expiretime k'].map((it) => {
     return BigInt(store.do(it) as number | bigint);
   });
-  // What was refused has changed nothing.
+  // A refused command has changed nothing.
   if (at === -1n) return reply;
   return at === -2n ? 'gone' : { at, left, atSeconds };
 }

@@ -4,7 +4,7 @@ import { type Item, NEVER } from '../../../../src/services/redis/store/keyspace/
 import { ItemTable } from '../../../../src/services/redis/store/keyspace/item-table.js';
 import { KeyIndex, NOWHERE } from '../../../../src/services/redis/store/keyspace/key-index.js';
 
-/** What is known of an item: its value is `length` times the lowest byte of `version`. */
+/** The expected item: its value is the lowest byte of `version`, repeated `length` times. */
 interface Known {
   readonly version: number;
   readonly expiresMs: number;
@@ -99,7 +99,7 @@ class Pair {
     const before = this.model.get(key) ?? { version: 0, expiresMs: NEVER, length: 0 };
     const state = { ...before, ...change, version: ++this.#version };
     const item = this.table.get(Buffer.from(key));
-    // What stays of the value is written anew all the same: each byte says the version.
+    // The kept part of the value is rewritten too, because every byte encodes the version.
     if (item !== undefined) this.table.change(item, state, Math.min(before.length, state.length));
     const changed = item ?? this.table.add(Buffer.from(key), state);
     const kept = Math.min(before.length, state.length);
@@ -155,7 +155,7 @@ test('item table: compaction keeps its memory close to the size of its contents'
   const items = table.freeze()[Symbol.iterator]();
   items.next();
   for (let at = 0; at < 10_000; at++) write(at, 412);
-  t.ok(table.memoryBytes > most, 'what a walk needs is there, too');
+  t.ok(table.memoryBytes > most, 'data that an iterator needs is kept too');
   for (let next = items.next(); next.done !== true; next = items.next()) {
     if (next.value.length !== 420) t.fail(`${next.value.length} bytes`);
   }
