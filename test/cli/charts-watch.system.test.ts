@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { inChromium, openBrowser } from '../viz/chromium.js';
 import { conclave, type Ended } from './child.js';
-import { runHere } from './here.js';
+import { runHere } from './in-process.js';
 import { moduleWith, projectWith } from './user-project.js';
 
 const wordIs = (word: string): string => `export const word: string = '${word.padEnd(70, '_')}';`;

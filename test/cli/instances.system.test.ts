@@ -5,7 +5,7 @@ import { connectDurable, instanceRef, startDurable } from '../../src/entry/durab
 import { Fleet } from '../bootstrap/fleet.js';
 import { makeCertificates } from '../remote/processes.js';
 import { conclave } from './child.js';
-import { runHere } from './here.js';
+import { runHere } from './in-process.js';
 
 function fail(): never {
   throw new Error('a bug');

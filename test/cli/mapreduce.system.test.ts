@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { conclave } from './child.js';
-import { runHere } from './here.js';
+import { runHere } from './in-process.js';
 import { BOOKS, outputOf, workshop } from './workshop.js';
 
 file.setTimeout(0);

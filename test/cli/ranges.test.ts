@@ -5,7 +5,7 @@ import { BENCHMARKS } from '../../bench/registry.js';
 import { messageOf } from '../../src/runtime/support/errors.js';
 import { COMMANDS } from '../../src/tools/cli/commands.js';
 import { longFlag } from '../../src/tools/cli/options.js';
-import { runHere } from './here.js';
+import { runHere } from './in-process.js';
 
 const NUMERIC = /<(n|p|port|ms|seconds|bytes|size|time|percent|min-max)>/;
 const RANGE = /from (([\d.]+)[KMG]? to ([\d.]+)([KMG]?))/;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { WireClient } from '../redis/wire-client.js';
 import { conclave } from './child.js';
-import { runHere } from './here.js';
+import { runHere } from './in-process.js';
 import { served } from './served.js';
 
 file.setTimeout(0);

@@ -7,7 +7,7 @@ import { SimCoverage } from '../../src/tools/cli/sim-coverage.js';
 import { simulate } from '../../src/tools/sim/index.js';
 import { findScenario } from '../../src/tools/sim/scenarios/index.js';
 import { conclave } from './child.js';
-import { runHere } from './here.js';
+import { runHere } from './in-process.js';
 
 const FAST = ['--duration', '2'];
 

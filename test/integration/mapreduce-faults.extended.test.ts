@@ -107,7 +107,7 @@ const proc = existsSync('/proc/self/stat') ? {} : { skip: 'there is no /proc' };
 test('neither a killed worker nor an interrupted job leaves a process', proc, async (t) => {
   const directory = t.testdir({ in: { 'endless.txt': 'x' } });
   const more = { inputs: [join(directory, 'in')], workers: 1, taskTimeoutMs: 1_000_000 };
-  const { options } = prepare(t, fixture('hopeless'), more);
+  const { options } = prepare(t, fixture('always-fails'), more);
   const stop = new AbortController();
   const before = livingChildren();
   const made = () => livingChildren().filter((pid) => !before.includes(pid));
@@ -141,7 +141,7 @@ test('a job that fails for good names task, input, cause and remedy, and leaves 
       taskTimeoutMs,
       workers: 2,
     };
-    const error = await rejection(mapReduce(prepare(t, fixture('hopeless'), more).options));
+    const error = await rejection(mapReduce(prepare(t, fixture('always-fails'), more).options));
     t.equal(error.code, 'JOB_FAILED');
     t.match(error.message, new RegExp(`map task 0 \\(.*${name}\\.txt\\) failed 2 times`));
     t.equal(error.message.includes('--task-timeout'), name === 'endless', error.message);

@@ -1,5 +1,5 @@
 /** The scenarios that exercise each source file, most effective first. */
-import type { Run } from './judging.js';
+import type { Run } from './evaluate.js';
 
 const RAFT = ['raft', 'raft', 'raft', 'kv', 'raft', 'raft', 'raft', 'raft-slow-disks'];
 const RSM = ['kv', 'redis', 'kv', 'redis', 'kv', 'servers', 'shards'];

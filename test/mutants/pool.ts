@@ -1,6 +1,6 @@
 /** The main thread's handle to a worker that runs seeds with mutants. */
 import { Worker } from 'node:worker_threads';
-import type { Outcome, Task, Watched } from './judging.js';
+import type { Outcome, Task, Watched } from './evaluate.js';
 import type { Said, WorkerData } from './worker.js';
 
 /**

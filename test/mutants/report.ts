@@ -1,7 +1,7 @@
 /** Formats the result of each mutant and the summary. */
-import type { Failure, Run } from './judging.js';
+import type { Failure, Run } from './evaluate.js';
 import type { Mutant } from './mutant.js';
-import type { Conduct } from './parties.js';
+import type { Conduct } from './shared-runs.js';
 
 export interface Result {
   readonly mutant: Mutant;

@@ -13,7 +13,7 @@ import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Campaign } from './campaign.js';
-import { drawOrder } from './draw.js';
+import { drawOrder } from './sample.js';
 import { type Explained, readExplained, staleOf } from './explained.js';
 import { knownMutants } from './known.js';
 import type { Mutant } from './mutant.js';

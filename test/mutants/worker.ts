@@ -7,7 +7,7 @@ import {
   runWith,
   type Task,
   type Watched,
-} from './judging.js';
+} from './evaluate.js';
 
 export interface WorkerData {
   /** The files that `bundleMutants` made. */

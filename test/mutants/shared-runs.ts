@@ -1,5 +1,5 @@
 /** Decides which mutants share a run. Sharing can hide a failure but never causes a false catch. */
-import type { Verdict } from './judging.js';
+import type { Verdict } from './evaluate.js';
 
 /** Each has so many runs for itself first. */
 const FIRST_ALONE = 1;
