@@ -36,7 +36,11 @@ test('text: it decodes the same from every encoding, also when compressed', (t) 
       { seed: 1, numRuns: 50 },
     );
     const named = decodeText(save('é'), { ...LIMITS, encoding: 'windows-1252' });
-    t.equal(named, name === 'UTF-8' ? 'Ã©' : 'é', "a byte order mark overrides the caller's encoding");
+    t.equal(
+      named,
+      name === 'UTF-8' ? 'Ã©' : 'é',
+      "a byte order mark overrides the caller's encoding",
+    );
   }
   t.end();
 });

@@ -44,7 +44,10 @@ test('bench election: a long-running model yields to the event loop and can be a
   const stop = new AbortController();
   const limits = { crashes: 20_000, millis: 1, signal: stop.signal };
   const odds = await oddsWithin(endless, limits, stream(1, 'odds'));
-  t.ok(odds.elections > 0 && odds.elections > odds.splits, 'it returns the elections that finished in time');
+  t.ok(
+    odds.elections > 0 && odds.elections > odds.splits,
+    'it returns the elections that finished in time',
+  );
   // The model yields to the event loop, so this callback can abort it.
   setImmediate(() => stop.abort(new Error('stopped')));
   const all = oddsWithin(endless, { ...limits, millis: 60_000 }, stream(1, 'odds'));

@@ -57,7 +57,11 @@ test('histories: times of a wall clock keep their order, to the nanosecond', (t)
     t.equal(checkLinearizable(recorded.slice(0, 2), kv).verdict, 'linearizable');
   }
   const open = { ...put('c', '"call": 1767225600123456789', [0, null]), call: start };
-  t.same(read(textOf([open]).join('')), [{ ...open, call: 0 }], 'the contents of values are unchanged');
+  t.same(
+    read(textOf([open]).join('')),
+    [{ ...open, call: 0 }],
+    'the contents of values are unchanged',
+  );
   const late = [stale[0] as Operation, ...shifted(start)];
   t.throws(() => read(textOf(late).join('\n')), { message: /^operation 2: .* 104 days after/ });
   t.throws(() => verdict([{ ...put('a', '1', [0, null]), call: 2 ** 60 }]), {

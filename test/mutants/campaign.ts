@@ -9,10 +9,10 @@ import { pathToFileURL } from 'node:url';
 import { bundleMutants } from './bundle.js';
 import type { Failure, Run, Verdict, Watched } from './evaluate.js';
 import type { Mutant } from './mutant.js';
-import { type Conduct, conductAfter, partiesOf, UNKNOWN } from './shared-runs.js';
 import { runsFor, scenariosFor } from './plans.js';
 import { Lost, MutantThread } from './pool.js';
 import type { Result } from './report.js';
+import { type Conduct, conductAfter, partiesOf, UNKNOWN } from './shared-runs.js';
 import type { WorkerData } from './worker.js';
 
 export interface CampaignOptions {

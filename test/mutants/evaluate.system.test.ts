@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { test } from 'tap';
 import { bundleMutants } from './bundle.js';
-import { findMutants } from './find.js';
 import { type Bundle, evaluate } from './evaluate.js';
+import { findMutants } from './find.js';
 import type { Mutant } from './mutant.js';
 import { readSources } from './sources.js';
 

@@ -13,11 +13,11 @@ import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Campaign } from './campaign.js';
-import { drawOrder } from './sample.js';
 import { type Explained, readExplained, staleOf } from './explained.js';
 import { knownMutants } from './known.js';
 import type { Mutant } from './mutant.js';
 import { lineOf, type Result, reportOf } from './report.js';
+import { drawOrder } from './sample.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 

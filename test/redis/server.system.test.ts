@@ -67,7 +67,11 @@ test('Redis server: transactions take effect together, or not at all', async (t)
   }
   const replies = (await client.reply()) as readonly Shown[];
   t.same(replies.slice(0, 4), ['OK', 'PONG', 2, '2']);
-  t.equal((replies[4] as readonly Shown[]).length, 2, 'locally answered commands keep their position');
+  t.equal(
+    (replies[4] as readonly Shown[]).length,
+    2,
+    'locally answered commands keep their position',
+  );
 
   t.equal(await client.ask('WATCH', 't'), 'OK');
   t.equal(await other.ask('SET', 't', '7'), 'OK');

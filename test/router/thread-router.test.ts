@@ -257,7 +257,11 @@ test('router: a full link drops the newest message', (t) => {
   t.equal(held.admit(frame(50, true), payload, 0), 'held');
   t.equal(held.admit(frame(10, true), payload, 0), 'held');
   t.equal(held.admit(frame(10, true), payload, 0), 'full');
-  t.equal(held.admit(frame(0, false), payload, 0), 'now', 'a message that needs no queue space is delivered');
+  t.equal(
+    held.admit(frame(0, false), payload, 0),
+    'now',
+    'a message that needs no queue space is delivered',
+  );
   t.equal(held.takeDue(49), undefined);
   t.equal(held.takeDue(50)?.header.delayMicros, 50);
   t.equal(held.takeDue(50)?.header.delayMicros, 10, 'in order, also in one instant');

@@ -19,7 +19,11 @@ test('shards-lab: a group that joins gets its share, and manual requests get rep
   session.act({ type: 'ask', request: { type: 'join', gids: [3] } });
   session.runUntil(2 * SECOND + SECOND / 2);
   const moving = run.shards?.().shards.filter(({ holders }) => holders.length > 1) ?? [];
-  t.same(new Set(moving.map(({ owner }) => owner)), new Set([3]), 'only the shards for group 3 move');
+  t.same(
+    new Set(moving.map(({ owner }) => owner)),
+    new Set([3]),
+    'only the shards for group 3 move',
+  );
   session.runUntil(5 * SECOND);
   t.ok(settled());
   t.equal(ownersOf()?.filter((gid) => gid === 3).length, 2);

@@ -22,7 +22,11 @@ function outcomeOf(times: number, code: string, shouldRetry = true) {
 test('storage: a change to a file waits until a scanner has closed it', (t) => {
   t.same(outcomeOf(2, 'EPERM'), { pausedMs: 15 });
   t.same(outcomeOf(100, 'EBUSY'), { pausedMs: 5115, code: 'EBUSY' }, 'the wait is bounded');
-  t.same(outcomeOf(2, 'ENOENT'), { pausedMs: 0, code: 'ENOENT' }, 'a permanent error is not retried');
+  t.same(
+    outcomeOf(2, 'ENOENT'),
+    { pausedMs: 0, code: 'ENOENT' },
+    'a permanent error is not retried',
+  );
   t.same(outcomeOf(2, 'EPERM', false), { pausedMs: 0, code: 'EPERM' }, 'nor on other systems');
   t.end();
 });
