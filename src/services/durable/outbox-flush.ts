@@ -3,7 +3,12 @@
  * be in an outbox, as after downtime. Before a shard's timers fire, a flush therefore delivers the
  * messages that all outboxes hold for that shard.
  */
-import { type Operation, PEEK, type Transfer, type View } from '../../../actors/durable/protocol.js';
+import {
+  type Operation,
+  PEEK,
+  type Transfer,
+  type View,
+} from '../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { HostPorts } from './ports.js';
 
