@@ -524,8 +524,11 @@ export class DurableMachine implements StateMachine {
     const fixedMicros = isHeld(row) ? row.committedMicros : 0;
     const inbox = sorts ? mergeByTime(row.inbox, added, fixedMicros) : row.inbox.concat(added);
     noteGrowth(row.inbox, added, inbox);
-    // A commit consumes messages by their position, so a new order needs a new version.
-    this.#table.set({ ...row, inbox, wakeMicros, version: sorts ? ++this.#counter : row.version });
+    // A commit consumes messages by their position, so a new order needs a new version. Only the
+    // messages in a view count, or a stream of late messages would make every commit conflict.
+    const isReordered = sorts && viewedInboxOf(row).some((body, at) => body !== inbox[at]);
+    const version = isReordered ? ++this.#counter : row.version;
+    this.#table.set({ ...row, inbox, wakeMicros, version });
   }
 
   #list(
@@ -559,10 +562,14 @@ export class DurableMachine implements StateMachine {
       committedMicros: row?.committedMicros ?? 0,
       nowMicros,
       idempotencyKeys: row?.idempotencyKeys ?? NONE,
-      inbox: prefixOf(row?.inbox ?? NONE, VIEW_INBOX_BYTES, (body) => body.length),
+      inbox: viewedInboxOf(row),
       isOwner: row?.owner === host,
     };
   }
+}
+
+function viewedInboxOf(row: Row | undefined): readonly string[] {
+  return prefixOf(row?.inbox ?? NONE, VIEW_INBOX_BYTES, (body) => body.length);
 }
 
 /** A creation that fails or is skipped must not drop a message that can create the instance. */

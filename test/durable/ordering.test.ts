@@ -15,8 +15,9 @@ import {
   withEnvelope,
   withTime,
 } from '../../actors/durable/messages.js';
-import { shardOf } from '../../actors/durable/protocol.js';
+import { DELIVER, shardOf, TRACKED_COMMIT } from '../../actors/durable/protocol.js';
 import { instanceRef } from '../../src/entry/durable.js';
+import { encode } from '../../src/services/durable/values.js';
 import { TestCluster } from './test-cluster.js';
 
 const CALLER = clientAddress('caller', 'test');
@@ -73,6 +74,57 @@ for (const cause of ['skip', 'retry', 'downtime', 'downtime and skip', 'downtime
     }
   });
 }
+
+test('a stream of late messages does not starve an instance with a due timer', async (t) => {
+  const [cluster, streamLength] = [new TestCluster(SHARDS), 40];
+  const { store } = cluster;
+  const ref = await cluster
+    .start(
+      recorder([], () => false),
+      {},
+      CALLER,
+    )
+    .create('1');
+  await cluster.advance(3_000);
+  const to = shardOf('m/1', SHARDS);
+  const payload = encode([0, { type: 'x', text: 'x'.repeat(4_000) }]);
+  const deliver = (from: number, first: number, ageMicros: number): void => {
+    const body = withTime(withEnvelope(payload, from, false), ageMicros);
+    store.ask(to, DELIVER, { from, to, first, messages: [{ shard: to, key: 'm/1', body }] });
+  };
+  let rounds = 0;
+  const execute = store.execute.bind(store);
+  store.execute = (shard, kind, bytes) => {
+    if (bytes[0] === TRACKED_COMMIT.code && rounds < streamLength) {
+      cluster.stall(2);
+      deliver((to + 1) % SHARDS, rounds, 0);
+      deliver((to + 2) % SHARDS, rounds++, 1_000);
+    }
+    return execute(shard, kind, bytes);
+  };
+  t.match((await ref.getSnapshot()).context.all, /^\|x+$/);
+  t.ok(rounds < streamLength, 'the timer fired before the stream ended');
+});
+
+test('a timer waits for earlier messages although a caller has a stale view', async (t) => {
+  const states = {
+    opening: { after: { 0: 'unpaid' } },
+    unpaid: { after: { 5000: 'cancelled' }, on: { pay: 'paid' } },
+    paid: {},
+    cancelled: {},
+  };
+  const [cluster, m] = [new TestCluster(), createMachine({ initial: 'opening', states })];
+  const caller = cluster.start(m, { machines: { m, relay } }, CALLER);
+  const ref = await caller.create('1');
+  // This read flushes the outboxes at the time of the caller's view of the first instance.
+  await (await caller.create('2')).getSnapshot();
+  const worker = cluster.start(m);
+  await cluster.advance(1_000);
+  worker.kill();
+  await caller.get('1', 'relay').send({ type: 'pay' }, { create: true });
+  await cluster.advance(10_000);
+  t.equal((await ref.getSnapshot()).value, 'paid');
+});
 
 test('a message keeps its age between shards whose clocks differ', async (t) => {
   const messages = [{ shard: 1, key: 'm/1', body: withTime(withEnvelope('', 0, false), 900) }];

@@ -276,12 +276,14 @@ export class Instance implements Tenant {
 
   /** Fetches the messages that may precede the timers that are due. */
   #flush(calls: Call[], conflicts: number): void {
-    this.#link.flush.upTo(this.#view.nowMicros, () => {
+    const { nowMicros } = this.#view;
+    this.#link.flush.upTo(nowMicros, (isRecent) => {
       const { term } = this.#link;
       this.#link.request(READ, { host: this.#host.name, key: this.key }, (view) => {
         if (view instanceof ConclaveError) return this.#fail(calls, view);
         this.#adopt(view, term);
-        this.#settledMicros = this.#view.nowMicros;
+        const flushedMicros = isRecent ? this.#view.nowMicros : nowMicros;
+        this.#settledMicros = Math.max(this.#settledMicros, flushedMicros);
         this.#run(calls, true, conflicts);
       });
     });

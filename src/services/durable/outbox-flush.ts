@@ -30,13 +30,15 @@ interface FlushHost {
 const VALID_MICROS_PER_SHARD = 25_000;
 const VALID_MICROS_MAX = 1_000_000;
 
+type Done = (isRecent: boolean) => void;
+
 export class OutboxFlush {
   readonly #host: FlushHost;
   readonly #shard: number;
   /** The shard's time before and after the last flush. */
   #last = { startMicros: 0, endMicros: Infinity };
   /** The callers of the flush in flight, and of the next one. */
-  #waiting: { readonly micros: number; readonly done: () => void }[] = [];
+  #waiting: { readonly micros: number; readonly done: Done }[] = [];
   /** The shards that are being read. A flush omits those that an earlier flush has given up on. */
   readonly #reading = new Set<number>();
 
@@ -56,9 +58,12 @@ export class OutboxFlush {
     return nowMicros < startMicros + validMicros ? nowMicros : startMicros;
   }
 
-  /** Delivers the messages that were sent up to a time that the shard has reported. */
-  upTo(micros: number, done: () => void): void {
-    if (micros <= this.#last.startMicros) done();
+  /**
+   * Delivers the messages that were sent up to a time that the shard has reported. `isRecent` is
+   * false if an earlier flush has delivered them, which may have been long ago.
+   */
+  upTo(micros: number, done: Done): void {
+    if (micros <= this.#last.startMicros) done(false);
     else if (this.#waiting.push({ micros, done }) === 1) this.#start();
   }
 
@@ -91,7 +96,7 @@ export class OutboxFlush {
     this.#last = { startMicros, endMicros };
     this.#waiting = this.#waiting.filter((it) => it.micros > startMicros);
     if (this.#waiting.length > 0) this.#start();
-    for (const { done } of served) done();
+    for (const { done } of served) done(true);
   }
 
   /** Delivers the sequence numbers from `next` to `end`, and then reports the source's time. */
