@@ -92,13 +92,16 @@ export async function deleteInstance(
   if (!isDeleted) throw givenUp(key, deadline, `${key} is busy, and was not deleted; try again`);
 }
 
-/** Has a worker make the call, at most once. Rejects with the call's error. */
+/**
+ * Has a worker make the call, at most once. Resolves with the instance after the call, or with
+ * undefined if it no longer exists. Rejects with the call's error.
+ */
 export async function delegate(
   store: ShardWriter,
   target: string,
   call: DelegatedCall,
   deadline: Deadline,
-): Promise<void> {
+): Promise<View | undefined> {
   await readInstance(store, target);
   const key = keyOf(COMMANDS + machineOf(target), randomUUID());
   const record = encode({
@@ -115,17 +118,31 @@ export async function delegate(
     leaseMicros: 1,
   });
   const isDone = await poll(deadline, async () => {
-    const view = await read(store, key);
-    if ([record, TAKEN, ''].includes(view.record)) return false;
+    const view = await read(store, key).catch(() => undefined);
+    if (view === undefined || [record, TAKEN, ''].includes(view.record)) return false;
     const { error } = decode(view.record) as Outcome;
-    if (error !== undefined) throw instanceError(target, error.code, error.message);
-    return true;
+    // Skipping the only message that could create an instance leaves no instance.
+    if (error === undefined || (call.type === 'skip' && error.code === 'NOT_FOUND')) return true;
+    throw instanceError(target, error.code, error.message);
   });
-  if (isDone) return;
-  const problem = (await write(store, { key, expected, record: '' }))
+  if (isDone) return readAfter(store, target, call);
+  const problem = (await write(store, { key, expected, record: '' }).catch(() => 0))
     ? `had no effect; check that a worker process runs the machine '${machineOf(target)}'`
-    : 'has not finished in its worker; it may have taken effect, or may still';
+    : 'has no known outcome; it may have taken effect, or may still';
   throw givenUp(target, deadline, `the ${call.type} for ${target} ${problem}`);
+}
+
+/** The error of this read must not suggest that the call has failed. */
+async function readAfter(
+  store: ShardReader,
+  key: string,
+  call: DelegatedCall,
+): Promise<View | undefined> {
+  const view = await read(store, key).catch((cause: ConclaveError) => {
+    const problem = `the ${call.type} for ${key} succeeded, but its new state could not be read`;
+    throw instanceError(key, cause.code, `${problem}: ${cause.message}`, { cause });
+  });
+  return isVisible(view.record) ? view : undefined;
 }
 
 /** Executes a command that this host has claimed. */

@@ -48,8 +48,9 @@ export async function runInstances(invocation: InstancesInvocation): Promise<Exi
   try {
     const store = writerOf(access, values.timeoutMs);
     if (call !== undefined) {
-      await delegate(store, key, call, deadline);
-      printSummary(output, await readInstance(store, key));
+      const view = await delegate(store, key, call, deadline);
+      if (view === undefined) printDeleted(output, key);
+      else printSummary(output, view);
     } else if (verb === 'delete') {
       await deleteInstance(store, key, deadline);
       printDeleted(output, key);
