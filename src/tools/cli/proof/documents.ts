@@ -29,10 +29,10 @@ export function readDocuments(files: readonly string[]): Partial<Parts> {
   const plain: SimDocument[] = [];
   const covered: SimDocument[] = [];
   const kills: BugResult[] = [];
-  const judged: MutantResult[] = [];
+  const tested: MutantResult[] = [];
   for (const file of files) {
     const document = read(file);
-    if (Array.isArray(document)) judged.push(...(document as readonly MutantResult[]));
+    if (Array.isArray(document)) tested.push(...(document as readonly MutantResult[]));
     else if ('kills' in document) kills.push(...document.kills);
     else
       (('coverage' in document ? covered : plain) as SimDocument[]).push(document as SimDocument);
@@ -41,7 +41,7 @@ export function readDocuments(files: readonly string[]): Partial<Parts> {
     ...(plain.length > 0 && { runs: runsOf(plain) }),
     ...(covered.length > 0 && { coverage: coverageOf(covered) }),
     ...(kills.length > 0 && { zoo: kills }),
-    ...(judged.length > 0 && { mutants: mutantsOf(judged) }),
+    ...(tested.length > 0 && { mutants: mutantsOf(tested) }),
   };
 }
 
@@ -131,19 +131,19 @@ function mutantsOf(all: readonly MutantResult[]): Mutants {
 }
 
 function drawOf(seed: number, all: readonly MutantResult[]): Draw {
-  const judged = all.filter((it) => it.isPassedOver !== true);
+  const tested = all.filter((it) => it.isPassedOver !== true);
   const kinds = all.flatMap((it) => (it.isPassedOver === true ? (it.mutant.harmless ?? []) : []));
-  const caught = judged.filter((it) => it.caught !== undefined);
+  const caught = tested.filter((it) => it.caught !== undefined);
   const seeds = caught.map(({ runs }) => runs).sort((a, b) => a - b);
   return {
     seed,
-    total: judged.length,
+    total: tested.length,
     caught: caught.length,
     endless: caught.filter((it) => ENDLESS.includes(it.caught?.invariant ?? '')).length,
-    explained: judged.filter((it) => it.explained !== undefined).length,
+    explained: tested.filter((it) => it.explained !== undefined).length,
     medianSeeds: seeds[Math.floor(seeds.length / 2)] ?? 0,
     passedOver: [...tally(kinds.sort())],
-    survivors: judged.filter((it) => it.caught === undefined).map(survivorOf),
+    survivors: tested.filter((it) => it.caught === undefined).map(survivorOf),
   };
 }
 
