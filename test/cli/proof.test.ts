@@ -82,9 +82,7 @@ test('proof: the report labels each number', (t) => {
     page,
     'Generated 2026-01-02 by version 1.2.3, commit `abc`; Node.js 20.0.0, 2 × Z80, linux',
   );
-  for (const [id, { name, says }] of INVARIANTS) {
-    has(`| ${id} | ${name} | ${says} | ${id === 'S14' ? 1 : ''} |`);
-  }
+  has(`| Invariants | ${INVARIANTS.size} |`);
   t.notMatch(page, '## Failures');
   t.notMatch(page, /undefined|NaN|\[object/);
   t.end();

@@ -1,13 +1,12 @@
 /** Renders the proof report as Markdown: a summary, followed by the detailed tables. */
 import { SCENARIOS } from '../../sim/index.js';
-import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
+import { INVARIANTS } from '../../sim/invariants.js';
 import { byFolder, describeTransition, placeOf } from '../coverage-text.js';
 import { hanging } from '../hanging.js';
-import { formatCount, formatDuration, plural, tally } from '../quantities.js';
+import { formatCount, formatDuration, plural } from '../quantities.js';
 import { type ScenarioRuns, sumOfRuns } from '../seed-runs.js';
 import { BUG_SEEDS, type BugResult } from '../sim-bugs.js';
 import type { Batch, Draw, Evidence, Mutants } from './evidence.js';
-import { NOT_SIMULATED } from './not-simulated.js';
 
 const COLUMNS = 100;
 const HOUR = 3600;
@@ -20,12 +19,9 @@ export function proofPage(evidence: Evidence): string {
     summary(evidence),
     failures(evidence),
     runs(evidence),
-    invariants(evidence),
-    zoo(evidence),
+    injectedBugs(evidence),
     mutants(evidence.mutants),
     coverage(evidence),
-    notSimulated(),
-    METHOD,
   ];
   return `${parts.filter((part) => part !== '').join('\n\n')}\n`;
 }
@@ -37,8 +33,8 @@ function head({ origin }: Evidence): string {
     '# Simulation report',
     paragraph(
       'Conclave runs the same actors on worker threads and in a deterministic simulator. This',
-      'report lists what the simulator ran, what it cannot test, and how to repeat the',
-      'measurements. The Seeds table gives the commit on which each range of seeds ran.',
+      'report lists what the simulator ran. `docs/invariants.md` lists what it checks, and',
+      '`docs/proof.md` explains what it cannot test and how to repeat the measurements.',
     ),
     paragraph(`Generated ${date} by ${what}; Node.js ${node}, ${cores} × ${cpu}, ${system}.`),
   ].join('\n\n');
@@ -120,23 +116,7 @@ function batchRow({ first, last, scenario, durationSeconds, origin, scenarios }:
   return [`${first}..${last}`, code(scenario), durationSeconds ?? '', ...ranOn, speed];
 }
 
-function invariants({ zoo: kills }: Evidence): string {
-  const caughtBy = kills.flatMap(({ invariant }) => invariant ?? []);
-  const seen = tally(caughtBy.flatMap((it) => invariantIdOf(it) ?? []));
-  const rows = [...INVARIANTS].map(([id, { name, says }]) => [id, name, says, seen.get(id) ?? '']);
-  return [
-    '## Invariants',
-    paragraph(
-      'Safety invariants (S) must hold under any fault. Liveness invariants (L) must become',
-      'true within a bounded time after the faults stop. The checkers observe messages, disks',
-      'and applied commands. The last column counts the injected bugs that each invariant',
-      'caught first. Most bugs violate several invariants.',
-    ),
-    table(['Id', 'Name', 'What must hold', 'Bugs caught first'], rows),
-  ].join('\n\n');
-}
-
-function zoo({ zoo: kills }: Evidence): string {
+function injectedBugs({ zoo: kills }: Evidence): string {
   const texts = new Map(SCENARIOS.map(({ name, bugs }) => [name, bugs]));
   const count = SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs)).length;
   const rows = kills.map((it: BugResult) => [
@@ -163,20 +143,11 @@ function mutants(found: Mutants | null): string {
   if (found === null) {
     return `${title}Not measured for this report.`;
   }
-  const caveat = paragraph(
-    'We wrote checkers and fuzzers to catch the survivors of our mutant samples, so the',
-    'scores are optimistic for other kinds of bugs. With `--known`, the seed that caught a',
-    'mutant before runs first, so seed counts are lower than in a search from seed 1.',
-  );
-  const never = paragraph(
-    'Mutations never change types, `throw` statements, assertions, logging, descriptions,',
-    'invariants, or files that only list or display data (`test/mutants/sources.ts`).',
-  );
-  const parts = [never, caveat];
-  return title + [...parts, ...[found, ...found.others].map(draw)].join('\n\n');
+  const caveat = 'The scores are optimistic, because the simulator was tuned on earlier samples.';
+  return title + [caveat, ...[found, ...found.others].map(sample)].join('\n\n');
 }
 
-function draw(found: Draw): string {
+function sample(found: Draw): string {
   const { seed, total, caught, endless, explained, medianSeeds, survivors } = found;
   const rows = survivors.map(({ place, rule, before, after, reason }) => {
     return [`\`${place}\``, rule, code(before), code(after), reason];
@@ -232,34 +203,6 @@ function coverage({ coverage: { batches, report } }: Evidence): string {
     table(['File', 'First line of each block'], places),
   ].join('\n\n');
 }
-
-function notSimulated(): string {
-  const rows = NOT_SIMULATED.map(({ what, instead, tested }) => [what, instead, tested]);
-  const titles = ['Not simulated', 'Substitute', 'Covered by'];
-  return `## What is not simulated\n\n${table(titles, rows)}`;
-}
-
-const METHOD = [
-  '## Method',
-  '',
-  '    npm start -- proof --out report.md --jobs 2',
-  '',
-  paragraph(
-    'Each seed runs once to get its verdict and CPU time. Coverage comes from a separate run,',
-    'so it does not affect the times. Every failing run, and one in 64 of the others, is',
-    'repeated and must produce the same trace hash. Bugs are injected one at a time.',
-    'A given version produces the same result for a seed on any machine.',
-  ),
-  '',
-  'To split the measurement into shorter runs:',
-  '',
-  '    npm start -- sim --seeds 1..1000 --duration 1 --json > seeds.json',
-  '    npm start -- sim --seeds 1..200 --duration 10 --coverage --json > coverage.json',
-  '    npm start -- sim --bug all --duration 10 --json > bugs.json',
-  '    npm run mutants -- --count 500 --seeds 400 --json mutants.json',
-  '    npm run mutants -- --count 500 --seed 6 --json fresh.json',
-  '    npm start -- proof {seeds,coverage,bugs,mutants,fresh}.json --out report.md',
-].join('\n');
 
 function speedOf({ seeds, threadSeconds }: ScenarioRuns): string {
   return formatCount(Math.round((seeds / threadSeconds) * 3600));
