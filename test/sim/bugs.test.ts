@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
 import { slashed } from '../../src/runtime/platform/system.js';
-import { SCENARIOS } from '../../src/tools/sim/index.js';
+import { SCENARIOS, simulate } from '../../src/tools/sim/index.js';
 
 const DIST = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -60,5 +60,18 @@ test('injected bugs: each one lists the invariants that must catch it', (t) => {
       t.ok(ids.length > 0 && ids.every((id) => /^(S\d+b?|L\d+|disk\.\w+)$/.test(id)), ids.join());
     }
   }
+  t.end();
+});
+
+test('injected bugs: a retired bug or scenario is accepted with a warning', (t) => {
+  const warnings = t.capture(process, 'emitWarning');
+  const options = { scenario: 'raft', seed: 1, nodes: 1, durationMicros: 0 };
+  const retired = simulate({ ...options, bug: 'B9-looks-from-the-start' });
+  t.equal(retired.traceHash, simulate(options).traceHash, 'nothing is injected');
+  t.same(simulate({ scenario: 'fuzzers/node', seed: 1 }).violations, []);
+  t.match(warnings.args(), [
+    [/'B9-looks-from-the-start' is retired/],
+    [/'drills.node' is retired/],
+  ]);
   t.end();
 });

@@ -9,7 +9,7 @@ import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js
 import { TraceHash } from '../../runtime/trace/hash.js';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
-import { retirementNotice } from '../sim/scenarios/retired.js';
+import { RETIRED_BUGS, retirementNotice } from '../sim/scenarios/retired.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
 import { printCoverage } from './coverage-text.js';
@@ -252,7 +252,7 @@ class SimRun {
     if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
       this.#output.print(`never reached: ${unreached.join('; ')}`);
     }
-    if (zoo !== undefined && failures.length === 0) {
+    if (zoo !== undefined && failures.length === 0 && !Object.hasOwn(RETIRED_BUGS, zoo)) {
       this.#output.print(
         `the injected bug was not caught; that can take up to ${BUG_SEEDS.last} seeds`,
       );

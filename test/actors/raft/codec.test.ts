@@ -6,6 +6,7 @@ import { encode } from '../../../actors/codec/positional.js';
 import { LogCache, packEntries } from '../../../actors/log-cache.js';
 import { commandOf, ownEntry, packCommands, readEntries } from '../../../actors/raft/entries.js';
 import { headerOf } from '../../../actors/raft/framing.js';
+import { eventsOf } from '../../../actors/raft/inbox.js';
 import {
   entriesHeader,
   hardStateRecord,
@@ -244,5 +245,40 @@ test('raft recovery: a log without its start, and a snapshot without a piece, ar
   const marker = headerOf([3, 3, 1, [['a'], [], [], []], 10, false, 1, null]);
   t.throws(() => reopened([marker]), /0 bytes instead of 10/);
   t.throws(() => reopened([headerOf([9, 1, 1])]), /kind 9/);
+  t.end();
+});
+
+test('raft inbox: merging replies never moves an acknowledgement to another node or term', (t) => {
+  const reply = fc.record({
+    from: fc.constantFrom('a', 'b'),
+    term: fc.constantFrom(1, 2),
+    isSuccess: fc.boolean(),
+    matchIndex: fc.nat(9),
+    round: fc.nat(9),
+  });
+  type Reply = {
+    from: string;
+    term: number;
+    isSuccess: boolean;
+    matchIndex: number;
+    round: number;
+  };
+  const highest = (replies: readonly Reply[], like: Reply): string => {
+    const same = replies.filter(({ from, term, isSuccess }) => {
+      return from === like.from && term === like.term && isSuccess === like.isSuccess;
+    });
+    const indexes = same.map((it) => (it.isSuccess ? it.matchIndex : 0));
+    return `${Math.max(...indexes)} in round ${Math.max(...same.map((it) => it.round))}`;
+  };
+  const keepsHighest = fc.property(fc.array(reply), (sent) => {
+    const inputs = sent.map(({ from, ...fields }) => {
+      const hint = { rejectedIndex: 0, conflictIndex: 0, conflictTerm: 0 };
+      const payload = encodeMessage({ type: 'appendResult', ...fields, ...hint });
+      return { type: 'message', envelope: { kind: 'raftAppendResult', from, payload } };
+    });
+    const events = eventsOf(inputs as never, { now: 0, draw: () => 0 }, { logger: { log() {} } });
+    return sent.every((it) => highest(events as Reply[], it) === highest(sent, it));
+  });
+  t.doesNotThrow(() => fc.assert(keepsHighest));
   t.end();
 });

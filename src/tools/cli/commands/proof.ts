@@ -34,9 +34,9 @@ export const proof = {
   },
   options,
   notes: [
-    'The report lists the seeds that ran and their speed, every invariant, every injected ' +
-      'bug with the invariant that caught it, the code that no seed reached, and what is not ' +
-      'simulated. A full run takes about an hour. The exit code is 1 if a seed failed or an ' +
+    'The report lists the seeds that ran and their speed, every injected ' +
+      'bug with the invariant that caught it, and the code that no seed ' +
+      'reached. A full run takes about an hour. The exit code is 1 if a seed failed or an ' +
       'injected bug was not caught.',
     'To split the work into shorter runs, pass their results as files: seeds (sim --json), ' +
       'coverage (sim --coverage --json), injected bugs (sim --bug all --json) or mutants. ' +

@@ -7,6 +7,9 @@
  * 3. A leadership transfer to that follower succeeds, although its log is behind (L7).
  * 4. When the new leader crashes, another node takes over, even if the group was asleep (L1).
  * 5. After a power failure, every node restarts with the data that it had synced (S13).
+ *
+ * A cluster that cannot spare a node replaces steps 2 to 4: it tries to add a dead voter, which
+ * must neither block writes nor stay pending (L6).
  */
 import { decodeReadResult, encodeAdminRequest } from '../../../../../actors/raft/clients.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
@@ -62,7 +65,7 @@ export class HealthyCluster {
         yield* this.#cutLink(leader, follower);
         yield* this.#transfer(leader, follower);
         yield* this.#crashLeader(follower, leader.options.electionMaxMicros);
-      }
+      } else yield* this.#addDeadVoter(leader);
     }
     const victims = this.#live.filter((it) => sim.allowsFault('last-crash', it, 'loses power'));
     for (const name of victims) sim.kill(name, 'power');
@@ -94,6 +97,28 @@ export class HealthyCluster {
       }
       if (this.#readsDone < reads) checker.fail('L16', `leader ${id} did not answer a read`, late);
     }
+  }
+
+  *#addDeadVoter(leader: RaftContext): Steps {
+    const checker = this.#checker;
+    const { id, options } = leader;
+    // Waiting for a long catch-up limit would only slow the run down.
+    if (options.catchUpMicros > 2 * options.electionMaxMicros) return;
+    if (!checker.sim.allowsOperation('dead-voter', CLIENT, `asks ${id} to add a dead voter`))
+      return;
+    const { name } = checker.sim.endpoint('dead-node', () => {});
+    const { voters, learners } = configurationOf(leader);
+    const membership = { voters: [...voters, name], learners };
+    this.#send(id, 'raftAdmin', encodeAdminRequest({ type: 'change', membership }));
+    yield options.catchUpMicros + options.electionMinMicros;
+    if (checker.contextOf(id)?.leader?.change != null) {
+      checker.fail(
+        'L6',
+        `leader ${id} kept waiting for a dead node to catch up,`,
+        `but must abort the membership change after ${millis(options.catchUpMicros)}`,
+      );
+    }
+    yield* this.#writeAndRead(leader);
   }
 
   *#cutLink(leader: RaftContext, follower: string): Steps {

@@ -96,7 +96,7 @@ export const RULE_BUGS: RaftBugs = {
     },
   },
   'C3-nobody-is-loyal': {
-    what: 'a node grants a pre-vote although it has just heard from the leader',
+    what: 'a node grants a pre-vote although it has just received a heartbeat',
     caughtBy: ['L2'],
     reducers: {
       answerPreVote: (c, e) => [c, right.answerPreVote({ ...c, contactAt: null }, e)[1]],
