@@ -3,6 +3,9 @@
  * the receiver has compacted, installed a snapshot, changed term, become leader or crashed. A
  * leader's first appends are always among the saved messages.
  */
+import { concatenate } from '../../../../../actors/codec/bytes.js';
+import { snapshotHeader } from '../../../../../actors/raft/wire.js';
+import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { Simulation } from '../../simulation.js';
 import type { Flight } from '../../wire.js';
@@ -23,12 +26,14 @@ export class StaleMessages {
   /** The first message that each node got from its latest leader. */
   readonly #first = new Map<string, Flight>();
   #coolDownUntil = 0;
+  readonly #sendsSnapshots: boolean;
   #isOver = false;
 
   constructor(sim: Simulation, nodes: readonly string[]) {
     this.#sim = sim;
     this.#random = sim.stream('old mail');
     this.#nodes = nodes;
+    this.#sendsSnapshots = sim.stream('needless snapshots').chance(1, 2);
     for (const name of nodes) this.#kept.set(name, []);
     sim.watchFlights((flight) => this.#keep(flight));
   }
@@ -50,11 +55,30 @@ export class StaleMessages {
     else if (this.#random.chance(1, 8)) kept[this.#random.below(KEPT_MAX)] = flight;
   }
 
+  /**
+   * Delivers a leader's new snapshot to followers whose logs already extend beyond it. Lost
+   * acknowledgements can cause this, but rarely do (Raft §7).
+   */
+  #sendSnapshot({ name, after: { context }, effects }: Step): void {
+    const { bytes, snapshot } = effects.find((it) => it.type === 'persistSnapshot') ?? {};
+    if (!(bytes instanceof Uint8Array) || snapshot === undefined) return;
+    const chunk = { term: context.currentTerm, round: 0, lastIndex: snapshot.index, offset: 0 };
+    for (const [to] of context.leader?.progress ?? []) {
+      const flight = this.#first.get(to);
+      const lastIndex = this.#sim.state<RaftSnapshot>(to)?.context.log.lastIndex ?? 0;
+      if (flight?.envelope.from !== name || lastIndex <= snapshot.index) continue;
+      const header = snapshotHeader({ type: 'sendSnapshot', to, ...chunk }, snapshot, true);
+      const message = { kind: 'raftSnapshot', payload: concatenate([header, bytes]) } as const;
+      this.#sim.repeat({ ...flight, envelope: { ...flight.envelope, ...message } }, 0);
+    }
+  }
+
   /** Called after every step of a node. */
   observe(step: Step): void {
     if (this.#isOver) return;
     const { name } = step;
     if (isElected(step)) this.#fresh.set(name, this.#nodes.length - 1);
+    if (this.#sendsSnapshots && step.event.type === 'snapshotTaken') this.#sendSnapshot(step);
     if (!hasAdvanced(step) || this.#sim.now < this.#coolDownUntil) return;
     const random = this.#random;
     this.#coolDownUntil = this.#sim.now + random.exponential(COOL_DOWN_MICROS);

@@ -5,6 +5,7 @@
  * delay.
  */
 import type { Micros } from '../../../../../actors/ports.js';
+import type { RaftEffect } from '../../../../../machines/raft/effects.js';
 import { type RaftSnapshot, roleOf } from '../../../../../machines/raft/invariants.js';
 import { firstConflict, isUpToDate, lastTerm } from '../../../../../machines/raft/log-metadata.js';
 import type { RaftEvent } from '../../../../../machines/raft/messages.js';
@@ -19,7 +20,7 @@ export interface Step {
   readonly before: RaftSnapshot | undefined;
   readonly event: RaftEvent;
   readonly after: RaftSnapshot;
-  readonly effects: readonly { readonly type: string }[];
+  readonly effects: readonly RaftEffect[];
 }
 
 /** The operations available to a targeted fault. */
