@@ -101,7 +101,7 @@ export function sweepMicros(spec: JobSpec): Micros {
   return Math.max(1_000, Math.min(500_000, Math.trunc(spec.taskTimeoutMicros / 20)));
 }
 
-export function timingsOf(spec: JobSpec): WorkerTimings {
+function timingsOf(spec: JobSpec): WorkerTimings {
   const tenth = Math.trunc(spec.taskTimeoutMicros / 10);
   return {
     beatMicros: Math.max(2_000, Math.min(1_000_000, tenth)),

@@ -258,7 +258,7 @@ export function countOwnDisk(context: RaftContext, event: EventOf<'persisted'>):
  * Commits the highest entry that a quorum has on disk, if it is from the current term. Entries of
  * earlier terms commit only indirectly, never by counting replicas (Raft §5.4.2, Figure 8).
  */
-export function advanceCommit(context: RaftContext, now: Micros): Result {
+function advanceCommit(context: RaftContext, now: Micros): Result {
   if (context.commitIndex === context.log.lastIndex) return [context, []];
   const index = quorumIndex(context);
   if (index <= context.commitIndex) return [context, []];

@@ -157,7 +157,7 @@ export function appendTo(log: LogMetadata, appended: Appended): LogMetadata {
 }
 
 /** Drops entry `first` and all later ones, which also reverts any configurations among them. */
-export function truncateFrom(log: LogMetadata, first: Index): LogMetadata {
+function truncateFrom(log: LogMetadata, first: Index): LogMetadata {
   const lastIndex = first - 1;
   return {
     firstIndex: log.firstIndex,

@@ -28,6 +28,9 @@ export async function bundleMutants(
     setup: ({ onResolve, onLoad }) => {
       onResolve({ filter: new RegExp(`^${SWITCH}$`) }, () => ({ path: SWITCH, namespace: SWITCH }));
       onLoad({ filter: /./, namespace: SWITCH }, () => ({ contents: SWITCH_TEXT, loader: 'js' }));
+      onResolve({ filter: /\/msgpackr\.cjs$/ }, () => ({
+        path: join(root, 'dist/actors/codec/msgpackr.cjs'),
+      }));
       onResolve({ filter: /^\.{1,2}\/.*\.js$/ }, ({ path, importer, resolveDir, namespace }) => {
         if (importer.includes('node_modules')) return undefined;
         const source = join(resolveDir, path.replace(/\.js$/, '.ts'));
