@@ -17,6 +17,13 @@ const machine = (methods: string, top = ''): string => `${top}
     for (let left = 40; left > 0; left--) yield { key: pick(['a', 'b']), n: integer(1, 9) };
   }`;
 const adding = (value: string): string => `apply({ key }, context) { this.add(key, ${value}); }`;
+const counter = (initial: string): string => `const state = ${initial};
+  module.exports = {
+    apply: (n) => (state.sum += n),
+    snapshot: () => state.sum,
+    restore: (sum) => (state.sum = sum),
+    operations: () => [1, 2, 3],
+  };`;
 
 const CASES: Readonly<Record<string, readonly [source: string, invariant?: string]>> = {
   'correct.mjs': [machine('')],
@@ -45,17 +52,26 @@ const CASES: Readonly<Record<string, readonly [source: string, invariant?: strin
   'merges.mjs': [machine('restore(sums) { this.sums = { ...sums, ...this.sums }; }'), 'snapshot'],
   'read-writes.mjs': [machine('read({ key }) { return this.add(key, 1); }'), 'read'],
   'invariant.mjs': [machine('', 'export const invariant = ({ a = 0 }) => a < 20;'), 'invariant'],
+  'invariant-method.mjs': [machine('invariant() { return !this.sums.a; }'), 'invariant'],
+  'invariant-error.mjs': [machine('', 'export const invariant = () => new Error();'), 'invariant'],
+  'invariant-variable.cjs': [
+    `${counter('{ sum: 0 }')} module.exports.invariant = () => state.sum < 2;`,
+    'invariant',
+  ],
+  'json-state.cjs': [counter("require('./initial.json')")],
+  'resolves.mjs': [machine('', "import.meta.resolve('./correct.mjs');")],
 };
 
 const INVALID: Readonly<Record<string, readonly [source: string, error: RegExp]>> = {
   'none.mjs': [machine('').replace('export function', 'function'), /needs a generator/],
   'async.mjs': [machine('').replace('function*', 'async function*'), /synchronous generator/],
+  'always-throws.mjs': [machine(adding('missing')), /every operation fails.*missing is not/],
   'typo.mjs': [machine('', 'export const invariants = () => false;'), /did you mean 'invariant'/],
 };
 
 test('sim MODULE: finds the mistakes of a state machine, and passes correct ones', async (t) => {
   const files = Object.entries({ ...CASES, ...INVALID }).map(([name, [source]]) => [name, source]);
-  const directory = t.testdir(Object.fromEntries(files));
+  const directory = t.testdir({ ...Object.fromEntries(files), 'initial.json': '{ "sum": 0 }' });
   const worker = new URL('../../src/tools/cli/sim-module.js', import.meta.url);
   const pool = new SeedPool({ worker, jobs: 1, signal: new AbortController().signal });
   t.teardown(() => pool.destroy());

@@ -7,7 +7,9 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import { MODULE_FILE, TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
 import { jitiFor } from './typescript.js';
 
-const PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname', 'jitiImport'];
+const PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname'];
+/** Compiled code calls these instead of `import()` and `import.meta.resolve()`. */
+const HELPERS = ['jitiImport', 'jitiESMResolve'];
 
 type Modules = Map<string, { exports: { __esModule?: true } }>;
 
@@ -25,9 +27,13 @@ export function freshCopiesOf(entry: string): () => UserModule {
     const { jiti, body, paths, packages } = getOrAdd(compiled, path, () => compile(path));
     const require = (id: string): unknown => {
       const file = id.startsWith('.') ? getOrAdd(paths, id, () => jiti.resolve(id)) : '';
-      return MODULE_FILE.test(file) ? run(file, modules) : getOrAdd(packages, id, () => jiti(id));
+      if (MODULE_FILE.test(file)) return run(file, modules);
+      if (!file.endsWith('.json')) return getOrAdd(packages, id, () => jiti(id));
+      const parse = () => ({ exports: JSON.parse(readFileSync(file, 'utf8').trimStart()) });
+      return getOrAdd(modules, file, parse).exports;
     };
-    body.call(module.exports, module.exports, require, module, path, dirname(path), jiti.import);
+    const helpers = [jiti.import, jiti.esmResolve];
+    body.call(module.exports, module.exports, require, module, path, dirname(path), ...helpers);
     return module.exports;
   };
   return () => {
@@ -44,7 +50,7 @@ function compile(filename: string) {
   });
   return {
     jiti: jitiFor(filename),
-    body: compileFunction(code, PARAMETERS, { filename }),
+    body: compileFunction(code, [...PARAMETERS, ...HELPERS], { filename }),
     paths: new Map<string, string>(),
     packages: new Map<string, unknown>(),
   };

@@ -35,11 +35,18 @@ interface Outcome {
   readonly state: unknown;
 }
 
+type Invariant = (state: unknown) => unknown;
+
+/** One copy of the user's module, with its own module variables. */
+export interface ModuleCopy {
+  readonly create: () => UserStateMachine & { readonly invariant?: unknown };
+  readonly invariant?: Invariant | undefined;
+}
+
 /** The data that all replicas of a run share. */
 export interface SharedRun {
   readonly sim: Simulation;
-  readonly create: () => UserStateMachine;
-  readonly invariant: ((state: unknown) => unknown) | undefined;
+  readonly load: () => ModuleCopy;
   readonly calls: readonly Call[];
   /** The outcome of each operation, in log order, on the replica that applied it first. */
   readonly outcomes: (Outcome & { readonly node: string })[];
@@ -53,6 +60,7 @@ export class CheckedMachine implements StateMachine {
   readonly #random = new Prng([1, 0, 0, 0]);
   readonly #randomKey: number;
   readonly #machine: PlainMachine;
+  readonly #invariant: Invariant | undefined;
   #applied = 0;
 
   constructor(run: SharedRun, node: string, random: Prng) {
@@ -65,7 +73,13 @@ export class CheckedMachine implements StateMachine {
       () => startMs + Math.floor(run.sim.now / 1000),
       () => this.#random.uint32() / 2 ** 32,
     );
-    this.#machine = this.#enter(() => new PlainMachine(run.create()));
+    // The invariant may read module variables or fields, so it must come from this replica's copy.
+    const { create, invariant } = this.#enter(run.load);
+    const machine = this.#enter(create);
+    const method = machine.invariant;
+    this.#machine = new PlainMachine(machine);
+    this.#invariant =
+      invariant ?? (typeof method === 'function' ? method.bind(machine) : undefined);
   }
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
@@ -154,7 +168,7 @@ export class CheckedMachine implements StateMachine {
   }
 
   #copyOf(snapshot: Uint8Array): PlainMachine {
-    const machine = new PlainMachine(this.#run.create());
+    const machine = new PlainMachine(this.#run.load().create());
     this.#checkRestore(machine, snapshot);
     return machine;
   }
@@ -172,7 +186,7 @@ export class CheckedMachine implements StateMachine {
   #checkInvariant(call: Call, state: unknown): void {
     let problem: unknown;
     try {
-      problem = this.#run.invariant?.(stateOf(this.#machine));
+      problem = this.#invariant?.(stateOf(this.#machine));
     } catch (error) {
       problem = messageOf(error) || 'invariant() threw an exception';
     }
@@ -180,6 +194,7 @@ export class CheckedMachine implements StateMachine {
       problem.catch(() => {});
       problem = "invariant() returned a promise; remove its 'async'";
     }
+    if (problem instanceof Error) problem = String(problem);
     if (problem === false) problem = 'invariant() returned false';
     if (typeof problem !== 'string' || problem === '') return;
     this.#fail(

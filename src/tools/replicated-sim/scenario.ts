@@ -7,19 +7,27 @@ import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
-import type { UserStateMachine } from '../../services/replicated/plain-machine.js';
-import { encodeStructured } from '../../services/replicated/structured.js';
+import { PlainMachine } from '../../services/replicated/plain-machine.js';
+import { decodeStructured, encodeStructured } from '../../services/replicated/structured.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import { CLIENT_PAUSES } from '../sim/scenarios/kv/clients.js';
 import { inMemoryReplica } from '../sim/scenarios/memory-snapshots.js';
 import { connectClient } from '../sim/scenarios/sim-client.js';
-import { type Call, CheckedMachine, type SharedRun, START_MS } from './checked-machine.js';
+import {
+  type Call,
+  CheckedMachine,
+  type ModuleCopy,
+  type SharedRun,
+  START_MS,
+} from './checked-machine.js';
 import { fakeGlobals } from './fake-globals.js';
 import { show } from './values.js';
 
 const SECOND = 1_000_000;
 /** A run takes at most this many values from a generator. */
 const VALUES_MAX = 200;
+/** Among this many generated workloads, at least one operation must succeed. */
+const TRIAL_SEEDS = 20;
 const CLIENT = 'client';
 const EXAMPLE =
   'export function* operations({ integer }) { for (;;) yield { add: integer(1, 9) }; }';
@@ -30,11 +38,9 @@ type Generate = (tools: {
   pick<T>(items: readonly T[]): T;
 }) => Iterable<unknown>;
 
-export interface MachineModule {
-  readonly create: () => UserStateMachine;
+export interface MachineModule extends ModuleCopy {
   readonly operations: Generate;
   readonly questions?: Generate | undefined;
-  readonly invariant?: SharedRun['invariant'];
 }
 
 /** `load` returns a fresh copy of the user's module. Throws `USAGE` if its exports are invalid. */
@@ -47,7 +53,7 @@ export function replicatedScenario(load: () => MachineModule): Scenario {
     if (value === undefined || typeof value === 'function') continue;
     throw usage(`'${name}' must be a function, not ${typeof value}`);
   }
-  callsOf(module, stream(0, 'calls'));
+  assertSomeOperationSucceeds(load);
   return {
     name: 'replicated',
     description: "A user's state machine on Raft, under all faults.",
@@ -57,21 +63,29 @@ export function replicatedScenario(load: () => MachineModule): Scenario {
   };
 }
 
+/** Exceptions are results, so every seed would pass if `apply` rejected all operations. */
+function assertSomeOperationSucceeds(load: () => MachineModule): void {
+  let example: string | undefined;
+  for (let seed = 0; seed < TRIAL_SEEDS; seed++) {
+    const machine = new PlainMachine(load().create());
+    const calls = callsOf(load(), stream(seed, 'calls'));
+    for (const [at, { method, argument, text }] of calls.entries()) {
+      if (method !== 'apply') continue;
+      const context = { index: at + 1, timeMicros: 1000 * START_MS + at * SECOND, offsetMicros: 0 };
+      const [isDone, value] = decodeStructured(machine.apply(argument, context)) as unknown[];
+      if (isDone) return;
+      example ??= `${text} threw: ${value}`;
+    }
+  }
+  throw usage(`every operation fails, so check apply() and 'operations'; ${example}`);
+}
+
 function start(
   { sim, nodes: count, random, durationMicros }: World,
   load: () => MachineModule,
 ): ScenarioRun {
-  const module = load();
-  const calls = callsOf(module, sim.stream('calls'));
-  const create = (): UserStateMachine => load().create();
-  const run: SharedRun = {
-    sim,
-    calls,
-    create,
-    invariant: module.invariant,
-    outcomes: [],
-    snapshots: [],
-  };
+  const calls = callsOf(load(), sim.stream('calls'));
+  const run: SharedRun = { sim, calls, load, outcomes: [], snapshots: [] };
   const nodes = Array.from({ length: count }, (_, at) => `n${at + 1}`);
   const maxRaftState = random.pick([-1, 500, 5000]);
   const rsm = { ...DEFAULT_RSM_OPTIONS, epochMicros: 1000 * START_MS, maxRaftState };
