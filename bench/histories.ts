@@ -53,11 +53,11 @@ function plan(shape: HistoryShape, random: Prng): Planned[] {
     const duration = random.uniform(DURATION_NANOS >> 1, DURATION_NANOS + (DURATION_NANOS >> 1));
     clock[client] = call + duration;
     const key = `key-${random.below(keys)}`;
-    if (!random.chance(lostPerMille, 1000)) {
+    if (!random.bernoulli(lostPerMille, 1000)) {
       const effect = call + random.below(duration + 1);
       planned.push({ client, key, call, effect, return: call + duration });
     } else {
-      const effect = random.chance(1, 2) ? call + random.below(4 * duration) : Infinity;
+      const effect = random.bernoulli(1, 2) ? call + random.below(4 * duration) : Infinity;
       planned.push({ client, key, call, effect, return: null });
     }
   }
@@ -99,10 +99,10 @@ class Store {
   #ask(client: number, key: string): Pick<Operation, 'op' | 'value' | 'version'> {
     const random = this.#random;
     const { model } = this.#shape;
-    if (random.chance(1, 2)) return { op: 'get', value: null, version: null };
+    if (random.bernoulli(1, 2)) return { op: 'get', value: null, version: null };
     if (model === 'versioned-kv') {
       const seen = this.#seen.get(`${client} ${key}`) ?? 0;
-      const version = random.chance(1, 10) ? random.below(seen + 3) : seen;
+      const version = random.bernoulli(1, 10) ? random.below(seen + 3) : seen;
       return { op: 'put-if', value: this.#value(client), version };
     }
     const draw = model === 'register' ? 0 : random.below(20);

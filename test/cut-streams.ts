@@ -11,7 +11,7 @@ const HOST = '127.0.0.1';
 /** Mostly a few bytes, at times thousands. */
 function* lengths(name: string): Generator<number, never, void> {
   const random = stream(1, name);
-  for (;;) yield random.below(random.chance(1, 8) ? 20_000 : 40);
+  for (;;) yield random.below(random.bernoulli(1, 8) ? 20_000 : 40);
 }
 
 /** Writes it in pieces, each in a turn of its own, and waits where the other end does not read. */

@@ -10,10 +10,10 @@ test('number table: matches a Map under random inserts and deletes', (t) => {
   let next = 3 * 2 ** 32;
   for (let step = 0; step < 20_000; step++) {
     const some = next - random.below(200);
-    if (random.chance(1, 2)) {
+    if (random.bernoulli(1, 2)) {
       table.set(++next, `${step}`);
       map.set(next, `${step}`);
-    } else if (random.chance(1, 100)) {
+    } else if (random.bernoulli(1, 100)) {
       table.set(some, 'again');
       map.set(some, 'again');
     } else if (table.delete(some) !== map.delete(some)) t.fail(`delete ${some} in step ${step}`);

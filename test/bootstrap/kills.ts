@@ -50,7 +50,7 @@ export async function killServers(t: Test, kills: number): Promise<number[]> {
     const name = random.pick(NAMES);
     await fleet.get(name).end('SIGKILL');
     // A supervisor starts it at once, an operator when the others have long gone on.
-    if (random.chance(1, 2)) await writers.progress();
+    if (random.bernoulli(1, 2)) await writers.progress();
     await start(name);
     await writers.progress();
     const gap = `kill ${gaps.push(writers.gapMs)}, of ${name}: a gap of ${writers.gapMs} ms`;

@@ -115,7 +115,7 @@ export async function checkResets(t: Test, seconds: number, ...words: string[]):
   let resets = 0;
   while (!isOver()) {
     await pause(random.uniform(300, 700));
-    const refuses = random.chance(1, 2);
+    const refuses = random.bernoulli(1, 2);
     const chosen = random.shuffle(proxies).slice(0, refuses ? 2 : random.uniform(1, 3));
     for (const proxy of chosen) resets += refuses ? proxy.close() : proxy.reset();
     if (!refuses) continue;

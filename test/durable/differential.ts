@@ -169,7 +169,7 @@ export async function compare(x: XState, seed: number, steps: number): Promise<n
       const choice = random.below(4);
       if (choice === 0) deepStrictEqual(restored.fireTimer(), plain.fireTimer());
       else if (choice === 1 && jobs.length > 0) {
-        const [name, isSuccess] = [random.pick(jobs), random.chance(2, 3)];
+        const [name, isSuccess] = [random.pick(jobs), random.bernoulli(2, 3)];
         for (const { outside } of [plain, restored]) outside.pending.get(name)?.(isSuccess);
         await setImmediate();
         restored.handleSignals();

@@ -62,7 +62,7 @@ class Generator {
     const root = this.#node('m', 0);
     for (const node of this.#nodes.slice(1)) this.#addBehavior(node);
     const delays = { dynamic: ({ context }: any) => 5 + 10 * (context.n % 4) };
-    const spawnsAtStart = this.#random.chance(1, 3);
+    const spawnsAtStart = this.#random.bernoulli(1, 3);
     return x.setup({ actors: this.#actors(2), delays }).createMachine({
       ...root,
       ...(this.#level === 0 && { invoke: this.#siblings() }),
@@ -155,12 +155,12 @@ class Generator {
     const random = this.#random;
     const config: Record<string, any> = { id };
     this.#nodes.push({ id, config });
-    if (depth > 0 && (depth + this.#level >= 3 || random.chance(1, 2))) return config;
+    if (depth > 0 && (depth + this.#level >= 3 || random.bernoulli(1, 2))) return config;
     const names = ['p', 'q', 'r'].slice(0, random.uniform(2, 3));
     config['states'] = Object.fromEntries(names.map((it) => [it, this.#node(id + it, depth + 1)]));
-    if (random.chance(1, 3)) return Object.assign(config, { type: 'parallel' });
+    if (random.bernoulli(1, 3)) return Object.assign(config, { type: 'parallel' });
     const extras = [{ type: 'history', history: random.pick(['deep', 'shallow']) }];
-    const isFinishing = random.chance(1, depth + this.#level === 0 ? 8 : 2);
+    const isFinishing = random.bernoulli(1, depth + this.#level === 0 ? 8 : 2);
     for (const extra of [
       ...(depth > 0 ? extras : []),
       ...(isFinishing ? [{ type: 'final' }] : []),
@@ -174,25 +174,25 @@ class Generator {
   #addBehavior({ id, config }: Node): void {
     const random = this.#random;
     if (config['type'] === 'history' || config['type'] === 'final') return;
-    const events = EVENTS.filter(() => random.chance(1, 2));
+    const events = EVENTS.filter(() => random.bernoulli(1, 2));
     config['on'] = Object.fromEntries(events.map((type) => [type, this.#transition()]));
     config['entry'] = this.#note();
-    if (random.chance(1, 3)) config['exit'] = this.#note();
-    if (random.chance(1, 3))
+    if (random.bernoulli(1, 3)) config['exit'] = this.#note();
+    if (random.bernoulli(1, 3))
       config['after'] = { [random.pick([10, 25, 'dynamic'])]: this.#transition() };
-    if (config['states'] && random.chance(1, 2)) config['onDone'] = { actions: this.#note() };
-    if (random.chance(1, 4)) {
+    if (config['states'] && random.bernoulli(1, 2)) config['onDone'] = { actions: this.#note() };
+    if (random.bernoulli(1, 4)) {
       config['always'] = {
         guard: ({ context }: any) => context.n % 5 === 0,
         actions: this.#note(),
       };
     }
-    if (!random.chance(1, 3)) return;
+    if (!random.bernoulli(1, 3)) return;
     const src = this.#source();
     const hold = this.#x.assign({ held: ({ event }: any) => event.snapshot });
     config['invoke'] = {
       ...{ id, src, input: this.#input(), onDone: this.#transition(), onError: this.#transition() },
-      ...(random.chance(1, 2) && { onSnapshot: { actions: [this.#note(), hold] } }),
+      ...(random.bernoulli(1, 2) && { onSnapshot: { actions: [this.#note(), hold] } }),
     };
     if (src === 'child' || src === 'reducer') {
       config['on'][random.pick(EVENTS)] = { actions: this.#x.forwardTo(id) };
@@ -216,9 +216,9 @@ class Generator {
   #transition(): object {
     const random = this.#random;
     return {
-      ...(random.chance(3, 4) && { target: `#${random.pick(this.#nodes.slice(1)).id}` }),
-      ...(random.chance(1, 5) && { guard: ({ context }: any) => context.n % 2 === 0 }),
-      reenter: random.chance(1, 4),
+      ...(random.bernoulli(3, 4) && { target: `#${random.pick(this.#nodes.slice(1)).id}` }),
+      ...(random.bernoulli(1, 5) && { guard: ({ context }: any) => context.n % 2 === 0 }),
+      reenter: random.bernoulli(1, 4),
       actions: [this.#note(), this.#action()],
     };
   }

@@ -90,7 +90,7 @@ test('prng: after seek(), values depend only on the key and the counter', (t) =>
   let heads = 0;
   for (let n = 0; n < 100_000; n++) {
     prng.seek(1, 2, n);
-    if (prng.chance(1, 2)) heads++;
+    if (prng.bernoulli(1, 2)) heads++;
   }
   t.ok(Math.abs(heads - 50_000) < 949, `${heads} heads; six standard deviations are 949`);
   t.end();

@@ -94,9 +94,9 @@ async function play(plan: Plan): Promise<void> {
     if (round === plan.leaves && plan.clients > 1) clients[0]?.socket.destroy();
     for (const client of clients.filter(isActive)) {
       client.send(random.below(30));
-      if (random.chance(plan.reads, 10)) client.socket.readOne();
+      if (random.bernoulli(plan.reads, 10)) client.socket.readOne();
     }
-    while (shards.open.length > 0 && random.chance(plan.answers, 11)) shards.answer(random);
+    while (shards.open.length > 0 && random.bernoulli(plan.answers, 11)) shards.answer(random);
     await nextRound();
   }
   if (services.store.client.pending.requests > 0)

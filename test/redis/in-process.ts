@@ -92,7 +92,7 @@ export class PatientShards {
     const [asked] = this.open.splice(random.below(this.open.length), 1) as [Asked];
     const machine = this.#machines[asked.shard] as RedisMachine;
     const all = this.#machines.map((it) => ({ machine: it, offsetMicros: 0 }));
-    const whole = random.chance(this.#haveOneGroup, 10) ? all : undefined;
+    const whole = random.bernoulli(this.#haveOneGroup, 10) ? all : undefined;
     const context = { index: ++this.#index, timeMicros: 1, nowMicros: 1, whole };
     const isRead = asked.kind === 'read';
     const result = isRead
@@ -105,7 +105,7 @@ export class PatientShards {
     const marks = isOnAll ? 2 : 1;
     const isPartial = replies.length > 0 && replies.length < repliesIn(asked.bytes).length - marks;
     if (!isRead && isPartial) met.partialCommands++;
-    const isCut = isRead && replies.length > 0 && random.chance(1, 3);
+    const isCut = isRead && replies.length > 0 && random.bernoulli(1, 3);
     const count = isCut ? 1 + random.below(replies.length) : replies.length;
     if (count < replies.length) met.partialQueries++;
     const writer = new ByteWriter();

@@ -10,7 +10,7 @@ test('heap: pops in order after any pushes, pops and filters', (t) => {
     const heap = new BinaryHeap<number>((a, b) => a < b);
     let model: number[] = [];
     for (let i = 0; i < 60; i++) {
-      if (random.chance(2, 3)) {
+      if (random.bernoulli(2, 3)) {
         const value = random.below(50);
         heap.push(value);
         model.push(value);
@@ -37,8 +37,8 @@ test('clock: it is monotonic, and whenAt() returns the earliest time of a readin
     const clock = new SimClock(() => now);
     let before = clock.now();
     for (let i = 0; i < 20; i++) {
-      if (random.chance(1, 3)) clock.setRate(random.uniform(-900_000, 900_000));
-      if (random.chance(1, 5)) clock.jump(random.below(1000));
+      if (random.bernoulli(1, 3)) clock.setRate(random.uniform(-900_000, 900_000));
+      if (random.bernoulli(1, 5)) clock.jump(random.below(1000));
       now += random.below(10_000);
       const shown = clock.now();
       if (shown < before) t.fail(`round ${round}: ${shown} after ${before}`);

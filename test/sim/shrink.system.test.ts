@@ -9,7 +9,7 @@ for (const scenario of SCENARIOS) {
     for (const [seed, percent] of [0, 20, 70].entries()) {
       const random = stream(seed, 'test');
       const watch = ({ kernel }: Simulation): void => {
-        kernel.choices.filter = () => random.chance(percent, 100);
+        kernel.choices.filter = () => random.bernoulli(percent, 100);
       };
       const { violations, counters } = simulate({
         scenario,

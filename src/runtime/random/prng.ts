@@ -106,8 +106,13 @@ export class Prng implements RandomPort {
   }
 
   /** Returns true with probability numerator/denominator. The default denominator is a million. */
-  chance(numerator: number, denominator: number = ONE_MILLION): boolean {
+  bernoulli(numerator: number, denominator: number = ONE_MILLION): boolean {
     return this.below(denominator) < numerator;
+  }
+
+  /** @deprecated Use `bernoulli`. */
+  chance(numerator: number, denominator?: number): boolean {
+    return this.bernoulli(numerator, denominator);
   }
 
   /** Returns a uniform integer in min … max inclusive. The range may have at most 2^32 values. */

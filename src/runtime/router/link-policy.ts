@@ -159,7 +159,7 @@ export class LinkPolicy {
       const delayMicros = lab.delayMicros + transmit(wire, settings, sizeBytes, now);
       return { ...PLAIN, delayMicros, inOrder: false };
     }
-    if (!isUp || this.#random.chance(settings.dropPpm)) return LOST;
+    if (!isUp || this.#random.bernoulli(settings.dropPpm)) return LOST;
     return this.#delayed(settings, wire, sizeBytes, now);
   }
 
@@ -171,7 +171,7 @@ export class LinkPolicy {
   }
 
   #delayed(settings: LinkSettings, wire: Wire, sizeBytes: number, now: Micros): Fate {
-    const hasCopy = this.#random.chance(settings.duplicatePpm);
+    const hasCopy = this.#random.bernoulli(settings.duplicatePpm);
     const inOrder = !settings.reorder;
     let delayMicros = this.#delay(settings) + transmit(wire, settings, sizeBytes, now);
     if (inOrder) delayMicros = Math.max(delayMicros, wire.arrival - now);
@@ -186,7 +186,7 @@ export class LinkPolicy {
 
   #delay(settings: LinkSettings): Micros {
     const base = sampleDelay(this.#random, settings.delay);
-    if (!this.#random.chance(settings.tailPpm)) return base;
+    if (!this.#random.bernoulli(settings.tailPpm)) return base;
     return base + this.#random.uniform(0, settings.tailMicros);
   }
 

@@ -193,7 +193,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
 
   /** Subscribes to some instances, so that the run also covers notices. */
   created(process: SimProcess, key: string): void {
-    if (process.host.isClosed || process.host.freeCapacity === 0 || this.random.chance(1, 2))
+    if (process.host.isClosed || process.host.freeCapacity === 0 || this.random.bernoulli(1, 2))
       return;
     const forget = (): void => void this.#seen.delete(key);
     const snapshot = (it: AnyMachineSnapshot): void => void this.#seen.set(key, it);
@@ -289,7 +289,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
       this.sim.mark(kind);
       this.#activeFaults++;
       // One fault in three lasts longer than a lease.
-      const leases = this.random.chance(1, 3) ? 2 : 0.3;
+      const leases = this.random.bernoulli(1, 3) ? 2 : 0.3;
       const longestMicros = Math.ceil(1000 * this.settings.leaseMs * leases);
       this.clock.after(this.random.uniform(Math.floor(longestMicros / 2), longestMicros), () => {
         this.#activeFaults--;

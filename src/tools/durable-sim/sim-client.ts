@@ -92,7 +92,7 @@ export class SimClient implements Script {
 
   #finish(count: number): void {
     this.#steps.splice(0, count);
-    if (this.#finished.length > 0 && this.#world.random.chance(1, 4)) this.#repeatFinished();
+    if (this.#finished.length > 0 && this.#world.random.bernoulli(1, 4)) this.#repeatFinished();
     this.#next();
   }
 

@@ -96,7 +96,7 @@ export class SimProcess {
   notify(shard: number): void {
     const { sim, random } = this.#world;
     if (this.isCutOff) return;
-    if (random.chance(1, 10) && sim.allowsFault('loss', this.address, 'misses a notification'))
+    if (random.bernoulli(1, 10) && sim.allowsFault('loss', this.address, 'misses a notification'))
       return;
     this.#after(LATENCY_MICROS, () => this.host.notified(shard));
   }
@@ -104,7 +104,7 @@ export class SimProcess {
   #transmit(deliver: () => void): void {
     const { sim, clock, random } = this.#world;
     const isSlow =
-      random.chance(1, SLOW_ONE_IN) &&
+      random.bernoulli(1, SLOW_ONE_IN) &&
       sim.allowsFault('delay', this.address, 'has a message delayed');
     const meanMicros = isSlow ? SLOW_MICROS : LATENCY_MICROS;
     clock.after(Math.ceil(random.exponential(meanMicros)), () => {

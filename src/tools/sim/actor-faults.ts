@@ -26,7 +26,7 @@ export function crashActors(tools: FaultTools, random: Prng): void {
   const restartMaxMicros = random.uniform(10 * MILLI, 10 * SECOND);
   tools.repeat(random, meanMicros, () => {
     const { name: fault, victims, crash } = pickCrash(tools, random);
-    const isLate = random.chance(1, 2);
+    const isLate = random.bernoulli(1, 2);
     for (const name of victims) {
       const actor = sim.actor(name);
       const wasAlive = actor.isAlive;
@@ -48,7 +48,7 @@ function pickCrash({ targets, processes }: FaultTools, random: Prng): CrashPlan 
   const { actors, servers = actors.map((name) => [name]) } = targets;
   const roll = random.below(10);
   if (roll === 0) {
-    const count = random.chance(1, 2) ? servers.length : random.uniform(1, servers.length);
+    const count = random.bernoulli(1, 2) ? servers.length : random.uniform(1, servers.length);
     const victims = random.shuffle(servers).slice(0, count).flat();
     return { name: 'power loss', victims, crash: 'power' };
   }
@@ -108,7 +108,7 @@ export function delayTimers({ sim, targets }: FaultTools, random: Prng): void {
 /** Shrinks mailboxes so that they overflow, and limits the number of inputs per turn. */
 export function shrinkMailboxes({ sim, targets }: FaultTools, random: Prng): void {
   for (const name of targets.actors) {
-    const mailboxCapacity = random.chance(1, 2) ? random.uniform(4, 256) : 65_536;
+    const mailboxCapacity = random.bernoulli(1, 2) ? random.uniform(4, 256) : 65_536;
     const turnInputsMax = random.pick([1, 2, 8, 1024]);
     const text = `queues at most ${mailboxCapacity} messages, ${turnInputsMax} per turn`;
     if (!sim.allowsFault('mailbox', name, text)) continue;
@@ -129,8 +129,8 @@ export function degradeDisks(tools: FaultTools, random: Prng): void {
     const text = `has disk syncs of about ${millis(slow.syncMicrosMin + slow.syncMicrosMean)}`;
     sim.disk(name).setFaults({
       ...(sim.allowsFault('slow-disk', name, text) && slow),
-      syncFailureChance: random.chance(1, 2) ? 0 : random.uniform(0, 20_000),
-      writeFailureChance: random.chance(1, 2) ? 0 : random.uniform(0, 10_000),
+      syncFailureChance: random.bernoulli(1, 2) ? 0 : random.uniform(0, 20_000),
+      writeFailureChance: random.bernoulli(1, 2) ? 0 : random.uniform(0, 10_000),
     });
   }
   const block = (state: string, flag: 'isFull' | 'isHung'): void => {

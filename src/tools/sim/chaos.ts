@@ -82,7 +82,7 @@ export class Chaos {
     const allowed = this.#targets.classes ?? FAULT_CLASSES;
     // Generate a random value for every class, even one that is not allowed, so that disallowing a
     // class does not change which other classes are enabled.
-    const isOn = FAULT_CLASSES.map(() => this.#plan.chance(1, 2));
+    const isOn = FAULT_CLASSES.map(() => this.#plan.bernoulli(1, 2));
     const canRot = this.#targets.rot !== undefined;
     const classes = FAULT_CLASSES.filter(
       (name, i) => isOn[i] && allowed.includes(name) && (name !== 'rot' || canRot),
@@ -137,7 +137,7 @@ export class Chaos {
   #lossOrder(names: readonly Address[]): readonly Address[] {
     const order = this.#plan.shuffle(names);
     const first = this.#targets.favourite?.();
-    if (first === undefined || !order.includes(first) || this.#plan.chance(1, 2)) return order;
+    if (first === undefined || !order.includes(first) || this.#plan.bernoulli(1, 2)) return order;
     return [first, ...order.filter((name) => name !== first)];
   }
 
@@ -180,7 +180,7 @@ export class Chaos {
   #groupProcesses(): readonly (readonly Address[])[] {
     const { actors, servers } = this.#targets;
     if (servers !== undefined) return servers;
-    if (this.#plan.chance(1, 2)) return actors.map((name) => [name]);
+    if (this.#plan.bernoulli(1, 2)) return actors.map((name) => [name]);
     const processes: Address[][] = actors.map(() => []);
     const count = this.#plan.uniform(1, actors.length);
     for (const name of actors) processes[this.#plan.below(count)]?.push(name);

@@ -14,17 +14,17 @@ const SECOND = 1_000_000;
 export function degradeLinks({ sim, targets }: FaultTools, random: Prng): void {
   // Each lost or duplicated message counts as a further fault.
   if (!sim.allowsFault('slow-network', '', 'the network delays and reorders messages')) return;
-  if (random.chance(1, 5)) {
+  if (random.bernoulli(1, 5)) {
     const preset = random.pick(['labs-unreliable', 'labs-long-reordering', 'labs-chaos'] as const);
     sim.network.setAll(PRESETS[preset]);
     sim.sometimes(`chaos: ${preset}`);
     return;
   }
-  const lossPpm = random.chance(3, 10) ? 0 : random.uniform(0, 300_000);
+  const lossPpm = random.bernoulli(3, 10) ? 0 : random.uniform(0, 300_000);
   const duplicatePpm = random.uniform(0, 300_000);
   const minMicros = random.uniform(0, 30 * MILLI);
   const meanMicros = random.uniform(5 * MILLI, 100 * MILLI);
-  const bytesPerSecond = random.chance(1, 4) ? random.uniform(10_000, 10_000_000) : 0;
+  const bytesPerSecond = random.bernoulli(1, 4) ? random.uniform(10_000, 10_000_000) : 0;
   for (const [from, to] of pairs(targets.network)) {
     const link: LinkSettings = {
       ...PLAIN_LINK,
@@ -34,7 +34,7 @@ export function degradeLinks({ sim, targets }: FaultTools, random: Prng): void {
       delay: { kind: 'exponential', minMicros, meanMicros, maxMicros: 10 * SECOND },
       tailPpm: 1000,
       tailMicros: 10 * SECOND,
-      reorder: random.chance(1, 2),
+      reorder: random.bernoulli(1, 2),
       bytesPerSecond,
     };
     sim.network.setLink(from, to, link);

@@ -98,7 +98,7 @@ export class PreparedRun {
     checkOptions(scenario, this.nodes, this.durationMicros, options);
     this.sim = new Simulation({
       seed,
-      order: options.order ?? (stream(seed, 'order').chance(1, 5) ? 'fifo' : 'random'),
+      order: options.order ?? (stream(seed, 'order').bernoulli(1, 5) ? 'fifo' : 'random'),
       recorder: options.recorder,
       crc: options.crc,
       watchdogs: { ...(options.isOpen && { simMicros: Infinity }), ...options.watchdogs },

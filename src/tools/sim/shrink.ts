@@ -211,7 +211,7 @@ class Shrinker {
     const percents = new Map<string, number>();
     const filter: ChoiceFilter = ({ source }) => {
       const shares = used.has(source) ? [100, 100, 100, 100, 30, 10, 3, 0] : otherShares;
-      return random.chance(
+      return random.bernoulli(
         getOrAdd(percents, source, () => random.pick(shares)),
         100,
       );

@@ -245,7 +245,7 @@ export class SimulatedDisk {
 
   /** Takes no sample for a probability of 0, so that a disabled fault does not shift the stream. */
   #happens(millionths: number): boolean {
-    return millionths > 0 && this.#random.chance(millionths);
+    return millionths > 0 && this.#random.bernoulli(millionths);
   }
 }
 

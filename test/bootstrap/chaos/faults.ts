@@ -41,7 +41,7 @@ export class Faults {
 
   /** Between rounds, sometimes drains and removes a server, which then joins again. */
   async maybeRemoveServer(): Promise<void> {
-    if (!this.#random.chance(1, 3)) return;
+    if (!this.#random.bernoulli(1, 3)) return;
     const [asked, ...candidates] = this.#servers();
     // An earlier drain may have left only one server that the cluster can do without.
     for (const server of candidates) {
@@ -84,7 +84,7 @@ export class Faults {
   async #interruptCommand(servers: Servers): Promise<void> {
     const [victim, other] = servers;
     const [run, random] = [this.#run, this.#random];
-    const choose = random.chance(2, 3) ? groupChange : anyCommand;
+    const choose = random.bernoulli(2, 3) ? groupChange : anyCommand;
     const [command, opposite] = choose(random, await topologyAt(run, victim));
     run.spawn(() => run.admin(victim, command, LONG_OUTAGE_MS));
     await run.sleep(random.pick([10, 30, 100, 300, 1000]));

@@ -45,7 +45,7 @@ export class Locks {
       const holder = { token, untilMs: performance.now() + (1 - DRIFT) * ttlMs };
       if ((await connection.ask(['SET', key, token, 'NX', 'PX', `${ttlMs}`])) !== 'OK') continue;
       this.#grant(key, holder);
-      if (this.#random.chance(1, 3)) this.#run.spawn(() => this.#release(key, holder, ttlMs));
+      if (this.#random.bernoulli(1, 3)) this.#run.spawn(() => this.#release(key, holder, ttlMs));
     }
   }
 

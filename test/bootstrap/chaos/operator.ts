@@ -41,7 +41,7 @@ export function anyCommand(random: Prng, topology: Topology): CommandPair {
   const server = (): string => random.pick(NAMES_WITH_SPARE);
   const shards = random.shuffle([...Array(SHARDS).keys()]).slice(0, random.uniform(1, 4));
   const [add, remove] = [`add-replica ${gid}`, `remove-replica ${gid} ${node()}`];
-  const isFull = nodes.length >= REPLICAS_HIGH || (nodes.length > 2 && random.chance(1, 2));
+  const isFull = nodes.length >= REPLICAS_HIGH || (nodes.length > 2 && random.bernoulli(1, 2));
   return random.pick<CommandPair>([
     groupChange(random, topology),
     groupChange(random, topology),
@@ -73,7 +73,7 @@ export class Operator {
       if (topology.size === 0) continue;
       const [command, opposite] = anyCommand(random, topology);
       const sent = [this.#send(command)];
-      if (random.chance(1, 2)) {
+      if (random.bernoulli(1, 2)) {
         const second = random.pick([command, opposite]);
         sent.push(this.#run.sleep(random.pick([0, 100, 2000])).then(() => this.#send(second)));
       }

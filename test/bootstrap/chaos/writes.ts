@@ -84,7 +84,7 @@ export class Writes {
 
   /** Reads the newest key, which another server may have acknowledged, or any older one. */
   async #readBack(connection: Connection): Promise<void> {
-    const key = this.#random.chance(1, 2) ? this.#keys.at(-1) : this.#random.pick(this.#keys);
+    const key = this.#random.bernoulli(1, 2) ? this.#keys.at(-1) : this.#random.pick(this.#keys);
     const reply = await connection.ask(['GET', key as string]);
     if (!(reply instanceof Error)) check(connection.server, key as string, reply);
   }

@@ -85,12 +85,12 @@ function* runClient(
   while (!clock.isOver) {
     const key = String(randomKeys ? random.below(clients) : client);
     const next = element(client, count);
-    if (random.chance(1, 2)) {
+    if (random.bernoulli(1, 2)) {
       const before = yield* clerk.append(key, next);
       if (!randomKeys) lab.equal(before, last, `the value before an append of client ${client}`);
       last += next;
       count++;
-    } else if (randomKeys && random.chance(1, 10)) {
+    } else if (randomKeys && random.bernoulli(1, 10)) {
       yield* clerk.put(key, next);
       count++;
     } else {

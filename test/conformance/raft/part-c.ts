@@ -82,7 +82,7 @@ function lastLeader(answers: readonly (Started | undefined)[]): number | undefin
 
 /** In one of ten rounds there may be time to replicate. */
 function* shortOrLong({ random }: RaftLab): Script {
-  yield* sleep(random.chance(1, 10) ? random.below(ELECTION_MILLIS / 2) : random.below(13));
+  yield* sleep(random.bernoulli(1, 10) ? random.below(ELECTION_MILLIS / 2) : random.below(13));
 }
 
 function* unreliableAgree(lab: RaftLab): Script {
@@ -106,7 +106,7 @@ function* figure8Unreliable(lab: RaftLab): Script {
     const answers = yield* lab.proposeToAll(lab.command());
     const leader = lastLeader(answers.map((it, at) => (lab.isConnected(at) ? it : undefined)));
     yield* shortOrLong(lab);
-    if (leader !== undefined && lab.random.chance(1, 2)) lab.disconnect(leader);
+    if (leader !== undefined && lab.random.bernoulli(1, 2)) lab.disconnect(leader);
     const away = lab.all().filter((server) => !lab.isConnected(server));
     if (lab.servers - away.length < lab.majority) lab.connect(lab.random.pick(away));
   }
@@ -119,9 +119,9 @@ function* churn(lab: RaftLab): Script {
   let isOver = false;
   const clients = [0, 1, 2].map((me) => lab.go(churnClient(lab, me, () => isOver)));
   for (let round = 0; round < 20; round++) {
-    if (lab.random.chance(1, 5)) lab.disconnect(lab.random.below(lab.servers));
-    if (lab.random.chance(1, 2)) yield* revive(lab, lab.random.below(lab.servers));
-    if (lab.random.chance(1, 5)) {
+    if (lab.random.bernoulli(1, 5)) lab.disconnect(lab.random.below(lab.servers));
+    if (lab.random.bernoulli(1, 2)) yield* revive(lab, lab.random.below(lab.servers));
+    if (lab.random.bernoulli(1, 5)) {
       const victim = lab.random.below(lab.servers);
       if (lab.isAlive(victim)) yield* lab.crash(victim);
     }

@@ -328,8 +328,8 @@ function* mixed(lab: ShardLab, keys: readonly string[], watch: { isOver: boolean
   while (!watch.isOver) {
     const key = lab.random.pick(keys);
     const value = lab.text(5);
-    if (lab.random.chance(1, 2)) yield* clerk.append(key, value);
-    else if (lab.random.chance(1, 10)) yield* clerk.put(key, value);
+    if (lab.random.bernoulli(1, 2)) yield* clerk.append(key, value);
+    else if (lab.random.bernoulli(1, 10)) yield* clerk.put(key, value);
     else yield* clerk.get(key);
   }
 }

@@ -38,7 +38,7 @@ export function answersOf(server: SocketServer, load: PipelineLoad): Promise<Buf
     for (const piece of piecesOf(exchanges, random, isFirst)) {
       socket.write(piece);
       // Writes in the same loop iteration are sent as one chunk.
-      if (random.chance(1, 2)) await nextRound();
+      if (random.bernoulli(1, 2)) await nextRound();
     }
     return answer;
   });
@@ -73,7 +73,7 @@ function piecesOf(
   isByRequest: boolean,
 ): readonly Buffer[] {
   const requests = exchanges.map(({ request }) => request);
-  if (isByRequest || random.chance(1, 2)) return requests;
+  if (isByRequest || random.bernoulli(1, 2)) return requests;
   const whole = Buffer.concat(requests);
   const lengthMax = random.pick([2000, 20_000, whole.byteLength]);
   const pieces: Buffer[] = [];

@@ -48,13 +48,13 @@ export async function compareServers(
   await (pairs[0] as Pair).compare([latin1('flushall')]);
   while (comparison.compared < commands && comparison.differences.length < DIFFERENCES_MAX) {
     const pair = pairs[random.below(CONNECTIONS)] as Pair;
-    if (!pair.isInTransaction && random.chance(1, 250)) {
+    if (!pair.isInTransaction && random.bernoulli(1, 250)) {
       // Until it is gone everywhere.
       const argv = lines.drawBrief();
       await pair.compare(argv);
       await new Promise((resolve) => setTimeout(resolve, 15));
-    } else if (random.chance(1, 25)) await pair.compare([latin1('multi')]);
-    else if (pair.isInTransaction && random.chance(1, 4)) await pair.compare([latin1('exec')]);
+    } else if (random.bernoulli(1, 25)) await pair.compare([latin1('multi')]);
+    else if (pair.isInTransaction && random.bernoulli(1, 4)) await pair.compare([latin1('exec')]);
     else await pair.compare(lines.draw());
   }
   return comparison;

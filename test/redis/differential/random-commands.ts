@@ -180,8 +180,8 @@ export class RandomCommands {
   draw(): Argv {
     const argv = this.#fill(this.#line()).map(latin1);
     // A word too few or too many.
-    if (this.#random.chance(1, 40)) argv.pop();
-    if (this.#random.chance(1, 60)) argv.push(latin1(this.#one(VALUES)));
+    if (this.#random.bernoulli(1, 40)) argv.pop();
+    if (this.#random.bernoulli(1, 60)) argv.push(latin1(this.#one(VALUES)));
     return argv.length > 0 ? argv : [latin1('get')];
   }
 
@@ -217,7 +217,7 @@ export class RandomCommands {
   }
 
   #anyCase(word: string): string {
-    return this.#random.chance(1, 4) ? word.toUpperCase() : word;
+    return this.#random.bernoulli(1, 4) ? word.toUpperCase() : word;
   }
 
   #word(kind: string): string[] {
@@ -239,7 +239,7 @@ export class RandomCommands {
       case 'FLOAT':
         return [this.#mostly(FLOATS, NO_FLOATS)];
       case 'RANGE':
-        return [this.#mostly(this.#random.chance(1, 5) ? INTEGERS : SMALL, NO_INTEGERS)];
+        return [this.#mostly(this.#random.bernoulli(1, 5) ? INTEGERS : SMALL, NO_INTEGERS)];
       case 'OFFSET':
         return [this.#mostly([...SMALL, '1000000', '33554433', '4294967296'], NO_INTEGERS)];
       case 'PATTERN':
@@ -247,14 +247,14 @@ export class RandomCommands {
       case 'CURSOR':
         return [this.#mostly(['0'], ['abc', '', '-', '1.5', '99999999999999999999', '0x1', ' 0'])];
       case 'FLUSHOPTION':
-        return this.#random.chance(1, 2) ? [] : [this.#one(['async', 'SYNC', 'maybe'])];
+        return this.#random.bernoulli(1, 2) ? [] : [this.#one(['async', 'SYNC', 'maybe'])];
       default:
         return kind.endsWith('OPTIONS') ? this.#options(kind) : [this.#time(kind)];
     }
   }
 
   #mostly(right: readonly string[], wrong: readonly string[]): string {
-    return this.#one(this.#random.chance(1, 10) ? wrong : right);
+    return this.#one(this.#random.bernoulli(1, 10) ? wrong : right);
   }
 
   /** No relative time is drawn twice: which of two is later does not depend on when they came. */
@@ -262,23 +262,23 @@ export class RandomCommands {
     const seconds = 100_000 + 100 * (++this.#times % 100_000);
     const isMillis = kind === 'MILLIS' || kind === 'ATMILLIS';
     const isAbsolute = kind === 'AT' || kind === 'ATMILLIS';
-    if (this.#random.chance(1, 12)) return this.#one(NO_INTEGERS);
-    const isWrong = this.#random.chance(1, 12);
+    if (this.#random.bernoulli(1, 12)) return this.#one(NO_INTEGERS);
+    const isWrong = this.#random.bernoulli(1, 12);
     // What a double does not hold is kept to half a second, which is more than servers are apart.
     if (isWrong) return this.#one(isAbsolute && isMillis ? NO_TIMES.slice(0, 3) : NO_TIMES);
-    if (isAbsolute && this.#random.chance(1, 6)) return this.#one(PAST);
+    if (isAbsolute && this.#random.bernoulli(1, 6)) return this.#one(PAST);
     const at = (isAbsolute ? 4_000_000_000 : 0) + this.#random.below(4) * 100_000 + seconds;
     return String(isMillis ? at * 1000 + this.#random.below(1000) : at);
   }
 
   #options(kind: string): string[] {
     const options: string[] = [];
-    while (this.#random.chance(2, 5)) options.push(...this.#option(kind));
+    while (this.#random.bernoulli(2, 5)) options.push(...this.#option(kind));
     return options;
   }
 
   #option(kind: string): string[] {
-    if (this.#random.chance(1, 25)) return [this.#one(['nonsense', '', 'EX', 'MATCH', 'DB'])];
+    if (this.#random.bernoulli(1, 25)) return [this.#one(['nonsense', '', 'EX', 'MATCH', 'DB'])];
     switch (kind) {
       case 'SETOPTIONS':
         return this.#optionOf(['nx', 'xx', 'get', 'keepttl', 'persist']);
@@ -310,7 +310,7 @@ export class RandomCommands {
   }
 
   #optionOf(others: readonly string[]): string[] {
-    if (this.#random.chance(1, 2)) return [this.#anyCase(this.#one(others))];
+    if (this.#random.bernoulli(1, 2)) return [this.#anyCase(this.#one(others))];
     const unit = this.#one(['ex', 'px', 'exat', 'pxat']);
     const kinds = { ex: 'SECONDS', px: 'MILLIS', exat: 'AT', pxat: 'ATMILLIS' } as const;
     return [this.#anyCase(unit), this.#time(kinds[unit as keyof typeof kinds])];

@@ -111,7 +111,7 @@ export class RandomScripts {
 
   #call(): string {
     const words = this.#one(COMMANDS).replace('VALUE', this.#scalar());
-    const how = this.#random.chance(1, 2) ? 'call' : 'pcall';
+    const how = this.#random.bernoulli(1, 2) ? 'call' : 'pcall';
     return `return redis.${how}(${words})`;
   }
 
@@ -124,16 +124,16 @@ export class RandomScripts {
   }
 
   #scalar(): string {
-    if (this.#random.chance(1, 12)) return this.#one(['nil', 'true', 'false', '{}']);
-    return this.#one(this.#random.chance(1, 2) ? NUMBERS : STRINGS);
+    if (this.#random.bernoulli(1, 12)) return this.#one(['nil', 'true', 'false', '{}']);
+    return this.#one(this.#random.bernoulli(1, 2) ? NUMBERS : STRINGS);
   }
 
   #value(depth: number): string {
-    if (depth === 0 || this.#random.chance(1, 4)) return this.#scalar();
+    if (depth === 0 || this.#random.bernoulli(1, 4)) return this.#scalar();
     const items = Array.from({ length: this.#random.below(6) }, () => {
       const item = this.#value(depth - 1);
-      if (this.#random.chance(1, 2)) return item;
-      return this.#random.chance(1, 6)
+      if (this.#random.bernoulli(1, 2)) return item;
+      return this.#random.bernoulli(1, 6)
         ? `[${1 + this.#random.below(12)}]=${item}`
         : `${this.#one(KEYS)}=${item}`;
     });

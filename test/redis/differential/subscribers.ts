@@ -40,7 +40,7 @@ interface Step {
 
 function draw(random: Prng, clients: number): Step {
   const one = (from: readonly string[]): string => from[random.below(from.length)] as string;
-  const client = random.chance(1, 2) ? 0 : 1 + random.below(clients - 1);
+  const client = random.bernoulli(1, 2) ? 0 : 1 + random.below(clients - 1);
   const line = one(client === 0 ? PUBLISHING : SUBSCRIBING);
   const drawn: Readonly<Record<string, Words>> = {
     CHANNEL: CHANNELS,

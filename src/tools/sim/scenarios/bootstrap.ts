@@ -57,14 +57,14 @@ export class BootstrapServers {
     this.#rule = rule;
     this.#roundMicros = Math.min(ROUND_MICROS_MAX, 1000 + Math.floor(durationMicros / ROUNDS));
     this.#places = [...'abcde'.slice(0, random.pick([3, 3, 4, 5]))];
-    this.#mayWait = random.chance(1, 4);
+    this.#mayWait = random.bernoulli(1, 4);
     for (const place of this.#places) {
-      const isNamed = (it: string) => it === place || !this.#mayWait || random.chance(3, 4);
+      const isNamed = (it: string) => it === place || !this.#mayWait || random.bernoulli(3, 4);
       this.#start(this.#empty(place, this.#places.filter(isNamed)));
     }
     // A faulty rule must be caught by creating two clusters, not by leaving a server waiting.
     this.#mayWait ||= rule !== decide;
-    this.#injectFault(random.chance(2, 3));
+    this.#injectFault(random.bernoulli(2, 3));
   }
 
   heal(): void {
@@ -100,7 +100,7 @@ export class BootstrapServers {
     const micros = this.#random.uniform(2, 2 * this.#roundMicros);
     for (const other of list) {
       this.#sim.after(this.#random.uniform(0, micros - 1), () => {
-        const isLost = !this.#isHealed && this.#random.chance(1, 10);
+        const isLost = !this.#isHealed && this.#random.bernoulli(1, 10);
         const isCut = this.#apart.has(place) !== this.#apart.has(other);
         replies.set(other, isLost || isCut ? NO_REPLY : this.#at(other));
       });
@@ -141,7 +141,8 @@ export class BootstrapServers {
     const random = this.#random;
     const place = random.pick(this.#places);
     const fault = random.pick(['divide', 'unite', 'restart', 'wipe', 'wipe'] as const);
-    if (fault === 'divide') this.#apart = new Set(this.#places.filter(() => random.chance(1, 2)));
+    if (fault === 'divide')
+      this.#apart = new Set(this.#places.filter(() => random.bernoulli(1, 2)));
     else if (fault === 'unite') this.#apart.clear();
     else if (fault === 'wipe' && losesDisks) {
       this.#mayWait = true;

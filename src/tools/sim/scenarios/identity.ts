@@ -82,7 +82,7 @@ class IdentityRun {
   constructor(world: World) {
     const { random } = world;
     this.#world = world;
-    const hasFullList = random.chance(1, 2);
+    const hasFullList = random.bernoulli(1, 2);
     for (const name of NAMES) {
       const join = hasFullList ? NAMES : ['a'];
       const members = NAMES.filter((it) => it !== name).map((it) => ({ name: it, place: it }));
@@ -96,7 +96,7 @@ class IdentityRun {
       });
     }
     const all: Mistake[] = ['wipe', 'recover', 'swap', 'revert', 'staging', 'typo', 'move'];
-    if (world.isCalm !== true) this.#planFault(all.filter(() => random.chance(1, 2)));
+    if (world.isCalm !== true) this.#planFault(all.filter(() => random.bernoulli(1, 2)));
     this.#check();
   }
 

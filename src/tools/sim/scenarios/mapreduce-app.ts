@@ -48,7 +48,7 @@ export function drawJob(random: Prng): SimJob {
   const plan: MapTask[] = [];
   const files = random.uniform(1, 6);
   for (let input = 0; input < files; input++) {
-    const contents = drawText(random, hasBad && (input === 0 || random.chance(1, 4)));
+    const contents = drawText(random, hasBad && (input === 0 || random.bernoulli(1, 4)));
     inputs.push(contents);
     for (const [start, end] of cut(random, contents)) {
       const file = `in-${input}`;

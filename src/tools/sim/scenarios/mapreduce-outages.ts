@@ -14,7 +14,7 @@ export function startOutages(
   workers: readonly string[],
 ): () => void {
   const random = sim.stream('mapreduce.outages');
-  if (isCalm === true || random.chance(1, 2)) return () => {};
+  if (isCalm === true || random.bernoulli(1, 2)) return () => {};
   let isOver = false;
   const redelivery = new Redelivery(sim, [coordinator, ...workers]);
   redelivery.redeliverEvery(SECOND / 4);

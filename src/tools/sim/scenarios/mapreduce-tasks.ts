@@ -114,7 +114,7 @@ class Run {
     const duration = factor * this.#random.uniform(Math.trunc(meanMicros / 4), 2 * meanMicros);
     const outcome = this.#chooseOutcome();
     // Some attempts first wait for their thread to start.
-    if (this.#late.chance(1, 3)) {
+    if (this.#late.bernoulli(1, 3)) {
       this.#report({ type: 'attemptProgress', progress: { ...this.#at(0), isStarting: true } });
     }
     const steps = outcome.type === 'finished' ? STEPS : this.#random.uniform(1, STEPS);
@@ -128,7 +128,7 @@ class Run {
 
   abort(): void {
     for (const cancel of this.#cancels) cancel();
-    if (this.#late.chance(1, 2)) this.#reportLate();
+    if (this.#late.bernoulli(1, 2)) this.#reportLate();
     this.#world.unreported.delete(this.#attempt.id);
     this.#world.files.removeAttempt(this.#attempt.job.directory, this.#attempt.id);
   }
@@ -147,7 +147,9 @@ class Run {
   #hasFault(ppm: number, how: string): boolean {
     const { kernel, name } = this.#context;
     const text = `runs the ${how} attempt ${this.#attempt.id}`;
-    return this.#random.chance(ppm) && kernel.choices.allows('fault', `${how}-attempt`, name, text);
+    return (
+      this.#random.bernoulli(ppm) && kernel.choices.allows('fault', `${how}-attempt`, name, text)
+    );
   }
 
   /** Injects a random fault, or else runs the task on its input. */
@@ -245,7 +247,7 @@ class Run {
         if (line.isBad) {
           if (badRecordHangs) return { type: 'hangs', progress: { ...this.#at(STEPS), record } };
           const kind =
-            job.variant === 'poison' && this.#late.chance(1, 4) ? 'badInput' : 'exception';
+            job.variant === 'poison' && this.#late.bernoulli(1, 4) ? 'badInput' : 'exception';
           return { type: 'failed', failure: { kind, message: 'bad line', record } };
         }
         for (const [key, value] of mapLine(line.text, attempt.task.index, tag)) {

@@ -128,12 +128,12 @@ class MapReduceRun {
       job: this.#job,
       files: this.#files,
       faultRates: {
-        failPpm: random.chance(1, 2) ? 0 : random.uniform(0, 500_000),
-        hangPpm: random.chance(1, 2) ? 0 : random.uniform(0, 100_000),
-        slowPpm: random.chance(1, 2) ? 0 : random.uniform(0, 200_000),
+        failPpm: random.bernoulli(1, 2) ? 0 : random.uniform(0, 500_000),
+        hangPpm: random.bernoulli(1, 2) ? 0 : random.uniform(0, 100_000),
+        slowPpm: random.bernoulli(1, 2) ? 0 : random.uniform(0, 200_000),
       },
       meanMicros: random.uniform(SECOND / 10, 3 * SECOND),
-      badRecordHangs: random.chance(1, 3),
+      badRecordHangs: random.bernoulli(1, 3),
       readsUnchecked: world.hasBug('reads-unchecked'),
       reportsEarly: world.hasBug('reports-before-rename'),
       unreported: new Map(),
@@ -202,7 +202,7 @@ class MapReduceRun {
     this.#loseOutput();
     // A separate random stream, so that crash reports do not change the seed's other choices.
     const deaths = sim.stream('mapreduce.deaths');
-    if (deaths.chance(2, 3)) this.#watchWorkers(deaths.uniform(1, SECOND));
+    if (deaths.bernoulli(2, 3)) this.#watchWorkers(deaths.uniform(1, SECOND));
     sim.after(this.#random.uniform(SECOND, 20 * SECOND), () => {
       this.#spawnWorker('mr-worker-late');
       sim.sometimes('mapreduce: worker joined late');
@@ -211,7 +211,7 @@ class MapReduceRun {
 
   #chooseUserAction(): void {
     const random = this.#world.sim.stream('mapreduce.user');
-    this.#userAction = random.chance(1, 6) ? random.pick(['cancel', 'commitFailed']) : 'none';
+    this.#userAction = random.bernoulli(1, 6) ? random.pick(['cancel', 'commitFailed']) : 'none';
     if (this.#userAction !== 'cancel') return;
     this.#world.sim.after(random.uniform(1, 20 * SECOND), () => {
       if (this.#news.type === 'none') this.#news = { type: 'cancel' };
@@ -319,7 +319,7 @@ class MapReduceRun {
   /** In half of the seeds, repeatedly deletes or truncates a map's output file. */
   #loseOutput(): void {
     const { sim } = this.#world;
-    if (this.#random.chance(1, 2)) return;
+    if (this.#random.bernoulli(1, 2)) return;
     const mean = this.#random.uniform(SECOND, 10 * SECOND);
     const inject = () => {
       if (this.#isHealed) return;
@@ -327,7 +327,7 @@ class MapReduceRun {
       const files = maps.flatMap((task) => task.context.winner?.files ?? []);
       if (files.length > 0 && sim.allowsFault('lost-output', '', 'the output of a map is lost')) {
         const { path } = this.#random.pick(files);
-        if (this.#random.chance(1, 2)) this.#files.remove(path);
+        if (this.#random.bernoulli(1, 2)) this.#files.remove(path);
         else this.#files.damage(path);
         sim.mark(`lost: ${path}`);
       }

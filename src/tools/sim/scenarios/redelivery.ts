@@ -34,7 +34,7 @@ export class Redelivery {
     if (this.#isOver) return;
     const random = this.#random;
     for (const flights of [...(this.#kept.get(to)?.values() ?? [])]) {
-      if (random.chance(1, 2)) continue;
+      if (random.bernoulli(1, 2)) continue;
       this.#sim.repeat(random.pick(flights), random.below(DELAY_MICROS_MAX));
     }
   }
@@ -56,7 +56,7 @@ export class Redelivery {
     kinds.set(kind, kept);
     // Each slot is overwritten less often than the previous one, to keep messages of all ages.
     let at = 0;
-    while (at < Math.min(kept.length, KEPT_MAX - 1) && this.#random.chance(1, 4)) at++;
+    while (at < Math.min(kept.length, KEPT_MAX - 1) && this.#random.bernoulli(1, 4)) at++;
     kept[at] = flight;
   }
 }

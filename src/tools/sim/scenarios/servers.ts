@@ -85,7 +85,7 @@ export const serversScenario: Scenario = {
     const bug = (Object.keys(TOPOLOGY_BUGS) as TopologyBug[]).find((name) => world.hasBug(name));
     const isOneGroup =
       Object.keys(SERVERS_BUGS).some((name) => world.hasBug(name)) ||
-      (bug === undefined && world.sim.stream('servers.kind').chance(1, 4));
+      (bug === undefined && world.sim.stream('servers.kind').bernoulli(1, 4));
     return isOneGroup ? new ServersRun(world).run() : new TopologyRun(world, bug).run();
   },
 };
@@ -160,11 +160,11 @@ class ServersRun {
 
   /** Plans the keepalives that a gateway sends ahead of a queued append. Some arrive late. */
   #planKeepalives(): void {
-    if (this.#random.chance(1, 2)) return;
+    if (this.#random.bernoulli(1, 2)) return;
     let last: Uint8Array | undefined;
     this.#sim.watchFlights((flight) => {
       const { kind, from, to, payload } = flight.envelope;
-      if (kind !== 'raftAppend' || payload === last || !this.#random.chance(1, 8)) return;
+      if (kind !== 'raftAppend' || payload === last || !this.#random.bernoulli(1, 8)) return;
       if (this.#serverOf.get(from) === this.#serverOf.get(to)) return;
       last = emptyHeartbeat(payload);
       this.#sim.sometimes('servers: a keepalive overtook an append');
@@ -177,7 +177,7 @@ class ServersRun {
    * Plans gateway crashes: the replicas keep running but cannot reach other servers for a while.
    */
   #planGatewayDeaths(): void {
-    if (this.#random.chance(1, 2)) return;
+    if (this.#random.bernoulli(1, 2)) return;
     const again = (): void => {
       this.#sim.after(1 + this.#random.exponential(10 * SECOND), () => {
         if (this.#isOver) return;

@@ -47,7 +47,7 @@ function onSlowDisks(scenario: Scenario): Scenario {
 function slowDisks({ sim }: World, actors: readonly string[]): () => void {
   const random = sim.stream('slow-disks');
   const common = random.uniform(...SYNC_MICROS);
-  const areAlike = random.chance(1, 2);
+  const areAlike = random.bernoulli(1, 2);
   const speeds = actors.map((name) => {
     sim.kernel.choices.require('fault', name, 'has a very slow disk');
     return [name, areAlike ? common : random.uniform(...SYNC_MICROS)] as const;

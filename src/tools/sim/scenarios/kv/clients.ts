@@ -96,7 +96,7 @@ export class KvSimClient {
   closeSometime(): void {
     const { sim } = this.#world;
     const random = sim.stream(`client.${this.name}.close`);
-    if (!random.chance(1, 3)) return;
+    if (!random.bernoulli(1, 3)) return;
     sim.after(1 + random.exponential(CLOSE_MICROS), () => {
       this.stop();
       this.#isClosed = true;
@@ -168,11 +168,11 @@ export class KvSimClient {
       if (open === 0) this.#scheduleNext(slot, count);
     };
     const isReading = random.below(100) < this.#plan.readsPercent;
-    const hasShortTimeouts = random.chance(1, 2);
+    const hasShortTimeouts = random.bernoulli(1, 2);
     for (let at = 1; at <= count; at++) {
       const call = isReading ? this.#operations.randomOperation() : this.#operations.randomWrite();
       const limitMicros =
-        hasShortTimeouts && random.chance(1, 3) ? this.#shortTimeoutMicros() : timeoutMicros;
+        hasShortTimeouts && random.bernoulli(1, 3) ? this.#shortTimeoutMicros() : timeoutMicros;
       this.#call(`${slot}.${at}`, call, limitMicros, ended);
     }
   }

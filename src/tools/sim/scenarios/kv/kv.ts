@@ -96,7 +96,7 @@ class KvRun {
     world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     if (needs === 'lateAnswers') this.#targetedFaults = this.#createTargetedFaults();
     this.#hints = new HintSource(world.sim);
-    const hasHints = world.sim.stream('plan.failover').chance(1, 2);
+    const hasHints = world.sim.stream('plan.failover').bernoulli(1, 2);
     const isLab = this.#plan.clients !== undefined;
     if (hasHints && !isLab && !isIdle && world.isCalm !== true)
       this.#hints.sendDuringFaults(world, options);

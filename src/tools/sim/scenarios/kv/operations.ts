@@ -101,7 +101,7 @@ export class Operations {
     if (roll < 55) return this.append();
     if (roll < 61) return this.#fetchAppend();
     if (roll < 70) return this.#delete();
-    if (roll < 88) return random.chance(1, 3) ? this.#getVersion() : this.#putIf();
+    if (roll < 88) return random.bernoulli(1, 3) ? this.#getVersion() : this.#putIf();
     return this.#lock();
   }
 
@@ -193,9 +193,9 @@ export class Operations {
   /** Half of these use no session, because the version check makes a duplicate harmless. */
   #putIf(): Call {
     const [key, value] = [this.#key('v'), this.#value()];
-    const isPlain = this.#random.chance(1, 2);
+    const isPlain = this.#random.bernoulli(1, 2);
     const known = this.#versions.get(key) ?? 0;
-    const version = this.#random.chance(1, 10) ? this.#random.below(known + 2) : known;
+    const version = this.#random.bernoulli(1, 10) ? this.#random.below(known + 2) : known;
     return {
       kind: isPlain ? 'plain' : 'once',
       bytes: encodePutIf(key, text(value), version),
@@ -228,7 +228,7 @@ export class Operations {
     const roll = this.#random.below(4);
     if (roll === 0) return this.#holder(name);
     if (held !== undefined && roll < 3) {
-      const isRelease = this.#random.chance(1, 2);
+      const isRelease = this.#random.bernoulli(1, 2);
       if (isRelease) this.#tokens.delete(name);
       const bytes = isRelease
         ? encodeRelease(name, held)
@@ -262,7 +262,7 @@ export class Operations {
       bytes: encodeLeave(name, ticket),
       check: () => ({ ok: true }),
     };
-    const call = this.#random.chance(1, 4) ? leave : wait;
+    const call = this.#random.bernoulli(1, 4) ? leave : wait;
     return { ...wait, next: { afterMicros: 1 + this.#random.below(ttlMicros), call } };
   }
 

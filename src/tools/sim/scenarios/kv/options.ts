@@ -10,15 +10,15 @@ export const EPOCH_MICROS = 1_700_000_000_000_000;
 export function drawRaftOptions(random: Prng, hasDeposedLeaders: boolean): RaftOptions {
   const electionMillis = random.pick([100, 150, 300, 1000] as const);
   const electionMinMicros = (hasDeposedLeaders ? 100 : electionMillis) * MILLI;
-  const checkQuorum = random.chance(9, 10) && !hasDeposedLeaders;
+  const checkQuorum = random.bernoulli(9, 10) && !hasDeposedLeaders;
   return {
     ...DEFAULT_OPTIONS,
     electionMinMicros,
     electionMaxMicros: electionMinMicros * 2,
     heartbeatMicros: Math.floor(electionMinMicros / random.uniform(3, 8)),
-    preVote: checkQuorum && random.chance(9, 10),
+    preVote: checkQuorum && random.bernoulli(9, 10),
     checkQuorum,
-    leaseReads: checkQuorum && random.chance(1, 4),
+    leaseReads: checkQuorum && random.bernoulli(1, 4),
     clockDriftPpm: 50_000,
     windowEntries: random.pick([1, 16, 65_536] as const),
     appendBytesMax: random.pick([200, 1 << 20] as const),

@@ -38,7 +38,7 @@ export function withSchedule(plan: KvPlan, { sim, isCalm }: World, needs?: strin
   switch (schedule) {
     case 'leases':
       return {
-        ...(random.chance(1, 3) ? plan : quiet),
+        ...(random.bernoulli(1, 3) ? plan : quiet),
         schedule,
         options: { ...options, leaseReads: true },
       };
@@ -58,14 +58,14 @@ export function drawPlan({ random, sim }: World, needs: string | undefined): KvP
     options: drawRaftOptions(random, isBusy),
     rsm: randomRsmOptions(random, needs),
     load: randomLoad(random, isBusy),
-    hasTransfers: random.chance(1, 3),
+    hasTransfers: random.bernoulli(1, 3),
   };
   return withReserve(plan, sim);
 }
 
 /** Whether the replicas start together, as they do in a single process. */
 export function beginsTogether(sim: World['sim'], bug: string | undefined): boolean {
-  return sim.stream('plan.together').chance(1, 3) && bug === undefined;
+  return sim.stream('plan.together').bernoulli(1, 3) && bug === undefined;
 }
 
 function randomRsmOptions(random: Prng, needs: string | undefined): RsmOptions {

@@ -139,7 +139,7 @@ export class Schedules {
   #repeatRequests(): void {
     const { sim, plan, hints } = this.#world;
     sim.watchSends(({ from, to, kind, payload }) => {
-      if (kind !== 'rsmSubmit' || from === this.#endpoint.name || !this.#random.chance(1, 5))
+      if (kind !== 'rsmSubmit' || from === this.#endpoint.name || !this.#random.bernoulli(1, 5))
         return;
       const copy = payload.slice();
       sim.after(this.#random.below(3 * plan.rsm.sessionTtlMicros), () => {
@@ -160,7 +160,7 @@ export class Schedules {
       waitFor<boolean>((resume) => probe.tryLock(`idle${sentAt}`, micros, resume));
     yield* tryLock(LOCK_MICROS);
     const grantedAt = sim.now;
-    const isFailover = nodes.length > 2 && this.#random.chance(1, 2);
+    const isFailover = nodes.length > 2 && this.#random.bernoulli(1, 2);
     yield* this.#sleep(this.#random.below(500 * MILLI));
     if (isFailover && sim.allowsFault('slow-election', '', 'the next election is delayed')) {
       this.#cut(nodes, nodes);

@@ -81,7 +81,7 @@ export class WallClocks {
     const names = random.shuffle(this.#names);
     const most = random.pick([50 * MILLI, 900 * MILLI, 1500 * MILLI] as const);
     const errors = names.map((name) => this.#errors.get(name) ?? 0);
-    const converges = !this.areEqual && random.chance(1, 2);
+    const converges = !this.areEqual && random.bernoulli(1, 2);
     const error = converges
       ? Math.max(...errors)
       : (errors[0] ?? 0) + random.uniform(-most / 2, most);

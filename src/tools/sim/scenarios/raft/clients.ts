@@ -88,7 +88,7 @@ export class RaftClient {
     const { sim, random } = this.#world;
     const { burstMax = 1 } = this.#plan;
     this.propose();
-    if (burstMax === 1 || !random.chance(1, 10)) return;
+    if (burstMax === 1 || !random.bernoulli(1, 10)) return;
     // The burst arrives in one turn of the leader, or while the leader writes the first entries.
     const spreadMicros = random.pick([0, 10 * MILLI] as const);
     for (let left = random.below(burstMax); left > 0; left--) {
@@ -127,7 +127,7 @@ export class RaftClient {
   #send(kind: 'raftPropose' | 'raftRead', payload: Uint8Array): void {
     const { sim, random, nodes } = this.#world;
     // Some requests go to a random node, which may be a follower or a deposed leader.
-    const isGuess = this.#leader === undefined || random.chance(1, 20);
+    const isGuess = this.#leader === undefined || random.bernoulli(1, 20);
     const to = isGuess ? random.pick(nodes) : (this.#leader as string);
     const correlation = ++this.#correlation;
     const source = kind === 'raftRead' ? 'read' : 'command';
@@ -237,7 +237,7 @@ export class RaftOperator {
   #draw(): AdminRequest | undefined {
     const { random, nodes } = this.#world;
     const { transfers, membership } = this.#plan;
-    if (transfers && (!membership || random.chance(1, 2))) {
+    if (transfers && (!membership || random.bernoulli(1, 2))) {
       return { type: 'transfer', target: random.pick(nodes) };
     }
     if (!membership) return undefined;
@@ -253,7 +253,7 @@ export class RaftOperator {
   #drawMembership(): Membership {
     const { random, nodes, checker } = this.#world;
     const shuffled = random.shuffle(nodes);
-    if (random.chance(1, 3)) {
+    if (random.bernoulli(1, 3)) {
       // Add or remove a single member, which is the most common change.
       const snapshot = nodes
         .map((name) => checker.snapshotOf(name))
@@ -278,7 +278,7 @@ export class RaftOperator {
   #ask(request: AdminRequest): void {
     const { sim, random, nodes, checker } = this.#world;
     const leader = nodes.find((name) => checker.snapshotOf(name)?.context.leader);
-    const to = leader === undefined || random.chance(1, 5) ? random.pick(nodes) : leader;
+    const to = leader === undefined || random.bernoulli(1, 5) ? random.pick(nodes) : leader;
     const text = `sends a ${request.type} request to ${to}`;
     if (!sim.allowsOperation(request.type, 'operator', text)) return;
     const correlation = ++this.#correlation;

@@ -101,28 +101,28 @@ export function withFaultScript(plan: RaftPlan, script: FaultScriptName): RaftPl
  */
 export function withConditions(given: RaftPlan, { sim, nodes }: World): RaftPlan {
   const random = sim.stream('plan.extra.58');
-  if (nodes > 2 && sim.stream('plan.churn').chance(1, 8)) {
+  if (nodes > 2 && sim.stream('plan.churn').bernoulli(1, 8)) {
     const plan = { ...given, members: nodes, classes: FAULTS_DURING_SCRIPT, isNoisy: true };
     return withFaultScript(plan, 'leaders change rapidly');
   }
-  if (random.chance(1, 4)) return given;
+  if (random.bernoulli(1, 4)) return given;
   const { load, options, service, ...rest } = given;
-  const hasScript = random.chance(2, 3);
-  const losesMembers = random.chance(1, 2);
-  const sendsInvalidRequests = random.chance(1, 2);
+  const hasScript = random.bernoulli(2, 3);
+  const losesMembers = random.bernoulli(1, 2);
+  const sendsInvalidRequests = random.bernoulli(1, 2);
   const script = random.pick(FAULT_SCRIPTS.filter((it) => it !== 'leaders change rapidly'));
-  const hasStaleMessages = random.chance(1, 2);
-  const isSevered = random.chance(1, 6) && !hasScript;
+  const hasStaleMessages = random.bernoulli(1, 2);
+  const isSevered = random.bernoulli(1, 6) && !hasScript;
   const burstMax = random.pick([1, 1, 5, 50] as const);
   const uncommittedBytesMax = random.pick([1000, LARGE_BYTES, LARGE_BYTES] as const);
-  const isUneven = random.chance(1, 3);
+  const isUneven = random.bernoulli(1, 3);
   // A large snapshot in small chunks would take too long to send.
   const isLarge = service.snapshotBytes > 1000;
   const pieceBytes = isLarge ? 10_000 : random.pick([50, LARGE_BYTES] as const);
   // In most seeds, no crash or partition interrupts the script.
-  const classes = hasScript && random.chance(3, 4) ? FAULTS_DURING_SCRIPT : undefined;
-  const isNoisy = random.chance(1, 2);
-  const isPaced = random.chance(1, 2);
+  const classes = hasScript && random.bernoulli(3, 4) ? FAULTS_DURING_SCRIPT : undefined;
+  const isNoisy = random.bernoulli(1, 2);
+  const isPaced = random.bernoulli(1, 2);
   const plan = {
     ...rest,
     ...(classes && { classes }),
@@ -135,6 +135,6 @@ export function withConditions(given: RaftPlan, { sim, nodes }: World): RaftPlan
     isNoisy,
   };
   // Bulk load is too slow to simulate on more than one node.
-  if (nodes === 1 && random.chance(1, 6)) return withBulk(plan);
+  if (nodes === 1 && random.bernoulli(1, 6)) return withBulk(plan);
   return hasScript ? withFaultScript(plan, script) : plan;
 }

@@ -86,7 +86,7 @@ class FailoverRun {
     this.#client = sim.endpoint('client', () => {});
     const bug = Object.entries(BUGS).find(([name]) => world.hasBug(name))?.[1];
     const definition = defineRaftActor(createRaftMachine({ ...right, ...bug?.reducers }));
-    const leaseReads = random.chance(1, 2);
+    const leaseReads = random.bernoulli(1, 2);
     this.#options = { ...DEFAULT_OPTIONS, ...TIMINGS, leaseReads, ...bug?.under };
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input = { options: this.#options, configuration };
@@ -163,7 +163,7 @@ class FailoverRun {
     this.#healthy = undefined;
     sim.kernel.choices.require('fault', leader.name, 'loses power');
     sim.kill(leader.name);
-    const isCertain = random.chance(1, 2);
+    const isCertain = random.bernoulli(1, 2);
     // The gateway repeats its hint, because a message still in flight cancels an uncertain one.
     const send = () => {
       this.#hints.send(this.#names, { term: leader.term, isCertain }, HINT_SPREAD_MICROS);

@@ -137,7 +137,7 @@ function* snapshotFromTwoLeaders(tools: ScriptTools): Script {
     });
     const author = step?.after.context.incoming?.from;
     if (author === undefined) continue;
-    if (random.chance(1, 3)) crash(sim, author);
+    if (random.bernoulli(1, 3)) crash(sim, author);
     else tools.isolate(author);
     later(random.uniform(3, 8) * timeoutMicros, () => {
       tools.revive(author);
@@ -176,7 +176,7 @@ function* replacedTail(tools: ScriptTools): Script {
     if (step === undefined) continue;
     if (!sim.allowsFault('script', name, 'soon loses power')) continue;
     tools.reached('crash just after a snapshot replaced a tail');
-    if (random.chance(1, 2)) sim.actor(name).killAfterEffects(random.below(4));
+    if (random.bernoulli(1, 2)) sim.actor(name).killAfterEffects(random.below(4));
     else sim.after(random.below(3000), () => sim.kill(name));
     later(random.uniform(timeoutMicros >> 3, 3 * timeoutMicros), () => tools.revive(name));
     yield* coolDown(tools);

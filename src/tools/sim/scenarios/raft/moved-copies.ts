@@ -60,7 +60,7 @@ export class MovedCopies {
       if (fault === 'copy') this.#copy ??= { node, disk: sim.disk(node).backUp() };
       else if (fault === 'restore') this.#restore();
       else if (fault === 'isolate') this.#isolate(node);
-      else if (random.chance(1, 4)) for (const each of this.#nodes) this.#move(each, undefined);
+      else if (random.bernoulli(1, 4)) for (const each of this.#nodes) this.#move(each, undefined);
       this.#planFault();
     });
   }

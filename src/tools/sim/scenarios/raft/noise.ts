@@ -43,11 +43,11 @@ export class Noise {
     if (this.#momentsLeft === 0 || before === undefined) return;
     const random = this.#random;
     const isPiece = event.type === 'installSnapshot' || event.type === 'snapshotResult';
-    if (roleOf(before) === roleOf(after) && !(isPiece && random.chance(1, 4))) return;
+    if (roleOf(before) === roleOf(after) && !(isPiece && random.bernoulli(1, 4))) return;
     this.#momentsLeft--;
     this.#redelivery.redeliver(name);
-    if (isElected(step) && random.chance(1, 2)) this.#ask();
-    if (!random.chance(1, 4)) return;
+    if (isElected(step) && random.bernoulli(1, 2)) this.#ask();
+    if (!random.bernoulli(1, 4)) return;
     const kind = random.pick(MALFORMED_KINDS);
     if (!this.#sim.allowsFault('malformed', name, `gets a malformed ${kind} message`)) return;
     this.#sender.send({ to: name, kind, payload: new Uint8Array(1) });

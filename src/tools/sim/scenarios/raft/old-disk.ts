@@ -111,7 +111,7 @@ class OldDiskRun {
     const snapshotEvery = random.pick([20, 200, Number.POSITIVE_INFINITY] as const);
     const hasMoves =
       Object.keys(MOVE_BUGS).some((name) => world.hasBug(name)) ||
-      (bug === undefined && sim.stream('moves').chance(1, 2));
+      (bug === undefined && sim.stream('moves').bernoulli(1, 2));
     this.#moves = hasMoves ? new MovedCopies(world, NODES) : undefined;
     const contexts = new Map<string, SimPortContext>();
     for (const name of NODES) {
@@ -203,7 +203,7 @@ class OldDiskRun {
     }
     const [victim = '', third = ''] = random.shuffle(NODES.filter((it) => it !== leader));
     const term = this.#contextOf(leader)?.currentTerm ?? 0;
-    const killsLeader = random.chance(1, 2);
+    const killsLeader = random.bernoulli(1, 2);
     const episode = { leader, term, victim, third, killsLeader, copy: sim.disk(victim).backUp() };
     if (killsLeader) this.#cut(third, [leader, victim]);
     this.#later(random.uniform(100, 1000) * MILLI, () => this.#restore(episode));

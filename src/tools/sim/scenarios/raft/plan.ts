@@ -46,12 +46,12 @@ export function drawPlan(random: Prng, nodes: number): RaftPlan {
   const options = drawOptions(random);
   const service = drawService(random);
   const load = drawLoad(random);
-  const some = random.chance(1, 2) ? nodes : random.uniform(1, nodes);
+  const some = random.bernoulli(1, 2) ? nodes : random.uniform(1, nodes);
   // The fault with the rarest trigger is enabled most often.
   const isOn = TARGETED_FAULTS.map((name) =>
-    random.chance(name === RAREST_TARGETED_FAULT ? 3 : 1, 6),
+    random.bernoulli(name === RAREST_TARGETED_FAULT ? 3 : 1, 6),
   );
-  const targetedFaults = random.chance(1, 4) ? [] : TARGETED_FAULTS.filter((_, at) => isOn[at]);
+  const targetedFaults = random.bernoulli(1, 4) ? [] : TARGETED_FAULTS.filter((_, at) => isOn[at]);
   const rewrittenBytesMax = random.pick([0, 300, DEFAULT_OPTIONS.rewrittenBytesMax] as const);
   const catchUpMicros = random.pick([300, 10_000] as const) * MILLI;
   return {
@@ -83,7 +83,7 @@ export function steadyPlan(nodes: number, proposalsPerSecond: number): RaftPlan 
 
 function drawOptions(random: Prng): RaftOptions {
   const electionMinMicros = random.pick([100, 150, 300, 1000] as const) * MILLI;
-  const checkQuorum = random.chance(9, 10);
+  const checkQuorum = random.bernoulli(9, 10);
   const windowEntries = random.pick([1, 3, 16, 65_536] as const);
   // With a wide window, one message per entry would only slow the run down.
   const appendBytesMin = windowEntries > 16 ? 200 : 1;
@@ -92,9 +92,9 @@ function drawOptions(random: Prng): RaftOptions {
     electionMinMicros,
     electionMaxMicros: electionMinMicros * 2,
     heartbeatMicros: Math.floor(electionMinMicros / random.uniform(3, 8)),
-    preVote: checkQuorum && random.chance(9, 10),
+    preVote: checkQuorum && random.bernoulli(9, 10),
     checkQuorum,
-    leaseReads: checkQuorum && random.chance(1, 3),
+    leaseReads: checkQuorum && random.bernoulli(1, 3),
     clockDriftPpm: 50_000,
     windowEntries,
     windowBytes: random.pick([100, 4096, 8 << 20] as const),
@@ -105,7 +105,7 @@ function drawOptions(random: Prng): RaftOptions {
 }
 
 function drawService(random: Prng): ServicePlan {
-  const isOn = random.chance(7, 10);
+  const isOn = random.bernoulli(7, 10);
   const snapshotEvery = random.uniform(1, 50);
   const snapshotBytes = random.pick([0, 100, 30_000] as const);
   return { snapshotEvery: isOn ? snapshotEvery : 0, snapshotBytes };
@@ -115,8 +115,8 @@ function drawLoad(random: Prng): LoadPlan {
   return {
     paceMicros: random.pick([20, 50, 200] as const) * MILLI,
     readsPercent: random.pick([0, 20, 50] as const),
-    transfers: random.chance(1, 2),
-    membership: random.chance(1, 2),
+    transfers: random.bernoulli(1, 2),
+    membership: random.bernoulli(1, 2),
     commandBytes: random.pick([0, 50, 2000] as const),
   };
 }

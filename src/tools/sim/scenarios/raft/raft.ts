@@ -41,8 +41,8 @@ export const raftScenario: Scenario = raftScenarioWith((world) => {
 /** Half of the seeds get failure hints, and a quarter use uniformly random timeouts. */
 function withFailover(plan: RaftPlan, { sim, isCalm }: World): RaftPlan {
   const random = sim.stream('plan.failover');
-  const hasHints = random.chance(1, 2) && isCalm !== true;
-  const staggeredElections = random.chance(3, 4);
+  const hasHints = random.bernoulli(1, 2) && isCalm !== true;
+  const staggeredElections = random.bernoulli(3, 4);
   return { ...plan, hasHints, options: { ...plan.options, staggeredElections } };
 }
 

@@ -24,11 +24,11 @@ export function withReserve<P extends { readonly options: RaftOptions }>(
  */
 export function slowSomeDisks(sim: Simulation, names: readonly string[]): void {
   const random = sim.stream('plan.disks');
-  if (random.chance(1, 2)) return;
+  if (random.bernoulli(1, 2)) return;
   for (const name of names) {
     const syncMicrosMin = random.uniform(5, 30) * MILLI;
     const text = `has disk syncs of ${syncMicrosMin / MILLI} ms`;
-    if (!random.chance(1, 2) || !sim.allowsFault('uneven-disk', name, text)) continue;
+    if (!random.bernoulli(1, 2) || !sim.allowsFault('uneven-disk', name, text)) continue;
     sim.disk(name).setFaults({ syncMicrosMin });
   }
 }

@@ -28,7 +28,7 @@ const REPORTS_MAX = 2;
  */
 export function withSleep(options: RaftOptions, { sim }: World, isNeeded = false): RaftOptions {
   const random = sim.stream('plan.sleep');
-  if (!random.chance(1, 3) && !isNeeded) return options;
+  if (!random.bernoulli(1, 3) && !isNeeded) return options;
   return { ...options, sleepMicros: random.pick([1, 1, 3] as const) * options.heartbeatMicros };
 }
 
@@ -92,7 +92,7 @@ export class WakeSource {
     if (isAsleep) sim.sometimes('raft: asleep');
     const watched = leader === null ? [leaderId] : membersOf(configurationOf(context));
     const failed = watched.find((it) => it !== name && !this.#reaches(name, it));
-    const isSent = failed === undefined ? random.chance(1, 20) : random.chance(3, 4);
+    const isSent = failed === undefined ? random.bernoulli(1, 20) : random.bernoulli(3, 4);
     if (isAsleep && failed !== undefined) {
       sim.sometimes(`raft: ${leader === null ? 'leader' : 'follower'} failed during sleep`);
       const mark = leader?.round ?? context.contactAt;

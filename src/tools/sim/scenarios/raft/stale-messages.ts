@@ -33,7 +33,7 @@ export class StaleMessages {
     this.#sim = sim;
     this.#random = sim.stream('old mail');
     this.#nodes = nodes;
-    this.#sendsSnapshots = sim.stream('needless snapshots').chance(1, 2);
+    this.#sendsSnapshots = sim.stream('needless snapshots').bernoulli(1, 2);
     for (const name of nodes) this.#kept.set(name, []);
     sim.watchFlights((flight) => this.#keep(flight));
   }
@@ -52,7 +52,7 @@ export class StaleMessages {
       this.#first.set(to, flight);
     }
     if (kept.length < KEPT_MAX) kept.push(flight);
-    else if (this.#random.chance(1, 8)) kept[this.#random.below(KEPT_MAX)] = flight;
+    else if (this.#random.bernoulli(1, 8)) kept[this.#random.below(KEPT_MAX)] = flight;
   }
 
   /**
@@ -84,7 +84,7 @@ export class StaleMessages {
     this.#coolDownUntil = this.#sim.now + random.exponential(COOL_DOWN_MICROS);
     const old = random.shuffle(this.#kept.get(name) ?? []).slice(0, random.uniform(1, 3));
     const first = this.#first.get(name);
-    if (first !== undefined && random.chance(1, 2)) old.push(first);
+    if (first !== undefined && random.bernoulli(1, 2)) old.push(first);
     for (const flight of old) this.#sim.repeat(flight, random.below(20_000));
   }
 }

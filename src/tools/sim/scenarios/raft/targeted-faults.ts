@@ -63,14 +63,14 @@ const becomesCandidate = ({ before, after }: Step) => {
 
 /** Crashes the node between two effects of this turn or of one of the next turns. */
 function crashSoon({ name }: Step, { sim, random }: Tools, effectsMax: number): void {
-  const crash = random.chance(2, 3) ? 'power' : 'process';
+  const crash = random.bernoulli(2, 3) ? 'power' : 'process';
   sim.actor(name).killAfterEffects(random.below(effectsMax + 1), crash);
 }
 
 /** Cuts the node's links in one or both directions for a few election timeouts. */
 function cutOff({ name }: Step, { sim, random, nodes, timeoutMicros, later }: Tools): void {
-  const isMute = random.chance(2, 3);
-  const isDeaf = !isMute || random.chance(1, 2);
+  const isMute = random.bernoulli(2, 3);
+  const isDeaf = !isMute || random.bernoulli(1, 2);
   for (const other of nodes) {
     if (isMute) sim.network.cut(name, other);
     if (isDeaf) sim.network.cut(other, name);
@@ -230,7 +230,7 @@ const ALL = {
     },
     inject: ({ after }, { sim, random, timeoutMicros, later }) => {
       const target = after.context.leader?.transfer?.target ?? '';
-      if (random.chance(1, 2)) sim.after(random.below(3000), () => sim.kill(target));
+      if (random.bernoulli(1, 2)) sim.after(random.below(3000), () => sim.kill(target));
       else {
         sim.pause(target);
         later(2 * timeoutMicros, () => sim.resume(target));
@@ -335,7 +335,7 @@ export class TargetedFaults {
     for (const name of this.#names) {
       if (!ALL[name].isTriggered(step, this.tools)) continue;
       // Skip half of the triggers, so that the run also reaches the states after them.
-      if (this.tools.random.chance(1, 2)) this.#inject(name, step);
+      if (this.tools.random.bernoulli(1, 2)) this.#inject(name, step);
       return;
     }
   }

@@ -186,7 +186,7 @@ export class RedisSimClient {
       ? line.replace('VALUE', value ?? '')
       : `${line}${value === undefined ? '' : ` ${value}`}`;
     const operation: Operation = { op, key, ...(value !== undefined && { value }) };
-    const isScripted = this.#plan.hasScripts && this.#random.chance(1, 2);
+    const isScripted = this.#plan.hasScripts && this.#random.bernoulli(1, 2);
     const request = isScripted
       ? ({ kind: 'once', bytes: evaluate(CALL_SCRIPT, `0 ${text}`) } as const)
       : ({ kind: op === 'get' ? 'read' : 'once', bytes: command(text) } as const);
@@ -203,7 +203,7 @@ export class RedisSimClient {
 
   #versioned(client: string, then: () => void): void {
     const key = this.#key('v');
-    if (this.#random.chance(1, 2)) {
+    if (this.#random.bernoulli(1, 2)) {
       const entry = { client, model: 'versioned-kv', operation: { op: 'get', key } } as const;
       const request = { kind: 'read', bytes: command(`CONCLAVE.GET ${key}`) } as const;
       this.#record(
@@ -252,7 +252,7 @@ export class RedisSimClient {
           return;
         }
         clientChecks.incremented(slot, reply);
-        if (this.#random.chance(1, 3)) this.#repeatLater(slot, bytes, reply);
+        if (this.#random.bernoulli(1, 3)) this.#repeatLater(slot, bytes, reply);
         then();
       });
     };
@@ -338,7 +338,7 @@ export class RedisSimClient {
   #expiring(then: () => void): void {
     const { sim, clientChecks } = this.#world;
     const known = clientChecks.pickExpiringKey((count) => this.#random.below(count));
-    if (known === undefined || this.#random.chance(1, 4)) {
+    if (known === undefined || this.#random.bernoulli(1, 4)) {
       const key = `e${this.#value()}`;
       const expiring = clientChecks.addExpiringKey(key);
       this.#ask('once', command(`SET ${key} v PX ${this.#plan.ttlMillis}`), (reply) => {

@@ -70,7 +70,7 @@ function start(world: World): ScenarioRun {
   const hasBug = ([name]: readonly [string, unknown]): boolean => world.hasBug(name);
   const bug = Object.entries(PORT_BUGS).find(hasBug)?.[1];
   const isOfMachine = Object.entries(REDIS_BUGS).some(hasBug);
-  const hasPort = world.sim.stream('port').chance(1, 2);
+  const hasPort = world.sim.stream('port').bernoulli(1, 2);
   if (bug === undefined && (isOfMachine || !hasPort)) return new RedisRun(world).run();
   return new PortRun(world, { ...CORRECT_FRONT_END, ...bug?.parts }).run();
 }

@@ -32,7 +32,7 @@ export function* largeValue(key: string, random: Prng, reached: (what: string) =
   for (const length = random.uniform(...LARGE_BYTES); value.length < length; ) {
     value += `${key}@${value.length};`;
   }
-  const isInParts = random.chance(1, 2);
+  const isInParts = random.bernoulli(1, 2);
   const stored = isInParts
     ? yield* setInParts(key, value)
     : yield ['once', command(`SET ${key} ${value}`)];

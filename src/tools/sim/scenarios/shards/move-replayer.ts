@@ -29,7 +29,7 @@ export class MoveReplayer {
     this.#groups = groups;
     const replicas = new Set(groups.flat());
     sim.watchSends(({ from, to, kind, payload }) => {
-      if (kind !== 'rsmSubmit' || !replicas.has(from) || !this.#random.chance(1, 3)) return;
+      if (kind !== 'rsmSubmit' || !replicas.has(from) || !this.#random.bernoulli(1, 3)) return;
       this.#send(to, payload.slice(), this.#random.uniform(50, 4000) * MILLI);
     });
     checker.follow({
@@ -46,10 +46,10 @@ export class MoveReplayer {
   /** Sometimes replays an earlier step when the shard changes its state. */
   #repeat(gid: GroupId, shard: Shard): void {
     const steps = this.#steps.get(`${gid}.${shard}`);
-    if (steps === undefined || !this.#random.chance(1, 5)) return;
+    if (steps === undefined || !this.#random.bernoulli(1, 5)) return;
     const payload = encodeCommand([this.#random.pick(steps)]);
     // Without a delay, the duplicate arrives before the next step of the current move.
-    const delayMicros = this.#random.chance(1, 2) ? 0 : this.#random.below(4 * MILLI);
+    const delayMicros = this.#random.bernoulli(1, 2) ? 0 : this.#random.below(4 * MILLI);
     const text = `group ${gid} gets an old step of a shard move again`;
     if (!this.#sim.allowsFault('old-step', '', text)) return;
     // Send it to all replicas, because the leader is unknown.

@@ -94,15 +94,15 @@ export class ShardOperator {
 
   /** Often several changes in quick succession. */
   #act(): void {
-    if (this.#random.chance(1, 4)) this.#swap();
+    if (this.#random.bernoulli(1, 4)) this.#swap();
     else this.#change(this.#randomChange());
-    if (this.#random.chance(1, 3)) this.#change(this.#randomChange());
+    if (this.#random.bernoulli(1, 3)) this.#change(this.#randomChange());
   }
 
   #randomChange(): Change {
     const random = this.#random;
     const { groups, shards } = this.#plan;
-    const some = random.shuffle(groups).slice(0, random.chance(1, 4) ? 2 : 1);
+    const some = random.shuffle(groups).slice(0, random.bernoulli(1, 4) ? 2 : 1);
     const roll = random.below(10);
     if (roll < 3) return { type: 'join', groups: some };
     if (roll < 5) return { type: 'leave', gids: some.map(({ gid }) => gid), isEmptyAllowed: false };

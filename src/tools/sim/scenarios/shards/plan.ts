@@ -58,20 +58,20 @@ export function drawPlan({ random, sim, nodes }: World): ShardsPlan {
     idleRate: 1,
   };
   // Without pre-vote, removed members would disrupt the group (C1).
-  const spares = options.preVote && random.chance(1, 2) ? 1 : 0;
+  const spares = options.preVote && random.bernoulli(1, 2) ? 1 : 0;
   const clients = random.uniform(2, 4);
   const bytesPerSecond = random.pick([2000, 50_000, DEFAULT_MOVER.bytesPerSecond] as const);
-  const history = random.chance(1, 2) ? { historyMin: 1, pendingMax: random.uniform(1, 4) } : {};
+  const history = random.bernoulli(1, 2) ? { historyMin: 1, pendingMax: random.uniform(1, 4) } : {};
   const pace = random.pick([SMALL_SLICES, DEFAULT_PACE] as const);
   const sizes = sim.stream('shards.sizes');
-  const replicated = sizes.chance(1, 6) ? undefined : sizes.uniform(0, nodes);
+  const replicated = sizes.bernoulli(1, 6) ? undefined : sizes.uniform(0, nodes);
   const plan = { shards, options, rsm, load, clients, spares, history, pace, replicated };
   return withReserve({ ...plan, mover: { ...mover, bytesPerSecond } }, sim);
 }
 
 function randomOptions(random: Prng): RaftOptions {
   const electionMinMicros = random.pick([100, 150, 300] as const) * MILLI;
-  const preVote = random.chance(9, 10);
+  const preVote = random.bernoulli(9, 10);
   return {
     ...DEFAULT_OPTIONS,
     electionMinMicros,

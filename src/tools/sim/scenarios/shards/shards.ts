@@ -227,7 +227,7 @@ class ShardsRun {
   #makeOperators(): readonly ShardOperator[] {
     const { sim, random } = this.#world;
     const groups = this.#members.slice(1).map((members): GroupSpec => {
-      return { ...specOf(members), weight: random.chance(1, 4) ? 2 : 1 };
+      return { ...specOf(members), weight: random.bernoulli(1, 4) ? 2 : 1 };
     });
     const paceMicros = random.pick([100, 500, 2000] as const) * MILLI;
     const count = random.uniform(1, 2);
@@ -271,7 +271,7 @@ class ShardsRun {
 
   /** Half of the seeds replay old steps of moves (J5). */
   #repeatOld(): void {
-    if (this.#world.sim.stream('old').chance(1, 2)) return;
+    if (this.#world.sim.stream('old').bernoulli(1, 2)) return;
     const groups = this.#members.map(({ names }) => names);
     new MoveReplayer(this.#world.sim, this.#checker, groups);
   }

@@ -47,7 +47,7 @@ export class Operator {
   #think(): void {
     this.#cluster.sim.after(1 + this.#random.exponential(this.#paceMicros), () => {
       this.#atSomeServer((process) => {
-        if (this.#random.chance(1, 8)) this.#moveShard(process);
+        if (this.#random.bernoulli(1, 8)) this.#moveShard(process);
         else this.#send(this.#choose(process.reconciler.current), process);
       });
       if (!this.#isStopped) this.#think();
@@ -64,8 +64,8 @@ export class Operator {
   #choose(layout: StoreLayout): TopologyRequest {
     const random = this.#random;
     const last = this.#history.at(-1);
-    if (last !== undefined && random.chance(1, 3)) return opposite(last) ?? last;
-    if (last !== undefined && random.chance(1, 5)) return random.pick(this.#history);
+    if (last !== undefined && random.bernoulli(1, 3)) return opposite(last) ?? last;
+    if (last !== undefined && random.bernoulli(1, 5)) return random.pick(this.#history);
     const gid = random.pick(GIDS);
     const group = random.pick(allGroups(layout));
     const [server = '', other = ''] = random.shuffle([...this.#cluster.servers.keys()]);
@@ -80,7 +80,7 @@ export class Operator {
       { type: 'addReplica', gid: group.gid, ...(count === REPLICAS_MAX && { count }) },
       { type: 'removeReplica', gid: group.gid, node: random.pick(group.nodes) },
       { type: random.pick(['drain', 'drain', 'undrain', 'remove'] as const), server },
-      { type: 'replace', server, by: random.chance(1, 3) ? server : other },
+      { type: 'replace', server, by: random.bernoulli(1, 3) ? server : other },
     ]);
   }
 
@@ -109,13 +109,13 @@ export class Operator {
     const pending = new PendingRequest(process.reconciler, request, {
       finished: () => {
         ended('finished');
-        const undo = random.chance(1, 3) ? opposite(request) : undefined;
+        const undo = random.bernoulli(1, 3) ? opposite(request) : undefined;
         if (undo !== undefined) this.#atSomeServer((next) => this.#send(undo, next));
       },
       failed: ({ code }) => ended(code === 'BUSY' ? 'cancelled' : 'refused'),
     });
     if (isOver) return;
-    if (random.chance(1, 3)) {
+    if (random.bernoulli(1, 3)) {
       this.#waiting.set(request, process);
       return;
     }
@@ -129,7 +129,7 @@ export class Operator {
           process,
         );
       }
-      if (random.chance(1, 2)) this.#atSomeServer((next) => this.#send(request, next));
+      if (random.bernoulli(1, 2)) this.#atSomeServer((next) => this.#send(request, next));
     });
   }
 

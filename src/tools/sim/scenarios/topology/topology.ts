@@ -84,7 +84,7 @@ export class TopologyRun {
     for (const server of this.#servers) this.#every(2 * SECOND, () => this.#rejoin(server));
     const hasBackups =
       bug === undefined
-        ? world.sim.stream('plan.backups').chance(1, 2)
+        ? world.sim.stream('plan.backups').bernoulli(1, 2)
         : TOPOLOGY_BUGS[bug].caughtBy[0] === 'S96';
     if (hasBackups) this.#backups = new Backups(cluster, this.#workload);
     this.#planFaults(world);
@@ -180,7 +180,7 @@ export class TopologyRun {
       meanMicros: number,
       fault: (server: SimServer) => () => void,
     ): void => {
-      if (random.chance(1, 2)) return;
+      if (random.bernoulli(1, 2)) return;
       this.#every(meanMicros, () => {
         if (this.#isHealed) return;
         const micros = random.uniform(100 * MILLI, 15 * SECOND);
@@ -198,15 +198,16 @@ export class TopologyRun {
       main.pause();
       return () => main.resume();
     });
-    if (random.chance(1, 3)) sim.after(random.uniform(0, durationMicros), () => this.#failDisk());
-    if (random.chance(1, 2)) this.#every(100 * MILLI, () => this.#stallLeavingGroup());
-    if (random.chance(1, 2) || bug === 'requests-numbered-from-1') this.#planRestarts();
-    if (random.chance(1, 2)) return;
+    if (random.bernoulli(1, 3))
+      sim.after(random.uniform(0, durationMicros), () => this.#failDisk());
+    if (random.bernoulli(1, 2)) this.#every(100 * MILLI, () => this.#stallLeavingGroup());
+    if (random.bernoulli(1, 2) || bug === 'requests-numbered-from-1') this.#planRestarts();
+    if (random.bernoulli(1, 2)) return;
     // Requests to change a group's members arrive once more, much later.
     const repeated = new WeakSet<object>();
     sim.watchFlights((flight) => {
       const { kind, payload } = flight.envelope;
-      if (kind !== 'raftAdmin' || repeated.has(payload) || !random.chance(1, 8)) return;
+      if (kind !== 'raftAdmin' || repeated.has(payload) || !random.bernoulli(1, 8)) return;
       repeated.add(payload);
       if (!this.#isHealed) sim.repeat(flight, random.uniform(0, 8 * SECOND));
     });
@@ -309,7 +310,7 @@ function firstLayout(
 ): StoreLayout {
   const names = founders.map(({ name }) => name);
   const groupOf = (gid: number) => newGroup(gid, serversForGroup(names, { gid, replicas: 3 }));
-  const groups = random.chance(1, 2) ? [groupOf(1)] : [groupOf(1), groupOf(2)];
+  const groups = random.bernoulli(1, 2) ? [groupOf(1)] : [groupOf(1), groupOf(2)];
   return {
     version: 1,
     content: 'kv',

@@ -90,7 +90,7 @@ export class Workload {
     sim.after(1 + random.exponential(THINK_MICROS), () => {
       const process = random.pick([...servers.values()]).process;
       const shard = this.#isHealed ? this.unverified : random.below(shards);
-      const isRead = this.#isHealed || random.chance(1, 3);
+      const isRead = this.#isHealed || random.bernoulli(1, 3);
       if (shard !== undefined) {
         process?.loop.turn(() => {
           const text = `${isRead ? 'reads' : 'appends to'} shard ${shard}`;

@@ -124,7 +124,7 @@ export class PortHost {
     const running = this.#running;
     if (running === undefined || running.isLeaving) return;
     if (!this.#sim.allowsFault('exit', this.name, 'exits, and restarts later')) return;
-    if (this.#random.chance(2, 3)) {
+    if (this.#random.bernoulli(2, 3)) {
       this.#sim.sometimes('port: process died');
       this.#die(running);
       return;

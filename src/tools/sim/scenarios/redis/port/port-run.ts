@@ -83,7 +83,7 @@ export class PortRun {
     const { controllers } = this.#store;
     const { shards, rsm } = this.#plan;
     this.#requestMs = random.pick([300, 1000, 5000] as const);
-    this.#isTight = random.chance(1, 2);
+    this.#isTight = random.bernoulli(1, 2);
     return {
       port: {
         controllers,

@@ -108,7 +108,7 @@ export class RespClient implements SocketListener {
     this.#world.sim.kernel.choices.require('operation', this.name, `sends ${words}`);
     if (this.#open.length === 0) this.#lastReplyAt = this.#world.sim.now;
     this.#open.push({ at: this.#world.sim.now, words, onReply });
-    const isInline = !words.includes('  ') && this.random.chance(1, 8);
+    const isInline = !words.includes('  ') && this.random.bernoulli(1, 8);
     this.#text += isInline ? `${words}\r\n` : asArray(words.split(' '));
   }
 

@@ -98,7 +98,7 @@ export class Script {
 
   #value(): string {
     const text = `v${++this.#count}.${this.#prefix}`;
-    return this.#random.chance(1, 8) ? text.padEnd(LONG, '.') : text;
+    return this.#random.bernoulli(1, 8) ? text.padEnd(LONG, '.') : text;
   }
 
   #local(): Line {
@@ -114,9 +114,9 @@ export class Script {
   #write(): Line {
     const [key, value] = [this.#key(), this.#value()];
     const before = this.#values.get(key);
-    if (this.#random.chance(1, 2)) {
+    if (this.#random.bernoulli(1, 2)) {
       this.#values.set(key, value);
-      return this.#random.chance(1, 3)
+      return this.#random.bernoulli(1, 3)
         ? { words: `SET ${key} ${value} GET`, expected: before ?? null }
         : { words: `SET ${key} ${value}`, expected: '+OK' };
     }
@@ -147,7 +147,7 @@ export class Script {
 
   /** A command whose keys may be in several shards. */
   #multiKey(): Line {
-    if (this.#random.chance(1, 10)) {
+    if (this.#random.bernoulli(1, 10)) {
       return { words: `KEYS ${this.#prefix}*`, expected: { names: [...this.#values.keys()] } };
     }
     const keys = Array.from({ length: 2 + this.#random.below(3) }, () => this.#key());
@@ -171,7 +171,7 @@ export class Script {
 
   #transaction(): readonly Line[] {
     const within = Array.from({ length: 1 + this.#random.below(3) }, () => {
-      return this.#random.chance(1, 4)
+      return this.#random.bernoulli(1, 4)
         ? { words: 'PING', expected: '+PONG' }
         : this.#changeCounter();
     });

@@ -98,7 +98,7 @@ export class SimSocket implements ClientSocket {
     this.#sim.after(this.#random.below(2 * this.#options.delayMicros), () => {
       this.#thread.turn(() => {
         if (this.destroyed) return;
-        if (this.#random.chance(1, 2)) this.#emit('error');
+        if (this.#random.bernoulli(1, 2)) this.#emit('error');
         this.destroy();
       });
     });

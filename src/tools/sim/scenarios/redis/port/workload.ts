@@ -101,7 +101,7 @@ export class Workload {
       client.send(`INCRBY ${counter.key} ${amountOf(place)}`, (reply) => {
         const verdict = verdictOf(reply);
         this.#sim.sometimes(`port: INCRBY ${verdict}`);
-        if (verdict === 'never' && client.random.chance(1, 2)) {
+        if (verdict === 'never' && client.random.bernoulli(1, 2)) {
           client.later(send);
           return;
         }
@@ -178,8 +178,8 @@ export class Workload {
   }
 
   #writeWatched(client: RespClient, counter: Counter, before: number): void {
-    if (counter.isFull || client.random.chance(1, 4)) {
-      const isInTransaction = client.random.chance(1, 2);
+    if (counter.isFull || client.random.bernoulli(1, 4)) {
+      const isInTransaction = client.random.bernoulli(1, 2);
       if (isInTransaction) client.send('MULTI', () => {});
       client.send(isInTransaction ? 'DISCARD' : 'UNWATCH', () => {});
       client.isExclusive = false;
@@ -217,11 +217,11 @@ export class Workload {
   }
 
   #readCounter(client: RespClient): void {
-    if (client.random.chance(1, 4)) {
+    if (client.random.bernoulli(1, 4)) {
       this.#readCrossShard(client);
       return;
     }
-    const isPair = client.random.chance(1, 2);
+    const isPair = client.random.bernoulli(1, 2);
     const counter = isPair ? this.#pairs.open : this.#single.open;
     const known = counter.done;
     const words = isPair ? `MGET ${keysOfPair(counter).join(' ')}` : `GET ${counter.key}`;
@@ -262,8 +262,8 @@ export class Workload {
     const { random } = client;
     const prefix = this.#prefix(client);
     // Half of the scripts keep all keys in one shard.
-    const script = new Script(random.chance(1, 2) ? `{${prefix}}` : prefix, random);
-    const count = 1 + random.below(random.chance(1, 10) ? this.#plan.scriptMax : 12);
+    const script = new Script(random.bernoulli(1, 2) ? `{${prefix}}` : prefix, random);
+    const count = 1 + random.below(random.bernoulli(1, 10) ? this.#plan.scriptMax : 12);
     this.#follow(client, script.lines(count));
   }
 
