@@ -37,6 +37,7 @@ import {
   awaitsWorker,
   COMMIT,
   COUNT,
+  COUNT_PLACEHOLDERS,
   CREATING,
   DELIVER,
   DEPLOYS_KEY,
@@ -180,6 +181,8 @@ export class DurableMachine implements StateMachine {
           const history = historyOf(row, offsetMicros);
           return [{ state: row.state, times: history, steps: stepsOf(history, limit) }];
         });
+      case COUNT_PLACEHOLDERS.code:
+        return serve(COUNT_PLACEHOLDERS, query, () => this.#table.placeholders);
       case COUNT.code:
         return serve(COUNT, query, ({ machine }) => this.#table.counts(machine));
       default:
@@ -575,7 +578,8 @@ function viewedInboxOf(row: Row | undefined): readonly string[] {
 /** A creation that fails or is skipped must not drop a message that can create the instance. */
 function inboxAfterFailedCreation(row: Row | undefined, { consumed }: Commit): readonly string[] {
   if (row === undefined) return NONE;
-  const hasFailed = consumed > 0 || (row.state === CREATING && !isFailing(row.record));
+  const hasStarted = row.state === CREATING && row.record !== PLACEHOLDER;
+  const hasFailed = consumed > 0 || (hasStarted && !isFailing(row.record));
   const inbox = hasFailed ? row.inbox.slice(consumed) : NONE;
   return inbox.some(createsRecipient) ? inbox : NONE;
 }

@@ -15,7 +15,7 @@ import { getOrAdd } from '../get-or-add.js';
 import type { ClosingIterator } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
 import { bufferBytesOf, heapBytesOf, STORED_HISTORY } from './history.js';
-import { isFailing, machineOf } from './protocol.js';
+import { isFailing, machineOf, PLACEHOLDER } from './protocol.js';
 
 /** A stored instance. `COMMIT` in protocol.ts explains the fields that a host provides. */
 const ROW_FIELDS = {
@@ -64,12 +64,13 @@ const ROW_BYTES = 320;
 const STRING_BYTES = 24;
 /** An index is rebuilt when it has this many entries more than twice the number of rows. */
 const STALE_ENTRIES_MIN = 1024;
-/** Hosts refuse calls that send messages to a failing instance whose inbox has this size. */
-const FAILING_INBOX_BYTES_MAX = 16 * 1024 * 1024;
+/** Hosts refuse calls that send messages to a stalled instance whose inbox has this size. */
+const STALLED_INBOX_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The instances of one machine. */
 class MachineIndex {
   size = 0;
+  placeholders = 0;
   /** Each entry also holds the one copy of the string that all rows in this state share. */
   readonly states = new Map<string, { readonly state: string; count: number }>();
   /** Parallel arrays in ascending order of `Row.created`. They may include deleted rows. */
@@ -87,20 +88,26 @@ export class InstanceTable {
   #rowBytes = 0;
   #bufferBytes = 0;
   #inboxBytes = 0;
-  #failingInboxBytes = 0;
+  #stalledInboxBytes = 0;
 
   get size(): number {
     return this.#rows.size;
   }
 
-  /** It omits the inboxes of failing instances, which must not delay other messages. */
+  /** It omits the inboxes of stalled instances, which must not delay other messages. */
   get inboxBytes(): number {
-    return this.#inboxBytes - this.#failingInboxBytes;
+    return this.#inboxBytes - this.#stalledInboxBytes;
   }
 
-  /** The keys of the failing instances whose inboxes are full, sorted so that replicas agree. */
+  /** The keys of the stalled instances whose inboxes are full, sorted so that replicas agree. */
   get full(): readonly string[] {
     return [...this.#full].sort();
+  }
+
+  /** The number of placeholders of each machine that has any. */
+  get placeholders(): readonly { readonly machine: string; readonly count: number }[] {
+    const all = [...this.#machines].map(([machine, it]) => ({ machine, count: it.placeholders }));
+    return all.filter(({ count }) => count > 0);
   }
 
   get heapBytes(): number {
@@ -194,15 +201,17 @@ export class InstanceTable {
   #account(index: MachineIndex, before: Row | undefined, after: Row | undefined): void {
     const counter = before && index.states.get(before.state);
     if (counter !== undefined && --counter.count === 0) index.states.delete(counter.state);
+    if (before?.record === PLACEHOLDER) index.placeholders--;
+    if (after?.record === PLACEHOLDER) index.placeholders++;
     this.#bufferBytes += bufferBytesOf(after?.history) - bufferBytesOf(before?.history);
     this.#rowBytes += bytesOfRow(after) - bytesOfRow(before);
     if (before?.inbox !== after?.inbox) {
       this.#inboxBytes += bytesOfInbox(after?.inbox) - bytesOfInbox(before?.inbox);
     }
-    const [bytesBefore, bytesAfter] = [failingInboxBytesOf(before), failingInboxBytesOf(after)];
-    this.#failingInboxBytes += bytesAfter - bytesBefore;
-    if (before && bytesBefore >= FAILING_INBOX_BYTES_MAX) this.#full.delete(before.key);
-    if (after && bytesAfter >= FAILING_INBOX_BYTES_MAX) this.#full.add(after.key);
+    const [bytesBefore, bytesAfter] = [stalledInboxBytesOf(before), stalledInboxBytesOf(after)];
+    this.#stalledInboxBytes += bytesAfter - bytesBefore;
+    if (before && bytesBefore >= STALLED_INBOX_BYTES_MAX) this.#full.delete(before.key);
+    if (after && bytesAfter >= STALLED_INBOX_BYTES_MAX) this.#full.add(after.key);
     if (before?.owner === after?.owner) return;
     if (after?.owner) getOrAdd(this.#owned, after.owner, () => new Set()).add(after.key);
     if (!before?.owner) return;
@@ -246,9 +255,12 @@ function bytesOfInbox(inbox: Row['inbox'] = []): number {
   return inboxSizes.get(inbox) ?? bytesOfAll(inbox);
 }
 
-function failingInboxBytesOf(row: Row | undefined): number {
+/** An instance is stalled if it is failing, or if no worker has created it yet. */
+function stalledInboxBytesOf(row: Row | undefined): number {
   if (row === undefined || row.inbox.length === 0) return 0;
-  return isFailing(row.record) || row.reservedFor === ABANDONED ? bytesOfInbox(row.inbox) : 0;
+  const { record, reservedFor, inbox } = row;
+  const isStalled = isFailing(record) || record === PLACEHOLDER || reservedFor === ABANDONED;
+  return isStalled ? bytesOfInbox(inbox) : 0;
 }
 
 function bytesOfRow(row: Row | undefined): number {

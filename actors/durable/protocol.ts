@@ -319,7 +319,7 @@ export const SYNC = {
 
 /**
  * A `SYNC` that marks each instance that it claims for a step, until the next commit. `abandoned`
- * lists the claims that still had such a mark. `full` lists the failing instances whose inboxes are
+ * lists the claims that still had such a mark. `full` lists the stalled instances whose inboxes are
  * full. It needs cluster version 3.
  */
 export const TRACKED_SYNC = {
@@ -430,6 +430,14 @@ export const COUNT = {
   isQuery: true,
   request: struct({ machine: text }),
   reply: list(struct({ state: text, count: amount })),
+};
+
+/** Returns the number of placeholders of each machine that has any. It needs cluster version 3. */
+export const COUNT_PLACEHOLDERS = {
+  code: 21,
+  isQuery: true,
+  request: struct({}),
+  reply: list(struct({ machine: text, count: amount })),
 };
 
 const INITIAL_BYTES = 512;

@@ -1,6 +1,7 @@
 /** `conclave instances` against running services. */
+import { EventEmitter, once } from 'node:events';
 import { test } from 'tap';
-import { assign, createMachine } from 'xstate';
+import { assign, createMachine, sendTo } from 'xstate';
 import { connectDurable, instanceRef, startDurable } from '../../src/entry/durable.js';
 import { Fleet } from '../bootstrap/fleet.js';
 import { makeCertificates } from '../remote/processes.js';
@@ -106,4 +107,27 @@ test('instances: bad input is refused with advice', async (t) => {
   for (const [line, message] of Object.entries(mistakes)) {
     await t.rejects(runHere(['instances', ...line.split(' '), '--data', dataDir]), message);
   }
+});
+
+test('instances: a message to a misspelled machine can be found and deleted', async (t) => {
+  const dataDir = t.testdir();
+  const post = (machine: string) =>
+    sendTo(instanceRef(machine, '1', { create: true }), { type: 'add' });
+  const orders = new EventEmitter();
+  const arrived = once(orders, 'created');
+  const machines = {
+    shop: createMachine({ entry: [post('ordr'), post('order')] } as never),
+    order: createMachine({ entry: () => orders.emit('created') }),
+  };
+  const durable = await startDurable({ machines, dataDir, attach: true, replicas: 1 });
+  t.teardown(() => durable.close());
+  await durable.create('shop', '1');
+  await arrived;
+  const run = commandFor(['--data', dataDir]);
+  const { stderr } = await conclave(['instances', 'list', 'order', '--data', dataDir]);
+  t.match(stderr, /'ordr' that no worker has created yet: 1/);
+  t.match(await run('list ordr'), { instances: [{ id: '1', status: 'waiting' }] });
+  t.match(await run('show ordr 1'), { code: 0, status: 'waiting' });
+  t.match(await run('delete ordr 1'), { code: 0, status: 'deleted' });
+  t.same(await run('list ordr'), { code: 0, instances: [], waiting: {} });
 });

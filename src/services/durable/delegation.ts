@@ -22,8 +22,8 @@ import { COMMANDS } from './definition.js';
 import { type Backend, DurableRef, readerOf, type SendOptions } from './durable-ref.js';
 import { instanceError, notFound } from './instance-errors.js';
 import { checkedKey } from './options.js';
-import { ERROR_CHARS_MAX, hasValidLock, isVisible } from './progress.js';
-import type { ShardReader } from './stored-instances.js';
+import { ERROR_CHARS_MAX, hasValidLock } from './progress.js';
+import { isShown, type ShardReader } from './stored-instances.js';
 import { decode, encode } from './values.js';
 
 /** A connection to the shards, with the name under which it commits. */
@@ -72,7 +72,7 @@ async function write(
 /** Rejects with `NOT_FOUND`. */
 export async function readInstance(store: ShardReader, key: string): Promise<View> {
   const view = await read(store, key);
-  if (!isVisible(view.record)) throw notFound(key);
+  if (!isShown(store, view)) throw notFound(key);
   return view;
 }
 
@@ -142,7 +142,7 @@ async function readAfter(
     const problem = `the ${call.type} for ${key} succeeded, but its new state could not be read`;
     throw instanceError(key, cause.code, `${problem}: ${cause.message}`, { cause });
   });
-  return isVisible(view.record) ? view : undefined;
+  return isShown(store, view) ? view : undefined;
 }
 
 /** Executes a command that this host has claimed. */

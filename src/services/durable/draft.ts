@@ -178,8 +178,8 @@ export class Draft {
       }
       if (!this.#options.fullInboxes(this.hasCaller).includes(effect.key)) continue;
       throw new InboxFull(
-        `${effect.key} is failing, and has too many undelivered messages; ` +
-          'call retry(), skip() or delete() on that instance',
+        `${effect.key} is failing or has no worker, and has too many undelivered messages; ` +
+          'call retry(), skip() or delete() on that instance, or start a worker for its machine',
       );
     }
   }

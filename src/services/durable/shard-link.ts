@@ -63,7 +63,7 @@ export class ShardLink {
   readonly tenants = new Set<Tenant>();
   /** Increases whenever the lease expires. Ownership that an earlier term reported is void. */
   term = 0;
-  /** The shard's failing instances whose inboxes were full at the last heartbeat. */
+  /** The shard's stalled instances whose inboxes were full at the last heartbeat. */
   full: readonly string[] = [];
   readonly flush: OutboxFlush;
   readonly #host: LinkOwner;

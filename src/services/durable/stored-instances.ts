@@ -5,6 +5,7 @@ import {
   HISTORY,
   LIST,
   type Operation,
+  PLACEHOLDER,
   type ReplyOf,
   type RequestOf,
   shardOf,
@@ -23,6 +24,8 @@ export interface ShardReader {
   readonly shards: number;
   /** Whether the cluster version is below 3. */
   readonly isOldCluster: boolean;
+  /** Whether reads include the instances that wait for a worker to create them. */
+  readonly showsPlaceholders?: boolean;
   ask<Query, Reply>(shard: number, operation: Operation<Query, Reply>, it: Query): Promise<Reply>;
 }
 
@@ -63,6 +66,10 @@ export interface ListedView extends InstanceTimes {
 const TIME_FILTERS = { createdBefore: 0, createdSince: 0, updatedBefore: 0, updatedSince: 0 };
 export const RANGE_OPTIONS: NamesOf<ListRangeOptions> = { limit: 0, cursor: 0, ...TIME_FILTERS };
 
+export function isShown({ showsPlaceholders = false }: ShardReader, { record }: View): boolean {
+  return record === PLACEHOLDER ? showsPlaceholders : isVisible(record);
+}
+
 /** Lists the instances that are indexed under all `states`, and that pass the filter `accepts`. */
 export async function* listInstances(
   reader: ShardReader,
@@ -91,7 +98,7 @@ export async function* listInstances(
       limit: accepts ? Infinity : left,
     });
     for (const { view, times, position } of page.items) {
-      if (!isVisible(view.record) || accepts?.(view) === false) continue;
+      if (!isShown(reader, view) || accepts?.(view) === false) continue;
       yield { view, ...datesOf(times), cursor: `${tag}.${shard}.${position}` };
       if (--left === 0) return;
     }
@@ -108,7 +115,8 @@ export async function readHistory(
   const request = { key, limit: checkedLimit(limit) };
   checkVersion(reader, 'reading history or times');
   const [found] = await reader.ask(shardOf(key, reader.shards), HISTORY, request);
-  if (found === undefined || found.state === CREATING) throw notFound(key);
+  const isHidden = found?.state === CREATING && !reader.showsPlaceholders;
+  if (found === undefined || isHidden) throw notFound(key);
   return { times: datesOf(found.times), steps: found.steps.map(decodeStep) };
 }
 

@@ -1,5 +1,5 @@
 /** Runs `conclave instances` as a call-only client that has no machines. */
-import { decodeReply, encodeRequest } from '../../../actors/durable/protocol.js';
+import { COUNT_PLACEHOLDERS, decodeReply, encodeRequest } from '../../../actors/durable/protocol.js';
 import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
 import { abortable } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
@@ -109,7 +109,19 @@ async function list(
   for await (const it of listInstances(store, { machine, states }, { limit: limit + 1, cursor })) {
     found.push(it);
   }
-  printList(output, found.slice(0, limit), found.length > limit ? found.at(-2)?.cursor : undefined);
+  const next = found.length > limit ? found.at(-2)?.cursor : undefined;
+  printList(output, found.slice(0, limit), await countWaiting(store), next);
+}
+
+/** It covers all machines, because the user does not know the name of a misspelled one. */
+async function countWaiting(store: ShardWriter): Promise<ReadonlyMap<string, number>> {
+  const ask = (_: unknown, shard: number) => store.ask(shard, COUNT_PLACEHOLDERS, {});
+  const replies = await Promise.all(Array.from({ length: store.shards }, ask));
+  const counts = new Map<string, number>();
+  for (const { machine, count } of replies.flat()) {
+    counts.set(machine, (counts.get(machine) ?? 0) + count);
+  }
+  return counts;
 }
 
 async function connect({ values, signal }: InstancesInvocation): Promise<StoreAccess> {
@@ -145,6 +157,7 @@ function writerOf(access: StoreAccess, timeoutMs: number): ShardWriter {
     shards: access.shards,
     // An older cluster accepts no clients.
     isOldCluster: false,
+    showsPlaceholders: true,
     host: `${access.listen('instances', () => {})} cli`,
     ask: (shard, operation, request) =>
       new Promise((resolve, reject) => {

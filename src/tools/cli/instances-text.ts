@@ -1,7 +1,7 @@
 /** The output of `conclave instances`, as text and as JSON. */
 import { inspect } from 'node:util';
 import type { StateValue } from 'xstate';
-import { idOf, machineOf, type View } from '../../../actors/durable/protocol.js';
+import { idOf, machineOf, PLACEHOLDER, type View } from '../../../actors/durable/protocol.js';
 import { leavesOf } from '../../services/durable/definition.js';
 import { type HistoryStep, readableJson } from '../../services/durable/history.js';
 import { progressOf, suspensionOf } from '../../services/durable/progress.js';
@@ -12,17 +12,27 @@ import type { Output } from './output.js';
 import { formatDuration } from './quantities.js';
 import { renderTable } from './table.js';
 
-export function printList(output: Output, found: readonly ListedView[], cursor?: string): void {
+const NO_WORKER = 'a message waits for a worker that has this machine; start one, or use delete';
+
+export function printList(
+  output: Output,
+  found: readonly ListedView[],
+  waiting: ReadonlyMap<string, number>,
+  cursor?: string,
+): void {
   const instances = found.map(({ view, createdAt, updatedAt }) => {
     const { id, status, value, error } = instanceOf(view);
     return { id, status, value, error, createdAt, updatedAt };
   });
-  output.report({ instances, cursor });
+  output.report({ instances, cursor, waiting: Object.fromEntries(waiting) });
   const rows = instances.map(({ id, status, value, updatedAt, error = '' }) => {
     return [id, status, stateText(value), updatedAt.toISOString(), error];
   });
   output.print(tableOf(output, 'id status state updated error', rows) ?? 'no instances match');
   if (cursor !== undefined) output.note(`more instances follow; add --cursor ${cursor}`);
+  for (const [machine, count] of waiting) {
+    output.note(escaped(`instances of '${machine}' that no worker has created yet: ${count}`));
+  }
 }
 
 export function printSummary(output: Output, view: View): void {
@@ -78,6 +88,7 @@ function instanceOf(view: View) {
   const { status, value, context, output, error, timers } = contentsOf(view);
   const progress = progressOf(view.record);
   const problems = {
+    waiting: view.record === PLACEHOLDER ? NO_WORKER : undefined,
     suspended: suspensionOf(progress),
     retrying: progress.hold?.type === 'backoff' ? progress.hold.error : undefined,
     failed: status !== 'error' ? undefined : typeof error === 'string' ? error : inspect(error),
