@@ -2,8 +2,9 @@
 import { test } from 'tap';
 import { type AnyEventObject, assign, createMachine, sendTo } from 'xstate';
 import { clientAddress } from '../../actors/client-address.js';
-import { DELIVER } from '../../actors/durable/protocol.js';
+import { DELIVER, TRACKED_COMMIT } from '../../actors/durable/protocol.js';
 import { instanceRef, startDurable } from '../../src/entry/durable.js';
+import { call } from '../../src/services/durable/durable-ref.js';
 import { TestCluster } from './test-cluster.js';
 
 const CALLER = clientAddress('caller', 'test');
@@ -92,4 +93,15 @@ test('create says whether it created the instance', async (t) => {
   );
   const create = { cents: 1 } as never;
   await t.rejects(durable.get('m', '2').send(ADD, { create }), { code: 'USAGE' });
+});
+
+test('the creator is known although the reply to its second commit is lost', async (t) => {
+  const cluster = new TestCluster();
+  const entry = t.captureFn(() => {
+    cluster.loseReplyOf = TRACKED_COMMIT.code;
+  });
+  const { backend } = cluster.start(counter([entry]));
+  const create = () => call(backend, 'm/1', {}, () => ({ type: 'create', input: Buffer.of(1) }));
+  const results = await Promise.all([create(), create()]);
+  t.same([results.map(Boolean), entry.calls.length], [[true, false], 1]);
 });

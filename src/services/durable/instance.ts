@@ -383,6 +383,12 @@ export class Instance implements Tenant {
         // After a resend, the conflict may be with this host's own commit.
         if (!wasResent) undo(batch.draft.effects);
         this.#adopt(view, term);
+        // Only this commit can have stored the random incarnation that its creation chose.
+        const created = stateOf(lock.record as string) === '' ? batch.draft.tree : undefined;
+        if (created && created.incarnation === this.#latestTree()?.incarnation) {
+          this.#requeue(untaken);
+          return this.#finish(batch, calls);
+        }
         const { repeatActions } = this.#options;
         const taken = this.#keepOnly(calls, (it) => repeatActions || !wouldRunAgain(it, view));
         this.#requeue(this.#keepOnly([...taken, ...untaken], isIdempotent));
