@@ -299,3 +299,17 @@ test('an instance from cluster version 2 matches only the times that are certain
   }
   t.same(await numbersOf(ref), [1, 2]);
 });
+
+test('the events that a finished instance ignores leave no trace', async (t) => {
+  const cluster = new TestCluster();
+  const end = sendTo(instanceRef('m', '1'), { type: 'end' });
+  const open = { on: { end: 'done', post: { actions: [end, end] } } };
+  const m = createMachine({ initial: 'open', states: { open, done: { type: 'final' } } } as never);
+  const worker = cluster.start(m, { history: true });
+  const ref = await worker.create('1');
+  await (await worker.create('2')).send({ type: 'post' });
+  await cluster.advance(1_000);
+  const times = await ref.times();
+  t.equal((await ref.send({ type: 'end' }, { idempotencyKey: 'k' })).status, 'done');
+  t.same([await numbersOf(ref), await ref.times()], [[1, 2], times]);
+});

@@ -423,6 +423,7 @@ export class Batch {
       const failure = this.#create((it) => it.startFor(body));
       if (failure !== undefined) return failure;
     }
+    if (this.draft.tree?.isFinished) return undefined;
     return this.draft.step(this.#describe(step), (it) => it.receive(body));
   }
 
@@ -513,8 +514,8 @@ export class Batch {
     if (tree === undefined) return { error: notFound(this.#options.key), ranActions: false };
     if (request.type === 'signal') return this.#signal(request.signal);
     if (this.#isDuplicate(request)) return undefined;
-    // A failed instance ignores the event. Its key must stay unused for a resend after `retry()`.
-    if (tree.snapshot.status === 'error') return undefined;
+    // A finished instance ignores the event. Its key stays unused, for a resend after `retry()`.
+    if (tree.isFinished) return undefined;
     const { event, idempotencyKey } = request;
     const failure = this.draft.step(`the event '${event.type}'`, (it) => it.send(event));
     if (!failure && idempotencyKey !== undefined) this.idempotencyKeys.push(idempotencyKey);

@@ -45,6 +45,8 @@ export class SimStore {
     const machine = this.#shards[shard] as DurableMachine;
     const timeMicros = this.#options.nowMicros();
     const context = { index: 0, timeMicros, nowMicros: timeMicros };
+    // A real leader appends a time entry when an instance expires.
+    machine.advance(context);
     if (kind === 'read') return machine.read(bytes, context);
     const result = machine.apply(bytes, context);
     const isCommit = bytes[0] === COMMIT.code || bytes[0] === TRACKED_COMMIT.code;
