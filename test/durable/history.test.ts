@@ -313,3 +313,18 @@ test('the events that a finished instance ignores leave no trace', async (t) => 
   t.equal((await ref.send({ type: 'end' }, { idempotencyKey: 'k' })).status, 'done');
   t.same([await numbersOf(ref), await ref.times()], [[1, 2], times]);
 });
+
+test('a rolled-back step gives no subscriber a snapshot', async (t) => {
+  const cluster = new TestCluster();
+  const on = { badAssign: { actions: assign(fail) }, badAction: { actions: fail } };
+  const m = createMachine({ after: { 9000: {} }, on } as never);
+  const ref = await cluster.start(m, { history: true }).create('1');
+  const [local, remote] = [t.captureFn(() => {}), t.captureFn(() => {})];
+  ref.subscribe(local);
+  cluster.start(m).get('1').subscribe(remote);
+  await cluster.advance();
+  for (const type of Object.keys(on)) await t.rejects(ref.send({ type }), /bug/);
+  await ref.send({ type: 'other' });
+  await cluster.advance();
+  t.same([local.calls.length, remote.calls.length], [2, 2]);
+});

@@ -47,6 +47,7 @@ import {
   type Progress,
   progressOf,
   recordOf,
+  withHeader,
 } from './progress.js';
 import { type RecoveryPhase, recoveryAfter, restartsMax } from './recovery.js';
 import { ActorTree, deadlineOf } from './xstate/actor-tree.js';
@@ -248,7 +249,10 @@ export class Batch {
     } else if (hold?.type === 'suspended' && isOvertaken) {
       this.#update({ hold: { ...hold, token: undefined } });
     }
-    this.record = recordOf(this.progress, state);
+    const record = recordOf(this.progress, state);
+    // Other hosts assume that a record without a header has a new snapshot for their subscribers.
+    const hasNoStep = draft.snapshots.length === 0 && draft.mode !== 'postpone';
+    this.record = hasNoStep ? withHeader(record) : record;
     return this;
   }
 

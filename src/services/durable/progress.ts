@@ -104,8 +104,13 @@ export function recordOf(progress: Progress, state: string): string {
   return HEADERS[beforeFailure ? 'failed' : held] + length + encoded + state;
 }
 
+/** Adds an empty header to a state that has none. */
+export function withHeader(record: string): string {
+  return record === '' || record.startsWith(HEADER) ? record : PLACEHOLDER + record;
+}
+
 export function progressOf(record: string): Progress {
-  if (!record.startsWith(HEADER) || record === PLACEHOLDER) return NO_PROGRESS;
+  if (!record.startsWith(HEADER) || record.startsWith(PLACEHOLDER)) return NO_PROGRESS;
   return decode(record.slice(PROGRESS_AT, headerLengthOf(record))) as Progress;
 }
 
