@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import type { StateValue } from 'xstate';
 import { idOf, machineOf, PLACEHOLDER, type View } from '../../../actors/durable/protocol.js';
+import { messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../services/durable/definition.js';
 import { type HistoryStep, readableJson } from '../../services/durable/history.js';
 import { progressOf, suspensionOf } from '../../services/durable/progress.js';
@@ -84,7 +85,20 @@ export function printInstance(
   }
 }
 
-function instanceOf(view: View) {
+/** One corrupt record must not hide the other instances. */
+function instanceOf(view: View): ReturnType<typeof decodeInstance> {
+  try {
+    const instance = decodeInstance(view);
+    // This throws if the record decodes, but holds no state value.
+    headingOf(instance);
+    return instance;
+  } catch (cause) {
+    const error = `cannot decode the record (${messageOf(cause)}); restore or delete the instance`;
+    return { ...decodeInstance({ ...view, record: '' }), status: 'unreadable', error };
+  }
+}
+
+function decodeInstance(view: View) {
   const { status, value, context, output, error, timers } = contentsOf(view);
   const progress = progressOf(view.record);
   const problems = {
