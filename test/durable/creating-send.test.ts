@@ -105,3 +105,23 @@ test('the creator is known although the reply to its second commit is lost', asy
   const results = await Promise.all([create(), create()]);
   t.same([results.map(Boolean), entry.calls.length], [[true, false], 1]);
 });
+
+test('a migration that sends a creating message waits for all servers to upgrade', async (t) => {
+  const cluster = new TestCluster();
+  cluster.clusterVersion = 2;
+  const old = cluster.start(createMachine({ initial: 'a', states: { a: {} } }));
+  await old.create('1');
+  await old.close();
+  const actions = sendTo(instanceRef('counter', '1', { create: { input: Buffer.of(10) } }), ADD);
+  const states = { a: { always: { target: 'b', actions } }, b: {} };
+  const m = createMachine({ version: '2', initial: 'a', states } as never);
+  const { get } = cluster.start(m, {
+    machines: { m, counter: counter() },
+    migrate: { m: () => ({ value: 'a', context: {} }) },
+  });
+  await t.rejects(get('1').getSnapshot(), /until all servers are upgraded/);
+  cluster.clusterVersion = 3;
+  await get('1').getSnapshot();
+  await cluster.advance();
+  t.equal((await get('1', 'counter').getSnapshot()).context.n, 11);
+});

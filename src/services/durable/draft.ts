@@ -127,7 +127,7 @@ export class Draft {
       const needsLock = this.mode === 'detect' && tree.plainActions > actionsBefore;
       if (needsLock && output === undefined) throw NEEDS_LOCK;
       effects = tree.takeEffects();
-      if (what !== MIGRATION) this.#checkRecipients(effects);
+      this.#checkRecipients(effects, what);
       this.#keep(tree, effects);
       if (needsLock) {
         this.save();
@@ -170,12 +170,13 @@ export class Draft {
     return copy.step(what, run);
   }
 
-  #checkRecipients(effects: readonly Effect[]): void {
+  #checkRecipients(effects: readonly Effect[], what: string): void {
     for (const effect of effects) {
       if (effect.type !== 'message') continue;
       if (effect.creates && this.#options.isOldCluster?.()) {
         throw new Error(`a message cannot create ${effect.key} until all servers are upgraded`);
       }
+      if (what === MIGRATION) continue;
       if (!this.#options.fullInboxes(this.hasCaller).includes(effect.key)) continue;
       throw new InboxFull(
         `${effect.key} is failing or has no worker, and has too many undelivered messages; ` +
