@@ -34,6 +34,7 @@ import {
 } from './messages.js';
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
+  ALL_INBOXES,
   awaitsWorker,
   COMMIT,
   COUNT,
@@ -41,6 +42,7 @@ import {
   CREATING,
   DELIVER,
   DEPLOYS_KEY,
+  FLUSH,
   HEADER,
   HISTORY,
   type HistoryChange,
@@ -90,6 +92,8 @@ const CHUNK_BYTES = 64 * 1024;
 
 /** While all inboxes together exceed this size, messages wait in their senders' outboxes. */
 const INBOXES_BYTES_MAX = 64 * 1024 * 1024;
+/** Flushes keep the outboxes from filling up, so at this size hosts refuse the senders' calls. */
+const FLUSHED_INBOXES_BYTES_MAX = 80 * 1024 * 1024;
 /** The approximate size of the views in a reply. */
 const REPLY_BYTES = 512 * 1024;
 /** The most rows that one `LIST` examines, and that one entry deletes because they expired. */
@@ -144,7 +148,9 @@ export class DurableMachine implements StateMachine {
       case TRACKED_SYNC.code:
         return serve(TRACKED_SYNC, command, (request) => this.#trackedSync(request));
       case DELIVER.code:
-        return serve(DELIVER, command, (it) => this.#deliver(convertTimes(it, this.#nowMicros)));
+        return serve(DELIVER, command, (it) => this.#deliver(it, INBOXES_BYTES_MAX));
+      case FLUSH.code:
+        return serve(FLUSH, command, (it) => this.#deliver(it, Infinity));
       case LEAVE.code:
         return serve(LEAVE, command, ({ host }) => this.#endLease(host));
       default:
@@ -161,7 +167,7 @@ export class DurableMachine implements StateMachine {
         return serve(POLL, query, (request) => this.#dueIn(request, nowMicros));
       case TRACKED_POLL.code:
         return serve(TRACKED_POLL, query, (request) => {
-          return { dueInMicros: this.#dueIn(request, nowMicros), full: this.#table.full };
+          return { dueInMicros: this.#dueIn(request, nowMicros), full: this.#full };
         });
       case PEEK.code:
         return serve(PEEK, query, ({ destination, next }) => {
@@ -271,6 +277,11 @@ export class DurableMachine implements StateMachine {
       }
     }
     return counts;
+  }
+
+  get #full(): readonly string[] {
+    const { full, inboxBytes } = this.#table;
+    return inboxBytes < FLUSHED_INBOXES_BYTES_MAX ? full : [ALL_INBOXES, ...full];
   }
 
   get #rowSchema(): typeof ROW {
@@ -389,7 +400,7 @@ export class DurableMachine implements StateMachine {
     const reply = this.#sync(request, true);
     const keys = reply.claims.map(({ key }) => key);
     const abandoned = keys.filter((key) => this.#table.get(key)?.reservedFor === ABANDONED);
-    return { ...reply, abandoned, full: this.#table.full };
+    return { ...reply, abandoned, full: this.#full };
   }
 
   #sync(request: RequestOf<typeof SYNC>, marks: boolean): ReplyOf<typeof SYNC> {
@@ -493,9 +504,10 @@ export class DurableMachine implements StateMachine {
     return true;
   }
 
-  #deliver({ from, first, messages }: Transfer): ReplyOf<typeof DELIVER> {
+  #deliver(transfer: Transfer, bytesMax: number): ReplyOf<typeof DELIVER> {
+    const { from, first, messages } = convertTimes(transfer, this.#nowMicros);
     const next = this.#received.get(from) ?? 0;
-    if (first > next || this.#table.inboxBytes >= INBOXES_BYTES_MAX) return { next, missing: NONE };
+    if (first > next || this.#table.inboxBytes >= bytesMax) return { next, missing: NONE };
     const bodies = new Map<string, string[]>();
     const fresh = messages.slice(next - first);
     for (const { key, body } of fresh) getOrAdd(bodies, key, () => []).push(body);

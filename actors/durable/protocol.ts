@@ -337,6 +337,12 @@ export const DELIVER = {
   reply: struct({ next: amount, missing: list(text) }),
 };
 
+/** A `DELIVER` before a timer, which ignores the limit on inboxes. It needs cluster version 3. */
+export const FLUSH = { ...DELIVER, code: 22 };
+
+/** In the list `full`, this entry stands for all instances of the shard. */
+export const ALL_INBOXES = '*';
+
 /**
  * Reads the outbox's messages for one shard from the sequence number `next`, even if a host
  * has claimed them. `end` is the number after the last message. It needs cluster version 3.

@@ -38,3 +38,16 @@ test('creating messages without a worker delay no others, and can be deleted', a
   deleteStuck(cluster);
   t.equal(cluster.store.ask(0, READ, STUCK).record, '');
 });
+
+test('in a full shard, timers overtake no message, and callers get backpressure', async (t) => {
+  const cluster = new TestCluster();
+  cluster.store.ask(0, COMMIT, { ...PLAIN_COMMIT, ...STUCK, expected: 0, record: 'a state' });
+  const { ref, sender } = await payAfterFilling(cluster, 80);
+  t.equal((await ref.getSnapshot()).value, 'unpaid');
+  await cluster.advance(4_000);
+  t.equal((await ref.getSnapshot()).value, 'paid');
+  await t.rejects(sender.send(PAY), { code: 'LIMIT', message: /shard of m\/1/ });
+  deleteStuck(cluster);
+  await cluster.advance(1_000);
+  await t.resolves(sender.send(PAY));
+});

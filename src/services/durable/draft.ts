@@ -15,6 +15,8 @@ export interface DraftOptions extends TreeOptions {
   readonly history?: Required<HistoryOptions> | undefined;
   /** The keys of the instances to which a step must send no message. */
   fullInboxes(hasCaller: boolean): readonly string[];
+  /** Whether calls must send no message to the shard of this instance. */
+  isShardFull?(key: string): boolean;
   isOldCluster?(): boolean;
 }
 
@@ -177,6 +179,12 @@ export class Draft {
         throw new Error(`a message cannot create ${effect.key} until all servers are upgraded`);
       }
       if (what === MIGRATION) continue;
+      if (this.hasCaller && this.#options.isShardFull?.(effect.key)) {
+        throw new InboxFull(
+          `the shard of ${effect.key} has too many undelivered messages; ` +
+            'retry later, and check that their recipients have a worker process',
+        );
+      }
       if (!this.#options.fullInboxes(this.hasCaller).includes(effect.key)) continue;
       throw new InboxFull(
         `${effect.key} is failing or has no worker, and has too many undelivered messages; ` +

@@ -5,7 +5,14 @@
  */
 
 import type { AnyMachineSnapshot } from 'xstate';
-import { LEAVE, machineOf, READ, shardOf, type View } from '../../../actors/durable/protocol.js';
+import {
+  ALL_INBOXES,
+  LEAVE,
+  machineOf,
+  READ,
+  shardOf,
+  type View,
+} from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import type { Request, Result } from './batch.js';
@@ -284,6 +291,7 @@ export class Host implements InstanceOwner {
       leaseMs: this.leaseMs,
       maxAttempts: this.#settings.maxAttempts,
       fullInboxes: this.#fullInboxes,
+      isShardFull: this.#isShardFull,
       isOldCluster: this.#isOldCluster,
       repeatActions: this.#settings.repeatActions,
       history: this.#settings.history,
@@ -318,6 +326,9 @@ export class Host implements InstanceOwner {
     const applies = links.some(({ full }) => full.length > 0) && (hasCaller || this.#isStoreFull);
     return applies ? links.flatMap(({ full }) => full) : [];
   };
+
+  readonly #isShardFull = (key: string): boolean =>
+    this.link(shardOf(key, this.ports.shards)).full.includes(ALL_INBOXES);
 
   get #isStoreFull(): boolean {
     try {

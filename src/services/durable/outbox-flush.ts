@@ -4,6 +4,7 @@
  * messages that all outboxes hold for that shard.
  */
 import {
+  FLUSH,
   type Operation,
   PEEK,
   type Transfer,
@@ -22,7 +23,7 @@ interface FlushHost {
       request: Request,
       done: (reply: Reply | ConclaveError) => void,
     ): void;
-    deliver(transfer: Transfer, done: (next: number | undefined) => void): void;
+    deliver(operation: typeof FLUSH, transfer: Transfer, done: (next?: number) => void): void;
   };
 }
 
@@ -106,7 +107,7 @@ export class OutboxFlush {
       if (reply instanceof ConclaveError) return done(Infinity);
       const { transfer, nowMicros } = reply;
       if (transfer.messages.length === 0 || next >= end) return done(nowMicros);
-      source.deliver(transfer, (after) => {
+      source.deliver(FLUSH, transfer, (after) => {
         if (after === undefined) done(Infinity);
         else this.#drain(from, after, Math.min(end, reply.end), done);
       });

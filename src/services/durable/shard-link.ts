@@ -192,8 +192,8 @@ export class ShardLink {
   }
 
   /** Reports the next sequence number, or undefined if the destination has accepted nothing. */
-  deliver(transfer: Transfer, done: (next: number | undefined) => void): void {
-    this.#host.link(transfer.to).request(DELIVER, transfer, (reply) => {
+  deliver(operation: typeof DELIVER, transfer: Transfer, done: (next?: number) => void): void {
+    this.#host.link(transfer.to).request(operation, transfer, (reply) => {
       if (reply instanceof ConclaveError || reply.next <= transfer.first) return done(undefined);
       for (const key of reply.missing) this.#host.ports.onError(messageDropped(key));
       done(reply.next);
@@ -242,7 +242,7 @@ export class ShardLink {
   #carry(transfer: Transfer): void {
     const { to } = transfer;
     const destination = this.#host.link(to);
-    this.deliver(transfer, (next) => {
+    this.deliver(DELIVER, transfer, (next) => {
       if (next === undefined) return;
       this.#delivered.push({ to, next });
       this.sync();

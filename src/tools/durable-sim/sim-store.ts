@@ -10,6 +10,7 @@ import {
   DELIVER,
   decodeReply,
   encodeRequest,
+  FLUSH,
   type Operation,
   READ,
   type RequestOf,
@@ -54,7 +55,7 @@ export class SimStore {
       const commit = COMMIT.request.read(new ByteReader(bytes.subarray(1)));
       this.messages.committed(shard, commit, timeMicros);
       this.#options.committed(commit);
-    } else if (bytes[0] === DELIVER.code) {
+    } else if (bytes[0] === DELIVER.code || bytes[0] === FLUSH.code) {
       const transfer = DELIVER.request.read(new ByteReader(bytes.subarray(1)));
       this.messages.delivered(transfer, decodeReply(DELIVER, result).next, timeMicros);
     }
