@@ -1,5 +1,9 @@
 /** Runs `conclave instances` as a call-only client that has no machines. */
-import { COUNT_PLACEHOLDERS, decodeReply, encodeRequest } from '../../../actors/durable/protocol.js';
+import {
+  COUNT_PLACEHOLDERS,
+  decodeReply,
+  encodeRequest,
+} from '../../../actors/durable/protocol.js';
 import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
 import { abortable } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
