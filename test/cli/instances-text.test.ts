@@ -1,11 +1,11 @@
 /** The output of `conclave instances`. */
 import { test } from 'tap';
-import { createMachine } from 'xstate';
-import { COMMIT, PLAIN_COMMIT } from '../../actors/durable/protocol.js';
+import { createMachine, fromPromise } from 'xstate';
+import { COMMIT, PLAIN_COMMIT, READ } from '../../actors/durable/protocol.js';
 import { viewsOf } from '../../src/services/durable/queries.js';
 import type { ListedView } from '../../src/services/durable/stored-instances.js';
 import { encode } from '../../src/services/durable/values.js';
-import { printList } from '../../src/tools/cli/instances-text.js';
+import { printIfIgnored, printList, printOutcome } from '../../src/tools/cli/instances-text.js';
 import { TestCluster } from '../durable/test-cluster.js';
 
 test('instances: list marks the records that it cannot decode, and shows the others', async (t) => {
@@ -24,4 +24,32 @@ test('instances: list marks the records that it cannot decode, and shows the oth
   const output = { colours, report: () => {}, print: (it: string) => lines.push(it) };
   printList(output as never, found, new Map());
   t.match(lines.join('\n'), /(\d +unreadable .*cannot decode.*\n){3}valid +active/);
+});
+
+test('instances: an ignored call and a failed retry do not look successful', async (t) => {
+  const cluster = new TestCluster();
+  const src = fromPromise(() => Promise.reject(new Error('declined')));
+  const { create } = cluster.start(
+    createMachine({
+      initial: 'open',
+      on: { done: '.done', failed: '.paying' },
+      states: { open: {}, paying: { invoke: { src } }, done: { type: 'final' } },
+    }),
+  );
+  const lines: string[] = [];
+  const output = { report: () => {}, print: (it: string) => lines.push(it) } as never;
+  const viewOf = (id: string) => cluster.store.ask(0, READ, { host: '', key: `m/${id}` });
+  const verbs = ['send', 'retry', 'skip'] as const;
+  const expected = { active: ['retry', 'skip'], done: verbs, failed: ['send'] };
+  for (const [id, ignored] of Object.entries(expected)) {
+    const ref = await create(id);
+    await ref.send({ type: id });
+    await ref.waitFor(({ status }) => id === 'active' || status !== 'active');
+    t.same(
+      verbs.filter((verb) => printIfIgnored(output, verb, viewOf(id))),
+      ignored,
+    );
+  }
+  t.match(lines[0], /^nothing happened/);
+  t.throws(() => printOutcome(output, 'retry', viewOf('failed')), /ran and failed.*declined/);
 });

@@ -64,14 +64,33 @@ test('instances: every verb works on a shared data directory', async (t) => {
     '--cursor',
     cursor,
   ]);
-  t.match(rest.stdout, /^id .*\n\\u001b\[2J +active +open .*\n$/);
+  t.match(rest.stdout, /^id .* created +updated .*\n\\u001b\[2J +active +open .*\n$/);
   await ref.send({ type: 'close' });
   await ref.getSnapshot();
-  t.match(await run('retry order 1'), { code: 1, error: { code: 'SUSPENDED', message: /a bug/ } });
+  t.match(await run('retry order 1'), {
+    code: 1,
+    error: { code: 'SUSPENDED', message: /retry ran and failed.*a bug/ },
+  });
   const { instances } = await run('list order --status suspended');
   t.match([instances.length, instances[0]], [1, { id: '1', status: 'suspended', error: /a bug/ }]);
+  await durable.create('order', '2').then((it) => it.send({ type: 'close' }));
+  await durable.get('order', '2').getSnapshot();
+  await durable.get('order', '2').skip();
+  const page = await run('list order --state closing --limit 1');
+  t.match(page.instances, { length: 1, 0: { id: '1', status: 'suspended' } });
+  t.match(await run(`list order --state closing --cursor ${page.cursor}`), {
+    instances: { length: 1, 0: { id: '2', status: 'active' } },
+  });
+  const { createdAt } = instances[0];
+  t.same((await run(`list order --created-before ${createdAt}`)).instances, []);
+  t.equal((await run(`list order --updated-since ${createdAt}`)).instances.length, 3);
   t.match(await run('skip order 1'), { code: 0, status: 'active', value: 'closing' });
+  t.match(await run('skip order 1'), { code: 0, ignored: true });
+  const shown = await conclave(['instances', 'show', 'order', '1', '--data', dataDir, '--limit=1']);
+  t.match(shown.stdout, /\n +(\d+) +\S+ +skip +- +closing\n +incomplete: 1 of \1 steps/);
   t.match(await run('delete order 1'), { code: 0, status: 'deleted' });
+  t.match(await run('delete order 1'), { code: 1, error: { message: /not exist; check/ } });
+  await t.rejects(ref.delete(), /nothing was deleted/);
   t.match(await run('retry order 1'), { code: 1, error: { code: 'NOT_FOUND' } });
 });
 
@@ -102,11 +121,15 @@ test('instances: bad input is refused with advice', async (t) => {
     'send order 1 {}': /string type/,
     'delete order 1 --state open': /--state applies only to 'list'/,
     'list order --certs x': /cannot be combined/,
+    'delete order 1 --created-before 2026-01-31': /--created-before applies only to 'list'/,
+    'list order --created-since 2026-02-30': /such as 2026-01-31/,
+    'list order --updated-before 7': /such as 2026-01-31/,
     'list order': /attach: true/,
   };
   for (const [line, message] of Object.entries(mistakes)) {
     await t.rejects(runHere(['instances', ...line.split(' '), '--data', dataDir]), message);
   }
+  await t.rejects(runHere(['instances', 'list', 'm', '--data', `${dataDir}/x`]), /does not exist/);
 });
 
 test('instances: a message to a misspelled machine can be found and deleted', async (t) => {
@@ -130,4 +153,6 @@ test('instances: a message to a misspelled machine can be found and deleted', as
   t.match(await run('show ordr 1'), { code: 0, status: 'waiting' });
   t.match(await run('delete ordr 1'), { code: 0, status: 'deleted' });
   t.same(await run('list ordr'), { code: 0, instances: [], waiting: {} });
+  await durable.store.kill(durable.store.leader());
+  t.match(await run('list ordr --timeout 2'), { code: 1, error: { message: /--timeout is 2 ms/ } });
 });

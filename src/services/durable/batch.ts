@@ -166,7 +166,9 @@ export class Batch {
       this.draft.tree = undefined;
       this.progress = NO_PROGRESS;
       if (this.#view.record !== '') this.record = '';
-      this.results.push(this.record === '' ? undefined : notFound(this.#options.key));
+      this.results.push(
+        this.record === '' ? undefined : notFound(this.#options.key, 'nothing was deleted'),
+      );
       return this;
     }
     const refusal = this.#open(first === 'retry' ? 'retry' : 'run', settledMicros);

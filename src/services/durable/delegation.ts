@@ -72,7 +72,7 @@ async function write(
 /** Rejects with `NOT_FOUND`. */
 export async function readInstance(store: ShardReader, key: string): Promise<View> {
   const view = await read(store, key);
-  if (!isShown(store, view)) throw notFound(key);
+  if (!isShown(store, view)) throw notFound(key, "check the machine's name and the id");
   return view;
 }
 

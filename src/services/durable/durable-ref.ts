@@ -34,6 +34,7 @@ import {
   closedError,
   instanceError,
   notFound,
+  retryFailure,
   unhandledFailure,
 } from './instance-errors.js';
 import { checkEvent, checkedCreation, checkName } from './options.js';
@@ -181,7 +182,13 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   async retry(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
     warnOfUnknownOptions('retry', options, CALL_OPTIONS);
     await call(this.#backend, this.#key, options, () => ({ type: 'retry' }));
-    return call(this.#backend, this.#key, options, () => ({ type: 'check' }));
+    try {
+      return await call(this.#backend, this.#key, options, () => ({ type: 'check' }));
+    } catch (error) {
+      const hasFailed =
+        error instanceof ConclaveError && ['SUSPENDED', 'STEP_FAILED'].includes(error.code);
+      throw hasFailed ? retryFailure(this.#key, error) : error;
+    }
   }
 
   /**

@@ -19,8 +19,8 @@ export function closedError(): ConclaveError {
   return new ConclaveError('CLOSED', 'the store was closed; the call had no effect');
 }
 
-export function notFound(key: string): ConclaveError {
-  return instanceError(key, 'NOT_FOUND', `the instance ${key} does not exist; create it first`);
+export function notFound(key: string, advice = 'create it first'): ConclaveError {
+  return instanceError(key, 'NOT_FOUND', `the instance ${key} does not exist; ${advice}`);
 }
 
 export function loadFailure(key: string, cause: unknown): ConclaveError {
@@ -46,6 +46,15 @@ export function suspended(key: string, reason: string, isSkippable = true): Conc
 export function backingOff(key: string, reason: string): ConclaveError {
   const message = `${key} accepts no events until an earlier step succeeds: ${reason}`;
   return instanceError(key, 'STEP_FAILED', message);
+}
+
+/** Without this prefix, the error of a failed `retry()` would read like a refusal to retry. */
+export function retryFailure(
+  key: string,
+  { code, message, cause }: Pick<ConclaveError, 'code' | 'message' | 'cause'>,
+): ConclaveError {
+  const options = cause === undefined ? {} : { cause };
+  return instanceError(key, code, `the retry ran and failed; ${message}`, options);
 }
 
 export function outboxFull(key: string): ConclaveError {

@@ -98,7 +98,10 @@ type CreateArguments<Machine extends AnyStateMachine> =
 export interface ListOptions<Machine extends AnyStateMachine>
   extends RequestOptions,
     ListRangeOptions {
-  /** Lists only the instances whose snapshot `matches` this state; default: all instances. */
+  /**
+   * Lists only the instances whose snapshot `matches` this state; default: all instances. It omits
+   * failed and suspended instances, unless `failed` or `suspended` is set.
+   */
   readonly state?: SnapshotFrom<Machine> extends { matches(state: infer State): boolean }
     ? State
     : StateValue;

@@ -106,6 +106,13 @@ export async function* listInstances(
   }
 }
 
+/** Compares by shard and position, to merge several lists of one machine. */
+export function inListOrder(a: ListedView, b: ListedView): number {
+  const difference = (at: number) =>
+    Number(a.cursor.split('.')[at]) - Number(b.cursor.split('.')[at]);
+  return difference(1) || difference(2);
+}
+
 /** Returns the times and the newest `limit` steps of an instance. Rejects with `NOT_FOUND`. */
 export async function readHistory(
   reader: ShardReader,

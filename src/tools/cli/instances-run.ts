@@ -1,4 +1,5 @@
 /** Runs `conclave instances` as a call-only client that has no machines. */
+import { existsSync } from 'node:fs';
 import {
   COUNT_PLACEHOLDERS,
   decodeReply,
@@ -17,6 +18,7 @@ import {
 } from '../../services/durable/delegation.js';
 import { checkEvent, checkedKey } from '../../services/durable/options.js';
 import {
+  inListOrder,
   type ListedView,
   listInstances,
   readHistory,
@@ -28,7 +30,13 @@ import { RemoteStore } from '../../store/remote/remote-store.js';
 import type { StoreAccess } from '../../store/store-access.js';
 import type { ExitCode } from './command.js';
 import type { InstancesInvocation } from './commands/instances.js';
-import { printDeleted, printInstance, printList, printSummary } from './instances-text.js';
+import {
+  printDeleted,
+  printIfIgnored,
+  printInstance,
+  printList,
+  printOutcome,
+} from './instances-text.js';
 
 const OPERANDS = new Map([
   ['list', ['<machine>']],
@@ -39,7 +47,16 @@ const OPERANDS = new Map([
   ]),
 ]);
 /** The options that only one verb uses. A filter must not seem to guard a change. */
-const VERBS = { state: 'list', status: 'list', cursor: 'list', idempotencyKey: 'send' };
+const VERBS = {
+  state: 'list',
+  status: 'list',
+  cursor: 'list',
+  createdBefore: 'list',
+  createdSince: 'list',
+  updatedBefore: 'list',
+  updatedSince: 'list',
+  idempotencyKey: 'send',
+};
 
 export async function runInstances(invocation: InstancesInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
@@ -52,16 +69,18 @@ export async function runInstances(invocation: InstancesInvocation): Promise<Exi
   try {
     const store = writerOf(access, values.timeoutMs);
     if (call !== undefined) {
+      const before = await abortable(call.type, signal, () => readInstance(store, key));
+      if (printIfIgnored(output, call.type, before)) return 0;
       const view = await delegate(store, key, call, deadline);
       if (view === undefined) printDeleted(output, key);
-      else printSummary(output, view);
+      else printOutcome(output, call.type, view);
     } else if (verb === 'delete') {
       await deleteInstance(store, key, deadline);
       printDeleted(output, key);
     } else if (verb === 'show') {
-      const read = () =>
-        Promise.all([readInstance(store, key), readHistory(store, key, values.limit)]);
-      const [view, { times, steps }] = await abortable('show', signal, read);
+      const view = await abortable('show', signal, () => readInstance(store, key));
+      const read = () => readHistory(store, key, values.limit);
+      const { times, steps } = await abortable('show', signal, read);
       printInstance(output, view, times, steps);
     } else await abortable('list', signal, () => list(store, machine, invocation));
     return 0;
@@ -103,18 +122,24 @@ async function list(
   machine: string,
   { values, output }: InstancesInvocation,
 ): Promise<void> {
-  const { state = {}, status, limit, cursor } = values;
-  const paths = indexPathsOf(
-    state,
-    status === 'failed' ? FAILED : status === 'suspended' && SUSPENDED,
-  );
-  const states = status === 'retrying' ? [...paths, RETRYING] : paths;
-  const found: ListedView[] = [];
-  for await (const it of listInstances(store, { machine, states }, { limit: limit + 1, cursor })) {
-    found.push(it);
+  const { limit } = values;
+  const range = { ...values, limit: limit + 1 };
+  const byKey = new Map<string, ListedView>();
+  for (const states of indexQueriesOf(values)) {
+    for await (const it of listInstances(store, { machine, states }, range))
+      byKey.set(it.view.key, it);
   }
-  const next = found.length > limit ? found.at(-2)?.cursor : undefined;
+  const found = [...byKey.values()].sort(inListOrder);
+  const next = found.length > limit ? found[limit - 1]?.cursor : undefined;
   printList(output, found.slice(0, limit), await countWaiting(store), next);
+}
+
+/** The index keeps failed and suspended instances apart, so a state alone takes three queries. */
+function indexQueriesOf({ state, status }: InstancesInvocation['values']): (readonly string[])[] {
+  const paths = (prefix: string | false) => indexPathsOf(state ?? {}, prefix);
+  if (status === 'retrying') return [[...paths(false), RETRYING]];
+  if (status !== undefined) return [paths(status === 'failed' ? FAILED : SUSPENDED)];
+  return state === undefined ? [[]] : [paths(false), paths(FAILED), paths(SUSPENDED)];
 }
 
 /** It covers all machines, because the user does not know the name of a misspelled one. */
@@ -143,6 +168,9 @@ async function connect({ values, signal }: InstancesInvocation): Promise<StoreAc
       throw error;
     });
   }
+  if (!existsSync(data)) {
+    throw usage(`the directory ${data} does not exist; give --data the service's dataDir`);
+  }
   const candidates = () => [readAttachPort(data) ?? []].flat();
   const transport = new SocketTransport(undefined);
   const store = new RemoteStore({ content: 'durable', role: 'caller', transport, candidates });
@@ -170,8 +198,10 @@ function writerOf(access: StoreAccess, timeoutMs: number): ShardWriter {
           encodeRequest(operation, request),
         ] as const;
         client.shard(shard).requestWithin(kind, bytes, timeoutMs, (outcome) => {
-          if (outcome.ok) resolve(decodeReply(operation, outcome.result));
-          else reject(failure(outcome, kind));
+          if (outcome.ok) return resolve(decodeReply(operation, outcome.result));
+          const error = failure(outcome, kind);
+          if (outcome.error === 'timeout') error.message += `; --timeout is ${timeoutMs} ms`;
+          reject(error);
         });
       }),
   };

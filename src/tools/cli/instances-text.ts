@@ -2,10 +2,12 @@
 import { inspect } from 'node:util';
 import type { StateValue } from 'xstate';
 import { idOf, machineOf, PLACEHOLDER, type View } from '../../../actors/durable/protocol.js';
-import { messageOf } from '../../runtime/support/errors.js';
+import { type ErrorCode, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../services/durable/definition.js';
+import type { DelegatedCall } from '../../services/durable/delegation.js';
 import { type HistoryStep, readableJson } from '../../services/durable/history.js';
-import { progressOf, suspensionOf } from '../../services/durable/progress.js';
+import { retryFailure } from '../../services/durable/instance-errors.js';
+import { hasValidLock, progressOf, suspensionOf } from '../../services/durable/progress.js';
 import type { InstanceTimes, ListedView } from '../../services/durable/stored-instances.js';
 import { contentsOf } from '../../services/durable/xstate/record.js';
 import { visibleText } from '../checker/visible-text.js';
@@ -14,6 +16,11 @@ import { formatDuration } from './quantities.js';
 import { renderTable } from './table.js';
 
 const NO_WORKER = 'a message waits for a worker that has this machine; start one, or use delete';
+const ERROR_CODES: Readonly<Record<string, ErrorCode>> = {
+  failed: 'INSTANCE_FAILED',
+  suspended: 'SUSPENDED',
+  retrying: 'STEP_FAILED',
+};
 
 export function printList(
   output: Output,
@@ -26,18 +33,43 @@ export function printList(
     return { id, status, value, error, createdAt, updatedAt };
   });
   output.report({ instances, cursor, waiting: Object.fromEntries(waiting) });
-  const rows = instances.map(({ id, status, value, updatedAt, error = '' }) => {
-    return [id, status, stateText(value), updatedAt.toISOString(), error];
+  const rows = instances.map(({ id, status, value, createdAt, updatedAt, error = '' }) => {
+    const created = createdAt?.toISOString() ?? 'unknown';
+    return [id, status, stateText(value), created, updatedAt.toISOString(), error];
   });
-  output.print(tableOf(output, 'id status state updated error', rows) ?? 'no instances match');
+  output.print(
+    tableOf(output, 'id status state created updated error', rows) ?? 'no instances match',
+  );
   if (cursor !== undefined) output.note(`more instances follow; add --cursor ${cursor}`);
   for (const [machine, count] of waiting) {
     output.note(escaped(`instances of '${machine}' that no worker has created yet: ${count}`));
   }
 }
 
-export function printSummary(output: Output, view: View): void {
+/** Returns true, and prints the reason, if the call would have no effect on this instance. */
+export function printIfIgnored(output: Output, verb: DelegatedCall['type'], view: View): boolean {
   const instance = instanceOf(view);
+  const statuses = ['done', verb === 'send' ? 'failed' : 'active'];
+  if (!statuses.includes(instance.status)) return false;
+  const { hold, loading } = progressOf(view.record);
+  // An expired lock or a failed load needs a worker, although the status does not show it yet.
+  if (loading || (hold && !hasValidLock(view))) return false;
+  const reason =
+    verb === 'send'
+      ? 'a finished or failed instance ignores events'
+      : `the instance has no failed work to ${verb}`;
+  output.report({ ...instance, ignored: true });
+  output.print(`nothing happened: ${reason}\n${headingOf(instance)}`);
+  return true;
+}
+
+/** Prints the instance after a call. Throws if the instance has failed again after a retry. */
+export function printOutcome(output: Output, verb: DelegatedCall['type'], view: View): void {
+  const instance = instanceOf(view);
+  const code = ERROR_CODES[instance.status];
+  if (verb === 'retry' && code !== undefined) {
+    throw retryFailure(view.key, { code, message: headingOf(instance).replace('\n', ': ') });
+  }
   output.report(instance);
   output.print(headingOf(instance));
 }
@@ -59,23 +91,11 @@ export function printInstance(
     event.type,
     dueText(remainingMs),
   ]);
-  const steps = history.map(({ time, source, sender, event: { type, ...data }, to, error }) => {
-    const details = error ?? (Object.keys(data).length > 0 ? JSON.stringify(data) : '');
-    return [
-      time.toISOString(),
-      sender ? `${source} ${sender}` : source,
-      type,
-      stateText(to),
-      details,
-    ];
-  });
   const sections = {
     Context: jsonText(instance.context),
     Output: jsonText(instance.output),
     Timers: tableOf(output, 'event due', timers) ?? 'none',
-    History:
-      tableOf(output, 'time source event state details', steps) ??
-      "none; the option 'history' records it",
+    History: historyText(output, history),
   };
   output.print(headingOf(instance));
   const created = times.createdAt?.toISOString() ?? 'at an unknown time';
@@ -83,6 +103,27 @@ export function printInstance(
   for (const [title, text] of Object.entries(sections)) {
     if (text) output.print(`\n${output.colours.bold(title)}\n${text.replace(/^/gm, '  ')}`);
   }
+}
+
+function historyText(output: Output, history: readonly HistoryStep[]): string {
+  const rows = history.map(({ number, time, source, sender, event, to, error }) => {
+    const { type, ...data } = event;
+    const hasEvent = type !== source || ['send', 'timer', 'actor', 'message'].includes(source);
+    return [
+      String(number),
+      time.toISOString(),
+      sender ? `${source} ${sender}` : source,
+      hasEvent ? type : '-',
+      stateText(to),
+      error ?? (Object.keys(data).length > 0 ? JSON.stringify(data) : ''),
+    ];
+  });
+  const table = tableOf(output, 'step time source event state details', rows);
+  if (table === undefined) return "none; the option 'history' records it";
+  const total = history.at(-1)?.number;
+  if (total === history.length) return table;
+  const reason = "the others exceed --limit, or the option 'history' did not keep them";
+  return `${table}\nincomplete: ${history.length} of ${total} steps; ${reason}`;
 }
 
 /** One corrupt record must not hide the other instances. */

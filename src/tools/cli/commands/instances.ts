@@ -1,6 +1,19 @@
 /** `conclave instances`: inspects and repairs the durable statecharts of a running service. */
 import type { CommandHelp, Invocation } from '../command.js';
-import { integer, oneOf, text, type ValuesOf } from '../options.js';
+import { integer, oneOf, parsed, text, type ValuesOf } from '../options.js';
+
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
+
+function time(flag: string, condition: string) {
+  const help = { text: `list: only if ${condition}` };
+  const wanted = 'a UTC date or a time with a zone, such as 2026-01-31 or 2026-01-31T09:00Z';
+  return parsed<number, undefined>(`${flag} <time>`, help, wanted, (given) => {
+    const [day, ms] = [ISO_TIME.exec(given)?.[1], Date.parse(given)];
+    if (day === undefined || Number.isNaN(ms)) return undefined;
+    // `Date` reads February 30 as a day in March.
+    return new Date(day).toISOString().startsWith(day) ? ms : undefined;
+  });
+}
 
 const options = {
   servers: text('--servers <list>', {
@@ -14,6 +27,10 @@ const options = {
     text: 'list: only the failed, suspended or retrying instances',
     words: ['failed', 'suspended', 'retrying'],
   }),
+  createdBefore: time('--created-before', 'created before this ISO 8601 time'),
+  createdSince: time('--created-since', 'created at this time or later'),
+  updatedBefore: time('--updated-before', 'last updated before this time'),
+  updatedSince: time('--updated-since', 'last updated at this time or later'),
   limit: integer('--limit <n>', {
     text: 'the most instances to list, or steps to show',
     min: 1,
