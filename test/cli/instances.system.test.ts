@@ -1,9 +1,10 @@
 /** `conclave instances` against running services. */
 import { EventEmitter, once } from 'node:events';
-import { test } from 'tap';
+import { type Test, test } from 'tap';
 import { assign, createMachine, sendTo } from 'xstate';
 import { connectDurable, instanceRef, startDurable } from '../../src/entry/durable.js';
 import { Fleet } from '../bootstrap/fleet.js';
+import { scratchDirectory } from '../mapreduce/engine.js';
 import { makeCertificates } from '../remote/processes.js';
 import { conclave } from './child.js';
 import { runHere } from './in-process.js';
@@ -39,13 +40,18 @@ function commandFor(flags: readonly string[]) {
   };
 }
 
-test('instances: every verb works on a shared data directory', async (t) => {
-  const dataDir = t.testdir();
+async function startService(t: Test) {
+  const dataDir = scratchDirectory(t);
   const durable = await startDurable({ ...OPTIONS, dataDir, attach: true, replicas: 1 });
   t.teardown(() => durable.close());
   const run = commandFor(['--data', dataDir]);
   const ref = await durable.create('order', '1');
   await durable.create('order', '\x1b[2J');
+  return { dataDir, durable, run, ref };
+}
+
+test('instances: send, show and list work on a shared data directory', async (t) => {
+  const { dataDir, run } = await startService(t);
   const send = () => run('send order 1 {"type":"add","n":2} --idempotency-key k');
   t.match(await send().then(send), { code: 0, context: { n: 2 } });
   t.match(await run('show order 1'), {
@@ -65,6 +71,10 @@ test('instances: every verb works on a shared data directory', async (t) => {
     cursor,
   ]);
   t.match(rest.stdout, /^id .* created +updated .*\n\\u001b\[2J +active +open .*\n$/);
+});
+
+test('instances: retry reports a failure, and list applies its filters', async (t) => {
+  const { durable, run, ref } = await startService(t);
   await ref.send({ type: 'close' });
   await ref.getSnapshot();
   t.match(await run('retry order 1'), {
@@ -84,6 +94,12 @@ test('instances: every verb works on a shared data directory', async (t) => {
   const { createdAt } = instances[0];
   t.same((await run(`list order --created-before ${createdAt}`)).instances, []);
   t.equal((await run(`list order --updated-since ${createdAt}`)).instances.length, 3);
+});
+
+test('instances: skip continues an instance, and delete removes it', async (t) => {
+  const { dataDir, run, ref } = await startService(t);
+  await ref.send({ type: 'close' });
+  await ref.getSnapshot();
   t.match(await run('skip order 1'), { code: 0, status: 'active', value: 'closing' });
   t.match(await run('skip order 1'), { code: 0, ignored: true });
   const shown = await conclave(['instances', 'show', 'order', '1', '--data', dataDir, '--limit=1']);
@@ -133,7 +149,7 @@ test('instances: bad input is refused with advice', async (t) => {
 });
 
 test('instances: a message to a misspelled machine can be found and deleted', async (t) => {
-  const dataDir = t.testdir();
+  const dataDir = scratchDirectory(t);
   const post = (machine: string) =>
     sendTo(instanceRef(machine, '1', { create: true }), { type: 'add' });
   const orders = new EventEmitter();
