@@ -38,8 +38,8 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'A node persists state before it sends a message that relies on it.',
   ],
   S17: [
-    'overlapping quorums',
-    'Quorums of consecutive configurations overlap; one change runs at a time.',
+    'safe reconfiguration',
+    'Changes keep quorums overlapping, run singly, and follow a commit in the term.',
   ],
   S26: ['bounded state', "All of a node's state is bounded in size, in memory and on disk."],
   S28: ['no internal errors', "No actor throws, and each node's state is self-consistent."],

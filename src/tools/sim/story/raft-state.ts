@@ -12,15 +12,36 @@ import { millis } from '../choices.js';
 /** A log shows the entries of this many of its latest terms. */
 const TERMS_SHOWN = 4;
 
+/** The terms that the Raft paper does not define. */
+const GLOSSARY: readonly (readonly [use: RegExp, definition: string])[] = [
+  [
+    /\bround \d/,
+    'Round: the number of a heartbeat. Each Append has the latest; its reply echoes it.',
+  ],
+  [/\blease\b/, 'Read lease: a time after an acked round began in which the leader reads locally.'],
+  [/pre-?vote/i, 'Pre-vote: a trial election that a node must win before it raises its term.'],
+  [
+    /sleep|\bwakes\b/,
+    'Sleep: an idle group stops its timers until a request or a failure wakes it.',
+  ],
+];
+
+/** Defines the terms that occur in the lines. */
+export function glossaryOf(lines: readonly string[]): string[] {
+  return GLOSSARY.filter(([use]) => lines.some((it) => use.test(it))).map(([, text]) => text);
+}
+
 export function isRaftState(state: unknown): state is RaftSnapshot {
   const context = (state as Partial<RaftSnapshot> | undefined)?.context;
   return context?.currentTerm !== undefined && context.log?.runs !== undefined;
 }
 
-export function raftLegend({ electionMinMicros, electionMaxMicros }: RaftOptions): string {
+export function raftLegend(options: RaftOptions): string {
+  const { electionMinMicros, electionMaxMicros, heartbeatMicros } = options;
   const timeout = `${electionMinMicros / 1000}-${millis(electionMaxMicros)}`;
   const roles = 'F2, C2, L2: follower, candidate, leader in term 2';
-  return `${roles}. 4@2: entry 4 of term 2. Election timeout: ${timeout}.`;
+  const timing = `Election timeout: ${timeout}. Heartbeat: every ${millis(heartbeatMicros)}`;
+  return `${roles}. 4@2: entry 4 of term 2. ${timing}.`;
 }
 
 /** The paper has only these three roles. A node that asks for pre-votes is still a follower. */

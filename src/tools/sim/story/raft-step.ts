@@ -24,7 +24,9 @@ type Facts = Generator<readonly [weight: number, text: string]>;
 
 const { routine, minor, normal, major } = WEIGHT;
 
-const INPUTS: { readonly [T in RaftEvent['type']]: (event: EventOf<T>) => string } = {
+const INPUTS: {
+  readonly [T in RaftEvent['type']]: (event: EventOf<T>, roundSentAt?: number) => string;
+} = {
   preVote: (e) => `gets PreVote(term ${e.term}, last ${e.lastIndex}@${e.lastTerm})`,
   requestVote: (e) => `gets RequestVote(term ${e.term}, last ${e.lastIndex}@${e.lastTerm})`,
   preVoteResult: (e) => `is ${e.isGranted ? 'granted' : 'denied'} a pre-vote (term ${e.term})`,
@@ -33,9 +35,10 @@ const INPUTS: { readonly [T in RaftEvent['type']]: (event: EventOf<T>) => string
     const entries = `prev ${e.prevIndex}@${e.prevTerm}, [${entriesText(e.prevIndex + 1, e.runs)}]`;
     return `gets Append(term ${e.term}, ${entries}, commit ${e.commitIndex})`;
   },
-  appendResult: (e) => {
+  appendResult: (e, roundSentAt) => {
+    const sent = roundSentAt === undefined ? '' : ` first sent at ${millis(roundSentAt)}`;
     const reply = e.isSuccess ? `ack of ${e.matchIndex}` : `rejection of prev ${e.rejectedIndex}`;
-    return `gets ${e.from}'s ${reply} (term ${e.term}, round ${e.round})`;
+    return `gets ${e.from}'s ${reply} (term ${e.term}, round ${e.round}${sent})`;
   },
   installSnapshot: (e) => {
     const end = e.isLast ? `, done, config ${membersText(e.configuration)}` : '';
@@ -64,7 +67,7 @@ const INPUTS: { readonly [T in RaftEvent['type']]: (event: EventOf<T>) => string
 };
 
 /** `delay` describes the age of a late message. Returns undefined for a timer without an effect. */
-export function describeRaftStep(step: RaftStep, delay: string) {
+export function describeRaftStep(step: RaftStep, delay: string, roundSentAt?: number) {
   const { event, effects } = step;
   const facts = [
     ...electionFacts(step),
@@ -78,7 +81,8 @@ export function describeRaftStep(step: RaftStep, delay: string) {
   if (isRequest && !effects.some(({ type }) => type === 'send')) {
     facts.push([minor, 'does not reply']);
   }
-  const input = (INPUTS[event.type] as (event: RaftEvent) => string)(event) + delay;
+  const describe = INPUTS[event.type] as (event: RaftEvent, roundSentAt?: number) => string;
+  const input = describe(event, roundSentAt) + delay;
   const results = [...new Set(facts.map(([, text]) => text))].join(', ');
   return {
     text: results === '' ? input : `${input}: ${results}`,
@@ -213,7 +217,7 @@ function* effectFacts(effect: RaftEffect, step: RaftStep): Facts {
   else if (effect.type === 'reportLostEntries') {
     yield [major, `concludes that ${effect.node} has lost entry ${effect.index}`];
   } else if (effect.type === 'forgetRecords') {
-    yield [minor, `deletes old disk records for snapshot ${effect.snapshotIndex}`];
+    yield [minor, `asks its disk to delete the records up to entry ${effect.snapshotIndex}`];
   } else if (effect.type === 'storeChunk' && after.context.incoming !== null) {
     yield [normal, 'stores the chunk'];
   }
@@ -221,11 +225,15 @@ function* effectFacts(effect: RaftEffect, step: RaftStep): Facts {
 
 function* messageFacts(
   effect: Extract<RaftEffect, { type: 'send' }>,
-  { before, after, event }: RaftStep,
+  { before, after, event, effects }: RaftStep,
 ): Facts {
   const { message, to } = effect;
   const { log, durableIndex } = after.context;
-  const order = effect.after === 'now' ? ' without waiting for a sync' : ' once synced';
+  const hasWrite =
+    effects.some(({ type }) => type.startsWith('persist')) ||
+    (message.type === 'appendResult' && before.context.durableIndex < before.context.log.lastIndex);
+  const wait = hasWrite ? ' once synced' : '';
+  const order = effect.after === 'now' ? ' without waiting for a sync' : wait;
   if (message.type === 'preVote') yield [routine, 'asks for pre-votes'];
   else if (message.type === 'timeoutNow') yield [major, `asks ${to} to take over`];
   else if (message.type === 'preVoteResult') {

@@ -10,7 +10,7 @@ import type { Narrator, Violation } from '../kernel.js';
 import { PreparedRun, type RunOptions } from '../prepared-run.js';
 import type { Simulation } from '../simulation.js';
 import { drawDiagram, type Row, selectRows, WEIGHT } from './diagram.js';
-import { isRaftState, paperRole, raftLegend, stateText } from './raft-state.js';
+import { glossaryOf, isRaftState, paperRole, raftLegend, stateText } from './raft-state.js';
 import { describeRaftStep, type RaftStep } from './raft-step.js';
 
 const LINES_MAX = 40;
@@ -43,6 +43,8 @@ class StoryRecorder implements Recorder, Narrator {
   readonly #sentAt = new Map<number, Micros>();
   /** For each link, the send times of the messages that arrived for the receiver's latest turn. */
   readonly #arrived = new Map<string, { readonly sentAt: Micros[]; isHandled?: true }>();
+  /** When each heartbeat round was first sent, by leader, term and round. */
+  readonly #roundSentAt = new Map<string, Micros>();
   #networkChanges = 0;
   #cutLinks = '';
   #isOver = false;
@@ -92,7 +94,7 @@ class StoryRecorder implements Recorder, Narrator {
     }
     const { from } = event as { from?: Address };
     const row = state
-      ? describeRaftStep(step as unknown as RaftStep, this.#delayOf(`${from} ${actor}`))
+      ? this.#describeRaft(actor, step as unknown as RaftStep, from)
       : describeStep(step);
     if (row !== undefined) this.#add(actor, symbol, row.text, row.weight, from);
   }
@@ -117,10 +119,25 @@ class StoryRecorder implements Recorder, Narrator {
     // Elections and commits are enough context for a mistake in a user's state machine.
     const lightest = invariant.startsWith('replicated.') ? WEIGHT.normal + 1 : WEIGHT.routine;
     const candidates = this.#rows.filter(({ weight }) => weight >= lightest);
-    const rows = selectRows(candidates, suspects, LINES_MAX - legend.length - end.length - 1);
+    const count = LINES_MAX - legend.length - end.length - 1;
+    const glossary = (shown: readonly Row[]): string[] => {
+      return states.length === 0 ? [] : glossaryOf([...shown.map(({ text }) => text), ...end]);
+    };
+    const reserved = glossary(selectRows(candidates, suspects, count)).length;
+    const rows = selectRows(candidates, suspects, count - reserved);
     const [heading, ...diagram] = drawDiagram(rows, actors.length > 0 ? actors : named);
     const share = `(${rows.length} of ${this.#rows.length} steps)`;
-    return [...legend, `${heading}   ${share}`, ...diagram, ...end];
+    return [...legend, ...glossary(rows), `${heading}   ${share}`, ...diagram, ...end];
+  }
+
+  #describeRaft(actor: Address, step: RaftStep, from: Address | undefined) {
+    const { event, effects } = step;
+    const keyOf = (it: { term: number; round: number }) => `${actor} ${it.term} ${it.round}`;
+    const sentAt = event.type === 'appendResult' ? this.#roundSentAt.get(keyOf(event)) : undefined;
+    for (const it of effects) {
+      if (it.type === 'replicate') getOrAdd(this.#roundSentAt, keyOf(it), () => this.#sim.now);
+    }
+    return describeRaftStep(step, this.#delayOf(`${from} ${actor}`), sentAt);
   }
 
   #chosen({ kind, actor, text }: Choice): void {

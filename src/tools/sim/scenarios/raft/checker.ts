@@ -219,8 +219,8 @@ export class RaftChecker implements DurableWatcher {
       const voters = votersOf(effectiveConfiguration(log));
       this.fail(
         'S1',
-        `${id} became leader of term ${currentTerm} with votes from [${voters.filter(votes)}],`,
-        `which is not a majority of [${voters}]`,
+        `${id} became leader of term ${currentTerm} with votes persisted by`,
+        `[${voters.filter(votes)}], but needs persisted votes from a majority of [${voters}]`,
       );
     }
     const last = this.#ledger[this.committed] as LedgerEntry;

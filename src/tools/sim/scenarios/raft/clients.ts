@@ -154,7 +154,10 @@ export class RaftClient {
     if (result.isLeader) {
       const { index, term } = result;
       this.#leader = from;
-      this.#world.sim.narrate(this.name, `learns that its command is entry ${index}@${term}`);
+      this.#world.sim.narrate(
+        this.name,
+        `learns that ${from} appended ${index}@${term} (this does not confirm a commit)`,
+      );
       this.#admitted.push({ index, term, hash });
     } else this.#leader = result.leader ?? undefined;
   }

@@ -78,7 +78,7 @@ export class Recovery {
   #nextCheckAt = 0;
   #askAt = 0;
   /** The time, the term and the message count when all goals were reached. */
-  #recovered: { readonly at: number; readonly term: number; readonly sent: number } | undefined;
+  #recovered: Readonly<{ at: number; term: number; sent: number; round: number }> | undefined;
   readonly #reached = new Set<Goal>();
 
   constructor(parts: Parts) {
@@ -150,8 +150,9 @@ export class Recovery {
   /** Whether the leader has stayed the same, and has sent only heartbeats (L2, L11). */
   #isStable(): boolean {
     const { sim, checker, plan, live } = this.#parts;
-    const { currentTerm } = this.leader() as RaftContext;
-    this.#recovered ??= { at: sim.now, term: currentTerm, sent: checker.sentCount };
+    const { currentTerm, leader } = this.leader() as RaftContext;
+    const round = leader?.round ?? 0;
+    this.#recovered ??= { at: sim.now, term: currentTerm, sent: checker.sentCount, round };
     const { at, term, sent } = this.#recovered;
     if (term !== currentTerm) {
       if (at < this.#quietAt) this.#recovered = undefined;
@@ -162,7 +163,7 @@ export class Recovery {
       return false;
     }
     if (at < this.#quietAt && sim.now >= this.#quietAt) {
-      this.#recovered = { at: sim.now, term, sent: checker.sentCount };
+      this.#recovered = { at: sim.now, term, sent: checker.sentCount, round };
       return false;
     }
     const micros = sim.now - at;
@@ -174,10 +175,12 @@ export class Recovery {
     const most = beats * 2 * peers + asking;
     const count = checker.sentCount - sent;
     if (count <= most) return true;
+    const rounds = round - this.#recovered.round;
+    const rate = (total: number): number => Math.round((total * 1_000_000) / micros);
     sim.violate(
       'raft.L11',
-      `the idle cluster led by ${this.#ledBy} sent ${count} messages ` +
-        `in ${beats} heartbeat intervals, but needs at most ${most}`,
+      `the idle cluster led by ${this.#ledBy} sent ${rate(count)} messages/s (expected at most ` +
+        `${rate(most)}) in ${rate(rounds)} heartbeat rounds/s (expected ${rate(beats)})`,
     );
     return false;
   }

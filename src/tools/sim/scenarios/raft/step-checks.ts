@@ -84,8 +84,9 @@ function checkTruncation({ name, before, event, after }: Step): string | undefin
   const [was, is] = [before?.context.log, after.context.log];
   if (was === undefined || is.lastIndex >= was.lastIndex) return undefined;
   if (termAt(was, is.lastIndex) !== lastTerm(is)) return undefined;
-  const entries = `entries ${is.lastIndex + 1} to ${was.lastIndex}`;
-  return `S36: ${name} deleted ${entries} after an ${event.type} that matched its log`;
+  const [first, last] = [is.lastIndex + 1, was.lastIndex];
+  const entries = first === last ? `entry ${first}` : `entries ${first} to ${last}`;
+  return `S36: ${name} deleted ${entries} without accepting a conflicting entry from ${event.type}`;
 }
 
 /**
