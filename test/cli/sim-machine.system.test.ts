@@ -59,6 +59,16 @@ const CASES: Readonly<Record<string, readonly [source: string, invariant?: strin
     'invariant',
   ],
   'json-state.cjs': [counter("require('./initial.json')")],
+  'alias.mjs': [`export * from '#sum'; export { default } from '#sum';`],
+  'sum.mjs': [
+    `let sum = 0;
+    export default { apply: (n) => (sum += n), snapshot: () => sum, restore: (it) => (sum = it) };
+    export const operations = () => [1, 2, 3];`,
+  ],
+  'tsconfig-alias.ts': [`export * from '@/sum.mjs'; export { default } from '@/sum.mjs';`],
+  'alias-json.cjs': [counter("require('#initial')")],
+  'alias-package.mjs': [machine('', "import '#package';")],
+  'absolute.cjs': [counter("require(__dirname + '/initial.json')")],
   'resolves.mjs': [machine('', "import.meta.resolve('./correct.mjs');")],
 };
 
@@ -71,7 +81,14 @@ const INVALID: Readonly<Record<string, readonly [source: string, error: RegExp]>
 
 test('sim MODULE: finds the mistakes of a state machine, and passes correct ones', async (t) => {
   const files = Object.entries({ ...CASES, ...INVALID }).map(([name, [source]]) => [name, source]);
-  const directory = t.testdir({ ...Object.fromEntries(files), 'initial.json': '{ "sum": 0 }' });
+  const imports = { '#sum': './sum.mjs', '#initial': './initial.json', '#package': 'dependency' };
+  const directory = t.testdir({
+    ...Object.fromEntries(files),
+    'initial.json': '{ "sum": 0 }',
+    'package.json': JSON.stringify({ imports }),
+    'tsconfig.json': JSON.stringify({ compilerOptions: { paths: { '@/*': ['./*'] } } }),
+    node_modules: { dependency: { 'index.js': '' } },
+  });
   const worker = new URL('../../src/tools/cli/sim-module.js', import.meta.url);
   const pool = new SeedPool({ worker, jobs: 1, signal: new AbortController().signal });
   t.teardown(() => pool.destroy());

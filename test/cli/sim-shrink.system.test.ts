@@ -70,3 +70,8 @@ test(
     t.match(shrunk, { faults: 0, operations: 2, nodes: 1, text: /cents: 3/ });
   },
 );
+
+test('sim --keep: refuses a misspelt source', async (t) => {
+  const line = 'sim --scenario exactly-once --seed 1 --duration 1 --keep crahs:1';
+  t.match(await conclave(line.split(' ')), { code: 2, stderr: /keep names 'crahs'/ });
+});

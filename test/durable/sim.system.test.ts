@@ -170,6 +170,10 @@ test('sim: the mistakes in a workflow are explained', async (t) => {
     detailOf({ stubs: { send: () => {} }, finalCheck: () => false }),
     /finalCheck returned false for mail\/\d+ \(active in sending\)/,
   );
+  for (const check of ['invariant', 'finalCheck']) {
+    const detail = detailOf({ stubs: { send: () => {} }, [check]: () => new Error('unsent') });
+    t.match(detail, `${check} returned Error: unsent`);
+  }
 });
 
 type Bug = (ports: HostPorts, run: () => DurableRun) => Partial<HostPorts>;

@@ -37,6 +37,24 @@ test('shrink: keeps exactly what the same invariant needs to fail', (t) => {
   t.end();
 });
 
+test('shrink: does not turn one exception into another', (t) => {
+  const start: Scenario['start'] = (world) => {
+    const calls = [1, 2, 3].filter(() => world.sim.allowsOperation('early', 'b', 'calls'));
+    world.sim.after(1, () => {
+      throw new Error(calls.includes(2) ? `overflow after ${calls.length} calls` : 'no account');
+    });
+    return needle.start(world);
+  };
+  t.equal(shrink({ ...run, scenario: { ...needle, start } }, 50_000)?.options.keep, 'early:2');
+  t.end();
+});
+
+test('keep: a misspelt source cannot make a replay pass', (t) => {
+  t.throws(() => simulate({ ...run, keep: 'call:3+40,outgae:7' }), /'outgae'.*call, outage/);
+  t.same(simulate({ ...run, keep: 'call:3+40,outage:8' }).violations, []);
+  t.end();
+});
+
 test('story: a long run has 40 lines, and ends with the violation', (t) => {
   const lines = storyOf(run)?.lines.join('\n').split('\n');
   t.equal(lines?.length, 40);

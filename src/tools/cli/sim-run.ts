@@ -143,7 +143,8 @@ class SimRun {
   }
 
   add(outcome: SeedOutcome): void {
-    const { result, coverage } = outcome;
+    const { result, coverage, usageError } = outcome;
+    if (usageError !== undefined) throw usage(usageError);
     const { trace, history } = this.#values;
     if (coverage !== undefined) this.#coverage?.add(coverage);
     if (trace !== undefined && outcome.trace !== undefined) {

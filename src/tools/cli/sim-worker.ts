@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib';
 import { threadCpuMicros } from '../../runtime/platform/cpu-wait.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { formatTrace, type Trace } from '../../runtime/trace/trace-file.js';
+import { UnknownSourceError } from '../sim/choices.js';
 import type { Marks } from '../sim/coverage.js';
 import {
   type Histories,
@@ -47,6 +48,8 @@ export interface Explanation {
 
 export interface SeedOutcome {
   readonly result: SeedResult;
+  /** A mistake in the task's options that only the run could reveal. */
+  readonly usageError?: string;
   /** The text of the trace file. */
   readonly trace?: string;
   /** The text of a history file for each model. */
@@ -115,7 +118,8 @@ function simulateSeed(
       ...(task.hasHistory && histories && { histories: textsOf(histories) }),
     };
   } catch (error) {
-    return { result: { ...crashedRun(task, messageOf(error)), threadMs: threadMs() - startedMs } };
+    const result = { ...crashedRun(task, messageOf(error)), threadMs: threadMs() - startedMs };
+    return { result, ...(error instanceof UnknownSourceError && { usageError: error.message }) };
   }
 }
 

@@ -271,6 +271,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     try {
       const result = check(instances);
       if (result instanceof Promise) return `${name} returned a promise; remove its 'async'`;
+      if (result instanceof Error) return `${name} returned ${result}`;
       if (result === false) return `${name} returned false for ${summaryOf(instances)}`;
       return typeof result === 'string' && result !== '' ? result : undefined;
     } catch (error) {

@@ -31,7 +31,7 @@ export interface Workflow<M extends Machines = Machines>
   readonly finalCheck?: Check<M>;
 }
 
-/** A check fails if it throws, returns false, or returns a description of the problem. */
+/** A check fails if it throws, or returns false, an Error or a description of the problem. */
 export type Check<M extends Machines = Machines> = (
   instances: readonly SimulatedInstance<M>[],
 ) => unknown;

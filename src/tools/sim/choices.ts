@@ -27,6 +27,11 @@ export class Choices {
   watcher: ((choice: Choice) => void) | undefined;
   readonly #counts = new Map<string, number>();
 
+  /** The sources that have occurred since a filter or a watcher was set, allowed or not. */
+  get sources(): string[] {
+    return [...this.#counts.keys()];
+  }
+
   allows(kind: Choice['kind'], source: string, actor: Address, text: string): boolean {
     if (this.filter === undefined && this.watcher === undefined) return true;
     const number = (this.#counts.get(source) ?? 0) + 1;
@@ -85,6 +90,20 @@ export function parseKeep(text: string): ChoiceFilter | undefined {
   return ({ source, number }) => {
     return sources.get(source)?.some(([first, last]) => first <= number && number <= last) === true;
   };
+}
+
+/** Returns the sources that a valid value of `--keep` names. */
+export function sourcesOfKeep(text: string): string[] {
+  return text.match(/[^,:]+(?=:)/g) ?? [];
+}
+
+export class UnknownSourceError extends RangeError {
+  constructor(source: string, known: readonly string[]) {
+    super(
+      `keep names '${source}', which never occurs in this run; correct the name, or shrink again ` +
+        `if the code has changed. The run has: ${known.toSorted().join(', ') || 'none'}`,
+    );
+  }
 }
 
 /** Formats a duration for the text of a fault. */

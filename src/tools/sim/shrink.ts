@@ -83,6 +83,12 @@ function costOf({ choices, shape }: FailedRun): number {
   return 2 * (faults + nodes) + operations;
 }
 
+/** Unrelated errors share an invariant, so their messages must match too, apart from numbers. */
+function signatureOf({ invariant, detail }: Violation): string {
+  if (!['exception', 'S28', 'durable.error'].includes(invariant)) return invariant;
+  return `${invariant} ${detail.replace(/\d+|; last commits: .*/gs, '')}`;
+}
+
 function only(choices: readonly Choice[]): ChoiceFilter {
   return parseKeep(formatKeep(choices)) as ChoiceFilter;
 }
@@ -257,7 +263,8 @@ class Shrinker {
     }
     const { events, failed } = outcome;
     this.#events += events;
-    if (failed?.violation.invariant !== this.#original.violation.invariant) return undefined;
+    if (failed === undefined) return undefined;
+    if (signatureOf(failed.violation) !== signatureOf(this.#original.violation)) return undefined;
     const gain = costOf(this.#best) - costOf(failed);
     if ((gain || this.#best.violation.step - failed.violation.step) > 0) this.#best = failed;
     return failed;

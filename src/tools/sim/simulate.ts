@@ -5,6 +5,7 @@ import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { MemoryRecorder } from '../../runtime/trace/record.js';
 import type { Trace } from '../../runtime/trace/trace-file.js';
 import { readDriven } from './actions.js';
+import { sourcesOfKeep, UnknownSourceError } from './choices.js';
 import type { Histories } from './history.js';
 import type { Violation } from './kernel.js';
 import { chooseScenario, PreparedRun, RUN_OPTIONS, type RunOptions } from './prepared-run.js';
@@ -79,6 +80,7 @@ export function simulate(options: SimulateOptions): SimulationResult {
     for (const action of actions) prepared.place(action);
     prepared.goTo(end.step, end.at);
   }
+  if (driven === undefined && sim.violations.length === 0) checkKeep(options, sim);
   const result: SimulationResult = {
     scenario: prepared.scenario.name,
     seed: prepared.seed.toString(),
@@ -106,6 +108,22 @@ export function simulate(options: SimulateOptions): SimulationResult {
 export function usualNodes(choice: string, seed: Seed): number | undefined {
   const { drawNodes } = chooseScenario(choice, parseSeed(seed));
   return drawNodes === undefined ? DEFAULT_NODES : undefined;
+}
+
+/** A misspelt source removes the faults that it should keep, so the run would pass by mistake. */
+function checkKeep({ keep = 'none', ...options }: RunOptions, sim: Simulation): void {
+  const { sources } = sim.kernel.choices;
+  const missing = sourcesOfKeep(keep).filter((it) => !sources.includes(it));
+  if (missing.length === 0) return;
+  // After a bug is fixed, a valid source may occur only in the run with all faults.
+  const watch = ({ kernel }: Simulation): void => {
+    kernel.choices.filter = () => true;
+  };
+  const whole = new PreparedRun({ ...options, recorder: undefined, isOpen: false, watch });
+  whole.runToViolation();
+  const known = new Set([...sources, ...whole.sim.kernel.choices.sources]);
+  const unknown = missing.find((it) => !known.has(it));
+  if (unknown !== undefined) throw new UnknownSourceError(unknown, [...known]);
 }
 
 function countersOf(sim: Simulation, run: ScenarioRun): Readonly<Record<string, number>> {
