@@ -7,7 +7,7 @@ const ISO_TIME = /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)
 function time(flag: string, condition: string) {
   const help = { text: `list: only if ${condition}` };
   const wanted = 'a UTC date or a time with a zone, such as 2026-01-31 or 2026-01-31T09:00Z';
-  return parsed<number, undefined>(`${flag} <time>`, help, wanted, (given) => {
+  return parsed<number, undefined>(`${flag} <date>`, help, wanted, (given) => {
     const [day, ms] = [ISO_TIME.exec(given)?.[1], Date.parse(given)];
     if (day === undefined || Number.isNaN(ms)) return undefined;
     // `Date` reads February 30 as a day in March.
