@@ -1,6 +1,7 @@
 /** Records the steps of one commit for the instance's history, in the format of `history.ts`. */
 import type { AnyEventObject, AnyTransitionDefinition, StateValue } from 'xstate';
 import type { HistoryChange } from '../../../../actors/durable/protocol.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { pathOf } from '../../../runtime/chart-model/paths.js';
 import {
   type HistoryOptions,
@@ -21,6 +22,8 @@ interface EncodedTransition {
   readonly text: string;
   /** The JSON texts of its source and its first target, separated by a comma. */
   readonly statesText: string;
+  /** By source, the body of a step that takes only this transition and keeps no event data. */
+  readonly bodies: Map<HistoryStep['source'], Uint8Array>;
 }
 
 interface OpenStep {
@@ -81,12 +84,13 @@ export class StepRecorder {
     const step = this.#open;
     if (step === undefined) return;
     const { type } = step.event;
-    const event = this.#options.eventData ? eventText(step.event) : JSON.stringify({ type });
-    let body = bodyOf(step, event, to);
+    const hasData = this.#options.eventData && Object.keys(step.event).some((it) => it !== 'type');
+    const event = hasData ? eventText(step.event) : undefined;
+    let body = event === undefined ? bodyWithoutData(step, to) : bodyOf(step, event, to);
     if (event === '' || body.length > this.#stepBytesMax) {
-      const brief = JSON.stringify({ type: this.#clipped(type) });
-      if (brief !== event) this.#add({ truncated: true });
-      body = bodyOf(step, brief, to);
+      const clipped = this.#clipped(type);
+      if (hasData || clipped !== type) this.#add({ truncated: true });
+      body = bodyOf(step, JSON.stringify({ type: clipped }), to);
     }
     this.#open = undefined;
     this.steps.push(body);
@@ -136,6 +140,14 @@ function isSimple(step: OpenStep, { stored, text }: EncodedTransition, to: State
   return state === step.from && event === step.event.type && index === 0 && target === to;
 }
 
+function bodyWithoutData(step: OpenStep, to: StateValue): Uint8Array {
+  const { last, source, event } = step;
+  const encode = (): Uint8Array => bodyOf(step, JSON.stringify({ type: event.type }), to);
+  if (last === undefined || !isSimple(step, last, to)) return encode();
+  // Without the copy, the cache would retain the pool of small buffers.
+  return getOrAdd(last.bodies, source, () => new Uint8Array(encode()));
+}
+
 function bodyOf(step: OpenStep, event: string, to: StateValue): Uint8Array {
   if (step.last !== undefined && isSimple(step, step.last, to)) {
     return Buffer.from(`["${step.source}",${event},${step.last.statesText}]`);
@@ -180,7 +192,7 @@ function encodeTransition(transition: AnyTransitionDefinition): EncodedTransitio
   const targets = target.map(({ path }) => pathOf(path));
   const stored: StoredTransition = [pathOf(source.path), eventType, index, ...targets];
   const statesText = JSON.stringify([stored[0], targets[0]]).slice(1, -1);
-  const encoded = { stored, text: JSON.stringify(stored), statesText };
+  const encoded = { stored, text: JSON.stringify(stored), statesText, bodies: new Map() };
   encodedTransitions.set(transition, encoded);
   return encoded;
 }
