@@ -210,3 +210,6 @@ export function invariantIdOf(violation: string): string | undefined {
   const id = /(?:^|\.)([SL]\d+[a-z]?)$/.exec(violation)?.[1] ?? violation;
   return INVARIANTS.has(id) ? id : undefined;
 }
+
+/** Any exception violates one of these invariants, so their names do not identify a failure. */
+export const EXCEPTION_INVARIANTS: readonly string[] = ['exception', 'S28', 'durable.error'];

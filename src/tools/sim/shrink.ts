@@ -5,10 +5,12 @@
  * events. The shrinker therefore also searches other schedules of the same seed, with the kinds of
  * faults that have proved necessary, and reduces each failure that it finds there.
  */
+
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Micros } from '../../../actors/ports.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
 import { type Choice, type ChoiceFilter, formatKeep, parseKeep } from './choices.js';
+import { EXCEPTION_INVARIANTS } from './invariants.js';
 import type { Violation } from './kernel.js';
 import { PreparedRun, type RunOptions } from './prepared-run.js';
 
@@ -85,7 +87,7 @@ function costOf({ choices, shape }: FailedRun): number {
 
 /** Unrelated errors share an invariant, so their messages must match too, apart from numbers. */
 function signatureOf({ invariant, detail }: Violation): string {
-  if (!['exception', 'S28', 'durable.error'].includes(invariant)) return invariant;
+  if (!EXCEPTION_INVARIANTS.includes(invariant)) return invariant;
   return `${invariant} ${detail.replace(/\d+|; last commits: .*/gs, '')}`;
 }
 
