@@ -59,7 +59,7 @@ export class TimeKeeper {
   #turnMicros: Micros = 0;
   #reading: ClockReading;
   /**
-   * The lowest upper bound on `epochMicros` since this replica last stamped an entry. Comparing
+   * The lowest upper bound on `epochMicros` since the last call of `#forgetSteps`. Comparing
    * consecutive readings is not enough: their ranges overlap if the servers step one at a time.
    */
   #epochMicrosMax = Number.POSITIVE_INFINITY;
@@ -190,17 +190,17 @@ export class TimeKeeper {
       logger.log('warn', textOfUncounted(lagMicros));
     }
     this.#phase = 'stamping';
-    this.#wasStepped = false;
-    if (this.#isAgreed) {
-      this.#epochMicrosMax = this.#reading.epochMicros + this.#reading.errorMicros;
-    }
     // The offset is in whole milliseconds, because Redis expiry times are in milliseconds.
     const shiftMicros = this.wasSet ? 1000 * Math.round(lagMicros / 1000) : 0;
     if (shiftMicros !== 0) logger.log('warn', textOfSet(shiftMicros));
     const needed = lagMicros - shiftMicros + this.#reading.errorMicros;
     const recorded = this.#relation.lagMicros;
     const isClose = needed <= recorded && recorded <= needed + LAG_EXCESS_MICROS;
-    if (isClose && shiftMicros === 0 && !this.#isUnrecorded) return undefined;
+    if (isClose && shiftMicros === 0 && !this.#isUnrecorded) {
+      // A pending entry may still be lost, and this replica may then lead again.
+      if (!this.isPending) this.#forgetSteps();
+      return undefined;
+    }
     this.#relation = {
       offsetMicros: this.#relation.offsetMicros + shiftMicros,
       lagMicros: needed + LAG_HEADROOM_MICROS,
@@ -230,6 +230,13 @@ export class TimeKeeper {
   /** All committed entries have been applied. */
   settle(): void {
     if (this.#replicated.lastApplied >= (this.#pendingIndex ?? 0)) this.#pendingIndex = undefined;
+  }
+
+  /** The committed log accounts for the current reading of the wall clock. */
+  #forgetSteps(): void {
+    const { epochMicros, errorMicros } = this.#reading;
+    this.#wasStepped = false;
+    if (this.#isAgreed) this.#epochMicrosMax = epochMicros + errorMicros;
   }
 
   #read(reading: ClockReading): void {

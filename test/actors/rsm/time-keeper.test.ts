@@ -64,6 +64,14 @@ class Replica {
     return this;
   }
 
+  /** Proposes entries that never commit, and steps down. */
+  loseProposals(count: number): this {
+    this.#beginTurn();
+    for (let left = count; left > 0; left--) this.#keeper.prepare({ log: () => {} });
+    this.#keeper.resigned();
+    return this;
+  }
+
   lead(): this {
     this.#keeper.elected();
     this.follow();
@@ -215,6 +223,19 @@ test('time: clocks that are stepped one after another during a failover are not 
   next.follow();
   Object.assign(next.clock, { aheadMicros: 500 * MILLI, errorMicros: 0 });
   t.equal(next.lead().lateness(NOON + SECOND), 0);
+  t.end();
+});
+
+test('time: a step is not downtime if the entry that records it is lost', (t) => {
+  for (const stepMicros of [500 * MILLI, HOUR]) {
+    for (const proposals of [1, 2]) {
+      const leader = new World().start().lead();
+      t.ok(leader.lock(SECOND));
+      leader.clock.aheadMicros = stepMicros;
+      leader.loseProposals(proposals);
+      t.equal(leader.lead().lateness(NOON + SECOND), 0);
+    }
+  }
   t.end();
 });
 
