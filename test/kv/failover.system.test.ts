@@ -19,7 +19,16 @@ for (const [kind, layout] of [
     t.teardown(() => store.close());
     const clerk = store.clerk({ timeoutMs });
     await clerk.put('k', 'before');
-    await store.kill(store.leader());
+    // A follower ignores a hint about a leader that it did not know yet, and a write needs only
+    // one follower. Make each follower acknowledge a write.
+    const leader = await store.leader();
+    for (const node of [1, 2, 3].map((number) => leader.slice(0, -1) + number)) {
+      if (node === leader) continue;
+      store.network.cut(leader, node);
+      await clerk.put('k', 'before');
+      store.network.heal();
+    }
+    await store.kill(leader);
     t.equal(await clerk.fetchAppend('k', '!'), 'before');
     t.equal(await clerk.get('k'), 'before!');
   });
