@@ -9,7 +9,7 @@ export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 export const CHARTS_FOLDER = 'docs/benchmarks';
 /** One JSON document per line: the `--json` output of each step. */
 const RESULTS_FILE = join(ROOT, 'bench/publish/results.jsonl');
-const DOCUMENTS = ['README.md', 'docs/benchmarks.md'];
+const DOCUMENTS = ['README.md', 'docs/start/benchmarks.md'];
 
 export function loadResults(): Map<string, StepResult> {
   const lines = existsSync(RESULTS_FILE) ? readFileSync(RESULTS_FILE, 'utf8').split('\n') : [];

@@ -140,7 +140,7 @@ test('bench: bad input is refused before anything runs', async (t) => {
 
 test('bench: the documents show the saved results of every published step', async (t) => {
   const results = loadResults();
-  const page = readFileSync(join(ROOT, 'docs/benchmarks.md'), 'utf8');
+  const page = readFileSync(join(ROOT, 'docs/start/benchmarks.md'), 'utf8');
   for (const { name } of STEPS) t.match(page, `<!-- results: ${name} -->`);
   for (const [path, text] of generatedFiles(results)) {
     const message = `${path} is current (npm run bench:publish -- --render)`;

@@ -1,4 +1,4 @@
-/** Runs the commands of `docs/servers.md` on one machine instead of three. */
+/** Runs the commands of `docs/operating/cluster.md` on one machine instead of three. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
@@ -16,9 +16,9 @@ function commandsOf(markdown: string): string[][] {
   return lines.map((line) => line.trim().split(/\s+/).slice(1));
 }
 
-test('docs/servers.md: its commands set up three servers from scratch', async (t) => {
+test('docs/operating/cluster.md: its commands set up three servers from scratch', async (t) => {
   const folder = t.testdir();
-  const commands = commandsOf(readFileSync(join(ROOT, 'docs/servers.md'), 'utf8'));
+  const commands = commandsOf(readFileSync(join(ROOT, 'docs/operating/cluster.md'), 'utf8'));
   t.ok(commands.length <= 10);
   for (const words of commands.filter(([verb]) => verb === 'cert')) {
     // The certificate names the page's host, and the one that it has here.

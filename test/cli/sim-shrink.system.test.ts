@@ -40,7 +40,7 @@ test('sim --shrink: explains a Raft bug', inChromium, async (t) => {
 });
 
 test("sim --shrink: explains the guide's state machine", inChromium, async (t) => {
-  const guide = readFileSync(new URL('../../../docs/simulator.md', import.meta.url), 'utf8');
+  const guide = readFileSync(new URL('../../../docs/guides/simulator.md', import.meta.url), 'utf8');
   const files = { 'bank.mjs': examplesOf(guide).files.get('bank.js') as string };
   const shrunk = await explain(t, 'bank.mjs', files, /disagrees with/);
   t.match(shrunk, { faults: 0, operations: 1, nodes: 2 });

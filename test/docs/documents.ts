@@ -5,8 +5,11 @@ import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
+const PARTS = ['start', 'guides', 'operating', 'reference', 'inside'];
+const FOLDERS = ['.', 'docs', ...PARTS.map((part) => `docs/${part}`)];
+
 /** Paths from the root, with `/`. */
-export const DOCUMENTS: readonly string[] = ['.', 'docs', 'docs/inside'].flatMap((folder) => {
+export const DOCUMENTS: readonly string[] = FOLDERS.flatMap((folder) => {
   const names = readdirSync(posix.join(ROOT, folder)).filter((name) => name.endsWith('.md'));
   return names.sort().map((name) => posix.join(folder, name));
 });

@@ -91,8 +91,8 @@ test('each folder of the code is described', (t) => {
   t.end();
 });
 
-test('docs/start.md: each command has its row', (t) => {
-  const page = read('docs/start.md');
+test('docs/start/demo.md: each command has its row', (t) => {
+  const page = read('docs/start/demo.md');
   for (const { name } of COMMANDS) t.match(page, `| \`${name}\` `, name);
   t.end();
 });

@@ -1,4 +1,4 @@
-/** Extracts the procedures from `docs/operations.md`, and runs their commands as a user would. */
+/** Extracts the procedures from `docs/operating/run.md`, and runs their commands as a user would. */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { ROOT } from './documents.js';
 
 /** The code blocks in one language in a `##` section, including its subsections and lists. */
 export function blocksUnder(heading: string, language: string): readonly string[] {
-  const guide = readFileSync(join(ROOT, 'docs/operations.md'), 'utf8');
+  const guide = readFileSync(join(ROOT, 'docs/operating/run.md'), 'utf8');
   const section = guide.split(/^## /m).find((it) => it.startsWith(`${heading}\n`)) ?? '';
   const blocks = [...section.matchAll(/^( *)```(.*)\n([\s\S]*?)^\1```$/gm)];
   return blocks.flatMap(([, indent = '', tag, body = '']) => {

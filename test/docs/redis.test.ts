@@ -7,7 +7,7 @@ import { MachineServer } from '../redis/differential/machine-server.js';
 import type { Value } from '../redis/differential/resp2.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const DOCUMENT = readFileSync(join(ROOT, 'docs/redis.md'), 'utf8');
+const DOCUMENT = readFileSync(join(ROOT, 'docs/reference/redis.md'), 'utf8');
 
 /** As redis-cli prints it. */
 function printed(value: Value): string {
@@ -26,7 +26,7 @@ function wordsOf(line: string): Buffer[] {
   });
 }
 
-test('docs/redis.md: each command is answered as the page says', async (t) => {
+test('docs/reference/redis.md: each command is answered as the page says', async (t) => {
   const blocks = [...DOCUMENT.matchAll(/^```redis\n([\s\S]*?)^```$/gm)];
   t.ok(blocks.length >= 5);
   const connection = await new MachineServer().connect();
@@ -39,7 +39,7 @@ test('docs/redis.md: each command is answered as the page says', async (t) => {
   }
 });
 
-test('docs/redis.md: every supported command is listed', (t) => {
+test('docs/reference/redis.md: every supported command is listed', (t) => {
   for (const name of COMMANDS.keys()) t.match(DOCUMENT, name.toUpperCase(), name);
   t.end();
 });

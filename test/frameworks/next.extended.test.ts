@@ -1,4 +1,4 @@
-/** Installs the package with pnpm, and runs the Next.js application of docs/frameworks.md. */
+/** Installs the package with pnpm, and runs the Next.js application of docs/guides/frameworks.md. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -33,7 +33,7 @@ const SERVICES_ROUTE = `
 // Outside the repository, so that a missing file cannot be found in its node_modules.
 const folder = mkdtempSync(join(tmpdir(), 'conclave-next-'));
 const site = join(folder, 'site');
-const { files } = examplesOf(readFileSync(join(ROOT, 'docs/frameworks.md'), 'utf8'));
+const { files } = examplesOf(readFileSync(join(ROOT, 'docs/guides/frameworks.md'), 'utf8'));
 tap.teardown(() => rmSync(folder, { recursive: true }));
 Object.assign(process.env, { NEXT_TELEMETRY_DISABLED: '1', ORDERS_DIR: join(folder, 'orders') });
 

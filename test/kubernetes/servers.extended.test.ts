@@ -1,5 +1,5 @@
 /**
- * Validates the systemd unit and the Kubernetes manifest in `docs/servers.md`, and runs their
+ * Validates the systemd unit and the Kubernetes manifest in `docs/operating/cluster.md`, and runs their
  * commands with all three servers on this machine.
  */
 import { spawnSync } from 'node:child_process';
@@ -19,7 +19,7 @@ import { WireClient } from '../redis/wire-client.js';
 
 file.setTimeout(0);
 
-const PAGE = readFileSync(join(ROOT, 'docs/servers.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'docs/operating/cluster.md'), 'utf8');
 const skip = !isInstalled('systemd-analyze') && 'no systemd-analyze: install the package systemd';
 
 type Container = Record<'command' | 'args', string[]> &
@@ -78,13 +78,13 @@ function healthIn(readyLine: string): string {
   return `http://127.0.0.1:${/health=127\.0\.0\.1:(\d+)/.exec(readyLine)?.[1]}`;
 }
 
-test('docs/servers.md: no example sends the password in clear text', async (t) => {
+test('docs/operating/cluster.md: no example sends the password in clear text', async (t) => {
   const lines = PAGE.replaceAll('\\\n', '').match(/conclave serve .*--password-file.*/g) ?? [];
   t.ok(lines.length >= 3);
   for (const line of lines) t.match(line, / --tls\b/);
 });
 
-test('docs/servers.md: systemd accepts the unit, and its command starts a server', {
+test('docs/operating/cluster.md: systemd accepts the unit, and its command starts a server', {
   skip,
 }, async (t) => {
   const unit = blockOf('ini');
@@ -102,7 +102,7 @@ test('docs/servers.md: systemd accepts the unit, and its command starts a server
   );
 });
 
-test('docs/servers.md: the manifest matches the schema, and its probes succeed', async (t) => {
+test('docs/operating/cluster.md: the manifest matches the schema, and its probes succeed', async (t) => {
   // Use a separate folder, because another test file may be installing at the same time.
   const folder = join(ROOT, 'dist/kubernetes-servers');
   await install(join(ROOT, 'test/kubernetes'), folder);

@@ -1,6 +1,6 @@
 /**
  * Runs Redis-based npm libraries against Conclave. Each program in `programs/` uses one library
- * while a leader is killed. The results form a table in `docs/redis.md`, which `UPDATE=1 node
+ * while a leader is killed. The results form a table in `docs/reference/redis.md`, which `UPDATE=1 node
  * dist/test/libraries/libraries.extended.test.js` regenerates.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { FOLDER, install, ROOT, run, SOURCES } from './install.js';
 
 file.setTimeout(0);
 
-const DOCUMENT = join(ROOT, 'docs/redis.md');
+const DOCUMENT = join(ROOT, 'docs/reference/redis.md');
 const TABLE = /(<!-- what libraries do -->\n\n)(?:\|.*\n)+/;
 
 /** The result that a program reports. */
@@ -54,7 +54,7 @@ function verdict({ works }: Outcome, undisturbed: Outcome): string {
   return `no: \`${(undisturbed.why ?? '').replace(/,? (with args|script: ).*/, '')}\``;
 }
 
-test('libraries: each behaves as docs/redis.md says', async (t) => {
+test('libraries: each behaves as docs/reference/redis.md says', async (t) => {
   await install();
   const server = await startServer({ dataDir: t.testdir(), port: 0 });
   t.teardown(() => server.close());

@@ -5,7 +5,7 @@
  */
 
 /**
- * Every error code, with a description. The table in `docs/errors.md` is generated from this.
+ * Every error code, with a description. The table in `docs/reference/errors.md` is generated from this.
  *
  * @example
  * console.log(ERROR_CODES[error.code]);
