@@ -1,0 +1,63 @@
+#!/usr/bin/env bash
+# Replaces the outdated pods of kubernetes.yaml one at a time. It is safe to interrupt and repeat.
+# See docs/operating/upgrade.md#rolling-update-on-kubernetes.
+set -euo pipefail
+
+# Give up after this many checks without an eviction. They are 5 s apart.
+checks_max=${CHECKS_MAX:-120}
+
+field() { kubectl get "$1" --output "jsonpath={$2}"; }
+
+# Asks the server itself, because a pod on a failed node stays Ready for most of a minute.
+is_ready() {
+  kubectl exec "$1" -- curl --silent --fail --max-time 5 http://127.0.0.1:6390/readyz >/dev/null
+}
+
+others_are_ready() {
+  local other
+  for other in "${pods[@]}"; do
+    [ "$other" = "$1" ] || is_ready "$other" || { echo "waiting for $other"; return 1; }
+  done
+}
+
+# Unlike `kubectl delete`, an eviction is refused if it would exceed the disruption budget.
+evict() {
+  kubectl create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" -f - >/dev/null \
+    <<<'{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"'"$1"'"}}'
+}
+
+# This fails if the budget is missing, in which case Kubernetes would allow every eviction.
+namespace=$(field poddisruptionbudget/conclave .metadata.namespace)
+
+# The status names the previous revision until the controller has seen the new manifest.
+generation=$(field statefulset/conclave .metadata.generation)
+kubectl wait statefulset/conclave --for "jsonpath={.status.observedGeneration}=$generation"
+revision=$(field statefulset/conclave .status.updateRevision)
+replicas=$(field statefulset/conclave .spec.replicas)
+pods=()
+for ((n = 0; n < replicas; n++)); do pods+=("conclave-$n"); done
+
+for ((checks = 0; checks < checks_max; checks++)); do
+  updated=0
+  # An outdated pod need not be ready itself, so that a broken update can be rolled back.
+  for pod in "${pods[@]}"; do
+    current=$(field "pod/$pod" .metadata.labels.controller-revision-hash) || continue
+    terminating=$(field "pod/$pod" .metadata.deletionTimestamp) || continue
+    if [ -n "$terminating" ]; then
+      continue
+    elif [ "$current" = "$revision" ]; then
+      if is_ready "$pod"; then updated=$((updated + 1)); fi
+    elif others_are_ready "$pod" && evict "$pod"; then
+      echo "evicted $pod"
+      checks=0
+      break
+    fi
+  done
+  if [ "$updated" -eq "$replicas" ]; then
+    echo 'all pods are updated and ready'
+    exit 0
+  fi
+  sleep 5
+done
+echo "the update has stalled: check 'kubectl get pods' and their logs, then run this again" >&2
+exit 1
