@@ -122,12 +122,12 @@ test('mapreduce --on slurm: the same command reattaches to its job, and Ctrl-C c
   t.equal(slurm.ask('squeue', '--noheader', '--states=pending,running'), '', 'nor in the queue');
 });
 
-test('docs/clusters.md: its commands take a local job to a cluster', { skip }, async (t) => {
+test('docs/guides/mapreduce.md: its commands take a local job to Slurm', { skip }, async (t) => {
   const { env } = await cluster(t);
   const cwd = workshop(t, { 'in/a.txt': '' });
   mkdirSync(join(cwd, 'books'));
   writeFileSync(join(cwd, 'books', 'a.txt'), 'to be or not to be\n');
-  const page = readFileSync(join(ROOT, 'docs/clusters.md'), 'utf8');
+  const page = readFileSync(join(ROOT, 'docs/guides/mapreduce.md'), 'utf8');
   const lines = /^```sh\n([\s\S]*?)^```$/m.exec(page)?.[1] ?? '';
   t.equal(lines.trim().split('\n').length, 5);
   // `npm start --` is the command, and the shared folder is the one of this test.
