@@ -37,10 +37,10 @@ export class Declarations {
     for (const { types } of found.heritageClauses ?? []) {
       for (const type of types) {
         const known = new Set(rows.map((row) => row.name.split('.')[0]));
-        const { base, omitted } = inherited(type);
+        const { base, includes } = inherited(type);
         const more = this.rowsOf(base, values).filter(({ name }) => {
           const field = name.split('.')[0] as string;
-          return !known.has(field) && !omitted.includes(field);
+          return !known.has(field) && includes(field);
         });
         rows.push(...more);
       }
@@ -49,12 +49,15 @@ export class Declarations {
   }
 }
 
-/** `Base`, or `Omit<Base, 'a' | 'b'>`. */
-function inherited(type: ts.ExpressionWithTypeArguments): { base: string; omitted: string[] } {
-  const [base, names] = type.typeArguments ?? [];
-  if (base === undefined) return { base: type.expression.getText(), omitted: [] };
-  const omitted = [...(names?.getText() ?? '').matchAll(/'(\w+)'/g)].map(([, it = '']) => it);
-  return { base: base.getText(), omitted };
+/** `Base`, `Base<T>`, `Omit<Base, 'a' | 'b'>` or `Pick<Base, 'a' | 'b'>`. */
+function inherited(type: ts.ExpressionWithTypeArguments): {
+  base: string;
+  includes: (field: string) => boolean;
+} {
+  const outer = type.expression.getText();
+  if (outer !== 'Omit' && outer !== 'Pick') return { base: outer, includes: () => true };
+  const [base = '', names = ''] = (type.typeArguments ?? []).map((it) => it.getText());
+  return { base, includes: (field) => names.includes(`'${field}'`) === (outer === 'Pick') };
 }
 
 function fieldsOf(
@@ -79,9 +82,9 @@ function typeOf(node: ts.TypeNode): string {
   return type.replace(/^\((\(.*)\)$/, '$1');
 }
 
-/** 10000000 → 10 000 000. */
+/** 10000000 → 10,000,000. */
 function grouped(value: string): string {
-  return /^\d+$/.test(value) ? value.replace(/\B(?=(?:\d{3})+$)/g, ' ') : value;
+  return /^\d+$/.test(value) ? value.replace(/\B(?=(?:\d{3})+$)/g, ',') : value;
 }
 
 function commentOf(node: ts.JSDoc | ts.JSDocTag): string {

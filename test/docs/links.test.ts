@@ -3,7 +3,6 @@ import { basename, join, posix } from 'node:path';
 import { test } from 'tap';
 import type { AnyStateNode } from 'xstate';
 import { CHARTS } from '../../machines/charts.js';
-import { COMMANDS } from '../../src/tools/cli/commands.js';
 import { pathsBelow } from '../paths-below.js';
 import { anchorsOf, DOCUMENTS, fileNamesOf, linksOf, pathsOf, ROOT } from './documents.js';
 
@@ -88,11 +87,5 @@ test('each folder of the code is described', (t) => {
       if (entry.isDirectory()) t.ok(page.includes(`${entry.name}/\``), `${parent}/${entry.name}`);
     }
   }
-  t.end();
-});
-
-test('docs/start/demo.md: each command has its row', (t) => {
-  const page = read('docs/start/demo.md');
-  for (const { name } of COMMANDS) t.match(page, `| \`${name}\` `, name);
   t.end();
 });

@@ -1,6 +1,5 @@
 /** Generates the documentation tables that follow a `<!-- table: NAME -->` marker. */
 import type { OptionTable } from '../../src/tools/cli/options.js';
-import type { OptionRow } from './declared-options.js';
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const cells = rows.map((row) => row.map((it) => it.replace(/\|/g, '\\|')));
@@ -8,16 +7,9 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return `${lines.join('\n').replace(/\| {2}(?=\|)/g, '| ')}\n`;
 }
 
-export function optionTable(rows: readonly OptionRow[]): string {
-  return table(
-    ['option', 'type', 'default', 'meaning'],
-    rows.map((row) => [`\`${row.name}\``, `\`${row.type}\``, row.default, row.text]),
-  );
-}
-
 export function commandTable(options: OptionTable): string {
   return table(
-    ['option', 'default', 'meaning'],
+    ['flag of `conclave serve`', 'default', 'meaning'],
     Object.values(options).map(({ flags, text, shown }) => {
       return [`\`${flags.join(', ')}\``, shown ?? '', text];
     }),
@@ -25,7 +17,10 @@ export function commandTable(options: OptionTable): string {
 }
 
 /** The document with its tables made by `make`, which is given the name of each. */
-export function withTables(markdown: string, make: (name: string) => string): string {
-  const marked = /(<!-- table: (.+?) -->\n)(?:\n(?:\|.*\n)+)?/g;
-  return markdown.replace(marked, (_, marker: string, name: string) => `${marker}\n${make(name)}`);
+export function withTables(markdown: string, make: (name: string) => string | undefined): string {
+  const marked = /(<!-- table: (.+?) -->\n)(?:(\n?)(?:\|.*\n)+)?/g;
+  return markdown.replace(marked, (old, marker: string, name: string, gap = '') => {
+    const made = make(name);
+    return made === undefined ? old : `${marker}${gap}${made}`;
+  });
 }

@@ -68,7 +68,7 @@ const WARNINGS_MAX = 1_000;
 export interface DurableOptions<M extends Machines = Machines>
   extends MachineOptions<M>,
     StoreOptions {
-  /** Calls other than `waitFor` reject with `TIMEOUT` after this long; default: no limit. */
+  /** The timeout of all calls except `waitFor` and `result`; default: no limit. */
   readonly timeoutMs?: number;
   /** Serves the visualizer on 127.0.0.1, at `port` or else at a free port; default false. */
   readonly visualize?: boolean | { readonly port?: number };

@@ -3,6 +3,7 @@
  * machine, and the position of its sweep. At each heartbeat, a host replaces any fingerprint that
  * differs from its own. A fingerprint that lasts for a lease is therefore that of all live hosts,
  * and only then does the sweep run. It needs cluster version 3, because older hosts cannot object.
+ * If a deploy can change states, `count` and `list` load every instance until the sweep ends.
  */
 
 import { isCaller } from '../../../actors/client-address.js';

@@ -28,8 +28,8 @@ export interface StoreOptions
     CapacityOptions,
     JoinOptions {
   /**
-   * The initial number of replica groups; more can join later. Without `groups` and `shards` the
-   * store is one unsharded group, which is fastest as long as one group can handle the load.
+   * The initial number of replica groups; more can join later. Default: 1, or 2 with `shards` and
+   * no `join`. Without any of these three options the store is unsharded, which is fastest.
    */
   readonly groups?: number;
   /** The number of replicas in each group; default 3. An unsharded store also accepts names. */

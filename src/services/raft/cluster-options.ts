@@ -27,7 +27,7 @@ export interface RaftClusterOptions {
   readonly electionMs?: readonly [min: number, max: number];
   /** The heartbeat interval; default: a third of the minimum election timeout. */
   readonly heartbeatMs?: number;
-  /** How long methods wait before they reject with `TIMEOUT`; default 10,000. */
+  /** The timeout of methods; default 10,000. A membership change gets at least 30,000. */
   readonly timeoutMs?: number;
   /** Further protocol options (`RaftOptions`). */
   readonly options?: Partial<RaftOptions>;

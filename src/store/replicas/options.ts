@@ -39,13 +39,14 @@ export interface ReplicaGroupOptions {
   /** Whether to fsync writes; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
   /**
-   * The range of the election timeout, in milliseconds; default 150 to 300, or 300 to
-   * 600 in a sharded store, or 600 to 1,200 with `join`.
+   * The range of the election timeout, in milliseconds. Default: 150 to 300, but 300 to 600 in
+   * `startServer` or a sharded store, and 600 to 1,200 with `join`.
    */
   readonly electionMs?: readonly [min: number, max: number];
   /**
    * Other Raft options (`RaftOptions`). Here `leaseReads` is on unless `join` is set, and
-   * `sleepMicros` is one second.
+   * `sleepMicros` is one second. The heartbeat is a third of the minimum election timeout, at most
+   * 100 ms with `join`. In a sharded store, `reserveMicros` is up to 20 ms.
    */
   readonly options?: Partial<RaftOptions>;
   /** The initial settings of all links, including those of clients. */
@@ -89,7 +90,7 @@ export const GROUP_OPTIONS: NamesOf<ReplicaGroupOptions> = {
 export interface CapacityOptions {
   /**
    * The limit, in bytes, on the data in all replicas together. At the limit, writes that add data
-   * are refused. Default: half of the memory available in the machine or container. Writes are also
+   * are refused. Default: about half of the machine's or container's memory. Writes are also
    * refused when a replica's heap is half full.
    */
   readonly maxMemory?: number;

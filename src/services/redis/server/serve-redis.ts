@@ -80,10 +80,7 @@ export interface RedisServerOptions extends Omit<ShardedOptions, 'diskSpace'>, J
   readonly sentinelNames?: readonly string[];
   /** The password that clients must send with `AUTH`. Default: none. */
   readonly password?: string;
-  /**
-   * Serves clients over TLS only. `true` uses the certificate in `certs`. See `RedisTlsOptions`.
-   * Default: false.
-   */
+  /** Serves clients over TLS only. `true` uses the certificate in `certs`. Default: false. */
   readonly tls?: boolean | RedisTlsOptions;
   /**
    * Lets any loopback client run `CONCLAVE.ADMIN` without the password. That includes every client
