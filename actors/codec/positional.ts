@@ -28,6 +28,11 @@ export function encode(value: Encodable): Uint8Array {
   return encodeBehind(0, value);
 }
 
+/** Like `encode`, without the copy. The result is part of the pool, and must not be kept. */
+export function encodeInPool(value: Encodable): Uint8Array {
+  return packr.pack(value);
+}
+
 /** Like `encode`, but leaves `free` bytes at the start for the caller to fill. */
 export function encodeBehind(free: number, value: Encodable): Uint8Array {
   const small = smallLists.encode(value, free);

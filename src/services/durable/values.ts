@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
+import { encodeInPool } from '../../../actors/codec/positional.js';
 import { decodeStructured, encodeStructured } from '../replicated/structured.js';
 import { type Class, type Constants, isPlain } from './constants.js';
 
@@ -132,7 +133,7 @@ export function isEquivalent(a: unknown, b: unknown): boolean {
 
 /** Encodes a flattened value as a string with one character per byte. */
 export function encode(value: unknown): string {
-  return stringOf(encodeStructured(value, { isStrict: false }));
+  return stringOf(encodeStructured(value, { isStrict: false }, encodeInPool));
 }
 
 export function decode(encoded: string): unknown {

@@ -10,9 +10,13 @@ export { decodeStructured } from './structured-reader.js';
 export { NotCloneable } from './structured-writer.js';
 
 /** Throws `NotCloneable`. */
-export function encodeStructured(value: unknown, options: StructuredOptions): Uint8Array {
+export function encodeStructured(
+  value: unknown,
+  options: StructuredOptions,
+  encodePlain: (value: Encodable) => Uint8Array = encode,
+): Uint8Array {
   try {
-    return isPlain(value) ? encode(value as Encodable) : writeStructured(value, options);
+    return isPlain(value) ? encodePlain(value as Encodable) : writeStructured(value, options);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     throw new NotCloneable(`a value that is too deep or too large (${error.message})`);
