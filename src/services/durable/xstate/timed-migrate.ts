@@ -1,5 +1,6 @@
 /** `migrate` runs during any call or query that loads an instance, so it must not block forever. */
 import { type Context, createContext, Script } from 'node:vm';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { codeOf } from '../../../runtime/support/errors.js';
 import { performance } from '../../../runtime/support/timers.js';
 import type { Definition, Migrate, StoredState } from '../definition.js';
@@ -24,8 +25,9 @@ export function timedMigrate(definition: Definition, stored: StoredState): Retur
     } catch (error) {
       if (codeOf(error) !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
       const nowMs = performance.now();
-      const others = [...(backoffs.get(migrate) ?? [])].filter(([, endMs]) => endMs > nowMs);
-      backoffs.set(migrate, new Map(others).set(stored.id, nowMs + BACKOFF_FACTOR * timeout));
+      const ends = getOrAdd(backoffs, migrate, () => new Map<string, number>());
+      for (const [id, endMs] of ends) if (endMs <= nowMs) ends.delete(id);
+      ends.set(stored.id, nowMs + BACKOFF_FACTOR * timeout);
     }
   }
   throw new Error(`'migrate' did not return within ${timeout} ms; fix it, or raise leaseMs`);
