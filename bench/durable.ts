@@ -186,8 +186,8 @@ export const durableBenchmark: Benchmark = {
   ],
   notes: ({ option }) => [
     "Memory is one replica's heap and buffers after garbage collection, divided by the " +
-      `${option('idle').toLocaleString('en-US')} instances; the goal is under 1,000 bytes. CPU ` +
-      "is the whole process's share of one core; the goal is the same as with no instances.",
+      `${option('idle').toLocaleString('en-US')} instances. CPU is the whole process's ` +
+      'share of one core, from a short sample.',
   ],
   run: (context) => {
     return Sandbox.run(context.signal, async (sandbox) => [

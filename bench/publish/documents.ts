@@ -91,7 +91,7 @@ function stepPassage(results: Results, step: string): string {
     line,
     ...tablesOf(report).map(markdownTable),
     wrap(`${warningOf(results, [step])}${report.notes.join(' ')}`.trim()),
-    charts.map(([file, { title }]) => `![${title}](benchmarks/${file})`).join('\n'),
+    charts.map(([file, { title }]) => `![${title}](../benchmarks/${file})`).join('\n'),
     wrap([...captions].join(' ')),
   ]
     .filter((block) => block !== '')
@@ -135,64 +135,14 @@ function summary(results: Results): string {
   const row = reportOf(results, 'cluster')?.rows.find(({ name }) => name.startsWith('etcd: '));
   const titles = ['Conclave, 3 servers', `${row?.cell?.group ?? 'etcd'}, 3 members`];
   const table = markdownTable(plainTable(titles, lines));
-  const charts = chartsOfStep(results, 'election').map(([file, { title }]) => {
-    return `![${title}](docs/benchmarks/${file})`;
-  });
-  const warning = warningOf(results, ['cluster', 'failover', 'election']);
+  const warning = warningOf(results, ['cluster', 'failover']);
   const cores = results.get('cluster')?.machine.cores ?? 'the same';
-  return [table, ...charts, wrap(`${warning}Clients and servers shared ${cores} cores.`)].join(
-    '\n\n',
-  );
-}
-
-/** Returns the detail rows of the `server` step that explain its throughput. */
-function details(results: Results): string {
-  const cell = (row: string): string => {
-    const value = valueIn(results, 'server', row);
-    return value === undefined ? '–' : formatNumber(value);
-  };
-  const loads = ['SET', 'GET'].flatMap((command) =>
-    [1, 16].map((depth) => `${command}, 50 clients, pipeline ${depth}`),
-  );
-  const systems = ['conclave', 'redis alone', 'a Map'];
-  const byLoad = loads.map((load) => [load, ...systems.map((it) => cell(`${it}: ${load}`))]);
-  const layers = [
-    ['threads that only write and sync', 'bare', 'outstanding'],
-    ['Raft', 'raft', 'outstanding'],
-    ['the store as a library', 'kv', 'clients'],
-  ].map(([label = '', name, per]) => {
-    return [label, cell(`${name}, 1 ${per}, p50`), cell(`${name}, 1000 ${per}`)];
-  });
-  return [
-    plainTable(['Conclave ops/s', 'Redis ops/s', '`Map` ops/s'], byLoad),
-    plainTable(['p50 (ms), 1 in flight', 'writes/s, 1,000 in flight'], layers),
-  ]
-    .map(markdownTable)
-    .join('\n\n');
-}
-
-/** Lists the throughput, failover and election cases in which the other system is better. */
-function losses(results: Results): string {
-  const lines = ['cluster', 'server', 'failover'].flatMap((step) =>
-    (reportOf(results, step)?.rows ?? []).flatMap(({ unit, median, cell }) => {
-      if (unit !== '×' || median >= 1 || cell === undefined) return [];
-      const label = step === 'failover' ? `failover, ${cell.case}` : cell.case;
-      return [[label, cell.group ?? '', `${formatNumber(median)}×`]];
-    }),
-  );
-  for (const { of, median } of reportOf(results, 'election')?.comparisons ?? []) {
-    if (median <= 1 || !of.endsWith('median')) continue;
-    lines.push([`election time, ${of}`, 'the Raft paper', `${formatNumber(1 / median)}×`]);
-  }
-  if (lines.length === 0) return 'Conclave was ahead in every compared case of this run.';
-  return markdownTable(plainTable(['compared with', "Conclave's relative speed"], lines));
+  return [table, wrap(`${warning}Clients and servers shared ${cores} cores.`)].join('\n\n');
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {
   provenance,
   summary,
-  details,
-  losses,
 };
 
 /** Replaces every marked passage of a document. A marker names a step, or one of `PASSAGES`. */

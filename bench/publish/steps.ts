@@ -32,7 +32,7 @@ function sized(name: string, secondsMax: number, full: string, quick = full): St
 
 /**
  * The most important steps come first. The limits of those up to `scaling` add up to less than
- * `SECONDS_MAX`. All steps together take about 18 minutes on two idle cores.
+ * `SECONDS_MAX`. All steps together take about 13 minutes on two idle cores.
  */
 export const STEPS: readonly Step[] = [
   timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 90, 20),
@@ -43,16 +43,8 @@ export const STEPS: readonly Step[] = [
   timed('scaling', 'scaling', 45, 10),
   timed('server', 'throughput --against redis', 75, 20),
   sized('durable', 240, '--runs 1 --option idle=250000', '--quick'),
-  timed('election-latency', 'election --latency 7ms', 40, 20),
-  sized('slurm', 60, '--size 20 --runs 1', '--size 2 --runs 1'),
   sized('step', 30, '--quick'),
-  sized('checker', 30, '--quick --runs 1'),
-  sized('sim', 30, '--quick --option seeds=0 --runs 1'),
-  sized('recovery', 40, '--option megabytes=10 --runs 1'),
   sized('restart', 50, '--quick --runs 2', '--quick'),
-  sized('scripts', 50, '--against redis --option operations=30000 --runs 1'),
-  sized('watching', 60, '--quick --runs 1'),
   sized('backup', 150, '--runs 1', '--quick'),
-  sized('calls', 90, '--runs 1', '--quick'),
   sized('memory', 100, '--option keys=100000', '--option keys=20000'),
 ];
