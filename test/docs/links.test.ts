@@ -65,10 +65,16 @@ test('README: every linked file is in the package', (t) => {
   t.end();
 });
 
-test('README: each page of docs/ is in its table', (t) => {
-  const linked = linksOf(read('README.md'));
-  const pages = DOCUMENTS.filter((it) => posix.dirname(it) === 'docs');
-  for (const page of pages) t.ok(linked.includes(page), page);
+test('README: every page is at most two clicks away', (t) => {
+  const pagesLinkedFrom = (page: string): string[] =>
+    linksOf(read(page))
+      .map((target) => posix.join(posix.dirname(page), target.replace(/#.*/, '')))
+      .filter((it) => it.endsWith('.md'));
+  const near = pagesLinkedFrom('README.md');
+  const reached = new Set(['README.md', ...near, ...near.flatMap(pagesLinkedFrom)]);
+  // The other pages directly in docs/ only forward the links of released versions.
+  const pages = DOCUMENTS.filter((it) => posix.dirname(it) !== 'docs');
+  for (const page of pages) t.ok(reached.has(page), page);
   t.end();
 });
 
