@@ -7,7 +7,7 @@ import { DOCUMENTS, ROOT } from './documents.js';
 const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
 
 /** The code blocks and inline code of the pages for users. */
-const code = DOCUMENTS.filter((it) => /^(README|docs\/[^/]+)\.md$/.test(it))
+const code = DOCUMENTS.filter((it) => /^(README|docs\/(?!inside\/).+)\.md$/.test(it))
   .flatMap((it) => read(it).match(/^```[\s\S]*?^```$|`[^`\n]+`/gm) ?? [])
   .join('\n');
 const report = read('lint/conclave.api.md');
