@@ -7,6 +7,7 @@ import { type ChartModel, chartModel } from '../../src/tools/charts/index.js';
 import { machineOf, SHAPES } from '../charts/large-machines.js';
 import { large, MARKUP, player } from '../charts/sample-machines.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
+import { advance, advanceUntil, caption, click } from './controls.js';
 
 const TEXT_PIXELS_MIN = 11;
 
@@ -20,27 +21,8 @@ async function open(t: Test, address = PAGE): Promise<Page> {
   return page;
 }
 
-const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
 const badge = (page: Page, state: string, name = '') =>
   page.locator(`.chart .badge[data-in="${state}"][data-name${name === '' ? '' : `="${name}"`}]`);
-const caption = (page: Page, text: string | RegExp) =>
-  page.locator('.chart-caption', { hasText: text }).waitFor({ state: 'attached' });
-
-/** Runs the simulation for this many milliseconds. */
-const advance = (page: Page, millis: number) =>
-  page.evaluate(`conclave.player.advance(${millis * 1000}); conclave.changed()`);
-
-/** Runs the simulation up to the moment at which the task or shard copy enters the state. */
-const advanceUntil = (page: Page, name: string, state: string) =>
-  page.evaluate(`{
-    const { player } = conclave;
-    const isThere = () => {
-      const [latest] = player.recording.moves.before('${name}', player.position);
-      return latest?.[1].to === '${state}';
-    };
-    player.advance(30_000_000, undefined, isThere);
-    conclave.changed();
-  }`);
 
 /** Returns the texts of the elements that `cover` overlaps. */
 const covered = (page: Page, cover: string, others: string) =>

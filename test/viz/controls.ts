@@ -1,0 +1,24 @@
+/** Drives the visualizer from a test or a script. */
+import type { Page } from 'playwright-core';
+
+export const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
+
+/** Waits until the statechart's caption has this text. */
+export const caption = (page: Page, text: string | RegExp) =>
+  page.locator('.chart-caption', { hasText: text }).waitFor({ state: 'attached' });
+
+/** Runs the simulation for this many milliseconds. */
+export const advance = (page: Page, millis: number) =>
+  page.evaluate(`conclave.player.advance(${millis * 1000}); conclave.changed()`);
+
+/** Runs the simulation up to the moment at which the task or shard copy enters the state. */
+export const advanceUntil = (page: Page, name: string, state: string) =>
+  page.evaluate(`{
+    const { player } = conclave;
+    const isThere = () => {
+      const [latest] = player.recording.moves.before('${name}', player.position);
+      return latest?.[1].to === '${state}';
+    };
+    player.advance(30_000_000, undefined, isThere);
+    conclave.changed();
+  }`);
