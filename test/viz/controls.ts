@@ -1,7 +1,8 @@
 /** Drives the visualizer from a test or a script. */
 import type { Page } from 'playwright-core';
 
-export const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
+export const click = (page: Page, name: string) =>
+  page.getByRole('button', { name, exact: true }).click();
 
 /** Waits until the statechart's caption has this text. */
 export const caption = (page: Page, text: string | RegExp) =>
