@@ -13,7 +13,7 @@ if (!isInPlace) {
   throw usage(
     'Conclave cannot be bundled, because its threads load its files by path. Mark it as ' +
       "external: --external:conclave in esbuild, serverExternalPackages: ['conclave'] in " +
-      'Next.js, or externals: [/^conclave/] in webpack',
+      "Next.js, or externals: [/^conclave/] with externalsType: 'commonjs' in webpack",
   );
 }
 

@@ -102,9 +102,9 @@ export async function connectStore(options: ConnectOptions): Promise<KvStore> {
 /** The options of `KvStore.clerk`. */
 export interface StoreClerkOptions extends ClerkOptions {
   /**
-   * Gives the clerk its own network endpoint (`client-1`, `client-2`, …), so that `store.network`
-   * can disconnect it alone. Its requests are not batched with those of other clerks, so many such
-   * clerks are slower. Default false.
+   * Gives the clerk its own network endpoint, so that `store.network` can disconnect it alone.
+   * Endpoints, including the shared one, are named `client-1`, `client-2`, … in order of creation.
+   * Each endpoint batches its own requests, so many such clerks are slower. Default false.
    */
   readonly ownEndpoint?: boolean;
 }
