@@ -1,12 +1,10 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { test } from 'tap';
 import { INVARIANTS } from '../../src/tools/sim/invariants.js';
+import { knownFaults } from '../../src/tools/sim/known-faults.js';
 import { ROOT } from './documents.js';
 import { References } from './references.js';
 
-const page = readFileSync(join(ROOT, 'docs/inside/rules.md'), 'utf8');
-const faults = [...page.matchAll(/^\| ([A-K]\d{1,2}) /gm)].map(([, code = '']) => code);
+const faults = knownFaults().map(({ code }) => code);
 const references = new References(ROOT, [...faults, ...INVARIANTS.keys()]);
 test('comments and strings: every reference has a target', (t) => {
   const lost = [...references.sources].map(([path, text]) => {
@@ -30,6 +28,7 @@ test('references: every kind of broken reference is detected', (t) => {
     'docs/inside/rules.md#known-fables',
   ]);
   t.same(lost("source: 'docs/inside/rules.md#known-faults, J4'"), []);
+  t.same(lost("source: 'docs/inside/rules.md#known-faults, J4, J99'"), ['J99']);
   t.same(lost('// Written for the PLANNER.'), ['PLANNER']);
   t.same(lost('// Raft §5.3 and §7 (S12; J4), `machines/step.ts`, the README, Node.js.'), []);
   t.end();

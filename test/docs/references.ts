@@ -25,8 +25,8 @@ const NUMBERS = /^test\(.* \(\d{1,2}(?:(?:, |–|-)\d{1,2})*\)['`]/gm;
 const CODE = /(?<![\w.#-])(?:[A-K]\d{1,2}|[LS]\d{1,2}[a-z]?)(?![\w.]*\w)/g;
 /** A code needs no document before it. */
 const DOCUMENT_AND_CODE = /\b[A-Z]{4,} [A-LS]\d{1,2}\b/g;
-/** Codes in a string stand between parentheses at its end: `'It waits (J4).'` */
-const IN_STRING = /\([^()\n]+\)(?=\.?['’`])/g;
+/** Codes in a string end it, as in `'It waits (J4).'`, or are in the `source` of a chart. */
+const IN_STRING = /\([^()\n]+\)(?=\.?['’`])|\bsource: '.*/g;
 const FILE =
   /(?<![\w.])(?!Node\.js|Next\.js)(?:[\w@.-]+\/)*[\w-]{2,}(?:\.(?:test|system|long))*\.(?:[cm]?[jt]s|md|css|html|svg|grit)\b/g;
 /** A document's name in capitals, such as that of the README. */

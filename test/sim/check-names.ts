@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { pathsBelow } from '../paths-below.js';
 
-export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** The folders that contain checks. Files of injected bugs name invariants but check nothing. */
 const FOLDERS = [

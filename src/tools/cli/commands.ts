@@ -38,7 +38,14 @@ export const COMMANDS: readonly CommandSpec[] = [
     run: async (it) => (await import('./recover-run.js')).runRecover(it),
   }),
   defineCommand({ ...cert, run: async (it) => (await import('./cert-run.js')).runCert(it) }),
-  defineCommand({ ...sim, run: async (it) => (await import('./sim-run.js')).runSim(it) }),
+  defineCommand({
+    ...sim,
+    run: async (it) => {
+      const topic = it.values.explain;
+      if (topic === undefined) return (await import('./sim-run.js')).runSim(it);
+      return (await import('./sim-explain.js')).explain(topic, it.output);
+    },
+  }),
   defineCommand({
     ...proof,
     run: async (it) => (await import('./proof/run-proof.js')).runProof(it),

@@ -45,6 +45,9 @@ export const seedJobs = integer('--jobs <n>', {
 
 const options = {
   list: toggle('--list', 'list the scenarios and their injected bugs'),
+  explain: text('--explain <id>', {
+    text: "describe an invariant (S6) or a known fault (J6); 'invariants' or 'faults' lists all",
+  }),
   scenario: text('--scenario <name>', {
     text: "the scenario to run; 'swarm' picks one at random for each seed",
     initial: 'swarm',

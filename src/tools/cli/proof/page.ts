@@ -33,8 +33,8 @@ function head({ origin }: Evidence): string {
     '# Simulation report',
     paragraph(
       'Conclave runs the same actors on worker threads and in a deterministic simulator. This',
-      'report lists what the simulator ran. `docs/invariants.md` lists what it checks, and',
-      '`docs/proof.md` explains what it cannot test and how to repeat the measurements.',
+      'report lists what the simulator ran. `conclave sim --explain invariants` lists its checks.',
+      '`docs/guides/simulator.md` explains what it cannot test.',
     ),
     paragraph(`Generated ${date} by ${what}; Node.js ${node}, ${cores} × ${cpu}, ${system}.`),
   ].join('\n\n');
