@@ -1,7 +1,7 @@
 /**
  * The cluster version numbers everything that servers exchange or store: messages, log entries,
  * snapshots and files. A cluster stays at its version until every member supports a newer one.
- * `docs/inside/upgrades.md` explains the mechanism, and how to add a version.
+ * `docs/inside/storage.md` explains the mechanism, and how to add a version.
  */
 
 /** The newest version that this release supports. A new store starts at this version. */

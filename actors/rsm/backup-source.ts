@@ -1,7 +1,7 @@
 /**
  * The leader's side of a backup. A capture is a copy-on-write snapshot of all the group's shards at
  * one log index, which the reader then fetches in chunks while the group keeps serving. Captures
- * exist only in the leader's memory. docs/inside/backup.md describes the protocol.
+ * exist only in the leader's memory. docs/inside/storage.md describes the protocol.
  */
 import type { ByteWriter } from '../codec/bytes.js';
 import type { Micros } from '../ports.js';

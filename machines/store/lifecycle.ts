@@ -21,8 +21,8 @@ interface StoreContext {
   readonly conflict: string | undefined;
 }
 
-const meta = { source: 'docs/inside/replicas.md#lifecycle' };
-const identity = { source: 'docs/inside/identity.md' };
+const meta = { source: 'docs/inside/topology.md#server-lifecycle' };
+const identity = { source: 'docs/inside/topology.md#cluster-identity' };
 
 export const storeMachine = setup({
   types: {} as { context: StoreContext; events: StoreEvent },

@@ -87,8 +87,8 @@ test('ARCHITECTURE: each page of docs/inside/ is in its tables', (t) => {
 
 test('each folder of the code is described', (t) => {
   const layers = ['runtime', 'store', 'services', 'tools'].map((it) => `src/${it}`);
+  const page = read('ARCHITECTURE.md');
   for (const parent of ['machines', 'actors', ...layers]) {
-    const page = read(layers.includes(parent) ? 'ARCHITECTURE.md' : 'docs/inside/map.md');
     for (const entry of readdirSync(join(ROOT, parent), { withFileTypes: true })) {
       if (entry.isDirectory()) t.ok(page.includes(`${entry.name}/\``), `${parent}/${entry.name}`);
     }

@@ -1,6 +1,6 @@
 /**
  * Fails when a message kind, an entry kind or a snapshot field is added, so that its author decides
- * whether an earlier release can read it. `docs/inside/upgrades.md` lists the choices.
+ * whether an earlier release can read it. `docs/inside/storage.md` lists the choices.
  */
 import { readFileSync } from 'node:fs';
 import { test } from 'tap';
@@ -14,7 +14,7 @@ import { ControllerMachine } from '../../actors/shards/controller-machine.js';
 import { GroupMachine } from '../../actors/shards/group-machine.js';
 import { RedisMachine } from '../../src/services/redis/store/redis-machine.js';
 
-const ADVICE = 'if a format has changed, follow docs/inside/upgrades.md and then update this test';
+const ADVICE = 'if a format has changed, follow docs/inside/storage.md and then update this test';
 
 /** The number of one-byte codes that each file declares: kinds, statuses and format versions. */
 const CODES = {

@@ -1,6 +1,6 @@
 /**
  * Captures all groups of a store at one consistent cut. The caller supplies the I/O, so that the
- * simulator runs this protocol too. See docs/inside/backup.md.
+ * simulator runs this protocol too. See docs/inside/storage.md.
  */
 import { ByteReader } from '../../../actors/codec/bytes.js';
 import { type Capture, decodeCapture, newestCopies } from '../../../actors/rsm/backup-protocol.js';

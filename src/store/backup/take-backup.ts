@@ -1,7 +1,7 @@
 /**
  * Takes a backup of a running store, through any of its servers. It captures all groups at one
  * consistent cut, and then fetches each shard in chunks from its group's leader. One chunk is in
- * flight at a time, so the consumer's speed sets the pace. See docs/inside/backup.md.
+ * flight at a time, so the consumer's speed sets the pace. See docs/inside/storage.md.
  */
 
 import { randomUUID } from 'node:crypto';

@@ -1,5 +1,5 @@
 /**
- * The rules of cluster identity, as pure functions. `docs/inside/identity.md` explains them, and
+ * The rules of cluster identity, as pure functions. `docs/inside/topology.md` explains them, and
  * `peer-watch.ts` applies them to what other servers report.
  */
 

@@ -1,6 +1,6 @@
 /**
  * The messages between a remote client and the server that relays its requests. Each is one frame
- * of the type `CLIENT`. docs/inside/clients.md describes the protocol.
+ * of the type `CLIENT`. docs/inside/topology.md describes the protocol.
  */
 import { ByteWriter } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';

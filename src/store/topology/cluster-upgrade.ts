@@ -1,7 +1,7 @@
 /**
  * Decides when a cluster that an earlier release created moves to this release's cluster version.
  * Any server may decide that. The other servers follow when it reconnects to them with the new
- * version; see `docs/inside/upgrades.md`.
+ * version; see `docs/inside/storage.md`.
  */
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { requireServer } from '../../../machines/topology/commands.js';
