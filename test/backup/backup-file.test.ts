@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { gzipSync } from 'node:zlib';
 import { test } from 'tap';
 import type { ConclaveError } from '../../src/runtime/support/errors.js';
 import { BackupEncoder, BackupReader, verifyFile } from '../../src/store/backup/backup-file.js';
@@ -74,6 +75,24 @@ test('restore: a damaged file or a used directory is refused, and nothing is wri
   await t.rejects(restore({ from, dataDir }), { code: 'USAGE', message: /is not empty/ });
   t.same(readdirSync(dataDir), ['notes']);
   t.equal(readFileSync(join(dataDir, 'notes'), 'utf8'), 'mine');
+});
+
+test('restore: it names a gzip, RDB or AOF file, and says what to do', async (t) => {
+  const root = t.testdir();
+  const [path, dataDir] = [join(root, 'file'), join(root, 'data')];
+  for (const [bytes, message] of [
+    [gzipSync(fileOf(['a', 'b'])), /compressed with gzip.*gunzip/],
+    ['REDIS0010', /RDB file.*from-redis\.md/],
+    ['VALKEY080', /RDB file.*from-redis\.md/],
+    ['*2\r\n$6\r\nSELECT\r\n', /AOF.*from-redis\.md/],
+    ['REDISTRIBUTION', /conclave admin backup/],
+  ] as const) {
+    writeFileSync(path, bytes);
+    for (const from of [path, Readable.from([bytes])]) {
+      await t.rejects(restore({ from, dataDir }), { code: 'INPUT', message });
+    }
+  }
+  t.notOk(existsSync(dataDir));
 });
 
 test('restore: a stream needs no temporary directory, and a bad one leaves nothing', async (t) => {

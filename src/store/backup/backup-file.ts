@@ -1,6 +1,6 @@
 /**
  * The format of a backup file, with its only writer and its only reader. Both stream, and hold one
- * record at a time. Integers are little-endian. docs/inside/backup.md describes the records.
+ * record at a time. Integers are little-endian. docs/inside/storage.md describes the records.
  *
  *     file    magic 8 · version 4 · records
  *     record  kind 1 · length 4 · `length` bytes
@@ -150,6 +150,18 @@ function recordOf(kind: number, body: Uint8Array): Buffer {
   return record;
 }
 
+/** Says what to do with a file of another format, given its first bytes. */
+function remedyFor(magic: Buffer): string {
+  const start = magic.toString('latin1');
+  if (start.startsWith('\x1f\x8b')) {
+    return "it is compressed with gzip. Decompress it, or pipe 'gunzip < FILE' to 'restore -'";
+  }
+  const copy = 'Load it into redis-server, and copy the keys as docs/operating/from-redis.md shows';
+  if (/^(REDIS|VALKEY)\d/.test(start)) return `it is a Redis RDB file. ${copy}`;
+  if (/^(\*\d+\r\n\$|#TS:)/.test(start)) return `it is a Redis AOF. ${copy}`;
+  return "use a file that 'conclave admin backup' or backup() wrote";
+}
+
 /**
  * Checks a whole backup. The generator yields the number of bytes that it needs next, and receives
  * them. It receives fewer only at the end of the input. `name` is the backup's name in messages.
@@ -166,8 +178,7 @@ function* check(name: string): Generator<number, VerifiedBackup, Buffer> {
   }
   const magic = yield MAGIC.length;
   if (!magic.equals(MAGIC.subarray(0, magic.length))) {
-    const remedy = "use a file that 'conclave admin backup' or backup() wrote";
-    throw new ConclaveError('INPUT', `${name} is not a Conclave backup: ${remedy}`);
+    throw new ConclaveError('INPUT', `${name} is not a Conclave backup: ${remedyFor(magic)}`);
   }
   const version = (yield* take(FILE_HEAD_BYTES - MAGIC.length)).readUInt32LE();
   if (version !== VERSION) {
