@@ -5,7 +5,7 @@
  */
 
 /**
- * Every error code, with a description. The table in `docs/reference/errors.md` is generated from this.
+ * Every error code, with a description. This generates the table in `docs/reference/errors.md`.
  *
  * @example
  * console.log(ERROR_CODES[error.code]);
@@ -14,7 +14,7 @@ export const ERROR_CODES = {
   USAGE: 'The arguments are invalid. The message says how to correct them.',
   INPUT: 'An input is missing, unreadable or malformed.',
   OUTPUT: 'The output directory cannot be used.',
-  APP: 'A user module failed to load or lacks a required export.',
+  APP: 'A user module cannot be loaded, or user code threw, as when it refuses an operation.',
   JOB_FAILED: 'A MapReduce job failed and will not be retried.',
   ACTOR_FAILED: 'An actor failed to start, or died and its policy does not restart it.',
   NO_SUCH_ACTOR: 'No actor or endpoint has this name.',
