@@ -3,22 +3,16 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { conclave } from '../cli/child.js';
-import { ROOT } from '../docs/documents.js';
+import { commandsUnder } from '../docs/procedures.js';
 import { WireClient } from '../redis/wire-client.js';
 import { freePorts, ServerProcess } from './fleet.js';
 
 file.setTimeout(0);
 
-/** The words of each command, without `conclave`. */
-function commandsOf(markdown: string): string[][] {
-  const blocks = [...markdown.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, body = '']) => body);
-  const lines = blocks.join('').replaceAll('\\\n', ' ').trim().split('\n');
-  return lines.map((line) => line.trim().split(/\s+/).slice(1));
-}
-
 test('docs/operating/cluster.md: its commands set up three servers from scratch', async (t) => {
   const folder = t.testdir();
-  const commands = commandsOf(readFileSync(join(ROOT, 'docs/operating/cluster.md'), 'utf8'));
+  const lines = commandsUnder('Bootstrap a three-server cluster');
+  const commands = lines.map((line) => line.split(/\s+/).slice(1));
   t.ok(commands.length <= 10);
   for (const words of commands.filter(([verb]) => verb === 'cert')) {
     // The certificate names the page's host, and the one that it has here.

@@ -1,15 +1,16 @@
-/** Extracts the procedures from `docs/operating/run.md`, and runs their commands as a user would. */
+/** Extracts the procedures from `docs/operating/`, and runs their commands as a user would. */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MAIN } from '../cli/child.js';
-import { ROOT } from './documents.js';
+import { DOCUMENTS, ROOT } from './documents.js';
 
 /** The code blocks in one language in a `##` section, including its subsections and lists. */
 export function blocksUnder(heading: string, language: string): readonly string[] {
-  const guide = readFileSync(join(ROOT, 'docs/operating/run.md'), 'utf8');
-  const section = guide.split(/^## /m).find((it) => it.startsWith(`${heading}\n`)) ?? '';
+  const pages = DOCUMENTS.filter((it) => it.startsWith('docs/operating/'));
+  const sections = pages.flatMap((it) => readFileSync(join(ROOT, it), 'utf8').split(/^## /m));
+  const section = sections.find((it) => it.startsWith(`${heading}\n`)) ?? '';
   const blocks = [...section.matchAll(/^( *)```(.*)\n([\s\S]*?)^\1```$/gm)];
   return blocks.flatMap(([, indent = '', tag, body = '']) => {
     return tag === language ? [body.replace(new RegExp(`^${indent}`, 'gm'), '')] : [];
@@ -27,10 +28,10 @@ export function commandsUnder(heading: string): readonly string[] {
   return commands;
 }
 
-/** Runs a command in a shell, and resolves with its output. Rejects unless it exits with 0. */
+/** Runs a command in Bash, and resolves with its output. Rejects unless it exits with 0. */
 export async function runCommand(command: string, cwd: string): Promise<string> {
   const script = `conclave() { "$NODE" "$MAIN" "$@"; }; ${command}`;
   const env = { ...process.env, NODE: process.execPath, MAIN, NODE_OPTIONS: '' };
-  const { stdout } = await promisify(execFile)('sh', ['-c', script], { cwd, env });
+  const { stdout } = await promisify(execFile)('bash', ['--norc', '-c', script], { cwd, env });
   return stdout;
 }

@@ -1,7 +1,7 @@
 /**
  * Runs Redis-based npm libraries against Conclave. Each program in `programs/` uses one library
- * while a leader is killed. The results form a table in `docs/reference/redis.md`, which `UPDATE=1 node
- * dist/test/libraries/libraries.extended.test.js` regenerates.
+ * while a leader is killed. The results form a table in `docs/reference/redis.md`, which
+ * `UPDATE=1 node dist/test/libraries/libraries.extended.test.js` regenerates.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

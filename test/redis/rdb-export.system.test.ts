@@ -1,36 +1,17 @@
 /** `redis-cli --rdb` and `--memkeys` against Conclave, checked with a real Redis. */
-import { execFile, spawn } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { t as file, type Test, test } from 'tap';
+import { t as file, test } from 'tap';
 import { startServer } from '../../src/services/redis/index.js';
-import { freePorts } from '../bootstrap/fleet.js';
 import { whyNoRedis } from './differential/servers.js';
+import { redisIn } from './redis-process.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
 
 const skip = whyNoRedis() ?? false;
 const run = promisify(execFile);
-
-/** A client of a Redis that has loaded `dump.rdb` in the folder. */
-async function loadedRedis(t: Test, folder: string): Promise<WireClient> {
-  const [port = 0] = await freePorts(1);
-  const words = ['--port', `${port}`, '--bind', '127.0.0.1', '--save', '', '--dir', folder];
-  const redis = spawn('redis-server', words, { stdio: ['ignore', 'pipe', 'inherit'] });
-  t.teardown(() => void redis.kill('SIGKILL'));
-  await new Promise<void>((resolve, reject) => {
-    let log = '';
-    redis.stdout.on('data', (text) => {
-      log += text;
-      if (log.includes('Ready to accept')) resolve();
-    });
-    redis.once('close', () => reject(new Error(log)));
-  });
-  const client = new WireClient(port);
-  t.teardown(() => client.close());
-  return client;
-}
 
 test('redis-cli --rdb: Redis loads all databases, expiry times and libraries', {
   skip,
@@ -65,7 +46,7 @@ test('redis-cli --rdb: Redis loads all databases, expiry times and libraries', {
   t.match(await ours.ask('SYNC'), { message: /cannot have Redis replicas/ });
 
   t.match((await cli('--rdb', join(folder, 'dump.rdb'))).stderr, /finished with success/);
-  const theirs = await loadedRedis(t, folder);
+  const { client: theirs } = await redisIn(t, folder);
   t.equal(await theirs.ask('FCALL', 'f', '0'), 7);
   await ours.ask('SELECT', '0');
   for (const words of [['DBSIZE'], ['MGET', ...keys, ...long], ['SELECT', '15'], ['KEYS', '*']]) {

@@ -88,10 +88,10 @@ test('Monitoring: each alert fires on its problem, and not before', { skip }, as
 async function monitor(t: Test, cwd: string, ports: readonly number[]) {
   const here = (text: string) =>
     text.replace(/([abc])\.example:6390/g, (_, name) => `127.0.0.1:${ports['abc'.indexOf(name)]}`);
-  const config = blocksUnder('Monitoring', 'yaml').join('').replaceAll('15s', '1s');
+  const config = blocksUnder('Prometheus and Grafana', 'yaml').join('').replaceAll('15s', '1s');
   writeFileSync(join(cwd, 'prometheus.yml'), here(config));
   copyFileSync(ALERTS, join(cwd, 'alerts.yml'));
-  const commands = commandsUnder('Monitoring');
+  const commands = commandsUnder('Prometheus and Grafana');
   t.equal(commands.length, 3);
   const env = { ...process.env, no_proxy: '127.0.0.1' };
   for (const command of commands) {

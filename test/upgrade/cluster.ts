@@ -14,9 +14,9 @@ export const NAMES = ['a', 'b', 'c'];
 /** How either release reports a replica that has crashed. */
 const CRASH = /^.*(MalformedMessage|entry (of )?kind|snapshot (of )?version|TypeError).*$/m;
 
-export const [SERVERS = [], STOP = [], STATUS = [], FINISH = []] = commandsUnder('Upgrading').map(
-  (command) => command.split(' ').slice(1),
-);
+export const [SERVERS = [], STOP = [], STATUS = [], FINISH = []] = commandsUnder(
+  'Rolling upgrade',
+).map((command) => command.split(' ').slice(1));
 
 interface Status {
   readonly clusterVersion?: number;
