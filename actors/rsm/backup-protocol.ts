@@ -58,6 +58,17 @@ export interface Watermarks {
   readonly versionFloor: number;
 }
 
+export function highestWatermarks(groups: readonly Watermarks[]): Watermarks {
+  // JSON cannot represent an infinite lag.
+  const highest = (name: keyof Watermarks): number =>
+    Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, ...groups.map((it) => it[name])));
+  return {
+    unixMicros: highest('unixMicros'),
+    lagMicros: highest('lagMicros'),
+    versionFloor: highest('versionFloor'),
+  };
+}
+
 /** A group's state at one log index. */
 export interface Capture extends Watermarks {
   readonly shards: readonly CapturedShard[];

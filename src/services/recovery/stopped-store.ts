@@ -6,7 +6,7 @@
 import { statSync } from 'node:fs';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
-import { newestCopies } from '../../../actors/rsm/backup-protocol.js';
+import { highestWatermarks, newestCopies } from '../../../actors/rsm/backup-protocol.js';
 import { heldShards, watermarksOf } from '../../../actors/rsm/backup-source.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { ApplyContext, StateMachine } from '../../../actors/rsm/state-machine.js';
@@ -22,12 +22,7 @@ import {
 } from '../../runtime/support/errors.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import { moduleUrl } from '../../runtime/support/user-module.js';
-import {
-  BackupEncoder,
-  type BackupStream,
-  highestWatermarks,
-  USER_CONTENT,
-} from '../../store/backup/backup-file.js';
+import { BackupEncoder, type BackupStream, USER_CONTENT } from '../../store/backup/backup-file.js';
 import { clockWarnings } from '../../store/backup/pending-restore.js';
 import { LastingSessions, StoppedReplica } from '../../store/replicas/stopped-replica.js';
 import { readStoredLayout } from '../../store/stored-layout.js';

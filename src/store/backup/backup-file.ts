@@ -72,17 +72,6 @@ export interface VerifiedBackup {
   readonly offsets: readonly number[];
 }
 
-export function highestWatermarks(groups: readonly Watermarks[]): Watermarks {
-  // JSON cannot represent an infinite lag.
-  const highest = (name: keyof Watermarks): number =>
-    Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, ...groups.map((it) => it[name])));
-  return {
-    unixMicros: highest('unixMicros'),
-    lagMicros: highest('lagMicros'),
-    versionFloor: highest('versionFloor'),
-  };
-}
-
 /** The end of the error for a server of release 0.1.0. */
 export const NO_ONLINE_BACKUP =
   'runs a release without online backups: stop one server, and run ' +

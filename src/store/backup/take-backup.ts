@@ -11,6 +11,7 @@ import {
   type BackupReply,
   decodeBackupReply,
   encodeBackupQuery,
+  highestWatermarks,
 } from '../../../actors/rsm/backup-protocol.js';
 import { CAPTURES_MAX, isLastChunk, PAUSE_MICROS_MAX } from '../../../actors/rsm/backup-source.js';
 import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
@@ -24,7 +25,6 @@ import {
   type BackupHeader,
   type BackupInfo,
   type BackupStream,
-  highestWatermarks,
   NO_ONLINE_BACKUP,
 } from './backup-file.js';
 import { withLog } from './backup-log.js';
