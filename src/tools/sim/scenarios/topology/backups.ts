@@ -3,7 +3,6 @@
  * backup into new groups. The workload then checks the restored data (S96).
  */
 
-import { CLUSTER_VERSION } from '../../../../../actors/cluster-version.js';
 import { concatenate } from '../../../../../actors/codec/bytes.js';
 import {
   decodeAcquired,
@@ -16,6 +15,8 @@ import {
   type BackupQuery,
   decodeBackupReply,
   encodeBackupQuery,
+  highestWatermarks,
+  type Watermarks,
 } from '../../../../../actors/rsm/backup-protocol.js';
 import { Replicated, restoredHead } from '../../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
@@ -29,6 +30,7 @@ import { RsmEndpoint } from '../../../../store/clients/rsm-endpoint.js';
 import { type Coroutine, runCoroutine, type Wait, waitFor } from '../coroutine.js';
 import { EPOCH_MICROS } from '../kv/options.js';
 import type { Cluster } from './cluster.js';
+import { RestoredTtls } from './restored-ttls.js';
 import type { Process, SimServer } from './server.js';
 import type { Workload } from './workload.js';
 
@@ -50,11 +52,13 @@ export class Backups {
   readonly #cluster: Cluster<SimServer>;
   readonly #workload: Workload;
   readonly #random: Prng;
+  readonly #ttls: RestoredTtls;
 
   constructor(cluster: Cluster<SimServer>, workload: Workload) {
     this.#cluster = cluster;
     this.#workload = workload;
     this.#random = cluster.sim.stream('backups');
+    this.#ttls = new RestoredTtls(cluster);
     this.#schedule();
   }
 
@@ -63,9 +67,10 @@ export class Backups {
   }
 
   #schedule(): void {
-    const { sim, servers } = this.#cluster;
+    const { sim, servers, shards } = this.#cluster;
     sim.after(1 + this.#random.exponential(INTERVAL_MICROS), () => {
       const { process } = this.#random.pick([...servers.values()]);
+      process?.loop.turn(() => this.#ttls.acquire(process, this.#random.below(shards)));
       // The backup after the faults is part of the liveness goal, so a shrunk run keeps it.
       if (process && (this.#healedAt <= sim.now || sim.allowsOperation('backup', '', 'backup'))) {
         process.loop.turn(() => runCoroutine(this.#attempt(process)));
@@ -118,8 +123,8 @@ export class Backups {
     release();
     if (cut === undefined) return;
     sim.sometimes('topology: a backup was restored');
-    const unixMicros = Math.max(...cut.captures.map((it) => it.unixMicros));
-    this.#workload.checkBackup(this.#restore(snapshots, unixMicros), startedAt);
+    const values = this.#restore(snapshots, highestWatermarks(cut.captures), startedAt);
+    this.#workload.checkBackup(values, startedAt);
     this.isDone ||= startedAt >= this.#healedAt;
   }
 
@@ -136,29 +141,27 @@ export class Backups {
   }
 
   /** Restores the shards into one to three groups, and returns the value of each shard's key. */
-  #restore(snapshots: readonly Uint8Array[], unixMicros: number): readonly Uint8Array[] {
-    const { sim, shards, rsm, bug } = this.#cluster;
+  #restore(
+    snapshots: readonly Uint8Array[],
+    watermarks: Watermarks,
+    startedAt: number,
+  ): readonly Uint8Array[] {
+    const { sim, shards, rsm, bug, version: clusterVersion } = this.#cluster;
     const floor = EPOCH_MICROS + sim.now;
     const head = restoredHead(bug === 'restore-reuses-versions' ? 0 : floor);
     const shardOf = (shard: number) => [head, snapshots[shard] as Uint8Array];
-    const header = { shards, unixMicros, lagMicros: 0 };
+    const header = { ...watermarks, shards };
+    if (bug === 'restore-ignores-downtime') header.lagMicros = Number.MAX_SAFE_INTEGER;
     const groups = [1, 2, 3]
       .slice(0, this.#random.uniform(1, 3))
       .map((gid) => ({ gid, founders: [] }));
     const values: Uint8Array[] = [];
     for (const { gid } of groups) {
       const group = new GroupMachine({ ...rsm, gid, shards, create: () => new KvMachine() });
-      const pieces = restoredGroup(
-        header,
-        { clusterVersion: CLUSTER_VERSION },
-        groups,
-        gid,
-        shardOf,
-      );
-      new Replicated(group, new Sessions(rsm.sessionTtlMicros)).restore(
-        1,
-        concatenate([...pieces]),
-      );
+      const pieces = restoredGroup(header, { clusterVersion }, groups, gid, shardOf);
+      const restored = new Replicated(group, new Sessions(rsm.sessionTtlMicros));
+      restored.restore(1, concatenate([...pieces]));
+      this.#ttls.check(restored, group, startedAt);
       for (const [shard, { serving }] of group.slots.entries()) {
         if (serving !== undefined) values[shard] = this.#read(serving, floor);
       }

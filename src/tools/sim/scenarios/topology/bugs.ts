@@ -24,10 +24,21 @@ export const TOPOLOGY_BUGS = {
   'backup-without-pause': {
     what: 'a backup captures the groups at different moments, without pausing their writes',
     caughtBy: ['S96'],
+    needsBackups: true,
   },
   'restore-reuses-versions': {
     what: 'a restored store issues versions and fencing tokens that the old store has used',
     caughtBy: ['S96'],
+    needsBackups: true,
+  },
+  'restore-ignores-downtime': {
+    what: 'the TTLs of a restored store do not count the time since the backup',
+    caughtBy: ['S46'],
+    needsBackups: true,
+  },
+  'upgrade-assumed-finished': {
+    what: 'an upgraded server waits for announcements that an older controller never sends',
+    caughtBy: ['L13'],
   },
 } as const;
 

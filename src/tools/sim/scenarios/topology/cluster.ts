@@ -43,6 +43,8 @@ export interface Cluster<Server = ServerRecord> {
   readonly rsm: RsmOptions;
   readonly mover: Omit<MoverOptions, 'controllers'>;
   readonly bug: TopologyBug | undefined;
+  /** The cluster version. It rises when all servers are upgraded. */
+  version: number;
   readonly servers: Map<string, Server>;
   readonly replicas: Map<Address, ReplicaRecord>;
   /** The actors and the network names that faults may hit. They change as replicas come and go. */

@@ -4,6 +4,7 @@
  * without its replicas, which then keep running under an outdated layout.
  */
 import { setup } from 'xstate';
+import { CLUSTER_VERSION, mustPoll } from '../../../../../actors/cluster-version.js';
 import { defineActor } from '../../../../../actors/define-actor.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { Mover } from '../../../../../actors/mover/mover.js';
@@ -87,6 +88,8 @@ export class SimServer {
   readonly names: Address[];
   /** The copy on its disk. Undefined: its data directory is empty. */
   layout: StoreLayout | undefined;
+  /** If false, it stands for release 0.2.0, whose controller announces no changes. */
+  isUpgraded: boolean;
   readonly #cluster: Cluster<SimServer>;
   #process: Process | undefined;
   #disks = 1;
@@ -96,6 +99,7 @@ export class SimServer {
   constructor(name: string, cluster: Cluster<SimServer>) {
     this.name = name;
     this.#cluster = cluster;
+    this.isUpgraded = cluster.version === CLUSTER_VERSION;
     this.main = cluster.sim.spawn(`main@${name}`, { definition: mainThread });
     this.actors = [this.main.name];
     this.names = [`client@${name}`];
@@ -156,6 +160,11 @@ export class SimServer {
     this.boot();
   }
 
+  readonly #clusterVersion = (): number => {
+    const { bug, version } = this.#cluster;
+    return bug === 'upgrade-assumed-finished' && this.isUpgraded ? CLUSTER_VERSION : version;
+  };
+
   #nextNumbers(name: Address): RequestNumbers {
     const { offset, starts } = this.#numbering;
     const incarnation = 1 + (starts.get(name) ?? 0);
@@ -192,6 +201,7 @@ export class SimServer {
       loop,
       self: this.identity,
       controller: client.controller,
+      mustPoll: () => mustPoll(this.#clusterVersion()),
       groupClient: () => {
         throw new Error('the controller has started a repair, but no group was deleted');
       },
@@ -298,12 +308,13 @@ export class SimServer {
     const { shards, rsm, mover, bug } = this.#cluster;
     const { gid, generation } = replica;
     const { sessionTtlMicros } = rsm;
+    const clusterVersion = this.#clusterVersion;
     const create = () => new KvMachine({ wholeBytesMax: 100, chunkBytes: 100 });
     return (context) => {
       const machine =
         gid === 0
           ? new ControllerMachine({ shards })
-          : new GroupMachine({ gid, shards, sessionTtlMicros, create });
+          : new GroupMachine({ gid, shards, sessionTtlMicros, create, clusterVersion });
       const controllers = this.layout?.controllers ?? [];
       const options = {
         ...mover,
@@ -317,10 +328,13 @@ export class SimServer {
       const log = smallLog(context.archive);
       const complete = (port: string, event: unknown): void => context.complete(port, event);
       const work =
-        machine instanceof GroupMachine ? replica.mover : new Announcer(machine, 'client');
+        machine instanceof ControllerMachine && this.isUpgraded
+          ? new Announcer(machine, 'client')
+          : replica.mover;
       const service = new Rsm(state, rsm, {
         log,
         complete,
+        clusterVersion,
         snapshot: inMemorySnapshots(complete),
         ...(work && { work }),
       });

@@ -1,9 +1,10 @@
 /**
  * A sharded store on four servers, with the real controller, reconcilers and admin requests. Two
  * operators change its topology during the faults. Servers are cut off and stall, one may lose its
- * disk, and removed servers come back empty.
+ * disk, and removed servers come back empty. Some seeds also upgrade the servers one at a time.
  */
 
+import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
 import { DEFAULT_MOVER } from '../../../../../actors/mover/mover.js';
 import type { Address, Envelope } from '../../../../../actors/ports.js';
 import { DEFAULT_OPTIONS } from '../../../../../machines/raft/state.js';
@@ -26,6 +27,7 @@ import { TOPOLOGY_BUGS, type TopologyBug } from './bugs.js';
 import { hasLostMajority, unfinished } from './checks.js';
 import { type Cluster, controllerOf } from './cluster.js';
 import { Operator } from './operator.js';
+import { RetiredGroupScript } from './retired-group.js';
 import { SimServer } from './server.js';
 import { Workload } from './workload.js';
 
@@ -58,7 +60,10 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
   'topology: a removed server exited',
   'topology: a disk failed',
   'topology: a backup was restored',
+  'topology: a lock was restored',
   'topology: a process restarted',
+  'topology: a retired group ran next to its successor',
+  'topology: the cluster version was raised',
 ];
 
 export class TopologyRun {
@@ -85,8 +90,12 @@ export class TopologyRun {
     const hasBackups =
       bug === undefined
         ? world.sim.stream('plan.backups').bernoulli(1, 2)
-        : TOPOLOGY_BUGS[bug].caughtBy[0] === 'S96';
+        : 'needsBackups' in TOPOLOGY_BUGS[bug];
     if (hasBackups) this.#backups = new Backups(cluster, this.#workload);
+    if (cluster.version < CLUSTER_VERSION) {
+      const paceSeconds = bug === 'upgrade-assumed-finished' ? 15 : cluster.random.pick([3, 15]);
+      this.#every(paceSeconds * SECOND, () => this.#upgrade());
+    }
     this.#planFaults(world);
   }
 
@@ -172,6 +181,20 @@ export class TopologyRun {
     });
   }
 
+  /** Upgrades one server, or raises the version after the last. An upgrade may stay unfinished. */
+  #upgrade(): void {
+    const { sim, random, version } = this.#cluster;
+    if (this.#isHealed || version === CLUSTER_VERSION) return;
+    const [server] = random.shuffle(this.#servers.filter(({ isUpgraded }) => !isUpgraded));
+    if (server === undefined) {
+      sim.sometimes('topology: the cluster version was raised');
+      this.#cluster.version = CLUSTER_VERSION;
+    } else if (sim.allowsOperation('upgrade', 'operator', `upgrades server ${server.name}`)) {
+      server.isUpgraded = true;
+      server.restartProcess();
+    }
+  }
+
   #planFaults({ isCalm = false, durationMicros }: World): void {
     const { sim, random, bug } = this.#cluster;
     if (isCalm) return;
@@ -200,7 +223,10 @@ export class TopologyRun {
     });
     if (random.bernoulli(1, 3))
       sim.after(random.uniform(0, durationMicros), () => this.#failDisk());
-    if (random.bernoulli(1, 2)) this.#every(100 * MILLI, () => this.#stallLeavingGroup());
+    if (random.bernoulli(1, 3) || bug === 'retired-group-follows') {
+      const script = new RetiredGroupScript(this.#cluster);
+      this.#every(20 * MILLI, () => this.#isHealed || script.advance());
+    }
     if (random.bernoulli(1, 2) || bug === 'requests-numbered-from-1') this.#planRestarts();
     if (random.bernoulli(1, 2)) return;
     // Requests to change a group's members arrive once more, much later.
@@ -245,21 +271,6 @@ export class TopologyRun {
     });
   }
 
-  /** Stalls the servers of a leaving group, so that its replicas run on after it is retired. */
-  #stallLeavingGroup(): void {
-    const { sim, random } = this.#cluster;
-    const layout = controllerOf(this.#cluster)?.layout;
-    const group = layout?.groups.find(({ state }) => state === 'leaving');
-    if (this.#isHealed || group === undefined || this.#servers.some((it) => it.main.isPaused))
-      return;
-    const hosts = this.#servers.filter(({ names }) => names.some((it) => group.nodes.includes(it)));
-    for (const { main } of random.shuffle(hosts).slice(0, 2)) {
-      if (!sim.allowsFault('stall', main.name, 'is paused')) continue;
-      main.pause();
-      sim.after(random.uniform(SECOND, 6 * SECOND), () => main.resume());
-    }
-  }
-
   /** Destroys the data of a server that every group can currently do without. */
   #failDisk(): void {
     const { sim, random } = this.#cluster;
@@ -279,10 +290,12 @@ export class TopologyRun {
 function clusterOf({ sim }: World, bug: TopologyBug | undefined): Cluster<SimServer> {
   const random = sim.stream('topology');
   const electionMinMicros = random.pick([300, 600] as const) * MILLI;
+  const isOld = sim.stream('plan.upgrade').bernoulli(1, 4) || bug === 'upgrade-assumed-finished';
   return {
     sim,
     random,
     bug,
+    version: isOld ? CLUSTER_VERSION_2 : CLUSTER_VERSION,
     shards: random.pick([3, 6] as const),
     options: {
       ...DEFAULT_OPTIONS,
