@@ -27,6 +27,7 @@ const REACHED = [
   'port: replies drained',
   'port: read to the end',
   'port: all shards scanned',
+  'port: all messages received',
   'port.moves',
 ];
 

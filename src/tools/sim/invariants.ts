@@ -74,6 +74,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'no early expiry',
     'No TTL or lock ends before its time has passed, within the stated drift.',
   ],
+  S97: ['ordered messages', "Messages arrive once, in order, and after the publisher's writes."],
   S51: [
     'truthful errors',
     'A request fails only for the stated reason, and a closed client sends nothing.',

@@ -72,7 +72,7 @@ const numbers: Counted = (counts, { argv }) => {
   return argv.slice(2).flatMap((name) => [name, counts.get(stringOf(name)) ?? 0]);
 };
 
-export const SUBSCRIPTION_COMMANDS: LocalCommands = {
+export const SUBSCRIPTION_COMMANDS = {
   subscribe: subscribe('channel', 'subscribe'),
   psubscribe: subscribe('pattern', 'psubscribe'),
   ssubscribe: subscribe('shard', 'ssubscribe'),
@@ -88,4 +88,4 @@ export const SUBSCRIPTION_COMMANDS: LocalCommands = {
     shardchannels: counting('shard', names),
     shardnumsub: counting('shard', numbers, true),
   }),
-};
+} satisfies LocalCommands;

@@ -5,6 +5,7 @@ import { ByteWriter } from '../../../../../../actors/codec/bytes.js';
 import type { Done, Outcome, RequestKind } from '../../../../../../actors/rsm/requests.js';
 import type { Whole } from '../../../../../../actors/rsm/state-machine.js';
 import type { ClientSocket } from '../../../../../services/redis/clients/client-socket.js';
+import { OrderedReply } from '../../../../../services/redis/clients/deferred-reply.js';
 import { Execution } from '../../../../../services/redis/dispatch/execution.js';
 import type { ClientServices } from '../../../../../services/redis/port/port-services.js';
 import type { Store, StoreClient } from '../../../../../services/redis/requests/store.js';
@@ -210,6 +211,15 @@ class StickyWatchExecution extends Execution<ClientServices> {
   }
 }
 
+class EarlyPublishExecution extends Execution<ClientServices> {
+  override execute(
+    ...[client, spec, argv]: Parameters<Execution<ClientServices>['execute']>
+  ): ReturnType<Execution<ClientServices>['execute']> {
+    const step = super.execute(client, spec, argv);
+    return spec?.name === 'publish' && step instanceof OrderedReply ? step.make() : step;
+  }
+}
+
 /** Runs multi-shard commands even on shards that are being copied to another group. */
 class MoveIgnoringGroup extends WatchedGroup {
   constructor(...args: ConstructorParameters<typeof WatchedGroup>) {
@@ -240,6 +250,11 @@ export const PORT_BUGS: Readonly<Record<string, InjectedBug>> = {
     what: 'a multi-shard command executes while one of its shards is being moved',
     caughtBy: ['S22', 'S13', 'S14', 'S15'],
     parts: { group: MoveIgnoringGroup },
+  },
+  'publish-before-write': {
+    what: "PUBLISH does not wait for the client's earlier writes",
+    caughtBy: ['S97'],
+    parts: { execution: EarlyPublishExecution },
   },
   'P1-asked-anew': {
     what: 'a request that timed out is retried with a new sequence number',

@@ -8,6 +8,7 @@ import type { ClientSocket } from '../../../../../services/redis/clients/client-
 import { ClientState } from '../../../../../services/redis/clients/client-state.js';
 import { Settings } from '../../../../../services/redis/clients/settings.js';
 import { CONNECTION_COMMANDS } from '../../../../../services/redis/commands/connection-commands.js';
+import * as messaging from '../../../../../services/redis/commands/subscription-commands.js';
 import { Connection } from '../../../../../services/redis/dispatch/connection.js';
 import { Execution } from '../../../../../services/redis/dispatch/execution.js';
 import type { ClientServices } from '../../../../../services/redis/port/port-services.js';
@@ -95,9 +96,11 @@ export class PortProcess {
     const bytesMax = options.storeBytesMax;
     const store = parts.store(createStore(client, { requestMs, bytesMax, loop: thread }));
     this.#services = servicesOf(store, this.#clients, options);
+    // `PUBSUB` asks the other servers, which the simulator does not connect.
+    const { pubsub: _, ...subscriptionCommands } = messaging.SUBSCRIPTION_COMMANDS;
     this.#execution = new parts.execution(
       this.#services,
-      new Map(Object.entries(CONNECTION_COMMANDS)),
+      new Map(Object.entries({ ...CONNECTION_COMMANDS, ...subscriptionCommands })),
       thread,
     );
     thread.every(SWEEP_MS, () => {

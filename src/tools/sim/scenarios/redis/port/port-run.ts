@@ -3,10 +3,12 @@
  * bytes. Connections break, the front end and replicas crash, shards move, and requests time out
  * while still in flight.
  */
+import type { Prng } from '../../../../../runtime/random/prng.js';
 import type { ScenarioRun, World } from '../../../scenario.js';
 import { checkHistories } from '../../kv/kv.js';
 import { type HostPlan, PortHost } from './host.js';
 import type { PortParts } from './port-process.js';
+import { PubSubRound } from './pubsub.js';
 import { RespClient, type RespClientPlan } from './resp-client.js';
 import { PortStore, randomStorePlan, type StorePlan } from './store.js';
 import { Workload } from './workload.js';
@@ -58,6 +60,7 @@ export class PortRun {
       return new RespClient(`c${at + 1}`, clientWorld, this.#randomClientPlan());
     });
     this.#watchReplicas();
+    this.#schedulePubSub(sim.stream('pubsub'));
   }
 
   run(): ScenarioRun {
@@ -121,6 +124,16 @@ export class PortRun {
         weight: random.pick([1, 20_000] as const),
       },
     };
+  }
+
+  #schedulePubSub(random: Prng): void {
+    const { sim } = this.#world;
+    sim.after(1 + random.exponential(SECOND), () => {
+      if (this.#isHealed) return;
+      const host = random.pick(this.#hosts);
+      if (sim.kernel.choices.allowsGroup('pubsub')) new PubSubRound(sim, host, random);
+      this.#schedulePubSub(random);
+    });
   }
 
   #watchReplicas(): void {
