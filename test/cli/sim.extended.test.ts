@@ -112,6 +112,14 @@ test('sim: --coverage counts seeds, whatever the number of jobs, and changes no 
   );
 });
 
+test('sim: a retired scenario reports no pass, and names its replacement', async (t) => {
+  const notice = /nothing was tested, .* run 'conclave sim --scenario swarm/;
+  const { stdout } = await conclave(['sim', '--scenario', 'drills', '--seeds', '1..2']);
+  t.match(stdout, notice);
+  t.notMatch(stdout, /0 failures/);
+  t.match((await conclave(['sim', '--scenario', 'drills', '--bug', 'all'])).stderr, notice);
+});
+
 test('sim: fuzzers is an alias of the scenario drills', (t) => {
   t.equal(findScenario('fuzzers'), findScenario('drills'));
   t.equal(findScenario('fuzzers/group'), findScenario('drills/group'));

@@ -75,8 +75,10 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const startedMs = performance.now();
   let wallSeconds: number;
   try {
-    if (isAllBugs)
+    if (isAllBugs) {
+      if (run.retirement !== undefined) output.warn(run.retirement);
       return printBugs(await tryAllBugs({ ...run.task, range, shrink }, pool, invocation), output);
+    }
     const isDone = (): boolean => shrink && run.hasFailed;
     await runSeeds({ ...range, jobs, signal, isDone }, runSeed, (outcome) => run.add(outcome));
     wallSeconds = (performance.now() - startedMs) / 1000;
@@ -113,6 +115,8 @@ async function checkModule(module: string, values: SimValues, signal: AbortSigna
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */
 class SimRun {
   readonly task: Omit<SeedTask, 'seed'>;
+  /** If the scenario is retired, this notice replaces the summary, which would claim a pass. */
+  readonly retirement: string | undefined;
   readonly #spelling: Spelling;
   readonly #range: SeedRange;
   readonly #values: SimValues;
@@ -136,6 +140,8 @@ class SimRun {
     this.task = { scenario, nodes, durationMicros, bug, keep, variant };
     const bugFlag = values.bug === undefined ? '--zoo' : '--bug';
     this.#spelling = { isModule: operands.length > 0, bugFlag };
+    const named = values.scenario === 'swarm' ? undefined : findScenario(values.scenario);
+    this.retirement = retirementNotice(named, undefined);
     this.#range = range;
     this.#values = values;
     this.#output = output;
@@ -241,7 +247,12 @@ class SimRun {
       traceHash,
       counters,
       ...(coverage && { coverage }),
+      ...(this.retirement && { retired: this.retirement }),
     });
+    if (this.retirement !== undefined) {
+      this.#output.print(this.retirement);
+      return 0;
+    }
     if (coverage !== undefined) {
       const which = seeds === 1 ? `seed ${firstSeed}` : `seeds ${firstSeed}..${lastSeed}`;
       printCoverage(coverage, `${which} of ${this.task.scenario}`, this.#output);

@@ -47,7 +47,10 @@ export function retirementNotice(
   bug: string | undefined,
 ): string | undefined {
   if (scenario !== undefined && RETIRED_SCENARIOS.includes(scenario)) {
-    return `the scenario '${scenario.name}' is retired and checks nothing; use 'swarm' instead`;
+    return (
+      `nothing was tested, because the scenario '${scenario.name}' is retired; ` +
+      "run 'conclave sim --scenario swarm --seeds 1..100' instead"
+    );
   }
   if (bug === undefined || Object.hasOwn(scenario?.bugs ?? {}, bug)) return undefined;
   if (!Object.hasOwn(RETIRED_BUGS, bug)) return undefined;
