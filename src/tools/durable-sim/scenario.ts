@@ -117,13 +117,14 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   readonly random: Prng;
   readonly clock: VirtualClock;
   readonly store: SimStore;
-  readonly settings: HostSettings;
+  /** A process reads these when it starts, so a change acts as a rolling deploy. */
+  settings: HostSettings;
   readonly stubs: Readonly<Record<string, Stub>>;
   readonly wrapPorts: (ports: HostPorts) => HostPorts;
   readonly sendCounts = new Map<string, number>();
   readonly #faultMicros: number;
   readonly #workflow: Workflow;
-  readonly #processes: SimProcess[];
+  protected readonly processes: SimProcess[];
   readonly #clients: SimClient[] = [];
   /** The committed state of each instance. */
   readonly #instances = new Map<string, ActorTree>();
@@ -155,13 +156,10 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     this.store = new SimStore({
       shards: SHARDS,
       nowMicros: () => this.clock.nowMicros,
-      notify: (name, shard) => this.#processes.find((it) => it.host.name === name)?.notify(shard),
-      committed: (commit) => this.#committed(commit),
+      notify: (name, shard) => this.processes.find((it) => it.host.name === name)?.notify(shard),
+      committed: (commit) => this.committed(commit),
     });
-    this.#processes = Array.from(
-      { length: world.nodes },
-      (_, at) => new SimProcess(this, `p${at}`),
-    );
+    this.processes = Array.from({ length: world.nodes }, (_, at) => new SimProcess(this, `p${at}`));
     const client = (): SimClient => {
       this.#clients.push(new SimClient(this, `client-${this.#clients.length}`));
       return this.#clients.at(-1) as SimClient;
@@ -178,11 +176,11 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   }
 
   pickProcess(): SimProcess {
-    return this.random.pick(this.#processes);
+    return this.random.pick(this.processes);
   }
 
   isRunning(idempotencyKey: string): boolean {
-    return this.#processes.some(({ jobs }) => jobs.has(idempotencyKey));
+    return this.processes.some(({ jobs }) => jobs.has(idempotencyKey));
   }
 
   fail(invariant: string, detail: string): void {
@@ -237,7 +235,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     return { 'durable.commits': this.#commits, 'durable.skippedSeconds': skipped };
   }
 
-  #committed({ key, record, state }: RequestOf<typeof COMMIT>): void {
+  protected committed({ key, record, state }: RequestOf<typeof COMMIT>): void {
     if (progressOf(record).hold?.type === 'suspended') this.#resume(key, record);
     if (isLocked(record) || stateOf(record) === '') return;
     const text = `${key} → ${state.replaceAll('\n', '+') || '(root)'}`;
@@ -311,14 +309,14 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     return () => {
       this.sim.narrate('store', 'has a new leader');
       this.#outages--;
-      for (const process of this.#processes) process.retry();
+      for (const process of this.processes) process.retry();
     };
   }
 
   /** Returns the function that ends the fault, or undefined if the process already has a fault. */
   #disturbProcess(kind: 'crash' | 'shutdown' | 'partition'): (() => void) | undefined {
-    const at = this.random.below(this.#processes.length);
-    const process = this.#processes[at] as SimProcess;
+    const at = this.random.below(this.processes.length);
+    const process = this.processes[at] as SimProcess;
     if (!process.isAlive || process.isCutOff) return undefined;
     const text = { crash: 'crashes', shutdown: 'shuts down', partition: 'is cut off' }[kind];
     if (!this.sim.allowsFault(kind, process.address, text)) return undefined;
@@ -334,14 +332,14 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     process.kill();
     return () => {
       this.sim.narrate(process.address, 'restarts');
-      this.#processes[at] = new SimProcess(this, `p${at}`);
+      this.processes[at] = new SimProcess(this, `p${at}`);
     };
   }
 
   #watchIdleness(): void {
     this.clock.after(IDLE_CHECK_MICROS, () => {
       this.#watchIdleness();
-      const isBusy = this.#processes.some(({ requestsInFlight }) => requestsInFlight > 0);
+      const isBusy = this.processes.some(({ requestsInFlight }) => requestsInFlight > 0);
       if (!isBusy && this.#activeFaults === 0) this.#skipIdleTime();
       if (this.#activeFaults === 0) this.#checkMessages();
     });
@@ -378,7 +376,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   }
 
   #renewLeases(leaseMicros: number): void {
-    for (const { host } of this.#processes) {
+    for (const { host } of this.processes) {
       const request = { host: host.name, leaseMicros, key: '', isOn: false };
       for (let shard = 0; shard < SHARDS; shard++) this.store.ask(shard, WATCH, request);
     }
