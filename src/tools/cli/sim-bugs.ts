@@ -126,7 +126,7 @@ async function tryBug(
 }
 
 /** An invariant id may have its scenario as a prefix, as in `raft.S6`. */
-function isExpected(invariant: string, expected: readonly string[]): boolean {
+export function isExpected(invariant: string, expected: readonly string[]): boolean {
   if (expected.length === 0) return true;
   return expected.some((id) => invariant === id || invariant.endsWith(`.${id}`));
 }
