@@ -41,6 +41,11 @@ test('redis: reads, transactions, expiry and sessions are correct under all faul
   t.end();
 });
 
+test('redis: a message is not written to a subscriber whose connection has ended', (t) => {
+  t.same(simulate({ scenario: 'redis', seed: 17, nodes: 5 }).violations, []);
+  t.end();
+});
+
 test('redis: clients detect duplicated, wrongly refused and unanswered commands', (t) => {
   const canaries = [
     ['P8-not-numbered', /\.S1[45]$/],

@@ -135,7 +135,8 @@ export class Connection implements ConnectedClient {
   }
 
   push(bytes: Uint8Array): void {
-    if (this.#isClosed || this.#socket.destroyed) return;
+    // A write after `end` would destroy the socket, together with its unsent output.
+    if (this.#isClosed || this.#socket.destroyed || this.#socket.writableEnded) return;
     this.#options.services.clientCheck?.request();
     this.#pushes ??= new Pushes((all) => this.#send(all));
     if (this.#pushes.add(bytes)) this.#loop.gather(() => this.#pushes?.flush());
@@ -424,6 +425,7 @@ export class Connection implements ConnectedClient {
     if (this.state.passwordFailures >= PASSWORD_FAILURES_MAX) return;
     this.#isEnding = true;
     this.#pace();
+    this.#pushes?.flush();
     this.#socket.end(() => {
       this.#loop.after(LINGER_MS, () => this.#socket.destroy());
     });
