@@ -8,8 +8,8 @@
 export const CLUSTER_VERSION = 3;
 
 /**
- * The version of release 0.1.0. Every code path that exists only for a cluster at this version
- * mentions this constant.
+ * The version of releases 0.1.0 and 0.1.1. Every code path that exists only for a cluster at this
+ * version mentions this constant.
  */
 export const CLUSTER_VERSION_1 = 1;
 

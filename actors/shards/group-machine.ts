@@ -304,7 +304,7 @@ export class GroupMachine implements StateMachine {
     return results && encodeResults(results);
   }
 
-  /** A client of release 0.1.0 fails a request whose result is omitted from a shard's reply. */
+  /** A client of release 0.1.1 fails a request whose result is omitted from a shard's reply. */
   get #replyBytesFull(): number {
     const isOld = this.#options.clusterVersion?.() === CLUSTER_VERSION_1;
     return isOld ? Number.POSITIVE_INFINITY : REPLY_BYTES_FULL;

@@ -45,7 +45,7 @@ test('recover: it reads the directories of earlier releases, and keeps their fil
   const root = t.testdir();
   const [first, second] = [join(root, 'first'), join(root, 'second')];
   unpackReleased(first);
-  unpackReleased(second, 'released-ee09b06');
+  unpackReleased(second, 'released-0.1.1');
   const dataDir = join(second, 'server-2');
   const before = filesOf(dataDir);
   const { report } = await recover({ dataDir, output: join(root, 'backup') });
@@ -170,7 +170,7 @@ test('recover and restore: after a crash no server starts, and a repeat finishes
 
 test('recover: a second recovery of the same data keeps its files in a new folder', async (t) => {
   const root = t.testdir();
-  unpackReleased(root, 'released-ee09b06');
+  unpackReleased(root, 'released-0.1.1');
   const dataDir = join(root, 'server-2');
   const { keptIn: first = '' } = await recover({ dataDir, confirm });
   // The operator goes back to the old files, and recovers again.

@@ -68,7 +68,7 @@ test('restore: children without ids, and children spawned from an object, contin
   }
 });
 
-/** A record from commit 6f58f206, which stored errors without a mark. Never regenerate it. */
+/** A record from before 0.2.0, which stores errors without a mark. Never regenerate it. */
 const OLD_RECORD = `
   wQoFAAAABAEAAAAHAQAAAGkEBAAAAAoDAAAACgQAAAAEAAAAAAQAAAAAAwoKAAAABwQAAABidXN5DAMAAAAHAwAAAHJlZgwB
   AAAABwwAAABjb25jbGF2ZSRyZWYMAQAAAAcFAAAAYWN0b3IEAQAAAAcFAAAAZXJyb3IRCgAAAFJhbmdlRXJyb3IHCgAAAFJh

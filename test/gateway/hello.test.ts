@@ -41,7 +41,7 @@ test('gateway: cluster members are accepted, and others are refused with a reaso
   t.end();
 });
 
-test('gateway: a server accepts release 0.1.0 only until the cluster version is raised', (t) => {
+test('gateway: a server accepts release 0.1.1 only until the cluster version is raised', (t) => {
   const peers = { has: () => true, diskOf: () => undefined };
   const build = { release: '0.3.0', clusterVersionMax: 3 };
   const self = { ...b, build, settings: '--lease-reads' };

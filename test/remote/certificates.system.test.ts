@@ -50,14 +50,14 @@ test('app certificates: a server accepts only a valid one, also after a rotation
   }
 });
 
-for (const release of ['0.1.0', '0.2.0', 'current'] as const) {
+for (const release of ['0.1.1', '0.2.0', 'current'] as const) {
   test(`app certificates: release ${release} grants no server or admin rights`, {
     skip,
   }, async (t) => {
     const fleet = await Fleet.of(t, ['a']);
     const { server, app } = await makeCertificates(fleet.dataOf('certs'));
     const main = release === 'current' ? MAIN : previousRelease('src/cli/main.js', release);
-    const tls = release === '0.1.0' ? [] : ['--tls-client-ca', join(server, 'ca.crt')];
+    const tls = release === '0.1.1' ? [] : ['--tls-client-ca', join(server, 'ca.crt')];
     const port = await fleet.start('a', { main, words: ['--certs', server, ...tls] }).ready();
     const transport = new SocketTransport(new Certificates(app, 'app'));
     const question = askPlace(transport, parsePlace(fleet.list), { type: 'who' }, 60_000);

@@ -1,4 +1,4 @@
-/** Stores that release ee09b06 damaged. Each had 64 keys in 8 shards before a group was deleted. */
+/** Stores that release 0.1.1 damaged. Each had 64 keys in 8 shards before a group was deleted. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
@@ -10,7 +10,7 @@ import { unpackReleased } from '../storage/released-data.js';
 file.setTimeout(0);
 
 const root = file.testdir();
-unpackReleased(root, 'damaged-ee09b06');
+unpackReleased(root, 'damaged-0.1.1');
 const KEYS = Array.from({ length: 64 }, (_, at) => `key${at}`);
 
 const LOST_SHARDS: Readonly<Record<string, readonly number[]>> = {

@@ -4,12 +4,11 @@ import { dirname, join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 
 /**
- * - `released-0.1.0`: commit ede24f2.
- * - `released-ee09b06`: commit ee09b06, including a cluster on the peer ports 20401 to 20403.
- * - `released-1916c732`: commit 1916c732, including durable statecharts and their backup.
- * - `damaged-ee09b06`: stores in which commit ee09b06 deleted a group, or was interrupted.
+ * - `released-VERSION`: the stores of that release. Those of 0.1.1 include a cluster on the peer
+ *   ports 20401 to 20403.
+ * - `damaged-0.1.1`: stores in which that release deleted a group, or was interrupted.
  */
-type Archive = 'released-0.1.0' | 'released-ee09b06' | 'released-1916c732' | 'damaged-ee09b06';
+type Archive = `released-${string}` | 'damaged-0.1.1';
 
 /** By path: a file's content without its trailing zeros, and its length. */
 type Files = Readonly<Record<string, readonly [content: string, sizeBytes: number]>>;

@@ -1,4 +1,4 @@
-/** The data of commits ee09b06 and 1916c732 opens. Half is in snapshots, half in log tails. */
+/** The data of releases 0.1.1 and 0.2.0 opens. Half is in snapshots, half in log tails. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
@@ -12,8 +12,8 @@ import { unpackReleased } from './released-data.js';
 file.setTimeout(0);
 
 const root = file.testdir();
-const COMMITS = ['ee09b06', '1916c732'] as const;
-for (const commit of COMMITS) unpackReleased(join(root, commit), `released-${commit}`);
+const RELEASES = ['0.1.1', '0.2.0'] as const;
+for (const release of RELEASES) unpackReleased(join(root, release), `released-${release}`);
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 const LONG = `${'0123456789abcdef'.repeat(200_000)}end`;
 
@@ -34,9 +34,9 @@ async function checkRedisData(t: Test, port: number): Promise<void> {
 }
 
 for (const [name, storedVersion] of [
-  ['ee09b06/serve-killed', 1],
-  ['ee09b06/serve-stopped', 1],
-  ['1916c732/serve-killed', 2],
+  ['0.1.1/serve-killed', 1],
+  ['0.1.1/serve-stopped', 1],
+  ['0.2.0/serve-killed', 2],
 ] as const) {
   test(`${name} opens, and gets the new format version`, async (t) => {
     const dataDir = join(root, name);
@@ -50,13 +50,13 @@ for (const [name, storedVersion] of [
   });
 }
 
-test('ee09b06: a cluster of three servers opens, and its topology can change', async (t) => {
+test('0.1.1: a cluster of three servers opens, and its topology can change', async (t) => {
   const peerPorts = [20_401, 20_402, 20_403];
   const list = peerPorts.map((port) => `127.0.0.1:${port}`);
   const servers = await Promise.all(
     peerPorts.map((peerPort, at) => {
       return startServer({
-        dataDir: join(root, 'ee09b06', `server-${at + 1}`),
+        dataDir: join(root, '0.1.1', `server-${at + 1}`),
         port: 0,
         join: list,
         peerPort,
@@ -70,10 +70,10 @@ test('ee09b06: a cluster of three servers opens, and its topology can change', a
   await checkRedisData(t, servers[2]?.port ?? 0);
 });
 
-for (const commit of COMMITS) {
-  test(`${commit}: the stores and the state machine of a program open`, async (t) => {
+for (const release of RELEASES) {
+  test(`${release}: the stores and the state machine of a program open`, async (t) => {
     for (const name of ['store-data', 'shard-data']) {
-      const store = await startStore({ dataDir: join(root, commit, name) });
+      const store = await startStore({ dataDir: join(root, release, name) });
       const clerk = store.clerk();
       t.same(
         await Promise.all(range(400).map((at) => clerk.get(`key-${at}`))),
@@ -81,10 +81,10 @@ for (const commit of COMMITS) {
       );
       await store.close();
     }
-    const stateMachine = join(root, commit, 'tally.mjs');
+    const stateMachine = join(root, release, 'tally.mjs');
     const tally = await startReplicated({
       stateMachine,
-      dataDir: join(root, commit, 'tally-data'),
+      dataDir: join(root, release, 'tally-data'),
     });
     t.teardown(() => tally.close());
     const entryOf = (key: number) => ({ at: new Date(key), weights: new Float64Array([key / 2]) });
@@ -109,8 +109,8 @@ const order = setup({
   },
 });
 
-test('1916c732: durable statecharts continue, also from their backup', async (t) => {
-  const pathOf = (name: string): string => join(root, '1916c732', name);
+test('0.2.0: durable statecharts continue, also from their backup', async (t) => {
+  const pathOf = (name: string): string => join(root, '0.2.0', name);
   await restore({ from: pathOf('durable.backup'), dataDir: pathOf('restored') });
   for (const name of ['durable-data', 'restored']) {
     await using durable = await startDurable({ machines: { order }, dataDir: pathOf(name) });

@@ -22,7 +22,7 @@ file.setTimeout(0);
 const NAMES = ['a', 'b', 'c'];
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 
-/** Writes certificates as ee09b06 did: the CA has a fixed name, and servers no key identifiers. */
+/** Writes certificates as 0.1.1 did: the CA has a fixed name, and servers no key identifiers. */
 async function makeReleasedCertificates(root: string): Promise<void> {
   x509.cryptoProvider.set(webcrypto);
   const issuer = 'CN=Conclave authority';
@@ -62,7 +62,7 @@ async function makeReleasedCertificates(root: string): Promise<void> {
   }
 }
 
-test('operations guide: rotating the authority of ee09b06 fails no request', async (t) => {
+test('operations guide: rotating the authority of 0.1.1 fails no request', async (t) => {
   const folder = t.testdir();
   const [root, installed] = [join(folder, 'certs'), join(folder, 'installed')];
   await makeReleasedCertificates(root);

@@ -4,8 +4,13 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The last commit of each release. */
-const COMMITS = { '0.1.0': 'ee09b06', '0.2.0': '1916c732' } as const;
+/** The last commit of each release. A clone may have no tags, so the tests do not use them. */
+export const COMMITS = {
+  '0.1.0': 'ede24f2b',
+  // This release reports its version as 0.1.0.
+  '0.1.1': 'ee09b06c',
+  '0.2.0': '1916c732',
+} as const;
 export type Release = keyof typeof COMMITS;
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -19,7 +24,7 @@ export const skip: string | false =
     0 && 'needs git and a clone that has the earlier releases: run git fetch --unshallow';
 
 /** Returns the path of a built file of the release, such as `src/index.js`. */
-export function previousRelease(file: string, release: Release = '0.1.0'): string {
+export function previousRelease(file: string, release: Release = '0.1.1'): string {
   const folder = join(RELEASES, COMMITS[release]);
   if (!existsSync(folder)) build(folder, COMMITS[release]);
   return join(folder, 'dist', file);

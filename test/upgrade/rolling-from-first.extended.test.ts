@@ -9,7 +9,7 @@ import { previousRelease, skip } from './previous-release.js';
 file.setTimeout(0);
 
 const HOUR_MS = 3_600_000;
-/** Release 0.1.0 lets log time differ from the wall clock by up to a second. */
+/** Release 0.1.1 lets log time differ from the wall clock by up to a second. */
 const CLOCK_SLACK_MS = 2_000;
 
 async function upgradeFirstServerAndRollBack(t: Test, cluster: Cluster): Promise<void> {
@@ -27,7 +27,7 @@ async function upgradeFirstServerAndRollBack(t: Test, cluster: Cluster): Promise
     for (const key of ['a', 'b'])
       await cluster.deliver(from, ['SET', key, 'x'], to, `__keyspace@0__:${key}`);
   }
-  const waiting = /version 1: finish the upgrade of b \(release 0.1.0\), c \(release 0.1.0\)/;
+  const waiting = /version 1: finish the upgrade of b \(release 0.1.1\), c \(release 0.1.1\)/;
   t.match(await cluster.admin('a', 'join', '3'), waiting, 'a new server refuses topology changes');
   t.match((await cluster.run('a', STATUS)).stdout, waiting);
   t.match((await cluster.run('a', FINISH)).stderr, waiting, 'a running server cannot be skipped');
@@ -55,7 +55,7 @@ async function upgradeAllServers(t: Test, cluster: Cluster): Promise<void> {
   await cluster.lead('c', 1);
   const servers: MeasuredServer[] = JSON.parse(await cluster.admin('a', 'servers'));
   const releases = servers.map(({ server, release }) => `${server} ${release}`);
-  t.same(releases, [`a ${packageVersion()}`, `b ${packageVersion()}`, 'c 0.1.0']);
+  t.same(releases, [`a ${packageVersion()}`, `b ${packageVersion()}`, 'c 0.1.1']);
   t.same(
     NAMES.map((it) => cluster.dataVersion(it)),
     [1, 1, 1],
@@ -70,7 +70,7 @@ async function upgradeAllServers(t: Test, cluster: Cluster): Promise<void> {
 }
 
 test('upgrade: servers are upgraded one at a time while clients work', { skip }, async (t) => {
-  const cluster = new Cluster(t, await Fleet.of(t, NAMES, '--groups', '2'), '0.1.0');
+  const cluster = new Cluster(t, await Fleet.of(t, NAMES, '--groups', '2'), '0.1.1');
   await cluster.start('old', ...NAMES);
   const setAt = Date.now();
   t.equal(await ask(cluster.fleet.get('a').port, 'SET', 'lasting', 'x', 'PX', `${HOUR_MS}`), 'OK');

@@ -24,8 +24,8 @@ export interface Build {
   readonly clusterVersionMax: number;
 }
 
-/** Release 0.1.0 does not send its build. */
-const BUILD_1: Build = { release: '0.1.0', clusterVersionMax: CLUSTER_VERSION_1 };
+/** Release 0.1.1 does not send its build. */
+const BUILD_1: Build = { release: '0.1.1', clusterVersionMax: CLUSTER_VERSION_1 };
 
 /** The refusal between two servers of which only one has raised its cluster version so far. */
 export const SWITCHING = 'the servers are switching to a newer cluster version';
@@ -129,7 +129,7 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
     const remedy = `upgrade this server to release ${buildOf(self).release}`;
     return `the cluster was upgraded to version ${version}: ${remedy}`;
   }
-  // Release 0.1.0 sends no settings. No leader uses a lease at its version, so that is safe.
+  // Release 0.1.1 sends no settings. No leader uses a lease at its version, so that is safe.
   const hasSettings = version > CLUSTER_VERSION_1 || hello.build !== undefined;
   if (hasSettings && (hello.settings ?? '') !== (self.settings ?? '')) {
     const [its, ours] = [self, hello].map((it) => (it.settings ? `'${it.settings}'` : 'defaults'));

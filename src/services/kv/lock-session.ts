@@ -39,7 +39,7 @@ export class LockHub {
     return this.#isClosed;
   }
 
-  /** Whether all replicas know the commands of a lock's queue. Those of release 0.1.0 do not. */
+  /** Whether all replicas know the commands of a lock's queue. Those of release 0.1.1 do not. */
   get canQueue(): boolean {
     return this.#notifications?.clusterVersion() !== CLUSTER_VERSION_1;
   }

@@ -72,7 +72,7 @@ export interface VerifiedBackup {
   readonly offsets: readonly number[];
 }
 
-/** The end of the error for a server of release 0.1.0. */
+/** The end of the error for a server of a release before 0.2.0. */
 export const NO_ONLINE_BACKUP =
   'runs a release without online backups: stop one server, and run ' +
   "'conclave recover --data DIR --output FILE' of this release on its directory";

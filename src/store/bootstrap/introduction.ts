@@ -46,7 +46,7 @@ export interface Introduction extends Workload {
   readonly restore?: RestoreIdentity | undefined;
   /** The server has finished its start. */
   readonly isServing?: boolean;
-  /** The cluster version that the server uses. Release 0.1.0 does not send it. */
+  /** The cluster version that the server uses. Release 0.1.1 does not send it. */
   readonly clusterVersion?: number;
   /** Random at each start. A server uses it to recognize its own reply. */
   readonly instance: string;

@@ -194,7 +194,7 @@ export class Peers {
   /** Gives the gateway the members, and the addresses at which it may contact them. */
   #updateGateway(): void {
     const { servers: gateway, clusterVersion } = this.#store.replicas.system;
-    // A new member of release 0.1.0 does not announce its address.
+    // A new member of release 0.1.1 does not announce its address.
     const usesLayout = clusterVersion === CLUSTER_VERSION_1 && this.#lifecycle.hasServed;
     for (const server of this.#others) {
       const { name, place } = server;

@@ -203,7 +203,7 @@ function showServers(output: Output, servers: readonly MeasuredServer[]): void {
     return [server, place, state, ...times, it.release ?? '', it.replicas.join(', ')];
   });
   output.print(renderTable(columns, rows, output.colours));
-  // A server of release 0.1.0 reports no version.
+  // A server of a release before 0.2.0 reports no version.
   const version = servers.find(({ isConnected }) => isConnected)?.clusterVersion;
   output.print(`cluster version ${version ?? CLUSTER_VERSION_1}`);
   for (const { server, reason, certificateEnd, isNeeded } of servers) {

@@ -1,4 +1,4 @@
-/** The injected bugs of the topology simulation. The first two were in release ee09b06. */
+/** The injected bugs of the topology simulation. The first two were in release 0.1.1. */
 
 export const TOPOLOGY_BUGS = {
   'join-undone-on-timeout': {
