@@ -1,4 +1,4 @@
-/** Installs the package with pnpm, and runs the Next.js application of docs/guides/frameworks.md. */
+/** Installs the package with pnpm, and runs the Next.js application of `examples/nextjs`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,12 +6,18 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import tap, { type Test, test } from 'tap';
 import { freePorts, until } from '../bootstrap/fleet.js';
-import { examplesOf } from '../docs/examples.js';
 import { packBuild, ROOT, run } from '../installation/forms.js';
 
 const PNPM = 'pnpm@12.31.0';
-const PACKAGES = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', 'xstate@5.33.3'];
+const EXAMPLE = join(ROOT, 'examples/nextjs');
 const NEXT = 'node_modules/next/dist/bin/next';
+/** Replies with the state to which the order's timer leads. */
+const TIMER_ROUTE = `
+  import { orders } from '../../lib/orders.js';
+  export async function POST(request) {
+    const ref = await (await orders()).create('order', await request.text());
+    return new Response((await ref.waitFor((it) => it.status === 'done')).value);
+  }`;
 /** Uses the other kinds of threads, and the files that are not modules. */
 const SERVICES_ROUTE = `
   import { once } from 'node:events';
@@ -33,11 +39,12 @@ const SERVICES_ROUTE = `
 // Outside the repository, so that a missing file cannot be found in its node_modules.
 const folder = mkdtempSync(join(tmpdir(), 'conclave-next-'));
 const site = join(folder, 'site');
-const { files } = examplesOf(readFileSync(join(ROOT, 'docs/guides/frameworks.md'), 'utf8'));
+const read = (name: string): string => readFileSync(join(EXAMPLE, name), 'utf8');
+const orders = read('lib/orders.js').replace('60000', '100');
 tap.teardown(() => rmSync(folder, { recursive: true }));
-Object.assign(process.env, { NEXT_TELEMETRY_DISABLED: '1', ORDERS_DIR: join(folder, 'orders') });
+Object.assign(process.env, { NEXT_TELEMETRY_DISABLED: '1', DATA_DIR: join(folder, 'orders') });
 
-function write(name: string, text = ''): void {
+function write(name: string, text: string): void {
   mkdirSync(dirname(join(site, name)), { recursive: true });
   writeFileSync(join(site, name), text);
 }
@@ -69,19 +76,22 @@ test('pnpm add needs no approval of a build script', { timeout: 0 }, async (t) =
   // `next dev` would ask the registry for its latest version.
   write('../offline.cjs', "globalThis.fetch = () => Promise.reject(new Error('offline'));");
   write('app/services/route.js', SERVICES_ROUTE);
-  for (const [name, text] of files) write(name === 'route.js' ? `app/orders/${name}` : name, text);
+  write('app/orders/route.js', TIMER_ROUTE);
+  write('lib/orders.js', orders);
+  for (const name of ['next.config.js', 'app/layout.js', 'app/page.js']) write(name, read(name));
   const registry = (await run(site, 'npm', 'config', 'get', 'registry')).trim();
   const add = (...words: string[]) =>
     run(site, 'npx', '--yes', PNPM, 'add', '--registry', registry, ...words);
   await t.resolves(add(await packBuild(folder)));
-  await add('--ignore-scripts', ...PACKAGES);
+  const { conclave: _, ...others } = JSON.parse(read('package.json')).dependencies;
+  await add('--ignore-scripts', ...Object.entries(others).map((it) => it.join('@')));
 });
 
 test('next dev runs the edited machine on the same data', { timeout: 0 }, async (t) => {
   const post = await serve(t, site, NEXT, 'dev', '--hostname', '127.0.0.1');
   t.equal(await post('orders', 'first'), 'expired');
   const edit = "'cancelled' } }, cancelled: { type: 'final' },";
-  write('orders.js', files.get('orders.js')?.replace("'expired' } },", edit));
+  write('lib/orders.js', orders.replace("'expired' } },", edit));
   let id = 0;
   await until(async () => (await post('orders', `${id++}`)) === 'cancelled');
   for (const id of 'abcde') t.equal(await post('orders', id), 'cancelled');
@@ -89,12 +99,12 @@ test('next dev runs the edited machine on the same data', { timeout: 0 }, async 
 });
 
 test('a build without serverExternalPackages says to set it', { timeout: 0 }, async (t) => {
-  write('next.config.mjs', 'export default {};');
-  t.teardown(() => write('next.config.mjs', files.get('next.config.mjs')));
+  write('next.config.js', 'export default {};');
   await t.rejects(run(site, process.execPath, NEXT, 'build'), /Conclave cannot be bundled/);
 });
 
 test('a standalone build runs without its project', { timeout: 0 }, async (t) => {
+  write('next.config.js', read('next.config.js').replace('default {', "$& output: 'standalone',"));
   await run(site, process.execPath, NEXT, 'build');
   renameSync(join(site, '.next/standalone'), join(folder, 'image'));
   rmSync(site, { recursive: true });

@@ -45,13 +45,18 @@ export async function installTarball(clone: string, project: string): Promise<In
   return await installPackage(join(clone, printed.trim().split('\n').at(-1) as string), project);
 }
 
+/** Copies the package's manifest and its built files. */
+export function copyBuild(folder: string): void {
+  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const built = manifest.files.filter((it: string) => it.startsWith('dist/'));
+  for (const path of ['package.json', ...built]) {
+    cpSync(join(ROOT, path), join(folder, path), { recursive: true });
+  }
+}
+
 /** Packs the current build into `folder`. `npm pack` may rebuild it while other tests run. */
 export async function packBuild(folder: string): Promise<string> {
-  const copy = join(folder, 'package');
-  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  for (const path of ['package.json', ...manifest.files].filter((it) => !it.startsWith('!'))) {
-    cpSync(join(ROOT, path), join(copy, path), { recursive: true });
-  }
+  copyBuild(join(folder, 'package'));
   await run(folder, 'tar', 'czf', 'conclave.tgz', '--exclude=*.map', 'package');
   return join(folder, 'conclave.tgz');
 }

@@ -1,0 +1,18 @@
+/**
+ * Runs latency.js over the files in logs/, and writes the result to out/. It kills one of the two
+ * workers to show that the job survives. The command line can run the same app:
+ *
+ *     npx --no conclave mapreduce ./latency.js logs --out out
+ */
+import { readFileSync } from 'node:fs';
+import { mapReduce } from 'conclave';
+
+const { files } = await mapReduce({
+  app: new URL('./latency.js', import.meta.url),
+  inputs: ['logs'],
+  out: 'out',
+  workers: 2,
+  reduces: 1,
+  onStart: (job) => job.killWorker(job.workers()[0]),
+});
+for (const file of files) process.stdout.write(readFileSync(file));
