@@ -1,21 +1,21 @@
-/** The data of releases 0.1.1 and 0.2.0 opens. Half is in snapshots, half in log tails. */
+/** The data of every release since 0.1.1 opens. Half is in snapshots, half in log tails. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { assign, createMachine, fromPromise, setup } from 'xstate';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { restore, startDurable, startReplicated, startStore } from '../../src/index.js';
 import { startServer } from '../../src/services/redis/index.js';
 import { WireClient } from '../redis/wire-client.js';
-import { unpackReleased } from './released-data.js';
+import { LONG, order, range } from './released-contents.js';
+import { RECORDED, unpackReleased } from './released-data.js';
 
 file.setTimeout(0);
 
 const root = file.testdir();
-const RELEASES = ['0.1.1', '0.2.0'] as const;
+const RELEASES = ['0.1.1', '0.2.0', ...RECORDED];
 for (const release of RELEASES) unpackReleased(join(root, release), `released-${release}`);
-const range = (length: number) => Array.from({ length }, (_, at) => at);
-const LONG = `${'0123456789abcdef'.repeat(200_000)}end`;
+const clusterVersionOf = (release: string): number =>
+  Number(readFileSync(join(root, release, 'cluster-version'), 'utf8'));
 
 async function checkRedisData(t: Test, port: number): Promise<void> {
   const wire = new WireClient(port);
@@ -37,6 +37,7 @@ for (const [name, storedVersion] of [
   ['0.1.1/serve-killed', 1],
   ['0.1.1/serve-stopped', 1],
   ['0.2.0/serve-killed', 2],
+  ...RECORDED.map((it) => [`${it}/serve-killed`, clusterVersionOf(it)] as const),
 ] as const) {
   test(`${name} opens, and gets the new format version`, async (t) => {
     const dataDir = join(root, name);
@@ -47,6 +48,19 @@ for (const [name, storedVersion] of [
     t.teardown(() => server.close());
     await checkRedisData(t, server.port);
     t.equal(version(), CLUSTER_VERSION, 'so that the earlier release refuses the directory');
+  });
+}
+
+for (const release of RECORDED) {
+  test(`${release}: a sharded server opens, and so does its backup`, async (t) => {
+    const pathOf = (name: string): string => join(root, release, name);
+    await restore({ from: pathOf('serve-sharded.backup'), dataDir: pathOf('serve-restored') });
+    for (const name of ['serve-sharded', 'serve-restored']) {
+      await using server = await startServer({ dataDir: pathOf(name), port: 0 });
+      // MGET needs all its keys in one group.
+      if (server.groups.length > 1) await server.store.admin.leave(2);
+      await checkRedisData(t, server.port);
+    }
   });
 }
 
@@ -92,32 +106,20 @@ for (const release of RELEASES) {
   });
 }
 
-const order = setup({
-  actors: {
-    charge: fromPromise(async () => 'receipt'),
-    line: createMachine({ initial: 'open', states: { open: {} } }),
-  },
-}).createMachine({
-  context: { notes: 0 },
-  on: { note: { actions: assign({ notes: ({ context }) => context['notes'] + 1 }) } },
-  initial: 'unpaid',
-  states: {
-    unpaid: { on: { pay: 'paying' }, after: { [10 * 365 * 86_400_000]: 'cancelled' } },
-    paying: { invoke: { id: 'charge', src: 'charge', onDone: 'paid' } },
-    paid: { type: 'final' },
-    cancelled: { type: 'final' },
-  },
-});
-
-test('0.2.0: durable statecharts continue, also from their backup', async (t) => {
-  const pathOf = (name: string): string => join(root, '0.2.0', name);
+for (const release of ['0.2.0', ...RECORDED]) {
+test(`${release}: durable statecharts continue, also from their backup`, async (t) => {
+  const pathOf = (name: string): string => join(root, release, name);
   await restore({ from: pathOf('durable.backup'), dataDir: pathOf('restored') });
   for (const name of ['durable-data', 'restored']) {
-    await using durable = await startDurable({ machines: { order }, dataDir: pathOf(name) });
+    await using durable = await startDurable({ machines: { order }, history: release !== '0.2.0', dataDir: pathOf(name) });
     await durable.get('order', '190').waitFor((snapshot) => snapshot.matches('paid'));
     const unpaid = durable.get('order', '199');
     const snapshot = await unpaid.send({ type: 'note' }, { idempotencyKey: 'once' });
     t.match(snapshot, { value: 'unpaid', context: { notes: 1, at: new Date(199) } });
     t.equal((await unpaid.timers()).length, 1);
+    if (release === '0.2.0') continue;
+    const steps = await durable.get('order', '190').history();
+    t.same(steps.map(({ source, to }) => `${source} ${to}`), ['create unpaid', 'send paying', 'actor paid']);
   }
 });
+}

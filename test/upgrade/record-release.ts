@@ -1,0 +1,111 @@
+/**
+ * `npm run release:record`: records the data and the API of this version in `test/fixtures`.
+ * `released-stores.system.test.ts` and `public-api.system.test.ts` check every recorded release.
+ */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fromPromise } from 'xstate';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
+import { startDurable, startReplicated, startStore } from '../../src/index.js';
+import { packageVersion } from '../../src/runtime/platform/package-version.js';
+import { ServerProcess } from '../bootstrap/fleet.js';
+import { MAIN } from '../cli/child.js';
+import { run } from '../installation/forms.js';
+import { WireClient } from '../redis/wire-client.js';
+import { LONG, order, range, TEN_YEARS_MS } from '../storage/released-contents.js';
+import { apiFixture, packReleased } from '../storage/released-data.js';
+import { COMMITS } from './previous-release.js';
+import { currentApi, formatApi } from './public-api.js';
+
+/** With this small log limit, a store has both a snapshot and a log tail. */
+const maxRaftState = 8192;
+
+const LIBRARY = `#!lua name=recorded
+redis.register_function('twice', function(keys, args) return args[1] .. args[1] end)`;
+
+const TALLY = `export default class {
+  seen = new Map();
+  apply({ key, at }) { this.seen.set(key, { at, weights: new Float64Array([key / 2]) }); }
+  read() { return this.seen; }
+  snapshot() { return this.seen; }
+  restore(seen) { this.seen = seen; }
+}`;
+
+/** The server is killed, so the writes after its snapshots are only in its logs. */
+async function recordServer(name: string, groups: number): Promise<void> {
+  const flags = ['--data', name, '--groups', `${groups}`, '--port', '0', '--no-http'];
+  const server = new ServerProcess(flags);
+  try {
+    const port = await server.ready();
+    const wire = new WireClient(port);
+    const send = async (...words: string[]): Promise<void> => {
+      const reply = await wire.ask(...words);
+      if (reply instanceof Error) throw reply;
+    };
+    for (const at of range(500)) await send('SET', `k${at}`, `v${at}`);
+    await send('SET', 'long', LONG);
+    await send('SET', 'expiring', 'x', 'PX', `${TEN_YEARS_MS}`);
+    await send('FUNCTION', 'LOAD', LIBRARY);
+    await send('CONCLAVE.PUT', 'ver', 'v1', '0');
+    for (const at of range(groups)) await send('CONCLAVE.ADMIN', 'snapshot', `${at + 1}`);
+    for (const at of range(1000).slice(500)) await send('SET', `k${at}`, `v${at}`);
+    await send('SET', 'long2', `${LONG}2`);
+    await send('SET', 'binary', '\x00\xff');
+    await send('CONCLAVE.PUT', 'ver', 'v2', '1');
+    await send('INCRBY', 'a', '42');
+    await send('EVAL', "redis.call('SET', KEYS[1], ARGV[1] .. '!')", '1', 'scripted', 'hi');
+    await send('SELECT', '7');
+    await send('SET', 'k1', 'of seven');
+    await run('.', process.execPath, MAIN, 'admin', 'backup', `${name}.backup`, `--port=${port}`);
+  } finally {
+    await server.end('SIGKILL');
+  }
+}
+
+async function recordStore(dataDir: string, layout: { groups?: number }): Promise<void> {
+  await using store = await startStore({ dataDir, maxRaftState, ...layout });
+  const clerk = store.clerk();
+  for (const at of range(400)) await clerk.put(`key-${at}`, `value-${at}`);
+}
+
+async function recordStateMachine(): Promise<void> {
+  writeFileSync('tally.mjs', TALLY);
+  await using tally = await startReplicated({ stateMachine: 'tally.mjs', dataDir: 'tally-data' });
+  for (const key of range(200)) await tally.submit({ key, at: new Date(key) });
+}
+
+/** Leaves order 190 with a running promise, and order 199 with a used idempotency key. */
+async function recordDurable(): Promise<void> {
+  const charge = fromPromise(() => new Promise<string>(() => {}));
+  const machines = { order: order.provide({ actors: { charge } }) };
+  const options = { machines, groups: 2, history: true, maxRaftState };
+  await using durable = await startDurable({ ...options, dataDir: 'durable-data' });
+  for (const at of range(200)) await durable.create('order', `${at}`, { input: new Date(at) });
+  await durable.get('order', '190').send({ type: 'pay' });
+  await durable.get('order', '199').send({ type: 'note' }, { idempotencyKey: 'once' });
+  await durable.backup('durable.backup');
+}
+
+const release = packageVersion();
+if (release in COMMITS || !/^\d+\.\d+\.\d+$/.test(release)) {
+  console.error(`${release} is not a new release: set the version in package.json first.`);
+  process.exit(2);
+}
+const root = mkdtempSync(join(tmpdir(), 'conclave-release-'));
+process.chdir(root);
+try {
+  writeFileSync('cluster-version', `${CLUSTER_VERSION}`);
+  await recordServer('serve-killed', 1);
+  await recordServer('serve-sharded', 2);
+  await recordStore('store-data', {});
+  await recordStore('shard-data', { groups: 2 });
+  await recordStateMachine();
+  await recordDurable();
+  packReleased(root, `released-${release}`);
+  writeFileSync(apiFixture(release), formatApi(await currentApi()));
+  console.log(`Recorded the data and the API of ${release} in test/fixtures.`);
+} finally {
+  process.chdir(tmpdir());
+  rmSync(root, { recursive: true });
+}
