@@ -25,7 +25,7 @@ jobs:
     container:
       # .ci/run installs Debian 12 packages, and some tests need root.
       image: node:20-bookworm
-      # Tests create network, mount and PID namespaces. --init reaps the orphans of killed processes.
+      # Tests create network, mount and PID namespaces. --init reaps orphaned processes.
       options: --privileged --init --shm-size=1g --ulimit nofile=65536:65536
     steps:
       - uses: actions/checkout@v5

@@ -63,7 +63,11 @@ POST /orders/:id/pay requests=3 median=310ms max=1200ms
 PUT /orders/:id requests=3 median=9ms max=14ms
 `;
   t.equal(await example('mapreduce'), summary);
-  t.equal(await run(join(clone, 'examples/mapreduce'), 'npm', 'start', '--silent'), summary, 'again');
+  t.equal(
+    await run(join(clone, 'examples/mapreduce'), 'npm', 'start', '--silent'),
+    summary,
+    'again',
+  );
 });
 
 test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
@@ -74,10 +78,13 @@ test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, 
   await run(copy, 'npm', 'install', '--prefer-offline', '--no-audit', '--no-fund');
   const source = join(copy, 'bank.js');
   writeFileSync(source, readFileSync(source, 'utf8').replace(/.*has less than.*/, ''));
-  await t.rejects(run(copy, 'npm', 'test'), { stdout: /is overdrawn/ });
+  await t.rejects(run(copy, 'npm', 'test'), { code: 1, stdout: /is overdrawn/ });
 });
 
-test('nextjs shares orders between its page and its route', { ...inChromium, timeout: 0 }, async (t) => {
+test('nextjs shares orders between its page and its route', {
+  ...inChromium,
+  timeout: 0,
+}, async (t) => {
   const env = { ...process.env, NODE_OPTIONS: '' };
   const child = spawn('npm', [...COMMAND, 'nextjs'], { cwd: clone, env, detached: true });
   const closed = once(child, 'close');
@@ -108,7 +115,9 @@ test('nextjs shares orders between its page and its route', { ...inChromium, tim
   await page.getByText('unpaid', { exact: true }).waitFor();
 });
 
-test('the files that the examples write are neither tracked nor packed', { timeout: 0 }, async (t) => {
+test('the files that the examples write are neither tracked nor packed', {
+  timeout: 0,
+}, async (t) => {
   t.equal(await run(clone, 'git', 'ls-files', '--others', '--exclude-standard'), '');
   const packed = await run(clone, 'tar', 'tzf', 'examples/nextjs/conclave.tgz', 'package/examples');
   t.notMatch(packed, /node_modules|\.tgz|\/out\//);

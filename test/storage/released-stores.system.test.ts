@@ -107,19 +107,26 @@ for (const release of RELEASES) {
 }
 
 for (const release of ['0.2.0', ...RECORDED]) {
-test(`${release}: durable statecharts continue, also from their backup`, async (t) => {
-  const pathOf = (name: string): string => join(root, release, name);
-  await restore({ from: pathOf('durable.backup'), dataDir: pathOf('restored') });
-  for (const name of ['durable-data', 'restored']) {
-    await using durable = await startDurable({ machines: { order }, history: release !== '0.2.0', dataDir: pathOf(name) });
-    await durable.get('order', '190').waitFor((snapshot) => snapshot.matches('paid'));
-    const unpaid = durable.get('order', '199');
-    const snapshot = await unpaid.send({ type: 'note' }, { idempotencyKey: 'once' });
-    t.match(snapshot, { value: 'unpaid', context: { notes: 1, at: new Date(199) } });
-    t.equal((await unpaid.timers()).length, 1);
-    if (release === '0.2.0') continue;
-    const steps = await durable.get('order', '190').history();
-    t.same(steps.map(({ source, to }) => `${source} ${to}`), ['create unpaid', 'send paying', 'actor paid']);
-  }
-});
+  test(`${release}: durable statecharts continue, also from their backup`, async (t) => {
+    const pathOf = (name: string): string => join(root, release, name);
+    await restore({ from: pathOf('durable.backup'), dataDir: pathOf('restored') });
+    for (const name of ['durable-data', 'restored']) {
+      await using durable = await startDurable({
+        machines: { order },
+        history: release !== '0.2.0',
+        dataDir: pathOf(name),
+      });
+      await durable.get('order', '190').waitFor((snapshot) => snapshot.matches('paid'));
+      const unpaid = durable.get('order', '199');
+      const snapshot = await unpaid.send({ type: 'note' }, { idempotencyKey: 'once' });
+      t.match(snapshot, { value: 'unpaid', context: { notes: 1, at: new Date(199) } });
+      t.equal((await unpaid.timers()).length, 1);
+      if (release === '0.2.0') continue;
+      const steps = await durable.get('order', '190').history();
+      t.same(
+        steps.map(({ source, to }) => `${source} ${to}`),
+        ['create unpaid', 'send paying', 'actor paid'],
+      );
+    }
+  });
 }

@@ -23,7 +23,10 @@ export async function currentApi(): Promise<Api> {
 
 export function formatApi(api: Api): string {
   const lines = [...api].map(([name, members]) => [`${name}:`, ...new Set(members.toSorted())]);
-  return lines.map((words) => `${words.join(' ')}\n`).sort().join('');
+  return lines
+    .map((words) => `${words.join(' ')}\n`)
+    .sort()
+    .join('');
 }
 
 /** Returns the names in an earlier result of `formatApi` that `api` lacks. */

@@ -31,13 +31,16 @@ export default async function Page() {
   return (
     <main>
       <h1>Durable orders</h1>
-      <p>An unpaid order expires after a minute, even if you restart the server. Reload to see it.</p>
+      <p>
+        An unpaid order expires after a minute, even if you restart the server. Reload to see it.
+      </p>
       <form action={create}>
         <button type="submit">New order</button>
       </form>
       {rows.map(({ id, snapshot: { value } }) => (
         <form key={id} action={pay.bind(null, id)}>
-          <code>{id}</code> <b>{value}</b> {value === 'unpaid' && <button type="submit">Pay</button>}
+          <code>{id}</code> <b>{value}</b>{' '}
+          {value === 'unpaid' && <button type="submit">Pay</button>}
         </form>
       ))}
     </main>
