@@ -17,7 +17,7 @@ for (const release of RELEASES) unpackReleased(join(root, release), `released-${
 const clusterVersionOf = (release: string): number =>
   Number(readFileSync(join(root, release, 'cluster-version'), 'utf8'));
 
-async function checkRedisData(t: Test, port: number): Promise<void> {
+async function checkRedisData(t: Test, port: number, isRestored = false): Promise<void> {
   const wire = new WireClient(port);
   t.same(
     await wire.ask('MGET', ...range(1000).map((at) => `k${at}`)),
@@ -25,7 +25,10 @@ async function checkRedisData(t: Test, port: number): Promise<void> {
   );
   t.ok((await wire.ask('GET', 'long')) === LONG && (await wire.ask('GET', 'long2')) === `${LONG}2`);
   t.equal(await wire.ask('FCALL', 'twice', '0', 'ab'), 'abab');
-  t.same(await wire.ask('CONCLAVE.GET', 'ver'), ['v2', 2]);
+  const [value, version] = (await wire.ask('CONCLAVE.GET', 'ver')) as [string, number];
+  t.equal(value, 'v2');
+  if (isRestored) t.ok(version > 2, 'a restore raises all versions');
+  else t.equal(version, 2);
   t.same(await wire.ask('MGET', 'a', 'scripted'), ['42', 'hi!']);
   t.equal(await wire.ask('DBSIZE'), 1007);
   await wire.ask('SELECT', '7');
@@ -59,7 +62,7 @@ for (const release of RECORDED) {
       await using server = await startServer({ dataDir: pathOf(name), port: 0 });
       // MGET needs all its keys in one group.
       if (server.groups.length > 1) await server.store.admin.leave(2);
-      await checkRedisData(t, server.port);
+      await checkRedisData(t, server.port, name === 'serve-restored');
     }
   });
 }
