@@ -4,11 +4,13 @@
  * and Next.js would try to bundle it.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 const ROOT = join(import.meta.dirname, '..');
 const EXAMPLES = join(ROOT, 'examples');
+/** Every build rewrites this file. */
+const BUILT = join(ROOT, 'dist/playground/index.html');
 
 function fail(message) {
   console.error(message);
@@ -18,7 +20,7 @@ function fail(message) {
 const names = readdirSync(EXAMPLES).filter((it) => existsSync(join(EXAMPLES, it, 'package.json')));
 const [name, ...rest] = process.argv.slice(2);
 if (!names.includes(name) || rest.length > 0) fail(`usage: npm run example ${names.join(' | ')}`);
-if (!existsSync(join(ROOT, 'dist/bundles'))) fail("Conclave is not built: run 'npm ci' first.");
+if (!existsSync(BUILT)) fail("Conclave is not built: run 'npm ci' first.");
 const project = join(EXAMPLES, name);
 
 /** Exits if the command fails. It runs in a shell, because npm is a script on Windows. */
@@ -31,8 +33,11 @@ function run(command, stdout = 'ignore') {
 console.error(`Installing examples/${name}...`);
 const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const flags = '--ignore-scripts --loglevel=error';
-run(`npm pack ../.. ${flags}`);
-renameSync(join(project, `conclave-${version}.tgz`), join(project, 'conclave.tgz'));
+const tarball = join(ROOT, `dist/conclave-${version}.tgz`);
+if (!existsSync(tarball) || statSync(tarball).mtimeMs < statSync(BUILT).mtimeMs) {
+  run(`npm pack ../.. --pack-destination ../../dist ${flags}`);
+}
+copyFileSync(tarball, join(project, 'conclave.tgz'));
 // npm would keep an earlier build of the same version.
 rmSync(join(project, 'node_modules/conclave'), { recursive: true, force: true });
 run(`npm install --no-package-lock --prefer-offline --no-audit --no-fund ${flags}`);

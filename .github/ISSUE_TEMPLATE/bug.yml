@@ -15,7 +15,7 @@ body:
       label: Seed
       description: >-
         A seed reproduces a simulated run exactly. Paste the simulator's whole `SEED=` line with its
-        command, the seed of the failing test, or the playground's URL. Otherwise write "none".
+        command, a failing test's seed, or the playground's Share link. Otherwise write "none".
       render: text
     validations:
       required: true

@@ -1,7 +1,15 @@
 /** Runs each project of `examples/` with its documented command, in a copy of the working tree. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
@@ -18,6 +26,11 @@ await commitWorkingTree(clone);
 // These two steps replace `npm ci`, which `smoke.system.test.ts` covers.
 copyBuild(clone);
 symlinkSync(join(ROOT, 'node_modules'), join(clone, 'node_modules'));
+// An earlier run has left these files.
+mkdirSync(join(clone, 'examples/mapreduce/out'));
+for (const name of ['out/mr-out-0', 'conclave.tgz']) {
+  writeFileSync(join(clone, 'examples/mapreduce', name), 'stale');
+}
 
 const [port, ...peerPorts] = await freePorts(4);
 Object.assign(process.env, {
@@ -63,18 +76,15 @@ POST /orders/:id/pay requests=3 median=310ms max=1200ms
 PUT /orders/:id requests=3 median=9ms max=14ms
 `;
   t.equal(await example('mapreduce'), summary);
-  t.equal(
-    await run(join(clone, 'examples/mapreduce'), 'npm', 'start', '--silent'),
-    summary,
-    'again',
-  );
 });
 
 test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
-  t.match(await example('bank'), /ann has 700, bob has 300\n.*less than 301 cents\n.*10 seeds/s);
+  t.match(
+    await example('bank'),
+    /ann has 700, bob has 300\n.*less than 301 cents\n.*3 seeds, 0 failures/s,
+  );
   const copy = join(folder, 'my-bank');
   renameSync(join(clone, 'examples/bank'), copy);
-  rmSync(join(copy, 'node_modules'), { recursive: true });
   await run(copy, 'npm', 'install', '--prefer-offline', '--no-audit', '--no-fund');
   const source = join(copy, 'bank.js');
   writeFileSync(source, readFileSync(source, 'utf8').replace(/.*has less than.*/, ''));
