@@ -48,9 +48,12 @@ export class SocketConnection implements Connection {
 
   write(parts: readonly Uint8Array[]): void {
     if (this.#socket.destroyed) return;
-    if (parts.length > 1) this.#socket.cork();
+    // Without a cork, a large write that the kernel accepts at once is not followed by 'drain'.
+    const isCorked =
+      parts.length > 1 || (parts[0]?.byteLength ?? 0) >= this.#socket.writableHighWaterMark;
+    if (isCorked) this.#socket.cork();
     for (const part of parts) this.#socket.write(part);
-    if (parts.length > 1) this.#socket.uncork();
+    if (isCorked) this.#socket.uncork();
   }
 
   setPaused(isPaused: boolean): void {
