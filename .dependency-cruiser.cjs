@@ -30,7 +30,7 @@ const PORT = [
   '^src/runtime/(support/(aborted|addresses|event-loop|fake-timers|misspelt|timers)|gateway/majority-clock)[.]',
   '^src/store/(clients/|replicas/shortage[.]|topology/(pending-request|reconciler)[.])',
   '^src/services/redis/(dispatch|requests)/',
-  '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscriptions|tracking(-commands)?)[.]',
+  '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscription(s|-commands)|tracking(-commands)?)[.]',
 ].join('|');
 
 module.exports = {
