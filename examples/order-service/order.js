@@ -5,7 +5,8 @@
 import { idempotencyKeyOf } from 'conclave/durable';
 import { assign, fromPromise, setup } from 'xstate';
 
-// Replace this function with a call to your payment provider.
+// Replace this function with a call to your payment provider. It must reject only if the card was
+// declined, because the next 'pay' gets a new key. After a timeout, retry with the same key.
 async function chargeCard({ cents, idempotencyKey }) {
   await new Promise((resolve) => setTimeout(resolve, 300));
   return { receipt: idempotencyKey, cents };

@@ -25,6 +25,9 @@ export function orders() {
     dataDir: process.env.DATA_DIR ?? './data',
     // Next.js loads this module several times, in several processes. They share the directory.
     attach: true,
+  }).catch((error) => {
+    started = undefined;
+    throw error;
   });
   return started;
 }
