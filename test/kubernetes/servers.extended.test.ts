@@ -214,6 +214,8 @@ test('restoring on Kubernetes: all pods get the backup, and a bad one deletes no
   await runCommand(backup, folder);
   t.equal(await ask(old[0], 'SET', 'key', 'later'), 'OK');
   await Promise.all(old.map((it) => it.end('SIGKILL')));
+  // A failed backup must keep the previous file.
+  await t.rejects(runCommand(backup, folder));
 
   await runCommand('mv store.backup whole && head -c -1 whole > store.backup', folder);
   await t.rejects(runCommand(restore, folder), { code: 1, stderr: /truncated/ });
