@@ -23,6 +23,8 @@ const VALUE = new Uint8Array(100);
 /** The default of `history.maxSteps`. */
 const HISTORY_STEPS = 100;
 const CREATORS = 2_000;
+/** Background work continues after the load: for about half this time, on two cores. */
+const SETTLE_MS_PER_INSTANCE = 0.06;
 const CPU_SAMPLES = 5;
 const CPU_SAMPLE_MS = 400;
 /** A long timeout, so that a disk stall does not trigger an election during the measurement. */
@@ -150,7 +152,7 @@ async function measureIdle(sandbox: Sandbox, context: RunContext): Promise<Row[]
     const goesOn = (number: number): boolean => number < count && !signal.aborted;
     await drive(CREATORS, goesOn, (number) => durable.create('trial', `trial-${number}`));
     progress('measuring the idle instances');
-    // The followers apply the last entries during the CPU samples.
+    await sleep(count * SETTLE_MS_PER_INSTANCE, undefined, { signal });
     const percent = await idlePercent(signal);
     const bytes = ((await workerHeapBytes(signal)) - emptyBytes) / REPLICAS / count;
     return [
@@ -187,7 +189,8 @@ export const durableBenchmark: Benchmark = {
   notes: ({ option }) => [
     "Memory is one replica's heap and buffers after garbage collection, divided by the " +
       `${option('idle').toLocaleString('en-US')} instances. CPU is the whole process's ` +
-      'share of one core, from a short sample.',
+      `share of one core, sampled ${Math.round((option('idle') * SETTLE_MS_PER_INSTANCE) / 1000)}` +
+      ' s after the load.',
   ],
   run: (context) => {
     return Sandbox.run(context.signal, async (sandbox) => [
