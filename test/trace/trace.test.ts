@@ -166,6 +166,18 @@ test('recording: a changed actor, input, random value or reply is detected', (t)
   t.end();
 });
 
+test('recording: replay refuses wrong arguments, and says what to pass', (t) => {
+  const [{ recording }, definition] = [live(), makeDefinition()];
+  for (const wrong of [encodeRecording(recording), null, 'a.rec', { ...recording, draws: 1 }]) {
+    const refusal = { code: 'USAGE', message: /decodeRecording/ };
+    t.throws(() => replay(wrong as never, definition), refusal);
+  }
+  for (const wrong of [undefined, { definition }, definition.machine]) {
+    t.throws(() => replay(recording, wrong as never), { code: 'USAGE', message: /defineActor/ });
+  }
+  t.end();
+});
+
 test('recording: invalid bytes are refused', (t) => {
   const named = [1, 'a', 1, 0, null, [], [], [], []];
   const wrong = [encode([...named, 5, [], '', null]), encode([1, null, ...named.slice(2), [], []])];

@@ -11,10 +11,19 @@ import type { AnyActorDefinition } from '../../../actors/define-actor.js';
 import { codeOfKind } from '../../../actors/message-kinds.js';
 import type { ActorPorts, Address, Boot, Input, Micros, Outgoing } from '../../../actors/ports.js';
 import { payloadCopy } from '../router/payload.js';
-import { messageOf } from '../support/errors.js';
+import { messageOf, usage } from '../support/errors.js';
 import { hashOf, TraceHash } from './hash.js';
 
 export const RECORDING_VERSION = 1;
+/** The fields of a recording that are arrays, in their encoded order. */
+export const RECORDING_LISTS = [
+  'records',
+  'batches',
+  'draws',
+  'returns',
+  'portNames',
+  'outputs',
+] as const;
 
 /** One batch of inputs, and the time at which the actor received it. */
 interface RecordedBatch {
@@ -134,12 +143,19 @@ export type ReplayResult =
 /**
  * Feeds a recording to a fresh actor and reports the first difference in its behaviour. Use the
  * definition of the recorded actor, or a changed one to check that it still behaves the same.
+ * Throws `USAGE` if an argument has the wrong type.
  *
  * @example
  * const recording = decodeRecording(readFileSync('actor.rec'));
  * console.log(replay(recording, definition).type); // 'same' or 'differs'
  */
 export function replay(recording: ActorRecording, definition: AnyActorDefinition): ReplayResult {
+  if (!RECORDING_LISTS.every((name) => Array.isArray(recording?.[name]))) {
+    throw usage('replay needs a recording as its first argument: pass decodeRecording(bytes)');
+  }
+  if (definition?.machine === undefined) {
+    throw usage('replay needs the result of defineActor as its second argument');
+  }
   return new Replay(recording, definition).run();
 }
 

@@ -3,12 +3,11 @@ import { decode, type Encodable, encode } from '../../../actors/codec/positional
 import { codeOfKind, kindOfCode } from '../../../actors/message-kinds.js';
 import type { Envelope, Input, Micros } from '../../../actors/ports.js';
 import { ConclaveError } from '../support/errors.js';
-import { type ActorRecording, RECORDING_VERSION } from './actor-recording.js';
+import { type ActorRecording, RECORDING_LISTS, RECORDING_VERSION } from './actor-recording.js';
 
 const HEAD = ['version', 'name', 'incarnation', 'bootedAt', 'input'] as const;
-const LISTS = ['records', 'batches', 'draws', 'returns', 'portNames', 'outputs'] as const;
 /** The fields of a recording, in their encoded order. */
-const FIELDS = [...HEAD, ...LISTS, 'state', 'error'] as const;
+const FIELDS = [...HEAD, ...RECORDING_LISTS, 'state', 'error'] as const;
 
 /**
  * Encodes a recording as bytes, to write to a file or send to another thread.
@@ -36,7 +35,7 @@ export function decodeRecording(bytes: Uint8Array): ActorRecording {
       throw new Error(`version ${fields[0]}; this program reads ${RECORDING_VERSION}`);
     }
     const named = Object.fromEntries(FIELDS.map((name, at) => [name, fields[at]]));
-    const invalid = LISTS.find((name) => !Array.isArray(named[name]));
+    const invalid = RECORDING_LISTS.find((name) => !Array.isArray(named[name]));
     if (invalid !== undefined) throw new Error(`field ${FIELDS.indexOf(invalid)} is not a list`);
     if (typeof named['name'] !== 'string') throw new Error('its actor has no name');
     const encoded = named['batches'] as [Micros, unknown[][]][];
