@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type { Route } from 'playwright-core';
 import { type Test, test } from 'tap';
 import { MemoryRecorder } from '../../src/runtime/trace/record.js';
 import { formatTrace } from '../../src/runtime/trace/trace-file.js';
@@ -119,6 +120,21 @@ test('viz: a trace is shown in the page, and has a secret address', inChromium, 
     await page.setInputFiles('input[type="file"]', { name, buffer, mimeType: 'text/plain' });
     t.match(await page.locator('#status', { hasText: /./ }).textContent(), 'events match', name);
   }
+});
+
+test('viz: no other run is shown while a trace loads, or if it fails', inChromium, async (t) => {
+  const { address } = await serve(t);
+  const page = await (await openBrowser(t)).newPage();
+  const held = new Promise<Route>((resolve) => void page.route('**/*.jsonl', resolve));
+  await page.goto(`${address.href}#trace=${'0'.repeat(32)}`);
+  const request = await held;
+  const shown = "getComputedStyle(document.body, '::before').content";
+  const run = page.locator('main:visible, .run-title:visible');
+  t.equal(await run.count(), 0);
+  t.match(await page.evaluate(shown), 'Loading the trace');
+  await request.continue();
+  await page.locator('body[data-placeholder*="run conclave viz again"]').waitFor();
+  t.equal(await run.count(), 0);
 });
 
 test('serve: the URL of a restarted server works in the same tab', inChromium, async (t) => {

@@ -32,8 +32,7 @@ export class LiveSource implements LiveConnection {
   constructor(app: App, token: string) {
     this.#app = app;
     this.#token = token;
-    // Hide the default simulated run, so that the user does not mistake it for the live system.
-    document.body.classList.add('connecting');
+    app.showPlaceholder('Connecting to the system …');
     this.#connect();
   }
 
@@ -100,7 +99,6 @@ export class LiveSource implements LiveConnection {
   #show(): void {
     if (this.#isShown || this.#player === undefined) return;
     this.#isShown = true;
-    document.body.classList.remove('connecting');
     this.#app.show(this.#player);
     this.#app.setSpeed(1);
     this.#app.play(true);

@@ -7,7 +7,7 @@ import { isSameEvent } from '../../../runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
 import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
 import { LivePlayer } from '../model/live-player.js';
-import { DEFAULT_SETUP, type Setup } from '../model/player.js';
+import { DEFAULT_SETUP, Player, type Setup } from '../model/player.js';
 import type { App, View } from './app.js';
 import { button, byId, checkbox, dialogButtons, h, setText } from './dom.js';
 import { readFileText } from './file-text.js';
@@ -188,13 +188,13 @@ export function showEmbeddedTrace(app: App, text: string): void {
 
 /** Loads the trace that `conclave viz --replay` serves along with the visualizer. */
 export async function loadServedTrace(app: App, token: string): Promise<void> {
+  app.showPlaceholder('Loading the trace …');
   try {
-    const response = await fetch(`trace-${token}.jsonl`);
-    if (!response.ok) throw new Error(response.statusText);
-    const text = await response.text();
-    app.attempt(() => openTrace(app, text));
-  } catch {
-    app.notify('Cannot load the trace. Run conclave viz again, and open the URL that it prints.');
+    const response = await fetch(`trace-${token}.jsonl`).catch(() => undefined);
+    if (!response?.ok) throw new Error('run conclave viz again, and open the URL that it prints');
+    openTrace(app, await response.text());
+  } catch (error) {
+    app.showPlaceholder(`Cannot load the trace: ${messageOf(error)}`);
   }
 }
 
@@ -219,8 +219,8 @@ function openTrace(app: App, text: string): void {
   }
   const { driven, ...rest } = options;
   const setup = { isCalm: false, ...rest, seed, scenario } as Setup;
-  app.open(setup, driven === undefined ? undefined : readDriven(driven));
-  const { player } = app;
+  const player = new Player(setup, driven === undefined ? undefined : readDriven(driven));
+  app.show(player);
   if (driven === undefined) player.advance((events.at(-1)?.at ?? 0) - player.time);
   const differs = events.findIndex((event, at) => {
     return !isSameEvent(event, player.recording.events[at]);
