@@ -56,8 +56,9 @@ function requireFewTasks(totalBytes: number, splitBytes: number): void {
   const tasks = Math.ceil(totalBytes / splitBytes);
   if (tasks <= TASKS_MAX) return;
   throw usage(
-    `--split-size ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, but ` +
-      `the limit is ${TASKS_MAX}; use at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
+    `a split size of ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, ` +
+      `but the limit is ${TASKS_MAX}; ` +
+      `set --split-size to at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
   );
 }
 
