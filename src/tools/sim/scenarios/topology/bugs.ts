@@ -12,6 +12,7 @@ export const TOPOLOGY_BUGS = {
   'retired-group-follows': {
     what: 'a retired group that still runs takes the shards that are meant for its next generation',
     caughtBy: ['S80', 'S81', 'L13'],
+    needs: 'retired group',
   },
   'members-without-epoch': {
     what: 'a delayed membership change undoes a newer one',
@@ -20,26 +21,36 @@ export const TOPOLOGY_BUGS = {
   'requests-numbered-from-1': {
     what: 'a restarted server reuses request numbers, so a late reply answers a new request',
     caughtBy: ['S81', 'S28'],
+    needs: 'restarts',
   },
   'backup-without-pause': {
     what: 'a backup captures the groups at different moments, without pausing their writes',
     caughtBy: ['S96'],
-    needsBackups: true,
+    needs: 'backups',
   },
   'restore-reuses-versions': {
     what: 'a restored store issues versions and fencing tokens that the old store has used',
     caughtBy: ['S96'],
-    needsBackups: true,
+    needs: 'backups',
   },
   'restore-ignores-downtime': {
     what: 'the TTLs of a restored store do not count the time since the backup',
     caughtBy: ['S46'],
-    needsBackups: true,
+    needs: 'backups',
   },
   'upgrade-assumed-finished': {
     what: 'an upgraded server waits for announcements that an older controller never sends',
     caughtBy: ['L13'],
+    needs: 'upgrade',
   },
 } as const;
 
 export type TopologyBug = keyof typeof TOPOLOGY_BUGS;
+
+type OptionalPart = 'backups' | 'restarts' | 'retired group' | 'upgrade';
+
+/** Whether the bug can only occur with a part of the scenario that only some seeds have. */
+export function needs(bug: TopologyBug | undefined, part: OptionalPart): boolean {
+  const row = bug && TOPOLOGY_BUGS[bug];
+  return row !== undefined && 'needs' in row && row.needs === part;
+}

@@ -58,17 +58,20 @@ export class RetiredGroupScript {
     const hosts = [...servers.values()].filter(({ names }) => {
       return names.some((it) => group.nodes.includes(it));
     });
-    for (const { main } of random.shuffle(hosts).slice(0, 2)) {
-      if (!sim.allowsFault('stall', main.name, 'is paused')) continue;
-      main.pause();
-      sim.after(micros, () => main.resume());
-    }
+    for (const { main } of random.shuffle(hosts).slice(0, 2)) this.#pause(main.name, micros);
     this.#old = group;
     this.#nextRequestAt = 0;
     this.#hasSuccessor = false;
     sim.after(micros, () => {
       this.#old = undefined;
     });
+  }
+
+  #pause(name: Address, micros: number): void {
+    const { sim } = this.#cluster;
+    if (!sim.allowsFault('stall', name, 'is paused')) return;
+    sim.actor(name).pause();
+    sim.after(micros, () => sim.actor(name).resume());
   }
 
   #join(gid: number): void {
@@ -90,11 +93,7 @@ export class RetiredGroupScript {
     const { sim, replicas } = this.#cluster;
     if (this.#hasSuccessor) return;
     this.#hasSuccessor = true;
-    for (const node of successor.nodes) {
-      if (!replicas.has(node) || !sim.allowsFault('stall', node, 'is paused')) continue;
-      sim.actor(node).pause();
-      sim.after(2 * SECOND, () => sim.actor(node).resume());
-    }
+    for (const node of successor.nodes) if (replicas.has(node)) this.#pause(node, 2 * SECOND);
     for (const node of nodes) {
       const flight = this.#announcements.get(node);
       if (flight === undefined || !sim.actor(node).isAlive) continue;

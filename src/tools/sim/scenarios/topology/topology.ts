@@ -23,7 +23,7 @@ import type { ScenarioRun, World } from '../../scenario.js';
 import type { Flight } from '../../wire.js';
 import { EPOCH_MICROS } from '../kv/options.js';
 import { Backups } from './backups.js';
-import { TOPOLOGY_BUGS, type TopologyBug } from './bugs.js';
+import { needs, type TopologyBug } from './bugs.js';
 import { hasLostMajority, unfinished } from './checks.js';
 import { type Cluster, controllerOf } from './cluster.js';
 import { Operator } from './operator.js';
@@ -88,12 +88,10 @@ export class TopologyRun {
     this.#operators = ['one', 'two'].map((name) => new Operator(name, cluster, history));
     for (const server of this.#servers) this.#every(2 * SECOND, () => this.#rejoin(server));
     const hasBackups =
-      bug === undefined
-        ? world.sim.stream('plan.backups').bernoulli(1, 2)
-        : 'needsBackups' in TOPOLOGY_BUGS[bug];
+      bug === undefined ? world.sim.stream('plan.backups').bernoulli(1, 2) : needs(bug, 'backups');
     if (hasBackups) this.#backups = new Backups(cluster, this.#workload);
     if (cluster.version < CLUSTER_VERSION) {
-      const paceSeconds = bug === 'upgrade-assumed-finished' ? 15 : cluster.random.pick([3, 15]);
+      const paceSeconds = needs(bug, 'upgrade') ? 15 : cluster.random.pick([3, 15]);
       this.#every(paceSeconds * SECOND, () => this.#upgrade());
     }
     this.#planFaults(world);
@@ -223,11 +221,11 @@ export class TopologyRun {
     });
     if (random.bernoulli(1, 3))
       sim.after(random.uniform(0, durationMicros), () => this.#failDisk());
-    if (random.bernoulli(1, 3) || bug === 'retired-group-follows') {
+    if (random.bernoulli(1, 3) || needs(bug, 'retired group')) {
       const script = new RetiredGroupScript(this.#cluster);
       this.#every(20 * MILLI, () => this.#isHealed || script.advance());
     }
-    if (random.bernoulli(1, 2) || bug === 'requests-numbered-from-1') this.#planRestarts();
+    if (random.bernoulli(1, 2) || needs(bug, 'restarts')) this.#planRestarts();
     if (random.bernoulli(1, 2)) return;
     // Requests to change a group's members arrive once more, much later.
     const repeated = new WeakSet<object>();
@@ -290,7 +288,7 @@ export class TopologyRun {
 function clusterOf({ sim }: World, bug: TopologyBug | undefined): Cluster<SimServer> {
   const random = sim.stream('topology');
   const electionMinMicros = random.pick([300, 600] as const) * MILLI;
-  const isOld = sim.stream('plan.upgrade').bernoulli(1, 4) || bug === 'upgrade-assumed-finished';
+  const isOld = sim.stream('plan.upgrade').bernoulli(1, 4) || needs(bug, 'upgrade');
   return {
     sim,
     random,
