@@ -126,7 +126,7 @@ function summary(results: Results): string {
     line('writes/s, 50 clients', 'cluster', 'SET, 50 clients, pipeline 1', ''),
     line('reads/s, 50 clients', 'cluster', 'GET, 50 clients, pipeline 1', ''),
     line('median write latency, 1 client', 'cluster', 'SET, 1 client, pipeline 1, p50', ' ms'),
-    line('writes/s after a start, 1 client', 'cluster', 'SET, cold start', ''),
+    line('writes/s, 1 client, cold start', 'cluster', 'SET, cold start', ''),
     line('median failover after `kill -9`', 'failover', 'SIGKILL, median', ' ms'),
     line('idle CPU, share of one core', 'cluster', 'idle, CPU', '%'),
     line('idle memory', 'cluster', 'idle, memory', ' MB'),

@@ -32,7 +32,7 @@ function sized(name: string, secondsMax: number, full: string, quick = full): St
 
 /**
  * The most important steps come first. The limits of those up to `scaling` add up to less than
- * `SECONDS_MAX`. All steps together take about 13 minutes on two idle cores.
+ * `SECONDS_MAX`. All steps together take about 15 minutes on two idle cores.
  */
 export const STEPS: readonly Step[] = [
   timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 90, 20),
