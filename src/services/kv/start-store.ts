@@ -29,7 +29,7 @@ export interface StoreOptions
     JoinOptions {
   /**
    * The initial number of replica groups; more can join later. Default: 1, or 2 with `shards` and
-   * no `join`. Without any of these three options the store is unsharded, which is fastest.
+   * no `join`. Without `groups`, `shards` or `join`, the store is unsharded, which is fastest.
    */
   readonly groups?: number;
   /** The number of replicas in each group; default 3. An unsharded store also accepts names. */

@@ -67,7 +67,10 @@ export interface ReplicaGroupOptions {
    * that a server's logs fit in a quarter of `maxMemory`. -1 disables snapshots.
    */
   readonly maxRaftState?: number;
-  /** A client session expires after being idle for this long; default: one hour. */
+  /**
+   * A client session expires after being idle for this long; default: one hour. The value cannot
+   * change after the store is created, and must be the same on all servers.
+   */
   readonly sessionTtlMs?: number;
 }
 
