@@ -1,4 +1,4 @@
-/** Installs the package with pnpm, and runs the Next.js application of `examples/nextjs`. */
+/** Installs the package with pnpm, and uses it with webpack and in `examples/nextjs`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,6 +9,7 @@ import { freePorts, until } from '../bootstrap/fleet.js';
 import { packBuild, ROOT, run } from '../installation/forms.js';
 
 const PNPM = 'pnpm@12.31.0';
+const WEBPACK = 'webpack@5.114.4';
 const EXAMPLE = join(ROOT, 'examples/nextjs');
 const NEXT = 'node_modules/next/dist/bin/next';
 /** Replies with the state to which the order's timer leads. */
@@ -84,7 +85,26 @@ test('pnpm add needs no approval of a build script', { timeout: 0 }, async (t) =
     run(site, 'npx', '--yes', PNPM, 'add', '--registry', registry, ...words);
   await t.resolves(add(await packBuild(folder)));
   const { conclave: _, ...others } = JSON.parse(read('package.json')).dependencies;
-  await add('--ignore-scripts', ...Object.entries(others).map((it) => it.join('@')));
+  await add('--ignore-scripts', WEBPACK, ...Object.entries(others).map((it) => it.join('@')));
+});
+
+test('a webpack bundle works with the settings that its error names', { timeout: 0 }, async (t) => {
+  write(
+    'main.js',
+    `import { startKvServer } from 'conclave';
+    import { startDurable } from 'conclave/durable';
+    startKvServer().then((it) => it.close()).then(() => console.log(typeof startDurable));`,
+  );
+  const runBundle = async (settings: string): Promise<string> => {
+    const files = "entry: './main.js', output: { filename: '[name].cjs' }";
+    const config = `{ mode: 'none', target: 'node', ${files}, ${settings} }`;
+    await run(site, process.execPath, '-e', `require('webpack')(${config}, assert.ifError)`);
+    return run(site, process.execPath, 'dist/main.cjs');
+  };
+  const refusal = await runBundle('').catch(String);
+  const advice = /^ConclaveError.* or (externals: .*) with (.*) in webpack/m;
+  t.match(refusal, advice);
+  t.equal(await runBundle(advice.exec(refusal)?.slice(1).join() ?? ''), 'function\n');
 });
 
 test('next dev runs the edited machine on the same data', { timeout: 0 }, async (t) => {
