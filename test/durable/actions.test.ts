@@ -196,3 +196,13 @@ test("a callback's subscription to a sibling sees exactly the committed steps", 
   await ref.send(ADD);
   t.same(seen, ['emitted', 1, 2, 'emitted', 3]);
 });
+
+test('an action may throw a value that has no text', async (t) => {
+  const { cluster, machine, hooks } = counting();
+  const ref = await cluster.start(machine).create('1');
+  hooks.once = () => {
+    throw Object.create(null);
+  };
+  await t.rejects(ref.send(ADD), { code: 'STEP_FAILED' });
+  t.equal((await ref.send(ADD)).context.n, 1);
+});

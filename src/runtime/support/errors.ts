@@ -144,7 +144,16 @@ export function storageError(what: string, cause: unknown): ConclaveError {
 
 /** Returns a message for any thrown value. */
 export function messageOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
+  if (!(error instanceof Error)) return textOf(error);
   if (codeOf(error) !== 'EDQUOT') return error.message;
   return error.message.replace(UNKNOWN, 'EDQUOT: disk quota exceeded');
+}
+
+/** User code may throw a value that `String` rejects, such as an object without a prototype. */
+function textOf(thrown: unknown): string {
+  try {
+    return String(thrown);
+  } catch {
+    return 'an error without a message';
+  }
 }
