@@ -145,6 +145,7 @@ export class Draft {
       if (this.mode === 'detect' && hasActions) throw NEEDS_LOCK;
       if (!this.#savesEachStep) throw cause;
       this.tree = undefined;
+      if (this.mode === 'run') tree.follow(() => this.tree?.latest);
       undo(effects ?? tree.takeEffects());
       const isBackpressure = cause instanceof InboxFull;
       if (isBackpressure || what === CREATION) this.recorder?.cancel();

@@ -366,13 +366,14 @@ export class Instance implements Tenant {
     const token = tokenOf(lock.record as string);
     const requests = calls.map(({ request }) => request);
     const batch = lock.runActions(requests);
-    batch.draft.tree?.follow(this.#latestTree);
     // The lock holds these calls too, until this host's commit replaces it.
     const untaken = calls.splice(batch.results.length);
     const commit = this.#commitOf(batch, 0, false);
     const unlock = (expected: number): void => {
       const { term } = this.#link;
       this.#send({ ...commit, expected }, Infinity, true, (reply, wasResent) => {
+        // Until this reply, an async action reads the outcome of its own step.
+        batch.draft.tree?.follow(this.#latestTree);
         if (reply instanceof ConclaveError) return this.#fail([...calls, ...untaken], reply);
         if (reply.status === 'done') {
           this.#requeue(untaken);

@@ -42,6 +42,7 @@ import {
   newActor,
   originalOf,
   type Snapshot,
+  STOPPED,
   type System,
 } from './internals.js';
 import { JOB_UPDATE, PlaceholderJob, placeholderFor } from './jobs.js';
@@ -113,7 +114,9 @@ export class ActorTree {
   plainActions = 0;
   /** Set during a step that the instance's history records. */
   recorder: StepRecorder | undefined;
-  #runningActions = 0;
+  /** Whether the running code is a plain action's own, and not XState's. */
+  #isInAction = false;
+  #hasRunAction = false;
   #origins: Origins | undefined;
   #effects: Effect[] = [];
   #isStepping = false;
@@ -154,22 +157,22 @@ export class ActorTree {
     const jobs: Job[] = [];
     for (const actor of this.actors.values()) {
       if (actor.jobLogic === undefined || !isRunning(actor) || this.isFinished) continue;
-      const system = (): System => this.#latest.root.system;
+      const system = (): System => this.latest.root.system;
       jobs.push(new PlaceholderJob(actor, this.#idempotencyKey(actor), this.#post, system));
     }
     return jobs;
   }
 
   /**
-   * A job keeps the actors of the tree that started it, but a failed step or another host's commit
-   * replaces that tree. After this call, the actors report the snapshots of the latest tree.
+   * A job or an async action keeps the actors of its tree, but a later step or another host may
+   * replace that tree. After this call, the actors report the snapshots of the latest tree.
    */
   follow(findLatest: () => ActorTree | undefined): this {
     this.#findLatest = findLatest;
     return this;
   }
 
-  get #latest(): ActorTree {
+  get latest(): ActorTree {
     const latest = this.#isStepping ? undefined : this.#findLatest?.();
     return latest?.incarnation === this.incarnation ? latest : this;
   }
@@ -403,7 +406,7 @@ export class ActorTree {
     actor.sessionId = `x:${number}`;
     actor.getSnapshot = () => {
       if (this.#origins?.isReplaying) return this.#origins.snapshotOf(actor);
-      return (this.#latest.actors.get(number) ?? actor)._snapshot;
+      return (this.latest.actors.get(number) ?? actor)._snapshot;
     };
     // A replayed actor never starts. In a closure, it refers to the original by its address.
     const isReplayed = this.#origins?.isReplaying;
@@ -446,13 +449,15 @@ export class ActorTree {
     });
   }
 
-  /** Returns undefined unless a job or a plain action subscribes to a running actor. */
+  /** Returns undefined unless a job or a plain action subscribes to a live actor. */
   #observe(number: number, listener: Listener): Subscription | undefined {
-    if (this.#isStepping && this.#runningActions === 0) return undefined;
+    if (this.#isStepping && !this.#isInAction) return undefined;
     const { observers } = this.options;
-    const tree = this.#latest;
+    const tree = this.latest;
     const actor = tree.actors.get(number);
-    if (actor === undefined || !isRunning(actor)) return undefined;
+    if (actor === undefined || actor._processingStatus === STOPPED) return undefined;
+    // A new child starts after the actions of the transition that created it.
+    if (!isRunning(actor) && !this.#isInAction) return undefined;
     const subscription = observers?.add(tree, number, listener);
     if (this.#isStepping && subscription !== undefined) {
       observers?.attach(this);
@@ -475,16 +480,37 @@ export class ActorTree {
   }
 
   #runAction(run: () => unknown): void {
-    this.#runningActions++;
+    if (!this.#hasRunAction) this.#redirectLateCalls();
+    this.#hasRunAction = true;
+    const result = this.#runWith(true, run);
+    if (!(result instanceof Promise)) return;
+    // The rejection of an async action must not end the process. The host reports it later.
+    result.catch(() => {});
+    this.afterCommit(() => result);
+  }
+
+  #runWith(isInAction: boolean, run: () => unknown): unknown {
+    const before = this.#isInAction;
+    this.#isInAction = isInAction;
     try {
-      const result = run();
-      if (!(result instanceof Promise)) return;
-      // The rejection of an async action must not end the process. The host reports it later.
-      result.catch(() => {});
-      this.afterCommit(() => result);
+      return run();
     } finally {
-      this.#runningActions--;
+      this.#isInAction = before;
     }
+  }
+
+  /** An async action may use `self` and `system` after its step. */
+  #redirectLateCalls(): void {
+    const { root } = this;
+    const own = { ...root.system };
+    const system = (): System => (this.latest === this ? own : this.latest.root.system);
+    root.system.get = (systemId) => system().get(systemId);
+    root.system.getAll = () => system().getAll();
+    root.stop = () => {
+      if (this.#isStepping) root._stop();
+      else this.#relay(root, { type: 'xstate.stop' });
+      return root;
+    };
   }
 
   #replaceSystem(system: System): void {
@@ -543,7 +569,8 @@ export class ActorTree {
       const message: StoredMessage = [actor, event, incarnation, this.options.key, create?.input];
       const body = encode(this.flattener()(message));
       this.#effects.push({ type: 'message', key, body, creates: create !== undefined });
-    } else if (++this.#microsteps <= MICROSTEPS_MAX) this.actors.get(address.actor)?._send(event);
+    } else if (this.#isInAction) this.#runWith(false, this.#relay.bind(this, target, event));
+    else if (++this.#microsteps <= MICROSTEPS_MAX) this.actors.get(address.actor)?._send(event);
   }
 
   readonly #post = (signal: Omit<Signal, 'incarnation'>): void => {

@@ -55,6 +55,7 @@ export interface Actor {
   _send(event: AnyEventObject): void;
   _stop(): void;
   start(): void;
+  stop(): Actor;
   send(event: AnyEventObject): void;
   on(type: string, listener: (event: AnyEventObject) => void): Subscription;
   subscribe(observer: Observer<Snapshot>): Subscription;

@@ -5,7 +5,7 @@
  */
 import type { AnyEventObject, Observer, Subscription } from 'xstate';
 import { type Convert, isEquivalent } from '../values.js';
-import { type Actor, isRunning, originalOf, type Snapshot } from './internals.js';
+import { type Actor, originalOf, type Snapshot, STOPPED } from './internals.js';
 
 /** The parts of an `ActorTree` that this module uses. */
 interface ObservedTree {
@@ -45,7 +45,8 @@ export class Observers {
     if (this.#entries === undefined) return;
     for (const entry of this.#entries) {
       const actor = actorOf(tree, entry);
-      if (actor === undefined || actor === entry.actor || !isRunning(actor)) continue;
+      if (actor === undefined || actor === entry.actor) continue;
+      if (actor._processingStatus === STOPPED) continue;
       const later = (run: () => void): void => {
         tree.afterCommit(() => this.#entries?.has(entry) && run());
       };
