@@ -164,3 +164,21 @@ for (const plain of [[], [() => {}]]) {
     t.same([received.length, received], [9, (await owner.getSnapshot()).context.all]);
   });
 }
+
+for (const entry of [[], [() => {}]]) {
+  test(`a callback gets its events in a burst, with ${entry.length} plain actions`, async (t) => {
+    const seen: string[] = [];
+    const src = fromCallback(({ receive }) => receive(({ type }) => seen.push(type)));
+    const on = { write: { actions: forwardTo('socket') }, close: 'closed' };
+    const open = { entry, invoke: { id: 'socket', src }, on };
+    const states = { closed: { on: { open: 'open' } }, open };
+    const m = createMachine({ initial: 'closed', states } as never);
+    const cluster = new TestCluster();
+    const process = cluster.start(m, { machines: { m, relay } });
+    for (const ref of [await process.create('1'), await process.create('1', {}, 'relay')]) {
+      await Promise.all(['open', 'write', 'write', 'close'].map((type) => ref.send({ type })));
+      await cluster.advance();
+      t.same(seen.splice(0), ['write', 'write']);
+    }
+  });
+}

@@ -262,7 +262,9 @@ export class Batch {
   get #isFull(): boolean {
     const left = this.progress.pending.length;
     const hasAdvanced = left > 0 && left < this.#stored.pending.length;
-    return this.draft.isFull || this.#endsEarly || hasAdvanced;
+    // A new job must start and receive its events before a later step can stop it.
+    const awaitsJob = this.draft.newestRecipient >= this.firstNewNumber;
+    return this.draft.isFull || this.#endsEarly || hasAdvanced || awaitsJob;
   }
 
   /** A failed instance keeps its waiting steps for `retry()`. */

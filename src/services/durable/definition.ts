@@ -115,6 +115,8 @@ export type Effect =
 export interface LocalEvent {
   readonly type: 'event';
   readonly job: string;
+  /** The job's number. It is not stored. */
+  readonly number?: number;
   readonly event: AnyEventObject;
 }
 

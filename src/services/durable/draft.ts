@@ -60,6 +60,8 @@ export class Draft {
   storable: Signal | undefined;
   /** Whether a caller receives the error of the next step, so that a refusal blocks nothing. */
   hasCaller = false;
+  /** The highest number of a job that the steps have sent an event to. */
+  newestRecipient = -1;
   readonly #options: DraftOptions;
   readonly #view: View;
   /** A rollback needs the state after every step. Otherwise a failed step throws. */
@@ -197,16 +199,19 @@ export class Draft {
   #keep(tree: ActorTree, effects: readonly Effect[]): void {
     const events: string[] = [];
     let bytes = 0;
+    let recipient = this.newestRecipient;
     for (const effect of effects) {
       if (effect.type === 'message') bytes += effect.key.length + effect.body.length;
       if (effect.type !== 'event') continue;
       const encoded = tree.encodeEvent(effect);
       events.push(encoded);
+      recipient = Math.max(recipient, effect.number ?? -1);
       bytes += encoded.length;
     }
     this.#checkSize('the messages and events of one step', bytes);
     if (this.#savesEachStep) this.#saved = this.#checked(tree);
     this.#outputBytes += bytes;
+    this.newestRecipient = recipient;
     for (const effect of effects) this.effects.push(effect);
     for (const event of events) this.events.push(event);
     this.snapshots.push(tree.snapshot);

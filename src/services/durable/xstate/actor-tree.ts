@@ -445,7 +445,8 @@ export class ActorTree {
   makeJob(actor: Actor, logic: AnyActorLogic): void {
     actor.jobLogic = logic;
     actor.logic = placeholderFor(logic, (event) => {
-      this.#effects.push({ type: 'event', job: this.#idempotencyKey(actor), event });
+      const number = actor[ADDRESS].actor;
+      this.#effects.push({ type: 'event', job: this.#idempotencyKey(actor), number, event });
     });
   }
 
