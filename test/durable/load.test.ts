@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'tap';
-import { assign, createMachine, fromPromise, setup } from 'xstate';
+import { assign, createMachine, fromPromise, setup, spawnChild } from 'xstate';
 import type { HostPorts } from '../../src/services/durable/ports.js';
 import { TestCluster } from './test-cluster.js';
 
@@ -13,9 +13,9 @@ const { isShutdown, startDurable } = await storage.run(
 );
 
 function rendering() {
-  const runs: { signal: AbortSignal; finish(): void }[] = [];
+  const runs: { signal: AbortSignal; finish(output?: unknown): void }[] = [];
   const render = fromPromise(
-    ({ signal }) => new Promise<void>((finish) => runs.push({ signal, finish })),
+    ({ signal }) => new Promise((finish) => runs.push({ signal, finish })),
   );
   const video = setup({ actors: { render } }).createMachine({
     initial: 'busy',
@@ -24,7 +24,7 @@ function rendering() {
       over: {},
     },
   });
-  return { runs, video };
+  return { runs, render, video };
 }
 
 test('concurrency: promises wait for their turn, and an abort tells its cause', async (t) => {
@@ -43,6 +43,29 @@ test('concurrency: promises wait for their turn, and an abort tells its cause', 
     [false, false, true, true],
   );
   t.equal(runs[3]?.signal.reason.name, 'AbortError');
+});
+
+test('concurrency: the limit also covers logic that a machine uses without its name', async (t) => {
+  const { runs, render } = rendering();
+  const machine = createMachine({ entry: spawnChild(render), invoke: { src: render } });
+  const cluster = new TestCluster();
+  await cluster.start(machine, { actors: { render }, concurrency: { render: 1 } }).create('1');
+  await cluster.advance();
+  t.equal(runs.length, 1);
+});
+
+test('concurrency: a result that waits for a suspended instance delays no other', async (t) => {
+  const { runs, render } = rendering();
+  const after = { 1: { actions: () => JSON.parse('') } };
+  const machine = setup({ actors: { render } }).createMachine({ invoke: { src: 'render' }, after });
+  const cluster = new TestCluster();
+  const process = cluster.start(machine, { concurrency: { render: 1 } });
+  await process.create('1');
+  await cluster.advance(10);
+  runs[0]?.finish({ unstorable: () => {} });
+  await process.create('2');
+  await cluster.advance();
+  t.equal(runs.length, 2);
 });
 
 test('close: drainMs commits the running promises, and starts no other', async (t) => {
@@ -70,6 +93,14 @@ test("machines see no request's AsyncLocalStorage value", async (t) => {
   t.teardown(() => durable.close());
   await Promise.all([...'abc'].map((id) => storage.run(id, () => durable.create('m', id))));
   t.strictSame([...seen], [undefined]);
+});
+
+test("an action's AsyncLocalStorage value does not reach the next step", async (t) => {
+  const seen: unknown[] = [];
+  const actions = [() => seen.push(storage.getStore()), () => storage.enterWith('tenant')];
+  const ref = await new TestCluster().start(createMachine({ on: { go: { actions } } })).create('1');
+  await Promise.all([ref.send({ type: 'go' }), ref.send({ type: 'go' })]);
+  t.strictSame(seen, [undefined, undefined]);
 });
 
 test('the start reports a Node.js whose async context cannot be cleared', async (t) => {

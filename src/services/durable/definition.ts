@@ -128,6 +128,7 @@ export interface Job {
   /** The actor's id, and the name of its logic. */
   readonly id: string;
   readonly src: string;
+  readonly logic: AnyActorLogic;
   readonly input: unknown;
   readonly isPromise: boolean;
   /**
@@ -138,6 +139,11 @@ export interface Job {
   resolve(output: unknown): void;
   reject(error: unknown): void;
   sendBack(event: AnyEventObject): void;
+}
+
+/** The `idempotencyKey` of a job. */
+export function jobKeyOf(key: string, incarnation: string | undefined, number: number): string {
+  return `${key}/${incarnation}/${number}`;
 }
 
 export interface RunningJob {

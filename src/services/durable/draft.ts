@@ -1,4 +1,5 @@
 /** The uncommitted state of an instance, and the output of its steps. A failed step is undone. */
+import { AsyncResource } from 'node:async_hooks';
 import type { AnyMachineSnapshot } from 'xstate';
 import type { View } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
@@ -127,7 +128,9 @@ export class Draft {
     try {
       tree.runsActions = this.mode === 'run';
       tree.recorder = this.recorder;
-      run(tree);
+      // An action's `enterWith` must not reach the step of the next caller.
+      if (tree.runsActions) new AsyncResource('ConclaveStep').runInAsyncScope(run, undefined, tree);
+      else run(tree);
       const needsLock = this.mode === 'detect' && tree.plainActions > actionsBefore;
       if (needsLock && output === undefined) throw NEEDS_LOCK;
       effects = tree.takeEffects();

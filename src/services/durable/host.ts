@@ -16,7 +16,7 @@ import {
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import type { Request, Result } from './batch.js';
-import { COMMANDS, type Definition, type Signal } from './definition.js';
+import { COMMANDS, type Definition, jobKeyOf, type Signal } from './definition.js';
 import { Instance, type InstanceOwner, type Subscriber } from './instance.js';
 import { about, closedError, instanceError, loadFailure } from './instance-errors.js';
 import { JobPool } from './job-pool.js';
@@ -316,7 +316,9 @@ export class Host implements InstanceOwner {
     this.call(key, { type: 'signal', signal }, (result) => {
       if (!(result instanceof ConclaveError) || this.isClosed) return;
       this.ports.onError(result);
-      if (signal.isResult) this.#retry(() => this.#post(key, signal));
+      if (!signal.isResult) return;
+      this.pool.release(jobKeyOf(key, signal.incarnation, signal.to));
+      this.#retry(() => this.#post(key, signal));
     });
   };
 

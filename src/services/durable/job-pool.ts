@@ -1,6 +1,6 @@
 /** Starts the jobs of all instances in a host, within the option `concurrency`. */
 import type { Job, RunningJob } from './definition.js';
-import type { HostPorts } from './ports.js';
+import type { ConcurrencyLimit, HostPorts } from './ports.js';
 import { Semaphore } from './semaphore.js';
 
 export interface PooledJob extends RunningJob {
@@ -10,16 +10,20 @@ export interface PooledJob extends RunningJob {
 
 export class JobPool {
   readonly #ports: HostPorts;
-  readonly #limits = new Map<string, Semaphore>();
+  /** By name and by logic. */
+  readonly #limits = new Map<unknown, Semaphore>();
+  /** By idempotency key, the functions that release the promises' semaphores. */
+  readonly #releases = new Map<string, () => void>();
   /** A promise stays here until its result is committed, or it is aborted. */
   readonly #promises = new Set<Job>();
   /** Undefined until the host starts to drain. */
   #onDrained: (() => void)[] | undefined;
 
-  constructor(ports: HostPorts, concurrency: ReadonlyMap<string, number>) {
+  constructor(ports: HostPorts, concurrency: readonly ConcurrencyLimit[]) {
     this.#ports = ports;
-    for (const [name, limit] of concurrency) {
-      this.#limits.set(name, new Semaphore(limit, (run) => ports.loop.gather(run)));
+    for (const { name, logics, limit } of concurrency) {
+      const semaphore = new Semaphore(limit, (run) => ports.loop.gather(run));
+      for (const it of [name, ...logics]) this.#limits.set(it, semaphore);
     }
   }
 
@@ -28,25 +32,32 @@ export class JobPool {
   }
 
   start(job: Job, checkLease: () => void): PooledJob {
-    const { isPromise } = job;
+    const { isPromise, src, idempotencyKey } = job;
     let running: RunningJob | undefined;
     const start = (): void => {
       if (isPromise && this.isDraining) return;
       if (isPromise) this.#promises.add(job);
       running = this.#ports.startJob(job, checkLease);
     };
-    const release = isPromise ? this.#limits.get(job.src)?.acquire(start) : undefined;
-    if (release === undefined) start();
+    const limit = this.#limits.get(src.startsWith('xstate.') ? job.logic : src);
+    if (isPromise && limit) this.#releases.set(idempotencyKey, limit.acquire(start));
+    else start();
     return {
       isRunningPromise: () => this.#promises.has(job),
       send: (event) => running?.send(event),
       stop: (reason) => {
         running?.stop(reason);
-        release?.();
+        if (limit) this.release(idempotencyKey);
         this.#promises.delete(job);
         this.#reportDrained();
       },
     };
+  }
+
+  /** Stops counting a promise against its limit. */
+  release(idempotencyKey: string): void {
+    this.#releases.get(idempotencyKey)?.();
+    this.#releases.delete(idempotencyKey);
   }
 
   /** Starts no further promise, and calls `done` when none is running. */

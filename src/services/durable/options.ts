@@ -169,15 +169,15 @@ function historyOf(option: boolean | HistoryOptions): HostSettings['history'] {
 function concurrencyOf(
   limits: Readonly<Record<string, number>>,
   actors: ReadonlyMap<string, AnyActorLogic>,
-): ReadonlyMap<string, number> {
+): HostSettings['concurrency'] {
   if (typeof limits !== 'object') throw usage('concurrency must be an object: { charge: 10 }');
   const catalogs = [actors, ...machinesIn(actors.values()).map(catalogOf)];
-  for (const [name, limit] of Object.entries(limits)) {
+  return Object.entries(limits).map(([name, limit]) => {
     integer(`concurrency.${name}`, limit, 1, 10_000_000);
-    if (catalogs.some((it) => it.has(name) && !isMachine(it.get(name)))) continue;
+    const logics = catalogs.map((it) => it.get(name)).filter((it) => it && !isMachine(it));
+    if (logics.length > 0) return { name, logics, limit };
     throw usage(`concurrency.${name} names no promise in setup({ actors }) or in 'actors'`);
-  }
-  return new Map(Object.entries(limits));
+  });
 }
 
 function perMachine<T>(

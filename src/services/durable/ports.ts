@@ -32,11 +32,18 @@ export function isOldCluster(ports: HostPorts): boolean {
   return ports.clusterVersion() <= CLUSTER_VERSION_2;
 }
 
+export interface ConcurrencyLimit {
+  readonly name: string;
+  /** The logic that has this name. A machine may also use it directly. */
+  readonly logics: readonly unknown[];
+  readonly limit: number;
+}
+
 /** The validated options. `DurableOptions` describes them. */
 export interface HostSettings {
   readonly definitions: ReadonlyMap<string, Definition>;
   readonly expireAfterMs: ReadonlyMap<string, number>;
-  readonly concurrency: ReadonlyMap<string, number>;
+  readonly concurrency: readonly ConcurrencyLimit[];
   readonly upgradesPerSecond: number;
   readonly leaseMs: number;
   readonly maxAttempts: number;

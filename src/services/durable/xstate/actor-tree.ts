@@ -15,7 +15,14 @@ import {
 import { payloadOf } from '../../../../actors/durable/messages.js';
 import { idOf } from '../../../../actors/durable/protocol.js';
 import type { Constants } from '../constants.js';
-import type { Definition, Effect, Job, LocalEvent, Signal } from '../definition.js';
+import {
+  type Definition,
+  type Effect,
+  type Job,
+  jobKeyOf,
+  type LocalEvent,
+  type Signal,
+} from '../definition.js';
 import {
   ADDRESS,
   type Address,
@@ -579,7 +586,7 @@ export class ActorTree {
   };
 
   #idempotencyKey(job: Actor): string {
-    return `${this.options.key}/${this.incarnation}/${job[ADDRESS].actor}`;
+    return jobKeyOf(this.options.key, this.incarnation, job[ADDRESS].actor);
   }
 }
 

@@ -73,7 +73,7 @@ export class PlaceholderJob implements Job {
   get isPromise(): boolean {
     const event = { type: 'xstate.promise.resolve' };
     try {
-      const after = this.#logic.transition({ status: 'active' }, event, { self: {} } as never);
+      const after = this.logic.transition({ status: 'active' }, event, { self: {} } as never);
       return after.status === 'done';
     } catch {
       return false;
@@ -118,7 +118,7 @@ export class PlaceholderJob implements Job {
     const parent = Object.create(placeholder._parent as Actor, { system: { value: system } });
     // As in XState, custom logic continues from its last stored snapshot.
     const snapshot = { ...placeholder._snapshot };
-    const actor = newActor(this.#logic, { id, input, parent, snapshot });
+    const actor = newActor(this.logic, { id, input, parent, snapshot });
     actor.idempotencyKey = this.idempotencyKey;
     actor[ADDRESS] = placeholder[ADDRESS];
     let last = actor._snapshot;
@@ -142,7 +142,7 @@ export class PlaceholderJob implements Job {
     };
   }
 
-  get #logic(): AnyActorLogic {
+  get logic(): AnyActorLogic {
     return this.#placeholder.jobLogic as AnyActorLogic;
   }
 
