@@ -1,7 +1,8 @@
 /** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
 import { isCaller } from '../../../actors/client-address.js';
-import { idOf } from '../../../actors/durable/protocol.js';
+import { idOf, TRACKED_COMMIT } from '../../../actors/durable/protocol.js';
+import type { Done } from '../../../actors/rsm/requests.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { type ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
@@ -231,7 +232,7 @@ export class Durable<M extends Machines = Machines> {
       isSuperseded: start?.isSuperseded,
       lastShortage: store.lastShortage,
       request: (shard, kind, bytes, done) => {
-        client.shard(shard).requestWithin(kind, bytes, undefined, done);
+        client.shard(shard).requestWithin(kind, bytes, undefined, this.#announced(bytes, done));
       },
       clusterVersion: () => store.clusterVersion(),
       assertCapacity: store.assertCapacity,
@@ -391,6 +392,12 @@ export class Durable<M extends Machines = Machines> {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** A process may exit after its first commit. The next sweep must know its machines by then. */
+  #announced(request: Uint8Array, done: Done): Done {
+    const announcement = request[0] === TRACKED_COMMIT.code && this.#sweeper.announcement;
+    return announcement ? (outcome) => void announcement.then(() => done(outcome)) : done;
   }
 
   #checkMachine(machine: string): void {

@@ -51,9 +51,13 @@ const REPORTS_MAX = 100;
 const RECHECK_LEASES = 12;
 /** A host warns once other hosts have disagreed about a machine for this long. */
 const DISAGREEMENT_LEASES = 120;
+/** The longest wait for the first announcement, which needs every shard. */
+const ANNOUNCEMENT_MS_MAX = 1_000;
 const COMPLETE = { shard: Infinity, cursor: 0, isIndexStale: false };
 
 export class Sweeper {
+  /** The first attempt to store this host's fingerprints, while it is in flight. */
+  announcement: Promise<void> | undefined;
   readonly #backend: Backend;
   readonly #settings: HostSettings;
   readonly #fingerprints = new Map<string, Fingerprint>();
@@ -78,9 +82,18 @@ export class Sweeper {
     this.#shard = shardOf(DEPLOYS_KEY, host.links.length);
     for (const [name, it] of settings.definitions) this.#fingerprints.set(name, fingerprintOf(it));
     this.#unused = this.#findUnused().catch(() => []);
-    const announce = (): void => this.#start('announce', () => this.#announce());
-    this.#heartbeat = host.ports.loop.every(host.leaseMs / HEARTBEATS_PER_LEASE, announce);
-    announce();
+    const { loop } = host.ports;
+    const announce = () => this.#start('announce', () => this.#announce());
+    this.#heartbeat = loop.every(host.leaseMs / HEARTBEATS_PER_LEASE, () => void announce());
+    this.announcement = new Promise((resolve) => {
+      const end = (): void => {
+        loop.cancel(timer);
+        this.announcement = undefined;
+        resolve();
+      };
+      const timer = loop.after(ANNOUNCEMENT_MS_MAX, end);
+      void announce().then(end);
+    });
   }
 
   close(): void {
@@ -98,12 +111,12 @@ export class Sweeper {
   }
 
   /** Runs a task unless it is running. If a request fails, the next heartbeat starts it again. */
-  #start(task: 'announce' | 'sweep', run: () => Promise<void>): void {
+  async #start(task: 'announce' | 'sweep', run: () => Promise<void>): Promise<void> {
     if (this.#running.has(task) || isOldCluster(this.#backend.host.ports)) return;
     if (task === 'sweep' && isCaller(this.#backend.host.name)) return;
     this.#running.add(task);
     const end = (): void => void this.#running.delete(task);
-    run().then(end, end);
+    await run().then(end, end);
   }
 
   async #findUnused(): Promise<readonly string[]> {
@@ -143,11 +156,11 @@ export class Sweeper {
       if (isAgreed) this.#disputedMicros.delete(machine);
       else this.#disputed(machine, nowMicros);
       if (isAgreed && deploy.shard < Infinity) {
-        this.#start('sweep', () => this.#sweep(machine, deploy));
+        void this.#start('sweep', () => this.#sweep(machine, deploy));
       }
     }
     if (nowMicros < this.#nextRecheckMicros) return;
-    this.#start('sweep', async () => {
+    void this.#start('sweep', async () => {
       for (const machine of machines) {
         for (const shard of this.#backend.host.links.keys()) await this.#recheck(machine, shard);
       }
