@@ -189,6 +189,23 @@ test(
   },
 );
 
+test('visualizer: the history names an actor as the chart does', inChromium, async (t) => {
+  const order = createMachine(
+    {
+      initial: 'paying',
+      states: { paying: { invoke: { src: 'charge', onDone: 'paid' } }, paid: { type: 'final' } },
+    },
+    { actors: { charge: fromPromise(async () => {}) } },
+  );
+  const durable = await startDurable({ machines: { order }, history: true, visualize: true });
+  t.teardown(() => durable.close());
+  await (await durable.create('order', 'a')).result();
+  const page = await openPage(t, await openBrowser(t), durable.visualizerAddress);
+  await page.click('[data-id="a"]');
+  t.equal(await page.textContent('.durable-steps b'), 'done: charge');
+  await page.close();
+});
+
 test('visualizer: needs the token, only reads, and closes with the store', async (t) => {
   const durable = await startDurable({ machines: { order }, visualize: { port: 0 } });
   t.teardown(() => durable.close());

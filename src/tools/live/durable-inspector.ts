@@ -231,7 +231,7 @@ function shownStep(step: HistoryStep, arrows: StepArrows | undefined): ShownStep
     number,
     timeMs: time.getTime(),
     source: sender === undefined ? source : `${source} (${sender})`,
-    type: event.type,
+    type: arrows?.typeOf(step) ?? event.type,
     event: shortened(textOf(event), EVENT_CHARS_MAX) + omission,
     from: leavesOf(step.from),
     to: leavesOf(step.to),

@@ -15,10 +15,15 @@ import type { ShownStep } from '../viz/live/durable-protocol.js';
 export class StepArrows {
   readonly #states: ReadonlyMap<string, StateModel>;
   readonly #arrows: readonly OverviewArrow[];
+  readonly #types = new Map<unknown, string>();
 
   constructor(model: ChartModel, overview: Overview) {
     this.#states = new Map(statesOf(model.root).map((it) => [it.path, it]));
     this.#arrows = overview.arrows;
+    for (const { event, trigger } of [...this.#states.values()].flatMap((it) => it.transitions)) {
+      if (trigger === undefined || !('actor' in trigger)) continue;
+      this.#types.set(event, `xstate.${trigger.type}.actor.${trigger.actor}`);
+    }
   }
 
   of({ from, transitions }: HistoryStep): ShownStep['arrows'] {
@@ -32,6 +37,11 @@ export class StepArrows {
       active.push(...transition.targets.flatMap((it) => this.#entered(it)));
       return taken.map((arrow) => ({ id: arrow.id, sharedId: sharedIdOf(arrow) }));
     });
+  }
+
+  /** Replaces the id that XState generates for an invoked actor with its name in the chart. */
+  typeOf({ event: { type } }: HistoryStep): string {
+    return this.#types.get(type) ?? type;
   }
 
   /** The result is empty if a deploy has removed the transition, or changed its targets. */
