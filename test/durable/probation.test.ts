@@ -25,12 +25,21 @@ test('a first restart does not wait for the last probation of another instance',
   t.same(starts, ['suspect', 'suspect', 'suspect', 'healthy', 'healthy']);
 });
 
-/** One supervised process, whose instances each run a callback. */
-async function supervised(ids: readonly string[]) {
+/** One supervised process, whose instances each run a callback, and repeat it after a timeout. */
+async function supervised(ids: readonly string[], timeoutMs?: number, pauseMs = 0) {
   const cluster = new TestCluster();
   const startedMs = new Map<string, number>();
   const src = fromCallback(({ input }) => void startedMs.set(input as string, it.nowMs));
-  const machine = createMachine({ invoke: { src, input: ({ self }) => self.id } });
+  const machine = createMachine({
+    initial: 'working',
+    states: {
+      working: {
+        invoke: { src, input: ({ self }) => self.id },
+        after: timeoutMs === undefined ? {} : { [timeoutMs]: 'pausing' },
+      },
+      pausing: { after: { [pauseMs]: 'working' } },
+    },
+  });
   let process = cluster.start(machine);
   const it = {
     ...{ startedMs, nowMs: 0, crashedMs: 0, crashes: 0 },
@@ -61,6 +70,18 @@ for (const delayMs of [0, 2 * LEASE_MS, 10 * LEASE_MS]) {
     const it = await supervised(['bad', ...numbered(10)]);
     await it.run(40 + delayMs / 100, () => it.hasRun('bad', delayMs));
     t.same([it.suspended(), it.startedMs.size], [['bad'], 10]);
+    t.ok(it.crashes <= 10, `${it.crashes} crashes`);
+  });
+}
+
+for (const [timeoutMs, pauseMs] of [
+  [10_000, 0],
+  [30_000, 1_000],
+]) {
+  test(`a timeout of ${timeoutMs} ms and a pause of ${pauseMs} ms hide no crash loop`, async (t) => {
+    const it = await supervised(['bad', ...numbered(3)], timeoutMs, pauseMs);
+    await it.run(20, () => it.hasRun('bad', 0));
+    t.same([it.suspended(), it.startedMs.size], [['bad'], 3]);
     t.ok(it.crashes <= 10, `${it.crashes} crashes`);
   });
 }

@@ -108,6 +108,8 @@ export class Batch {
   needsFlush = false;
   /** The rest of the backlog needs another batch. */
   #endsEarly = false;
+  /** Whether the machine has received an event from a caller or an actor. */
+  #hasEvents = false;
   readonly #options: BatchOptions;
   readonly #view: View;
   readonly #stored: Progress;
@@ -242,9 +244,7 @@ export class Batch {
     if (!isChanged && !draft.recorder?.steps.length && draft.mode !== 'run') return this;
     const state = draft.save();
     const { recovery, hold, pending } = this.progress;
-    if (recovery && !draft.tree?.jobs.some(({ number }) => number < recovery.below)) {
-      this.#update({ recovery: undefined });
-    }
+    if (recovery && !this.#mayRepeatJobs(recovery.below)) this.#update({ recovery: undefined });
     const isOvertaken = draft.snapshots.length > 0 || pending !== this.#stored.pending;
     if (draft.tree?.isFinished) {
       this.#update({ pending: this.#hasFailed ? pending : [], attempts: 0, hold: undefined });
@@ -256,6 +256,13 @@ export class Batch {
     const hasNoStep = draft.snapshots.length === 0 && draft.mode !== 'postpone';
     this.record = hasNoStep ? withHeader(record) : record;
     return this;
+  }
+
+  /** A job that crashes its process times out, and the machine may then invoke it again. */
+  #mayRepeatJobs(below: number): boolean {
+    const { jobs = [], timers = [] } = this.draft.tree ?? {};
+    if (jobs.some(({ number }) => number < below)) return true;
+    return !this.#hasEvents && this.consumed === 0 && jobs.length + timers.length > 0;
   }
 
   /** Pending steps are committed one by one, so that a crash counts against the right step. */
@@ -525,6 +532,7 @@ export class Batch {
     // A finished instance ignores the event. Its key stays unused, for a resend after `retry()`.
     if (tree.isFinished) return undefined;
     const { event, idempotencyKey } = request;
+    this.#hasEvents = true;
     const failure = this.draft.step(`the event '${event.type}'`, (it) => it.send(event));
     if (!failure && idempotencyKey !== undefined) this.idempotencyKeys.push(idempotencyKey);
     return failure;
@@ -533,6 +541,7 @@ export class Batch {
   #signal(signal: Signal): StepFailure | undefined {
     const { draft } = this;
     let before: string | undefined;
+    this.#hasEvents = true;
     const run = (tree: ActorTree): void => {
       if (isRejection(signal) && !tree.isFinished) before = saveTree(tree);
       tree.signal(signal);
@@ -587,7 +596,7 @@ export class Batch {
     const recovery = recoveryAfter(before, phase, { below, nowMicros }, this.#options);
     if (recovery !== before) this.#update({ recovery });
     if (recovery?.phase !== 'exhausted' || hold?.type === 'suspended') return;
-    const names = [...new Set(jobs.map(({ src }) => `'${src}'`))].join(', ');
+    const names = [...new Set(jobs.map(({ src }) => `'${src}'`))].join(', ') || 'its actors';
     const error = `${recovery.restarts + 1} processes in a row stopped while they ran ${names}`;
     this.#suspend({ error });
   }

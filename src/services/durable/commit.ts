@@ -12,7 +12,7 @@ import {
 } from '../../../actors/durable/protocol.js';
 import type { Batch } from './batch.js';
 import { isOldCluster } from './ports.js';
-import { indexedStateOf, runnable } from './progress.js';
+import { indexedStateOf, isOnProbation, runnable } from './progress.js';
 import type { LinkOwner } from './shard-link.js';
 import { deadlineOf } from './xstate/actor-tree.js';
 
@@ -57,7 +57,7 @@ export function commitOf(
     conflicts: given.conflicts,
     record: batch.record as string,
     state: indexedStateOf(tree?.snapshot, batch.progress),
-    jobs: keepsJob ? 'kept' : jobs.length > 0 ? 'new' : 'none',
+    jobs: keepsJob || isOnProbation(batch.progress) ? 'kept' : jobs.length > 0 ? 'new' : 'none',
     timerAtMicros,
     timerInMicros,
     isFinished,

@@ -7,7 +7,7 @@ import { type Job, type LocalEvent, SHUTDOWN } from './definition.js';
 import type { JobPool, PooledJob } from './job-pool.js';
 import { isOldCluster } from './ports.js';
 import type { Candidate, Probation, Probations } from './probations.js';
-import { type Progress, runnable } from './progress.js';
+import { isOnProbation, type Progress, runnable } from './progress.js';
 import type { LinkOwner } from './shard-link.js';
 
 /** Jobs that wait for their probation lose the events beyond this number. */
@@ -81,10 +81,11 @@ export class JobRunner {
     const jobs = runnable(all, progress);
     const wanted = new Set(jobs.map((job) => job.idempotencyKey));
     this.#stop((job, key) => !wanted.has(key) || !(this.isOwner || job.isRunningPromise()));
-    const isOver = progress.recovery === undefined || jobs.length === 0;
+    const isBetweenJobs = jobs.length === 0 && isOnProbation(progress);
+    const isOver = progress.recovery === undefined || (jobs.length === 0 && !isBetweenJobs);
     if (isOver && this.#status === 'running') this.#endProbation();
     const missing = jobs.filter((job) => !this.#jobs.has(job.idempotencyKey));
-    if (this.#role === 'successor') this.#takeOver(missing);
+    if (this.#role === 'successor') this.#takeOver(missing.length > 0 || isBetweenJobs);
     const isWaiting = this.#role === 'successor';
     this.#waitingEvents = isWaiting ? undelivered.slice(0, WAITING_EVENTS_MAX) : [];
     for (const job of missing) {
@@ -101,9 +102,9 @@ export class JobRunner {
     return running !== undefined;
   }
 
-  #takeOver(jobs: readonly Job[]): void {
+  #takeOver(needsProbation: boolean): void {
     const { ports, probations } = this.#host;
-    if (jobs.length === 0 || isOldCluster(ports) || this.#status === 'running') {
+    if (!needsProbation || isOldCluster(ports) || this.#status === 'running') {
       this.setOwner(true, true);
     } else if (this.#status === 'ended') this.#probation = probations.begin(this.#instance);
   }

@@ -183,6 +183,12 @@ export function runnable<Job extends { readonly number: number }>(
   );
 }
 
+/** An instance on probation keeps its owner even without jobs, so its next jobs are covered too. */
+export function isOnProbation({ pending, recovery }: Progress): boolean {
+  if (!recovery?.restarts || recovery.phase === 'exhausted') return false;
+  return !pending.some((it) => it.type === 'call' && it.job !== undefined);
+}
+
 /** 0, 1, 2, 4 and so on. */
 export function backoffFactor(failures: number): number {
   return failures === 0 ? 0 : 2 ** Math.min(failures - 1, DOUBLINGS_MAX);

@@ -4,7 +4,7 @@
  */
 
 export interface Recovery {
-  /** It applies to the jobs with lower numbers, and ends with the last of them. */
+  /** It applies to the jobs with lower numbers, and to those that timers start in their place. */
   readonly below: number;
   /** The phase that a new owner finds shows what the jobs did when their last process stopped. */
   readonly phase: RecoveryPhase | 'exhausted';
