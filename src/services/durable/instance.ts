@@ -187,7 +187,8 @@ export class Instance implements Tenant {
     const isTenant = wantsWatch || isOwner;
     if (isTenant) this.#link.tenants.add(this);
     else this.#link.tenants.delete(this);
-    if (this.#notices !== (wantsWatch ? 'on' : 'off')) this.#watch(wantsWatch);
+    if (this.#notices === 'stale') this.#readAgain(wantsWatch);
+    else if (this.#notices !== (wantsWatch ? 'on' : 'off')) this.#watch(wantsWatch);
     else if (this.#calls.length > 0) this.#run(this.#calls.splice(0, BATCH_CALLS_MAX), false, 0);
     else {
       this.#activity = 'idle';
@@ -212,11 +213,20 @@ export class Instance implements Tenant {
     }
   }
 
-  #watch(isOn: boolean): void {
+  #readAgain(isWatching: boolean): void {
+    const release = this.#link.resyncs.acquire(() => {
+      if (!this.#host.isClosed) return this.#watch(isWatching, release);
+      release();
+      this.#next();
+    });
+  }
+
+  #watch(isOn: boolean, onReply?: () => void): void {
     const { term } = this.#link;
     const { name: host, leaseMs } = this.#host;
     this.#notices = isOn ? 'on' : 'off';
     const done = (view: View | ConclaveError): void => {
+      onReply?.();
       if (!(view instanceof ConclaveError)) {
         if (!view.isOwner) this.#jobs?.disown();
         this.#adopt(view, term);

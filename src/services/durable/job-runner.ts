@@ -86,6 +86,7 @@ export class JobRunner {
     if (isOver && this.#status === 'running') this.#endProbation();
     const missing = jobs.filter((job) => !this.#jobs.has(job.idempotencyKey));
     if (this.#role === 'successor') this.#takeOver(missing.length > 0 || isBetweenJobs);
+    if (this.isOwner && this.#probation?.status === 'running') this.#probation.hasOwner = true;
     const isWaiting = this.#role === 'successor';
     this.#waitingEvents = isWaiting ? undelivered.slice(0, WAITING_EVENTS_MAX) : [];
     for (const job of missing) {

@@ -25,6 +25,8 @@ export interface Probation {
   readonly candidate: Candidate;
   /** `counting` lasts until the store has counted the restart. */
   status: 'withheld' | 'counting' | 'running' | 'ended';
+  /** Stays unset if the host loses the jobs while the store counts their restart. */
+  hasOwner?: true;
   timer?: Timer;
 }
 
@@ -125,7 +127,9 @@ export class Probations {
   #survive(probation: Probation, set: Set<Probation>): void {
     this.#loop.cancel(probation.timer);
     this.#move(probation, set);
-    this.#record(probation, 'survived', () => this.#finish(probation));
+    // After `survived`, the next takeover would look like a late crash, even if no job has run.
+    const phase = probation.hasOwner ? 'survived' : 'control';
+    this.#record(probation, phase, () => this.#finish(probation));
   }
 
   #afterPeriod(probation: Probation, run: () => void): void {

@@ -23,11 +23,17 @@ import { failure } from '../../store/clients/base-client.js';
 import { messageDropped } from './instance-errors.js';
 import { OutboxFlush } from './outbox-flush.js';
 import { type HostPorts, isOldCluster } from './ports.js';
+import { Semaphore } from './semaphore.js';
 
 /** A host sends this many heartbeats during one lease. */
 export const HEARTBEATS_PER_LEASE = 5;
 /** The most instances that one `SYNC` claims. */
 const CLAIMS_MAX = 128;
+/**
+ * The most tenants that read their state again at once; the others wait. Without a limit, their
+ * requests could delay the lease's renewal until it expires, which makes all of them read again.
+ */
+const RESYNCS_MAX = 64;
 
 type SyncReply = ReplyOf<typeof SYNC> & Partial<ReplyOf<typeof TRACKED_SYNC>>;
 
@@ -66,6 +72,7 @@ export class ShardLink {
   /** The shard's stalled instances whose inboxes were full at the last heartbeat. */
   full: readonly string[] = [];
   readonly flush: OutboxFlush;
+  readonly resyncs: Semaphore;
   readonly #host: LinkOwner;
   readonly #shard: number;
   /** When the host stops relying on its lease, by the local clock. 0 without a lease. */
@@ -87,6 +94,7 @@ export class ShardLink {
     this.#host = host;
     this.#shard = shard;
     this.flush = new OutboxFlush(host, shard);
+    this.resyncs = new Semaphore(RESYNCS_MAX, (run) => host.ports.loop.gather(run));
   }
 
   get hasLease(): boolean {
