@@ -13,7 +13,7 @@ import { startRedis, startServe } from './systems/deployments.js';
 import { isInstalled } from './systems/installed.js';
 import { Sandbox, stop } from './systems/sandbox.js';
 
-const MB = 2 ** 20;
+const MB = 1e6;
 /**
  * The interval between memory samples. A follower restores its state in slices with pauses, at a
  * few megabytes per second, so a shorter interval could show no growth during a restore.
