@@ -6,7 +6,7 @@ import { ActorSystem, visualize, writeTrace } from '../../src/index.js';
 import { type ChartModel, chartModel } from '../../src/tools/charts/index.js';
 import { machineOf, SHAPES } from '../charts/large-machines.js';
 import { large, MARKUP, player } from '../charts/sample-machines.js';
-import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
+import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
 import { advance, advanceUntil, caption, click } from './controls.js';
 
 const TEXT_PIXELS_MIN = 11;
@@ -53,13 +53,6 @@ const MEASURE = `(() => {
     })),
   };
 })()`;
-
-/** Polls in each frame. `waitForFunction` uses `eval`, which the visualizer forbids. */
-const waitUntil = (page: Page, condition: string) =>
-  page.evaluate(`new Promise(function check(resolve) {
-    if (${condition}) resolve();
-    else requestAnimationFrame(() => check(resolve));
-  })`);
 
 /** Waits until the whole overview is in the pane and its smallest text is readable. */
 function waitUntilReadable(page: Page): Promise<unknown> {

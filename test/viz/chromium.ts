@@ -46,9 +46,16 @@ export async function openPage(t: Test, browser: Browser, address = PAGE): Promi
     t.ok(isOwn || ['data:', 'blob:'].includes(protocol), `asks for ${request.url()}`);
   });
   await page.goto(address);
-  await page.waitForFunction("document.documentElement.dataset.ready === 'true'");
+  await page.waitForSelector('html[data-ready=true]', { state: 'attached' });
   return page;
 }
+
+/** Polls in each frame. `waitForFunction` uses `eval`, which the visualizer forbids. */
+export const waitUntil = (page: Page, condition: string) =>
+  page.evaluate(`new Promise(function check(resolve) {
+    if (${condition}) resolve();
+    else requestAnimationFrame(() => check(resolve));
+  })`);
 
 function find(): string | undefined {
   for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {

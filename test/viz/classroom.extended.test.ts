@@ -1,7 +1,7 @@
 /** Regression tests for using the visualizer with mouse and keyboard. */
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
-import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
+import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
 
 let browser: Promise<Browser> | undefined;
 
@@ -39,7 +39,7 @@ test(
 
     await page.locator('.actions [data-do="kill"], .actions [data-do="restart"]').focus();
     await page.keyboard.press(' ');
-    await page.waitForFunction('conclave.player.session.actions.length === 3');
+    await waitUntil(page, 'conclave.player.session.actions.length === 3');
     t.pass('a button that was focused by keyboard is pressed');
   },
 );
@@ -143,7 +143,7 @@ test('share: a link opens at the same moment, with the same selection', inChromi
   await page.locator('#story-next').click();
   await page.locator('.story .source', { hasText: 'part 2 of' }).waitFor();
   await page.getByRole('button', { name: 'Share' }).click();
-  await page.waitForFunction("location.hash.includes('part=1')");
+  await waitUntil(page, "location.hash.includes('part=1')");
   const told = await open(t, page.url());
   await told.locator('.story .source', { hasText: 'part 2 of' }).waitFor();
 });

@@ -3,7 +3,7 @@ import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { readTrace } from '../../src/runtime/trace/trace-file.js';
 import { replayTrace } from '../../src/tools/sim/index.js';
-import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
+import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
 
 const nodeNamed = (actor: string) => `.node[data-actor="${actor}"]`;
 
@@ -129,7 +129,7 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
   await page.keyboard.press('End');
 
   await page.getByRole('button', { name: 'Share' }).click();
-  await page.waitForFunction("location.hash.includes('run=')");
+  await waitUntil(page, "location.hash.includes('run=')");
   const before = await labels(page);
   const other = await open(t, page.url());
   const after = await labels(other);

@@ -4,7 +4,7 @@
  */
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
-import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
+import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
 
 let browser: Promise<Browser> | undefined;
 
@@ -24,7 +24,7 @@ async function tellsWhy(page: Page): Promise<void> {
 
 /** Opening the URL shows the violation, with the same entry selected. */
 async function isSeenByOthers(t: Test, page: Page): Promise<void> {
-  await page.waitForFunction("location.hash.includes('event=')");
+  await waitUntil(page, "location.hash.includes('event=')");
   const other = await open(t, page.url());
   await other
     .locator('.broken b', { hasText: 'Invariant violated: leader completeness.' })
