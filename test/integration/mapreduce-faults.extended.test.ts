@@ -144,7 +144,7 @@ test('a job that fails for good names task, input, cause and remedy, and leaves 
     const error = await rejection(mapReduce(prepare(t, fixture('always-fails'), more).options));
     t.equal(error.code, 'JOB_FAILED');
     t.match(error.message, new RegExp(`map task 0 \\(.*${name}\\.txt\\) failed 2 times`));
-    t.equal(error.message.includes('taskTimeoutMs'), name === 'endless', error.message);
+    t.equal(error.message.includes('--task-timeout'), name === 'endless', error.message);
     t.notOk(existsSync(out));
   }
 });
@@ -221,6 +221,6 @@ test('a record is skipped if it is not UTF-8, or if the output cannot hold its k
   t.match(report.skippedRecords, [
     { offset: 3, message: /lone surrogate/ },
     { offset: 9, message: /line feed/ },
-    { offset: 12, message: /not UTF-8.*encoding: 'utf-8'/ },
+    { offset: 12, message: /not UTF-8/ },
   ]);
 });

@@ -139,7 +139,7 @@ test('splits: large files are cut if the app allows it, thousands of small ones 
   );
   t.throws(() => planMapTasks(inputs([9e6]), { splittable: true, workers: 2, splitSizeBytes: 1 }), {
     code: 'USAGE',
-    message: /9000000 map tasks.*set --split-size to at least 90$/,
+    message: /9000000 map tasks.*use at least 90$/,
   });
   const large = planMapTasks(inputs([1e9]), { splittable: true, workers: 2 });
   t.ok(large.every(({ bytes }) => bytes <= 64 << 20));

@@ -82,7 +82,7 @@ test('texts: legacy encodings are sorted as they are, read as named, or refused'
   await t.rejects(run({ app: 'indexer' }, late), bad);
   await t.rejects(run({ app: 'sort', format: 'jsonl' }, late), bad);
   const png = Buffer.from('89504e470d0a1a0a0000000d', 'hex');
-  const binary = { code: 'INPUT', message: /in-\d+-1: it is binary.*the option 'encoding'/ };
+  const binary = { code: 'INPUT', message: /in-\d+-1: it is binary.*--encoding/ };
   await t.rejects(run({ app: 'wc' }, 'a', png), binary);
   const cut = gzipSync(TEXT).subarray(0, -9);
   await t.rejects(run({ app: 'wc' }, cut), { code: 'INPUT', message: /in-\d+-0: unexpected end/ });

@@ -5,7 +5,7 @@ import { ConclaveError } from '../../runtime/support/errors.js';
 import { manifestOf, nameOf, podOptionsOf } from '../../services/mapreduce/external/kubernetes.js';
 import { planElsewhere } from '../../services/mapreduce/external/plan-elsewhere.js';
 import { runOnSlurm } from '../../services/mapreduce/external/slurm-job.js';
-import { planAndRunJob } from '../../services/mapreduce/job/job.js';
+import { mapReduce } from '../../services/mapreduce/job/job.js';
 import type {
   MapReduceOptions,
   MapReduceReport,
@@ -48,7 +48,7 @@ export async function runMapReduce(invocation: MapReduceInvocation): Promise<Exi
   };
   const report = await (on === 'slurm'
     ? runOnSlurm({ ...options, onOptions, resume, signal })
-    : planAndRunJob(options));
+    : mapReduce(options));
   progress.stop();
   output.report(report);
   for (const { file, offset, message } of report.skippedRecords) {

@@ -56,9 +56,8 @@ function requireFewTasks(totalBytes: number, splitBytes: number): void {
   const tasks = Math.ceil(totalBytes / splitBytes);
   if (tasks <= TASKS_MAX) return;
   throw usage(
-    `a split size of ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, ` +
-      `but the limit is ${TASKS_MAX}; ` +
-      `set --split-size to at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
+    `--split-size ${splitBytes} cuts ${totalBytes} bytes of input into ${tasks} map tasks, but ` +
+      `the limit is ${TASKS_MAX}; use at least ${Math.ceil(totalBytes / TASKS_MAX)}`,
   );
 }
 

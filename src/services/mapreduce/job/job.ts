@@ -14,10 +14,8 @@ import { onAbort } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../../runtime/support/misspelt.js';
 import { performance, sleep } from '../../../runtime/support/timers.js';
-import { nameOptionsIn, withOptionNames } from '../option-advice.js';
 import {
   JOB_OPTIONS,
-  type JobEvent,
   type JobProgress,
   type MapReduceOptions,
   type MapReduceReport,
@@ -47,22 +45,6 @@ const PROGRESS_MILLIS = 100;
  */
 export async function mapReduce(options: MapReduceOptions): Promise<MapReduceReport> {
   refuseMisspelt('mapReduce', options, JOB_OPTIONS);
-  const reworded = <T extends { readonly message: string }>(item: T): T => {
-    return { ...item, message: withOptionNames(item.message) };
-  };
-  try {
-    const value = (event: JobEvent): void => options.onEvent?.(reworded(event));
-    // A spread would lose inherited options, such as the methods of a class.
-    const report = await planAndRunJob(Object.create(options, { onEvent: { value } }));
-    return { ...report, skippedRecords: report.skippedRecords.map(reworded) };
-  } catch (error) {
-    if (error instanceof ConclaveError) nameOptionsIn(error);
-    throw error;
-  }
-}
-
-/** Like `mapReduce`, but its messages name the flags of the command line. */
-export async function planAndRunJob(options: MapReduceOptions): Promise<MapReduceReport> {
   throwIfAborted(options.signal);
   const startedAt = performance.now();
   const plan = await planJob(options).catch((error: unknown) => {
