@@ -54,3 +54,28 @@ test('gateway: a non-member can send a request, and gets a reply or a refusal', 
   await system.close();
   await t.rejects(ask({}), { code: 'UNREACHABLE' }, 'connection refused any more');
 });
+
+test('gateway: a network fault that names a full address can be healed', async (t) => {
+  const { a, b } = await pairOf(t);
+  const { network } = a.system;
+  const me = a.system.endpoint('me');
+  const faults = {
+    cut: (to: string) => network.cut('me', to),
+    disconnect: (to: string) => network.disconnect(to),
+    partition: (to: string) => network.partition([['me'], [to]]),
+  };
+  for (const [name, inject] of Object.entries(faults)) {
+    for (const [server, { system }] of Object.entries({ a, b })) {
+      const to = `${name}@${server}`;
+      const received = new Promise<number | undefined>((resolve) => {
+        system.endpoint(name).onMessage = ({ payload }) => resolve(payload[0]);
+      });
+      inject(to);
+      t.notOk(network.isUp('me', to));
+      me.send({ to, kind: 'custom', payload: Uint8Array.of(1) });
+      network.heal();
+      me.send({ to, kind: 'custom', payload: Uint8Array.of(2) });
+      t.equal(await received, 2, `${to} receives only the message after heal`);
+    }
+  }
+});

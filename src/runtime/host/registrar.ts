@@ -5,6 +5,7 @@
  */
 import type { Address } from '../../../actors/ports.js';
 import { GENERATIONS, generationOf, idOfSlot, slotOf } from '../router/address-id.js';
+import { splitAddress } from '../router/server-address.js';
 import {
   Directory,
   directoryBuffer,
@@ -52,6 +53,18 @@ export class Registrar extends Directory {
     this.rename(slotOf(id), id, bytes, this.#lastIncarnationOf(name));
     this.#options.onAdded?.(name);
     return id;
+  }
+
+  /**
+   * Returns the entry through which the router reaches an address, such as `@b` for `counter@b`.
+   * Registering the address itself would make the router drop its messages as undeliverable.
+   */
+  entryOf(name: Address): Address {
+    const { home } = this;
+    const address = splitAddress(name);
+    if (home === undefined || address === undefined || this.idOf(name) !== undefined) return name;
+    if (address.server !== this.nameOf(home)) return address.server;
+    return this.idOf(address.name) === undefined ? name : address.name;
   }
 
   /** Like `register`, for the owner of the name. The name keeps its id until `release`. */

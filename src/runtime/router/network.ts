@@ -25,6 +25,12 @@ export interface Directory {
   find(name: Address): number | undefined;
   /** All names that have an id, in the order of their ids. */
   names(): readonly Address[];
+  /**
+   * Returns the name whose links an address uses. The default is the address itself.
+   *
+   * @internal
+   */
+  entryOf?(name: Address): Address;
 }
 
 /** Called for each change to the network. `actor` is empty unless the change is about one actor. */
@@ -42,6 +48,9 @@ export type NetworkTotals = LinkCounters;
 /**
  * Injects network faults between actors (partitions, loss, delay) and counts their traffic. Get
  * one from the `network` property of a system, store or simulation.
+ *
+ * In a cluster, it controls only this server's links. The actors of another server share their
+ * links, so a fault that names `counter@b` applies to all of `@b`.
  *
  * @example
  * const store = await startStore({ replicas: 3 });
@@ -96,6 +105,7 @@ export class Network {
     const known = {
       idOf: (name: Address) => directory.idOf(name),
       find: (name: Address) => directory.find(name),
+      entryOf: (name: Address) => this.#entryOf(name),
       names,
     };
     return new Network(this.#table, known, this.#onFault);
@@ -134,7 +144,7 @@ export class Network {
   partition(groups: readonly (readonly Address[])[]): void {
     const groupOf = new Map<Address, number>();
     for (const [index, group] of groups.entries()) {
-      for (const name of group) {
+      for (const name of new Set(group.map((it) => this.#entryOf(it)))) {
         if (groupOf.has(name)) throw new RangeError(`'${name}' is in two groups of the partition`);
         groupOf.set(name, index);
       }
@@ -176,23 +186,25 @@ export class Network {
 
   /** Cuts all of an actor's links, including the one to itself. The actor keeps running. */
   disconnect(name: Address): void {
-    this.#disconnected.add(name);
-    this.#directory.idOf(name);
-    for (const other of this.#directory.names()) this.#applyDisconnected(name, other);
+    const entry = this.#entryOf(name);
+    this.#disconnected.add(entry);
+    this.#directory.idOf(entry);
+    for (const other of this.#directory.names()) this.#applyDisconnected(entry, other);
     this.#onFault('disconnected', name);
   }
 
   /** Undoes `disconnect`. Links to actors that are still disconnected stay down. */
   connect(name: Address): void {
-    this.#disconnected.delete(name);
-    this.#directory.idOf(name);
-    for (const other of this.#directory.names()) this.#applyDisconnected(name, other);
+    const entry = this.#entryOf(name);
+    this.#disconnected.delete(entry);
+    this.#directory.idOf(entry);
+    for (const other of this.#directory.names()) this.#applyDisconnected(entry, other);
     this.#onFault('connected', name);
   }
 
   /** Returns false between `disconnect` and `connect` or `heal`. */
   isConnected(name: Address): boolean {
-    return !this.#disconnected.has(name);
+    return !this.#disconnected.has(this.#entryOf(name));
   }
 
   /** Whether the link is neither cut nor down because one end is disconnected. */
@@ -275,6 +287,10 @@ export class Network {
     const fromId = this.#directory.find(from);
     const toId = this.#directory.find(to);
     return fromId === undefined || toId === undefined ? undefined : [fromId, toId];
+  }
+
+  #entryOf(name: Address): Address {
+    return this.#directory.entryOf?.(name) ?? name;
   }
 
   #ids(): number[] {

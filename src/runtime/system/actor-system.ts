@@ -147,9 +147,11 @@ export class ActorSystem {
     const { capacity } = this.#directory;
     this.#links = new SharedArrayBuffer(LinkTable.bytes(capacity));
     const table = new LinkTable(this.#links, capacity);
+    const entryOf = (name: Address) => this.#directory.entryOf(name);
     const known = {
-      idOf: (name: Address) => this.#directory.register(name),
-      find: (name: Address) => this.#directory.idOf(name),
+      entryOf,
+      idOf: (name: Address) => this.#directory.register(entryOf(name)),
+      find: (name: Address) => this.#directory.idOf(entryOf(name)),
       names: () => this.#directory.names(),
     };
     // Nothing is open yet, so an invalid preset can throw here without leaking resources.
