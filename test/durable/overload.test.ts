@@ -1,6 +1,6 @@
-/** A host that loses its lease to an overload continues its work once the overload ends. */
+/** A host makes progress while the store is slow, and after that has cost it its lease. */
 import { test } from 'tap';
-import { createMachine, fromCallback } from 'xstate';
+import { createMachine, fromCallback, sendTo } from 'xstate';
 import { TRACKED_COMMIT } from '../../actors/durable/protocol.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
@@ -63,4 +63,21 @@ test('a probation in which a job never started does not delay it after later cra
     await cluster.advance(20_000);
     t.equal(jobs.running, crashes);
   }
+});
+
+test('a timer that restarts a callback faster than the store commits starves no call', async (t) => {
+  const cluster = new TestCluster();
+  const polling = {
+    invoke: { id: 'poll', src: fromCallback(() => {}) },
+    entry: sendTo('poll', { type: 'go' }),
+    after: { 1: { target: 'polling', reenter: true } },
+    on: { stop: 'stopped' },
+  };
+  const states = { polling, stopped: {} };
+  const process = cluster.start(createMachine({ initial: 'polling', states } as never));
+  const ref = await process.create('busy');
+  throttle(process);
+  await cluster.advance(1_000);
+  const sent = ref.send({ type: 'stop' });
+  t.match(await Promise.race([sent, cluster.advance(5_000)]), { value: 'stopped' });
 });

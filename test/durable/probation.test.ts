@@ -112,3 +112,29 @@ test('after two crashes, all jobs restart together', async (t) => {
   await it.run(1.6);
   t.equal(it.startedMs.size, 300);
 });
+
+test('a job that a timeout starts instead of a suspect is not withheld', async (t) => {
+  const cluster = new TestCluster();
+  let [charges, refunds] = [0, 0];
+  const machine = createMachine({
+    initial: 'charging',
+    states: {
+      charging: {
+        invoke: { src: fromCallback(() => void charges++) },
+        after: { 18000: 'refunding' },
+      },
+      refunding: { invoke: { src: fromCallback(() => void refunds++) }, after: { 500: 'late' } },
+      late: {},
+    },
+  });
+  let process = cluster.start(machine);
+  await process.create('order');
+  for (let step = 0, crashes = 0; step < 200; step++) {
+    await cluster.advance(100);
+    if (crashes === charges) continue;
+    crashes++;
+    process.kill();
+    process = cluster.start(machine);
+  }
+  t.same([charges, refunds], [3, 1]);
+});

@@ -49,7 +49,7 @@ import {
   recordOf,
   withHeader,
 } from './progress.js';
-import { type RecoveryPhase, recoveryAfter, restartsMax } from './recovery.js';
+import { type Recovery, type RecoveryPhase, recoveryAfter, restartsMax } from './recovery.js';
 import { ActorTree, deadlineOf } from './xstate/actor-tree.js';
 import { DEFERRED } from './xstate/deferred.js';
 import { isRejection, rejectionOf } from './xstate/jobs.js';
@@ -199,7 +199,7 @@ export class Batch {
     for (const request of requests) {
       if (needsOwnBatch(request) || this.#isFull) break;
       this.results.push(this.#handle(request));
-      if (request.type === 'read' && request.endsBatch) break;
+      if (this.#awaitsJob || (request.type === 'read' && request.endsBatch)) break;
     }
     return this.#seal();
   }
@@ -244,7 +244,7 @@ export class Batch {
     if (!isChanged && !draft.recorder?.steps.length && draft.mode !== 'run') return this;
     const state = draft.save();
     const { recovery, hold, pending } = this.progress;
-    if (recovery && !this.#mayRepeatJobs(recovery.below)) this.#update({ recovery: undefined });
+    if (recovery && !this.#mayRepeatJobs(recovery)) this.#update({ recovery: undefined });
     const isOvertaken = draft.snapshots.length > 0 || pending !== this.#stored.pending;
     if (draft.tree?.isFinished) {
       this.#update({ pending: this.#hasFailed ? pending : [], attempts: 0, hold: undefined });
@@ -259,9 +259,10 @@ export class Batch {
   }
 
   /** A job that crashes its process times out, and the machine may then invoke it again. */
-  #mayRepeatJobs(below: number): boolean {
+  #mayRepeatJobs({ below, sources }: Recovery): boolean {
     const { jobs = [], timers = [] } = this.draft.tree ?? {};
     if (jobs.some(({ number }) => number < below)) return true;
+    if (jobs.some(({ src }) => !sources?.includes(src))) return false;
     return !this.#hasEvents && this.consumed === 0 && jobs.length + timers.length > 0;
   }
 
@@ -269,9 +270,15 @@ export class Batch {
   get #isFull(): boolean {
     const left = this.progress.pending.length;
     const hasAdvanced = left > 0 && left < this.#stored.pending.length;
-    // A new job must start and receive its events before a later step can stop it.
-    const awaitsJob = this.draft.newestRecipient >= this.firstNewNumber;
-    return this.draft.isFull || this.#endsEarly || hasAdvanced || awaitsJob;
+    return this.draft.isFull || this.#endsEarly || hasAdvanced;
+  }
+
+  /**
+   * A new job should receive its events before a later call or message can stop it. The first of
+   * each never waits for that, or a frequent timer could starve them.
+   */
+  get #awaitsJob(): boolean {
+    return this.draft.newestRecipient >= this.firstNewNumber;
   }
 
   /** A failed instance keeps its waiting steps for `retry()`. */
@@ -387,6 +394,7 @@ export class Batch {
       // The messages that did not fit into the view may precede the timer.
       const hasTakenAll = step.type === 'timer' && this.consumed === inbox.length;
       if (hasTakenAll && isTruncated(inbox)) this.#endsEarly = true;
+      if (step.type === 'message' && this.consumed > 0 && this.#awaitsJob) this.#endsEarly = true;
       if (this.#isFull || this.#hasFailed) break;
       const recorded = this.draft.recorder?.steps.length ?? 0;
       const failure = this.#take(step);
@@ -593,10 +601,11 @@ export class Batch {
   #recover({ nextNumber: below, jobs }: ActorTree, phase: RecoveryPhase): void {
     const { nowMicros } = this.#view;
     const { recovery: before, hold } = this.progress;
-    const recovery = recoveryAfter(before, phase, { below, nowMicros }, this.#options);
+    const sources = [...new Set([...(before?.sources ?? []), ...jobs.map(({ src }) => src)])];
+    const recovery = recoveryAfter(before, phase, { below, sources, nowMicros }, this.#options);
     if (recovery !== before) this.#update({ recovery });
     if (recovery?.phase !== 'exhausted' || hold?.type === 'suspended') return;
-    const names = [...new Set(jobs.map(({ src }) => `'${src}'`))].join(', ') || 'its actors';
+    const names = sources.map((src) => `'${src}'`).join(', ');
     const error = `${recovery.restarts + 1} processes in a row stopped while they ran ${names}`;
     this.#suspend({ error });
   }

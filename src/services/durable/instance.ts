@@ -215,9 +215,12 @@ export class Instance implements Tenant {
 
   #readAgain(isWatching: boolean): void {
     const release = this.#link.resyncs.acquire(() => {
-      if (!this.#host.isClosed) return this.#watch(isWatching, release);
-      release();
-      this.#next();
+      if (this.#host.isClosed) {
+        release();
+        return this.#next();
+      }
+      this.#takeUpdates(Infinity);
+      this.#watch(isWatching, release);
     });
   }
 

@@ -129,6 +129,8 @@ export class Probations {
     this.#move(probation, set);
     // After `survived`, the next takeover would look like a late crash, even if no job has run.
     const phase = probation.hasOwner ? 'survived' : 'control';
+    // Jobs that have not started by now need a new probation.
+    if (!probation.hasOwner) probation.status = 'counting';
     this.#record(probation, phase, () => this.#finish(probation));
   }
 

@@ -4,8 +4,10 @@
  */
 
 export interface Recovery {
-  /** It applies to the jobs with lower numbers, and to those that timers start in their place. */
+  /** It applies to the jobs with lower numbers. */
   readonly below: number;
+  /** The names of their logic. It also applies to such jobs that timers start in their place. */
+  readonly sources: readonly string[] | undefined;
   /** The phase that a new owner finds shows what the jobs did when their last process stopped. */
   readonly phase: RecoveryPhase | 'exhausted';
   /** The restarts since the jobs last survived a probation, and how many of them were `alone`. */
@@ -47,7 +49,7 @@ export function isExhausted({ restarts, restartsAlone }: Recovery, maxAttempts: 
 export function recoveryAfter(
   before: Recovery | undefined,
   phase: RecoveryPhase,
-  { below, nowMicros }: { readonly below: number; readonly nowMicros: number },
+  { below, sources, nowMicros }: Pick<Recovery, 'below' | 'sources'> & { nowMicros: number },
   { leaseMs, maxAttempts }: { readonly leaseMs: number; readonly maxAttempts: number },
 ): Recovery | undefined {
   if (before?.phase === 'exhausted') return before;
@@ -57,6 +59,7 @@ export function recoveryAfter(
   const kept = before?.phase === 'control' ? undefined : before;
   return {
     below,
+    sources,
     phase,
     restarts: (kept?.restarts ?? 0) + 1,
     restartsAlone: phase === 'alone' ? (kept?.restartsAlone ?? 0) + 1 : 0,
