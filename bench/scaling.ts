@@ -67,8 +67,8 @@ async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
     // V8 compiles the code of each thread separately, so more threads need a longer warm-up.
     const warmUps = cases
       .filter(({ isFirst }) => isFirst)
-      .map(({ generator, layout: { replicas, groups } }) => {
-        return { name: 'warm-up', generator, load, rounds: 1, weight: 2 + replicas * groups };
+      .map(({ generator, layout: { replicas } }) => {
+        return { name: 'warm-up', generator, load, rounds: 1, weight: 2 + replicas };
       });
     await interleave(warmUps, WARM_UP_SHARE * budget.remainingMs, context);
     // Large values leave snapshots and garbage behind, so the sizes are measured last.
