@@ -15,6 +15,8 @@ const MESSAGES_MAX = 2;
 const SLOW_MICROS: Micros = 1_000;
 /** The time to wait for answered callers, as a fraction of the last reply's latency. */
 const SHARE_FOR_OTHERS = 1 / 8;
+/** A reply slower than any call's timeout means that the process or the machine was paused. */
+const PAUSED_MICROS: Micros = 10_000_000;
 /** Shorter waits are skipped, because event loop timers have a resolution of 1 ms. */
 export const WAIT_MICROS_MIN: Micros = 500;
 
@@ -60,7 +62,7 @@ export class BatchPolicy {
     this.#requests -= requests;
     this.#isSlow = tookMicros >= SLOW_MICROS;
     const waitMicros = Math.floor(SHARE_FOR_OTHERS * tookMicros);
-    if (waitMicros < WAIT_MICROS_MIN) return 0;
+    if (waitMicros < WAIT_MICROS_MIN || tookMicros > PAUSED_MICROS) return 0;
     this.#expected = gathered + requests;
     return waitMicros;
   }

@@ -33,3 +33,7 @@ test("suspension: it ends a leader's read lease", async (t) => {
 test("suspension: it ends the lease of a durable instance's callback", async (t) => {
   t.same(await observed('jobLease'), ['start', 'stop', 'start']);
 });
+
+test('suspension: a reply from before it does not delay the next request', async (t) => {
+  t.equal(await observed('queuedRead'), '1');
+});
