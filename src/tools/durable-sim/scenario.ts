@@ -371,7 +371,9 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     if (!isEnd && skipMicros > 0) this.clock.skip(skipMicros);
     this.#renewLeases(leaseMicros);
     const isQuiet = this.sim.now - this.#changedMicros > 3 * heartbeatMicros;
-    this.#isSettled = isEnd && isQuiet && this.#healed !== undefined;
+    // A call that was made at this instant has neither an alarm nor a request in flight yet.
+    const hasCalls = this.processes.some((it) => it.isAlive && it.host.usage.pendingCalls > 0);
+    this.#isSettled = isEnd && isQuiet && !hasCalls && this.#healed !== undefined;
     if (this.settings.expireAfterMs.size > 0) this.#forgetExpired();
   }
 
