@@ -274,8 +274,8 @@ export class Batch {
   }
 
   /**
-   * A new job should receive its events before a later call or message can stop it. The first of
-   * each never waits for that, or a frequent timer could starve them.
+   * Whether a new job has events that it should receive before a later step can stop it. A batch
+   * still takes its first call and its first message, so that a frequent timer cannot starve them.
    */
   get #awaitsJob(): boolean {
     return this.draft.newestRecipient >= this.firstNewNumber;

@@ -4,9 +4,9 @@
  */
 
 export interface Recovery {
-  /** It applies to the jobs with lower numbers. */
+  /** The history applies to the jobs with lower numbers. */
   readonly below: number;
-  /** The names of their logic. It also applies to such jobs that timers start in their place. */
+  /** The `src` of those jobs. A job that a timer starts with one of these inherits the history. */
   readonly sources: readonly string[] | undefined;
   /** The phase that a new owner finds shows what the jobs did when their last process stopped. */
   readonly phase: RecoveryPhase | 'exhausted';
