@@ -131,13 +131,15 @@ export class InstanceTable {
     return this.#rows.freeze();
   }
 
-  set(given: Row): void {
-    const before = this.#rows.get(given.key);
-    const key = before?.key ?? given.key;
+  /** Takes over a new row. To save memory, its key and state become the table's equal strings. */
+  set(row: Row & { key: string; state: string }): void {
+    const before = this.#rows.get(row.key);
+    const key = before?.key ?? row.key;
     const index = this.#indexOf(key);
-    const counter = index.states.get(given.state) ?? { state: given.state, count: 0 };
+    const counter = index.states.get(row.state) ?? { state: row.state, count: 0 };
     if (counter.count++ === 0) index.states.set(counter.state, counter);
-    const row = { ...given, key, state: counter.state };
+    row.key = key;
+    row.state = counter.state;
     this.#rows.set(key, row);
     this.#account(index, before, row);
     if (before === undefined) {

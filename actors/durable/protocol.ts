@@ -237,7 +237,7 @@ export const PLAIN_COMMIT = {
 const TRACKED_FIELDS = { ...COMMIT_FIELDS, beforeMicros: amount, history: HISTORY_CHANGE };
 const TRACKED_REQUEST = struct(TRACKED_FIELDS);
 
-/** Every replica reads every commit, and an object literal is much faster than `struct`'s loop. */
+/** Commits are the most frequent request, and naming each field is faster than `struct`'s loop. */
 function readTrackedCommit(reader: ByteReader): ValueOf<typeof TRACKED_REQUEST> {
   const fields = TRACKED_FIELDS;
   return {
@@ -262,6 +262,28 @@ function readTrackedCommit(reader: ByteReader): ValueOf<typeof TRACKED_REQUEST> 
   };
 }
 
+function writeTrackedCommit(writer: ByteWriter, commit: ValueOf<typeof TRACKED_REQUEST>): void {
+  const fields = TRACKED_FIELDS;
+  fields.host.write(writer, commit.host);
+  fields.leaseMicros.write(writer, commit.leaseMicros);
+  fields.key.write(writer, commit.key);
+  fields.expected.write(writer, commit.expected);
+  fields.conflicts.write(writer, commit.conflicts);
+  fields.record.write(writer, commit.record);
+  fields.state.write(writer, commit.state);
+  fields.jobs.write(writer, commit.jobs);
+  fields.timerAtMicros.write(writer, commit.timerAtMicros);
+  fields.timerInMicros.write(writer, commit.timerInMicros);
+  fields.isFinished.write(writer, commit.isFinished);
+  fields.idempotencyKeys.write(writer, commit.idempotencyKeys);
+  fields.consumed.write(writer, commit.consumed);
+  fields.messages.write(writer, commit.messages);
+  fields.isRefusable.write(writer, commit.isRefusable);
+  fields.events.write(writer, commit.events);
+  fields.beforeMicros.write(writer, commit.beforeMicros);
+  fields.history.write(writer, commit.history);
+}
+
 /**
  * A `COMMIT` that is a conflict once the shard's time has reached `beforeMicros`, the deadline of a
  * timer that the host has not fired. It also maintains the instance's times and history. It needs
@@ -270,7 +292,7 @@ function readTrackedCommit(reader: ByteReader): ValueOf<typeof TRACKED_REQUEST> 
 export const TRACKED_COMMIT = {
   ...COMMIT,
   code: 10,
-  request: { ...TRACKED_REQUEST, read: readTrackedCommit },
+  request: { write: writeTrackedCommit, read: readTrackedCommit },
 };
 
 /**

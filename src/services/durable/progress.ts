@@ -157,7 +157,8 @@ export function indexedStateOf(
   const prefix = suspensionOf(progress) !== undefined && SUSPENDED;
   if (snapshot === undefined) return prefix || CREATING;
   const paths = indexPathsOf(snapshot.value, snapshot.status === 'error' ? FAILED : prefix);
-  return (!prefix && progress.hold?.type === 'backoff' ? [...paths, RETRYING] : paths).join('\n');
+  if (!prefix && progress.hold?.type === 'backoff') return [...paths, RETRYING].join('\n');
+  return paths.length === 1 ? (paths[0] as string) : paths.join('\n');
 }
 
 /** `skip()` can drop a message that fails to create its recipient, but no other creation. */

@@ -65,7 +65,8 @@ export function orderOf(nodes: readonly AnyStateNode[]): SnapshotData['order'] {
 function isOnePath(nodes: readonly AnyStateNode[]): boolean {
   const type = nodes.at(-1)?.type;
   const endsInLeaf = type === 'atomic' || type === 'final';
-  return endsInLeaf && nodes.every((node, at) => node.parent === nodes[at - 1]);
+  // Reading `nodes[-1]` would take V8's slow path.
+  return endsInLeaf && nodes.every((node, at) => node.parent === (at ? nodes[at - 1] : undefined));
 }
 
 /** Returns undefined if the machine does not have the state. */

@@ -57,6 +57,7 @@ const EVALUATE = { type: 'xstate.init' };
 export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
   const delays: string[] = [];
   const invokes: Invoke[] = [];
+  if (!nodes.some(declaresAny)) return { delays, invokes, completed: [] };
   for (const { config, after, invoke } of nodes.filter(declaresAny)) {
     if (config.after) delays.push(...new Set(after.map(({ eventType }) => eventType)));
     for (const [at, { id, src }] of invoke.entries()) {
@@ -86,7 +87,7 @@ function doneEventType({ id }: AnyStateNode): string {
 }
 
 function declaresAny({ config }: AnyStateNode): boolean {
-  return config.after !== undefined || config.invoke !== undefined;
+  return config.after !== undefined || config.invoke !== undefined || config.onDone !== undefined;
 }
 
 /** The checks and changes of one load. */
