@@ -234,8 +234,8 @@ async function measureServers(sandbox: Sandbox, budget: Budget, context: RunCont
     const sweep = rateShares.flatMap((share) =>
       shown.map((target) => {
         const rate = Math.ceil(share * peakWrites(results, target));
-        // A lower rate runs for longer, so that a system's points have the same number of samples.
-        return { ...caseFor(target, { ...fixed, rate }, context), rounds: 1, weight: 1 / share };
+        // Rare stalls determine a p99, so every rate runs for the same time, in alternating rounds.
+        return caseFor(target, { ...fixed, rate }, context);
       }),
     );
     const swept = await interleave(sweep, budget.remainingMs, context);
@@ -256,7 +256,7 @@ function peakWrites(results: ReadonlyMap<TargetCase, Measurement>, target: Targe
 /** Plots p99 at the achieved rate. The x value is rounded, so that several runs share points. */
 function latencyPoint([{ name, target }, result]: [TargetCase, Measurement]): Row[] {
   const value = result.latencyMs(0.99);
-  const x = Number((result.rates[0] as number).toPrecision(2));
+  const x = Number(summarise(result.rates).median.toPrecision(2));
   const plot = { plot: 'latency', series: target.title as string, x };
   return value === undefined ? [] : [{ name, unit: 'ms', value, plot, isOnlyPlotted: true }];
 }

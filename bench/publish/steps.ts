@@ -32,16 +32,16 @@ function sized(name: string, secondsMax: number, full: string, quick = full): St
 
 /**
  * The most important steps come first. The limits of those up to `scaling` add up to less than
- * `SECONDS_MAX`. All steps together take about 15 minutes on two idle cores.
+ * `SECONDS_MAX`. All steps together take about 17 minutes on two idle cores.
  */
 export const STEPS: readonly Step[] = [
-  timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 90, 20),
+  timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 180, 20),
   timed('election', 'election', 150, 24),
   timed('failover', 'failover', 100, 24),
   sized('mailbox', 80, '--quick', '--quick --runs 1'),
   sized('mapreduce', 120, '--size 50 --runs 1', '--size 5 --runs 1'),
   timed('scaling', 'scaling', 45, 10),
-  timed('server', 'throughput --against redis', 75, 20),
+  timed('server', 'throughput --against redis', 120, 20),
   sized('durable', 240, '--runs 1 --option idle=250000', '--quick'),
   sized('step', 30, '--quick'),
   sized('restart', 50, '--quick --runs 2', '--quick'),
