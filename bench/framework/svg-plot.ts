@@ -139,7 +139,7 @@ export function linePlot(plot: ReportedPlot): string {
   if (plot.marker !== undefined) {
     const at = across(plot.marker.x);
     parts.push(`<path class="marker" d="M${at} ${top}V${BOTTOM}"/>`);
-    parts.push(text(plot.marker.label, at + 5, top + 13));
+    parts.push(text(plot.marker.label, at + 5, top - 5));
   }
   for (const [index, { name, points }] of plot.series.entries()) {
     const isQuoted = plot.quoted?.includes(name) === true;
