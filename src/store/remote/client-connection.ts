@@ -21,7 +21,7 @@ import {
 } from './client-protocol.js';
 
 /** A client that sends nothing, or stays backlogged, for this many heartbeats is disconnected. */
-const SILENT_TICKS_MAX = 20;
+const SILENT_TICKS_MAX = 24;
 const NO_REPLY = new Uint8Array(0);
 
 export interface ConnectionOwner {
@@ -65,9 +65,14 @@ export class ClientConnection implements ConnectionHandler {
     this.#owner.closed();
   }
 
-  /** Does nothing unless the client is accepted. */
-  send(message: ToClient): void {
-    if (this.address !== undefined) this.#connection.write([clientFrame(TO_CLIENT, message)]);
+  /** Encodes the message once, and sends it to each of the clients that is accepted. */
+  static send(clients: Iterable<ClientConnection>, message: ToClient): void {
+    let parts: Uint8Array[] | undefined;
+    for (const client of clients) {
+      if (client.address === undefined) continue;
+      parts ??= [clientFrame(TO_CLIENT, message)];
+      client.#connection.write(parts);
+    }
   }
 
   /** A backlogged client gets empty replies. One large reply can cause a backlog. */
@@ -100,7 +105,7 @@ export class ClientConnection implements ConnectionHandler {
     if (greeting.type === 'welcome') {
       this.address = address;
       this.#reader.limitBytes = REQUEST_BYTES_MAX;
-      this.send(greeting);
+      ClientConnection.send([this], greeting);
     } else this.#end(greeting);
   }
 
@@ -109,7 +114,8 @@ export class ClientConnection implements ConnectionHandler {
     const done = (payload: Uint8Array = NO_REPLY): void => {
       inFlight.calls--;
       inFlight.bytes -= sizeBytes;
-      this.send({ type: 'reply', id, payload: this.#isBacklogged ? NO_REPLY : payload });
+      const reply = this.#isBacklogged ? NO_REPLY : payload;
+      ClientConnection.send([this], { type: 'reply', id, payload: reply });
     };
     inFlight.calls++;
     inFlight.bytes += sizeBytes;

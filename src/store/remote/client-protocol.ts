@@ -22,7 +22,7 @@ import { BadFrame, CLIENT, LENGTH_BYTES } from '../../runtime/gateway/frames.js'
 
 /** Raise this when a client of this release could no longer work with the servers. */
 export const CLIENT_PROTOCOL = 1;
-/** Both ends send a message at this interval, so that each can detect a dead connection. */
+/** A server sends its status at this interval, and both ends check for a dead connection. */
 export const HEARTBEAT_MS = 500;
 /** A larger frame closes the connection. The largest command has 15 MiB. */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024;

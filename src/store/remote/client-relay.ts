@@ -90,7 +90,9 @@ export class ClientRelay {
   #whyUnavailable(): string | undefined {
     const { system, lifecycle } = this.#store.replicas;
     if (lifecycle.isStopping) return 'it is stopping';
-    if (this.#clients.size > CLIENTS_MAX) return `it already has ${CLIENTS_MAX} clients`;
+    if (this.#clients.size > CLIENTS_MAX) {
+      return `it already has ${CLIENTS_MAX} clients: close some, or add a server`;
+    }
     if (system.clusterVersion > CLUSTER_VERSION_2) return lifecycle.conflict ?? this.#whyCutOff;
     return 'its cluster has not finished upgrading: upgrade every server first';
   }
@@ -117,8 +119,7 @@ export class ClientRelay {
   }
 
   #sendStatus(): void {
-    const status = this.#status();
-    for (const client of this.#clients) client.send({ type: 'status', status });
+    ClientConnection.send(this.#clients, { type: 'status', status: this.#status() });
   }
 
   #disconnectAll(): void {
@@ -164,7 +165,7 @@ export class ClientRelay {
     const receivers = [...this.#clients].filter(({ address = '' }) => {
       return isForAll ? !isCaller(address) : address === to;
     });
-    for (const client of receivers) client.send({ type: 'notification', ticket });
+    ClientConnection.send(receivers, { type: 'notification', ticket });
     const { replicas, topology } = this.#store;
     if (topology.description.cluster === undefined || splitAddress(from)?.name === CLIENTS) return;
     if (!isForAll && receivers.length > 0) return;

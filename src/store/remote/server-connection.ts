@@ -1,6 +1,7 @@
 /** A client's connection to one server: the handshake, the heartbeats and the calls in flight. */
 import { FrameReader, HELLO, parseObject } from '../../runtime/gateway/frames.js';
 import type { Connection, Place, Transport } from '../../runtime/gateway/transport.js';
+import { elapsedMs } from '../../runtime/host/clock.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import {
@@ -19,6 +20,8 @@ import {
 
 /** A server that sends nothing for this many heartbeats counts as dead. */
 const SILENT_TICKS_MAX = 6;
+/** A server waits 12 s for a silent client, so more frequent pings would only cost it CPU. */
+const PING_INTERVAL_MS = 2_000;
 const CLOSED =
   'it closed the connection; it may be starting, serve only Redis, or run an older release';
 const OTHER_PROTOCOL =
@@ -52,6 +55,7 @@ export class ServerConnection {
   #lastId = 0;
   #inFlightBytes = 0;
   #silentTicks = 0;
+  #nextPingMs = 0;
 
   constructor(transport: Transport, place: Place, hello: ToServer) {
     this.ended = new Promise((resolve) => {
@@ -141,7 +145,10 @@ export class ServerConnection {
 
   #tick(): void {
     if (++this.#silentTicks > SILENT_TICKS_MAX) this.close('it does not answer');
-    else if (this.listener !== undefined) this.#send({ type: 'ping' });
+    else if (this.listener !== undefined && elapsedMs() >= this.#nextPingMs) {
+      this.#nextPingMs = elapsedMs() + PING_INTERVAL_MS;
+      this.#send({ type: 'ping' });
+    }
   }
 
   #send(message: ToServer): void {
