@@ -8,6 +8,8 @@ export interface WireTap {
   readonly port: number;
   /** True blocks all traffic without closing connections. False closes the stalled connections. */
   silence(isSilent: boolean): void;
+  /** Blocks the traffic from the port, until the next call of `silence`. */
+  dropReplies(): void;
   /** Ends all connections. */
   cut(): void;
   /** Towards the port, on a poor link. */
@@ -23,6 +25,7 @@ export interface PoorLink {
 export async function wireTap(t: Test, port: number, link?: PoorLink): Promise<WireTap> {
   const pairs = new Set<readonly [Socket, Socket]>();
   let isSilent = false;
+  let dropsReplies = false;
   let passedBytes = 0;
   let freeAt = 0;
   const crawl = (from: Socket, to: Socket, bytes: Buffer, poor: PoorLink): void => {
@@ -42,7 +45,7 @@ export async function wireTap(t: Test, port: number, link?: PoorLink): Promise<W
     pairs.add(pair);
     for (const [from, to] of [pair, [far, near] as const]) {
       from.on('data', (bytes) => {
-        if (isSilent) return;
+        if (isSilent || (dropsReplies && from === far)) return;
         if (link !== undefined && from === near) crawl(from, to, bytes, link);
         else to.write(bytes);
       });
@@ -64,7 +67,11 @@ export async function wireTap(t: Test, port: number, link?: PoorLink): Promise<W
     port: await listening(t, server),
     cut,
     passedBytes: () => passedBytes,
+    dropReplies: () => {
+      dropsReplies = true;
+    },
     silence: (on) => {
+      dropsReplies = false;
       isSilent = on;
       if (!on) cut();
     },
