@@ -1,9 +1,18 @@
 /** The scenarios that exercise each source file, most effective first. */
 import type { Run } from './evaluate.js';
 
-const RAFT = ['raft', 'raft', 'raft', 'kv', 'raft', 'raft', 'raft', 'raft-slow-disks'];
+const RAFT = [
+  'raft',
+  'raft',
+  'raft',
+  'kv',
+  'raft',
+  'raft-failover',
+  'raft-old-disk',
+  'raft-slow-disks',
+];
 const RSM = ['kv', 'redis', 'kv', 'redis', 'kv', 'servers', 'shards'];
-/** The Redis port has a sharded store behind it. */
+/** The Redis server uses a sharded store. */
 const SHARDS = ['shards', 'shards', 'shards', 'redis'];
 
 /** The first matching pattern applies. A scenario that is listed twice runs twice as many seeds. */
@@ -11,6 +20,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^(machines|actors)\/raft\//, RAFT],
   [/\/mr-worker|^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],
+  [/^machines\/(topology|store)\//, ['servers']],
   [/^actors\/client\/|\/rsm\/client/, ['kv', ...SHARDS]],
   [/\/(mover|shards)\/|\/adaptive-timeout/, SHARDS],
   [/\/rsm\//, RSM],

@@ -19,7 +19,7 @@ export interface Result {
 export interface Totals {
   /** How many mutants there are in all. */
   readonly possible: number;
-  /** Harmless ones that the draw passed over. */
+  /** The number of mutants that sampling skipped as harmless. */
   readonly passed: number;
   /** Explanations of mutants that do not exist any more. */
   readonly stale: readonly string[];
@@ -37,7 +37,7 @@ export function lineOf({ mutant, caught, runs, reached, differed }: Result): str
     return `caught       ${place}: ${by} (seed ${runs}): ${detail.slice(0, DETAIL_MAX)}`;
   }
   const verdict = reached === 0 ? 'NOT REACHED ' : 'SURVIVED    ';
-  const seen = `${runs} seeds, reached in ${reached}, another outcome there in ${differed}`;
+  const seen = `${runs} seeds, reached in ${reached}, changed a value in ${differed}`;
   return `${verdict} ${place} (${seen})\n    - ${before}\n    + ${after}`;
 }
 
@@ -53,11 +53,11 @@ export function reportOf(results: readonly Result[], totals: Totals): string {
   return [
     '',
     `${results.length} mutants of ${possible}, in ${Math.round(seconds)} s`,
-    `  ${caught.length} caught (${score.toFixed(1)} %), half of them within ${median} seeds`,
+    `  ${caught.length} caught (${score.toFixed(1)}%), half of them within ${median} seeds`,
     `  ${open.length - unreached.length} survived`,
     `  ${unreached.length} that no seed reached`,
-    `  ${explained.length} explained: no run can tell them from the product`,
-    ...(passed > 0 ? [`  the draw passed over ${passed} that are harmless by their form`] : []),
+    `  ${explained.length} explained: equivalent to the original`,
+    ...(passed > 0 ? [`  ${passed} more were skipped as harmless`] : []),
     ...(stale.length > 0 ? [`  explanations without a mutant: ${stale.join(', ')}`] : []),
   ].join('\n');
 }

@@ -22,21 +22,21 @@ import { drawOrder } from './sample.js';
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 
 const HELP = `npm run mutants -- [options]
-  --count N        so many mutants, drawn by the seed (100)
-  --seed S         of the draw (1)
-  --only TEXT      mutants whose place, such as machines/raft/append.ts:57, contains this
+  --count N        the number of mutants to sample (100)
+  --seed S         the random seed of the sample (1)
+  --only TEXT      mutants whose location, such as machines/raft/append.ts:57, contains this
   --rule TEXT      mutants of the rules whose name contains this
-  --mutant ID,ID   these, explained or not
-  --seeds K        seeds of the simulator for each, until one catches it (400)
+  --mutant ID,ID   test these mutants, even if they are listed in explained/
+  --seeds K        the maximum number of simulator seeds per mutant (400)
   --duration S     simulated seconds with faults in most seeds (5)
-  --minutes M      after that, or when it is interrupted, it tells what it knows (no limit)
+  --minutes M      stop after this time and report the results so far, as Ctrl-C does (no limit)
   --jobs N         threads (one for each processor)
-  --json FILE      keeps the results there, after each mutant
-  --resume         goes on where that file ends: no seed runs a mutant again
-  --known FILE     results of earlier runs, one or more: the seed that caught a mutant comes first
-  --harmless       only those that the draw passes over, because their form says they do no harm
-  --list           only names the mutants
-  --verbose        a line for each mutant, also for those that are caught
+  --json FILE      save the results to this file after each mutant
+  --resume         continue the run in the --json file
+  --known FILE     results of an earlier run, whose failing seeds are tried first (repeatable)
+  --harmless       test only the mutants that are otherwise skipped as harmless
+  --list           list the mutants without testing them
+  --verbose        also print the mutants that are caught
 `;
 
 const { values } = parseArgs({
