@@ -75,3 +75,48 @@ test('onSnapshot runs inside the step, if an action causes the invocation', asyn
   const [child] = Object.values<AnyActorRef>((await ref.send({ type: 'go' })).children);
   t.equal(child?.getSnapshot().value, 'seen');
 });
+
+const ADD_TO_CHILD = event('add', ({ system }) => system.get('counter').send({ type: 'add' }));
+
+function listening(seen: unknown[]) {
+  const next = (it: { context: { n: number } }) => seen.push(it.context.n);
+  const complete = () => seen.push('complete');
+  return event('spawn', ({ system }) => system.get('counter').subscribe({ next, complete }));
+}
+
+test('a full cache keeps the instances that listeners and async actions observe', async (t) => {
+  const cluster = new TestCluster();
+  const process = cluster.start(machine, { cacheSize: 1 });
+  const [listened, awaited] = [await process.create('1'), await process.create('2')];
+  const seen: unknown[] = [];
+  let resume = () => {};
+  await listened.send(listening(seen));
+  await awaited.send(
+    event('add', async (self) => {
+      await new Promise<void>((resolve) => {
+        resume = resolve;
+      });
+      seen.push(`awaited ${self.getSnapshot().context.n}`);
+    }),
+  );
+  for (const id of 'abc') await process.create(id);
+  await listened.send(ADD_TO_CHILD);
+  await awaited.send(event('add'));
+  resume();
+  await cluster.advance();
+  t.same(seen, [0, 1, 'awaited 2']);
+});
+
+test('a listener catches up with other processes when its process uses the instance', async (t) => {
+  const cluster = new TestCluster();
+  const ref = await cluster.start(machine).create('1');
+  const other = cluster.start(machine).get('1');
+  const seen: unknown[] = [];
+  await ref.send(listening(seen));
+  await other.send(ADD_TO_CHILD);
+  await ref.getSnapshot();
+  t.same(seen, [0, 1]);
+  await other.send(event('add', (self) => self.stop()));
+  await ref.getSnapshot();
+  t.same(seen, [0, 1, 'complete']);
+});

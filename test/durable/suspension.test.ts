@@ -1,6 +1,13 @@
 /** Work that keeps failing suspends its instance, and no other instance. */
 import { test } from 'tap';
-import { type AnyEventObject, assign, createMachine, fromPromise, sendTo } from 'xstate';
+import {
+  type AnyEventObject,
+  assign,
+  createMachine,
+  fromCallback,
+  fromPromise,
+  sendTo,
+} from 'xstate';
 import { CLUSTER_VERSION_2 } from '../../actors/cluster-version.js';
 import { instanceRef } from '../../src/entry/durable.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
@@ -235,4 +242,56 @@ test('retry() continues a failed instance, with its children and timers', async 
   await cluster.advance(2_000);
   t.match(await ref.getSnapshot(), { status: 'active', value: 'shipped' });
   t.match(await ref.timers(), [{ remainingMs: 6_000 }]);
+});
+
+for (const command of ['retry', 'skip'] as const) {
+  /** Calls `interfere` after the command's commit, just before the read of its result. */
+  const run = async (interfere: (process: TestProcess) => unknown, options = {}) => {
+    const [cluster, close] = [new TestCluster(), bug()];
+    const machine = auction(assign(close.run));
+    const process = cluster.start(machine, { maxAttempts: 1, maxPending: 1 });
+    const ref = await process.create('1');
+    await cluster.advance(LEASE_MS);
+    close.isFixed = true;
+    const { host } = process.backend;
+    const call = host.call.bind(host);
+    host.call = (key, request, done) =>
+      call(key, request, (result) => {
+        done(result);
+        if (request.type === command) interfere(process);
+      });
+    return ref[command](options);
+  };
+
+  test(`a committed ${command}() never reports that it had no effect`, async (t) => {
+    const message = /^\w+\(\) of m.1 has taken effect(?!.*no effect)/;
+    const stop = new AbortController();
+    const aborted = run(() => stop.abort('why'), { signal: stop.signal });
+    await t.rejects(aborted, { code: 'INTERRUPTED', message, cause: 'why' });
+    const timedOut = run((it) => it.disconnect(), { timeoutMs: 1 });
+    await t.rejects(timedOut, { code: 'TIMEOUT', message });
+    const closed = run((it) => it.close());
+    await t.rejects(closed, { code: 'CLOSED', message });
+    const atLimit = run((it) => {
+      it.disconnect();
+      it.create('2');
+      setImmediate(it.reconnect);
+    });
+    t.equal((await atLimit).value, command === 'retry' ? 'closed' : 'open');
+  });
+}
+
+test('onError names the event that a suspended instance has no capacity for', async (t) => {
+  const cluster = new TestCluster();
+  let send = (_: AnyEventObject): void => {};
+  const src = fromCallback(({ sendBack }) => {
+    send = sendBack;
+  });
+  const after = { 100: { actions: assign(bug().run) as never } };
+  const machine = createMachine({ invoke: { id: 'feed', src }, after });
+  await cluster.start(machine, { maxAttempts: 1 }).create('1');
+  await cluster.advance(LEASE_MS);
+  for (const type of ['first', 'second']) send({ type, text: 'x'.repeat(600_000) });
+  await cluster.advance();
+  t.match(cluster.errors.at(-1), { code: 'SUSPENDED', message: /'second' .*'feed' was dropped/ });
 });

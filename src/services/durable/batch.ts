@@ -20,6 +20,7 @@ import {
 } from './draft.js';
 import {
   backingOff,
+  eventDropped,
   eventLost,
   instanceError,
   loadFailure,
@@ -61,6 +62,8 @@ export type Request =
   | { readonly type: 'read'; readonly endsBatch?: boolean }
   /** A read that fails if the instance accepts no events. */
   | { readonly type: 'check' }
+  /** The read after a committed `retry` or `skip`. */
+  | { readonly type: 'read' | 'check'; readonly isFollowUp: true; readonly endsBatch?: never }
   /** Timers, messages or a migration may need a commit. */
   | { readonly type: 'wake' }
   /** Stores the instance in the form that the deployed machine gives it. */
@@ -519,6 +522,9 @@ export class Batch {
     const bytesMax = isResult ? this.#options.maxRecordBytes : freeBytesOf(pending);
     let step = encodeCall(this.#codec, { type: 'signal', signal }, bytesMax);
     if (step.encoded === '') {
+      if (!isResult && !failure && error) {
+        return eventDropped(this.#options.key, describeSignal(tree, signal), error);
+      }
       // The host keeps a result that the machine has not rejected, and offers it again.
       if (!isResult || !failure || (failure.isBackpressure && !failure.ranActions)) return error;
       step = encodeRejection(this.#codec, to, `the result cannot be stored, and ${error?.message}`);

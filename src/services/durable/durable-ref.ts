@@ -31,6 +31,7 @@ import type { Host } from './host.js';
 import type { Subscriber } from './instance.js';
 import {
   about,
+  afterCommit,
   closedError,
   instanceError,
   notFound,
@@ -182,13 +183,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   async retry(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
     warnOfUnknownOptions('retry', options, CALL_OPTIONS);
     await call(this.#backend, this.#key, options, () => ({ type: 'retry' }));
-    try {
-      return await call(this.#backend, this.#key, options, () => ({ type: 'check' }));
-    } catch (error) {
-      const hasFailed =
-        error instanceof ConclaveError && ['SUSPENDED', 'STEP_FAILED'].includes(error.code);
-      throw hasFailed ? retryFailure(this.#key, error) : error;
-    }
+    return this.#snapshotAfter('retry', options);
   }
 
   /**
@@ -204,7 +199,22 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     }
     const failureId = failureIdOf(progressOf(record));
     await call(this.#backend, this.#key, options, () => ({ type: 'skip', failureId }));
-    return call(this.#backend, this.#key, options, () => ({ type: 'read' }));
+    return this.#snapshotAfter('skip', options);
+  }
+
+  /** The command is committed, so no error may say that the call has had no effect. */
+  async #snapshotAfter(
+    command: 'retry' | 'skip',
+    options: RequestOptions | undefined,
+  ): Promise<SnapshotFrom<Machine>> {
+    const type = command === 'retry' ? 'check' : 'read';
+    try {
+      return await call(this.#backend, this.#key, options, () => ({ type, isFollowUp: true }));
+    } catch (error) {
+      if (!(error instanceof ConclaveError)) throw error;
+      const hasFailed = command === 'retry' && ['SUSPENDED', 'STEP_FAILED'].includes(error.code);
+      throw hasFailed ? retryFailure(this.#key, error) : afterCommit(this.#key, command, error);
+    }
   }
 
   async #read(options: RequestOptions | undefined): Promise<View> {

@@ -18,6 +18,7 @@ import type { Timer } from '../../runtime/support/event-loop.js';
 import type { Request, Result } from './batch.js';
 import { COMMANDS, type Definition, jobKeyOf, type Signal } from './definition.js';
 import { Instance, type InstanceOwner, type Subscriber } from './instance.js';
+import { InstanceCache } from './instance-cache.js';
 import { about, closedError, instanceError, loadFailure } from './instance-errors.js';
 import { JobPool } from './job-pool.js';
 import { LoadGuard } from './load-guard.js';
@@ -47,8 +48,7 @@ export class Host implements InstanceOwner {
   readonly #settings: HostSettings;
   /** The instances with calls, jobs or subscribers. */
   readonly #active = new Map<string, Instance>();
-  /** The other instances in memory, least recently used first. */
-  readonly #cache = new Map<string, Instance>();
+  readonly #cache: InstanceCache;
   readonly #heartbeat: Timer;
   /** The results and takeovers that could not be committed. They are retried after a lease. */
   readonly #retries = new Set<Timer>();
@@ -59,6 +59,7 @@ export class Host implements InstanceOwner {
   constructor(ports: HostPorts, settings: HostSettings) {
     this.ports = ports;
     this.#settings = settings;
+    this.#cache = new InstanceCache(settings.cacheSize, (error) => ports.onError(error));
     this.name = `${ports.address} ${this.#randomName()}`;
     this.leaseMs = settings.leaseMs;
     this.pool = new JobPool(ports, settings.concurrency);
@@ -109,8 +110,9 @@ export class Host implements InstanceOwner {
    */
   call(key: string, request: Request, done: (result: Result) => void): () => boolean {
     const isResult = request.type === 'signal' && request.signal.isResult;
-    // The store has counted an upgrade as an attempt, so the limits must not refuse it.
-    const isExempt = isResult || (request.type === 'upgrade' && !this.isClosed);
+    // The store has counted an upgrade as an attempt, and `LIMIT` means that a call had no effect.
+    const hasStarted = request.type === 'upgrade' || 'isFollowUp' in request;
+    const isExempt = isResult || (hasStarted && !this.isClosed);
     const refusal = isExempt ? undefined : this.#refusal(key);
     if (refusal !== undefined) {
       done(refusal);
@@ -236,14 +238,7 @@ export class Host implements InstanceOwner {
 
   idle(instance: Instance): void {
     this.#active.delete(instance.key);
-    this.#cache.set(instance.key, instance);
-    if (this.#cache.size <= this.#settings.cacheSize) return;
-    // Evict a tenth at a time: finding the oldest key is slow in a Map with many deleted keys.
-    const kept = Math.floor(0.9 * this.#settings.cacheSize);
-    for (const key of this.#cache.keys()) {
-      if (this.#cache.size <= kept) break;
-      this.#cache.delete(key);
-    }
+    this.#cache.add(instance);
   }
 
   /** Stops the jobs and fails the queued calls. `done` is called when the leases have ended. */
@@ -280,8 +275,7 @@ export class Host implements InstanceOwner {
   #activate(key: string): Instance {
     let instance = this.#active.get(key);
     if (instance !== undefined) return instance;
-    instance = this.#cache.get(key);
-    this.#cache.delete(key);
+    instance = this.#cache.take(key);
     instance ??= new Instance(this, {
       key,
       definition: this.#definitionOf(key),

@@ -3,6 +3,12 @@ import type { AnyMachineSnapshot } from 'xstate';
 import { idOf, machineOf } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 
+const UNREAD_REASONS: Partial<Record<ConclaveError['code'], string>> = {
+  TIMEOUT: 'the call timed out',
+  INTERRUPTED: 'the call was aborted',
+  CLOSED: 'the store was closed',
+};
+
 export function instanceError(
   key: string,
   ...error: ConstructorParameters<typeof ConclaveError>
@@ -55,6 +61,21 @@ export function retryFailure(
 ): ConclaveError {
   const options = cause === undefined ? {} : { cause };
   return instanceError(key, code, `the retry ran and failed; ${message}`, options);
+}
+
+/** Corrects the error of the read that follows a committed command. */
+export function afterCommit(key: string, command: string, error: ConclaveError): ConclaveError {
+  const { code, cause } = error;
+  const reason = UNREAD_REASONS[code];
+  if (reason === undefined) return error;
+  const problem = `${command}() of ${key} has taken effect, but then ${reason}`;
+  const options = cause === undefined ? {} : { cause };
+  return instanceError(key, code, `${problem}; read the instance to see its state`, options);
+}
+
+export function eventDropped(key: string, event: string, blocker: ConclaveError): ConclaveError {
+  const problem = `${event} was dropped, because it is not storable or too many events are waiting`;
+  return instanceError(key, blocker.code, `${problem}; ${blocker.message}`);
 }
 
 export function outboxFull(key: string): ConclaveError {

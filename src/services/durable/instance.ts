@@ -108,6 +108,12 @@ export class Instance implements Tenant {
     };
   }
 
+  /** Whether a plain action would notice if another object replaced this one. */
+  get isObserved(): boolean {
+    const { observers } = this.#options;
+    return observers !== undefined && (observers.hasListeners || observers.asyncActions > 0);
+  }
+
   call(call: Call): void {
     this.#calls.push(call);
     this.#schedule();
@@ -529,7 +535,8 @@ export class Instance implements Tenant {
       this.#view = { ...known, inbox, nowMicros: Math.max(view.nowMicros, known.nowMicros) };
       if (view.isOwner) this.#setOwner(true, term, areJobsNew);
     }
-    if (this.#subscribers.size === 0 && !this.#jobs?.isActive) return;
+    const hasListeners = this.#subscribers.size > 0 || this.#options.observers?.hasListeners;
+    if (!hasListeners && !this.#jobs?.isActive) return;
     const { record, committedMicros } = this.#view;
     let events: readonly LocalEvent[] = NONE;
     try {
@@ -594,7 +601,9 @@ export class Instance implements Tenant {
       if (job === '') this.#notify((subscriber) => subscriber.emitted(event));
     }
     for (const snapshot of snapshots) this.#notify((subscriber) => subscriber.snapshot(snapshot));
-    if (this.#tree === undefined) this.#failSubscribers(notFound(this.key));
+    if (this.#tree !== undefined) return;
+    this.#options.observers?.clear();
+    this.#failSubscribers(notFound(this.key));
   }
 
   #reconcileJobs(events: readonly LocalEvent[]): void {

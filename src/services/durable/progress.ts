@@ -158,6 +158,7 @@ export function indexedStateOf(
   if (snapshot === undefined) return prefix || CREATING;
   const paths = indexPathsOf(snapshot.value, snapshot.status === 'error' ? FAILED : prefix);
   if (!prefix && progress.hold?.type === 'backoff') return [...paths, RETRYING].join('\n');
+  // This runs in every step, and `join` is slow even for one item.
   return paths.length === 1 ? (paths[0] as string) : paths.join('\n');
 }
 

@@ -492,8 +492,11 @@ export class ActorTree {
     this.#hasRunAction = true;
     const result = this.#runWith(true, run);
     if (!(result instanceof Promise)) return;
+    const { observers = { asyncActions: 0 } } = this.options;
+    const finished = (): number => observers.asyncActions--;
+    observers.asyncActions++;
     // The rejection of an async action must not end the process. The host reports it later.
-    result.catch(() => {});
+    result.then(finished, finished);
     this.afterCommit(() => result);
   }
 

@@ -31,7 +31,13 @@ interface Entry extends Listener {
 }
 
 export class Observers {
+  /** The number of async actions that have not finished, and may still read their actors. */
+  asyncActions = 0;
   #entries: Set<Entry> | undefined;
+
+  get hasListeners(): boolean {
+    return (this.#entries?.size ?? 0) > 0;
+  }
 
   add({ incarnation, actors }: ObservedTree, number: number, listener: Listener): Subscription {
     const entry = { ...listener, incarnation, number, last: actors.get(number)?._snapshot };
@@ -76,6 +82,11 @@ export class Observers {
       }
       if (snapshot?.status !== 'active') this.#end(entry, snapshot);
     });
+  }
+
+  /** Removes the listeners of a deleted instance. */
+  clear(): void {
+    for (const entry of this.#entries ?? []) this.#remove(entry);
   }
 
   #end(entry: Entry, snapshot: Snapshot | undefined): void {
