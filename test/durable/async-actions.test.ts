@@ -120,3 +120,11 @@ test('a listener catches up with other processes when its process uses the insta
   await ref.getSnapshot();
   t.same(seen, [0, 1, 'complete']);
 });
+
+test('deleting an instance completes its listeners', async (t) => {
+  const ref = await new TestCluster().start(machine).create('1');
+  const seen: unknown[] = [];
+  await ref.send(listening(seen));
+  await ref.delete();
+  t.same(seen, [0, 'complete']);
+});

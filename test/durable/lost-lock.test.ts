@@ -92,3 +92,38 @@ test('retry() does not pass over an interrupted event that could not be stored',
   await ref.skip();
   t.equal(await ref.suspension(), undefined);
 });
+
+for (const lost of ['lock', 'unlock']) {
+  test(`after a lost reply to its ${lost}, a send reports an unknown outcome`, async (t) => {
+    const codes = new Set<string>();
+    for (const how of ['close', 'abort']) {
+      for (let turns = 0; turns < 6; turns++) {
+        const [cluster, stop] = [new TestCluster(), new AbortController()];
+        const lose = (commit: string) => {
+          if (commit === lost) cluster.loseReplyOf = TRACKED_COMMIT.code;
+        };
+        const machine = createMachine({ on: { go: { actions: () => lose('unlock') } } });
+        const first = cluster.start(machine);
+        const ref = await first.create('1');
+        cluster.onLostReply = async () => {
+          cluster.onLostReply = () => {};
+          for (let turn = 0; turn < turns; turn++) await undefined;
+          first.disconnect();
+          // Another process breaks the lock, if it still exists.
+          cluster.start(machine, { repeatActions: true });
+          await cluster.advance(10_000);
+          if (how === 'close') void first.close();
+          else stop.abort();
+          first.reconnect();
+        };
+        lose('lock');
+        const options = { idempotencyKey: 'k', signal: stop.signal };
+        await ref.send({ type: 'go' }, options).catch(({ code, message }) => {
+          codes.add(code);
+          t.match(message, /may have taken effect/, `${how} after ${turns} turns`);
+        });
+      }
+    }
+    t.same([...codes], ['CLOSED', 'INTERRUPTED']);
+  });
+}

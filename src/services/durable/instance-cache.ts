@@ -28,11 +28,13 @@ export class InstanceCache {
     this.#recent.set(instance.key, instance);
     if (this.#recent.size <= this.#size) return;
     for (const it of evict(this.#recent, this.#size)) {
-      if (it.isObserved) this.#observed.set(it.key, it);
+      if (!it.observers.isInUse) continue;
+      this.#observed.set(it.key, it);
+      it.observers.onUnused = () => {
+        if (this.#observed.get(it.key) === it) this.#observed.delete(it.key);
+      };
     }
     const limit = Math.max(OBSERVED_MIN, this.#size);
-    if (this.#observed.size <= limit) return;
-    for (const [key, it] of this.#observed) if (!it.isObserved) this.#observed.delete(key);
     if (this.#observed.size > limit) this.#onError(evictionError(evict(this.#observed, limit)));
   }
 

@@ -84,9 +84,15 @@ export function outboxFull(key: string): ConclaveError {
   return instanceError(key, 'LIMIT', `${problem}; ${advice}`);
 }
 
-export function lockLost(key: string): ConclaveError {
+export function lockLost(key: string, cause?: ConclaveError): ConclaveError {
   const problem = `this process lost contact with the store while it ran the actions of ${key}`;
-  return instanceError(key, 'TIMEOUT', `${problem}; the event may have taken effect, or may still`);
+  const message = `${problem}; the event may have taken effect, or may still`;
+  return instanceError(
+    key,
+    cause?.code === 'CLOSED' ? 'CLOSED' : 'TIMEOUT',
+    message,
+    cause && { cause },
+  );
 }
 
 export function messageDropped(key: string): ConclaveError {

@@ -40,6 +40,7 @@ import { isOldCluster } from './ports.js';
 import { hasValidLock, progressOf, stateOf, tokenOf } from './progress.js';
 import type { ShardLink, Tenant, Update } from './shard-link.js';
 import type { ActorTree } from './xstate/actor-tree.js';
+import type { Observers } from './xstate/observers.js';
 import { loadTree, saveTree } from './xstate/record.js';
 
 /** The longest pause between two checks of another host's lock. */
@@ -49,6 +50,8 @@ const BATCH_CALLS_MAX = 256;
 
 export interface Call {
   readonly request: Request;
+  /** A lock may have stored the call, so it can take effect even if this host gives it up. */
+  isInDoubt?: boolean;
   done(result: Result): void;
 }
 
@@ -66,6 +69,7 @@ export interface InstanceOwner extends JobHost {
 
 export interface InstanceOptions extends BatchOptions {
   readonly expireAfterMs: number;
+  readonly observers: Observers;
 }
 
 const NONE: readonly never[] = [];
@@ -108,10 +112,8 @@ export class Instance implements Tenant {
     };
   }
 
-  /** Whether a plain action would notice if another object replaced this one. */
-  get isObserved(): boolean {
-    const { observers } = this.#options;
-    return observers !== undefined && (observers.hasListeners || observers.asyncActions > 0);
+  get observers(): Observers {
+    return this.#options.observers;
   }
 
   call(call: Call): void {
@@ -122,7 +124,7 @@ export class Instance implements Tenant {
   /** Removes a call from the queue. Returns false if the call has already started. */
   withdraw(call: Call): boolean {
     const at = this.#calls.indexOf(call);
-    return at >= 0 && this.#calls.splice(at, 1).length > 0;
+    return at >= 0 && !call.isInDoubt && this.#calls.splice(at, 1).length > 0;
   }
 
   /** Returns a function that unsubscribes. */
@@ -160,7 +162,8 @@ export class Instance implements Tenant {
     const kept = calls.filter(
       ({ request: it }) => it.type === 'recovery' && it.phase === 'survived',
     );
-    for (const call of calls) if (!kept.includes(call)) call.done(about(this.key, closedError()));
+    for (const call of calls)
+      if (!kept.includes(call)) this.#reject(call, about(this.key, closedError()));
     return kept;
   }
 
@@ -359,6 +362,7 @@ export class Instance implements Tenant {
     const commit = this.#commitOf(batch, conflicts, calls.some(isRefusable));
     const token = isLocked(commit.record) ? tokenOf(commit.record) : undefined;
     this.#send(commit, beforeMicros, token !== undefined, (reply, wasResent) => {
+      if (wasResent) markInDoubt(calls);
       if (reply instanceof ConclaveError) {
         if (!commit.isRefusable || reply.code !== 'REFUSED') this.#fail(calls, reply);
         else this.#refuse(calls, this.#host.ports.lastShortage?.() ?? reply);
@@ -375,7 +379,7 @@ export class Instance implements Tenant {
   }
 
   #refuse(calls: Call[], error: ConclaveError): void {
-    for (const call of calls.filter(isRefusable)) call.done(error);
+    for (const call of calls.filter(isRefusable)) this.#reject(call, error);
     const others = calls.filter((it) => !isRefusable(it));
     this.#run(others, false, 0);
   }
@@ -393,7 +397,9 @@ export class Instance implements Tenant {
       this.#send({ ...commit, expected }, Infinity, true, (reply, wasResent) => {
         // Until this reply, an async action reads the outcome of its own step.
         batch.draft.tree?.follow(this.#latestTree);
-        if (reply instanceof ConclaveError) return this.#fail([...calls, ...untaken], reply);
+        if (reply instanceof ConclaveError) {
+          return this.#fail(markInDoubt([...calls, ...untaken]), reply);
+        }
         if (reply.status === 'done') {
           this.#requeue(untaken);
           return this.#complete(batch, calls, commit, reply, term);
@@ -411,7 +417,7 @@ export class Instance implements Tenant {
         }
         const { repeatActions } = this.#options;
         const taken = this.#keepOnly(calls, (it) => repeatActions || !wouldRunAgain(it, view));
-        this.#requeue(this.#keepOnly([...taken, ...untaken], isIdempotent));
+        this.#requeue(this.#keepOnly(markInDoubt([...taken, ...untaken]), isIdempotent));
         this.#next();
       });
     };
@@ -511,8 +517,12 @@ export class Instance implements Tenant {
   }
 
   #fail(calls: readonly Call[], error: ConclaveError): void {
-    for (const call of calls) call.done(about(this.key, error));
+    for (const call of calls) this.#reject(call, about(this.key, error));
     this.#next();
+  }
+
+  #reject(call: Call, error: ConclaveError): void {
+    call.done(call.isInDoubt ? lockLost(this.key, error) : error);
   }
 
   /** Takes in a view from the shard, and the events of another host's commit. */
@@ -535,7 +545,7 @@ export class Instance implements Tenant {
       this.#view = { ...known, inbox, nowMicros: Math.max(view.nowMicros, known.nowMicros) };
       if (view.isOwner) this.#setOwner(true, term, areJobsNew);
     }
-    const hasListeners = this.#subscribers.size > 0 || this.#options.observers?.hasListeners;
+    const hasListeners = this.#subscribers.size > 0 || this.observers.hasListeners;
     if (!hasListeners && !this.#jobs?.isActive) return;
     const { record, committedMicros } = this.#view;
     let events: readonly LocalEvent[] = NONE;
@@ -556,7 +566,7 @@ export class Instance implements Tenant {
     if (tree === undefined && stateOf(known.record) === '') return;
     // A commit that takes a lock or counts an attempt leaves the snapshot as it is.
     const isChanged = isNewer && tree !== undefined && !this.#hasSameState(known);
-    const changes = isChanged ? this.#options.observers?.changesIn(tree) : undefined;
+    const changes = isChanged ? this.observers.changesIn(tree) : undefined;
     for (const report of changes ?? NONE) this.#guarded('a listener', report);
     this.#publish(isChanged ? [tree.snapshot] : NONE, events);
   }
@@ -602,7 +612,7 @@ export class Instance implements Tenant {
     }
     for (const snapshot of snapshots) this.#notify((subscriber) => subscriber.snapshot(snapshot));
     if (this.#tree !== undefined) return;
-    this.#options.observers?.clear();
+    for (const report of this.observers.changesIn()) this.#guarded('a listener', report);
     this.#failSubscribers(notFound(this.key));
   }
 
@@ -662,6 +672,11 @@ export class Instance implements Tenant {
 /** Backpressure applies to callers. Timers, messages and results must make progress. */
 function isRefusable({ request }: Call): boolean {
   return request.type === 'send' || request.type === 'create';
+}
+
+function markInDoubt(calls: readonly Call[]): readonly Call[] {
+  for (const call of calls.filter(isRefusable)) call.isInDoubt = true;
+  return calls;
 }
 
 function isWake({ request }: Call): boolean {

@@ -477,7 +477,11 @@ export class ActorTree {
   #intercepted(action: Action): Action {
     const { type, exec, info, params } = action;
     if (exec === undefined || TREE_ACTIONS.has(type)) return action;
-    const run = (): unknown => exec(info, params);
+    const run = (): unknown => {
+      const result: unknown = exec(info, params);
+      if (result instanceof Promise) this.options.observers?.trackAction(result);
+      return result;
+    };
     const intercept = (): void => {
       // `log` cannot affect the step, so it needs no lock.
       if (type !== 'xstate.log') this.plainActions++;
@@ -492,11 +496,8 @@ export class ActorTree {
     this.#hasRunAction = true;
     const result = this.#runWith(true, run);
     if (!(result instanceof Promise)) return;
-    const { observers = { asyncActions: 0 } } = this.options;
-    const finished = (): number => observers.asyncActions--;
-    observers.asyncActions++;
     // The rejection of an async action must not end the process. The host reports it later.
-    result.then(finished, finished);
+    result.catch(() => {});
     this.afterCommit(() => result);
   }
 

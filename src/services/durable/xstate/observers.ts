@@ -31,12 +31,27 @@ interface Entry extends Listener {
 }
 
 export class Observers {
+  /** Called when `isInUse` becomes false. */
+  onUnused: (() => void) | undefined;
   /** The number of async actions that have not finished, and may still read their actors. */
-  asyncActions = 0;
+  #asyncActions = 0;
   #entries: Set<Entry> | undefined;
 
   get hasListeners(): boolean {
     return (this.#entries?.size ?? 0) > 0;
+  }
+
+  get isInUse(): boolean {
+    return this.hasListeners || this.#asyncActions > 0;
+  }
+
+  trackAction(result: Promise<unknown>): void {
+    const finished = (): void => {
+      this.#asyncActions--;
+      if (!this.isInUse) this.onUnused?.();
+    };
+    this.#asyncActions++;
+    result.then(finished, finished);
   }
 
   add({ incarnation, actors }: ObservedTree, number: number, listener: Listener): Subscription {
@@ -71,10 +86,11 @@ export class Observers {
     }
   }
 
-  /** Returns the calls that report another host's commit. */
-  changesIn(tree: ObservedTree): readonly (() => void)[] {
+  /** Returns the calls that report another host's commit or, without a tree, a deletion. */
+  changesIn(tree?: ObservedTree): readonly (() => void)[] {
     return [...(this.#entries ?? [])].map((entry) => () => {
       if (!this.#entries?.has(entry)) return;
+      if (tree === undefined) return this.#end(entry, undefined);
       const snapshot = actorOf(tree, entry)?._snapshot;
       if (snapshot?.status === 'active' || snapshot?.status === 'done') {
         const isSame = isEquivalent(tree.flattener()(snapshot), tree.flattener()(entry.last));
@@ -82,11 +98,6 @@ export class Observers {
       }
       if (snapshot?.status !== 'active') this.#end(entry, snapshot);
     });
-  }
-
-  /** Removes the listeners of a deleted instance. */
-  clear(): void {
-    for (const entry of this.#entries ?? []) this.#remove(entry);
   }
 
   #end(entry: Entry, snapshot: Snapshot | undefined): void {
@@ -98,6 +109,7 @@ export class Observers {
   #remove(entry: Entry): void {
     this.#entries?.delete(entry);
     for (const it of entry.subscriptions ?? []) it?.unsubscribe();
+    if (!this.isInUse) this.onUnused?.();
   }
 }
 
