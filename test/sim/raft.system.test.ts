@@ -159,3 +159,17 @@ test('raft: seeds 30265 and 1597, entry sizes are rounded and a service lags (L5
   }
   t.end();
 });
+
+test('raft: a pre-candidate withdraws while its election timer is late (S39)', (t) => {
+  for (const seed of [1117, 10205, 13269]) {
+    t.same(simulate({ scenario: 'raft', seed }).violations, [], `SEED=${seed}`);
+  }
+  t.end();
+});
+
+test("raft: a voter's slow disk lengthens the timeout of a candidate (L1)", (t) => {
+  for (const seed of [8457, 10367]) {
+    t.same(simulate({ scenario: 'raft', seed }).violations, [], `SEED=${seed}`);
+  }
+  t.end();
+});

@@ -127,10 +127,17 @@ export class Recovery {
   #watchTimeouts(): void {
     const { sim } = this.#parts;
     for (const it of this.#contexts()) {
-      if (it === undefined || it.slowDisk === null) continue;
+      if (it === undefined || (it.slowDisk === null && !this.#waitsForSlowVoter(it))) continue;
       const longest = 2 * shortestTimeout(it, sim.actor(it.id).clock.now());
       if (longest > this.#timeoutMicros) this.#timeoutMicros = longest;
     }
+  }
+
+  /** A candidate waits for the latency that a voter reported, even if that voter is now fast. */
+  #waitsForSlowVoter({ id, votersSyncMicros }: RaftContext): boolean {
+    const snapshot = this.#parts.checker.snapshotOf(id);
+    if (votersSyncMicros === 0 || snapshot === undefined) return false;
+    return ['preCandidate', 'candidate'].includes(roleOf(snapshot));
   }
 
   #checkDeadlines(missing: readonly Goal[]): void {
