@@ -114,10 +114,18 @@ type Rule = (view: GroupView) => readonly [from: string | undefined, server: str
 /**
  * Replaces a replica that has lost its disk. If the only servers without an intact replica of the
  * group are down, the group waits for one of them.
+ *
+ * A drain was accepted because enough servers were free for it. If the drain needs all of them, the
+ * lost replica is rebuilt on its own server, even if that server has another replica of the group.
  */
 const replaceLost: Rule = ({ layout, voters, targets, free }) => {
-  const isAnyFree = free(stayingServers(layout)).length > 0;
-  return [voters.find((node) => isLost(layout, node)), (isAnyFree ? free(targets) : targets)[0]];
+  const from = voters.find((node) => isLost(layout, node));
+  const staying = stayingServers(layout);
+  const freeCount = free(staying).length;
+  if (from === undefined || freeCount === 0) return [from, targets[0]];
+  const draining = voters.filter((node) => !staying.includes(serverOf(layout, node) ?? ''));
+  const own = targets.find((it) => it === serverOf(layout, from));
+  return [from, own !== undefined && freeCount <= draining.length ? own : free(targets)[0]];
 };
 
 const emptyDraining: Rule = ({ layout, voters, targets, free }) => {

@@ -249,6 +249,19 @@ test('placement: a move to a server that dies is abandoned, and keeps the old re
   t.same(store.counts, { a: 3, b: 3, c: 3, d: 0 });
 });
 
+test('placement: a lost replica does not take the server that a drain needs', async (t) => {
+  const store = new Store('a', 'b', 'c');
+  store.apply({ type: 'loseDisk', server: 'b', disk: server('b').disk, unreachable: ['b'] });
+  store.admit('b', 'empty');
+  store.apply({ type: 'addReplica', gid: 1, count: 4, server: 'b', unreachable: [] });
+  store.commitMembers();
+  store.admit('d');
+  store.ask({ type: 'drain', server: 'c' });
+  store.settle();
+  t.same(store.counts, { a: 3, b: 4, c: 0, d: 3 });
+  t.equal(store.layout.lost, undefined);
+});
+
 test('placement: replicas on a lost disk are replaced under new names', async (t) => {
   const store = new Store('a', 'b', 'c');
   const had = nodesOn(store.layout, 'b');
