@@ -11,6 +11,7 @@ import type { Prng } from '../../../../runtime/random/prng.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Simulation } from '../../simulation.js';
 import { connectClient, interceptCalls, type MakeClient } from '../sim-client.js';
+import type { NeverEarlyChecker } from './never-early.js';
 import { type Call, Operations, type OperationsPlan, type Result } from './operations.js';
 import type { StoreChecker } from './store-checker.js';
 
@@ -40,6 +41,7 @@ export interface ClientWorld {
   readonly checker: StoreChecker;
   readonly settings: ClientSettings;
   readonly makeClient: MakeClient;
+  readonly time?: NeverEarlyChecker | undefined;
 }
 
 export class KvSimClient {
@@ -135,6 +137,10 @@ export class KvSimClient {
     const { sessionTtlMicros } = this.#world.settings;
     // A clock jump can end any session, so this check leaves out the TTLs of an hour.
     if (waitedMicros >= sessionTtlMicros / 3 || sessionTtlMicros > 60_000 * MILLI) return;
+    // A restarted leader may count a wall clock step as downtime, which ends sessions early.
+    const { sim, time } = this.#world;
+    const usedSince = sim.now - waitedMicros - sessionTtlMicros / 2;
+    if (time !== undefined && time.jumpAllowedAt >= usedSince) return;
     this.#report(
       `got 'expired' after ${waitedMicros} µs, but sessions last ${sessionTtlMicros} µs`,
     );

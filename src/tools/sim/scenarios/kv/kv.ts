@@ -200,7 +200,7 @@ class KvRun {
     const { sessionTtlMicros } = this.#plan.rsm;
     const settings = { nodes, ...CLIENT_PAUSES, sessionTtlMicros };
     const world = { sim: this.#world.sim, checker: this.#kv, settings, makeClient };
-    const client = new KvSimClient(name, world, load);
+    const client = new KvSimClient(name, { ...world, time: this.#wallClocks.checker }, load);
     this.#clients.push(client);
     return client;
   }

@@ -25,6 +25,8 @@ interface Start extends Stamp {
 }
 
 export class NeverEarlyChecker {
+  /** The time of the last call of `allowJump`. */
+  jumpAllowedAt: Micros = Number.NEGATIVE_INFINITY;
   readonly #sim: Simulation;
   /** By log, index and term, until the entry is committed. */
   readonly #proposed = new Map<string, Stamp>();
@@ -48,6 +50,7 @@ export class NeverEarlyChecker {
 
   /** The guarantee does not cover the time between the earlier entries and the next one. */
   allowJump(): void {
+    this.jumpAllowedAt = this.#sim.now;
     this.#era++;
   }
 
