@@ -32,3 +32,7 @@ for (const bug of ['backup-without-pause', 'restore-reuses-versions']) {
     t.end();
   });
 }
+
+test('servers: S46 allows the paused shard clocks of cluster version 2', async (t) => {
+  t.same(simulate({ scenario: 'servers', seed: 2941, durationMicros: 30_000_000 }).violations, []);
+});

@@ -1,11 +1,12 @@
 /** Locks with a long TTL. In a restored store, they must end neither early (S95) nor late (S46). */
+import { CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
 import { decodeHolder, encodeAcquire, encodeHolder } from '../../../../../actors/kv/commands.js';
 import type { Micros } from '../../../../../actors/ports.js';
 import type { Replicated } from '../../../../../actors/rsm/replicated.js';
 import { TimeKeeper } from '../../../../../actors/rsm/time-keeper.js';
 import { encodeTime, stamp } from '../../../../../actors/rsm/wire.js';
 import type { GroupMachine } from '../../../../../actors/shards/group-machine.js';
-import { timeIn } from '../../../../../actors/shards/shard-time.js';
+import { timeIn, unixMicrosAt } from '../../../../../actors/shards/shard-time.js';
 import { EPOCH_MICROS } from '../kv/options.js';
 import type { Cluster } from './cluster.js';
 import type { Process } from './server.js';
@@ -18,6 +19,8 @@ const DOWNTIME_MICROS = 600 * SECOND;
 const DRIFT = 0.001;
 /** Downtime counts only beyond the recorded lag of log time, which stays below this. */
 const LAG_MICROS_MAX = 2 * SECOND;
+/** The longest pause of a shard's clock up to cluster version 2. */
+const PAUSE_MICROS_MAX = 60 * SECOND;
 const TIMEOUT_MS = 3_000;
 
 interface Grant {
@@ -47,9 +50,16 @@ export class RestoredTtls {
 
   /** Checks the locks that were granted before the backup began at `startedAt`. */
   check(restored: Replicated, { slots }: GroupMachine, startedAt: Micros): void {
-    const { sim, replicas } = this.#cluster;
+    const { sim, replicas, version } = this.#cluster;
     // The fault class `clock` causes more drift than the guarantee covers.
     if ([...replicas.keys()].some((name) => sim.actor(name).clock.now() !== sim.now)) return;
+    // Up to cluster version 2, a group with all shards pauses those whose clocks are ahead
+    // (`ShardTimes.align`). The remainder of such a pause takes up a part of the downtime.
+    const pauses = slots.map(({ serving }) => {
+      if (serving === undefined || version > CLUSTER_VERSION_2) return 0;
+      const aheadMicros = unixMicrosAt(serving) - unixMicrosAt(restored);
+      return Math.min(PAUSE_MICROS_MAX, Math.max(0, aheadMicros));
+    });
     applyFirstEntry(restored, EPOCH_MICROS + sim.now + DOWNTIME_MICROS);
     const { timeMicros, offsetMicros } = restored;
     for (const { name, shard, sentAt, grantedAt } of this.#grants) {
@@ -61,7 +71,7 @@ export class RestoredTtls {
       const left = holder === null ? 0 : holder.untilMicros - time.timeMicros;
       const least = TTL_MICROS - DOWNTIME_MICROS - Math.ceil((1 + DRIFT) * (sim.now - sentAt));
       // A TTL pauses while its shard moves, so only the downtime is certain to count.
-      const most = TTL_MICROS - DOWNTIME_MICROS + LAG_MICROS_MAX;
+      const most = TTL_MICROS - DOWNTIME_MICROS + LAG_MICROS_MAX + (pauses[shard] ?? 0);
       const found = `after a restore, ${name} has ${left} µs left`;
       if (left < least) sim.violate('topology.S95', `${found}, not at least ${least} µs`);
       else if (left > most) sim.violate('topology.S46', `${found}, not at most ${most} µs`);
