@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
 import { stream } from '../../src/runtime/random/prng.js';
@@ -317,27 +318,46 @@ test('simulated disk: a seed gives the same run', async (t) => {
   t.same(run(), run());
 });
 
-test('simulated disk: a failed removal leaves no gap between segments', (t) => {
-  for (let seed = 0; seed < 40; seed++) {
-    const disk = diskOf(seed);
-    const first = disk.open();
-    for (let n = 1; n <= 8; n++) commit(first, [String(n).repeat(1500)]);
-    disk.failNext('directory');
-    t.equal(
-      codeOf(() => first.log.truncateBefore(3)),
-      'STORAGE',
-    );
-    disk.crash('process');
+for (const [name, fullChance] of [
+  ['with space', 0],
+  ['that is often full', 500_000],
+] as const) {
+  test(`simulated disk: failed removals leave no gap on a disk ${name}`, async (t) => {
+    const records = Array.from({ length: 20 }, (_, n) => `${n}`.padEnd(1500));
+    const failedSeeds: number[] = [];
+    for (let seed = 0; seed < 500; seed++) {
+      const disk = diskOf(seed);
+      let log = disk.open();
+      for (const record of [...records, 'last']) commit(log, [record]);
+      for (let sequence = 3; sequence < 12; sequence += 2) {
+        disk.faults.syncFailureChance = 400_000;
+        disk.faults.isFull = disk.random.bernoulli(fullChance);
+        codeOf(() => log.log.truncateBefore(sequence));
+        Object.assign(disk.faults, { syncFailureChance: 0, isFull: false });
+        // The copy has only the synced data, as after a power failure.
+        if (codeOf(() => texts(disk.copy().open().records())) !== 'none') failedSeeds.push(seed);
+        disk.crash('process');
+        log = disk.open();
+        assert.deepEqual(texts(log.records()).slice(-11, -1), records.slice(-10));
+      }
+    }
+    t.same(failedSeeds, []);
+  });
+}
 
-    const second = disk.open();
-    const shown = texts(second.records());
-    // One more is removed, and the power fails: the first must not come back before a gap.
-    second.log.truncateBefore(7);
-    t.ok(second.log.firstSequence() > 3);
-    disk.crash('power');
-    const found = texts(disk.open().records());
-    t.same(found, shown.slice(-found.length), `seed ${seed}`);
-    t.ok(found.length < shown.length);
-  }
-  t.end();
+test('simulated disk: a removal that a full disk prevented succeeds later', async (t) => {
+  const disk = diskOf(1);
+  const first = disk.open();
+  for (let n = 1; n <= 9; n++) commit(first, [String(n).repeat(1500)]);
+  first.log.truncateBefore(2);
+  disk.crash('process');
+  const { log } = disk.open();
+  disk.faults.isFull = true;
+  t.equal(log.truncateBefore(6, 1), false, 'the caller does not try again immediately');
+  disk.faults.isFull = false;
+  log.truncateBefore(6);
+  t.equal(log.firstSequence(), 6);
+  disk.faults.isFull = true;
+  log.truncateBefore(8);
+  t.equal(log.firstSequence(), 8, 'only the first removal after a restart needs space');
 });

@@ -66,7 +66,7 @@ export interface ActorLog {
    * Deletes the segments that hold only records with a sequence number below `sequence`. Before
    * calling this, make the data that replaces those records durable. If any of them are still
    * needed, append them again and sync. Deletes at most `segmentsMax` segments, and returns true if
-   * more could be deleted.
+   * more could be deleted. On a full disk, the segments may stay until a later call.
    */
   truncateBefore(sequence: number, segmentsMax?: number): boolean;
   /**

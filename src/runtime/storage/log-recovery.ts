@@ -225,17 +225,21 @@ function rewriteSegment(files: LogFiles, { file, segment, offset }: SegmentReade
  * The directory sync of that earlier deletion may have failed. The segment is then invisible but
  * may still be on disk, and another sync would find nothing to write (fsyncgate). After the next
  * deletion, a power failure could leave a gap in the segment numbers. To prevent that, this
- * function creates an empty segment with the old name and deletes it durably. It does nothing on a
- * full disk, where freeing space matters more.
+ * function creates an empty segment with the old name and deletes it durably.
+ *
+ * Returns false if the disk has no space for that file. No segment may be deleted then.
  */
-export function redoLastDeletion({ files, crc }: Disk, { header }: OpenSegment): void {
-  if (header.number === 1) return;
+export function redoLastDeletion({ files, crc }: Disk, { header }: OpenSegment): boolean {
+  // An interrupted call can leave its placeholder, whose name may not be on disk. A second one
+  // could then cause a gap, and is not needed: the segment before it was deleted durably.
+  const isPlaceholder = header.capacityBytes === SEGMENT_HEADER_BYTES;
+  if (header.number === 1 || isPlaceholder) return true;
   const placeholder = { ...header, number: header.number - 1, capacityBytes: SEGMENT_HEADER_BYTES };
   let file: SegmentFile;
   try {
     file = files.create(placeholder.capacityBytes);
   } catch (error) {
-    if (isDiskFull(error)) return;
+    if (isDiskFull(error)) return false;
     throw error;
   }
   try {
@@ -246,6 +250,7 @@ export function redoLastDeletion({ files, crc }: Disk, { header }: OpenSegment):
     file.close();
   }
   files.remove(segmentName(placeholder.number));
+  return true;
 }
 
 /** Reads a segment's batches, starting at the first one or at the position given to `beginAt`. */

@@ -298,10 +298,9 @@ export class SegmentedLog implements ActorLog {
         if (oldest === undefined || next === undefined) return false;
         if (next.header.firstSequence > sequence) return false;
         if (left === 0) return true;
-        if (this.#durable && !this.#isLastDeletionDurable) {
-          redoLastDeletion({ files: this.#files, crc: this.#crc }, oldest);
-        }
-        this.#isLastDeletionDurable = true;
+        this.#isLastDeletionDurable ||=
+          !this.#durable || redoLastDeletion({ files: this.#files, crc: this.#crc }, oldest);
+        if (!this.#isLastDeletionDurable) return false;
         // Each deletion is durable before the next, so a crash cannot leave a gap between segments.
         remove(oldest.name);
         this.#segments.shift();
