@@ -2,8 +2,10 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { conclave, NODE } from './child.js';
 
+// Node aborts the process if a thread overshoots its limit by 16 MB. A growing array or a large
+// young generation can do that, so the test uses a linked list and a small young generation.
 const WORKER = `export default ({ seed }) => {
-  for (const kept = []; seed === 2; ) kept.push({ seed });
+  while (seed === 2) globalThis.kept = { next: globalThis.kept };
   return { result: { seed } };
 };`;
 
@@ -17,7 +19,7 @@ console.log(JSON.stringify(results));`;
 
 test('a seed that exhausts the heap is reported, and the next one runs', async (t) => {
   const folder = t.testdir({ 'worker.mjs': WORKER, 'main.mjs': MAIN });
-  const runtime = [...NODE, '--max-old-space-size=48'] as const;
+  const runtime = [...NODE, '--max-old-space-size=48', '--max-semi-space-size=1'] as const;
   const { stdout, stderr } = await conclave([], { runtime, entry: join(folder, 'main.mjs') });
   t.equal(stderr, '');
   const [first, second, third] = JSON.parse(stdout);

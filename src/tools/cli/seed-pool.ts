@@ -1,6 +1,6 @@
 /**
  * The thread pool that runs seeds. If a run exhausts its memory, that seed fails and the other
- * seeds continue.
+ * seeds continue. Node aborts the whole process only if an allocation far exceeds the heap limit.
  */
 import { TaskPool } from '../../runtime/host/task-pool.js';
 import { crashedRun } from './seed-runs.js';
