@@ -31,8 +31,8 @@ import type { Host } from './host.js';
 import type { Subscriber } from './instance.js';
 import {
   about,
-  afterCommit,
   closedError,
+  failedReadBack,
   instanceError,
   notFound,
   retryFailure,
@@ -213,7 +213,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     } catch (error) {
       if (!(error instanceof ConclaveError)) throw error;
       const hasFailed = command === 'retry' && ['SUSPENDED', 'STEP_FAILED'].includes(error.code);
-      throw hasFailed ? retryFailure(this.#key, error) : afterCommit(this.#key, command, error);
+      throw hasFailed ? retryFailure(this.#key, error) : failedReadBack(this.#key, command, error);
     }
   }
 

@@ -64,7 +64,7 @@ export function retryFailure(
 }
 
 /** Corrects the error of the read that follows a committed command. */
-export function afterCommit(key: string, command: string, error: ConclaveError): ConclaveError {
+export function failedReadBack(key: string, command: string, error: ConclaveError): ConclaveError {
   const { code, cause } = error;
   const reason = UNREAD_REASONS[code];
   if (reason === undefined) return error;

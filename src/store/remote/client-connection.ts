@@ -66,13 +66,17 @@ export class ClientConnection implements ConnectionHandler {
   }
 
   /** Encodes the message once, and sends it to each of the clients that is accepted. */
-  static send(clients: Iterable<ClientConnection>, message: ToClient): void {
+  static broadcast(clients: Iterable<ClientConnection>, message: ToClient): void {
     let parts: Uint8Array[] | undefined;
     for (const client of clients) {
       if (client.address === undefined) continue;
       parts ??= [clientFrame(TO_CLIENT, message)];
       client.#connection.write(parts);
     }
+  }
+
+  #send(message: ToClient): void {
+    if (this.address !== undefined) this.#connection.write([clientFrame(TO_CLIENT, message)]);
   }
 
   /** A backlogged client gets empty replies. One large reply can cause a backlog. */
@@ -105,7 +109,7 @@ export class ClientConnection implements ConnectionHandler {
     if (greeting.type === 'welcome') {
       this.address = address;
       this.#reader.limitBytes = REQUEST_BYTES_MAX;
-      ClientConnection.send([this], greeting);
+      this.#send(greeting);
     } else this.#end(greeting);
   }
 
@@ -115,7 +119,7 @@ export class ClientConnection implements ConnectionHandler {
       inFlight.calls--;
       inFlight.bytes -= sizeBytes;
       const reply = this.#isBacklogged ? NO_REPLY : payload;
-      ClientConnection.send([this], { type: 'reply', id, payload: reply });
+      this.#send({ type: 'reply', id, payload: reply });
     };
     inFlight.calls++;
     inFlight.bytes += sizeBytes;

@@ -119,7 +119,7 @@ export class ClientRelay {
   }
 
   #sendStatus(): void {
-    ClientConnection.send(this.#clients, { type: 'status', status: this.#status() });
+    ClientConnection.broadcast(this.#clients, { type: 'status', status: this.#status() });
   }
 
   #disconnectAll(): void {
@@ -165,7 +165,7 @@ export class ClientRelay {
     const receivers = [...this.#clients].filter(({ address = '' }) => {
       return isForAll ? !isCaller(address) : address === to;
     });
-    ClientConnection.send(receivers, { type: 'notification', ticket });
+    ClientConnection.broadcast(receivers, { type: 'notification', ticket });
     const { replicas, topology } = this.#store;
     if (topology.description.cluster === undefined || splitAddress(from)?.name === CLIENTS) return;
     if (!isForAll && receivers.length > 0) return;
