@@ -42,6 +42,8 @@ export function withSchedule(plan: KvPlan, { sim, isCalm }: World, needs?: strin
         schedule,
         options: { ...options, leaseReads: true },
       };
+    case 'deposedLeaders':
+      return { ...plan, schedule };
     case 'sessions':
       return { ...plan, schedule, rsm: { ...plan.rsm, sessionTtlMicros: SECOND } };
     case 'idleClocks':

@@ -70,9 +70,9 @@ export class Schedules {
     for (;;) {
       yield* this.#sleep(plan.options.electionMaxMicros);
       if (hints.latest === undefined) continue;
-      if (plan.schedule === 'leases') yield* this.#deposeLeader(hints.latest);
-      else if (plan.schedule === 'sessions') yield* this.#expireSession();
-      else yield* this.#stepIdleClocks();
+      if (plan.schedule === 'sessions') yield* this.#expireSession();
+      else if (plan.schedule === 'idleClocks') yield* this.#stepIdleClocks();
+      else yield* this.#deposeLeader(hints.latest);
     }
   }
 
@@ -184,7 +184,7 @@ export class Schedules {
     // Steps and differences between the clocks may make the lock end later.
     const isExact = isFailover ? !clocks.hasStepped : steps === 0 && clocks.areEqual;
     if (!(yield* tryLock(1)) && isExact && !this.#isOver) {
-      sim.violate('time.S46', `$lockwas still held after $sim.now - grantedAtµs`);
+      sim.violate('time.S46', `${lock} was still held after ${sim.now - grantedAt} µs`);
     }
     yield* this.#sleep(500 * MILLI);
   }
