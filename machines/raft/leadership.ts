@@ -98,7 +98,7 @@ export function stepDown(context: RaftContext): Result {
   for (const [to, it] of progress) {
     if (it.transfer !== null) effects.push({ type: 'releaseSnapshot', to });
   }
-  const next = changeContext(context, { leader: null, leaderId: null });
+  const next = changeContext(context, { leader: null, leaderId: null, votersSyncMicros: 0 });
   const waiters = [...reads.flatMap((it) => it.waiters), ...early];
   const { currentTerm: term } = context;
   const error: Refusal = 'notLeader';

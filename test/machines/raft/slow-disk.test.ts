@@ -136,6 +136,17 @@ test('raft: a candidate waits as long as the disks of its voters take', async (t
   t.equal(deliver(told).context.electionDeadline, 4300 * MILLI);
 });
 
+test('raft: a former leader no longer waits for the slow disks of its election', async (t) => {
+  const deliver = node();
+  deliver({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
+  deliver({ ...grant('preVoteResult', 300 * MILLI, 2), syncMicros: SECOND });
+  deliver({ type: 'persisted', now: 310 * MILLI, upTo: 1 });
+  t.ok(deliver(grant('voteResult', 320 * MILLI, 2)).context.leader);
+  const { context } = deliver({ type: 'heartbeatTimer', now: 100 * SECOND });
+  t.equal(context.leader, null);
+  t.equal(context.electionDeadline, 100 * SECOND + 150 * MILLI);
+});
+
 test('raft: a slow disk neither deposes a leader nor extends its lease', async (t) => {
   const deliver = leader(SECOND);
   const answer = { type: 'appendResult', from: 'b', term: 2, round: 1, isSuccess: true } as const;
