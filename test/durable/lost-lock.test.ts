@@ -127,3 +127,42 @@ for (const lost of ['lock', 'unlock']) {
     t.same([...codes], ['CLOSED', 'INTERRUPTED']);
   });
 }
+
+for (const [call, fate] of [
+  ['send', 'suspended'],
+  ['create', 'suspended'],
+  ['create', 'completed'],
+]) {
+  test(`a ${call} that is ${fate} after a lost lock reports an unknown outcome`, async (t) => {
+    const cluster = new TestCluster();
+    let victim: TestProcess | undefined;
+    const crash = () => victim?.kill();
+    const actions = [crash, assign({ n: ({ context }) => context['n'] + 1 })];
+    const machine = createMachine({ context: { n: 0 }, entry: actions, on: { add: { actions } } });
+    const options = { repeatActions: true, maxAttempts: 2 };
+    const first = cluster.start(machine, options);
+    const ref = call === 'send' ? await first.create('1') : first.get('1');
+    cluster.loseReplyOf = TRACKED_COMMIT.code;
+    cluster.onLostReply = first.disconnect;
+    const result: Promise<unknown> =
+      call === 'send' ? ref.send({ type: 'add' }, { idempotencyKey: 'k' }) : first.create('1');
+    const rejected = t.rejects(result, { code: 'TIMEOUT', message: /may have taken effect/ });
+    await cluster.advance();
+    const second = cluster.start(machine, options);
+    if (fate === 'suspended') victim = second;
+    await cluster.advance(30_000);
+    victim = undefined;
+    first.reconnect();
+    await rejected;
+    if (fate === 'suspended') await ref.retry();
+    t.equal((await ref.getSnapshot()).context.n, call === 'send' ? 2 : 1);
+  });
+}
+
+test('after a resent lock, a send still reports that its action threw', async (t) => {
+  const cluster = new TestCluster();
+  const machine = createMachine({ on: { go: { actions: () => JSON.parse('') } } });
+  const ref = await cluster.start(machine).create('1');
+  cluster.loseReplyOf = TRACKED_COMMIT.code;
+  await t.rejects(ref.send({ type: 'go' }), { message: /JSON/ });
+});

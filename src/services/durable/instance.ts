@@ -362,19 +362,18 @@ export class Instance implements Tenant {
     const commit = this.#commitOf(batch, conflicts, calls.some(isRefusable));
     const token = isLocked(commit.record) ? tokenOf(commit.record) : undefined;
     this.#send(commit, beforeMicros, token !== undefined, (reply, wasResent) => {
+      const lock = token === undefined ? undefined : acquiredLock(reply, token);
+      if (lock !== undefined) return this.#runActions(batch, calls, lock);
       if (wasResent) markInDoubt(calls);
       if (reply instanceof ConclaveError) {
         if (!commit.isRefusable || reply.code !== 'REFUSED') this.#fail(calls, reply);
         else this.#refuse(calls, this.#host.ports.lastShortage?.() ?? reply);
       } else if (reply.status === 'full') this.#refuse(calls, outboxFull(this.key));
       else if (reply.status === 'conflict') {
-        const view = reply.views[0] as View;
-        if (token && token === tokenOf(view.record)) return this.#runActions(batch, calls, view);
-        this.#adopt(view, term);
+        this.#adopt(reply.views[0] as View, term);
         // The first copy may have stored the events, and another host may have taken them since.
         this.#run(wasResent ? this.#keepOnly(calls, isIdempotent) : calls, true, conflicts + 1);
-      } else if (token !== undefined) this.#runActions(batch, calls, reply);
-      else this.#complete(batch, calls, commit, reply, term);
+      } else this.#complete(batch, calls, commit, reply, term);
     });
   }
 
@@ -512,7 +511,12 @@ export class Instance implements Tenant {
 
   #finish(batch: Batch, calls: readonly Call[]): void {
     for (const error of batch.errors) this.#host.ports.onError(error);
-    for (const [at, call] of calls.entries()) call.done(batch.results[at]);
+    for (const [at, call] of calls.entries()) {
+      const result = batch.results[at];
+      if (result instanceof ConclaveError) this.#reject(call, result);
+      // A `create` that finds the instance may have created it in its first attempt.
+      else call.done(call.isInDoubt && result === undefined ? lockLost(this.key) : result);
+    }
     this.#next();
   }
 
@@ -672,6 +676,17 @@ export class Instance implements Tenant {
 /** Backpressure applies to callers. Timers, messages and results must make progress. */
 function isRefusable({ request }: Call): boolean {
   return request.type === 'send' || request.type === 'create';
+}
+
+/** Returns the lock if the commit has stored it, or conflicts with its own first copy. */
+function acquiredLock(
+  reply: ReplyOf<typeof COMMIT> | ConclaveError,
+  token: string,
+): { readonly version: number } | undefined {
+  if (reply instanceof ConclaveError || reply.status === 'full') return undefined;
+  if (reply.status === 'done') return reply;
+  const view = reply.views[0] as View;
+  return tokenOf(view.record) === token ? view : undefined;
 }
 
 function markInDoubt(calls: readonly Call[]): readonly Call[] {
