@@ -26,7 +26,7 @@ import { SegmentedLog } from '../storage/segmented-log.js';
 import type { StoredSnapshots } from '../storage/snapshot-files.js';
 import { TokenSequences } from '../storage/token-sequences.js';
 import { longTask } from '../support/long-task.js';
-import { setImmediate, unixMs } from '../support/timers.js';
+import { setImmediate, setTimeout, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding, EndpointContext, ThreadContext } from './binding.js';
@@ -43,6 +43,8 @@ import type { ThreadObserver } from './thread-observer.js';
 const MAILBOX_INPUTS_MAX = 65_536;
 /** The maximum number of inputs per turn, so that a flood of messages cannot starve timers. */
 const TURN_INPUTS_MAX = 4_096;
+/** The pause before a segment deletion that a full disk prevented is tried again. */
+const DELETION_RETRY_MS = 1_000;
 
 /** The parts of a thread that all its actors use. */
 export interface ThreadParts {
@@ -356,7 +358,9 @@ export class LocalActor implements Mailbox, Resident {
     const mustNotBlock = log instanceof SegmentedLog && host.isShared;
     if (mustNotBlock && log.truncateSoon(this.#obsoleteBefore, next)) return;
     if (log.truncateBefore(this.#obsoleteBefore, 1)) setImmediate(next);
-    else this.#obsoleteBefore = 0;
+    else if (log instanceof SegmentedLog && log.hasSegmentBefore(this.#obsoleteBefore)) {
+      setTimeout(next, DELETION_RETRY_MS).unref();
+    } else this.#obsoleteBefore = 0;
   }
 
   #notifyTurn(startedAt: Micros): void {

@@ -294,10 +294,9 @@ export class SegmentedLog implements ActorLog {
     this.#ready();
     return this.#attempt('drop a segment', () => {
       for (let left = segmentsMax; ; left--) {
-        const [oldest, next] = this.#segments;
-        if (oldest === undefined || next === undefined) return false;
-        if (next.header.firstSequence > sequence) return false;
+        if (!this.hasSegmentBefore(sequence)) return false;
         if (left === 0) return true;
+        const oldest = this.#segments[0] as OpenSegment;
         this.#isLastDeletionDurable ||=
           !this.#durable || redoLastDeletion({ files: this.#files, crc: this.#crc }, oldest);
         if (!this.#isLastDeletionDurable) return false;
@@ -306,6 +305,12 @@ export class SegmentedLog implements ActorLog {
         this.#segments.shift();
       }
     });
+  }
+
+  /** Whether the oldest segment holds only records below `sequence`, and is not the last. */
+  hasSegmentBefore(sequence: number): boolean {
+    const next = this.#segments[1];
+    return next !== undefined && next.header.firstSequence <= sequence;
   }
 
   secure(): void {
