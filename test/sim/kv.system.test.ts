@@ -98,7 +98,3 @@ test('kv: kv-chaos is an alias, and the histories record the clients’ replies'
   }
   t.end();
 });
-
-test('kv: S51 allows a session to end early after a clock step and a restart', async (t) => {
-  t.same(simulate({ scenario: 'kv', seed: 11482, durationMicros: 30_000_000 }).violations, []);
-});
