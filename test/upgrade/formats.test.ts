@@ -46,8 +46,8 @@ function emptySnapshotBytes(machine: StateMachine): number {
   return bytes;
 }
 
-test('upgrade: the formats are those of cluster version 3', async (t) => {
-  t.equal(CLUSTER_VERSION, 3);
+test('upgrade: the formats are those of cluster version 4', async (t) => {
+  t.equal(CLUSTER_VERSION, 4);
   t.equal(MESSAGE_KINDS.length, 46, ADVICE);
   const counts = Object.keys(CODES).map((path) => [path, codeCount(path)]);
   t.same(Object.fromEntries(counts), CODES, ADVICE);

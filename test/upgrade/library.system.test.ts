@@ -113,10 +113,10 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
   await t.rejects(a.admin().finishUpgrade(['x']), { code: 'USAGE' });
   await untilDone(() => a.admin().finishUpgrade(['c']));
   await b.clerk().put('after', 'upgrade');
-  t.equal((await b.admin().status()).clusterVersion, 3, 'the other server follows');
-  t.ok(log.some((it) => /^b: the cluster version is now 3/.test(it)));
+  t.equal((await b.admin().status()).clusterVersion, 4, 'the other server follows');
+  t.ok(log.some((it) => /^b: the cluster version is now 4/.test(it)));
 
-  await refused('old', 'c', /upgraded to version 3: upgrade this server to release/);
+  await refused('old', 'c', /upgraded to version 4: upgrade this server to release/);
   c = await start('new', 'c');
   await lead(c, 'c');
   t.equal(await c.clerk().get('after'), 'upgrade', 'a skipped server returns once it is upgraded');

@@ -10,6 +10,7 @@ export const COMMITS = {
   // This release reports its version as 0.1.0.
   '0.1.1': 'ee09b06c',
   '0.2.0': '1916c732',
+  '0.3.0': 'e779ca13',
 } as const;
 export type Release = keyof typeof COMMITS;
 

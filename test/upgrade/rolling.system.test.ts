@@ -28,7 +28,7 @@ test('upgrade: release 0.2.0 is upgraded, with a rollback and a move', { skip },
     await cluster.progress();
     await cluster.start('new', name);
   }
-  for (const name of NAMES) await cluster.until(async () => cluster.dataVersion(name) === 3);
+  for (const name of NAMES) await cluster.until(async () => cluster.dataVersion(name) === 4);
   await cluster.progress();
   await cluster.load.stop();
   const { history } = cluster.load;
