@@ -5,6 +5,7 @@
 import { type GroupId, NO_GROUP, type Shard } from '../../machines/shards/configuration.js';
 import type { Micros } from '../ports.js';
 import type { RequestKind } from '../rsm/requests.js';
+import { SECRET_SESSIONS } from '../rsm/sessions.js';
 import { type CommandResult, decodeSession } from '../rsm/wire.js';
 import { Request, Session } from './request.js';
 
@@ -105,14 +106,18 @@ export class ShardQueue {
     if (!this.#isOpeningSession) batches.push(this.#openSession());
   }
 
-  /** Ends the requests of a batch. A request without a result has lost its session. */
+  /**
+   * Ends the requests of a batch. Only the session of a remote client drops results that the client
+   * still needs. Any other missing result was too large to send.
+   */
   complete({ session, requests }: Batch, results: readonly CommandResult[]): void {
     this.redirects = 0;
+    const whyMissing = (session?.id ?? 0) >= SECRET_SESSIONS ? 'expired' : 'replyTooLarge';
     let at = 0;
     for (const request of requests) {
       const result = results[at++];
       if (session !== undefined) session.usedAt = Math.max(session.usedAt, request.sentAt);
-      if (result === undefined) request.fail('expired');
+      if (result === undefined) request.fail(whyMissing);
       else request.succeed(result);
     }
   }

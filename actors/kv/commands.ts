@@ -18,6 +18,9 @@ export const RENEW = 8;
 export const WAIT = 9;
 /** Gives up a place in a lock's queue. */
 export const LEAVE = 10;
+/** Like APPEND and FETCH_APPEND, with a limit on the value's size. They need cluster version 4. */
+export const LIMITED_APPEND = 11;
+export const LIMITED_FETCH_APPEND = 12;
 export const GET = 16;
 export const HOLDER = 17;
 
@@ -33,6 +36,11 @@ export const NOT_HELD = 4;
 export const NOT_A_COMMAND = 5;
 /** It is not the waiter's turn yet. */
 export const QUEUED = 6;
+/** The value would exceed the command's limit, and is unchanged. */
+export const VALUE_TOO_LARGE = 7;
+
+/** The largest value in a cluster. With its headers, it fits in a reply of `REPLY_BYTES_MAX`. */
+export const VALUE_BYTES_MAX = 64 * 1024 * 1024 - 1024;
 
 const TEXT_ENCODER = new TextEncoder();
 
@@ -44,6 +52,18 @@ export function encodePut(key: string, value: Bytes): Bytes {
 
 export function encodeAppend(key: string, value: Bytes, isFetching: boolean): Bytes {
   return keyed(isFetching ? FETCH_APPEND : APPEND, key, value.byteLength)
+    .raw(value)
+    .finish();
+}
+
+/** An append that has no effect if the value would then have more than `bytesMax` bytes. */
+export function encodeLimitedAppend(
+  key: string,
+  value: Bytes,
+  { isFetching, bytesMax }: { readonly isFetching: boolean; readonly bytesMax: number },
+): Bytes {
+  return keyed(isFetching ? LIMITED_FETCH_APPEND : LIMITED_APPEND, key, 4 + value.byteLength)
+    .u32(bytesMax)
     .raw(value)
     .finish();
 }

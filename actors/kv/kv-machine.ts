@@ -21,6 +21,8 @@ import {
   HOLDER,
   type Holder,
   LEAVE,
+  LIMITED_APPEND,
+  LIMITED_FETCH_APPEND,
   NO_KEY,
   NOT_A_COMMAND,
   NOT_HELD,
@@ -30,6 +32,7 @@ import {
   QUEUED,
   RELEASE,
   RENEW,
+  VALUE_TOO_LARGE,
   WAIT,
   WRONG_VERSION,
 } from './commands.js';
@@ -61,6 +64,7 @@ const DONE = Uint8Array.of(OK);
 const MISSING = Uint8Array.of(NO_KEY);
 const LATE = Uint8Array.of(NOT_HELD);
 const UNKNOWN = Uint8Array.of(NOT_A_COMMAND);
+const TOO_LARGE = Uint8Array.of(VALUE_TOO_LARGE);
 const EMPTY = new Uint8Array();
 
 const SNAPSHOT_VERSION = 1;
@@ -218,6 +222,9 @@ export class KvMachine implements StateMachine {
         return versionResult(this.#append(key, reader.rest()));
       case FETCH_APPEND:
         return this.#fetchAppend(key, reader.rest());
+      case LIMITED_APPEND:
+      case LIMITED_FETCH_APPEND:
+        return this.#limitedAppend(operation, key, reader);
       case PUT_IF:
         return this.#putIf(key, reader.count(), reader.rest());
       case DELETE:
@@ -305,6 +312,14 @@ export class KvMachine implements StateMachine {
     const { version } = this.#append(key, value);
     // `before` is still valid, because an append does not overwrite existing bytes.
     return new ByteWriter(9 + before.byteLength).u8(OK).number(version).raw(before).finish();
+  }
+
+  #limitedAppend(operation: number, key: string, reader: ByteReader): Uint8Array {
+    const bytesMax = reader.u32();
+    const value = reader.rest();
+    if ((this.#items.get(key)?.length ?? 0) + value.byteLength > bytesMax) return TOO_LARGE;
+    if (operation === LIMITED_FETCH_APPEND) return this.#fetchAppend(key, value);
+    return versionResult(this.#append(key, value));
   }
 
   /** The version is checked at execution, never earlier (I15). */

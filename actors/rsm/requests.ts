@@ -7,9 +7,10 @@ export type Outcome =
       readonly ok: false;
       /**
        * `timeout`: the caller stopped waiting. `expired`: the session expired. `closed`: the client
-       * was closed. `tooLarge`: the request exceeds `COMMAND_BYTES_MAX`.
+       * was closed. `tooLarge`: the request exceeds `COMMAND_BYTES_MAX`. `replyTooLarge`: the
+       * request was executed, but its result does not fit in a message between servers.
        */
-      readonly error: 'timeout' | 'expired' | 'closed' | 'tooLarge';
+      readonly error: 'timeout' | 'expired' | 'closed' | 'tooLarge' | 'replyTooLarge';
       /**
        * True if the request may have been executed or may still be executed. False if it is certain
        * never to be executed.

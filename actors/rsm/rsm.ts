@@ -32,6 +32,7 @@ import type { LeaderWork } from './leader-work.js';
 import { PACKED_HEAD_BYTES, type Proposal, proposeEvents } from './proposals.js';
 import { Reads, type ReadWaiter } from './reads.js';
 import type { Replicated } from './replicated.js';
+import { limitReply } from './reply-limit.js';
 import { SnapshotRule } from './snapshot-rule.js';
 import { type ClockReading, TimeKeeper } from './time-keeper.js';
 import { Waiters } from './waiters.js';
@@ -583,7 +584,10 @@ export class Rsm implements RaftService {
     for (const caller of callers) if (isClient(caller)) this.#answer(caller, payload);
   }
 
-  readonly #answer = ({ client: to, correlation }: Caller, payload: Outgoing['payload']): void => {
+  readonly #answer = ({ client: to, correlation }: Caller, reply: Outgoing['payload']): void => {
+    const shape = this.replicated.machine.heldShards === undefined ? 'flat' : 'nested';
+    // The address of a client on another server ends with that server's name.
+    const payload = to.includes('@') ? limitReply(reply, shape) : reply;
     this.#router?.send({ to, kind: 'rsmResult', rpc: 'reply', correlation, payload });
   };
 }

@@ -199,7 +199,10 @@ const STATUSES: readonly BatchStatus[] = [
   'misrouted',
 ];
 
-/** The result of one command, or undefined if its sequence number is outside the session window. */
+/**
+ * The result of one command or query. It is undefined if the session has dropped it, or if it is
+ * too large to send (see `limitReply`).
+ */
 export type CommandResult = Uint8Array | undefined;
 
 const NO_RESULT = 0xffff_ffff;

@@ -20,6 +20,8 @@ export interface StoreAccess
   readonly assertCapacity: () => void;
   /** In a client: the latest shortage, which explains a write that a server has rejected. */
   readonly lastShortage?: () => ConclaveError | undefined;
+  /** Whether the store was started with `join`, so that replies may pass between servers. */
+  readonly isCluster: boolean;
   /** In a client of a cluster: the cluster's id. */
   readonly cluster?: string;
   /** The store whose replicas run in this process. Throws `USAGE` if there is none. */
@@ -42,6 +44,7 @@ export function localAccess(store: Store, capacity: CapacityMonitor): StoreAcces
   return {
     ...notificationsOf(store.replicas.system),
     shards: store.shards,
+    isCluster: store.topology.description.cluster !== undefined,
     assertCapacity: capacity.assert,
     client: () => store.client(),
     onClose: (steps) => store.onClose(steps),

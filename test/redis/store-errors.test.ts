@@ -23,7 +23,8 @@ const SENT_AGAIN =
   /^-(TRYAGAIN|CLUSTERDOWN|LOADING|READONLY|MASTERDOWN|NOREPLICAS|BUSY|MOVED|ASK|ERR max number)\b/;
 
 const result = new ByteWriter().bytes(encodeReply('OK')).finish();
-const FAILURES = (['timeout', 'expired', 'closed', 'tooLarge'] as const).flatMap((error) => {
+const ERRORS = ['timeout', 'expired', 'closed', 'tooLarge', 'replyTooLarge'] as const;
+const FAILURES = ERRORS.flatMap((error) => {
   return [true, false].map((isUnknown): Outcome => ({ ok: false, error, isUnknown }));
 });
 const OUTCOMES: readonly Outcome[] = [{ ok: true, result, isRepeated: false }, ...FAILURES];
@@ -148,3 +149,10 @@ function silentStore(): { shards: StoreClient; wait: (ms: number, stepMs?: numbe
   };
   return { shards: client, wait };
 }
+
+test('Redis server: a client is not told to retry a read whose reply is too large', (t) => {
+  const keys = { request: { argv: words('KEYS *'), random: 0 }, isRead: true, shard: 0 };
+  const outcome = { ok: false, error: 'replyTooLarge', isUnknown: true } as const;
+  t.match(replyTo(new StoreRequest(keys), [outcome]), /^-ERR the reply exceeds the 64 MiB/);
+  t.end();
+});

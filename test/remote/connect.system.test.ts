@@ -1,35 +1,14 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { type Test, test } from 'tap';
-import {
-  connectDurable,
-  connectStore,
-  type StoreOptions,
-  startStore,
-  startTelemetry,
-} from '../../src/index.js';
+import { test } from 'tap';
+import { connectDurable, connectStore, startTelemetry } from '../../src/index.js';
 import { clientFrame, TO_SERVER } from '../../src/store/remote/client-protocol.js';
 import { Fleet, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
 import { conclave } from '../cli/child.js';
 import { WireClient } from '../redis/wire-client.js';
 import { machines } from './orders.js';
-
-async function startServers(t: Test, count: number, options: StoreOptions = {}) {
-  const [folder, ports] = [t.testdir(), await freePorts(count)];
-  const servers = ports.map((port) => `127.0.0.1:${port}`);
-  const start = (peerPort: number) =>
-    startStore({ join: servers, peerPort, dataDir: join(folder, `${peerPort}`), ...options });
-  const stores = await Promise.all(ports.map(start));
-  t.teardown(() => Promise.all(stores.map((it) => it.close())));
-  return { servers, stores, ports };
-}
-
-async function open(t: Test, servers: readonly string[]) {
-  const client = await connectStore({ servers });
-  t.teardown(() => client.close());
-  return client;
-}
+import { open, startServers } from './servers.js';
 
 test('connectStore: clerks, locks and elections follow shard moves and a failover', async (t) => {
   const { servers, stores } = await startServers(t, 3, { groups: 1, shards: 4 });

@@ -22,7 +22,7 @@ const CODES = {
   'actors/raft/records.ts': 5,
   'actors/rsm/wire.ts': 6,
   'actors/rsm/replicated.ts': 3,
-  'actors/kv/commands.ts': 19,
+  'actors/kv/commands.ts': 22,
   'actors/kv/kv-machine.ts': 3,
   'actors/shards/controller-commands.ts': 14,
   'actors/shards/group-commands.ts': 11,

@@ -18,6 +18,8 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 /** It is inside the project, so that the release finds our `node_modules`. */
 const RELEASES = join(ROOT, 'dist', 'releases');
 const SOURCES = ['machines', 'actors', 'src', 'build', 'tsconfig.json', 'package*.json'];
+/** The steps after the compiler, in order. An older release lacks some of them. */
+const BUILD_SCRIPTS = ['msgpackr.mjs', 'thread-modules.mjs', 'lua.mjs', 'bundles.mjs'];
 
 /** The reason to skip a test that needs the release, or false. */
 export const skip: string | false =
@@ -43,8 +45,9 @@ function build(folder: string, commit: string): void {
     if (!hasSameDependencies(cwd)) run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund');
     const tsc = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
     run(process.execPath, tsc, '--noCheck', '--declaration', 'false', '--sourceMap', 'false');
-    run(process.execPath, 'build/lua.mjs');
-    run(process.execPath, 'build/bundles.mjs');
+    for (const script of BUILD_SCRIPTS) {
+      if (existsSync(join(cwd, 'build', script))) run(process.execPath, `build/${script}`);
+    }
     renameSync(cwd, folder);
   } catch (error) {
     // Another test file may have finished the same build first.

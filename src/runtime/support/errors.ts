@@ -45,7 +45,7 @@ export const ERROR_CODES = {
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
   INCOMPATIBLE: 'A stored instance does not fit the deployed machine. Its record is kept.',
   FINISHED: 'The durable instance finished without reaching the awaited state.',
-  LIMIT: 'A limit of durable statecharts was reached. A rejected call had no effect.',
+  LIMIT: 'A limit of values or durable statecharts was reached. A rejected call had no effect.',
   INVARIANT: 'An internal consistency check failed. This is a bug.',
   INTERNAL: 'The command line hit an unexpected error. This is a bug.',
 } as const;

@@ -12,9 +12,12 @@ import {
   encodeAppend,
   encodeDelete,
   encodeGet,
+  encodeLimitedAppend,
   encodePut,
   encodePutIf,
   NOT_A_COMMAND,
+  VALUE_BYTES_MAX,
+  VALUE_TOO_LARGE,
 } from '../../../actors/kv/commands.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
@@ -26,6 +29,10 @@ import type { KeyRouter } from './key-router.js';
 import { Lock, type LockContext } from './lock.js';
 import { LockHub, LockSession } from './lock-session.js';
 import { SharedRouter } from './shared-router.js';
+
+const APPEND_REFUSED =
+  `the append had no effect, because the value would exceed ${VALUE_BYTES_MAX} bytes and could ` +
+  'not be read from every server; continue under another key';
 
 /** The options of a clerk. */
 export interface ClerkOptions {
@@ -54,6 +61,8 @@ export interface ClerkHost {
   readonly assertCapacity?: () => void;
   /** See `StoreAccess.lastShortage`. */
   readonly lastShortage?: (() => Error | undefined) | undefined;
+  /** Whether appends must keep values within `VALUE_BYTES_MAX`. */
+  readonly limitsValues?: () => boolean;
   readonly locks?: LockHub;
 }
 
@@ -115,15 +124,18 @@ export class Clerk {
     return this.#ask('put', key, options, 'once', command, this.#versionIn);
   }
 
-  /** Appends to a value, creating the key if necessary. Resolves with the key's new version. */
+  /**
+   * Appends to a value, creating the key if necessary. Resolves with the key's new version. In a
+   * cluster, rejects with `LIMIT` if the value would become too large to read: about 64 MiB.
+   */
   append(key: string, value: Value, options?: RequestOptions): Promise<number> {
-    const command = () => encodeAppend(this.#writable(key), bytesOf(value), false);
+    const command = () => this.#appendCommand(key, value, { isFetching: false });
     return this.#ask('append', key, options, 'once', command, this.#versionIn);
   }
 
   /** Appends to a value. Resolves with the previous value, which is empty for a new key. */
   fetchAppend(key: string, value: Value, options?: RequestOptions): Promise<string> {
-    const command = () => encodeAppend(this.#writable(key), bytesOf(value), true);
+    const command = () => this.#appendCommand(key, value, { isFetching: true });
     const decode = (result: Uint8Array) => textOf(decodeFetched(this.#accepted(result)));
     return this.#ask('fetchAppend', key, options, 'once', command, decode);
   }
@@ -195,8 +207,16 @@ export class Clerk {
     return checkedName(key);
   }
 
+  #appendCommand(key: string, value: Value, { isFetching }: { isFetching: boolean }): Uint8Array {
+    const name = this.#writable(key);
+    const bytes = bytesOf(value);
+    if (this.#host.limitsValues?.() !== true) return encodeAppend(name, bytes, isFetching);
+    return encodeLimitedAppend(name, bytes, { isFetching, bytesMax: VALUE_BYTES_MAX });
+  }
+
   /** Throws if the server has rejected a write before the client learned of the shortage. */
   #accepted(result: Uint8Array): Uint8Array {
+    if (result[0] === VALUE_TOO_LARGE) throw new ConclaveError('LIMIT', APPEND_REFUSED);
     if (result[0] !== NOT_A_COMMAND) return result;
     const message = "a server rejected the write: check the servers' memory and disk space";
     throw this.#host.lastShortage?.() ?? new ConclaveError('REFUSED', message);

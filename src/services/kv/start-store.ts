@@ -1,5 +1,6 @@
 /** `startStore()`: the key/value store, replicated on worker threads, in one group or in shards. */
 
+import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
@@ -129,7 +130,9 @@ export class KvStore extends StoreHandle {
     super(store);
     const locks = new LockHub(store);
     this.#store = store;
-    this.#host = { assertCapacity: store.assertCapacity, lastShortage: store.lastShortage, locks };
+    const { assertCapacity, lastShortage } = store;
+    const limitsValues = () => store.isCluster && store.clusterVersion() > CLUSTER_VERSION_3;
+    this.#host = { assertCapacity, lastShortage, limitsValues, locks };
     const releaseLocks = () => {
       const [hasLocks, released] = [locks.sessions.size > 0, locks.close()];
       return hasLocks ? released : undefined;

@@ -133,6 +133,9 @@ const REASONS: Readonly<Record<Failure['error'], string>> = {
   expired: 'the session expired before the request was answered',
   closed: 'the client was closed',
   tooLarge: `the request has more than ${COMMAND_BYTES_MAX} bytes`,
+  replyTooLarge:
+    'the reply is too large to pass between servers, which allow just under 64 MiB; read the ' +
+    "value on the server of its group's leader, and store it in smaller parts",
 };
 
 export const FAILURE_CODES = {
@@ -140,6 +143,7 @@ export const FAILURE_CODES = {
   expired: 'TIMEOUT',
   closed: 'CLOSED',
   tooLarge: 'INPUT',
+  replyTooLarge: 'LIMIT',
 } as const satisfies Record<Failure['error'], ErrorCode>;
 
 /** Converts a failed outcome to an error. */

@@ -96,6 +96,10 @@ export class RemoteStore implements StoreAccess {
     return this.#welcome.cluster;
   }
 
+  get isCluster(): boolean {
+    return this.cluster !== '';
+  }
+
   get sessionTtlMicros(): number {
     return this.#welcome.sessionTtlMicros;
   }

@@ -92,7 +92,7 @@ export class ReplicaHealth implements ObservedStore {
   readonly #startedMs = performance.now();
   #loggedPhase: ObservedStore['phase'] = 'starting';
   readonly #requests = { read: 0, write: 0 };
-  readonly #failures = { TIMEOUT: 0, CLOSED: 0, INPUT: 0, MEMORY_FULL: 0, DISK_FULL: 0 };
+  readonly #failures = { TIMEOUT: 0, CLOSED: 0, INPUT: 0, LIMIT: 0, MEMORY_FULL: 0, DISK_FULL: 0 };
 
   /** Throws `USAGE` if another store is using the telemetry. */
   constructor(replicas: CheckedReplicas, telemetry: Telemetry | undefined) {

@@ -365,3 +365,19 @@ test('rsm client: requests that a full reply omits are resent with the same numb
   );
   t.end();
 });
+
+test('rsm client: a result that was too large to send fails only its own request', (t) => {
+  const table = new Table();
+  for (const name of ['large', 'small']) table.ask('read', name);
+  table.client.flush();
+  table.answer(encodeResults([undefined, Uint8Array.of(1)]));
+  table.ask('once', 'command');
+  table.open();
+  table.answer(encodeResults([undefined]));
+  t.match(table.outcomes, [
+    ['large', { ok: false, error: 'replyTooLarge' }],
+    ['small', { ok: true }],
+    ['command', { ok: false, error: 'replyTooLarge', isUnknown: true }],
+  ]);
+  t.end();
+});

@@ -17,11 +17,13 @@ import {
   encodeGet,
   encodeHolder,
   encodeLeave,
+  encodeLimitedAppend,
   encodePut,
   encodePutIf,
   encodeRelease,
   encodeRenew,
   encodeWait,
+  VALUE_TOO_LARGE,
 } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { LOCK_WAITERS_MAX } from '../../../actors/kv/locks.js';
@@ -303,5 +305,20 @@ test('locks: a full queue takes no further waiter until there is capacity', (t) 
   table.do(encodeLeave('l', '1'));
   waits(table, 'extra');
   t.ok(whole(table.machine).length > full.length);
+  t.end();
+});
+
+test('kv: an append beyond its limit has no effect, and an old append has no limit', (t) => {
+  const table = new Table();
+  const append = (value: string, { isFetching = false } = {}): Bytes =>
+    table.do(encodeLimitedAppend('k', bytes(value), { isFetching, bytesMax: 3 }));
+  t.same([...append('abcd')], [VALUE_TOO_LARGE]);
+  t.equal(table.get('k'), null);
+  t.same(decodeWrite(append('ab')), { ok: true, version: 1 });
+  t.equal(textOf(decodeFetched(append('c', { isFetching: true }))), 'ab');
+  for (const isFetching of [false, true])
+    t.same([...append('d', { isFetching })], [VALUE_TOO_LARGE]);
+  t.same(table.get('k'), ['abc', 2]);
+  t.same(decodeWrite(table.do(encodeAppend('k', bytes('d'), false))), { ok: true, version: 3 });
   t.end();
 });

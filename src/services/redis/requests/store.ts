@@ -71,6 +71,10 @@ export function errorOf(
   { error, isUnknown }: Failure,
 ): string {
   if (error === 'tooLarge') return 'ERR the pipelined commands are too large; send fewer at a time';
+  if (error === 'replyTooLarge') {
+    const effect = kind === 'read' ? '' : '; the command has taken effect';
+    return `ERR the reply exceeds the 64 MiB that can pass between servers; ask for less${effect}`;
+  }
   const why = WHY[error] ?? `No leader answered within ${timeout.micros / 1000} ms`;
   if (kind === 'read') return `TRYAGAIN ${why}; the command only reads`;
   if (!isUnknown) return `TRYAGAIN ${why}; the command has had no effect`;
