@@ -49,7 +49,7 @@ export interface LogCacheOptions {
 /** The maximum number of buffers kept for reuse. */
 const FREE_CHUNKS_MAX = 4;
 
-const RECENT_BYTES = 4 * 1024 * 1024;
+export const RECENT_BYTES = 4 * 1024 * 1024;
 
 /** Consecutive entries in one buffer. */
 interface Chunk {
@@ -112,6 +112,15 @@ export class LogCache {
   get sizeBytes(): number {
     const oldest = this.#chunks[0];
     return oldest === undefined ? 0 : this.#usedBytes - startOf(oldest, this.#firstIndex);
+  }
+
+  /** The part of `sizeBytes` that the entries after `index` take. */
+  bytesAfter(index: Index): number {
+    const chunks = this.#chunks.slice(this.#chunkOf(index + 1));
+    const [oldest] = chunks;
+    if (oldest === undefined) return 0;
+    const usedBytes = chunks.reduce((sum, chunk) => sum + chunk.usedBytes, 0);
+    return usedBytes - startOf(oldest, Math.max(index + 1, this.#firstIndex));
   }
 
   /** Drops all entries. The next entry to be appended is `lastIndex + 1`. */

@@ -16,6 +16,8 @@ export interface RsmPorts extends RaftPorts {
 /** The spawn input of a replica. */
 export interface RsmSpawnInput extends RaftSpawnInput {
   readonly rsm: RsmOptions;
+  /** The memory that this replica's log may use; default: unlimited. */
+  readonly logMemoryBytes?: number;
 }
 
 type Definition = ActorDefinition<typeof raftMachine, RsmPorts, RsmSpawnInput>;

@@ -67,7 +67,6 @@ test('memory: the default limit leaves space for threads, logs, copies and garba
     t.ok(dataBytes + logBytes < 0.65 * machine * MB, `${machine} MB`);
   }
   t.ok(defaultMaxBytes(128 * MB, 6) > 0, 'it starts even on a machine that is too small');
-  t.equal(logBytesWithin(12_000 * MB, 6), 64 * MB);
   t.equal(logBytesWithin(48 * MB, 3), 4 * MB);
   for (const maxMemory of [0, -1, 0.5, Number.NaN, Number.POSITIVE_INFINITY]) {
     t.throws(() => rsmOptions({ maxMemory }), { code: 'USAGE' });

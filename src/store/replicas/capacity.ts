@@ -10,6 +10,7 @@ import type { Micros } from '../../../actors/ports.js';
 import { ConclaveError, hasCode } from '../../runtime/support/errors.js';
 import { clearTimeout, performance, setTimeout } from '../../runtime/support/timers.js';
 import { adviceOn } from './disk-space.js';
+import { diskShareOf } from './log-budget.js';
 import {
   memoryAdviceOn,
   memorySpaceOf,
@@ -150,6 +151,11 @@ export class CapacityMonitor {
     });
     port.unref();
     port.postMessage(WATCH_MEMORY);
+    this.#reportDiskShare(port);
+  }
+
+  #reportDiskShare(port: MessagePort): void {
+    if (this.disk !== undefined) port.postMessage(diskShareOf(this.disk, this.#watched.size));
   }
 
   /** Returns undefined if the replica has not started yet or is stopping. */
@@ -184,7 +190,10 @@ export class CapacityMonitor {
     const { freeBytes, reserveBytes } = this.disk ?? {};
     // A user's `diskSpace` callback may return the same object with other values.
     this.disk = { ...space };
-    if (space.freeBytes !== freeBytes || space.reserveBytes !== reserveBytes) onDisk?.(space);
+    if (space.freeBytes !== freeBytes || space.reserveBytes !== reserveBytes) {
+      onDisk?.(space);
+      for (const { port } of this.#watched.values()) this.#reportDiskShare(port);
+    }
     if (isShort(space) !== (this.#diskMessage !== undefined)) {
       this.#diskMessage = isShort(space) ? adviceOn(space, remedy) : undefined;
       warn(adviceOn(space, remedy), isShort(space));

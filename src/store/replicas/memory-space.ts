@@ -6,7 +6,6 @@
 
 import { totalmem } from 'node:os';
 import type { Micros } from '../../../actors/ports.js';
-import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
 import { cgroupMemoryLimit } from '../../runtime/platform/cgroup.js';
 import { DELETE_KEYS, isMemoryShort, type MemorySpace } from './shortage.js';
 
@@ -125,10 +124,10 @@ export function defaultMaxBytes(machine: number, replicaThreads: number): number
   return Math.max(MAX_BYTES_MIN, Math.floor(MACHINE_SHARE * (machine - base)));
 }
 
-/** The size that each replica's log may reach before a snapshot compacts it. */
+/** The memory that each replica's log may use. */
 export function logBytesWithin(maxBytes: number, replicas: number): number {
   const share = Math.floor((LOGS_SHARE * maxBytes) / replicas);
-  return Math.min(DEFAULT_RSM_OPTIONS.maxRaftState, Math.max(LOG_BYTES_MIN, share));
+  return Math.max(LOG_BYTES_MIN, share);
 }
 
 /** The warning about heap usage when there is no memory limit, and so no write is refused. */

@@ -63,8 +63,9 @@ export interface ReplicaGroupOptions {
   /** Aborts the start, which rejects once all threads have stopped. It has no effect later. */
   readonly signal?: AbortSignal;
   /**
-   * The log size in bytes that forces a snapshot; default: up to 64 MiB. The default shrinks so
-   * that a server's logs fit in a quarter of `maxMemory`. -1 disables snapshots.
+   * The log size in bytes that forces a snapshot; default: automatic. By default a log on disk
+   * grows to the size of the last snapshot. A log in memory grows to at most 64 MiB, and all such
+   * logs together to a quarter of `maxMemory`. -1 disables snapshots.
    */
   readonly maxRaftState?: number;
   /**

@@ -57,6 +57,7 @@ import { diskSpaceReader } from './disk-space.js';
 import { takeLastSnapshots } from './last-snapshots.js';
 import { Lifecycle } from './lifecycle.js';
 import { LivenessMonitor } from './liveness-monitor.js';
+import { defaultMaxRaftState } from './log-budget.js';
 import { defaultMaxBytes, logBytesWithin, machineBytes } from './memory-space.js';
 import {
   type CapacityOptions,
@@ -182,6 +183,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   missing: ConclaveError | undefined;
   readonly #directory: DirectoryWatch | undefined;
   readonly #given: ReplicasOptions;
+  readonly #logMemoryBytes: number;
   /** Undefined if groups do not sleep. */
   readonly #liveness: LivenessMonitor | undefined;
   readonly #clients = new Set<DeathListener>();
@@ -252,9 +254,10 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const threads = Math.min(perServer, Math.max(given.threadCount ?? perServer, ...groupSizes));
     this.maxMemory = given.maxMemory ?? defaultMaxBytes(machineBytes(), threads);
     this.raft = raftOptions(given, given.deployment ?? 'group');
+    this.#logMemoryBytes = logBytesWithin(this.maxMemory, perServer);
     this.rsm = {
       ...rsmOptions(given),
-      maxRaftState: given.maxRaftState ?? logBytesWithin(this.maxMemory, perServer),
+      maxRaftState: given.maxRaftState ?? defaultMaxRaftState(given.dataDir, this.#logMemoryBytes),
       epochMicros: unixMs() * 1000 - system.now(),
     };
     this.lost.catch(() => {});
@@ -290,10 +293,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const hasLeases = this.system.clusterVersion > CLUSTER_VERSION_1;
     const options = hasLeases ? this.raft : withoutLease(this.raft);
     const shared = { stats: this.health.add(name), ticks: this.#liveness?.add(name) };
+    const service = { rsm: this.rsm, logMemoryBytes: this.#logMemoryBytes };
     return this.system.spawn({
       name,
       module,
-      input: { options, configuration, rsm: this.rsm, ...shared, beginTogether: true, ...input },
+      input: { options, configuration, ...service, ...shared, beginTogether: true, ...input },
       // Without a disk, a restarted replica could vote twice in one term, so it must stay dead.
       supervision: { restart: this.#given.dataDir === undefined ? 'never' : 'onFailure' },
       ...thread,

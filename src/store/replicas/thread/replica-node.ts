@@ -1,6 +1,6 @@
 /** Assembles a replica for a worker thread: a Raft node, its service and a state machine. */
 
-import { LogCache } from '../../../../actors/log-cache.js';
+import { LogCache, RECENT_BYTES } from '../../../../actors/log-cache.js';
 import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';
 import { entriesIn } from '../../../../actors/raft/records.js';
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
@@ -13,6 +13,7 @@ import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
 import type { ActorBinding, PortContext } from '../../../runtime/host/binding.js';
 import { type ProbedReplica, type RaftState, ReplicaProbe } from '../../telemetry/replica-probe.js';
 import { ReplicaStats } from '../../telemetry/replica-stats.js';
+import { type DiskShare, logBytesMaxOn } from '../log-budget.js';
 import { WATCH_MEMORY } from '../memory-space.js';
 import { ClockWatch } from './clock-watch.js';
 import { connectFailureHints } from './failure-hints.js';
@@ -41,11 +42,13 @@ export function workingReplicaBinding(
   input: unknown,
   create: (context: PortContext, probe: ReplicaProbe | undefined) => ReplicaParts,
 ): ActorBinding {
-  const { rsm, beginTogether = false } = input as RsmSpawnInput;
+  const { rsm, beginTogether = false, logMemoryBytes = Infinity } = input as RsmSpawnInput;
+  const recentBytes = Math.min(RECENT_BYTES, logMemoryBytes);
   return {
     definition: rsmActor,
     ports: (context: PortContext) => {
-      const log = new LogCache({ archive: entriesIn(context.thread?.archive), isReused: true });
+      const archive = entriesIn(context.thread?.archive);
+      const log = new LogCache({ archive, recentBytes, isReused: true });
       const snapshots = new SnapshotStore({ files: context.thread?.openSnapshots() });
       const done = (event: SnapshotTaken) => context.complete('service', event);
       const taker = new SnapshotTaker({ snapshots, log, later: laterIn(context), done });
@@ -84,31 +87,51 @@ export function workingReplicaBinding(
       connectFailureHints(context);
       connectKeepalives(context);
       connectWakeUps(context);
-      const { thread } = context;
-      thread?.onTurn(() => gauge.look());
-      // A message subscribes to memory reports, lists new addresses, carries a survey of the
-      // voters, or requests a check or a snapshot.
-      thread?.onChannel((port) => {
-        port.on('message', (wanted) => {
-          if (wanted === WATCH_MEMORY) return gauge.watch(port);
-          if (wanted === SELF_CHECK) {
-            const answer = (): void => {
-              port.postMessage(selfCheck?.());
-              port.close();
-            };
-            return thread.guard(() => service.whenCurrent(answer));
-          }
-          thread.guard(() => {
-            if (Array.isArray(wanted)) work.work?.readdress?.(wanted);
-            else if (wanted?.type === 'votersSurveyed') context.complete('survey', wanted);
-            else service.whenCurrent(() => service.takeSnapshot());
-          });
-          port.close();
-        });
-      });
+      context.thread?.onTurn(() => gauge.look());
+      const onDiskShare = (share: DiskShare): void => {
+        if (rsm.maxRaftState !== Infinity) return;
+        const logBytes = log.bytesAfter(snapshots.latest?.metadata.index ?? 0);
+        if (logBytes > logBytesMaxOn(share)) service.whenCurrent(() => service.takeSnapshot());
+      };
+      serveChannels(context, { service, gauge, onDiskShare, selfCheck, ...work });
       return { log, snapshots, service };
     },
   };
+}
+
+interface ChannelParts extends Omit<ReplicaParts, 'machine'> {
+  readonly service: Rsm;
+  readonly gauge: MemoryGauge;
+  readonly onDiskShare: (share: DiskShare) => void;
+}
+
+/**
+ * Handles the messages on the replica's channels. A message subscribes to memory reports, reports
+ * disk space, lists new addresses, carries a survey of the voters, or requests a check or a
+ * snapshot.
+ */
+function serveChannels(context: PortContext, parts: ChannelParts): void {
+  const { thread } = context;
+  const { service, gauge, onDiskShare, selfCheck, work } = parts;
+  thread?.onChannel((port) => {
+    port.on('message', (wanted) => {
+      if (wanted === WATCH_MEMORY) return gauge.watch(port);
+      if (wanted?.type === 'diskShare') return thread.guard(() => onDiskShare(wanted));
+      if (wanted === SELF_CHECK) {
+        const answer = (): void => {
+          port.postMessage(selfCheck?.());
+          port.close();
+        };
+        return thread.guard(() => service.whenCurrent(answer));
+      }
+      thread.guard(() => {
+        if (Array.isArray(wanted)) work?.readdress?.(wanted);
+        else if (wanted?.type === 'votersSurveyed') context.complete('survey', wanted);
+        else service.whenCurrent(() => service.takeSnapshot());
+      });
+      port.close();
+    });
+  });
 }
 
 /** Returns undefined in the simulator, and if the replica was spawned without statistics. */

@@ -1,0 +1,38 @@
+/**
+ * Limits a replica's log by the space that its server has. By default a log on disk grows as large
+ * as the last snapshot (`SnapshotRule`). On a small disk such a log would use up the reserve, and
+ * the store would refuse writes although its data fits. The replica then takes snapshots earlier.
+ */
+import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
+import type { DiskSpace } from './shortage.js';
+
+/** Lack of disk space never triggers a snapshot for a log that is smaller than this. */
+const COMPACTED_BYTES_MIN = 64 * 1024 * 1024;
+
+/** The message that reports a replica's share of the data disk on the replica's channel. */
+export interface DiskShare extends DiskSpace {
+  readonly type: 'diskShare';
+}
+
+/**
+ * The default of `maxRaftState`. A log on disk has no fixed limit, because rewriting a large state
+ * after every so many bytes of log would multiply the bytes written.
+ */
+export function defaultMaxRaftState(dataDir: string | undefined, logMemoryBytes: number): number {
+  if (dataDir !== undefined) return Number.POSITIVE_INFINITY;
+  return Math.min(DEFAULT_RSM_OPTIONS.maxRaftState, logMemoryBytes);
+}
+
+/** Divides the free space and the reserve equally among a server's replicas. */
+export function diskShareOf(space: DiskSpace, replicaCount: number): DiskShare {
+  const freeBytes = space.freeBytes / replicaCount;
+  return { type: 'diskShare', freeBytes, reserveBytes: space.reserveBytes / replicaCount };
+}
+
+/**
+ * The size at which a log must be compacted. The reserve counts twice, because the reserve must
+ * still be free while the snapshot, which can be as large, is being written.
+ */
+export function logBytesMaxOn({ freeBytes, reserveBytes }: DiskSpace): number {
+  return Math.max(COMPACTED_BYTES_MIN, freeBytes - 2 * reserveBytes);
+}
