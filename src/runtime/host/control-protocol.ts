@@ -21,6 +21,8 @@ export interface ActorSetup {
   readonly input: unknown;
   /** The directory of the actor's log. If undefined, the log is in memory and lost on restart. */
   readonly storageDir: string | undefined;
+  /** See `ActorSpec.isReplica`. */
+  readonly isReplica?: boolean;
 }
 
 /** The startup parameters of a thread, passed as the argument of its Piscina task. */

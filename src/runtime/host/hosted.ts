@@ -2,6 +2,7 @@
  * One actor or endpoint inside its worker thread, with all the resources that it holds. On a shared
  * thread it must release them when it ends, because the thread goes on.
  */
+
 import type { MessagePort } from 'node:worker_threads';
 import type { Envelope, Outgoing } from '../../../actors/ports.js';
 import { payloadCopy } from '../router/payload.js';
@@ -9,6 +10,7 @@ import type { GatewayMailbox } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import type { ThreadJournal } from '../storage/disk-journal.js';
 import { openDiskLog } from '../storage/disk-log.js';
+import { logMissing, recordLogIdentity, whyLogMissing } from '../storage/disk-log-identity.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';
@@ -245,8 +247,10 @@ export class Hosted {
   };
 
   #openLog({ isMostlyIdle }: ActorBinding): ActorLog {
-    const { name, storageDir, incarnation } = this.setup;
+    const { name, storageDir, incarnation, isReplica } = this.setup;
     if (storageDir === undefined) return new MemoryLog();
+    const problem = isReplica ? whyLogMissing(storageDir) : undefined;
+    if (problem !== undefined) throw logMissing(problem);
     const { boot, now, onLog } = this.#parts;
     const fsync = boot.fsync ? 'always' : 'never';
     // A power failure can only have happened before the first incarnation in this process.
@@ -257,7 +261,8 @@ export class Hosted {
     if (where !== undefined) warn(`${CUT_LOG} ${where}`);
     this.#files = new NodeFiles(storageDir);
     const journal = this.#journal?.join(storageDir, !isMostlyIdle, warn);
-    return openDiskLog({ directory: storageDir, fsync, files: this.#files, journal });
+    const onSegment = isReplica ? recordLogIdentity.bind(undefined, storageDir) : undefined;
+    return openDiskLog({ directory: storageDir, fsync, files: this.#files, journal, onSegment });
   }
 }
 

@@ -100,6 +100,12 @@ export interface ActorSpec {
   readonly exportName?: string;
   /** Plain data for the actor's `boot`. It is the same after every restart. */
   readonly input?: unknown;
+  /**
+   * The actor starts only with the log that it had before; see `disk-log-identity.ts`.
+   *
+   * @internal
+   */
+  readonly isReplica?: boolean;
 }
 
 /** The options of a thread. They apply to all actors in it, which form one failure domain. */
@@ -133,10 +139,10 @@ export interface SharedThreadOptions {
 
 /** Builds the description of an actor that is sent to its thread. */
 export function setupOf(
-  { name, module, exportName = 'actor', input }: ActorSpec,
+  { name, module, exportName = 'actor', input, isReplica = false }: ActorSpec,
   placement: Pick<ActorSetup, 'id' | 'incarnation' | 'storageDir'>,
 ): ActorSetup {
-  return { name, module: String(module), exportName, input, ...placement };
+  return { name, module: String(module), exportName, input, isReplica, ...placement };
 }
 
 /** Checks early that `input` can be cloned. A failure during thread startup would go unreported. */

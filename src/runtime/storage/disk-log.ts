@@ -9,14 +9,14 @@ import { syncDirectory } from './atomic-file.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';
 import { LOG_ID_BYTES } from './log-format.js';
 import { NodeFiles } from './node-files.js';
-import type { LogJournal, SegmentSizes } from './segmented-log.js';
+import type { LogJournal, SegmentedLogOptions, SegmentSizes } from './segmented-log.js';
 import { SegmentedLog } from './segmented-log.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from './snapshot-files.js';
 import { syncMarkOf } from './sync-mark.js';
 import { UnsyncedFiles } from './unsynced-files.js';
 import { WriteBehind } from './write-behind.js';
 
-export interface DiskLogOptions {
+export interface DiskLogOptions extends Pick<SegmentedLogOptions, 'onSegment'> {
   /** The actor's own directory, which must exist (`DataDirectory.actorDirectory`). */
   readonly directory: string;
   /** Default `always`. */

@@ -2,10 +2,13 @@
  * The folder `retired` of a data directory. The files of an actor that will never run again are
  * moved there first and deleted later, so that a mistake can still be recovered from by hand.
  */
+
 import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
+import { syncDirectory } from './atomic-file.js';
 import { actorPath, directoryNameOf } from './data-directory.js';
+import { forgetLogIdentity } from './disk-log-identity.js';
 import { removeTree, renameDirectory } from './held-files.js';
 import { makeDirectories } from './make-directories.js';
 
@@ -16,9 +19,12 @@ const ENTRY = /^(.+)\.(\d+)$/;
 /** Does nothing if the actor has no files. The actor must not be running. */
 export function retireActorDirectory(dataDir: string, name: Address, nowMs: number): void {
   const path = actorPath(dataDir, name);
-  if (!existsSync(path)) return;
-  makeDirectories(join(dataDir, RETIRED));
-  renameDirectory(path, join(dataDir, RETIRED, `${directoryNameOf(name)}.${nowMs}`));
+  if (existsSync(path)) {
+    makeDirectories(join(dataDir, RETIRED));
+    renameDirectory(path, join(dataDir, RETIRED, `${directoryNameOf(name)}.${nowMs}`));
+    syncDirectory(dirname(path));
+  }
+  forgetLogIdentity(path);
 }
 
 /** Deletes the files that were moved aside up to that time, except those of the `kept` actors. */

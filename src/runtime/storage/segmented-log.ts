@@ -88,6 +88,8 @@ export interface SegmentedLogOptions {
   readonly segmentSizes?: SegmentSizes;
   /** Replaces the syncs of `settleSoon`. */
   readonly journal?: LogJournal | undefined;
+  /** Receives the newest segment after recovery, and each later one once it is durable. */
+  readonly onSegment?: ((header: SegmentHeader) => void) | undefined;
 }
 
 interface BackgroundSyncResult {
@@ -104,6 +106,7 @@ export class SegmentedLog implements ActorLog {
   readonly #durable: boolean;
   readonly #sizes: SegmentSizes;
   readonly #journal: LogJournal | undefined;
+  readonly #onSegment: SegmentedLogOptions['onSegment'];
   /** The flushed batch, while the journal can still copy it from the buffer. */
   #written: WrittenBatch | undefined;
   /** The journal took the last batch offered. Segments are then rarely synced. */
@@ -149,6 +152,7 @@ export class SegmentedLog implements ActorLog {
     this.#durable = (options.fsync ?? 'always') === 'always';
     this.#sizes = options.segmentSizes ?? SEGMENT_SIZES;
     this.#journal = options.journal;
+    this.#onSegment = options.onSegment;
     const disk = { files: this.#files, crc: this.#crc };
     this.#segments = this.#attempt('open', () => openSegments(disk));
     const isNew = this.#segments.length === 0;
@@ -389,6 +393,7 @@ export class SegmentedLog implements ActorLog {
     this.#isClosed = end.isClosed;
     const last = this.#segments.at(-1) as OpenSegment;
     this.#file = this.#attempt('open', () => this.#files.open(last.name));
+    this.#attempt('open', () => this.#onSegment?.(last.header));
     if (!end.isClosed && end.offset >= PREPARE_FROM_BYTES) this.#prepareFor(0);
     return { done: true, value: undefined };
   }
@@ -489,6 +494,7 @@ export class SegmentedLog implements ActorLog {
     this.#offset = SEGMENT_HEADER_BYTES + this.#flushedBytes;
     this.#lastOffset = SEGMENT_HEADER_BYTES;
     this.#segments.push(segment);
+    this.#onSegment?.(segment.header);
     this.#prepareFor(meanBatchBytes);
   }
 

@@ -30,7 +30,13 @@ export const NETWORK_OPTIONS: NamesOf<NonNullable<ActorSystemOptions['network']>
   preset: 0,
 };
 
-export const SPEC_OPTIONS: NamesOf<ActorSpec> = { name: 0, module: 0, exportName: 0, input: 0 };
+export const SPEC_OPTIONS: NamesOf<ActorSpec> = {
+  name: 0,
+  module: 0,
+  exportName: 0,
+  input: 0,
+  isReplica: 0,
+};
 
 export const THREAD_OPTIONS: NamesOf<ThreadOptions> = {
   limits: 0,

@@ -13,6 +13,7 @@ import {
   VERSION_FILE,
   writeVersion,
 } from '../../runtime/storage/data-directory.js';
+import { LOG_IDS } from '../../runtime/storage/disk-log-identity.js';
 import { giveToOwner, PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { renameFile } from '../../runtime/storage/held-files.js';
 import { LAYOUT_FILES } from '../../runtime/storage/layout-file.js';
@@ -41,7 +42,8 @@ const KEPT_PREFIX = 'before-recovery-';
 /** The files of the old cluster. Other files, such as certificates, stay where they are. */
 const OLD_FILES = [
   ...Object.values(LAYOUT_FILES),
-  ...[ACTORS, 'retired', CLUSTER_FILE, SESSIONS_FILE, 'server.json', 'state-machine.json'],
+  ...[ACTORS, LOG_IDS, 'retired', CLUSTER_FILE, SESSIONS_FILE],
+  ...['server.json', 'state-machine.json'],
 ];
 
 /**

@@ -416,7 +416,10 @@ class Bootstrap {
       const where = this.#places.get(place) as Place;
       const { layout } = await askPlace(this.#transport, where, question, JOIN_MS);
       const joined = layout as StoreLayout;
-      writeStoreLayout(dataDir, joined);
+      writeStoreLayout(dataDir, joined, {
+        server: question.name,
+        stored: readStoreLayout(dataDir),
+      });
       return this.#write(cluster, (joined.servers ?? []) as readonly Member[], true);
     } catch (error) {
       this.#reportWaiting(`cannot join through ${place} yet: ${messageOf(error)}`);

@@ -7,7 +7,8 @@
  * Before any replica starts, this module finds the most complete log and copies its entries to the
  * others. Writes that reached no disk are lost, but the result is a valid state of the group.
  */
-import { constants, copyFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs';
+
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import { LogCache } from '../../../actors/log-cache.js';
@@ -25,9 +26,10 @@ import {
   lastTerm,
   termAt,
 } from '../../../machines/raft/log-metadata.js';
-import { syncDirectory, syncFile } from '../../runtime/storage/atomic-file.js';
+import { syncDirectory } from '../../runtime/storage/atomic-file.js';
 import { actorPath } from '../../runtime/storage/data-directory.js';
 import { openDiskSnapshots } from '../../runtime/storage/disk-log.js';
+import { allowAnyLog } from '../../runtime/storage/disk-log-identity.js';
 import { repairDiskLog } from '../../runtime/storage/disk-repair.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree, renameFile } from '../../runtime/storage/held-files.js';
@@ -36,6 +38,7 @@ import { CUT_LOG } from '../../runtime/storage/log-repair.js';
 import type { SegmentedLog } from '../../runtime/storage/segmented-log.js';
 import { isInDoubt, SYNC_MARK, syncMarkOf } from '../../runtime/storage/sync-mark.js';
 import { hasCode } from '../../runtime/support/errors.js';
+import { copyReplicaFiles } from './rebuild-replicas.js';
 
 const PIECE_BYTES = 1024 * 1024;
 
@@ -73,6 +76,8 @@ export function agreeAfterPowerFailure({ dataDir, nodes, fsync, warn }: GroupInD
   if (!there.some(({ directory }) => isInDoubt(directory, fsync ? 'always' : 'never'))) return;
   // Mark all logs as unsynced first, so that an interrupted recovery runs again at the next start.
   for (const { directory } of there) syncMarkOf(directory).write(false);
+  // The repair may shorten, replace or empty a log.
+  for (const { directory } of there) allowAnyLog(directory);
   const replicas: Replica[] = [];
   try {
     for (const it of there) replicas.push(open(it, warn));
@@ -182,21 +187,7 @@ function replaceBy(source: string, directory: string): void {
   for (const name of readdirSync(directory)) {
     if (name !== SYNC_MARK) removeTree(join(directory, name));
   }
-  copyInto(source, directory);
-}
-
-function copyInto(source: string, directory: string): void {
-  for (const entry of readdirSync(source, { withFileTypes: true })) {
-    const [from, to] = [join(source, entry.name), join(directory, entry.name)];
-    if (entry.isDirectory()) {
-      mkdirSync(to, PRIVATE_DIRECTORY);
-      copyInto(from, to);
-    } else if (entry.name !== SYNC_MARK && !entry.name.endsWith('.tmp')) {
-      copyFileSync(from, to, constants.COPYFILE_FICLONE);
-      syncFile(to);
-    }
-  }
-  syncDirectory(directory);
+  copyReplicaFiles(source, directory);
 }
 
 /** Moves an unusable directory aside for manual recovery. The replica starts empty. */

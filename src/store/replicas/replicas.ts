@@ -24,12 +24,19 @@ import type { AdminOutcome } from '../../../machines/raft/effects.js';
 import type { RaftOptions } from '../../../machines/raft/state.js';
 import type { LogLine } from '../../runtime/host/control-protocol.js';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
+import { isDataLost } from '../../runtime/host/supervision.js';
 import type {
   ActorSystemOptions,
   SystemEvent,
   ThreadOptions,
 } from '../../runtime/host/system-options.js';
-import { ACTORS, CLUSTER_FILE, VERSION_FILE } from '../../runtime/storage/data-directory.js';
+import {
+  ACTORS,
+  actorPath,
+  CLUSTER_FILE,
+  VERSION_FILE,
+} from '../../runtime/storage/data-directory.js';
+import { whyLogMissing } from '../../runtime/storage/disk-log-identity.js';
 import { LAYOUT_FILES } from '../../runtime/storage/layout-file.js';
 import { DirectoryWatch } from '../../runtime/storage/missing-files.js';
 import { type Abortable, abortableOn } from '../../runtime/support/aborted.js';
@@ -71,6 +78,7 @@ import {
   withoutLease,
 } from './options.js';
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
+import { type GroupWithLostLogs, rebuildReplicas } from './rebuild-replicas.js';
 import { noticeOf, ReplicaHealth } from './replica-health.js';
 import { pinSessionTtl } from './session-ttl.js';
 import type { DiskSpace, MemorySpace } from './shortage.js';
@@ -95,6 +103,8 @@ export interface ReplicaLayout {
     readonly nodes: readonly string[];
     readonly founders: readonly string[];
   }[];
+  /** All Raft groups, including the controller. */
+  readonly raftGroups: readonly Pick<GroupWithLostLogs, 'nodes' | 'founders'>[];
   /** The replicas of the controller, in a sharded store. */
   readonly controllers?: readonly string[];
   readonly serverCount: number;
@@ -229,11 +239,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     });
     try {
       made = new Replicas(system, await openLayout(), given);
-      if (dataDir !== undefined) pinSessionTtl(dataDir, made.rsm.sessionTtlMicros);
-      // A group that spans servers always runs with fsync, so it needs no recovery.
-      for (const nodes of made.layout.voters) {
-        if (dataDir === undefined || !nodes.every(made.layout.isHere)) continue;
-        agreeAfterPowerFailure({ dataDir, nodes, fsync, warn: made.warn });
+      if (dataDir !== undefined) {
+        pinSessionTtl(dataDir, made.rsm.sessionTtlMicros);
+        made.#repairLocalGroups(dataDir, fsync);
       }
       return made;
     } catch (error) {
@@ -277,6 +285,25 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   }
 
   /**
+   * Repairs the logs of the groups that have all their replicas here. A group that spans servers
+   * always runs with fsync, and the `Reconciler` replaces a replica that has lost its log.
+   */
+  #repairLocalGroups(dataDir: string, fsync: boolean): void {
+    const { layout, warn } = this;
+    for (const { nodes, founders } of layout.raftGroups) {
+      if (!nodes.every(layout.isHere)) continue;
+      const lost = new Map<string, string>();
+      for (const node of nodes) {
+        const problem = whyLogMissing(actorPath(dataDir, node));
+        if (problem !== undefined) lost.set(node, problem);
+      }
+      const voters = layout.voters.flat().filter((it) => nodes.includes(it) && !lost.has(it));
+      agreeAfterPowerFailure({ dataDir, nodes: voters, fsync, warn });
+      rebuildReplicas({ dataDir, nodes, founders, lost, warn });
+    }
+  }
+
+  /**
    * Starts a replica and resolves when it has booted. `founders` are the group's initial voters.
    * Any other replica starts with no members, until a leader adds it.
    */
@@ -297,6 +324,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     return this.system.spawn({
       name,
       module,
+      isReplica: true,
       input: { options, configuration, ...service, ...shared, beginTogether: true, ...input },
       // Without a disk, a restarted replica could vote twice in one term, so it must stay dead.
       supervision: { restart: this.#given.dataDir === undefined ? 'never' : 'onFailure' },
@@ -377,14 +405,14 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   };
 
   /**
-   * Waits for the replicas to boot. A replica with corrupt data stays down, because it must not
-   * vote with an incomplete log, and its group continues without it. Rejects with any other boot
-   * error, and when `lost` rejects.
+   * Waits for the replicas to boot. A replica with corrupt or missing data stays down, because it
+   * must not vote with an incomplete log, and its group continues without it. Rejects with any
+   * other boot error, and when `lost` rejects.
    */
   async waitForBoot(spawned: readonly Promise<void>[]): Promise<void> {
     const survivors = spawned.map((booted) =>
       booted.catch((error: unknown) => {
-        if (!hasCode(error, 'DATA_CORRUPT')) throw error;
+        if (!isDataLost(error)) throw error;
       }),
     );
     await Promise.race([Promise.all(survivors), this.lost]);

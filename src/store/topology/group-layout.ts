@@ -5,6 +5,8 @@
  */
 
 import { join } from 'node:path';
+import { actorPath } from '../../runtime/storage/data-directory.js';
+import { forgetLogIdentity } from '../../runtime/storage/disk-log-identity.js';
 import {
   assertContent,
   assertLayoutKind,
@@ -15,6 +17,7 @@ import {
 import { usage } from '../../runtime/support/errors.js';
 import { pendingRestoreFor } from '../backup/pending-restore.js';
 import type { ReplicaLayout } from '../replicas/replicas.js';
+import { admitNewReplicas } from './new-replicas.js';
 
 const VERSION = 1;
 
@@ -46,7 +49,7 @@ export class SingleGroupLayout implements ReplicaLayout {
     pendingRestoreFor(dataDir, { content, shards: 1 });
     const found = dataDir === undefined ? undefined : readGroupLayout(dataDir);
     this.#layout = found ?? { version: VERSION, founders: names, nodes: names, content };
-    if (dataDir === undefined || found === undefined) this.setNodes(names);
+    if (dataDir === undefined || found === undefined) this.#save(this.#layout, undefined);
     else assertIs(dataDir, found, names, content);
   }
 
@@ -66,13 +69,27 @@ export class SingleGroupLayout implements ReplicaLayout {
     return [this.#layout];
   }
 
+  get raftGroups(): readonly Pick<Layout, 'nodes' | 'founders'>[] {
+    return this.groups;
+  }
+
   readonly isHere = (): boolean => true;
   readonly addressOf = (node: string): string => node;
 
   setNodes(nodes: readonly string[]): void {
-    this.#layout = { ...this.#layout, nodes };
-    if (this.#dataDir === undefined) return;
-    writeLayoutFile(join(this.#dataDir, LAYOUT_FILES.group), this.#layout);
+    this.#save({ ...this.#layout, nodes }, this.nodes);
+  }
+
+  #save(layout: Layout, before: readonly string[] | undefined): void {
+    const dataDir = this.#dataDir;
+    if (dataDir !== undefined) {
+      admitNewReplicas(dataDir, 'group', { before, after: layout.nodes });
+      writeLayoutFile(join(dataDir, LAYOUT_FILES.group), layout);
+      // The name of a removed node can be used for a new one.
+      const removed = before?.filter((node) => !layout.nodes.includes(node)) ?? [];
+      for (const node of removed) forgetLogIdentity(actorPath(dataDir, node));
+    }
+    this.#layout = layout;
   }
 }
 

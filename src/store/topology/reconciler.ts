@@ -95,7 +95,7 @@ export class Reconciler {
   readonly #host: ReconcilerHost;
   #layout: StoreLayout;
   /** The replicas on this server that are not retired, and what has been done with each. */
-  readonly #local = new Map<string, 'started' | 'failed' | 'stopped'>();
+  readonly #local = new Map<string, 'started' | 'failed' | 'logMissing' | 'stopped'>();
   /** The tasks that are waiting for a reply. Each task has at most one request in flight. */
   readonly #inFlight = new Set<string>();
   readonly #watchers = new Set<() => void>();
@@ -185,6 +185,13 @@ export class Reconciler {
     if (this.#isRunning) this.#hurry();
   }
 
+  /** Reports a local replica that has stopped, or cannot start, because its files are missing. */
+  logMissing(node: string): void {
+    if ((this.#local.get(node) ?? 'stopped') === 'stopped') return;
+    this.#local.set(node, 'logMissing');
+    this.wake();
+  }
+
   /** Calls `watcher` when the layout changes and on `close`. Returns a function to stop that. */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher);
@@ -254,7 +261,10 @@ export class Reconciler {
     if (aboutSelf !== undefined) this.#report(aboutSelf);
     for (const group of allGroups(layout)) if (isChanging(group)) this.#changeMembers(group);
     if (layout.damage !== undefined && isRepairing(layout)) this.#repair(layout.damage);
-    else this.#place();
+    else {
+      this.#replaceMissing();
+      this.#place();
+    }
   }
 
   /** Whether nothing is left to do until the next announcement or `wake`. */
@@ -265,6 +275,7 @@ export class Reconciler {
     // are unreachable.
     if (this.unreachable.length + this.#downSinceMs.size > 0) return false;
     if (layout.version < LAYOUT_VERSION || isRepairing(layout)) return false;
+    if ([...this.#local.values()].includes('logMissing')) return false;
     if (allGroups(layout).some(isChanging) || this.#reportAboutSelf() !== undefined) return false;
     return layout.servers === undefined || !nextPlacement(layout, { unreachable: [], givenUp: [] });
   }
@@ -337,7 +348,8 @@ export class Reconciler {
     for (const node of group.nodes) {
       const state = this.#local.get(node);
       const isNew = group.state === 'starting' || replicaState(group, node) === 'adding';
-      if (state === 'failed' && isNew) this.#report({ type: 'startFailed', gid, node });
+      const hasFailed = state === 'failed' || state === 'logMissing';
+      if (hasFailed && isNew) this.#report({ type: 'startFailed', gid, node });
       if (state !== 'started') continue;
       this.#task(`members ${node} ${epoch}`, (finished) => {
         this.#host.askReplica(node, { type: 'change', membership }, REQUEST_MS, (reply) => {
@@ -350,6 +362,25 @@ export class Reconciler {
   }
 
   // ---- placement
+
+  /**
+   * Replaces a voter that has lost its log with a new replica on this server. The old replica stays
+   * in the layout until a majority has committed the change, so its files can still be put back.
+   */
+  #replaceMissing(): void {
+    const layout = this.#layout;
+    const server = this.#host.self?.name;
+    if (server === undefined || layout.moving !== undefined) return;
+    for (const group of allGroups(layout)) {
+      const from = group.nodes.find((node) => {
+        return this.#local.get(node) === 'logMissing' && replicaState(group, node) === 'voting';
+      });
+      if (from === undefined || group.state === 'starting') continue;
+      const { gid } = group;
+      this.#report({ type: 'moveReplica', number: layout.number ?? 0, gid, from, server });
+      return;
+    }
+  }
 
   /**
    * Moves replicas between servers. Only the server that runs the controller's leader does this, so

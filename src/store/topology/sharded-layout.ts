@@ -30,6 +30,7 @@ import { usage } from '../../runtime/support/errors.js';
 import { pendingRestoreFor } from '../backup/pending-restore.js';
 import { REPLICAS } from '../replicas/options.js';
 import type { ReplicaLayout } from '../replicas/replicas.js';
+import { admitNewReplicas } from './new-replicas.js';
 
 /** A new layout has version 1 until the controller adopts it. */
 const FIRST_VERSION = 1;
@@ -83,8 +84,21 @@ export function readStoreLayout(dataDir: string): StoreLayout | undefined {
   });
 }
 
-/** This process must have the directory open. Throws `STORAGE`. */
-export function writeStoreLayout(dataDir: string, layout: StoreLayout): void {
+/** This process must have the directory open. Throws `STORAGE` or `DATA_MISSING`. */
+export function writeStoreLayout(
+  dataDir: string,
+  layout: StoreLayout,
+  {
+    server,
+    stored,
+  }: { readonly server: string | undefined; readonly stored?: StoreLayout | undefined },
+): void {
+  const localTo = (it: StoreLayout): readonly string[] =>
+    allGroups(it).flatMap(({ nodes }) => nodes.filter((node) => isOn(it, node, server)));
+  admitNewReplicas(dataDir, 'shards', {
+    before: stored && localTo(stored),
+    after: localTo(layout),
+  });
   writeLayoutFile(join(dataDir, LAYOUT_FILES.shards), layout);
 }
 
@@ -111,8 +125,9 @@ export class ShardedLayout implements ReplicaLayout {
     const shards = asked.shards ?? restore?.shards;
     this.#layout = found ?? { ...made({ ...asked, shards }), ...origin };
     this.isNew = found === undefined;
-    if (found === undefined) this.replace(this.#layout);
-    else assertIs(dataDir as string, found, asked);
+    if (dataDir === undefined) return;
+    if (found === undefined) writeStoreLayout(dataDir, this.#layout, { server: this.server });
+    else assertIs(dataDir, found, asked);
   }
 
   get current(): StoreLayout {
@@ -135,6 +150,10 @@ export class ShardedLayout implements ReplicaLayout {
     return started.map(committedVoters);
   }
 
+  get raftGroups(): readonly GroupLayout[] {
+    return allGroups(this.#layout);
+  }
+
   get controllers(): readonly string[] {
     return this.#layout.controllers;
   }
@@ -153,7 +172,8 @@ export class ShardedLayout implements ReplicaLayout {
 
   /** Saves a new layout. Throws `STORAGE` and keeps the old layout if the write fails. */
   replace(layout: StoreLayout): void {
-    if (this.#dataDir !== undefined) writeStoreLayout(this.#dataDir, layout);
+    const own = { server: this.server, stored: this.#layout };
+    if (this.#dataDir !== undefined) writeStoreLayout(this.#dataDir, layout, own);
     this.#layout = layout;
   }
 }

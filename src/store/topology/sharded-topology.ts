@@ -50,6 +50,7 @@ import {
 import { layoutEvents } from './cluster-telemetry.js';
 import { ClusterUpgrade } from './cluster-upgrade.js';
 import { untilReady } from './group-health.js';
+import { assertRebuildable } from './missing-logs.js';
 import { QUIET_MS as MOVE_QUIET_MS } from './moved-replicas.js';
 import { Peers } from './peers.js';
 import { ProgressClient } from './progress.js';
@@ -130,6 +131,8 @@ export class ShardedTopology implements Topology {
   readonly #stopping = new Set<Promise<void>>();
   /** Why a replica last failed to boot. */
   #lastFailure: unknown;
+  /** By group, the errors of the replicas that could not boot because their logs are missing. */
+  readonly #missingLogs = new Map<GroupId, unknown>();
   /** Aborted when the start is over. */
   readonly #starting = new AbortController();
   #cleanupTimer: NodeJS.Timeout | undefined;
@@ -271,6 +274,11 @@ export class ShardedTopology implements Topology {
     // A restarted replica has the addresses from its original spawn, which may be out of date.
     if (event.type === 'spawned') setImmediate(() => this.#readdress(actor));
     if (event.type !== 'exited' || !isDataLost(event.death.error) || this.replicas.missing) return;
+    if (this.member !== undefined && hasCode(event.death.error, 'DATA_MISSING')) {
+      this.replicas.warn(actor, 'a new replica will replace it once its group has a majority');
+      this.placement.logMissing(actor);
+      return;
+    }
     const gid = allGroups(this.#layout.current).find(({ nodes }) => nodes.includes(actor))?.gid;
     // A user's state machine has no Redis server that `conclave admin` could connect to.
     const remedy = this.#content.isIndivisible
@@ -353,7 +361,10 @@ export class ShardedTopology implements Topology {
       .then(() => Promise.race([caughtUp, sleep(MOVE_QUIET_MS, { ref: false })]));
     caughtUp.catch(() => {});
     const refused = member?.watchCode(this.#starting.signal).then(() => ready) ?? ready;
-    await Promise.race([ready, removed, refused]).finally(() => this.#starting.abort());
+    const unrebuilt = booted
+      .then(() => assertRebuildable(this, this.#missingLogs, this.#starting.signal))
+      .then(() => ready);
+    await Promise.race([ready, removed, refused, unrebuilt]).finally(() => this.#starting.abort());
     // Retired files are deleted only now, because a store that cannot start may need them.
     this.#cleanupTimer = setInterval(() => this.deleteRetired(RETENTION_MS), CLEANUP_MS).unref();
     void this.removed.then(() => {
@@ -386,6 +397,7 @@ export class ShardedTopology implements Topology {
         // A replica is stopped during its boot if it was replaced while this server was down.
         if (!this.#running.has(node)) return;
         this.#lastFailure = error;
+        if (hasCode(error, 'DATA_MISSING')) this.#missingLogs.set(gid, error);
         failed();
         throw error;
       });

@@ -190,6 +190,17 @@ export class SimServer {
     this.#disks++;
   }
 
+  /** The files of one replica disappear, and the server keeps the rest of its data directory. */
+  loseLog(name: Address): void {
+    const replica = this.#cluster.replicas.get(name);
+    if (replica?.files !== 'present') return;
+    this.#cluster.sim.sometimes('topology: a log went missing');
+    this.#stop(replica);
+    replica.files = 'destroyed';
+    const { process } = this;
+    process?.loop.turn(() => process.reconciler.logMissing(name));
+  }
+
   #replicas(): readonly ReplicaRecord[] {
     return this.names.flatMap((name) => this.#cluster.replicas.get(name) ?? []);
   }
@@ -233,7 +244,8 @@ export class SimServer {
         return true;
       },
       start: (group, node) => {
-        if (replicas.has(node)) this.restartReplica(node);
+        if (replicas.get(node)?.files === 'destroyed') this.process?.reconciler.logMissing(node);
+        else if (replicas.has(node)) this.restartReplica(node);
         else this.#spawn(group, node);
       },
       stop: (node) => this.#stop(record(node)),

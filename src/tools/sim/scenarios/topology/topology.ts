@@ -1,7 +1,8 @@
 /**
  * A sharded store on four servers, with the real controller, reconcilers and admin requests. Two
  * operators change its topology during the faults. Servers are cut off and stall, one may lose its
- * disk, and removed servers come back empty. Some seeds also upgrade the servers one at a time.
+ * disk or a log, and removed servers come back empty. Some seeds also upgrade the servers one at a
+ * time.
  */
 
 import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
@@ -13,6 +14,7 @@ import {
   isChanging,
   isNeeded,
   newGroup,
+  nodesOn,
   type StoreLayout,
   serverIn,
 } from '../../../../../machines/topology/layout.js';
@@ -59,6 +61,7 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
   'topology: a group was retired',
   'topology: a removed server exited',
   'topology: a disk failed',
+  'topology: a log went missing',
   'topology: a backup was restored',
   'topology: a lock was restored',
   'topology: a process restarted',
@@ -269,7 +272,7 @@ export class TopologyRun {
     });
   }
 
-  /** Destroys the data of a server that every group can currently do without. */
+  /** Destroys all data, or one log, of a server that every group can currently do without. */
   #failDisk(): void {
     const { sim, random } = this.#cluster;
     const layout = controllerOf(this.#cluster)?.layout;
@@ -277,6 +280,13 @@ export class TopologyRun {
     if (this.#isHealed || layout === undefined || server.layout === undefined) return;
     if (allGroups(layout).some(isChanging) || isNeeded(layout, server.name)) {
       sim.after(CHECK_MICROS, () => this.#failDisk());
+      return;
+    }
+    const nodes = nodesOn(layout, server.name);
+    const logs = sim.stream('plan.missing-log');
+    if (this.#cluster.bug === undefined && nodes.length > 0 && logs.bernoulli(1, 2)) {
+      const node = logs.pick(nodes);
+      if (sim.allowsFault('lost-disk', node, 'loses its log')) server.loseLog(node);
       return;
     }
     if (!sim.allowsFault('lost-disk', server.name, 'loses its disk')) return;

@@ -1,0 +1,44 @@
+/**
+ * Ends the start of a server whose replica has lost its log and cannot be rebuilt. A rebuild needs
+ * a majority of the group's other replicas. Without one, the start would wait forever.
+ */
+import type { GroupId } from '../../../machines/shards/configuration.js';
+import {
+  committedVoters,
+  groupOf,
+  groupTitle,
+  RECOVERY_HINT,
+} from '../../../machines/topology/layout.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { sleep } from '../../runtime/support/timers.js';
+import type { Replicas } from '../replicas/replicas.js';
+import type { Reconciler } from './reconciler.js';
+
+/** The time that the other servers get to start. */
+const WAIT_MS = 10_000;
+
+/**
+ * `missing` has the boot error of each such replica, by group. Resolves when `started` is aborted.
+ * Rejects with `DATA_MISSING`.
+ */
+export async function assertRebuildable(
+  { replicas, placement }: { readonly replicas: Replicas; readonly placement: Reconciler },
+  missing: ReadonlyMap<GroupId, unknown>,
+  started: AbortSignal,
+): Promise<void> {
+  while (missing.size > 0 && !started.aborted) {
+    await sleep(WAIT_MS, { signal: started });
+    for (const [gid, cause] of missing) {
+      const group = groupOf(placement.current, gid);
+      if (group === undefined || started.aborted) continue;
+      const voters = committedVoters(group);
+      const { answers } = await replicas.survey(voters);
+      if (2 * answers.size > voters.length) continue;
+      const silent = voters.filter((node) => !answers.has(node)).join(', ');
+      const problem = `It cannot be rebuilt: ${groupTitle(gid)} has no majority without ${silent}`;
+      const remedy = `Start the other servers first, or put the files back; ${RECOVERY_HINT}`;
+      const message = `${messageOf(cause)}. ${problem}. ${remedy}`;
+      throw new ConclaveError('DATA_MISSING', message, { cause });
+    }
+  }
+}
