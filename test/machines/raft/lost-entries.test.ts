@@ -1,59 +1,130 @@
+/**
+ * Followers that lose synced entries, for example because their disk is an old copy. Raft assumes
+ * that this never happens. The leader detects the loss and resends the entries. Until the follower
+ * has them again, it votes as if it still had them.
+ */
 import { test } from 'tap';
-import { simpleConfiguration } from '../../../machines/raft/configuration.js';
-import { logAfter } from '../../../machines/raft/log-metadata.js';
-import { raftMachine } from '../../../machines/raft/machine.js';
-import type { RaftEvent } from '../../../machines/raft/messages.js';
-import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
-import { createStepper } from '../../../machines/step.js';
+import { FIVE_VOTERS, follower, HEARTBEAT_MS, leader, messageTo, newLeader } from './harness.js';
 
-const now = 300_000;
-const term = 2;
-const ANSWER = { type: 'appendResult', from: 'b', now, term, conflictTerm: 0 } as const;
-const NONE = { matchIndex: 0, rejectedIndex: 0, conflictIndex: 0 };
+/** The reply to a heartbeat after entry 2, from a follower that has only entry 1. */
+const lacksEntry2 = { rejectedIndex: 2, conflictIndex: 1, conflictTerm: 1 };
 
-const accepted = (round: number, matchIndex: number): RaftEvent => {
-  return { ...ANSWER, ...NONE, round, isSuccess: true, matchIndex };
-};
-const rejected = (round: number, rejectedIndex: number): RaftEvent => {
-  return { ...ANSWER, ...NONE, round, isSuccess: false, rejectedIndex };
-};
+// The leader.
 
-/** A leader in round 1 with two entries on its disk. `b` has acknowledged the first. */
-function leader() {
-  const configuration = simpleConfiguration({ voters: ['a', 'b', 'c'], learners: [] });
-  const log = logAfter({ index: 0, term: 0, configuration });
-  const stepper = createStepper(raftMachine);
-  const input = { id: 'a', options: DEFAULT_OPTIONS, currentTerm: 1, votedFor: null, log };
-  let [state] = stepper.initial({ ...input, now: 0, draw: 0 });
-  const step = (event: RaftEvent) => {
-    const [next, effects] = stepper.step(state, event);
-    state = next;
-    const isReported = effects.some(({ type }) => type === 'reportLostEntries');
-    return { commitIndex: next.context.commitIndex, isReported };
-  };
-  step({ type: 'electionTimer', now, draw: 0 });
-  step({ type: 'preVoteResult', from: 'b', now, term, isGranted: true });
-  step({ type: 'persisted', now, upTo: 1 });
-  step({ type: 'voteResult', from: 'b', now, term, isGranted: true });
-  step({ type: 'propose', now, count: 1, entries: new Uint8Array(8), waiters: [null] });
-  step({ type: 'persisted', now, upTo: 3 });
-  step(accepted(1, 1));
-  return step;
-}
-
-test('raft: only a rejection of a round after the acknowledgement proves a loss', async (t) => {
-  const step = leader();
-  step({ type: 'heartbeatTimer', now });
-  t.notOk(step(rejected(1, 1)).isReported, 'a delayed rejection');
-  t.ok(step(rejected(2, 1)).isReported);
-  t.notOk(step(rejected(2, 1)).isReported, 'a duplicate is not reported again');
+test('detection: only a rejection of a round after the acknowledgement is a loss', async (t) => {
+  const a = leader();
+  a.advance(HEARTBEAT_MS);
+  a.from('b').reject({ ...lacksEntry2, round: 1 });
+  t.strictSame(a.effectsOf('reportLostEntries'), [], 'a delayed rejection');
+  a.from('b').reject({ ...lacksEntry2, round: 2 });
+  a.from('b').reject({ ...lacksEntry2, round: 2 });
+  const report = { type: 'reportLostEntries', node: 'b', index: 2 };
+  t.strictSame(a.effectsOf('reportLostEntries'), [report], 'a duplicate is not reported again');
 });
 
-test('raft: an acknowledgement from before the loss commits nothing', async (t) => {
-  const step = leader();
-  step({ type: 'heartbeatTimer', now });
-  step(rejected(2, 1));
-  t.equal(step(accepted(2, 2)).commitIndex, 1, 'it may have been sent before the loss');
-  step({ type: 'heartbeatTimer', now });
-  t.equal(step(accepted(3, 2)).commitIndex, 2);
+test('detection: the conflict hint reveals a loss while entries are in flight', async (t) => {
+  const a = leader();
+  a.propose('x');
+  a.advance(HEARTBEAT_MS);
+  a.from('b').reject({ ...lacksEntry2, rejectedIndex: 3 });
+  t.hasStrict(a.effectsOf('reportLostEntries'), [{ node: 'b', index: 2 }]);
+});
+
+test('repair: the leader resends, and names the lost index until it is recovered', async (t) => {
+  const a = leader();
+  a.advance(HEARTBEAT_MS);
+  const sent = a.from('b').reject(lacksEntry2);
+  t.hasStrict(messageTo('b', sent), { prevIndex: 1, entries: '2', lostIndex: 2 });
+  t.hasStrict(messageTo('b', a.advance(HEARTBEAT_MS)), { lostIndex: 2 });
+  a.from('b').acknowledge();
+  t.notOk('lostIndex' in messageTo('b', a.advance(HEARTBEAT_MS)));
+});
+
+test("repair: the lost index is at least the first entry of the leader's term", async (t) => {
+  const a = newLeader({ log: '1 1' });
+  a.from('b').acknowledge({ matchIndex: 2 });
+  a.advance(HEARTBEAT_MS);
+  t.hasStrict(messageTo('b', a.from('b').reject(lacksEntry2)), { lostIndex: 3 });
+});
+
+test('repair: a lost copy no longer counts toward a commit', async (t) => {
+  const a = leader({ voters: FIVE_VOTERS });
+  a.propose('x');
+  a.from('b').acknowledge();
+  a.advance(HEARTBEAT_MS);
+  a.from('b').reject({ ...lacksEntry2, rejectedIndex: 3 });
+  a.from('c').acknowledge();
+  t.equal(a.commitIndex, 2);
+});
+
+test('repair: an acknowledgement from before the loss commits nothing', async (t) => {
+  const a = leader();
+  a.propose('x');
+  a.advance(HEARTBEAT_MS);
+  a.from('b').reject({ ...lacksEntry2, round: 2 });
+  a.from('b').acknowledge({ matchIndex: 3, round: 2 });
+  t.equal(a.commitIndex, 2, 'the follower may have sent it before the loss');
+  a.advance(HEARTBEAT_MS);
+  a.from('b').acknowledge({ matchIndex: 3, round: 3 });
+  t.equal(a.commitIndex, 3);
+});
+
+// The follower.
+
+/** A follower with the log '1', whose leader has reported that it once had '1 2 2'. */
+function followerWithLoss() {
+  const a = follower({ term: 2, log: '1' });
+  a.from('b').appendEntries({ lostIndex: 3 });
+  return a;
+}
+
+test('vote floor: the follower votes only for a log that has the lost entries', async (t) => {
+  for (const request of ['preVote', 'requestVote'] as const) {
+    const c = followerWithLoss().from('c');
+    t.hasStrict(c[request]({ term: 3, lastIndex: 2, lastTerm: 2 }), { isGranted: false }, request);
+    t.hasStrict(c[request]({ term: 3, lastIndex: 3, lastTerm: 2 }), { isGranted: true }, request);
+  }
+});
+
+test('vote floor: the follower campaigns only after it has recovered the entries', async (t) => {
+  const a = followerWithLoss();
+  t.strictSame(a.advance(1000), []);
+  a.from('b').appendEntries({ entries: '2 2' });
+  a.timeOut();
+  t.equal(a.role, 'candidate');
+});
+
+test('vote floor: a delayed message does not lower the floor', async (t) => {
+  const a = followerWithLoss();
+  a.from('b').appendEntries({ lostIndex: 2 });
+  const reply = a.from('c').requestVote({ term: 3, lastIndex: 2, lastTerm: 2 });
+  t.hasStrict(reply, { isGranted: false });
+});
+
+// A node that knows that its disk may be an old copy. Its host first surveys all other voters.
+
+const survey = { type: 'votersSurveyed', term: 5, lastTerm: 4, lastIndex: 7 } as const;
+
+test('survey: before the survey, a node neither votes, campaigns nor acknowledges', async (t) => {
+  const a = follower({ mayBeOutdated: true, log: '1' });
+  t.hasStrict(a.from('b').requestVote({ term: 3 }), { isGranted: false });
+  t.equal(a.from('b').appendEntries({ entries: '3' }), undefined);
+  t.equal(a.from('b').installSnapshot({ lastIndex: 5, lastTerm: 3 }), undefined);
+  t.strictSame([a.advance(1000), a.log], [[], '1']);
+});
+
+test('survey: a node does not vote in the surveyed term, where it may have voted', async (t) => {
+  const a = follower({ mayBeOutdated: true });
+  a.handle(survey);
+  const reply = a.from('b').requestVote({ term: 5, lastTerm: 4, lastIndex: 7 });
+  t.hasStrict(reply, { isGranted: false, term: 5 });
+});
+
+test('survey: the most up-to-date log of the survey becomes the vote floor', async (t) => {
+  const a = follower({ mayBeOutdated: true });
+  a.handle(survey);
+  const b = a.from('b');
+  t.hasStrict(b.requestVote({ term: 6, lastTerm: 4, lastIndex: 6 }), { isGranted: false });
+  t.hasStrict(b.requestVote({ term: 6, lastTerm: 4, lastIndex: 7 }), { isGranted: true });
+  t.hasStrict(b.appendEntries(), { isSuccess: true });
 });

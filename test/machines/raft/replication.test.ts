@@ -1,0 +1,102 @@
+/**
+ * The leader's side of log replication. The leader finds the last entry that a follower shares with
+ * it, and sends every later entry. It never changes its own entries (Raft Figure 2, §5.3).
+ */
+import { test } from 'tap';
+import {
+  candidate,
+  follower,
+  HEARTBEAT_MS,
+  leader,
+  messageTo,
+  newLeader,
+  routesOf,
+} from './harness.js';
+
+test('leaders: a new leader assumes that each follower has its whole log', async (t) => {
+  const a = candidate({ term: 3, log: '1 1 2' });
+  const sent = a.from('b').voteResult();
+  t.strictSame(routesOf(sent), ['appendEntries to b', 'appendEntries to c']);
+  t.hasStrict(messageTo('c', sent), { term: 3, prevIndex: 3, prevTerm: 2 });
+});
+
+test('leaders: an idle leader sends a heartbeat in every interval', async (t) => {
+  const a = leader();
+  for (const heartbeat of ['first', 'second']) {
+    const sent = a.advance(HEARTBEAT_MS);
+    t.strictSame(routesOf(sent), ['appendEntries to b', 'appendEntries to c'], heartbeat);
+    t.hasStrict(messageTo('b', sent), { prevIndex: 2, prevTerm: 2, entries: '', commitIndex: 2 });
+  }
+});
+
+test("leaders: a client's command is appended to the log and sent to all followers", async (t) => {
+  const a = leader();
+  const sent = a.propose('x', 'y');
+  t.strictSame([a.log, a.answerTo('x'), a.answerTo('y')], ['1 2 2 2', 'index 3', 'index 4']);
+  for (const peer of ['b', 'c']) {
+    t.hasStrict(messageTo(peer, sent), { prevIndex: 2, prevTerm: 2, entries: '2 2' });
+  }
+});
+
+test('leaders: other nodes refuse commands, and name the leader (§8)', async (t) => {
+  const a = follower({ log: '1' });
+  a.from('b').appendEntries();
+  a.propose('x');
+  t.hasStrict(a.effectsOf('refuse'), [{ waiters: ['x'], error: 'notLeader', leader: 'b' }]);
+  t.equal(a.log, '1');
+});
+
+test('leaders: after a rejection, the leader retries from an earlier entry', async (t) => {
+  const a = newLeader({ term: 4, log: '1 1 3 3' });
+  const sent = a.from('b').reject({ rejectedIndex: 4, conflictIndex: 3, conflictTerm: 3 });
+  t.hasStrict(messageTo('b', sent), { prevIndex: 3, prevTerm: 3, entries: '3 4' });
+});
+
+test('leaders: the retry skips the terms that the follower cannot have (§5.3)', async (t) => {
+  // The follower's log is '1 1 2 2'.
+  const a = newLeader({ term: 4, log: '1 1 3 3' });
+  const sent = a.from('b').reject({ rejectedIndex: 4, conflictIndex: 4, conflictTerm: 2 });
+  t.hasStrict(messageTo('b', sent), { prevIndex: 2, prevTerm: 1, entries: '3 3 4' });
+});
+
+test('leaders: a duplicated or delayed rejection causes no retry', async (t) => {
+  const b = newLeader({ term: 4, log: '1 1 3 3' }).from('b');
+  const rejection = { rejectedIndex: 4, conflictIndex: 2, conflictTerm: 1 };
+  b.reject(rejection);
+  t.strictSame(b.reject(rejection), [], 'while the retry is in flight');
+  b.acknowledge();
+  t.strictSame(b.reject(rejection), [], 'after the follower has caught up');
+});
+
+test('leaders: until the logs match, one message with entries is in flight', async (t) => {
+  const a = newLeader();
+  t.strictSame(a.propose('x'), []);
+  const sent = a.from('b').acknowledge({ matchIndex: 2 });
+  t.hasStrict(messageTo('b', sent), { prevIndex: 2, entries: '2' });
+});
+
+test('pipelining: the leader sends without waiting for replies, up to a window', async (t) => {
+  const a = leader({ options: { windowEntries: 2 } });
+  t.hasStrict(messageTo('b', a.propose('x')), { prevIndex: 2, entries: '2' });
+  t.hasStrict(messageTo('b', a.propose('y')), { prevIndex: 3, entries: '2' });
+  t.strictSame(a.propose('z'), []);
+  const sent = a.from('b').acknowledge({ matchIndex: 3 });
+  t.hasStrict(messageTo('b', sent), { prevIndex: 4, entries: '2' });
+});
+
+test('pipelining: a heartbeat detects a lost message, and the leader resends it', async (t) => {
+  const a = leader();
+  a.propose('lost');
+  t.hasStrict(messageTo('b', a.advance(HEARTBEAT_MS)), { prevIndex: 3, entries: '' });
+  const sent = a.from('b').reject({ rejectedIndex: 3, conflictIndex: 2, conflictTerm: 2 });
+  t.hasStrict(messageTo('b', sent), { prevIndex: 2, entries: '2' });
+});
+
+test('backpressure: the leader refuses commands while too much is uncommitted', async (t) => {
+  const a = leader({ options: { uncommittedBytesMax: 10 } });
+  a.propose('x', 'y');
+  a.propose('refused');
+  a.from('b').acknowledge();
+  a.propose('accepted');
+  t.strictSame([a.answerTo('refused'), a.answerTo('accepted')], ['busy', 'index 5']);
+});
