@@ -1,4 +1,5 @@
 /** All benchmarks, in the order in which `conclave bench` lists and runs them. */
+import { amplification } from './amplification.js';
 import { backupBenchmark } from './backup.js';
 import { callsBenchmark } from './calls.js';
 import { checkerBenchmark } from './checker.js';
@@ -39,6 +40,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   scriptsBenchmark,
   reads,
   durableBenchmark,
+  amplification,
   recovery,
   restart,
   backupBenchmark,
