@@ -21,8 +21,9 @@ export interface CopyLimits {
   /** The maximum size of a chunk of entries, unless a single entry is larger. */
   readonly entriesBytes: number;
   /**
-   * If more than this many bytes are waiting to be sent to the new owner, the source drops the copy
-   * and the move must restart.
+   * If the entries that wait to be sent exceed the snapshot bytes sent so far by more than this,
+   * the source drops the copy and the move must restart. A snapshot of any size therefore arrives
+   * if it is sent as fast as the shard is written.
    */
   readonly waitingBytesMax: number;
 }
@@ -50,6 +51,8 @@ export class ShardCopy {
   /** Entries applied since the snapshot that are not in a chunk yet. */
   #entries: Uint8Array[] = [];
   #waitingBytes = 0;
+  /** The size of the snapshot chunks sent so far. */
+  #contentBytes = 0;
   /** The most recent chunks, kept for retransmission. */
   readonly #kept: Chunk[] = [];
   #count = 0;
@@ -69,7 +72,7 @@ export class ShardCopy {
   }
 
   get isTooLong(): boolean {
-    return this.#waitingBytes > this.#limits.waitingBytesMax;
+    return this.#waitingBytes > this.#limits.waitingBytesMax + this.#contentBytes;
   }
 
   /** Records an applied entry, or only the passage of time if `entry` is omitted. */
@@ -97,6 +100,7 @@ export class ShardCopy {
     let chunk: Chunk | undefined;
     while (this.#count <= at && this.#ahead !== undefined) {
       const bytes = this.#ahead;
+      this.#contentBytes += bytes.length;
       this.#ahead = this.#pull();
       chunk = this.#keep(this.#ahead === undefined ? 'contentEnd' : 'content', bytes);
     }

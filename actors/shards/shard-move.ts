@@ -41,6 +41,8 @@ export class ShardMove {
   readonly #host: MoveHost;
   #state: Stepped<typeof moveMachine>[0];
   #requestsInFlight = 0;
+  /** The number of copies that the source has opened for this move. */
+  #copyCount = 0;
 
   constructor(of: ShardInConfiguration, slot: ShardSlot, limits: MoveLimits, host: MoveHost) {
     this.slot = slot;
@@ -79,7 +81,9 @@ export class ShardMove {
     else if (effect.type === 'delete') this.#command(encodeDelete(this.#of), 'sourceDeleted');
     else if (effect.type === 'proposeDeleted') this.#host.propose([encodeSourceDeleted(this.#of)]);
     else {
-      this.#host.took(effect.chunk.bytes.length);
+      // The source drops a copy that is slower than the shard's writes. Each further copy may
+      // therefore use twice the rate, or the move could restart forever.
+      this.#host.took(effect.chunk.bytes.length / 2 ** Math.max(0, this.#copyCount - 1));
       this.#host.propose(encodeChunk(this.#of, effect.chunk));
     }
   }
@@ -88,7 +92,10 @@ export class ShardMove {
     this.#ask('read', encodePull(this.#of, wanted), (result, now) => {
       const chunk = result === undefined ? 'notYet' : decodePulled(result);
       if (typeof chunk !== 'string') {
-        if (wanted.copy === 0) this.#send({ type: 'copyOpened', now, copy: chunk.copy });
+        if (wanted.copy === 0) {
+          this.#copyCount++;
+          this.#send({ type: 'copyOpened', now, copy: chunk.copy });
+        }
         this.#send({ type: 'chunkReceived', now, chunk });
       } else if (wanted.copy !== 0 && chunk === 'over') this.#send({ type: 'copyLost', now });
       // The window can extend past the last snapshot chunk. Such a request has not failed.

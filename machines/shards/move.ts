@@ -39,6 +39,8 @@ interface MoveContext extends MoveLimits {
   readonly progressAt: Micros;
   /** The end of the current backoff. */
   readonly retryAt: Micros;
+  /** The size of the snapshot chunks proposed so far. */
+  readonly contentBytes: number;
   /** The number of catch-up rounds (chunks of entries), and the size and start of the latest. */
   readonly rounds: number;
   readonly roundBytes: number;
@@ -90,8 +92,13 @@ type On<T extends MoveEvent['type']> = Extract<MoveEvent, { type: T }>;
 const BACKOFF_SHARE = 20;
 /** A round of at most this many bytes is short: it takes a few milliseconds. */
 const SHORT_ROUND_BYTES = 64 * 1024;
-/** A shard that is written faster than it can be copied is frozen after this many rounds. */
+/**
+ * A shard that is written faster than it can be copied is frozen after this many rounds, plus one
+ * for every `CONTENT_BYTES_PER_ROUND` of its snapshot. More entries pile up during a longer copy,
+ * and clients would wait for those that remain at the freeze.
+ */
 const ROUNDS_MAX = 256;
+const CONTENT_BYTES_PER_ROUND = 128 * 1024;
 /** The number of short rounds before the freeze, if the last one was fast and if it was slow. */
 const SHORT_ROUNDS_MIN = 3;
 const SHORT_ROUNDS_MAX = 16;
@@ -104,6 +111,7 @@ const NO_COPY = {
   nextProposed: 0,
   applied: 0,
   early: [],
+  contentBytes: 0,
   rounds: 0,
   roundBytes: 0,
   shortRoundsMicros: [],
@@ -287,8 +295,10 @@ function shortRounds(context: MoveContext, now: Micros): readonly Micros[] {
  * moment when few entries remain and the last round shows no disk or thread stall.
  */
 function isCaughtUp(context: MoveContext, { now }: MoveEvent): boolean {
-  const { rounds, roundBytes, roundAt } = context;
-  if (rounds === 0 || roundBytes > SHORT_ROUND_BYTES) return rounds >= ROUNDS_MAX;
+  const { rounds, roundBytes, roundAt, contentBytes } = context;
+  if (rounds === 0 || roundBytes > SHORT_ROUND_BYTES) {
+    return rounds >= ROUNDS_MAX + Math.floor(contentBytes / CONTENT_BYTES_PER_ROUND);
+  }
   const durations = shortRounds(context, now);
   const isFast = now - roundAt <= FAST_RATIO * Math.min(...durations);
   return roundBytes === 0 || durations.length >= (isFast ? SHORT_ROUNDS_MIN : SHORT_ROUNDS_MAX);
@@ -344,8 +354,10 @@ function proposeChunks(context: MoveContext, { chunk, now }: On<'chunkReceived'>
   const early = context.early.filter(({ at }) => at >= nextProposed);
   const isRound = chunk.kind === 'entries' || chunk.kind === 'entriesEnd';
   const round = isRound && { rounds: context.rounds + 1, roundBytes: chunk.bytes.length };
+  const readyBytes = isRound ? 0 : ready.reduce((sum, it) => sum + it.bytes.length, 0);
+  const contentBytes = context.contentBytes + readyBytes;
   return [
-    { ...context, ...round, nextProposed, early, progressAt: now },
+    { ...context, ...round, contentBytes, nextProposed, early, progressAt: now },
     ready.map((it) => ({ type: 'proposeChunk', chunk: it })),
   ];
 }

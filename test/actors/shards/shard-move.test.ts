@@ -54,6 +54,8 @@ class World {
   readonly asked: string[] = [];
   now = 0;
   latencyMicros = (): number => 1000;
+  /** The bytes that the move has counted against the rate limit, and those it has proposed. */
+  readonly bytes = { counted: 0, proposed: 0 };
   readonly #move: ShardMove;
 
   constructor() {
@@ -69,15 +71,21 @@ class World {
         this.asked.push(`${kind} of ${value}`);
         done(kind === 'read' ? source.read(bytes) : source.apply(bytes));
       },
-      propose: (parts) => destination.apply(Buffer.concat(parts)),
-      took: () => {},
+      propose: (parts) => {
+        const command = Buffer.concat(parts);
+        this.bytes.proposed += command.length;
+        destination.apply(command);
+      },
+      took: (sizeBytes) => {
+        this.bytes.counted += sizeBytes;
+      },
       waitMicros: () => 0,
     });
   }
 
-  run(): void {
+  run(turns = 100): void {
     const { slots } = this.destination.machine;
-    for (let turn = 0; turn < 100 && slots[SHARD]?.state.value !== 'serving'; turn++) {
+    for (let turn = 0; turn < turns && slots[SHARD]?.state.value !== 'serving'; turn++) {
       this.#move.advance(this.now);
     }
   }
@@ -125,5 +133,41 @@ test('shards: a shard is not frozen while either group is stalled', (t) => {
   t.equal(roundsBefore([1000, 1000, 1000, 50_000]), 4, 'after a slow one there is another');
   const slower = Array.from({ length: 40 }, (_, at) => 1000 * 2 ** at);
   t.equal(roundsBefore(slower), 16, 'but it is not postponed forever');
+  t.end();
+});
+
+test('shards: a large shard moves although more than 64 MiB are written during its copy', (t) => {
+  const world = new World();
+  const put = (key: string): void => world.source.put(key, 1_000_000);
+  for (let key = 0; key < 20; key++) put(`old ${key}`);
+  let isWritten = false;
+  world.latencyMicros = () => {
+    if (isWritten || world.bytes.proposed < 15_000_000) return 1000;
+    isWritten = true;
+    for (let count = 0; count < 72; count++) put('hot');
+    return 1000;
+  };
+  world.run(1000);
+  t.equal(world.destination.machine.slots[SHARD]?.state.value, 'serving');
+  t.ok(world.bytes.proposed > 92_000_000, 'the first copy was completed, with all those writes');
+  t.end();
+});
+
+test('shards: a copy that the source dropped is repeated at twice the rate', (t) => {
+  const world = new World();
+  for (let key = 0; key < 4; key++) world.source.put(`old ${key}`, 1_000_000);
+  world.latencyMicros = () => {
+    if (world.asked.length === 1) world.source.machine.slots[SHARD]?.dropCopy();
+    return 1000;
+  };
+  world.run(1);
+  world.now += SECOND;
+  const { counted, proposed } = world.bytes;
+  world.run(1);
+  world.now += SECOND;
+  world.run(1000);
+  t.equal(world.destination.machine.slots[SHARD]?.state.value, 'serving');
+  const share = (world.bytes.counted - counted) / (world.bytes.proposed - proposed);
+  t.ok(share > 0.49 && share <= 0.5, `${share} of the bytes count against the rate limit`);
   t.end();
 });
