@@ -72,6 +72,11 @@ interface Chunk {
 }
 
 export class LogCache {
+  /**
+   * The space that the host can spare for entries that a leader retains for lagging followers
+   * (`machines/raft/retention.ts`). The host may change it at any time. Undefined: no limit.
+   */
+  retainedBytesMax: number | undefined;
   /** In log order, without gaps. */
   readonly #chunks: Chunk[] = [];
   readonly #chunkBytes: number;

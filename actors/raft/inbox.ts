@@ -7,6 +7,7 @@
 import type { EventOf, RaftEvent, SnapshotBytes } from '../../machines/raft/messages.js';
 import type { Draft } from '../../machines/raft/state.js';
 import { MalformedMessage } from '../codec/fields.js';
+import type { LogCache } from '../log-cache.js';
 import type { ActorPorts, Envelope, Input, LoggerPort, Turn } from '../ports.js';
 import { type Caller, decodeAdminRequest } from './clients.js';
 import { packCommands } from './entries.js';
@@ -33,9 +34,9 @@ export type Wake = Omit<EventOf<'wake'>, 'now'>;
 export function eventsOf(
   inputs: readonly Input[],
   turn: Turn,
-  { logger }: Pick<ActorPorts, 'logger'>,
+  { logger, log }: Pick<ActorPorts, 'logger'> & { readonly log?: LogCache },
 ): RaftEvent[] {
-  const inbox = new Inbox(turn, logger);
+  const inbox = new Inbox(turn, logger, log?.retainedBytesMax);
   for (const input of inputs) inbox.take(input);
   return inbox.events();
 }
@@ -45,12 +46,14 @@ type AppendResult = Extract<RaftEvent, { type: 'appendResult' }>;
 class Inbox {
   readonly #turn: Turn;
   readonly #logger: LoggerPort;
+  readonly #retainedBytesMax: number | undefined;
   readonly #events: RaftEvent[] = [];
   #proposals: Envelope[] = [];
   #proposalBytes = 0;
   readonly #reads: Caller[] = [];
 
-  constructor(turn: Turn, logger: LoggerPort) {
+  constructor(turn: Turn, logger: LoggerPort, retainedBytesMax: number | undefined) {
+    this.#retainedBytesMax = retainedBytesMax;
     this.#turn = turn;
     this.#logger = logger;
   }
@@ -81,7 +84,11 @@ class Inbox {
 
   #timer(timer: string): RaftEvent {
     const { now } = this.#turn;
-    if (timer === 'heartbeat') return { type: 'heartbeatTimer', now };
+    if (timer === 'heartbeat') {
+      const retainedBytesMax = this.#retainedBytesMax;
+      const type = 'heartbeatTimer';
+      return retainedBytesMax === undefined ? { type, now } : { type, now, retainedBytesMax };
+    }
     if (timer === 'reserve') return { type: 'reserveTimer', now };
     return { type: 'electionTimer', now, draw: this.#turn.draw() };
   }

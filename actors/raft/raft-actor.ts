@@ -143,8 +143,7 @@ const persistSnapshot: Row<'persistSnapshot'> = (effect, { snapshots, log, stora
   snapshots.put(metadata, bytes);
   if (isReset) log.reset(metadata.index);
   else log.compactTo(effect.log.firstIndex - 1);
-  // The records of these entries may be deleted soon, so keep the entries in memory.
-  log.hold(effect.writesTail ? effect.log.lastIndex : metadata.index);
+  log.hold(effect.heldUpTo);
   writeSnapshot(effect, bytes, log, storage);
 };
 
@@ -201,8 +200,12 @@ const perform: EffectTable<typeof raftMachine, RaftPorts> = {
     storage.write([entriesHeader(index, [[term, 1]]), packed], token);
   },
   persistSnapshot,
+  trimLog: ({ upTo, heldUpTo }, { log }) => {
+    log.compactTo(upTo);
+    log.hold(heldUpTo);
+  },
   forgetRecords: ({ before, snapshotIndex }, { storage, snapshots }) => {
-    storage.forget(before);
+    if (before !== null) storage.forget(before);
     snapshots.forgetOlder(snapshotIndex);
   },
   send: ({ to, message, after }, { router }) => {

@@ -47,6 +47,11 @@ export function defineRsmActor(machine: typeof raftMachine): Definition {
         raft.perform.apply(effect, ports);
         ports.service.settle(ports.timers);
       },
+      trimLog: (effect, ports) => {
+        raft.perform.trimLog(effect, ports);
+        // A snapshot may be due now, because it would compact a larger share of the log.
+        ports.service.settle(ports.timers);
+      },
       admit: (effect, { service }) => service.admitted(effect),
       refuse: (effect, { service }) => service.refused(effect),
       answerReads: ({ waiters }, { service }) => service.readsConfirmed(waiters),

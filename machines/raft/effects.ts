@@ -98,7 +98,8 @@ export type RaftEffect =
   /**
    * Writes a snapshot. `bytes` is `incoming` if its chunks came from the leader. `log` describes
    * the log after compaction, and `isReset` drops all entries. If `writesTail` is set, the
-   * remaining entries are rewritten after the snapshot.
+   * remaining entries are rewritten after the snapshot. The entries up to `heldUpTo` must stay in
+   * memory, because their records may be deleted soon.
    */
   | {
       readonly type: 'persistSnapshot';
@@ -107,16 +108,23 @@ export type RaftEffect =
       readonly isReset: boolean;
       readonly log: LogMetadata;
       readonly writesTail: boolean;
+      readonly heldUpTo: Index;
       readonly currentTerm: Term;
       readonly votedFor: NodeId | null;
       readonly firstToken: number;
       readonly token: number;
     }
+  /** Drops retained entries up to `upTo` from the cache. For `heldUpTo`, see `persistSnapshot`. */
+  | { readonly type: 'trimLog'; readonly upTo: Index; readonly heldUpTo: Index }
   /**
    * The snapshot is durable, so the host can delete older snapshots and the records before the
-   * token `before`.
+   * token `before`. If `before` is null, all records must stay.
    */
-  | { readonly type: 'forgetRecords'; readonly before: number; readonly snapshotIndex: Index }
+  | {
+      readonly type: 'forgetRecords';
+      readonly before: number | null;
+      readonly snapshotIndex: Index;
+    }
   | {
       readonly type: 'send';
       readonly to: NodeId;

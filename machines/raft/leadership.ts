@@ -21,12 +21,14 @@ import {
   syncProgress,
   withProgress,
 } from './replication.js';
+import { releaseRetained, trackCatchUp, trimRetained } from './retention.js';
 import {
   chain,
   changeContext,
   configurationOf,
   type Draft,
   draftOfProgress,
+  joined,
   leaderOf,
   nowOf,
   type Progress,
@@ -90,7 +92,7 @@ function heartbeatTimer({ options }: RaftContext): RaftEffect {
   return { type: 'setTimer', timer: 'heartbeat', delayMicros: options.heartbeatMicros };
 }
 
-/** Steps down: cancels the leader's timers, releases snapshots and answers pending requests. */
+/** Steps down: cancels timers, releases snapshots and retained entries, and answers requests. */
 export function stepDown(context: RaftContext): Result {
   const { reads, early, transfer, change, progress, awaited } = leaderOf(context);
   const effects: RaftEffect[] = [{ type: 'cancelTimer', timer: 'heartbeat' }];
@@ -117,15 +119,17 @@ export function stepDown(context: RaftContext): Result {
     effects.push(answerAdmin(change.waiter, outcome));
   }
   effects.push({ type: 'reportLeadership', isLeader: false, term });
-  return [next, effects];
+  return joined([next, effects], releaseRetained(next));
 }
 
 /** Sends heartbeats, and aborts a leadership transfer or membership change that has timed out. */
-export function sendHeartbeats(context: RaftContext, { now }: EventOf<'heartbeatTimer'>): Result {
+export function sendHeartbeats(context: RaftContext, event: EventOf<'heartbeatTimer'>): Result {
+  const { now } = event;
   return chain(
     reviewTransfer(context, now),
     (next) => reviewChange(next, now),
     (next) => renewTransfers(next, now),
+    (next) => trimRetained(next, event),
     (next) => startRound(beginQuorumSelection(next), now, 'heartbeat'),
     (next) => [next, [heartbeatTimer(next)]],
     confirmRounds,
@@ -163,6 +167,7 @@ export function countAppendResult(context: RaftContext, event: EventOf<'appendRe
     if (event.isSuccess) advance(context, after, event);
     else retreat(context, after, event);
   }
+  trackCatchUp(context, after);
   if (before.transfer !== null && after.transfer === null) {
     effects.push({ type: 'releaseSnapshot', to: from });
   }

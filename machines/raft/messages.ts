@@ -165,7 +165,8 @@ export type RaftInternal =
     })
   /** `draw` is a random unsigned 32-bit number, used to randomize the election timeout. */
   | (LocalEvent & { readonly type: 'electionTimer'; readonly draw: number })
-  | (LocalEvent & { readonly type: 'heartbeatTimer' })
+  /** `retainedBytesMax` is the host's limit on log retention, if it has one. */
+  | (LocalEvent & { readonly type: 'heartbeatTimer'; readonly retainedBytesMax?: number })
   | (LocalEvent & { readonly type: 'reserveTimer' })
   /**
    * All local writes with a token up to `upTo` are on disk. `syncMicros` is the disk's estimated

@@ -9,6 +9,7 @@ import { bytesOf, type Index, lastWithin, runsOf, type Term, termAt } from './lo
 import { withLossNotice } from './lost-entries.js';
 import type { EventOf, Micros } from './messages.js';
 import { withAppended } from './persistence.js';
+import { isSilent } from './retention.js';
 import {
   changeProgress,
   configurationOf,
@@ -23,15 +24,12 @@ import {
   withLeader,
   withLeaderState,
 } from './state.js';
-import { shortestTimeout } from './timing.js';
 
 /**
  * The maximum number of unconfirmed rounds whose send time the leader keeps. Omitting a round is
  * safe, because that can only shorten the lease.
  */
 const ROUNDS_MAX = 64;
-/** After this many election timeouts without a reply, a follower's old snapshot is released. */
-const SILENT_TIMEOUTS = 20;
 
 /**
  * Why the leader is sending. `entries`: send new entries, if any. `round`: send at least an empty
@@ -51,6 +49,7 @@ function freshProgress(lastIndex: Index, now: Micros): Progress {
     lastReplyAt: now,
     round: 0,
     transfer: null,
+    isCatchingUp: false,
   };
 }
 
@@ -258,7 +257,7 @@ export function renewTransfers(context: RaftContext, now: Micros): Result {
   let next = context;
   for (const { 0: to, 1: it } of leaderOf(context).progress) {
     if (it.transfer === null || it.transfer.lastIndex === lastIndex) continue;
-    if (now - it.lastReplyAt < SILENT_TIMEOUTS * shortestTimeout(context, now)) continue;
+    if (!isSilent(context, it, now)) continue;
     next = withProgress(next, to, changeProgress(it, { transfer: { lastIndex, offset: 0 } }));
     effects.push({ type: 'releaseSnapshot', to });
   }

@@ -10,6 +10,7 @@ import {
   bytesOf,
   compactTo,
   configurationAt,
+  type Index,
   type LogMetadata,
   logAfter,
   type SnapshotMetadata,
@@ -19,7 +20,15 @@ import { awaitsSurvey, mayPredateLoss } from './lost-entries.js';
 import type { EventOf, SnapshotBytes } from './messages.js';
 import { cutWrites, recordsOf, SNAPSHOT_TOKENS, saveHardState } from './persistence.js';
 import { progressOf, sendChunk, withProgress } from './replication.js';
-import { chain, changeContext, leaderOf, type RaftContext, type Result } from './state.js';
+import { firstRetained, trackCatchUp } from './retention.js';
+import {
+  chain,
+  changeContext,
+  leaderOf,
+  type RaftContext,
+  type Result,
+  type Retention,
+} from './state.js';
 import { sendToDeferred } from './thrifty.js';
 
 /**
@@ -41,30 +50,32 @@ function compact(context: RaftContext, event: EventOf<'snapshotTaken'>): Result 
   }
   const term = termAt(log, index) as number;
   const snapshot = { index, term, configuration: configurationAt(log, index) };
-  const compacted = compactTo(log, snapshot, index - options.keepEntries);
-  return writeSnapshot(context, { log: compacted, bytes, isReset: false, now });
+  const snapshotBytes = bytes instanceof Uint8Array ? bytes.length : bytes.sizeBytes;
+  const first = firstRetained(context, { index, snapshotBytes, now });
+  const before = recordsOf(context, index + 1) ?? null;
+  const retention = first === undefined ? null : { snapshotBytes, before };
+  const upTo = first === undefined ? index - options.keepEntries : first - 1;
+  const compacted = compactTo(log, snapshot, upTo);
+  return writeSnapshot(context, { log: compacted, bytes, isReset: false, retention, now });
 }
 
-function writeSnapshot(
-  context: RaftContext,
-  {
-    log,
-    bytes,
-    isReset,
-    now,
-  }: {
-    readonly log: LogMetadata;
-    readonly bytes: SnapshotBytes | 'incoming';
-    readonly isReset: boolean;
-    readonly now: number;
-  },
-): Result {
+/** A snapshot to write, with the log as it is afterward. */
+interface NewSnapshot {
+  readonly log: LogMetadata;
+  readonly bytes: SnapshotBytes | 'incoming';
+  readonly isReset: boolean;
+  readonly retention: Retention | null;
+  readonly now: number;
+}
+
+function writeSnapshot(context: RaftContext, written: NewSnapshot): Result {
+  const { log, bytes, isReset, retention, now } = written;
   const firstToken = context.writtenToken + 1;
   const token = context.writtenToken + SNAPSHOT_TOKENS;
   const { currentTerm, votedFor } = context;
   const { snapshot } = log;
   const previousIndex = context.log.snapshot.index;
-  const tail = isReset ? undefined : tailThatStays(context, log);
+  const { writesTail, heldUpTo, before } = placeEntries(context, written, firstToken);
   const kept = isReset ? cutWrites(context.unsynced, context.commitIndex) : context.unsynced;
   const next = changeContext(context, {
     log,
@@ -73,11 +84,12 @@ function writeSnapshot(
       ? Math.min(context.durableIndex, context.commitIndex)
       : context.durableIndex,
     unsynced: [...kept, { token, lastIndex: log.lastIndex, at: now }],
-    placed: tail === undefined ? [[snapshot.index + 1, firstToken]] : context.placed,
+    placed: writesTail ? [[snapshot.index + 1, firstToken]] : context.placed,
     unsyncedSnapshots: [
       ...context.unsyncedSnapshots,
-      { index: snapshot.index, previousIndex, token, before: tail ?? firstToken },
+      { index: snapshot.index, previousIndex, token, before },
     ],
+    retention,
   });
   const effect: RaftEffect = {
     type: 'persistSnapshot',
@@ -85,13 +97,33 @@ function writeSnapshot(
     bytes,
     isReset,
     log,
-    writesTail: tail === undefined,
+    writesTail,
+    heldUpTo,
     currentTerm,
     votedFor,
     firstToken,
     token,
   };
   return [next, [effect]];
+}
+
+/**
+ * Decides which records the entries that outlast a snapshot come from. The fields are described at
+ * the effects `persistSnapshot` and `forgetRecords`.
+ */
+function placeEntries(
+  context: RaftContext,
+  { log, isReset, retention }: NewSnapshot,
+  firstToken: number,
+): { readonly writesTail: boolean; readonly heldUpTo: Index; readonly before: number | null } {
+  // Retained entries may not fit in memory, so they stay in their records, and so does the tail.
+  if (retention !== null) {
+    const before = recordsOf(context, log.firstIndex) ?? null;
+    return { writesTail: false, heldUpTo: log.firstIndex - 1, before };
+  }
+  const tail = isReset ? undefined : tailThatStays(context, log);
+  if (tail === undefined) return { writesTail: true, heldUpTo: log.lastIndex, before: firstToken };
+  return { writesTail: false, heldUpTo: log.snapshot.index, before: tail };
 }
 
 /**
@@ -173,7 +205,7 @@ function install(context: RaftContext, event: EventOf<'installSnapshot'>): Resul
   const agrees = termAt(context.log, index) === term;
   const log = agrees ? compactTo(context.log, snapshot) : logAfter(snapshot);
   return chain(
-    writeSnapshot(context, { log, bytes: 'incoming', isReset: !agrees, now }),
+    writeSnapshot(context, { log, bytes: 'incoming', isReset: !agrees, retention: null, now }),
     (next) => [
       changeContext(next, { commitIndex: index, incoming: null }),
       [{ type: 'restore', snapshot }],
@@ -211,6 +243,7 @@ export function countSnapshotResult(
   if (before === undefined || event.term < context.currentTerm) return [context, []];
   const after = recordReply(before, event);
   const { transfer } = before;
+  trackCatchUp(context, after);
   const effects: RaftEffect[] = [];
   if (mayPredateLoss(before, event)) {
     return afterReply([withProgress(context, from, after), effects], from, now);

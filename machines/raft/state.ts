@@ -125,6 +125,11 @@ export interface Progress {
   readonly round: number;
   /** The snapshot being sent and the bytes acknowledged so far. Set only in `snapshot` mode. */
   readonly transfer: { readonly lastIndex: Index; readonly offset: number } | null;
+  /**
+   * The follower has replied while it needed a snapshot, and has not reached the commit index
+   * since. The leader retains more of its log for such a follower (`retention.ts`).
+   */
+  readonly isCatchingUp: boolean;
 }
 
 /** What a leader remembers about a follower that has lost entries (`lost-entries.ts`). */
@@ -239,8 +244,16 @@ interface SnapshotWrite {
   readonly previousIndex: Index;
   /** The token of the snapshot's last record. */
   readonly token: number;
-  /** Once the snapshot is durable, records before this token can be deleted. */
-  readonly before: number;
+  /** Once the snapshot is durable, records before this token can be deleted. Null: none can. */
+  readonly before: number | null;
+}
+
+/** What a leader remembers while it retains entries that its snapshot covers (`retention.ts`). */
+export interface Retention {
+  /** The size of the latest snapshot, on which the bounds of retention depend. */
+  readonly snapshotBytes: number;
+  /** When retention ends, records before this token can be deleted. Null: none can. */
+  readonly before: number | null;
 }
 
 export interface SlowDisk {
@@ -314,6 +327,8 @@ export interface RaftContext {
    * them as the latest snapshot.
    */
   readonly unsyncedSnapshots: readonly SnapshotWrite[];
+  /** Set while a leader's log has entries only because a lagging follower needs them. */
+  readonly retention: Retention | null;
 }
 
 /** The state that a node starts with, recovered from its disk. */
@@ -369,6 +384,7 @@ export function initialContext(input: RaftInput): RaftContext {
     leader: null,
     incoming: null,
     unsyncedSnapshots: [],
+    retention: null,
   };
 }
 
@@ -468,6 +484,7 @@ export function draftOf(context: RaftContext): Draft<RaftContext> {
     leader: context.leader,
     incoming: context.incoming,
     unsyncedSnapshots: context.unsyncedSnapshots,
+    retention: context.retention,
   };
 }
 
@@ -501,5 +518,6 @@ export function draftOfProgress(progress: Progress): Draft<Progress> {
     lastReplyAt: progress.lastReplyAt,
     round: progress.round,
     transfer: progress.transfer,
+    isCatchingUp: progress.isCatchingUp,
   };
 }

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
+import { PLAIN_LINK } from '../../src/runtime/router/link-settings.js';
 import type { RaftCluster, RaftClusterEvent } from '../../src/services/raft/index.js';
 import type { LargeInput, LargeReport } from '../fixtures/large-service.js';
 import { others, system } from './raft-systems.js';
@@ -95,4 +96,33 @@ test('raft on threads: a large snapshot is written, transferred and read in chun
     exits.filter(({ death }) => death.cause !== 'stopped'),
     [],
   );
+});
+
+test('raft on threads: a follower needs one snapshot, although the leader takes more', async (t) => {
+  const dataDir = t.testdir();
+  const options = { electionMinMicros: 1_000_000, electionMaxMicros: 2_000_000 };
+  const raft = await system(t, { nodes: 1, dataDir, options });
+  const state = new Uint8Array(4_000_000);
+  const first = await raft.submit('first');
+  await raft.snapshot('n1', first.index, state);
+  await raft.addNode('late');
+  raft.network.setLink('n1', 'late', { ...PLAIN_LINK, bytesPerSecond: 2_000_000 });
+  await raft.changeMembership({ voters: ['n1'], learners: ['late'] });
+  // The file appears when the follower has received a part of the snapshot.
+  while (readdirSync(join(dataDir, 'actors', 'late', 'snapshots')).length === 0) {
+    await raft.status('n1');
+  }
+  await raft.pause('late');
+  // The entries exceed the log cache, so the leader has to read them back from its disk.
+  let last = first;
+  for (let count = 1; count <= 24; count++) {
+    last = await raft.submit(new Uint8Array(500_000));
+    if (count % 8 === 0) await raft.snapshot('n1', last.index, state);
+  }
+  raft.network.setLink('n1', 'late', PLAIN_LINK);
+  await raft.resume('late');
+  await applied(raft, 'late', last.index);
+  t.equal((await raft.status('late')).snapshotIndex, first.index);
+  while ((await raft.status('n1')).firstIndex <= last.index);
+  t.ok((await raft.status('n1')).persistBytes < 1000, 'the leader then compacts its log');
 });

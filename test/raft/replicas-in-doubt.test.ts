@@ -71,6 +71,7 @@ function write(directory: string, { term, first = 1, runs = [], snapshot, file }
       isReset: false,
       log: compactTo(metadata, covered),
       writesTail: true,
+      heldUpTo: metadata.lastIndex,
       currentTerm: term,
       votedFor: null,
       firstToken: ++token,

@@ -3,6 +3,7 @@ import {
   defaultMaxRaftState,
   diskShareOf,
   logBytesMaxOn,
+  retainedBytesMaxOn,
 } from '../../src/store/replicas/log-budget.js';
 
 const MB = 1024 * 1024;
@@ -26,4 +27,9 @@ test('log budget: logs are compacted before their growth makes the store refuse 
     t.ok(logBytes > 64 * MB);
     t.ok(freeBytes - replicas * snapshotBytes >= reserveBytes, `a disk of ${diskBytes / MB} MB`);
   }
+});
+
+test('log budget: a leader retains no log for followers once the disk is nearly full', async (t) => {
+  t.equal(retainedBytesMaxOn({ freeBytes: 300 * MB, reserveBytes: 100 * MB }), 200 * MB);
+  t.equal(retainedBytesMaxOn({ freeBytes: 99 * MB, reserveBytes: 100 * MB }), 0);
 });

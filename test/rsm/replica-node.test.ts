@@ -5,6 +5,7 @@ import { DEFAULT_RSM_OPTIONS } from '../../actors/rsm/rsm.js';
 import type { RsmPorts } from '../../actors/rsm/rsm-actor.js';
 import { encodeCommand } from '../../actors/rsm/wire.js';
 import type { PortContext } from '../../src/runtime/host/binding.js';
+import { diskShareOf } from '../../src/store/replicas/log-budget.js';
 import { SELF_CHECK, workingReplicaBinding } from '../../src/store/replicas/thread/replica-node.js';
 
 const NOTHING = new Uint8Array(0);
@@ -81,5 +82,13 @@ test('replica: the self-check of a follower covers every committed entry', async
   });
   service.receive([{ type: 'timer', timer: 'slice' }], turn, ports, []);
   t.same(answers, [1]);
+  for (const cleanup of cleanups) await cleanup();
+});
+
+test('replica: its share of the disk limits the log that it retains for followers', async (t) => {
+  const { log, cleanups, channels } = follower();
+  const share = diskShareOf({ freeBytes: 900, reserveBytes: 300 }, 3);
+  channels[0]?.({ on: (_: string, listener: (message: unknown) => void) => listener(share) });
+  t.equal(log.retainedBytesMax, 200);
   for (const cleanup of cleanups) await cleanup();
 });

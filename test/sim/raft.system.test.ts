@@ -117,7 +117,7 @@ test('raft: seed 6960, two snapshots finish before the node handles the first', 
 test('raft: no old snapshot is kept for a follower that is gone (L12)', (t) => {
   const bug = 'F18-snapshot-kept-for-the-dead';
   // The state is rare, so the search starts at a seed that reaches it today.
-  let seed = 58;
+  let seed = 157;
   while (run(seed, bug).violations.length === 0 && seed < 300) seed++;
   t.match(run(seed, bug).violations, [{ invariant: 'raft.L12' }], `SEED=${seed}`);
   t.same(run(seed).violations, [], 'the same seed passes without the bug');

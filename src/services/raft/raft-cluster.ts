@@ -2,6 +2,7 @@
  * A Raft cluster with one worker thread per node. The `RaftCluster` object lives in the caller's
  * thread. Its requests bypass the network between the nodes, so injected faults never drop them.
  */
+import { resolve as resolvePath } from 'node:path';
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Envelope } from '../../../actors/ports.js';
 import {
@@ -427,7 +428,9 @@ export class RaftCluster {
     this.#network.added(name);
     try {
       const service = resolveService(this.#given.service);
-      const content = { module: service === undefined ? PLAIN_NODE : NODE, input: { service } };
+      const { dataDir } = this.#given;
+      const input = { service, dataDir: dataDir && resolvePath(dataDir) };
+      const content = { module: service === undefined ? PLAIN_NODE : NODE, input };
       await replicas.spawn(name, replicas.layout.founders, content, signal && { signal });
     } catch (error) {
       link.close();

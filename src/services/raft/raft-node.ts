@@ -16,27 +16,29 @@ import { laterIn, SnapshotTaker } from '../../store/replicas/thread/snapshot-tak
 import { connectWakeUps } from '../../store/replicas/thread/wake-ups.js';
 import { ApplyFeed } from './apply-feed.js';
 import type { FromNode, NodeState, ToNode } from './node-protocol.js';
+import { retentionLimiter } from './retention-limit.js';
 import { type CreateService, loadService, noService, type ResolvedService } from './service.js';
 
 /** The input that a node is spawned with. */
 export interface RaftNodeInput extends RaftSpawnInput {
   readonly service: ResolvedService | undefined;
+  readonly dataDir?: string | undefined;
 }
 
 /** The `BindingFactory` of a node. */
 export async function actor(input: unknown): Promise<ActorBinding> {
-  const { service } = input as RaftNodeInput;
+  const { service, dataDir } = input as RaftNodeInput;
   const create = service === undefined ? noService : await loadService(service);
   return {
     definition: raftActor,
-    ports: (context) => nodePorts(context, create, service?.input),
+    ports: (context) => nodePorts(context, create, { input: service?.input, dataDir }),
   };
 }
 
 function nodePorts(
   context: PortContext,
   create: CreateService,
-  input: unknown,
+  { input, dataDir }: { readonly input: unknown; readonly dataDir: string | undefined },
 ): Readonly<Record<string, unknown>> {
   const { name, incarnation } = context;
   const log = new LogCache({ archive: entriesIn(context.thread?.archive) });
@@ -59,8 +61,11 @@ function nodePorts(
   const feed = new ApplyFeed(service, log, snapshots, later);
   const owners = new Owners(feed, take);
   context.thread?.onChannel((port) => owners.add(port, (work) => context.thread?.guard(work)));
+  const limitRetention = dataDir === undefined ? undefined : retentionLimiter(log, dataDir);
   context.thread?.onTurn((state, now) => {
-    owners.afterTurn((state as { context: RaftContext }).context, now);
+    const raft = (state as { context: RaftContext }).context;
+    owners.afterTurn(raft, now);
+    limitRetention?.(raft, now);
     feed.flush();
   });
   return { log, snapshots, service: feed };

@@ -36,3 +36,11 @@ export function diskShareOf(space: DiskSpace, replicaCount: number): DiskShare {
 export function logBytesMaxOn({ freeBytes, reserveBytes }: DiskSpace): number {
   return Math.max(COMPACTED_BYTES_MIN, freeBytes - 2 * reserveBytes);
 }
+
+/**
+ * The most log that a leader may retain for lagging followers. Retained entries use free space and
+ * add to the reserve, so the leader drops them well before the store would refuse writes.
+ */
+export function retainedBytesMaxOn({ freeBytes, reserveBytes }: DiskSpace): number {
+  return Math.max(0, freeBytes - reserveBytes);
+}

@@ -180,6 +180,7 @@ test('raft recovery: a snapshot counts when its marker is there; any prefix is c
   const effect = { type: 'persistSnapshot', snapshot, bytes, isReset: false, log } as const;
   const more = {
     writesTail: true,
+    heldUpTo: log.lastIndex,
     currentTerm: 1,
     votedFor: 'a',
     firstToken: 3,
@@ -220,7 +221,14 @@ test('raft recovery: entries after a snapshot need not be rewritten', (t) => {
     const log = { ...logAfter(snapshot), lastIndex: cache.lastIndex };
     const bytes = text('state');
     const effect = { type: 'persistSnapshot', snapshot, bytes, isReset: false, log } as const;
-    const more = { writesTail: false, currentTerm: 9, votedFor: 'a', firstToken: 1, token: 2 };
+    const more = {
+      writesTail: false,
+      heldUpTo: 0,
+      currentTerm: 9,
+      votedFor: 'a',
+      firstToken: 1,
+      token: 2,
+    };
     writeSnapshot({ ...effect, ...more }, bytes, cache, storage);
   };
   write(1, 'a b');

@@ -13,7 +13,7 @@ import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
 import type { ActorBinding, PortContext } from '../../../runtime/host/binding.js';
 import { type ProbedReplica, type RaftState, ReplicaProbe } from '../../telemetry/replica-probe.js';
 import { ReplicaStats } from '../../telemetry/replica-stats.js';
-import { type DiskShare, logBytesMaxOn } from '../log-budget.js';
+import { type DiskShare, logBytesMaxOn, retainedBytesMaxOn } from '../log-budget.js';
 import { WATCH_MEMORY } from '../memory-space.js';
 import { ClockWatch } from './clock-watch.js';
 import { connectFailureHints } from './failure-hints.js';
@@ -49,6 +49,7 @@ export function workingReplicaBinding(
     ports: (context: PortContext) => {
       const archive = entriesIn(context.thread?.archive);
       const log = new LogCache({ archive, recentBytes, isReused: true });
+      if (archive === undefined) log.retainedBytesMax = logMemoryBytes;
       const snapshots = new SnapshotStore({ files: context.thread?.openSnapshots() });
       const done = (event: SnapshotTaken) => context.complete('service', event);
       const taker = new SnapshotTaker({ snapshots, log, later: laterIn(context), done });
@@ -89,6 +90,8 @@ export function workingReplicaBinding(
       connectWakeUps(context);
       context.thread?.onTurn(() => gauge.look());
       const onDiskShare = (share: DiskShare): void => {
+        if (archive === undefined) return;
+        log.retainedBytesMax = retainedBytesMaxOn(share);
         if (rsm.maxRaftState !== Infinity) return;
         const logBytes = log.bytesAfter(snapshots.latest?.metadata.index ?? 0);
         if (logBytes > logBytesMaxOn(share)) service.whenCurrent(() => service.takeSnapshot());

@@ -24,6 +24,7 @@ import {
   type StoredSnapshot,
 } from './durable-view.js';
 import { countRareStates } from './rare-states.js';
+import { RetentionCheck } from './retention-check.js';
 import { SentMessages } from './sent-messages.js';
 import { foldEntry, hashBytes } from './state-hash.js';
 import { checkStep, Leases } from './step-checks.js';
@@ -48,6 +49,7 @@ export class RaftChecker implements DurableWatcher {
   readonly contacts: Contacts;
   readonly #stateIn: RaftCheckerOptions['stateIn'];
   readonly #sent: SentMessages;
+  readonly #retention = new RetentionCheck();
   readonly #leases: Leases;
   readonly #configurations: Configurations;
   /** The committed entries by index, from 1 to `committed`. */
@@ -165,7 +167,9 @@ export class RaftChecker implements DurableWatcher {
     node.snapshot = after;
     if (this.#touched.at(-1) !== node) this.#touched.push(node);
     this.#wrong ??=
-      checkStep(step, node.view) ?? this.#configurations.check(before?.context, after.context);
+      checkStep(step, node.view) ??
+      this.#configurations.check(before?.context, after.context) ??
+      this.#retention.check(step);
     if (roleOf(after) === 'leader') this.#checkLeader(after.context, before);
     if (step.event.type === 'persisted') this.#checkDiskLatency(after.context);
     this.#leases.stepped(step);

@@ -123,12 +123,13 @@ export function withConditions(given: RaftPlan, { sim, nodes }: World): RaftPlan
   const classes = hasScript && random.bernoulli(3, 4) ? FAULTS_DURING_SCRIPT : undefined;
   const isNoisy = random.bernoulli(1, 2);
   const isPaced = random.bernoulli(1, 2);
+  const retainedBytesMax = sim.stream('plan.retention').pick([undefined, undefined, 0, 300]);
   const plan = {
     ...rest,
     ...(classes && { classes }),
     load: { ...load, burstMax, sendsInvalidRequests },
     options: { ...options, uncommittedBytesMax },
-    service: { ...service, pieceBytes, isUneven, isPaced },
+    service: { ...service, pieceBytes, isUneven, isPaced, retainedBytesMax },
     losesMembers,
     hasStaleMessages,
     isSevered,

@@ -33,9 +33,11 @@ export class DiskUsage {
     });
   }
 
-  observe({ name, event }: Step): void {
+  observe({ name, event, after }: Step): void {
     const usage = event.type === 'persisted' ? this.#usages.get(name) : undefined;
     if (usage === undefined || usage.bytes < SEGMENT_BYTES) return;
+    // A leader may retain records for its followers, within the bounds of `retention-check.ts`.
+    if (after.context.retention !== null) usage.snapshots = 0;
     const { snapshotIndex, lastIndex } = this.#checker.of(name).view;
     if (snapshotIndex <= usage.lastIndex) return;
     const [oldest] = this.#checker.sim.disk(name).records();

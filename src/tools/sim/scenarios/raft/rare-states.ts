@@ -55,7 +55,10 @@ const BY_EVENT: Partial<Record<RaftEvent['type'], Readonly<Record<string, Test>>
     'lease read': (_, is, now) => holdsLease(is, now),
     'read before the first commit waited': (_, is) => (is.leader?.early.length ?? 0) > 0,
   },
-  snapshotTaken: { 'snapshot taken': hasNewSnapshot },
+  snapshotTaken: {
+    'snapshot taken': hasNewSnapshot,
+    'log retained for a follower': (_, is) => is.retention !== null,
+  },
   transferRequested: { 'transfer begun': (_, is) => is.leader?.transfer != null },
   voteResult: {
     'elected in a joint configuration': (was, is) =>

@@ -38,6 +38,9 @@ const DEADLINES = {
   L12: [60, 10 * SECOND],
 } as const;
 
+/** A leader keeps a snapshot and its log this long for a follower that died while catching up. */
+const CATCH_UP_TIMEOUTS = 400;
+
 /**
  * Without pre-vote, a removed server keeps deposing leaders (C1). The deadlines are then longer,
  * and each goal only has to be reached once.
@@ -90,7 +93,7 @@ export class Recovery {
 
   /** The limit for the whole recovery. Each goal has an earlier deadline. */
   static limitMicros({ options }: RaftPlan): number {
-    return (200 + STABLE_TIMEOUTS) * options.electionMaxMicros + 600 * SECOND;
+    return (200 + CATCH_UP_TIMEOUTS + STABLE_TIMEOUTS) * options.electionMaxMicros + 600 * SECOND;
   }
 
   isDone(): boolean {
@@ -145,13 +148,19 @@ export class Recovery {
     const from = Math.max(this.#quietAt, this.#removedAt);
     for (const id of missing) {
       if (!plan.options.preVote && this.#reached.has(id)) continue;
-      const [timeouts, micros] = DEADLINES[id];
+      const [timeouts, fixedMicros] = DEADLINES[id];
+      const catchUp = id === 'L12' && this.#isCatchUpPending() ? CATCH_UP_TIMEOUTS : 0;
+      const micros = fixedMicros + catchUp * plan.options.electionMaxMicros;
       const share = plan.options.preVote ? 1 : NO_PRE_VOTE_FACTOR;
       if (sim.now <= from + share * timeouts * this.#timeoutMicros + micros) continue;
       const millis = Math.round((sim.now - from) / 1000);
       sim.violate(`raft.${id}`, `${millis} ms after the faults stopped, ${this.#problems()[id]}`);
       return;
     }
+  }
+
+  #isCatchUpPending(): boolean {
+    return this.leader()?.leader?.progress.some(([, it]) => it.isCatchingUp) === true;
   }
 
   /** Whether the leader has stayed the same, and has sent only heartbeats (L2, L11). */

@@ -34,6 +34,8 @@ export interface ServicePlan {
   readonly pieceBytes?: number;
   /** Gives each node a slightly different snapshot interval. */
   readonly isUneven?: boolean;
+  /** The host's limit on the log that a leader retains for followers; default: none. */
+  readonly retainedBytesMax?: number | undefined;
   /** Restores snapshots and catches up in slices, as on worker threads. */
   readonly isPaced?: boolean;
 }
@@ -80,6 +82,7 @@ export function hashService(checker: RaftChecker, plan: ServicePlan): SimPorts {
     const report = (detail: string) => checker.fail('S26', name, detail);
     const files = new CheckedFiles(context.openSnapshots(BLOCK_BYTES), report);
     const log = smallLog(context.archive);
+    log.retainedBytesMax = plan.retainedBytesMax;
     const snapshots = new SnapshotStore({ files, recordBytesMax: RECORD_BYTES_MAX, pieceBytes });
     const own = new HashService({ checker, plan, context, snapshots }, files);
     checker.of(name).service = own;

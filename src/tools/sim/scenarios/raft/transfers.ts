@@ -1,9 +1,8 @@
 /**
  * L5: a lagging follower catches up with few snapshots. A transfer must advance the follower before
  * another starts, because one that restarts for each newer snapshot never ends (F11, F14). When no
- * entries are being committed, only a few transfers may start. Under load there may be one per
- * entry: a leader may compact as soon as a quorum has an entry (Raft §7), so a slower follower
- * keeps needing the next snapshot.
+ * entries are being committed, only a few transfers may start. Under load there may be more,
+ * because log retention is bounded (`retention-check.ts`).
  */
 import type { Configuration } from '../../../../../machines/raft/configuration.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';

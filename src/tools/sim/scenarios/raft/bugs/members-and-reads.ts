@@ -7,7 +7,8 @@ import {
   termAt,
 } from '../../../../../../machines/raft/log-metadata.js';
 import { isSettled } from '../../../../../../machines/raft/reads.js';
-import type { RaftContext } from '../../../../../../machines/raft/state.js';
+import { releaseRetained } from '../../../../../../machines/raft/retention.js';
+import { chain, type RaftContext } from '../../../../../../machines/raft/state.js';
 import { shortestTimeout } from '../../../../../../machines/raft/timing.js';
 import { changeLeader, everywhere, type RaftBugs, right } from './raft-bug.js';
 
@@ -162,6 +163,18 @@ export const SNAPSHOT_BUGS: RaftBugs = {
         return [{ ...next, unsyncedSnapshots: next.unsyncedSnapshots.slice(-1) }, effects];
       },
     },
+  },
+  'F19-log-dropped-during-transfer': {
+    what: 'a leader compacts the entries that a follower needs after its snapshot',
+    caughtBy: ['L5'],
+    reducers: {
+      takeSnapshot: (c, e) => chain(right.takeSnapshot(c, e), releaseRetained),
+    },
+  },
+  'F20-log-retained-without-limit': {
+    what: 'a leader retains its log for a lagging follower although its disk is nearly full',
+    caughtBy: ['S26'],
+    reducers: { sendHeartbeats: (c, { type, now }) => right.sendHeartbeats(c, { type, now }) },
   },
   'F11-transfer-starts-over': {
     what: 'a snapshot transfer restarts whenever there is a newer snapshot',
