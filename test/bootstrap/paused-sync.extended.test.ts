@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { t as file, test } from 'tap';
 import { WireClient } from '../redis/wire-client.js';
+import { holdBackgroundCalls } from '../storage/background-calls.js';
 import { ask, Fleet, until } from './fleet.js';
 
 file.setTimeout(0);
@@ -13,16 +14,18 @@ const PAUSE_MS = 3000;
 /** Stops the process inside the first sync of a log after the file `trigger` has appeared. */
 const preloadFor = (trigger: string): string => `
   const fs = require('node:fs');
-  for (const name of ['fdatasyncSync', 'fdatasync']) {
-    const sync = fs[name];
-    fs[name] = (...args) => {
-      try {
-        fs.unlinkSync(${JSON.stringify(trigger)});
-        process.kill(process.pid, 'SIGSTOP');
-      } catch {}
-      return sync(...args);
-    };
-  }
+  const pause = () => {
+    try {
+      fs.unlinkSync(${JSON.stringify(trigger)});
+      process.kill(process.pid, 'SIGSTOP');
+    } catch {}
+  };
+  const { fdatasyncSync } = fs;
+  fs.fdatasyncSync = (fd) => {
+    pause();
+    fdatasyncSync(fd);
+  };
+  ${holdBackgroundCalls('fdatasync', 'pause')}
   require('node:module').syncBuiltinESMExports();`;
 
 test('servers: a pause during a sync does not stretch timeouts as a slow disk does', async (t) => {

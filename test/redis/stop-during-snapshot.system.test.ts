@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { t as file, test } from 'tap';
 import { ask, ServerProcess, until } from '../bootstrap/fleet.js';
+import { holdBackgroundCalls } from '../storage/background-calls.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
@@ -15,18 +16,18 @@ const STALL_MS = 1000;
 const LATE_KEYS = Array.from({ length: 100 }, (_, at) => `late-${at}`);
 
 /**
- * Holds back `writev`, which only snapshots use, until the file `release` exists, and creates the
- * file `held` when it does so. The replica keeps serving meanwhile.
+ * Holds back the writes of snapshots until the file `release` exists, and creates the file
+ * `held` when it does so. The replica keeps serving meanwhile.
  */
 const preloadFor = (held: string, release: string): string => `
   const fs = require('node:fs');
-  const { writev } = fs;
-  fs.writev = function gated(...args) {
-    if (fs.existsSync(${JSON.stringify(release)})) return writev(...args);
+  const isHeld = (_, [block]) => {
+    // Preallocation writes zeros.
+    if (!block.some(Boolean) || fs.existsSync(${JSON.stringify(release)})) return false;
     fs.writeFileSync(${JSON.stringify(held)}, '');
-    setTimeout(gated, 10, ...args);
+    return true;
   };
-  require('node:module').syncBuiltinESMExports();`;
+  ${holdBackgroundCalls('writev', 'isHeld')}`;
 
 test('serve: a clean stop during a snapshot keeps the writes made after it began', async (t) => {
   const folder = t.testdir();

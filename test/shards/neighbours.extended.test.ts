@@ -6,6 +6,7 @@ import { t as file, test } from 'tap';
 import { startServer } from '../../src/services/redis/index.js';
 import { ask, Fleet, until } from '../bootstrap/fleet.js';
 import { WireClient } from '../redis/wire-client.js';
+import { holdBackgroundCalls } from '../storage/background-calls.js';
 import { KEY_OF_1, KEY_OF_2 } from './two-keys.js';
 
 file.setTimeout(0);
@@ -123,7 +124,7 @@ test('shared threads: a long command deposes no neighbour', async (t) => {
  */
 const holdAfterRename = (renamed: RegExp, trigger: string): string => `
   const fs = require('node:fs');
-  const { fsync, fsyncSync, renameSync } = fs;
+  const { fsyncSync, renameSync } = fs;
   let directory;
   fs.renameSync = (from, to) => {
     if (${renamed}.test(from + ' to ' + to)) directory = require('node:path').dirname(to);
@@ -134,7 +135,7 @@ const holdAfterRename = (renamed: RegExp, trigger: string): string => `
     fs.writeFileSync('${trigger}.held', '');
     return fs.existsSync('${trigger}');
   };
-  fs.fsync = (fd, done) => (isHeld(fd) ? setTimeout(fs.fsync, 5, fd, done) : fsync(fd, done));
+  ${holdBackgroundCalls('fsync', 'isHeld')}
   fs.fsyncSync = (fd) => {
     while (isHeld(fd));
     fsyncSync(fd);

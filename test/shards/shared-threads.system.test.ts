@@ -7,6 +7,7 @@ import { startStore } from '../../src/services/kv/index.js';
 import { ask, Fleet, until } from '../bootstrap/fleet.js';
 import { pairOf } from '../gateway/pair.js';
 import { type Shown, WireClient } from '../redis/wire-client.js';
+import { holdBackgroundCalls } from '../storage/background-calls.js';
 import { KEY_OF_1, KEY_OF_2 } from './two-keys.js';
 
 file.setTimeout(0);
@@ -69,11 +70,10 @@ test('shared threads: the number of threads is checked', async (t) => {
 /** Holds every sync of group 1's logs for as long as the file `trigger` exists. */
 const stallOfGroup1 = (trigger: string): string => `
   const fs = require('node:fs');
-  const { fdatasync, fdatasyncSync } = fs;
+  const { fdatasyncSync } = fs;
   const isHeld = (fd) =>
     fs.existsSync(${JSON.stringify(trigger)}) && /g1n/.test(fs.readlinkSync('/proc/self/fd/' + fd));
-  fs.fdatasync = (fd, done) =>
-    isHeld(fd) ? setTimeout(fs.fdatasync, 5, fd, done) : fdatasync(fd, done);
+  ${holdBackgroundCalls('fdatasync', 'isHeld')}
   fs.fdatasyncSync = (fd) => {
     while (isHeld(fd));
     fdatasyncSync(fd);

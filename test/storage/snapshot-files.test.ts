@@ -15,6 +15,7 @@ import type { SnapshotFile } from '../../actors/raft/snapshot-store.js';
 import { SYNCS_DIRECTORIES } from '../../src/runtime/platform/system.js';
 import { Prng } from '../../src/runtime/random/prng.js';
 import { openDiskSnapshots } from '../../src/runtime/storage/disk-log.js';
+import { ioThreads } from '../../src/runtime/storage/io-threads.js';
 import { NodeFiles } from '../../src/runtime/storage/node-files.js';
 import { SNAPSHOT_NAME, StoredSnapshots } from '../../src/runtime/storage/snapshot-files.js';
 import type { ConclaveError } from '../../src/runtime/support/errors.js';
@@ -142,16 +143,12 @@ test('snapshot files: a background write produces the same file, and is complete
 
 test("snapshot files: a failed background write is reported on the writer's next call", async (t) => {
   const directory = t.testdir();
-  const { writev } = fs;
+  const { bulk } = ioThreads;
   t.teardown(() => {
-    fs.writev = writev;
-    syncBuiltinESMExports();
+    ioThreads.bulk = bulk;
   });
   const full = Object.assign(new Error('no space left'), { code: 'ENOSPC' });
-  fs.writev = ((...given: unknown[]) => {
-    process.nextTick(given.at(-1) as (error: Error) => void, full);
-  }) as typeof fs.writev;
-  syncBuiltinESMExports();
+  ioThreads.bulk = (_, done) => process.nextTick(done, full);
   const writer = openDiskSnapshots(directory).create(true);
   writer.append(bytesOf(1_000_000));
   await new Promise<void>((resolve) => {

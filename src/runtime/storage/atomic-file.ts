@@ -4,12 +4,13 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { close, closeSync, fsync, fsyncSync, open, openSync, writeSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { SYNCS_DIRECTORIES, SYNCS_WRITERS_ONLY } from '../platform/system.js';
 import { codeOf } from '../support/errors.js';
 import { queueMicrotask } from '../support/timers.js';
 import { removeFile, renameFile } from './held-files.js';
+import { ioThreads } from './io-threads.js';
 
 /** The suffix of `writeFileAtomic`'s temporary files. The directory's owner may delete them. */
 export const TEMPORARY_SUFFIX = '.atomic.tmp';
@@ -68,16 +69,35 @@ export function syncFile(path: string): void {
   }
 }
 
-/** Like `syncDirectory`, but on the thread pool. Calls `done` once, asynchronously. */
+/** Like `syncDirectory`, but in the background. Calls `done` once, asynchronously. */
 export function syncDirectorySoon(path: string, done: (error: Error | null) => void): void {
   if (!SYNCS_DIRECTORIES) {
     queueMicrotask(() => done(null));
     return;
   }
-  open(path, 'r', (failure, fd) => {
-    if (failure !== null) done(failure);
-    else fsync(fd, (error) => close(fd, () => done(hasNoSync(error) ? null : error)));
+  let fd: number;
+  try {
+    fd = openSync(path, 'r');
+  } catch (error) {
+    queueMicrotask(() => done(error as Error));
+    return;
+  }
+  ioThreads.urgent(['fsync', fd], (error) => {
+    closeAfterUse(fd);
+    done(hasNoSync(error) ? null : error);
   });
+}
+
+/**
+ * Closes a descriptor in the callback of a background operation. An error is ignored, because the
+ * operation has reported its own result, and an exception would end the whole thread.
+ */
+export function closeAfterUse(fd: number): void {
+  try {
+    closeSync(fd);
+  } catch {
+    // The system releases the descriptor even if it reports an error.
+  }
 }
 
 function writeWhole(fd: number, bytes: Uint8Array): void {

@@ -9,7 +9,7 @@
  */
 import { execFile } from 'node:child_process';
 import { type StatsFs, statfsSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
+import { ioThreads } from './io-threads.js';
 
 const FUSE = 0x65735546;
 /** The largest block size of a local file system. */
@@ -25,7 +25,10 @@ export interface FreeSpaceSource {
 }
 
 /** The real file system. Tests substitute their own source. */
-export const SYSTEM: FreeSpaceSource = { statfs, totalBytes: runDf };
+export const SYSTEM: FreeSpaceSource = {
+  statfs: (path) => ioThreads.hedgedRead(['statfs', path]),
+  totalBytes: runDf,
+};
 
 /** The free bytes for the given block size, or undefined if the numbers are impossible. */
 function freeBytesIn({ blocks, bavail }: Numbers, blockBytes: number): number | undefined {

@@ -91,7 +91,7 @@ export class Journal {
 
   /** Syncs and closes the segments of one actor, or of all. Never rejects. */
   async release(actor?: string): Promise<void> {
-    // One sync at a time, to leave the thread pool to the syncs that clients wait for.
+    // One sync at a time, to leave the disk to the syncs that clients wait for.
     for (const dirty of [...this.#dirty]) {
       if (actor !== undefined && dirty.actor !== actor) continue;
       dirty.synced ??= this.#syncSegment(dirty);

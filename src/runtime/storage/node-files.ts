@@ -1,6 +1,6 @@
 /**
  * Segment files on a real disk. Writes and syncs are normally synchronous, because an actor's turn
- * has to wait for the disk anyway and the thread pool would add 0.06–0.08 ms to each call.
+ * has to wait for the disk anyway and another thread would add 0.06–0.08 ms to each call.
  *
  * The next segment is preallocated with zeros in the background. Overwriting allocated blocks and
  * syncing is 1.7× as fast as growing a file, because no metadata changes.
@@ -8,31 +8,27 @@
 
 import { randomBytes } from 'node:crypto';
 import {
-  close,
   closeSync,
   existsSync,
   fdatasyncSync,
   fstatSync,
-  fsync,
   ftruncateSync,
   openSync,
   readdirSync,
   readSync,
   type Stats,
-  unlink,
-  write,
   writeSync,
 } from 'node:fs';
 import { basename, join, sep } from 'node:path';
 import { codeOf, isDiskFull } from '../support/errors.js';
 import { performance, setTimeout } from '../support/timers.js';
-import { syncDirectory, syncDirectorySoon } from './atomic-file.js';
+import { closeAfterUse, syncDirectory, syncDirectorySoon } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 import { freeBytesNow } from './free-space.js';
 import { removeFile, renameFile } from './held-files.js';
+import { ioThreads } from './io-threads.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { assertPresent, dataMissing } from './missing-files.js';
-import { SyncThread } from './sync-thread.js';
 
 export const SEGMENT_NAME = /^\d{8,}\.log$/;
 const UNNAMED = /^segment-[0-9a-f]+\.tmp$/;
@@ -44,7 +40,7 @@ const UNNAMED = /^segment-[0-9a-f]+\.tmp$/;
  */
 const ZEROS_BYTES = 128 * 1024;
 const PAUSE_FACTOR = 2;
-/** A chunk slower than this causes a longer pause, to leave the thread pool free for other work. */
+/** A chunk slower than this causes a longer pause, to leave the disk free for other work. */
 const SLOW_PIECE_MS = 50;
 const SLOW_PAUSE_FACTOR = 20;
 
@@ -63,25 +59,22 @@ const GROWN_BY_BYTES_MAX = 32 * 1024;
  */
 const SPARE_OF_FREE_MAX = 1 / 16;
 
-/** The state that the files of one directory share. */
-interface Owner {
-  readonly syncs: SyncThread;
-  readonly open: Set<NodeFile>;
-}
+/** The open files of one directory. */
+type OpenFiles = Set<NodeFile>;
 
 class NodeFile implements SegmentFile {
   path: string;
   #fd: number;
-  readonly #owner: Owner;
+  readonly #owner: OpenFiles;
   /** The device and inode, which do not change while the file is open. */
   #stats: Stats | undefined;
   #isSyncing = false;
 
-  constructor(path: string, fd: number, owner: Owner) {
+  constructor(path: string, fd: number, owner: OpenFiles) {
     this.path = path;
     this.#fd = fd;
     this.#owner = owner;
-    owner.open.add(this);
+    owner.add(this);
   }
 
   sizeBytes(): number {
@@ -110,10 +103,10 @@ class NodeFile implements SegmentFile {
   syncSoon(done: (error: Error | null) => void): void {
     const fd = this.#fd;
     this.#isSyncing = true;
-    this.#owner.syncs.sync(fd, (error) => {
+    ioThreads.urgent(['fdatasync', fd], (error) => {
       this.#isSyncing = false;
       if (this.#fd === fd) return done(error);
-      close(fd, () => {});
+      closeAfterUse(fd);
       done(new Error(`${this.path} was closed during a sync`));
     });
   }
@@ -128,7 +121,7 @@ class NodeFile implements SegmentFile {
   }
 
   close(): void {
-    if (!this.#owner.open.delete(this)) return;
+    if (!this.#owner.delete(this)) return;
     const fd = this.#fd;
     // The descriptor's number is reused. A late write must fail, and not reach another file.
     this.#fd = -1;
@@ -146,7 +139,7 @@ class GrowingFile extends NodeFile {
   readonly #zeros = new Uint8Array(GROWTH_BYTES);
   #endBytes = 0;
 
-  constructor(path: string, fd: number, owner: Owner, sizeBytes: number) {
+  constructor(path: string, fd: number, owner: OpenFiles, sizeBytes: number) {
     super(path, fd, owner);
     this.#sizeBytes = sizeBytes;
   }
@@ -175,7 +168,7 @@ class GrowingFile extends NodeFile {
   }
 }
 
-/** A file that the thread pool is preallocating. */
+/** A file that is being preallocated in the background. */
 interface Spare {
   readonly path: string;
   readonly sizeBytes: number;
@@ -186,7 +179,9 @@ interface Spare {
 export class NodeFiles implements LogFiles {
   readonly path: string;
   readonly #names: RegExp;
-  readonly #owner: Owner = { syncs: new SyncThread(), open: new Set() };
+  readonly #owner: OpenFiles = new Set();
+  /** The paths that are being deleted in the background. */
+  readonly #deleting = new Set<string>();
   #spare: Spare | undefined;
   #zeros: Uint8Array | undefined;
 
@@ -262,21 +257,29 @@ export class NodeFiles implements LogFiles {
     const unnamed = this.#unnamedPath();
     renameFile(join(this.path, name), unnamed);
     this.syncDirectory();
-    unlink(unnamed, () => {});
+    this.#unlinkSoon(unnamed);
   }
 
   removeThen(name: string, done: (error: Error | null) => void): void {
     const unnamed = this.#unnamedPath();
     renameFile(join(this.path, name), unnamed);
     syncDirectorySoon(this.path, (error) => {
-      if (error === null) unlink(unnamed, () => {});
+      if (error === null) this.#unlinkSoon(unnamed);
       done(error);
     });
   }
 
   removeSoon(name: string): void {
-    // If this fails, the next incarnation finds the file and tries again.
-    unlink(join(this.path, name), () => {});
+    // The rename keeps a late deletion from reaching a new file of the same name.
+    const path = join(this.path, name);
+    const unnamed = this.#unnamedPath();
+    try {
+      renameFile(path, unnamed);
+      this.#unlinkSoon(unnamed);
+    } catch {
+      // A full disk may refuse the rename, but not the deletion.
+      ioThreads.bulk(['unlink', path], () => {});
+    }
   }
 
   syncDirectory(): void {
@@ -310,17 +313,24 @@ export class NodeFiles implements LogFiles {
       // Preallocation is optional. `create` will get the same error and report it.
       return;
     }
-    this.#zeros ??= new Uint8Array(ZEROS_BYTES);
+    this.#zeros ??= new Uint8Array(new SharedArrayBuffer(ZEROS_BYTES));
     this.#fill(this.#spare, 0);
   }
 
-  /** Also closes the files that are still open. */
+  /** Also closes the files that are still open, and finishes the deletions. */
   close(): void {
-    for (const file of this.#owner.open) file.close();
-    this.#owner.syncs.close();
+    for (const file of this.#owner) file.close();
     const spare = this.#spare;
     this.#spare = undefined;
     if (spare !== undefined && spare.state !== 'abandoned') this.#abandon(spare);
+    // The thread may end next, and its queued deletions with it.
+    for (const path of this.#deleting) {
+      try {
+        removeFile(path);
+      } catch {
+        // The next incarnation tries again.
+      }
+    }
   }
 
   nowMicros(): number {
@@ -331,6 +341,12 @@ export class NodeFiles implements LogFiles {
     const path = join(this.path, name);
     renameFile(file.path, path);
     (file as NodeFile).path = path;
+  }
+
+  /** If the deletion fails, the next incarnation finds the file and tries again. */
+  #unlinkSoon(path: string): void {
+    this.#deleting.add(path);
+    ioThreads.bulk(['unlink', path], () => this.#deleting.delete(path));
   }
 
   #unnamedPath(): string {
@@ -345,13 +361,13 @@ export class NodeFiles implements LogFiles {
     const zeros = this.#zeros as Uint8Array;
     const length = Math.min(zeros.length, spare.sizeBytes - from);
     const startedMs = performance.now();
-    write(spare.fd, zeros, 0, length, from, (failure, count) => {
+    ioThreads.bulk(['writev', spare.fd, [zeros.subarray(0, length)], from], (failure, count) => {
       this.#unless(failure, spare, () => {
-        fsync(spare.fd, (error) => {
+        ioThreads.bulk(['fsync', spare.fd], (error) => {
           this.#unless(error, spare, () => {
             const tookMs = performance.now() - startedMs;
             const factor = tookMs > SLOW_PIECE_MS ? SLOW_PAUSE_FACTOR : PAUSE_FACTOR;
-            this.#fillSoon(spare, from + count, factor * tookMs);
+            this.#fillSoon(spare, from + (count as number), factor * tookMs);
           });
         });
       });
@@ -367,7 +383,7 @@ export class NodeFiles implements LogFiles {
   /** Calls `then` unless an error has occurred or the file has been abandoned. */
   #unless(error: NodeJS.ErrnoException | null, spare: Spare, then: () => void): void {
     if (error !== null && spare.state !== 'abandoned') this.#abandon(spare);
-    if (spare.state === 'abandoned') close(spare.fd, () => {});
+    if (spare.state === 'abandoned') closeAfterUse(spare.fd);
     else then();
   }
 

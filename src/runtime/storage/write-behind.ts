@@ -1,11 +1,13 @@
 /**
- * Writes the blocks of a file on the thread pool, so that the actor's turns do not wait for the
+ * Writes the blocks of a file in the background, so that the actor's turns do not wait for the
  * disk. Queued blocks are written together, and each write is durable before the next one starts.
  * Otherwise dirty pages would pile up and be flushed all at once, delaying every other sync on the
  * disk.
  */
-import { close, constants, openSync, writev } from 'node:fs';
+import { constants, openSync } from 'node:fs';
 import { WRITE_THROUGH } from '../platform/system.js';
+import { closeAfterUse } from './atomic-file.js';
+import { ioThreads } from './io-threads.js';
 import type { BlockDisk } from './snapshot-files.js';
 
 interface Piece {
@@ -18,7 +20,7 @@ interface Piece {
 export class WriteBehind implements BlockDisk {
   readonly #fd: number;
   readonly #queue: Piece[] = [];
-  /** The buffers of written blocks, for reuse. */
+  /** The buffers of written blocks, for reuse. They are shared, so the worker needs no copy. */
   readonly #free: ArrayBufferLike[] = [];
   #isWriting = false;
   #isClosed = false;
@@ -34,7 +36,7 @@ export class WriteBehind implements BlockDisk {
     this.#check();
     this.#queue.push({ offset, bytes, memory: bytes.buffer });
     if (!this.#isWriting) this.#next();
-    return new Uint8Array(this.#free.pop() ?? new ArrayBuffer(bytes.buffer.byteLength));
+    return new Uint8Array(this.#free.pop() ?? new SharedArrayBuffer(bytes.buffer.byteLength));
   }
 
   whenWritten(then: () => void): boolean {
@@ -44,10 +46,11 @@ export class WriteBehind implements BlockDisk {
   }
 
   close(): void {
+    if (this.#isClosed) return;
     this.#isClosed = true;
     this.#queue.length = 0;
     this.#then = undefined;
-    if (!this.#isWriting) close(this.#fd, () => {});
+    if (!this.#isWriting) closeAfterUse(this.#fd);
   }
 
   /** A failed write is permanent, because the disk's contents are then unknown. */
@@ -62,7 +65,7 @@ export class WriteBehind implements BlockDisk {
       this.#write(pieces);
       return;
     }
-    if (this.#isClosed) close(this.#fd, () => {});
+    if (this.#isClosed) closeAfterUse(this.#fd);
     const then = this.#then;
     this.#then = undefined;
     then?.();
@@ -82,11 +85,11 @@ export class WriteBehind implements BlockDisk {
   #write(pieces: readonly Piece[]): void {
     const { offset } = pieces[0] as Piece;
     const parts = pieces.map(({ bytes }) => bytes);
-    writev(this.#fd, parts, offset, (error, count) => {
+    ioThreads.bulk(['writev', this.#fd, parts, offset], (error, count) => {
       if (error !== null) {
         this.#failure = error;
         this.#queue.length = 0;
-      } else this.#written(pieces, offset + count);
+      } else this.#written(pieces, offset + (count as number));
       this.#next();
     });
   }
@@ -96,9 +99,10 @@ export class WriteBehind implements BlockDisk {
     const left: Piece[] = [];
     for (const { offset, bytes, memory } of pieces) {
       const done = end - offset;
-      if (done >= bytes.byteLength) this.#free.push(memory);
-      else if (done <= 0) left.push({ offset, bytes, memory });
-      else left.push({ offset: end, bytes: bytes.subarray(done), memory });
+      if (done <= 0) left.push({ offset, bytes, memory });
+      else if (done < bytes.byteLength)
+        left.push({ offset: end, bytes: bytes.subarray(done), memory });
+      else if (memory instanceof SharedArrayBuffer) this.#free.push(memory);
     }
     if (!this.#isClosed) this.#queue.unshift(...left);
   }

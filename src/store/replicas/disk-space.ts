@@ -2,10 +2,11 @@
  * Measures the free space of a data directory and the reserve that its actors need. A snapshot is
  * written before the files that it replaces are deleted, and can be as large as those files.
  */
-import { readdir, stat } from 'node:fs/promises';
+import { constants, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { ACTORS } from '../../runtime/storage/data-directory.js';
 import { freeBytesReader } from '../../runtime/storage/free-space.js';
+import { ioThreads } from '../../runtime/storage/io-threads.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { DELETE_KEYS, type DiskSpace, isShort } from './shortage.js';
 
@@ -52,10 +53,10 @@ export function diskSpaceReader(
 }
 
 async function reserveOf(dataDir: string): Promise<number> {
-  if (!(await readdir(dataDir)).includes(ACTORS)) return RESERVE_BYTES_MIN;
+  if (!(await list(dataDir, { recursive: false })).includes(ACTORS)) return RESERVE_BYTES_MIN;
   // Scan only the actors' folder. The volume may have other folders that are unreadable.
   const actors = join(dataDir, ACTORS);
-  const names = await readdir(actors, { recursive: true });
+  const names = await list(actors, { recursive: true });
   // Temporary files need no reserve: they have their space already, or will be deleted.
   const lasting = names.filter((name) => !name.endsWith('.tmp'));
   const sizes = await Promise.all(lasting.map((name) => fileBytes(join(actors, name))));
@@ -63,8 +64,13 @@ async function reserveOf(dataDir: string): Promise<number> {
   return Math.max(RESERVE_BYTES_MIN, usedBytes);
 }
 
+function list(path: string, options: { readonly recursive: boolean }): Promise<string[]> {
+  return ioThreads.hedgedRead(['readdir', path, options]);
+}
+
 /** The size of a file. Returns 0 for a directory, or a file that has just been deleted. */
 async function fileBytes(path: string): Promise<number> {
-  const found = await stat(path).catch(() => undefined);
-  return found?.isFile() === true ? found.size : 0;
+  const read = ioThreads.hedgedRead<Pick<Stats, 'mode' | 'size'>>(['stat', path]);
+  const { mode = 0, size = 0 } = (await read.catch(() => undefined)) ?? {};
+  return (mode & constants.S_IFMT) === constants.S_IFREG ? size : 0;
 }
