@@ -20,6 +20,8 @@ export interface StoreAccess
   readonly assertCapacity: () => void;
   /** In a client: the latest shortage, which explains a write that a server has rejected. */
   readonly lastShortage?: () => ConclaveError | undefined;
+  /** In a client: the failure that has closed it, if any. */
+  readonly closeReason?: ConclaveError | undefined;
   /** Whether the store was started with `join`, so that replies may pass between servers. */
   readonly isCluster: boolean;
   /** In a client of a cluster: the cluster's id. */

@@ -173,6 +173,8 @@ export class Store<T extends Topology = Topology> {
   /** Creates a client, which closes with the store. */
   client(): StoreClient {
     const client = this.topology.client();
+    const { peers } = this.topology;
+    if (peers !== undefined) client.useFallback?.(peers.configurationFallback);
     this.#clients.push(client);
     return client;
   }

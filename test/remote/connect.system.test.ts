@@ -53,7 +53,14 @@ test('connectStore: a server limits its clients, and forgets them when they go',
   await Promise.all(clients.map((it) => it.clerk().append('k', 'x')));
   t.ok(await hasClients(300));
   await Promise.all(clients.map((it) => it.close()));
-  const hello = { type: 'hello', protocol: 1, role: 'caller', secret: '', token: '' } as const;
+  const hello = {
+    type: 'hello',
+    protocol: 1,
+    role: 'caller',
+    secret: '',
+    token: '',
+    routesByGroup: true,
+  } as const;
   for (const bytes of [
     [1, 0, 0, 1],
     [2, 0, 0, 0, 8, 99],

@@ -73,6 +73,15 @@ export class RemoteCluster {
     const { sim, random } = this.#world;
     const thread = new SimThread(sim, { random, roundMicros: 100 });
     const endpoint = new SimEndpoint(sim, thread, name, new RequestNumbers(0, 1));
+    // The first relay may lose its way to the replicas for good. Clients must then use the other.
+    const cutOffAt =
+      name === RELAYS[0] && random.bernoulli(1, 2) ? random.below(5 * SECOND) : Infinity;
+    const isCutOff = (): boolean => sim.now >= cutOffAt;
+    const peers = {
+      get unservedNodes(): readonly string[] {
+        return isCutOff() ? NODES : [];
+      },
+    };
     const replicas = {
       rsm: RSM,
       system: { endpoint: () => endpoint, clusterVersion: CLUSTER_VERSION },
@@ -81,10 +90,10 @@ export class RemoteCluster {
       health: { collectors: [] },
       lifecycle: { onStateChange: () => {} },
       addDeathListener: () => {},
-      isDead: () => false,
+      isDead: isCutOff,
     };
     const description = { content: KV_CONTENT.name, shards: 1, isSharded: false };
-    const store = { replicas, shards: 1, topology: { description } };
+    const store = { replicas, shards: 1, topology: { description, peers } };
     return new ClientRelay(store as unknown as Store, KV_CONTENT.check);
   }
 

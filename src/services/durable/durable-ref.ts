@@ -23,7 +23,11 @@ import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
-import { type RequestOptions, TIMEOUT_MS_MAX } from '../../store/clients/base-client.js';
+import {
+  type RequestOptions,
+  TIMEOUT_MS_MAX,
+  withCloseReason,
+} from '../../store/clients/base-client.js';
 import type { Request } from './batch.js';
 import { leavesOf } from './definition.js';
 import type { HistoryStep } from './history.js';
@@ -92,6 +96,8 @@ export interface Backend {
   assertCapacity(): void;
   /** Counts a call or a query that has timed out, for the metrics. */
   readonly onTimeout?: () => void;
+  /** See `StoreAccess.closeReason`. */
+  readonly closeReason?: () => ConclaveError | undefined;
 }
 
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
@@ -272,7 +278,8 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     options?: RequestOptions,
   ): Promise<SnapshotFrom<Machine>> {
     warnOfUnknownOptions('waitFor', options, CALL_OPTIONS);
-    return limited('waiting for', this.#key, options, undefined, (resolve, reject) => {
+    const limits = { ...this.#backend, timeoutMs: undefined };
+    return limited('waiting for', this.#key, options, limits, (resolve, reject) => {
       checkFunction('the predicate of waitFor', predicate);
       const check = (snapshot: AnyMachineSnapshot): void => {
         const typed = snapshot as SnapshotFrom<Machine>;
@@ -333,7 +340,9 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     observer: Observer<AnyMachineSnapshot>,
     emitted: Subscriber['emitted'],
   ): Subscription & Disposable {
-    const { host } = this.#backend;
+    const { host, closeReason } = this.#backend;
+    const reason = closeReason?.();
+    if (reason !== undefined) throw withCloseReason(closedError(), reason);
     let hasStarted = false;
     const unsubscribe = host.subscribe(this.#key, {
       emitted,
@@ -345,8 +354,10 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
         if (snapshot.status === 'error') return observer.error?.(snapshot.error);
         return observer.complete?.();
       },
-      failed: (error) => {
-        const isEnd = error.code === 'CLOSED' || (error.code === 'NOT_FOUND' && hasStarted);
+      failed: (cause) => {
+        const error = withCloseReason(cause, closeReason?.());
+        const isClosed = error.code === 'CLOSED' && error === cause;
+        const isEnd = isClosed || (error.code === 'NOT_FOUND' && hasStarted);
         if (isEnd) observer.complete?.();
         else if (observer.error !== undefined) observer.error(error);
         else host.ports.onError(error);
@@ -363,12 +374,13 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
 
 /** Queues the request that `prepare` returns. An error of `prepare` rejects the promise. */
 export function call<T>(
-  { host, timeoutMs, onTimeout }: Backend,
+  backend: Backend,
   key: string,
   options: RequestOptions | undefined,
   prepare: () => Request,
 ): Promise<T> {
-  return limited<T>('a call to', key, options, timeoutMs, (resolve, reject) => {
+  const { host, onTimeout } = backend;
+  return limited<T>('a call to', key, options, backend, (resolve, reject) => {
     const request = prepare();
     const withdraw = host.call(key, request, (result) => {
       if (result instanceof ConclaveError) reject(result);
@@ -383,13 +395,14 @@ export function call<T>(
 }
 
 export function query<Query, Reply>(
-  { host, timeoutMs, onTimeout }: Backend,
+  backend: Backend,
   shard: number,
   operation: Operation<Query, Reply>,
   request: Query,
   options: RequestOptions | undefined,
 ): Promise<Reply> {
-  return limited<Reply>('a query', undefined, options, timeoutMs, (resolve, reject) => {
+  const { host, onTimeout } = backend;
+  return limited<Reply>('a query', undefined, options, backend, (resolve, reject) => {
     if (host.isClosed) throw closedError();
     host.link(shard).request(operation, request, (reply) => {
       if (reply instanceof ConclaveError) reject(reply);
@@ -412,19 +425,32 @@ export function readerOf(backend: Backend, options: RequestOptions | undefined):
 }
 
 type Cancel = (isTimeout: boolean) => string;
+type StartWork<T> = (resolve: (value: T) => void, reject: (error: unknown) => void) => Cancel;
+
+/** Adds the failure that has closed a remote client to the `CLOSED` errors of the work. */
+function explainingClose<T>(work: StartWork<T>, closeReason: Backend['closeReason']): StartWork<T> {
+  return (resolve, reject) => {
+    const reason = closeReason?.();
+    if (reason !== undefined) throw withCloseReason(closedError(), reason);
+    return work(resolve, (error) => {
+      reject(error instanceof ConclaveError ? withCloseReason(error, closeReason?.()) : error);
+    });
+  };
+}
 
 /**
- * A promise with a timeout and an abort signal. `start` returns a function that cancels the work,
+ * A promise with a timeout and an abort signal. `work` returns a function that cancels the work,
  * and that returns the end of the error's message.
  */
 function limited<T>(
   action: string,
   key: string | undefined,
   options: RequestOptions | undefined,
-  defaultTimeoutMs: number | undefined,
-  start: (resolve: (value: T) => void, reject: (error: unknown) => void) => Cancel,
+  backend: Pick<Backend, 'timeoutMs' | 'closeReason'>,
+  work: StartWork<T>,
 ): Promise<T> {
-  const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
+  const timeoutMs = options?.timeoutMs ?? backend.timeoutMs;
+  const start = explainingClose(work, backend.closeReason);
   const signal = signalOf(options);
   if (timeoutMs === undefined && signal === undefined) return new Promise(start);
   const what = key === undefined ? action : `${action} ${key}`;

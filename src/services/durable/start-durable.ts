@@ -248,6 +248,7 @@ export class Durable<M extends Machines = Machines> {
       host,
       timeoutMs,
       assertCapacity: store.assertCapacity,
+      closeReason: () => store.closeReason,
       onTimeout: () => health?.callFailed('TIMEOUT'),
     };
     const backend = this.#backend;

@@ -22,7 +22,12 @@ import {
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
-import { failure, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
+import {
+  failure,
+  limitsOf,
+  type RequestOptions,
+  withCloseReason,
+} from '../../store/clients/base-client.js';
 import { bytesOf, checkedName, checkedVersion, type Value } from './arguments.js';
 import { Election } from './election.js';
 import type { KeyRouter } from './key-router.js';
@@ -149,10 +154,12 @@ export class Clerk {
   ): Promise<PutIfResult> {
     const bytes = encodePutIf(this.#writable(key), bytesOf(value), checkedVersion(version));
     const limits = limitsOf('putIf', options, this.#options.timeoutMs);
-    const outcome = await this.#router.of(key).ask('once', bytes, ...limits);
+    const client = this.#router.of(key);
+    const outcome = await client.ask('once', bytes, ...limits);
     if (outcome.ok) return decodeWrite(this.#accepted(outcome.result));
-    if (outcome.isUnknown) return { ok: false, error: 'maybe' };
-    throw failure(outcome, 'once');
+    const { closeReason } = client;
+    if (outcome.isUnknown && closeReason === undefined) return { ok: false, error: 'maybe' };
+    throw withCloseReason(failure(outcome, 'once'), closeReason);
   }
 
   /** Deletes a key. Resolves with whether it existed. */

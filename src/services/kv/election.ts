@@ -102,12 +102,19 @@ export class Leadership implements Leader {
   #wake = new AbortController();
 
   /** The leadership ends when `client` closes. */
-  constructor(held: HeldLock, value: string, ttlMs: number, client?: Pick<BaseClient, 'onClose'>) {
+  constructor(
+    held: HeldLock,
+    value: string,
+    ttlMs: number,
+    client?: Pick<BaseClient, 'onClose'> & Partial<Pick<BaseClient, 'closeReason'>>,
+  ) {
     this.value = value;
     this.token = held.token;
     this.#held = held;
     this.#ttlMs = ttlMs;
-    const forget = client?.onClose(() => this.#stop('its clerk was closed'));
+    const forget = client?.onClose(() => {
+      this.#stop(client.closeReason?.message ?? 'its clerk was closed');
+    });
     this.#end.signal.addEventListener('abort', () => forget?.());
     checkOnRead(this.#end.signal, () => this.#check());
     void this.#keep();

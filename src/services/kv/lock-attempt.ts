@@ -19,7 +19,11 @@ import { elapsedMs } from '../../runtime/host/clock.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
-import { type BaseClient, TIMEOUT_MS_MAX } from '../../store/clients/base-client.js';
+import {
+  type BaseClient,
+  TIMEOUT_MS_MAX,
+  withCloseReason,
+} from '../../store/clients/base-client.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
 /** A waiter's queue entry expires after the lock's TTL, clamped to these bounds. */
@@ -97,8 +101,9 @@ export class LockAttempt<Held> implements LockClaim {
   }
 
   async abandon(): Promise<void> {
-    const message = `the clerk was closed; '${this.#options.name}' is not held`;
-    this.#cancel(new ConclaveError('CLOSED', message));
+    const { name, client } = this.#options;
+    const error = new ConclaveError('CLOSED', `the clerk was closed; '${name}' is not held`);
+    this.#cancel(withCloseReason(error, client.closeReason));
     await this.#running;
   }
 

@@ -3,6 +3,7 @@
  * one log entry. Each clerk can still be closed separately.
  */
 import type { Done, Outcome, RequestKind } from '../../../actors/rsm/requests.js';
+import type { ConclaveError } from '../../runtime/support/errors.js';
 import { BaseClient, type Pending } from '../../store/clients/base-client.js';
 import type { KeyRouter } from './key-router.js';
 
@@ -45,6 +46,10 @@ class OwnClient extends BaseClient {
   constructor(shared: BaseClient) {
     super();
     this.#shared = shared;
+  }
+
+  override get closeReason(): ConclaveError | undefined {
+    return this.#shared.closeReason;
   }
 
   requestWithin(

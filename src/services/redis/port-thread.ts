@@ -20,6 +20,7 @@ import { sleep, unixMs } from '../../runtime/support/timers.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
 import type { DiskSpace, MemorySpace } from '../../store/replicas/shortage.js';
+import type { GroupOutage } from '../../store/topology/partition-watch.js';
 import { isTokenProof, TOKEN_USER } from './admin/admin-token.js';
 import { clientBytesMax, clientsToEvict } from './clients/client-memory.js';
 import type { ClientState, Topic } from './clients/client-state.js';
@@ -116,6 +117,7 @@ class PortThread implements PortServices {
   readonly #others: OtherPorts;
   readonly #leaderPoller: LeaderPoller | undefined;
   #known: ShardConfiguration | undefined;
+  #outage: GroupOutage | undefined;
   #changeCount = 0;
   #clientCount = 0;
   #stopProbes: (() => void) | undefined;
@@ -141,6 +143,7 @@ class PortThread implements PortServices {
     const isMoreNear = (): boolean => this.clients.size > 1;
     const options = { nodes: controllers, sessionTtlMicros, isDead, isMoreNear };
     this.#shards = new RsmEndpoint(endpoint, () => context.now(), options);
+    this.#shards.useFallback(() => this.#outage?.configuration);
     const isWhole = clusterNodes === undefined;
     this.store = createStore(this.#shards.client, { requestMs: times.requestMs, isWhole });
     this.shards = about.shards;
@@ -159,7 +162,7 @@ class PortThread implements PortServices {
       names: this.input.sentinelNames,
       peers: () => this.#others.addresses,
       probe: (peer) => this.#others.probe(peer),
-      canServe: async () => (await this.#reachesAllShards()) && this.#isServing,
+      canServe: () => this.#canTakeClients(),
       address,
       publish: (name, text) => {
         subscriptions.publish({ channel: bytesOf(name), message: bytesOf(text), isOfShard: false });
@@ -315,6 +318,12 @@ class PortThread implements PortServices {
     return (await Promise.all(shards.map(isThere))).every(Boolean);
   }
 
+  /** A group that no server can serve must not keep clients from leaving a dead server. */
+  async #canTakeClients(): Promise<boolean> {
+    const isComplete = this.#outage?.isPartial === true || (await this.#reachesAllShards());
+    return isComplete && this.#isServing;
+  }
+
   async #awaitStore(): Promise<void> {
     while (!(await this.#reachesAllShards())) {
       if (this.#isClosed) return;
@@ -396,6 +405,9 @@ class PortThread implements PortServices {
       case 'cutOff':
         this.whyCutOff = message.why;
         if (message.why !== undefined) triggerClientFailover(this, this.clients.values());
+        break;
+      case 'outage':
+        this.#outage = message;
         break;
       case 'conflict':
         this.conflict = message.why;

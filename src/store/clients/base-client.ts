@@ -41,6 +41,16 @@ export interface Pending {
 export abstract class BaseClient<P extends Pending = Pending> {
   readonly #closeListeners = new Set<() => void>();
   #hasClosed = false;
+  #closeReason: ConclaveError | undefined;
+
+  /** Set if a failure has closed the client. Its `CLOSED` errors then give this reason. */
+  get closeReason(): ConclaveError | undefined {
+    return this.#closeReason;
+  }
+
+  setCloseReason(reason: ConclaveError | undefined): void {
+    this.#closeReason ??= reason;
+  }
 
   /** The callback form of `ask`. `done` is called exactly once. `giveUp` cancels the wait. */
   abstract requestWithin(
@@ -93,13 +103,13 @@ export abstract class BaseClient<P extends Pending = Pending> {
     if (signal !== undefined) {
       return this.ask(kind, bytes, timeoutMs, signal).then((outcome) => {
         if (outcome.ok) return decode(outcome.result);
-        throw failure(outcome, kind);
+        throw withCloseReason(failure(outcome, kind), this.closeReason);
       });
     }
     return new Promise((resolve, reject) => {
       this.requestWithin(kind, bytes, timeoutMs, (outcome) => {
         if (!outcome.ok) {
-          reject(failure(outcome, kind));
+          reject(withCloseReason(failure(outcome, kind), this.closeReason));
           return;
         }
         try {
@@ -150,6 +160,16 @@ export const FAILURE_CODES = {
 export function failure(outcome: Failure, kind: RequestKind): ConclaveError {
   const message = withEffect(REASONS[outcome.error], outcome, kind);
   return new ConclaveError(FAILURE_CODES[outcome.error], message);
+}
+
+/** Adds the failure that has closed a client to a `CLOSED` error. Other errors stay unchanged. */
+export function withCloseReason(
+  error: ConclaveError,
+  reason: ConclaveError | undefined,
+): ConclaveError {
+  if (reason === undefined || error.code !== 'CLOSED') return error;
+  const message = `${reason.message} (${error.message})`;
+  return Object.assign(new ConclaveError('CLOSED', message, { cause: reason }), error);
 }
 
 function withEffect(what: string, { isUnknown }: Failure, kind: RequestKind): string {

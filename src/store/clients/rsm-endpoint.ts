@@ -9,8 +9,10 @@ import { type Request, UNSHARDED } from '../../../actors/client/request.js';
 import type { Done, RequestKind } from '../../../actors/rsm/requests.js';
 import type { Shard } from '../../../machines/shards/configuration.js';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
+import type { ConclaveError } from '../../runtime/support/errors.js';
 import { type EventLoop, THREAD_LOOP, type Timer } from '../../runtime/support/event-loop.js';
 import { BaseClient } from './base-client.js';
+import { type ConfigurationFallback, fallbackReply } from './configuration-fallback.js';
 import { FlushScheduler } from './flush-scheduler.js';
 
 /** The part of an endpoint that a client uses. The endpoint tracks the calls in flight. */
@@ -76,8 +78,14 @@ export class RsmEndpoint extends ShardClient {
 
   shard(shard: Shard): BaseClient {
     const client = this.#shards.get(shard) ?? new ShardClient(this.client, shard);
+    client.setCloseReason(this.closeReason);
     this.#shards.set(shard, client);
     return client;
+  }
+
+  /** Call this only if `nodes` are a controller. */
+  useFallback(fallback: ConfigurationFallback): void {
+    this.#host.fallback = fallback;
   }
 
   /** Updates `nodes` after a membership change. */
@@ -90,8 +98,9 @@ export class RsmEndpoint extends ShardClient {
     this.#host.endpoint.nodeDied(node);
   }
 
-  /** Fails all pending requests with `closed`. */
-  close(): void {
+  /** Fails all pending requests with `closed`. For `reason`, see `BaseClient.closeReason`. */
+  close(reason?: ConclaveError): void {
+    for (const client of [this, ...this.#shards.values()]) client.setCloseReason(reason);
     this.#host.close();
     for (const client of [this, ...this.#shards.values()]) client.notifyClosed();
   }
@@ -103,6 +112,7 @@ class ThreadClientHost implements ClientHost {
   readonly endpoint: CallingEndpoint;
   readonly now: () => number;
   readonly requestEnded: ClientHost['requestEnded'];
+  fallback: ConfigurationFallback | undefined;
   readonly #isDead: (node: string) => boolean;
   readonly #loop: EventLoop;
   readonly #flushes: FlushScheduler;
@@ -125,6 +135,11 @@ class ThreadClientHost implements ClientHost {
 
   send(call: Call): void {
     const { to, kind, timeoutMicros } = call;
+    const stored = to === this.client.target && fallbackReply(this.fallback, call.encode);
+    if (stored) {
+      this.#loop.soon(() => call.answered(to, stored));
+      return;
+    }
     // Followers keep redirecting to a dead leader until they notice its failure.
     if (this.#isDead(to)) {
       this.#loop.soon(() => call.noReply());

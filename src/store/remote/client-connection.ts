@@ -26,7 +26,7 @@ const NO_REPLY = new Uint8Array(0);
 
 export interface ConnectionOwner {
   /** Returns a `welcome` or a refusal. */
-  greet(address: Address, token: string): ToClient;
+  greet(address: Address, hello: Extract<ToServer, { type: 'hello' }>): ToClient;
   /** Calls `done` once, or throws `MalformedMessage`. */
   relay(call: RelayedCall, address: Address, done: (reply?: Uint8Array) => void): void;
   closed(): void;
@@ -35,6 +35,8 @@ export interface ConnectionOwner {
 export class ClientConnection implements ConnectionHandler {
   /** Set while the client is accepted. */
   address: Address | undefined;
+  /** Whether the client itself uses another server for the groups that this one cannot serve. */
+  routesByGroup = false;
   readonly #connection: Connection;
   readonly #owner: ConnectionOwner;
   readonly #reader = new FrameReader((body) => this.#handle(messageIn(TO_SERVER, body)));
@@ -105,9 +107,10 @@ export class ClientConnection implements ConnectionHandler {
     if (hello.protocol !== CLIENT_PROTOCOL) throw new BadFrame(`protocol ${hello.protocol}`);
     const id = createHash('sha256').update(hello.secret).digest('base64url').slice(0, 22);
     const address = clientAddress(hello.role, id);
-    const greeting = this.#owner.greet(address, hello.token);
+    const greeting = this.#owner.greet(address, hello);
     if (greeting.type === 'welcome') {
       this.address = address;
+      this.routesByGroup = hello.routesByGroup;
       this.#reader.limitBytes = REQUEST_BYTES_MAX;
       this.#send(greeting);
     } else this.#end(greeting);

@@ -5,6 +5,7 @@
 import { ByteWriter } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import {
+  appended,
   count,
   decode,
   flag,
@@ -30,9 +31,19 @@ export const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 export const CALLS_MAX = 1_024;
 export const CALL_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
 
+const HELLO = struct({
+  protocol: u32,
+  role: oneOf('worker', 'caller'),
+  /** The client's address is a hash of this secret. */
+  secret: text,
+  /** Only an attach port asks for it. */
+  token: text,
+  /** Whether the client reads `unservedNodes`. A client of release 0.3.0 does not. */
+  routesByGroup: appended(flag, false),
+});
+
 export const TO_SERVER = union('a client message', {
-  /** The client's address is a hash of `secret`. Only an attach port asks for `token`. */
-  hello: [0, struct({ protocol: u32, role: oneOf('worker', 'caller'), secret: text, token: text })],
+  hello: [0, HELLO],
   ping: [1, struct({})],
   call: [
     2,
@@ -63,6 +74,12 @@ const STATUS = struct({
   clusterVersion: u32,
   /** Has one item while writes that add data are refused. */
   shortages: list(struct({ code: oneOf('MEMORY_FULL', 'DISK_FULL'), message: text })),
+  /** The addresses of the cluster's servers. Release 0.3.0 sends no field from here on. */
+  members: appended(list(text), []),
+  /** The replicas of the groups whose leader this server cannot reach. */
+  unservedNodes: appended(list(text), []),
+  /** The cluster from whose backup or recovered data this cluster was created, or ''. */
+  restoredFrom: appended(text, ''),
 });
 
 export const TO_CLIENT = union('a server message', {

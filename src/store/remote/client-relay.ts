@@ -11,6 +11,7 @@ import type { Connection, ConnectionHandler } from '../../runtime/gateway/transp
 import type { Endpoint } from '../../runtime/host/endpoint.js';
 import { serverAddress, splitAddress } from '../../runtime/router/server-address.js';
 import { clearInterval, queueMicrotask, setInterval } from '../../runtime/support/timers.js';
+import { fallbackReply } from '../clients/configuration-fallback.js';
 import type { Store } from '../store.js';
 import { ClientConnection } from './client-connection.js';
 import {
@@ -28,6 +29,8 @@ const CALL_TIMEOUT_MS_MAX = 120_000;
 /** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
 type Authenticate = (token: string) => string | undefined;
 
+type ClientAbilities = Pick<ClientConnection, 'routesByGroup'>;
+
 export class ClientRelay {
   /** Receives the notifications for `ALL_WORKERS`, in a process that is a worker itself. */
   onWork: (ticket: string) => void = () => {};
@@ -37,7 +40,6 @@ export class ClientRelay {
   readonly #clients = new Set<ClientConnection>();
   /** It runs only while a client is connected. */
   #heartbeat: NodeJS.Timeout | undefined;
-  #whyCutOff: string | undefined;
   #wasShort = false;
 
   constructor(store: Store, check: OperationCheck) {
@@ -51,9 +53,8 @@ export class ClientRelay {
     replicas.health.collectors.push({
       collect: (add) => add('remote_clients', this.#clients.size),
     });
-    events.on('cutOff', (reason) => {
-      this.#whyCutOff = reason;
-      if (reason !== undefined) this.#disconnectAll();
+    events.on('cutOff', () => {
+      for (const client of this.#clients) if (this.#whyCutOff(client)) client.destroy();
     });
     // The monitor emits these events just before it decides whether to refuse writes.
     const checkCapacity = (): void => queueMicrotask(() => this.#reportShortage());
@@ -65,7 +66,7 @@ export class ClientRelay {
 
   accept(connection: Connection, authenticate: Authenticate = () => ''): ConnectionHandler {
     const client: ClientConnection = new ClientConnection(connection, {
-      greet: (address, token) => this.#greet(address, authenticate(token)),
+      greet: (address, hello) => this.#greet(address, authenticate(hello.token), hello),
       relay: (call, address, done) => this.#relay(call, address, done),
       closed: () => {
         this.#clients.delete(client);
@@ -77,8 +78,8 @@ export class ClientRelay {
     return client;
   }
 
-  #greet(address: Address, proof: string | undefined): ToClient {
-    const reason = this.#whyUnavailable();
+  #greet(address: Address, proof: string | undefined, client: ClientAbilities): ToClient {
+    const reason = this.#whyUnavailable() ?? this.#whyCutOff(client);
     if (proof === undefined) return { type: 'refused', reason: 'wrong token', isFinal: false };
     if (reason !== undefined) return { type: 'refused', reason, isFinal: false };
     const { cluster = '', ...description } = this.#store.topology.description;
@@ -93,16 +94,26 @@ export class ClientRelay {
     if (this.#clients.size > CLIENTS_MAX) {
       return `it already has ${CLIENTS_MAX} clients: close some, or add a server`;
     }
-    if (system.clusterVersion > CLUSTER_VERSION_2) return lifecycle.conflict ?? this.#whyCutOff;
+    if (system.clusterVersion > CLUSTER_VERSION_2) return lifecycle.conflict;
     return 'its cluster has not finished upgrading: upgrade every server first';
+  }
+
+  /** A client that routes by group stays for as long as this server can serve any group. */
+  #whyCutOff({ routesByGroup }: ClientAbilities): string | undefined {
+    const availability = this.#store.topology.peers?.availability;
+    return routesByGroup && availability?.servesAnyGroup ? undefined : availability?.whyCutOff;
   }
 
   #status(): ServerStatus {
     const { layout, system, capacity } = this.#store.replicas;
+    const { peers } = this.#store.topology;
     return {
       nodes: (layout.controllers ?? layout.nodes).map(layout.addressOf),
       clusterVersion: system.clusterVersion,
       shortages: capacity?.shortage ? [capacity.shortage] : [],
+      members: peers?.addresses ?? [],
+      unservedNodes: peers?.unservedNodes.map(layout.addressOf) ?? [],
+      restoredFrom: peers?.restoredFrom ?? '',
     };
   }
 
@@ -128,10 +139,12 @@ export class ClientRelay {
 
   #relay(call: RelayedCall, address: Address, done: (reply?: Uint8Array) => void): void {
     const { to, kind } = call;
-    const { replicas, shards } = this.#store;
+    const { replicas, shards, topology } = this.#store;
     const target = this.#targetOf(to);
-    if (target === undefined || replicas.isDead(to)) {
-      done();
+    const fallback = target === 'controller' ? topology.peers?.configurationFallback : undefined;
+    const stored = fallbackReply(fallback, () => call.payload);
+    if (stored !== undefined || target === undefined || replicas.isDead(to)) {
+      done(stored);
       return;
     }
     const payload = checkedPayload(call, target, { address, shards }, this.#check, () => {

@@ -1,7 +1,7 @@
 /** Connects a process without replicas to the servers of a cluster. */
 import type { ClientRole } from '../../../actors/client-address.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
-import { isLoopback, parsePlace } from '../../runtime/gateway/place.js';
+import { isLoopback, parsePlace, placeText } from '../../runtime/gateway/place.js';
 import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
 import type { Place } from '../../runtime/gateway/transport.js';
 import { onAbort, signalOf } from '../../runtime/support/aborted.js';
@@ -14,7 +14,7 @@ import { backOff, CONNECT_TIMEOUT_MS, RemoteStore } from './remote-store.js';
 
 /** The options of `connectStore`, which `connectDurable` accepts too. */
 export interface ConnectOptions {
-  /** The peer ports of the servers, each as `HOST[:PORT]`. The client fails over among them. */
+  /** The peer ports of some servers, each as `HOST[:PORT]`. The client learns of the others. */
   readonly servers: readonly string[];
   /** The folder from `conclave cert app`; default: none, which allows only local servers. */
   readonly certs?: string;
@@ -46,10 +46,17 @@ export async function connectToServers(
     certs === undefined ? certs : new Certificates(certs, 'app'),
   );
   // A random start spreads the clients over the servers. Each round starts at the next server.
-  let first = Math.floor(Math.random() * places.length);
-  const candidates = (): readonly Place[] => {
-    first = (first + 1) % places.length;
-    return [...places.slice(first), ...places.slice(0, first)];
+  let first = Math.floor(Math.random() * 2 ** 30);
+  const rotated = (list: readonly Place[]): readonly Place[] =>
+    list.map((_, at) => list[(first + at) % list.length] as Place);
+  const candidates = (members: readonly string[]): readonly Place[] => {
+    first++;
+    // The given addresses come first: behind NAT, the client cannot reach the servers' own ones.
+    const learned = members
+      .map((it) => parsePlace(it))
+      .filter((it) => certs !== undefined || isLoopback(it.host))
+      .filter((it) => !places.some((given) => placeText(given) === placeText(it)));
+    return [...rotated(places), ...rotated(learned)];
   };
   const store = new RemoteStore({ content, role, transport, candidates });
   const over = new AbortController();

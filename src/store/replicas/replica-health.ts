@@ -83,6 +83,8 @@ export class ReplicaHealth implements ObservedStore {
   readonly collectors: Collector[] = [
     { refresh: () => this.#refresh(), collect: (add) => this.#collect(add) },
   ];
+  /** The groups that no other server could serve either. They do not make this server unready. */
+  unservedEverywhere: readonly number[] = [];
   readonly #replicas: CheckedReplicas;
   readonly #telemetry: Telemetry | undefined;
   readonly #local = new Map<string, LocalReplica>();
@@ -198,7 +200,9 @@ export class ReplicaHealth implements ObservedStore {
     if (this.phase !== 'serving') return `the server is ${this.phase}`;
     if (!this.isServing) return this.#replicas.lifecycle.conflict;
     // A new group has no shards yet. Its first election must not make every server unready.
-    const joined = this.#groups().filter(({ state }) => state !== 'starting' && state !== 'ready');
+    const joined = this.#groups()
+      .filter(({ state }) => state !== 'starting' && state !== 'ready')
+      .filter(({ gid }) => !this.unservedEverywhere.includes(gid));
     const surveys = joined.map(async (group) => {
       const answers = [...(await this.#replicas.survey(group.nodes)).answers.values()];
       const term = Math.max(...answers.map((it) => it.currentTerm));

@@ -5,6 +5,7 @@
 
 import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import type { Status } from '../../../actors/raft/clients.js';
+import type { GroupId } from '../../../machines/shards/configuration.js';
 import { specOf } from '../../../machines/topology/advance.js';
 import {
   allGroups,
@@ -49,10 +50,9 @@ export function healthOf({ groups, replicas }: AskedStore): Promise<readonly Gro
   return Promise.all(health);
 }
 
-/** Names the groups without a reachable leader. Returns undefined if there are none. */
-export async function whyUnserved(store: AskedStore): Promise<string | undefined> {
-  const gids = (await healthOf(store)).flatMap(({ gid, leader }) => (leader ? [] : [gid]));
-  return gids.length === 0 ? undefined : `no leader of group ${gids.join(', ')} is reachable`;
+/** The groups without a reachable leader. */
+export async function leaderlessGroups(store: AskedStore): Promise<readonly GroupId[]> {
+  return (await healthOf(store)).flatMap(({ gid, leader }) => (leader ? [] : [gid]));
 }
 
 interface StartingStore {

@@ -5,9 +5,11 @@
 
 import { CLUSTER_VERSION_1, mustPoll } from '../../../actors/cluster-version.js';
 import type { TopologyResult } from '../../../actors/shards/controller-commands.js';
+import type { GroupId } from '../../../machines/shards/configuration.js';
 import { execute, TopologyRefusal } from '../../../machines/topology/commands.js';
 import {
   allGroups,
+  CONTROLLER_GROUP,
   isNeeded,
   nodesOn,
   type StoreLayout,
@@ -22,6 +24,8 @@ import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { OnDemandCheck } from '../../runtime/support/on-demand.js';
 import { performance, sleep } from '../../runtime/support/timers.js';
+import type { ConfigurationFallback } from '../clients/configuration-fallback.js';
+import type { ShardEndpoint } from '../clients/shard-endpoint.js';
 import { askPeer, askPeerWith } from '../identity/ask-peer.js';
 import { PeerWatch } from '../identity/peer-watch.js';
 import { LOCATE } from '../identity/rules.js';
@@ -29,16 +33,25 @@ import type { Lifecycle } from '../replicas/lifecycle.js';
 import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
 import type { ClusterMember } from './cluster-member.js';
 import { clusterMetrics } from './cluster-telemetry.js';
+import { ConfigurationCache } from './configuration-cache.js';
 import { ConnectionLog } from './connection-log.js';
-import { type AskedStore, type GroupHealth, healthOf, whyUnserved } from './group-health.js';
+import { type AskedStore, type GroupHealth, healthOf, leaderlessGroups } from './group-health.js';
 import { mayTakeOver, nextTakeover } from './leader-rule.js';
 import { catchUpAfterMove } from './moved-replicas.js';
-import { CHECK_MS, PartitionWatch } from './partition-watch.js';
+import {
+  type Availability,
+  CHECK_MS,
+  FULL_AVAILABILITY,
+  type GroupOutage,
+  PartitionWatch,
+} from './partition-watch.js';
 import type { Reconciler } from './reconciler.js';
 import { linkReport, type MeasuredServer, type ServerReport } from './server-report.js';
 import type { ShardedLayout } from './sharded-layout.js';
 
 const NO_ADDRESS = 'the servers in --join have not confirmed its address: start it, or list it';
+/** The type of the question for the groups whose leader a server cannot reach. */
+const LEADERLESS = 'leaderless';
 const SPREAD_LEADERS_MS = 1_000;
 const PROBE_MS = 100;
 /** Members at known addresses usually connect within this time, and then need not be asked. */
@@ -55,6 +68,7 @@ const HANDOVER_GRACE_MS = 200;
 interface PeerStore extends AskedStore {
   readonly replicas: Replicas<ShardedLayout>;
   readonly placement: Reconciler;
+  client(name: string): ShardEndpoint;
 }
 
 export class Peers {
@@ -62,7 +76,12 @@ export class Peers {
   sharesReplicas: boolean;
   /** Element 0 is 1 while this server's replicas may be old copies; see `RaftSpawnInput`. */
   readonly mayBeOutdated = new Int32Array(new SharedArrayBuffer(4));
+  availability = FULL_AVAILABILITY;
+  /** Called whenever `availability` is reported. */
+  onOutage: (outage: GroupOutage) => void = () => {};
   readonly #store: PeerStore;
+  readonly #controller: ShardEndpoint;
+  readonly #configurations: ConfigurationCache;
   readonly #partition: PartitionWatch;
   readonly #watch: PeerWatch;
   /** The address that the gateway has for each peer. Undefined: it must not connect. */
@@ -97,12 +116,16 @@ export class Peers {
     this.#member = member;
     this.#lifecycle = lifecycle;
     this.#layout = store.placement.current;
+    this.#controller = store.client('peers');
+    this.#configurations = new ConfigurationCache(this.#controller);
     this.#expectDisks();
     this.#partition = new PartitionWatch({
-      isAnyAway: () => this.#isAnyAway,
-      whyUnserved: () => whyUnserved(store),
+      servers: () => ({ count: this.#servers.length, awayCount: this.#awayCount }),
+      dataGroups: () => store.groups.map(({ gid }) => gid),
+      findLeaderless: () => this.#findLeaderless(),
+      askPeers: () => this.#askForLeaderless(),
       electionMs: store.replicas.raft.electionMaxMicros / 1000,
-      report: (why) => events.emit('cutOff', why),
+      report: (availability) => this.#availabilityChanged(availability),
     });
     this.mayBeOutdated[0] = member.whereabouts.mayBeOutdated ? 1 : 0;
     this.#watch = this.#newWatch();
@@ -112,6 +135,9 @@ export class Peers {
     health.collectors.push(clusterMetrics(this, member));
     health.watchCertificates('peer', member.certificates);
     lifecycle.onStateChange(this.#requestChecks);
+    // The controller announces nothing to a server that has only restarted.
+    lifecycle.onStateChange(() => lifecycle.state === 'serving' && this.#configurations.refresh());
+    events.on('announced', () => this.#configurations.refresh());
     events.on('reachable', this.#requestChecks);
     store.replicas.operator.onNotice(({ type }) => type === 'elected' && this.#requestChecks());
     events.on('actor', ({ type }) => type === 'spawned' && this.#requestChecks());
@@ -302,11 +328,37 @@ export class Peers {
     }
   }
 
+  /** The address of each server, including this one. */
+  get addresses(): readonly string[] {
+    return this.#servers.map((it) => this.#placeOf(it));
+  }
+
+  get restoredFrom(): string | undefined {
+    return this.#layout.restoredFrom;
+  }
+
+  /** The replicas of the groups that this server cannot serve. */
+  get unservedNodes(): readonly string[] {
+    const { unserved } = this.availability;
+    return allGroups(this.#layout).flatMap(({ gid, nodes }) =>
+      unserved.includes(gid) ? nodes : [],
+    );
+  }
+
+  readonly configurationFallback: ConfigurationFallback = () => {
+    const isUnserved = this.availability.unserved.includes(CONTROLLER_GROUP);
+    return isUnserved ? this.#configurations.reply : undefined;
+  };
+
+  #placeOf({ name, place }: Pick<StoreServer, 'name' | 'place'>): string {
+    return name === this.#member.name ? this.#member.place : (this.#dialled.get(name) ?? place);
+  }
+
   /** All servers, in the order in which they joined. */
   report(): readonly ServerReport[] {
     return this.#servers.map(({ name, place, isLeaving = false }) => ({
       server: name,
-      place: name === this.#member.name ? this.#member.place : (this.#dialled.get(name) ?? place),
+      place: this.#placeOf({ name, place }),
       isConnected: this.isReachable(name),
       isLeaving,
       isNeeded: isNeeded(this.#layout, name),
@@ -335,6 +387,7 @@ export class Peers {
     for (const check of this.#checks) check.close();
     this.#log.close();
     this.#watch.close();
+    this.#controller.close();
   }
 
   get #servers(): readonly StoreServer[] {
@@ -357,13 +410,41 @@ export class Peers {
     }
   }
 
-  get #isAnyAway(): boolean {
-    return this.#servers.some(({ name }) => !this.isReachable(name));
+  get #awayCount(): number {
+    return this.#servers.filter(({ name }) => !this.isReachable(name)).length;
+  }
+
+  #findLeaderless(): Promise<readonly GroupId[]> {
+    return leaderlessGroups({ groups: allGroups(this.#layout), replicas: this.#store.replicas });
+  }
+
+  async #askForLeaderless(): Promise<readonly (readonly GroupId[])[]> {
+    const { cluster, certificates } = this.#member;
+    const question = { type: LEADERLESS, cluster };
+    const addresses = [...this.#connected].flatMap((name) => this.#dialled.get(name) ?? []);
+    const asked = addresses.map((address) => askPeer(certificates, address, question));
+    return (await Promise.allSettled(asked)).flatMap((it) => {
+      if (it.status === 'rejected') return [];
+      // Release 0.3.0 does not know the question. Such a server may serve every group.
+      const gids = it.value[LEADERLESS];
+      return [Array.isArray(gids) ? gids : []];
+    });
+  }
+
+  #availabilityChanged(availability: Availability): void {
+    const { events, health } = this.#store.replicas;
+    const { unserved, whyCutOff } = availability;
+    const wasCutOff = this.availability.whyCutOff !== undefined;
+    this.availability = availability;
+    health.unservedEverywhere = whyCutOff === undefined ? unserved : [];
+    if (wasCutOff || whyCutOff !== undefined) events.emit('cutOff', whyCutOff);
+    const isPartial = health.unservedEverywhere.some((gid) => gid !== CONTROLLER_GROUP);
+    this.onOutage({ isPartial, configuration: this.configurationFallback() });
   }
 
   async #checkPartition(): Promise<boolean> {
     if (this.#lifecycle.isStopping) return false;
-    const wasAnyAway = this.#isAnyAway;
+    const wasAnyAway = this.#awayCount > 0;
     await this.#partition.check(performance.now());
     return wasAnyAway;
   }
@@ -418,6 +499,9 @@ export class Peers {
     if (question['type'] === 'join') return { cluster, layout: await this.#admit(question) };
     if (question['type'] === 'layout' && question['cluster'] === cluster) {
       return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
+    }
+    if (question['type'] === LEADERLESS && question['cluster'] === cluster) {
+      return { [LEADERLESS]: await this.#findLeaderless() };
     }
     if (question['type'] === LOCATE) return this.#watch.answer(question);
     if (question['type'] === 'replica') return this.#perform(question);

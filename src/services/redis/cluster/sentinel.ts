@@ -34,7 +34,7 @@ export interface SentinelOptions {
   readonly peers: () => readonly Address[];
   /** Resolves with undefined if the server does not answer in time. */
   readonly probe: (peer: Address) => Promise<PeerStatus | undefined>;
-  /** Whether this server reaches a leader for every shard. */
+  /** Whether this server reaches a leader for every shard that any server can serve. */
   readonly canServe: () => Promise<boolean>;
   readonly address: () => PortAddress;
   /** Publishes to this server's own subscribers. */

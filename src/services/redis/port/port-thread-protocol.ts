@@ -2,10 +2,12 @@
  * The input of the Redis thread, and the control messages that it exchanges with the main thread.
  * Client reads and writes never pass through the main thread.
  */
+
 import type { Micros } from '../../../../actors/ports.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { TlsPaths } from '../../../runtime/tls/tls-files.js';
 import type { DiskSpace, MemorySpace } from '../../../store/replicas/shortage.js';
+import type { GroupOutage } from '../../../store/topology/partition-watch.js';
 import type { AdminToken } from '../admin/admin-token.js';
 import type { Announced } from '../cluster/announced.js';
 
@@ -104,6 +106,8 @@ export type ToPortThread =
   | { readonly type: 'memory'; readonly memory: MemorySpace; readonly syncMicros: Micros }
   /** Why this server cannot serve clients. Repeated while it lasts; undefined on recovery. */
   | { readonly type: 'cutOff' | 'conflict'; readonly why: string | undefined }
+  /** The groups that this server cannot serve have changed. */
+  | ({ readonly type: 'outage' } & GroupOutage)
   /** Stops accepting requests. Answered by `drained`. */
   | { readonly type: 'drain' };
 

@@ -10,6 +10,7 @@ import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { listenError } from '../../../runtime/support/listening.js';
 import { setImmediate, sleep } from '../../../runtime/support/timers.js';
 import type { Replicas } from '../../../store/replicas/replicas.js';
+import type { Peers } from '../../../store/topology/peers.js';
 import type {
   Administered,
   FromPortThread,
@@ -24,6 +25,8 @@ const DRAIN_MS_MAX = 4_000;
 
 export interface PortThreadLinkOptions {
   readonly replicas: Replicas;
+  /** Undefined on a single server. */
+  readonly peers: Pick<Peers, 'onOutage'> | undefined;
   readonly input: PortThreadInput;
   /** Undefined if the Redis server has a thread of its own. */
   readonly sharedThread: SharedThreadOptions | undefined;
@@ -58,6 +61,8 @@ export class PortThreadLink {
     );
     events.on('disk', (space) => this.#report({ type: 'space', space }));
     events.on('cutOff', (why) => this.#post({ type: 'cutOff', why }));
+    const { peers } = options;
+    if (peers) peers.onOutage = (outage) => this.#report({ type: 'outage', ...outage });
     lifecycle.onConflictChange(() => {
       this.#report({ type: 'conflict', why: lifecycle.conflict });
       this.#post({ type: 'cutOff', why: lifecycle.conflict });

@@ -230,6 +230,7 @@ export class RedisServer extends StoreHandle {
     const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
     const admin = new ServerAdmin(store, (gid) => this.#openFor(gid));
     this.#portThread = new PortThreadLink({
+      peers: store.topology.peers,
       replicas,
       input: this.#input(adminToken),
       sharedThread: store.topology.socketThread,
