@@ -30,6 +30,7 @@ test('gateway: cluster members are accepted, and others are refused with a reaso
   );
   t.match(verdictFor({ to: 'c' }), /named 'b', not 'c'/);
   t.match(verdictFor({ server: 'd' }), /does not list 'd' as a member/);
+  t.notMatch(verdictFor({ server: 'd' }), /empty/, 'the refusal is no reason to give up data');
   t.match(verdictFor({ protocol: 99 }), /version \d+ .* not 99/);
   t.equal(verdictFor({ disk: { id: 'disk', life: 6 } }), undefined, 'it was started again');
   t.match(

@@ -16,6 +16,7 @@ function levelsOf(...events: Parameters<ConnectionLog['report']>[0][]): string[]
 
 test('connection log: a healthy start has no warning, but an outage has', async (t) => {
   t.same(levelsOf(bootstrapping, refused, up), ['info', 'info', 'info']);
+  t.same(levelsOf(down("it does not list 'a' as a member"), up), ['info', 'info']);
   t.same(levelsOf(up, refused, up), ['info', 'warn', 'warn']);
   t.same(levelsOf(down('its certificate has expired'), up), ['warn', 'warn']);
 });

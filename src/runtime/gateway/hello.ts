@@ -140,9 +140,9 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
   }
   if (to !== self.server) return `it is named '${self.server}', not '${to}': correct the name`;
   if (!peers.has(server)) {
-    const remedy =
-      "if it was removed, rejoin with an empty data directory; in a program, add it to 'peers'";
-    return `it does not list '${server}' as a member: ${remedy}`;
+    // This says nothing about the caller. A removed server learns of its removal from the layout.
+    const cause = 'it may be starting, or unable to store the newest layout, so see its log';
+    return `it does not list '${server}' as a member: ${cause}; in a program, add it to 'peers'`;
   }
   return diskMismatch(hello, peers);
 }
@@ -165,7 +165,11 @@ export function diskMismatch({ server, disk }: Identity, peers: KnownPeers): str
   const what = why === 'disk' ? 'is not its original one' : 'is an outdated copy';
   const commands = `'conclave admin replace ${server} ${server}' (in a program, 'servers.forget')`;
   const remedy = `start it with an empty one after ${commands}`;
-  return `the data directory of server '${server}' ${what}: restore the right one, or ${remedy}`;
+  // A peer that has missed a replacement, because its disk is full, refuses a valid directory.
+  const caution =
+    'Keep the directory if only one server refuses it, and see the log of that server';
+  const problem = `the data directory of server '${server}' ${what}`;
+  return `${problem}: restore the right one, or ${remedy}. ${caution}`;
 }
 
 function isIdentity(it: Readonly<Record<string, unknown>>): boolean {

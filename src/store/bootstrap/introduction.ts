@@ -95,9 +95,9 @@ export function decide(
   if (member !== undefined && self.restore !== undefined && member[1].cluster !== self.consent) {
     return wait(
       `this server holds restored or recovered data, but ${member[0]} belongs to cluster ` +
-        `${member[1].cluster}, which may have newer writes. To keep that cluster, start this ` +
-        'server with an empty data directory. To keep the restored data and lose those writes, ' +
-        'take a backup of that cluster, then stop its servers and empty their data directories',
+        `${member[1].cluster}, which may have newer writes. To keep that cluster, move this ` +
+        "server's data directory aside. To keep the restored data and lose those writes, take a " +
+        'backup of that cluster, then stop its servers and move their data directories aside',
     );
   }
   if (member !== undefined) return joining(member, others);
@@ -146,7 +146,8 @@ function agreement(
     // The cluster that was agreed earlier may already be running. Only an operator can rule that
     // out.
     const remedy =
-      'restore that directory, or empty the data directories of all servers and start again';
+      'restore that directory. If it is lost and no server has ever been ready, move the data ' +
+      'directories of all servers aside and start again';
     return wait(
       `a server's data directory changed after it agreed to create the cluster: ${remedy}`,
     );
@@ -175,7 +176,7 @@ function whyApart(self: Introduction, other: Introduction): string | undefined {
 function restoreDifference(own?: RestoreIdentity, its?: RestoreIdentity): string | undefined {
   if (own?.checksum === its?.checksum && own?.versionFloor === its?.versionFloor) return undefined;
   if (own !== undefined && its !== undefined && own.checksum !== its.checksum) {
-    return 'it is restored from other data: keep one restored directory, and empty the others';
+    return 'it is restored from other data: keep one restored directory, and move the others aside';
   }
   return "the restored backup is not copied yet; if this persists, see the other servers' logs";
 }

@@ -45,8 +45,11 @@ interface WatchedConnections {
   acceptsDisk(server: string, identity: unknown): boolean;
   /** Called when a member has answered at an address that is new to this watch. */
   found(member: Member, address: string): void;
-  /** Fetches the controller's newest layout; see `Reconciler.refresh`. */
-  refreshLayout(done: (isFresh: boolean) => void): void;
+  /**
+   * Fetches the number of the controller's newest layout, or undefined if the controller does not
+   * answer. This server's own layout may stay older, for example because its disk is full.
+   */
+  fetchLayoutNumber(done: (number: number | undefined) => void): void;
 }
 
 export interface PeerWatchHost {
@@ -203,6 +206,11 @@ export class PeerWatch {
     return this.#host.self().members.length - silent.length;
   }
 
+  /** Whether a member has recently answered a question, although it may not be connected. */
+  answers(server: string): boolean {
+    return this.#answersOfCluster().some(([, { name }]) => name === server);
+  }
+
   #missing(): readonly Member[] {
     const { connections } = this.#host;
     return this.#host.self().members.filter(({ name }) => connections?.isConnected(name) !== true);
@@ -311,20 +319,21 @@ export class PeerWatch {
 
   /**
    * An unknown member with a newer layout has usually just joined. If this server's own controller
-   * does not have that layout either, its replicas form a majority of old copies.
+   * does not have that layout either, its replicas form a majority of old copies. Only the
+   * controller's answer is evidence: the server may merely have failed to store the layout.
    */
   #checkForOldCopy(address: string, report: IdentityReport): void {
-    const { members } = this.#host.self();
-    const reason = () => whyOldCopy(this.#reportTo(address), report);
-    if (members.some(({ name }) => name === report.name) || reason() === undefined) return;
-    const decide = (isFresh: boolean): void => {
-      if (!isFresh || this.#isClosed) return;
-      this.#oldCopy ??= reason();
+    const { members, layout: stored = 0 } = this.#host.self();
+    const reasonAt = (layout: number) => whyOldCopy({ ...this.#reportTo(address), layout }, report);
+    if (members.some(({ name }) => name === report.name) || reasonAt(stored) === undefined) return;
+    const decide = (newest: number | undefined): void => {
+      if (newest === undefined || this.#isClosed) return;
+      this.#oldCopy ??= reasonAt(newest);
       this.#compare(`from ${address}`, { address, report });
     };
     // The only member of a cluster stores each layout before another server can learn it.
-    if (members.length === 0) decide(true);
-    else this.#host.connections?.refreshLayout(decide);
+    if (members.length === 0) decide(stored);
+    else this.#host.connections?.fetchLayoutNumber(decide);
   }
 
   /** Adopts the address at which a missing member has answered. */

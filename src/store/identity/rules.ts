@@ -116,7 +116,7 @@ export function whyOldCopy(own: IdentityReport, other: IdentityReport): string |
   return (
     `this data directory is an old copy: ${titleOf(other)} joined cluster ${own.cluster} after ` +
     `the copy was made. Keep that server's data: put back this server's newer directory, or ` +
-    rejoin(other)
+    `${rejoin(other)}. Keep a copy of this directory until the cluster serves your data again`
   );
 }
 

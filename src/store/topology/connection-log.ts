@@ -6,7 +6,8 @@ import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 /** A server that has never been connected may be starting for this long without a warning. */
 const STARTUP_MS = 5_000;
 /** The reasons that occur while a healthy server starts. Any other reason is a warning at once. */
-const STARTING = /connection refused|closed the connection|still bootstrapping|not confirmed/;
+const STARTING =
+  /connection refused|closed the connection|still bootstrapping|not confirmed|does not list/;
 /** The reasons that occur when a server's process has ended. */
 const GONE = /connection refused|closed the connection|ECONNRESET|EPIPE/;
 

@@ -4,7 +4,11 @@
  */
 
 import { CLUSTER_VERSION_1, mustPoll } from '../../../actors/cluster-version.js';
-import type { TopologyResult } from '../../../actors/shards/controller-commands.js';
+import {
+  decodePlacement,
+  encodePlacementQuery,
+  type TopologyResult,
+} from '../../../actors/shards/controller-commands.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { execute, TopologyRefusal } from '../../../machines/topology/commands.js';
 import {
@@ -27,7 +31,7 @@ import { performance, sleep } from '../../runtime/support/timers.js';
 import type { ConfigurationFallback } from '../clients/configuration-fallback.js';
 import type { ShardEndpoint } from '../clients/shard-endpoint.js';
 import { askPeer, askPeerWith } from '../identity/ask-peer.js';
-import { PeerWatch } from '../identity/peer-watch.js';
+import { PeerWatch, QUESTION_TIMEOUT_MS } from '../identity/peer-watch.js';
 import { LOCATE } from '../identity/rules.js';
 import type { Lifecycle } from '../replicas/lifecycle.js';
 import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
@@ -169,9 +173,24 @@ export class Peers {
         isConnected: (server) => this.isReachable(server),
         acceptsDisk: (server, identity) => gateway.acceptsDisk(server, identity),
         found: (member, address) => this.#found(member, address),
-        refreshLayout: (done) => this.#store.placement.refresh(done),
+        fetchLayoutNumber: (done) => this.#fetchLayoutNumber(done),
       },
     });
+  }
+
+  #fetchLayoutNumber(done: (number: number | undefined) => void): void {
+    const known = this.#layout.number ?? 0;
+    this.#controller.requestWithin(
+      'read',
+      encodePlacementQuery(known),
+      QUESTION_TIMEOUT_MS,
+      (it) => {
+        if (!it.ok) return done(undefined);
+        // The text is empty if the controller has no newer layout.
+        const { text } = decodePlacement(it.result);
+        done(text === '' ? known : (JSON.parse(text) as StoreLayout).number);
+      },
+    );
   }
 
   /** Stops serving, or starts again. */

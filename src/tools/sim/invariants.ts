@@ -150,7 +150,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   // Liveness of stores and shards.
   L8: ['clients finish', 'Every client gets a reply.'],
   L13: ['finished commands', 'Every admin command finishes, and all servers match the layout.'],
-  L14: ['cluster resumes', 'Moves, copies and wrong addresses elsewhere never stop a cluster.'],
+  L14: ['cluster resumes', 'Moves, copies, full disks and wrong addresses never stop a cluster.'],
   L15: ['wake on failure', 'No node stays asleep while its leader or a follower has failed.'],
   L9: ['shards settle', 'Every shard ends up only in the group that it is assigned to.'],
 

@@ -35,6 +35,10 @@ export const identityScenario: Scenario = {
       what: 'a copy of a data directory contacts the addresses that the original had learned',
       caughtBy: ['S91'],
     },
+    'unsaved-layout-is-old-copy': {
+      what: 'a server that cannot store the newest layout takes itself for an old copy',
+      caughtBy: ['L14'],
+    },
     'any-caller-stops-server': {
       what: 'a server stops whenever a server of another cluster contacts it',
       caughtBy: ['L14'],
@@ -49,10 +53,10 @@ interface Directory {
   cluster: string | null;
   readonly restoredFrom: string | null;
   /** The other members, with the addresses in the layout. */
-  readonly members: readonly { readonly name: string; readonly place: string }[];
+  members: readonly { readonly name: string; readonly place: string }[];
   whereabouts: Whereabouts | undefined;
-  /** The layout's number. Only a copy from before the cluster grew has a lower one. */
-  readonly layout?: number;
+  /** The layout's number. It is lower in a copy from before the cluster grew, or on a full disk. */
+  layout?: number;
 }
 
 interface Server {
@@ -65,7 +69,7 @@ interface Server {
   readonly lifecycle: Lifecycle;
 }
 
-type Mistake = 'wipe' | 'recover' | 'swap' | 'revert' | 'staging' | 'typo' | 'move';
+type Mistake = 'wipe' | 'recover' | 'swap' | 'revert' | 'staging' | 'typo' | 'move' | 'fullDisk';
 
 class IdentityRun {
   readonly #world: World;
@@ -78,6 +82,8 @@ class IdentityRun {
   #mayStop = false;
   #isHealed = false;
   #count = 0;
+  /** The number of the newest layout of the original cluster's controller. */
+  #layout = 1;
 
   constructor(world: World) {
     const { random } = world;
@@ -95,7 +101,16 @@ class IdentityRun {
         layout: 1,
       });
     }
-    const all: Mistake[] = ['wipe', 'recover', 'swap', 'revert', 'staging', 'typo', 'move'];
+    const all: Mistake[] = [
+      'wipe',
+      'recover',
+      'swap',
+      'revert',
+      'staging',
+      'typo',
+      'move',
+      'fullDisk',
+    ];
     if (world.isCalm !== true) this.#planFault(all.filter(() => random.bernoulli(1, 2)));
     this.#check();
   }
@@ -135,13 +150,17 @@ class IdentityRun {
       ask: (address, question, done) => this.#ask(server, address, question, done),
       onConflict: (reason) => {
         sim.sometimes('identity: a conflict stopped a server');
+        // Only a copy without members is really old.
+        if (reason?.includes('old copy') && directory.members.length > 0) {
+          sim.violate('identity.L14', `${name} has stopped for good: ${reason}`);
+        }
         lifecycle.setConflict(reason);
       },
       rule: this.#rule(),
       connections: {
         isConnected: (member) => this.#isConnected(server, member),
         acceptsDisk: () => true,
-        refreshLayout: (done) => done(this.#isServing(server)),
+        fetchLayoutNumber: (done) => done(this.#controllerLayout(server)),
         found: (member, address) => {
           sim.sometimes('identity: a member was found');
           const addresses = { ...directory.whereabouts?.addresses, [member.name]: address };
@@ -173,6 +192,14 @@ class IdentityRun {
     server?.loop.die();
     server?.lifecycle.send({ type: 'threadsStopped' });
     this.#servers.delete(place);
+  }
+
+  /** The answer of a server's controller. A copy without members is its own controller. */
+  #controllerLayout(server: Server): number | undefined {
+    if (!this.#isServing(server)) return undefined;
+    const { layout = 0, members } = server.directory;
+    const isOwn = members.length === 0 || this.#world.hasBug('unsaved-layout-is-old-copy');
+    return isOwn ? layout : this.#layout;
   }
 
   #rule(): typeof conflictWith {
@@ -272,6 +299,24 @@ class IdentityRun {
     });
   }
 
+  /** Adds a fourth server. The member with the full disk stores the new layout only later. */
+  #growWhileFull(full: Directory): void {
+    if (this.#mayStop || this.#layout > 1) return;
+    const { sim, random } = this.#world;
+    const layout = ++this.#layout;
+    const join = this.#members().map(({ place }) => place);
+    const added = { cluster: ORIGINAL, restoredFrom: null, members: [], whereabouts: undefined };
+    const members = this.#members().map(({ name, place }) => ({ name, place }));
+    const store = (directory: Directory): void => {
+      const place = this.#members().find(({ name }) => name === 'd')?.place ?? 'd';
+      directory.members = [...directory.members, { name: 'd', place }];
+      directory.layout = layout;
+    };
+    for (const { directory } of this.#members()) if (directory !== full) store(directory);
+    sim.after(random.uniform(1, DETECTION_MICROS), () => store(full));
+    this.#start('d', 'd', join, { ...added, members, layout });
+  }
+
   #make(mistake: Mistake, { name, place, join, directory }: Server): void {
     const empty = { cluster: null, restoredFrom: null, members: [], whereabouts: undefined };
     const restoredFrom = directory.cluster;
@@ -281,6 +326,7 @@ class IdentityRun {
     else if (mistake === 'recover') this.#start(name, place, [place], { ...empty, restoredFrom });
     else if (mistake === 'swap') this.#start(name, place, join, { ...empty, cluster: fresh });
     else if (mistake === 'revert') this.#start(name, place, join, { ...empty, cluster: ORIGINAL });
+    else if (mistake === 'fullDisk') this.#growWhileFull(directory);
     else if (mistake === 'typo') {
       // A cluster that was restored from this one lists one of its servers.
       this.#start(name, 'other', ['other', place], { ...empty, cluster: fresh, restoredFrom });
