@@ -118,6 +118,7 @@ test('recover: it names missing groups and moving shards, and needs confirmation
   t.match(unconfirmed, { code: 2, stderr: /add --yes/ });
   t.match(unconfirmed.stdout, /no usable replica of group 3\.\nDATA LOSS: shards 2 will be empty/);
   t.match(unconfirmed.stdout, /Shards 0 were moving/);
+  t.match(unconfirmed.stdout, /The 3 groups are not kept: .* start every server with --groups 3/);
   t.match(unconfirmed.stdout, /would still form the old cluster/);
   t.same(filesOf(dataDir), before);
   t.match(await conclave(['recover', '--data', dataDir, '--yes']), { code: 0 });

@@ -37,6 +37,14 @@ const DUPLICATE_TICKS = 2 * (SILENT_TICKS + 1);
 
 /** About 5 s. A peer that we have reached dials back within this time if it can. */
 const ONE_WAY_TICKS = 15;
+/**
+ * About 60 s. A server that has just started may have a new IP address, as a replaced pod does. Its
+ * peers dial the old address until their DNS caches expire, which takes 30 s in Kubernetes.
+ */
+const DNS_TICKS = 170;
+const NOT_YET =
+  'it answers but cannot connect back yet, which is normal for up to a minute after the IP ' +
+  'address of this server has changed';
 const ONE_WAY =
   'it answers but cannot connect back: check --peer-port, --advertise and the firewall';
 
@@ -54,6 +62,7 @@ export class Peer {
     | undefined;
   #oneWayTicks = 0;
   #isConnected = false;
+  #wasEverConnected = false;
   #reason: string | undefined;
 
   constructor(options: PeerOptions) {
@@ -157,7 +166,9 @@ export class Peer {
     bulk.tick(isCovered);
     const isOneWay = control.isUp && this.#incoming.size === 0;
     this.#oneWayTicks = isOneWay ? this.#oneWayTicks + 1 : 0;
-    if (this.#oneWayTicks === ONE_WAY_TICKS) this.#changed(ONE_WAY);
+    const adviceTicks = this.#wasEverConnected ? ONE_WAY_TICKS : DNS_TICKS;
+    if (this.#oneWayTicks === adviceTicks) this.#changed(ONE_WAY);
+    else if (this.#oneWayTicks === ONE_WAY_TICKS) this.#changed(NOT_YET);
     const suspect = this.#suspect;
     if (suspect === undefined || ++suspect.ticks < DUPLICATE_TICKS) return;
     this.#suspect = undefined;
@@ -182,6 +193,7 @@ export class Peer {
     const hasChanged =
       isConnected !== this.#isConnected || (!isConnected && reason !== this.#reason);
     this.#isConnected = isConnected;
+    this.#wasEverConnected ||= isConnected;
     if (isConnected) this.#reason = undefined;
     else if (reason !== undefined) this.#reason = reason;
     if (hasChanged && (isConnected || reason !== undefined)) {

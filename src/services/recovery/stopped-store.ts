@@ -109,6 +109,7 @@ export async function readStoppedStore(
   const createdMs = Math.floor(watermarks.unixMicros / 1000) || unixMs();
   const header = { ...description, createdMs, ...watermarks };
   warnings.push(...clockWarnings(header));
+  if (groups.length > 1) warnings.push(groupsWarning(groups.length));
   const report: RecoveryReport = {
     content,
     shards,
@@ -136,6 +137,15 @@ export async function readStoppedStore(
     return yield* encoder.end();
   }
   return { report, backup };
+}
+
+/** The result of a recovery is a backup, which has shards and no groups. */
+function groupsWarning(count: number): string {
+  return (
+    `The ${count} groups are not kept: the next start spreads the shards over its own number of ` +
+    `groups, which may be 1. To have ${count} again, start every server with --groups ${count}, ` +
+    'or with the option groups.'
+  );
 }
 
 async function contentFactory(

@@ -14,6 +14,7 @@ import {
   hasJoined,
   LAYOUT_VERSION,
   RECOVERY_HINT,
+  serverOf,
 } from '../../../machines/topology/layout.js';
 import { isRepairing } from '../../../machines/topology/repair.js';
 import { hasCode } from '../../runtime/support/errors.js';
@@ -59,6 +60,7 @@ interface StartingStore {
   readonly replicas: Replicas;
   readonly placement: Reconciler;
   readonly progress: ProgressClient;
+  readonly peers: { isRunning(server: string): boolean } | undefined;
 }
 
 /**
@@ -117,7 +119,7 @@ async function reportWaiting(
 }
 
 async function whyWaiting(store: StartingStore, waitedMs: number): Promise<string> {
-  const { placement, replicas } = store;
+  const { placement, replicas, peers } = store;
   const health = await healthOf({ groups: allGroups(placement.current), replicas });
   const leaderless = health.filter(({ leader }) => leader === undefined);
   const reasons = leaderless.map(({ gid, nodes, answers }) => {
@@ -127,8 +129,12 @@ async function whyWaiting(store: StartingStore, waitedMs: number): Promise<strin
     return `${groupTitle(gid)} (${why})`;
   });
   const awaited = reasons.join(' and for ') || 'the groups to receive their shards';
-  const lacksMajority = leaderless.some(({ nodes, answers }) => 2 * answers.length <= nodes.length);
+  const stalled = leaderless.filter(({ nodes, answers }) => 2 * answers.length <= nodes.length);
   const problem = `not ready: waiting for ${awaited}`;
-  if (!lacksMajority || !placement.isInCluster || waitedMs < ADVICE_AFTER_MS) return problem;
+  if (stalled.length === 0 || peers === undefined || waitedMs < ADVICE_AFTER_MS) return problem;
+  const runs = (node: string): boolean => peers.isRunning(serverOf(placement.current, node) ?? '');
+  if (stalled.every(({ nodes }) => 2 * nodes.filter(runs).length > nodes.length)) {
+    return `${problem}; their servers run, so wait for them to connect, or see their logs`;
+  }
   return `${problem}; start their servers and check the addresses in --join; ${RECOVERY_HINT}`;
 }

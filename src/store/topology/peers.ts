@@ -11,6 +11,7 @@ import {
 } from '../../../actors/shards/controller-commands.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { execute, TopologyRefusal } from '../../../machines/topology/commands.js';
+import { drainWaitsFor } from '../../../machines/topology/drain-progress.js';
 import {
   allGroups,
   CONTROLLER_GROUP,
@@ -293,6 +294,11 @@ export class Peers {
     return server === this.#member.name || this.#connected.has(server);
   }
 
+  /** Whether a server is known to run. It may still be unable to connect to this one. */
+  isRunning(server: string): boolean {
+    return this.isReachable(server) || this.#watch.answers(server);
+  }
+
   /** Asks every other server for its layout. */
   askPeers(): void {
     if (this.#lifecycle.conflict !== undefined) return;
@@ -375,6 +381,7 @@ export class Peers {
 
   /** All servers, in the order in which they joined. */
   report(): readonly ServerReport[] {
+    const { unreachable } = this.#store.placement;
     return this.#servers.map(({ name, place, isLeaving = false }) => ({
       server: name,
       place: this.#placeOf({ name, place }),
@@ -382,6 +389,7 @@ export class Peers {
       isLeaving,
       isNeeded: isNeeded(this.#layout, name),
       replicas: nodesOn(this.#layout, name),
+      ...(isLeaving && { drainWaitsFor: drainWaitsFor(this.#layout, name, unreachable) ?? null }),
     }));
   }
 

@@ -8,6 +8,8 @@ export interface ServerReport {
   readonly place: string;
   readonly isConnected: boolean;
   readonly isLeaving: boolean;
+  /** Only for a leaving server: why its drain has not finished, or null if it has. */
+  readonly drainWaitsFor?: string | null;
   /** Some group would lose its majority without this server, even with all others running. */
   readonly isNeeded: boolean;
   readonly replicas: readonly string[];

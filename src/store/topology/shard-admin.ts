@@ -22,6 +22,7 @@ import {
   type ShardConfiguration,
   WEIGHT_MAX,
 } from '../../../machines/shards/configuration.js';
+import { drainWaitsFor } from '../../../machines/topology/drain-progress.js';
 import { warningsOfChange, warningsOfMove } from '../../../machines/topology/fault-tolerance.js';
 import {
   addressOf,
@@ -512,7 +513,7 @@ export class ShardAdmin {
     const begin = (finished: (isNew: boolean) => void, failed: (error: unknown) => void): void => {
       pending = new PendingRequest(placement, request, { finished, failed }, isFresh);
       if (timeoutMs === undefined || timeoutMs > TIMEOUT_MS_MAX) return;
-      timer = setTimeout(() => failed(timedOut(request.type, timeoutMs)), timeoutMs);
+      timer = setTimeout(() => failed(this.#timeoutOf(request)), timeoutMs);
     };
     try {
       const isNew = await abortable(request.type, signal, () => new Promise<boolean>(begin));
@@ -528,6 +529,13 @@ export class ShardAdmin {
       pending?.abandon();
       await stopped();
     }
+  }
+
+  #timeoutOf(request: TopologyRequest): ConclaveError {
+    const { current, unreachable } = this.#store.placement;
+    const isDrain = request.type === 'drain' || request.type === 'replace';
+    const progress = isDrain ? drainWaitsFor(current, request.server, unreachable) : undefined;
+    return timedOut(request.type, this.#timeoutMs, progress);
   }
 
   #warn(warnings: readonly string[]): void {
@@ -558,9 +566,9 @@ function exists(gid: GroupId | undefined): ConclaveError {
   return new ConclaveError('GROUP_EXISTS', `group ${gid} already exists`);
 }
 
-function timedOut(what: string, timeoutMs: number | undefined): ConclaveError {
+function timedOut(what: string, timeoutMs: number | undefined, progress?: string): ConclaveError {
   const message = `${what} did not finish in ${timeoutMs} ms; the change may still happen`;
-  return new ConclaveError('TIMEOUT', message);
+  return new ConclaveError('TIMEOUT', progress === undefined ? message : `${message}. ${progress}`);
 }
 
 /** The error code for a leader's refusal. Only `invalid` and `busy` guarantee no effect. */

@@ -3,6 +3,7 @@ import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { isLoopback, plainHost } from '../../runtime/support/addresses.js';
 import { messageOf } from '../../runtime/support/errors.js';
+import { sleep } from '../../runtime/support/timers.js';
 import {
   askServer,
   type ServerAddress,
@@ -27,6 +28,9 @@ type ChangeVerb = Exclude<
 >;
 
 const READ_ONLY: readonly string[] = ['status', 'servers', 'query'];
+/** A drain that finishes within this time prints no progress. */
+const QUIET_DRAIN_MS = 3_000;
+const DRAIN_POLL_MS = 1_000;
 const CONTINUES = 'a change that has begun continues: repeat the command to wait for it again';
 
 export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
@@ -51,16 +55,23 @@ async function runChange(
   address: ServerAddress,
   { operands, output, signal }: AdminInvocation,
 ): Promise<ExitCode> {
+  const finished = new AbortController();
+  const [verb = '', server = ''] = operands;
+  if (['drain', 'replace'].includes(verb.toLowerCase())) {
+    void reportDrain(address, server, output, finished.signal);
+  }
   const text = await withServer(address, signal, (ask) => {
     return ask([WITH_WARNINGS, ...operands]).catch((error: unknown) => {
       // A server of an earlier release has no warnings.
       if (messageOf(error).startsWith(`unknown verb '${WITH_WARNINGS}'`)) return ask(operands);
       throw error;
     });
-  }).catch((error: unknown) => {
-    if (signal.aborted) output.note(CONTINUES);
-    throw error;
-  });
+  })
+    .catch((error: unknown) => {
+      if (signal.aborted) output.note(CONTINUES);
+      throw error;
+    })
+    .finally(() => finished.abort());
   const warnings: readonly string[] = text === 'OK' ? [] : JSON.parse(text);
   for (const warning of warnings) output.warn(warning);
   output.report({ ok: true, ...(warnings.length > 0 && { warnings }) });
@@ -68,6 +79,26 @@ async function runChange(
   const isForPerson = process.stdout.isTTY === true || output.settings.verbose;
   output.print(isForPerson ? `done: ${describeChange(operands)}` : 'done');
   return 0;
+}
+
+/** Prints the progress of a drain whenever it changes, until `signal` is aborted. */
+async function reportDrain(
+  address: ServerAddress,
+  server: string,
+  output: Output,
+  signal: AbortSignal,
+): Promise<void> {
+  let printed: string | undefined;
+  await sleep(QUIET_DRAIN_MS, { signal });
+  for (; !signal.aborted; await sleep(DRAIN_POLL_MS, { signal })) {
+    // The command's own connection reports a failure of the server.
+    const reply = await askServer(address, ['servers'], signal).catch(() => '[]');
+    const servers: readonly MeasuredServer[] = JSON.parse(reply);
+    const progress = servers.find((it) => it.server === server)?.drainWaitsFor;
+    if (!progress || progress === printed || signal.aborted) continue;
+    printed = progress;
+    output.note(`draining ${server}: ${progress}`);
+  }
 }
 
 /** Describes the state after a change. A repeated change may have found that state already. */
@@ -206,7 +237,8 @@ function showServers(output: Output, servers: readonly MeasuredServer[]): void {
   // A server of a release before 0.2.0 reports no version.
   const version = servers.find(({ isConnected }) => isConnected)?.clusterVersion;
   output.print(`cluster version ${version ?? CLUSTER_VERSION_1}`);
-  for (const { server, reason, certificateEnd, isNeeded } of servers) {
+  for (const { server, reason, certificateEnd, isNeeded, drainWaitsFor } of servers) {
+    if (drainWaitsFor) output.print(`draining ${server}: ${drainWaitsFor}`);
     if (isNeeded) output.print(`${server} must not stop: a group would lose its majority`);
     if (reason !== null) output.print(`${server} cannot be reached: ${reason}`);
     if (certificateEnd === null) continue;
