@@ -73,9 +73,12 @@ test('persistent state: a follower acknowledges entries only after the sync', as
 });
 
 test('persistent state: the sync of a deleted entry does not cover its replacement', async (t) => {
-  const a = follower({ term: 3, log: '1 2 2' });
+  const a = follower({ term: 3, log: '1 2' });
   a.pauseDisk();
+  a.from('b').appendEntries({ entries: '2' });
+  const deletedWrite = a.context.writtenToken;
   a.from('b').appendEntries({ prevIndex: 1, prevTerm: 1, entries: '3' });
+  a.handle({ type: 'persisted', upTo: deletedWrite });
   a.advance(50);
   // The follower reports its progress during a long sync, so that the leader knows it is alive.
   t.hasStrict(a.from('b').appendEntries(), { isSuccess: true, matchIndex: 1 });

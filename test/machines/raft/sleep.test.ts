@@ -185,6 +185,15 @@ test('waking: AppendEntries restarts the election timer of a follower', async (t
   t.strictSame(routesOf(a.advance(2)), ['preVote to b', 'preVote to c']);
 });
 
+test('waking: a snapshot or TimeoutNow wakes a follower too', async (t) => {
+  const installing = sleepingFollower();
+  installing.from('b').installSnapshot({ lastIndex: 9, lastTerm: 2 });
+  t.equal(installing.context.isAsleep, false);
+  const target = sleepingFollower();
+  target.from('b').timeoutNow();
+  t.strictSame([target.role, target.context.isAsleep], ['candidate', false]);
+});
+
 test('waking: a follower that a client wakes probes its leader, which wakes too', async (t) => {
   const a = sleepingFollower();
   t.strictSame(routesOf(a.propose('x')), ['preVote to b']);
@@ -205,9 +214,10 @@ test('waking: a suspected leader has half of a timeout to answer', async (t) => 
   t.equal(a.role, 'preCandidate');
 });
 
-test('waking: a failure hint makes a sleeping follower campaign', async (t) => {
+test('waking: a failure hint wakes a follower, which then campaigns', async (t) => {
   const a = sleepingFollower();
   a.handle({ type: 'leaderDown', term: 2, isCertain: true });
+  t.equal(a.context.isAsleep, false);
   a.advance(10);
-  t.strictSame([a.role, a.context.isAsleep], ['preCandidate', false]);
+  t.equal(a.role, 'preCandidate');
 });
