@@ -318,6 +318,31 @@ test('simulated disk: a seed gives the same run', async (t) => {
   t.same(run(), run());
 });
 
+test('simulated disk: a failed removal leaves no gap between segments', async (t) => {
+  for (let seed = 0; seed < 40; seed++) {
+    const disk = diskOf(seed);
+    const first = disk.open();
+    for (let n = 1; n <= 8; n++) commit(first, [String(n).repeat(1500)]);
+    disk.failNext('directory');
+    t.equal(
+      codeOf(() => first.log.truncateBefore(3)),
+      'STORAGE',
+    );
+    disk.crash('process');
+
+    const second = disk.open();
+    const shown = texts(second.records());
+    // The log removes more segments, and the power fails. The first segment must not reappear,
+    // because a gap would follow it.
+    second.log.truncateBefore(7);
+    t.ok(second.log.firstSequence() > 3);
+    disk.crash('power');
+    const found = texts(disk.open().records());
+    t.same(found, shown.slice(-found.length), `seed ${seed}`);
+    t.ok(found.length < shown.length);
+  }
+});
+
 for (const [name, fullChance] of [
   ['with space', 0],
   ['that is often full', 500_000],
