@@ -7,8 +7,10 @@
  * rest: nothing, a prefix, or any subset of the 512-byte sectors.
  *
  * A failed sync persists such a random part and drops the rest, but the cache still shows all the
- * data and the next sync succeeds (fsyncgate). All randomness comes from the stream passed to the
- * constructor.
+ * data and the next sync succeeds (fsyncgate). As on Linux 4.13 and later, every other handle that
+ * has the file open at that time also reports the failure once, at its next sync.
+ *
+ * All randomness comes from the stream passed to the constructor.
  */
 import type { Micros } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
@@ -382,6 +384,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
       return;
     }
     image.loseChanges(this.#disk.random);
+    image.failedSyncCount++;
     throw new DiskError('EIO', 'input/output error in a sync');
   }
 
@@ -415,12 +418,15 @@ class Handle implements SegmentFile {
   readonly image: Image;
   readonly #owner: HandleOwner;
   #isOpen = true;
+  /** The file's failed syncs that this handle has reported, or that preceded the handle. */
+  #knownFailures: number;
 
   constructor(owner: HandleOwner, path: string, image: Image) {
     owner.openFiles++;
     this.#owner = owner;
     this.path = path;
     this.image = image;
+    this.#knownFailures = image.failedSyncCount;
   }
 
   sizeBytes(): number {
@@ -439,7 +445,14 @@ class Handle implements SegmentFile {
 
   sync(): void {
     this.#assertOpen();
-    this.#owner.sync(this.image);
+    try {
+      this.#owner.sync(this.image);
+      if (this.image.failedSyncCount > this.#knownFailures) {
+        throw new DiskError('EIO', 'input/output error in a sync through another handle');
+      }
+    } finally {
+      this.#knownFailures = this.image.failedSyncCount;
+    }
   }
 
   close(): void {

@@ -66,6 +66,8 @@ const SPARE_BYTES = 2048;
 
 /** A file's content in the cache and on the platter. */
 export class Image {
+  /** The number of syncs of this file that have failed, through any handle. */
+  failedSyncCount = 0;
   #cache = new Uint8Array(0);
   #platter = new Uint8Array(0);
   /** Unsynced writes, in order. Their bytes are views of `#pending`. */
