@@ -387,7 +387,7 @@ export function leader(setup: NodeSetup = {}): TestNode {
   return node;
 }
 
-export function peersOf(node: TestNode): TestPeer[] {
+function peersOf(node: TestNode): TestPeer[] {
   const { voters, learners } = node.configuration;
   return [...voters, ...learners].filter((id) => id !== 'a').map((id) => node.from(id));
 }
