@@ -12,14 +12,18 @@ import { getOrAdd } from '../get-or-add.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
+import { DEPLOY_ORDER, DeployOrder } from './deploy-order.js';
 import { emptyHistory, type History, historyAfter, matchesTimes, stepsOf } from './history.js';
 import {
   ABANDONED,
   bytesOfAll,
   CLAIMED,
   FINISHED,
+  FOR_CURRENT_DEPLOY,
   InstanceTable,
+  isHandedOver,
   noteGrowth,
+  queueOf,
   ROW,
   type Row,
   UNTRACKED_ROW,
@@ -35,6 +39,7 @@ import {
 import { LANE, Outbox, prefixOf } from './outbox.js';
 import {
   ALL_INBOXES,
+  ANNOUNCE,
   awaitsWorker,
   COMMIT,
   COUNT,
@@ -43,6 +48,7 @@ import {
   DELIVER,
   DEPLOYS_KEY,
   FLUSH,
+  HAND_OVER,
   HEADER,
   HISTORY,
   type HistoryChange,
@@ -53,6 +59,7 @@ import {
   isRevivable,
   LEAVE,
   LIST,
+  machineOf,
   type Operation,
   ORPHANED,
   PEEK,
@@ -60,9 +67,11 @@ import {
   PLAIN_COMMIT,
   POLL,
   READ,
+  READ_DEPLOYS,
   RESERVE,
   type ReplyOf,
   type RequestOf,
+  STALE_REVISION,
   SYNC,
   TRACKED_COMMIT,
   TRACKED_LIST,
@@ -80,6 +89,8 @@ type Commit = RequestOf<typeof COMMIT>;
 /** A shard writes the older version, which has no histories, until its first `TRACKED_COMMIT`. */
 const UNTRACKED_SNAPSHOT = 1;
 const TRACKED_SNAPSHOT = 2;
+/** From the shard's first `ANNOUNCE`, the order of deploys follows the head. */
+const ORDERED_SNAPSHOT = 3;
 /** A snapshot is its version, this head, and then the rows. */
 const HEAD = struct({
   counter: amount,
@@ -105,6 +116,9 @@ const RESERVATION_MICROS = 500_000;
 /** The size of the most frequent reply, which then needs no copy. */
 const COMMIT_REPLY_BYTES = 30;
 const NOT_UNDERSTOOD = new Uint8Array(0);
+const STALE = Uint8Array.of(STALE_REVISION);
+/** A record in format 2, encoded with MessagePack. Release 0.3.0 rejects it with `INCOMPATIBLE`. */
+const UNREADABLE_RECORD = '\x91\x02';
 const NONE: readonly never[] = [];
 const REFUSED = { version: 0, nowMicros: 0, isOwner: false, dueInMicros: Infinity, views: NONE };
 
@@ -113,6 +127,7 @@ export class DurableMachine implements StateMachine {
   readonly #notify: (host: string) => void;
   #table = new InstanceTable();
   #outbox = new Outbox();
+  #deploys = new DeployOrder();
   #leases = new Leases(() => ++this.#counter);
   /** The last number that was used as a version or for a notice. */
   #counter = 0;
@@ -134,25 +149,32 @@ export class DurableMachine implements StateMachine {
     this.advance(context);
     switch (command[0]) {
       case COMMIT.code:
-        return serve(COMMIT, command, (request) => this.#commit(request));
+        return this.#serve(COMMIT, command, (request) => this.#commit(request));
       case TRACKED_COMMIT.code:
-        return serve(TRACKED_COMMIT, command, (it) =>
-          this.#commit(it, it.beforeMicros, it.history),
-        );
+        return this.#serve(TRACKED_COMMIT, command, (it, revision) => {
+          const refusal = revision === undefined ? this.#refuseUnnamedDeploy(it) : undefined;
+          return refusal ?? this.#commit(it, it.beforeMicros, it.history);
+        });
+      case ANNOUNCE.code:
+        return this.#serve(ANNOUNCE, command, (request) => this.#announce(request));
+      case HAND_OVER.code:
+        return this.#serve(HAND_OVER, command, (request) => this.#handOver(request));
       case RESERVE.code:
-        return serve(RESERVE, command, (request) => this.#reserve(request));
+        return this.#serve(RESERVE, command, (request) => this.#reserve(request));
       case WATCH.code:
-        return serve(WATCH, command, (request) => this.#watch(request));
+        return this.#serve(WATCH, command, (request) => this.#watch(request));
       case SYNC.code:
-        return serve(SYNC, command, (request) => this.#sync(request, false));
+        return this.#serve(SYNC, command, (request) => this.#sync(request, false));
       case TRACKED_SYNC.code:
-        return serve(TRACKED_SYNC, command, (request) => this.#trackedSync(request));
+        return this.#serve(TRACKED_SYNC, command, (it, revision) =>
+          this.#trackedSync(it, revision),
+        );
       case DELIVER.code:
-        return serve(DELIVER, command, (it) => this.#deliver(it, INBOXES_BYTES_MAX));
+        return this.#serve(DELIVER, command, (it) => this.#deliver(it, INBOXES_BYTES_MAX));
       case FLUSH.code:
-        return serve(FLUSH, command, (it) => this.#deliver(it, Infinity));
+        return this.#serve(FLUSH, command, (it) => this.#deliver(it, Infinity));
       case LEAVE.code:
-        return serve(LEAVE, command, ({ host }) => this.#endLease(host));
+        return this.#serve(LEAVE, command, ({ host }) => this.#endLease(host));
       default:
         return NOT_UNDERSTOOD;
     }
@@ -162,35 +184,39 @@ export class DurableMachine implements StateMachine {
     const { nowMicros, offsetMicros } = context;
     switch (query[0]) {
       case READ.code:
-        return serve(READ, query, ({ key, host }) => this.#view(key, host, nowMicros));
+        return this.#serve(READ, query, ({ key, host }) => this.#view(key, host, nowMicros));
       case POLL.code:
-        return serve(POLL, query, (request) => this.#dueIn(request, nowMicros));
+        return this.#serve(POLL, query, (request) => this.#dueIn(request, nowMicros));
       case TRACKED_POLL.code:
-        return serve(TRACKED_POLL, query, (request) => {
+        return this.#serve(TRACKED_POLL, query, (request) => {
           return { dueInMicros: this.#dueIn(request, nowMicros), full: this.#full };
         });
+      case READ_DEPLOYS.code:
+        return this.#serve(READ_DEPLOYS, query, (request) =>
+          this.#deploys.report(request, nowMicros),
+        );
       case PEEK.code:
-        return serve(PEEK, query, ({ destination, next }) => {
+        return this.#serve(PEEK, query, ({ destination, next }) => {
           return this.#outbox.peek(this.#shard, destination, next, nowMicros);
         });
       case LIST.code:
-        return serve(LIST, query, (request) => {
+        return this.#serve(LIST, query, (request) => {
           const { items, cursor } = this.#list(request, context);
           return { views: items.map(({ view }) => view), cursor };
         });
       case TRACKED_LIST.code:
-        return serve(TRACKED_LIST, query, (request) => this.#list(request, context));
+        return this.#serve(TRACKED_LIST, query, (request) => this.#list(request, context));
       case HISTORY.code:
-        return serve(HISTORY, query, ({ key, limit }) => {
+        return this.#serve(HISTORY, query, ({ key, limit }) => {
           const row = this.#table.get(key);
           if (row === undefined) return NONE;
           const history = historyOf(row, offsetMicros);
           return [{ state: row.state, times: history, steps: stepsOf(history, limit) }];
         });
       case COUNT_PLACEHOLDERS.code:
-        return serve(COUNT_PLACEHOLDERS, query, () => this.#table.placeholders);
+        return this.#serve(COUNT_PLACEHOLDERS, query, () => this.#table.placeholders);
       case COUNT.code:
-        return serve(COUNT, query, ({ machine }) => this.#table.counts(machine));
+        return this.#serve(COUNT, query, ({ machine }) => this.#table.counts(machine));
       default:
         return NOT_UNDERSTOOD;
     }
@@ -222,8 +248,8 @@ export class DurableMachine implements StateMachine {
   memoryUse(): MemoryUse {
     const { size, heapBytes, bufferBytes } = this.#table;
     const keys = this.#table.get(DEPLOYS_KEY) === undefined ? size : size - 1;
-    const waitingBytes = this.#outbox.sizeBytes + this.#leases.heldBytes;
-    return { keys, heapBytes: heapBytes + waitingBytes, bufferBytes };
+    const otherBytes = this.#outbox.sizeBytes + this.#leases.heapBytes + this.#deploys.heapBytes;
+    return { keys, heapBytes: heapBytes + otherBytes, bufferBytes };
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -235,6 +261,7 @@ export class DurableMachine implements StateMachine {
       received: [...this.#received].map(([from, next]) => ({ from, next })),
       rows: this.#table.size,
     });
+    if (this.#snapshotVersion === ORDERED_SNAPSHOT) DEPLOY_ORDER.write(head, this.#deploys.stored);
     const rows = this.#table.freeze();
     return closing(chunksOf(head, this.#rowSchema, rows), () => rows.return());
   }
@@ -285,16 +312,18 @@ export class DurableMachine implements StateMachine {
   }
 
   get #rowSchema(): typeof ROW {
-    return this.#snapshotVersion === TRACKED_SNAPSHOT ? ROW : UNTRACKED_ROW;
+    return this.#snapshotVersion === UNTRACKED_SNAPSHOT ? UNTRACKED_ROW : ROW;
   }
 
   /** Returns the number of rows that follow. */
   #readHead(reader: ByteReader): number {
     const version = reader.u8();
-    if (version !== UNTRACKED_SNAPSHOT && version !== TRACKED_SNAPSHOT) {
+    if (version < UNTRACKED_SNAPSHOT || version > ORDERED_SNAPSHOT) {
       throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
     const head = HEAD.read(reader);
+    const order = version === ORDERED_SNAPSHOT ? DEPLOY_ORDER.read(reader) : undefined;
+    this.#deploys = new DeployOrder(order);
     this.#snapshotVersion = version;
     this.#counter = head.counter;
     this.#leases = new Leases(() => ++this.#counter, head.leases);
@@ -321,7 +350,7 @@ export class DurableMachine implements StateMachine {
     const isDiscarded = isDeleted && kept.length === 0 && before?.record.startsWith(HEADER);
     const views = isDiscarded ? [this.#view(key, host, nowMicros)] : NONE;
     const version = ++this.#counter;
-    if (change !== undefined) this.#snapshotVersion = TRACKED_SNAPSHOT;
+    if (change) this.#snapshotVersion = Math.max(this.#snapshotVersion, TRACKED_SNAPSHOT);
     const history = this.#historyAfter(before, change);
     const row = isDeleted ? undefined : rowAfter(before, commit, version, nowMicros, history);
     if (row !== undefined) this.#table.set(row);
@@ -342,6 +371,56 @@ export class DurableMachine implements StateMachine {
     this.#holdEvents(commit, before, row);
     const isOwner = row?.owner === host;
     return { status: 'done', version, nowMicros, isOwner, dueInMicros, views };
+  }
+
+  #announce(request: RequestOf<typeof ANNOUNCE>): ReplyOf<typeof ANNOUNCE> {
+    this.#snapshotVersion = ORDERED_SNAPSHOT;
+    this.#deploys.announce(request, this.#nowMicros);
+    return this.#deploys.report(request, this.#nowMicros);
+  }
+
+  #handOver(request: RequestOf<typeof HAND_OVER>): ReplyOf<typeof HAND_OVER> {
+    const { host, key, expected, record, keepsJobs, events } = request;
+    const nowMicros = this.#nowMicros;
+    const before = this.#table.get(key);
+    if (before !== undefined && before.version !== expected) {
+      return { status: 'conflict', view: this.#view(key, host, nowMicros) };
+    }
+    if (before !== undefined && !ignoresMessages(before)) {
+      const isReleased = before.owner === host && !keepsJobs;
+      const successor = events[0] === UNSTARTED ? UNSTARTED : ORPHANED;
+      const owner = isReleased ? successor : before.owner;
+      const version = isReleased || record !== '' ? ++this.#counter : before.version;
+      this.#table.set(rowHandedOver({ ...before, owner, version }, record, nowMicros));
+      const jobEvents = events.filter((it) => !awaitsWorker(it));
+      if (isReleased && jobEvents.length > 0) this.#leases.holdEvents(key, jobEvents);
+      this.#notify(`${ALL_WORKERS} `);
+    }
+    return { status: 'done', view: this.#view(key, host, nowMicros) };
+  }
+
+  /**
+   * A host of release 0.3.0 knows no order of deploys. If it is outdated, it loses the instance's
+   * jobs, and receives a record that it cannot load. Its next read gets the real, newer version.
+   */
+  #refuseUnnamedDeploy({
+    key,
+    host,
+    expected,
+    record,
+  }: Commit): ReplyOf<typeof COMMIT> | undefined {
+    if (this.#deploys.admitsUnnamedDeploy(machineOf(key), this.#nowMicros)) return undefined;
+    const row = this.#table.get(key);
+    const endsLock = row?.version === expected && isLocked(row.record);
+    if (endsLock || record === '') return undefined;
+    const unreadable = { version: ++this.#counter, record: UNREADABLE_RECORD, isOwner: false };
+    const version = ++this.#counter;
+    if (row !== undefined) {
+      const released = row.owner === host && { owner: ORPHANED, wakeMicros: this.#nowMicros };
+      this.#table.set({ ...row, version, ...released });
+    }
+    const view = { ...this.#view(key, host, this.#nowMicros), ...unreadable };
+    return { ...REFUSED, status: 'conflict', views: [view] };
   }
 
   /** A `COMMIT` has no `change`. It must not start a history, which older replicas would lack. */
@@ -390,14 +469,18 @@ export class DurableMachine implements StateMachine {
   }
 
   #watch({ host, leaseMicros, key, isOn }: RequestOf<typeof WATCH>): View {
-    const { watched } = this.#leases.renew(host, this.#nowMicros + leaseMicros);
-    if (isOn) watched.add(key);
-    else watched.delete(key);
+    this.#leases.setWatched(this.#leases.renew(host, this.#nowMicros + leaseMicros), key, isOn);
     return this.#view(key, host, this.#nowMicros);
   }
 
-  #trackedSync(request: RequestOf<typeof SYNC>): ReplyOf<typeof TRACKED_SYNC> {
-    const reply = this.#sync(request, true);
+  #trackedSync(
+    request: RequestOf<typeof SYNC>,
+    revision: number | undefined,
+  ): ReplyOf<typeof TRACKED_SYNC> {
+    const machines = request.machines.filter((it) => {
+      return revision !== undefined || this.#deploys.admitsUnnamedDeploy(it, this.#nowMicros);
+    });
+    const reply = this.#sync({ ...request, machines }, true);
     const keys = reply.claims.map(({ key }) => key);
     const abandoned = keys.filter((key) => this.#table.get(key)?.reservedFor === ABANDONED);
     return { ...reply, abandoned, full: this.#full };
@@ -472,7 +555,11 @@ export class DurableMachine implements StateMachine {
     }
     if (claimsMax > 0 || !isDue(this.#earliest(machines))) return;
     const keys = new Set([...lease.watched, ...(this.#table.ownedBy(lease.host) ?? NONE)]);
-    const rows = [...keys].map((key) => this.#table.get(key)).filter(isDue);
+    const isOffered = (row: Row): boolean => !isHandedOver(row) || machines.includes(queueOf(row));
+    const rows = [...keys]
+      .map((key) => this.#table.get(key))
+      .filter(isDue)
+      .filter(isOffered);
     yield* rows.sort((a, b) => a.wakeMicros - b.wakeMicros || a.created - b.created);
   }
 
@@ -581,6 +668,41 @@ export class DurableMachine implements StateMachine {
       isOwner: row?.owner === host,
     };
   }
+
+  /** Decodes the whole request before `handle` runs, so a malformed request changes nothing. */
+  #serve<Request, Reply>(
+    operation: Operation<Request, Reply>,
+    bytes: Uint8Array,
+    handle: (request: Request, revision: number | undefined) => Reply,
+  ): Uint8Array {
+    const reader = new ByteReader(bytes);
+    let request: Request;
+    let revision: number | undefined;
+    try {
+      reader.u8();
+      request = operation.request.read(reader);
+      if (!reader.isAtEnd) revision = reader.number();
+    } catch (error) {
+      if (error instanceof MalformedMessage) return NOT_UNDERSTOOD;
+      throw error;
+    }
+    if (revision !== undefined && revision !== this.#deploys.revision) return STALE;
+    const writer = new ByteWriter(COMMIT_REPLY_BYTES);
+    operation.reply.write(writer, handle(request, revision));
+    return writer.finish();
+  }
+}
+
+/** Undoes the effects of a claim. `record` is empty, or has further pending steps. */
+function rowHandedOver(row: Row, record: string, nowMicros: number): Row {
+  const stored = { ...row, record: record || row.record };
+  if (row.isFinished) return stored;
+  const hasNewSteps = record !== '' && !isHeld(row);
+  const timerMicros = hasNewSteps ? Math.min(nowMicros, row.timerMicros) : row.timerMicros;
+  const lacksOwner = row.hasJobs && (row.owner === '' || awaitsWorker(row.owner));
+  const isDue = lacksOwner || (row.inbox.length > 0 && !isHeld(row));
+  const wakeMicros = isDue ? Math.min(nowMicros, timerMicros) : timerMicros;
+  return { ...stored, timerMicros, wakeMicros, reservedFor: FOR_CURRENT_DEPLOY, reservedMicros: 0 };
 }
 
 function viewedInboxOf(row: Row | undefined): readonly string[] {
@@ -667,26 +789,6 @@ function ownerAfter(before: Row | undefined, { jobs, host }: Commit): string {
 /** The idempotency keys that an instance remembers after a commit. */
 export function withKeys(before: readonly string[], added: readonly string[]): readonly string[] {
   return added.length === 0 ? before : before.concat(added).slice(-IDEMPOTENCY_KEYS_MAX);
-}
-
-/** Decodes the whole request before `handle` runs, so a malformed request changes nothing. */
-function serve<Request, Reply>(
-  operation: Operation<Request, Reply>,
-  bytes: Uint8Array,
-  handle: (request: Request) => Reply,
-): Uint8Array {
-  const reader = new ByteReader(bytes);
-  let request: Request;
-  try {
-    reader.u8();
-    request = operation.request.read(reader);
-  } catch (error) {
-    if (error instanceof MalformedMessage) return NOT_UNDERSTOOD;
-    throw error;
-  }
-  const writer = new ByteWriter(COMMIT_REPLY_BYTES);
-  operation.reply.write(writer, handle(request));
-  return writer.finish();
 }
 
 function* chunksOf(

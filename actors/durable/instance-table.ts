@@ -15,7 +15,7 @@ import { getOrAdd } from '../get-or-add.js';
 import type { ClosingIterator } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
 import { bufferBytesOf, heapBytesOf, STORED_HISTORY } from './history.js';
-import { isFailing, machineOf, PLACEHOLDER } from './protocol.js';
+import { HANDED_OVER, isFailing, machineOf, PLACEHOLDER } from './protocol.js';
 
 /** A stored instance. `COMMIT` in protocol.ts explains the fields that a host provides. */
 const ROW_FIELDS = {
@@ -51,6 +51,8 @@ export const UNTRACKED_ROW = struct({ ...ROW_FIELDS, history: OMITTED });
 /** Without a reservation, `reservedFor` may mark one or more claims that no commit has followed. */
 export const CLAIMED = '#claimed';
 export const ABANDONED = '#abandoned';
+/** This mark in `reservedFor` moves a row to the queue that only the current deploy claims. */
+export const FOR_CURRENT_DEPLOY = '#current-deploy';
 
 interface Deadline {
   readonly atMicros: number;
@@ -147,7 +149,10 @@ export class InstanceTable {
       index.created.push(row.created);
       index.keys.push(key);
     }
-    const isQueued = before?.wakeMicros === row.wakeMicros && before.isFinished === row.isFinished;
+    const isQueued =
+      before?.wakeMicros === row.wakeMicros &&
+      before.isFinished === row.isFinished &&
+      isHandedOver(before) === isHandedOver(row);
     if (!isQueued && row.wakeMicros !== Infinity) this.#enqueue(row);
   }
 
@@ -222,7 +227,7 @@ export class InstanceTable {
   }
 
   #enqueue(row: Row): void {
-    const queue = row.isFinished ? FINISHED : machineOf(row.key);
+    const queue = queueOf(row);
     const deadlines = getOrAdd(this.#deadlines, queue, () => new BinaryHeap(isEarlier));
     deadlines.push({ atMicros: row.wakeMicros, key: row.key });
     if (deadlines.size <= 2 * this.size + STALE_ENTRIES_MIN) return;
@@ -235,10 +240,18 @@ export class InstanceTable {
 
   #rowOf(queue: string, { key, atMicros }: Deadline): Row | undefined {
     const row = this.get(key);
-    return row?.wakeMicros === atMicros && row.isFinished === (queue === FINISHED)
-      ? row
-      : undefined;
+    return row?.wakeMicros === atMicros && queueOf(row) === queue ? row : undefined;
   }
+}
+
+export function isHandedOver({ reservedFor }: Row): boolean {
+  return reservedFor === FOR_CURRENT_DEPLOY;
+}
+
+/** The name of the row's deadline queue. */
+export function queueOf(row: Row): string {
+  if (row.isFinished) return FINISHED;
+  return isHandedOver(row) ? HANDED_OVER + machineOf(row.key) : machineOf(row.key);
 }
 
 /** A total order, so that a replica that restored a snapshot picks the same rows as the others. */
@@ -257,18 +270,19 @@ function bytesOfInbox(inbox: Row['inbox'] = []): number {
   return inboxSizes.get(inbox) ?? bytesOfAll(inbox);
 }
 
-/** An instance is stalled if it is failing, or if no worker has created it yet. */
+/** An instance is stalled if it is failing, or waits for a worker that can create or step it. */
 function stalledInboxBytesOf(row: Row | undefined): number {
   if (row === undefined || row.inbox.length === 0) return 0;
   const { record, reservedFor, inbox } = row;
   const isStalled = isFailing(record) || record === PLACEHOLDER || reservedFor === ABANDONED;
-  return isStalled ? bytesOfInbox(inbox) : 0;
+  return isStalled || isHandedOver(row) ? bytesOfInbox(inbox) : 0;
 }
 
 function bytesOfRow(row: Row | undefined): number {
   if (row === undefined) return 0;
-  const { record, idempotencyKeys, history } = row;
-  return ROW_BYTES + record.length + bytesOfAll(idempotencyKeys) + heapBytesOf(history);
+  const { key, record, idempotencyKeys, history } = row;
+  const stringBytes = key.length + record.length + bytesOfAll(idempotencyKeys);
+  return ROW_BYTES + stringBytes + heapBytesOf(history);
 }
 
 export function bytesOfAll(strings: readonly string[] = []): number {

@@ -16,6 +16,7 @@ export interface Lease {
   readonly host: string;
   untilMicros: number;
   readonly watched: Set<string>;
+  watchedBytes: number;
   /** The notices that the host has not confirmed. */
   notices: Notice[];
   noticeBytes: number;
@@ -42,7 +43,8 @@ export class Leases {
         for (const { events } of notices) this.holdEvents(host.slice(HELD.length), events);
         continue;
       }
-      const lease = { ...emptyLease(host, untilMicros), watched: new Set(watched) };
+      const lease = emptyLease(host, untilMicros);
+      for (const key of watched) this.setWatched(lease, key, true);
       this.#leases.set(host, lease);
       keep(lease, notices);
     }
@@ -80,9 +82,18 @@ export class Leases {
     lease.noticeBytes += bytesOfNotice(notice);
   }
 
-  /** The size of the events that are held for all instances. */
-  get heldBytes(): number {
-    return this.#heldBytes;
+  /** The size of all notices, watches and held events. */
+  get heapBytes(): number {
+    let bytes = this.#heldBytes;
+    for (const { noticeBytes, watchedBytes } of this.all()) bytes += noticeBytes + watchedBytes;
+    return bytes;
+  }
+
+  setWatched(lease: Lease, key: string, isOn: boolean): void {
+    if (lease.watched.has(key) === isOn) return;
+    if (isOn) lease.watched.add(key);
+    else lease.watched.delete(key);
+    lease.watchedBytes += (isOn ? 1 : -1) * bytesOfAll([key]);
   }
 
   canHoldEvents(key: string): boolean {
@@ -119,7 +130,7 @@ export class Leases {
 }
 
 function emptyLease(host: string, untilMicros: number): Lease {
-  return { host, untilMicros, watched: new Set(), notices: [], noticeBytes: 0 };
+  return { host, untilMicros, watched: new Set(), watchedBytes: 0, notices: [], noticeBytes: 0 };
 }
 
 function keep(lease: Lease, notices: readonly Notice[]): void {

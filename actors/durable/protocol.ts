@@ -468,14 +468,92 @@ export const COUNT_PLACEHOLDERS = {
   reply: list(struct({ machine: text, count: amount })),
 };
 
+/** The deploy of one machine that a host runs. */
+const DEPLOY_ANNOUNCEMENT = struct({
+  machine: text,
+  id: text,
+  version: text,
+  /** Empty unless the shard has reported that it does not know the deploy. */
+  shape: text,
+  /** The host has seen that a different machine ran before. */
+  isChange: flag,
+  hasMigrate: flag,
+  /**
+   * - `running`: the usual role.
+   * - `alone`: no process of a later deploy can be running, so those deploys are rolled back.
+   * - `replaced`: a hot reload has undone this deploy, so the host must not keep it current.
+   */
+  role: oneOf('running', 'alone', 'replaced'),
+});
+export type DeployAnnouncement = ValueOf<typeof DEPLOY_ANNOUNCEMENT>;
+
+/** The position of a host's deploy in a shard's order. */
+const DEPLOY_STANDING = struct({
+  machine: text,
+  isKnown: flag,
+  /** The deploy has recently replaced another one, whose processes may still be running. */
+  isRollingOut: flag,
+  /** Oldest first. */
+  later: list(struct({ id: text, shape: text, hasMigrate: flag, isRolledBack: flag })),
+});
+export type DeployStanding = ValueOf<typeof DEPLOY_STANDING>;
+
+/** Adds a host's deploys to the order, and shows that they run. It needs cluster version 4. */
+export const ANNOUNCE = {
+  code: 23,
+  isQuery: false,
+  request: struct({ ...LEASE, revision: amount, deploys: list(DEPLOY_ANNOUNCEMENT) }),
+  /** `standings` is empty if the request has the current revision. */
+  reply: struct({ revision: amount, mustAnnounce: flag, standings: list(DEPLOY_STANDING) }),
+};
+
+/** Returns the reply of `ANNOUNCE` without changing the order. It needs cluster version 4. */
+export const READ_DEPLOYS = { ...ANNOUNCE, code: 24, isQuery: true };
+
+/**
+ * Leaves an instance's work to the hosts of the current deploy, until its next commit. It changes
+ * no timer, and removes the mark of a claim. It needs cluster version 4.
+ */
+export const HAND_OVER = {
+  code: 25,
+  isQuery: false,
+  request: struct({
+    host: text,
+    key: text,
+    expected: amount,
+    /** The same state with further pending steps, or an empty string to keep the record. */
+    record: blob,
+    /** Whether the host continues to run the jobs, if it owns them. */
+    keepsJobs: flag,
+    /** The events that the host has received for the jobs. The first may be `UNSTARTED`. */
+    events: list(blob),
+  }),
+  reply: struct({ status: oneOf('done', 'conflict'), view: VIEW }),
+};
+
+/** In `machines`, this prefix and a machine's name select its instances that were handed over. */
+export const HANDED_OVER = '/handed-over ';
+
+/**
+ * From cluster version 4, a request may end with the revision of the order of deploys that its host
+ * has read. If the shard has another revision, it does nothing and replies with this one byte.
+ */
+export const STALE_REVISION = 0xff;
+
+export function isStaleRevision(reply: Uint8Array): boolean {
+  return reply.length === 1 && reply[0] === STALE_REVISION;
+}
+
 const INITIAL_BYTES = 512;
 
 export function encodeRequest<Request>(
   { code, request }: Operation<Request, unknown>,
   value: Request,
+  revision?: number,
 ): Uint8Array {
   const writer = new ByteWriter(briefBytes(INITIAL_BYTES)).u8(code);
   request.write(writer, value);
+  if (revision !== undefined) writer.number(revision);
   return writer.finishInPlace();
 }
 

@@ -87,6 +87,28 @@ test('an ambiguous change is refused', async (t) => {
   }
 });
 
+test('unnamed invokes that one function has made cannot be swapped unnoticed', async (t) => {
+  const runs: string[] = [];
+  const step = (name: string, input?: unknown) => ({
+    src: fromPromise(({ input }) => new Promise(() => runs.push(name + input))),
+    input,
+  });
+  const invoke = () => [step('a', 1), step('b', 2)];
+  const { cluster, old } = await deployed(cart({ invoke: invoke() }));
+  await old.close();
+  const same = cluster.start(cart({ invoke: invoke() }));
+  await cluster.advance(1_000);
+  await same.close();
+  for (const changed of [invoke().reverse(), [step('c', 3), ...invoke()]]) {
+    const process = cluster.start(cart({ invoke: changed }), KEEP);
+    await t.rejects(process.get('1').getSnapshot(), { code: 'INCOMPATIBLE', message: /ambiguous/ });
+  }
+  t.same(runs, ['a1', 'b2', 'a1', 'b2']);
+  const twins = [...'ab'].map((name) => step(name, () => name));
+  t.throws(() => cluster.start(cart({ invoke: twins })), { code: 'USAGE', message: /an 'id'/ });
+  t.doesNotThrow(() => cluster.start(cart({ invoke: twins.map((it, id) => ({ ...it, id })) })));
+});
+
 test('named invokes keep their inputs when their order changes', async (t) => {
   const runs: string[] = [];
   const logic = (name: string) =>

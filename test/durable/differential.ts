@@ -8,6 +8,7 @@ import { settingsOf } from '../../src/services/durable/options.js';
 import {
   ActorTree,
   deadlineOf,
+  dueTimersOf,
   type TreeOptions,
 } from '../../src/services/durable/xstate/actor-tree.js';
 import { Observers } from '../../src/services/durable/xstate/observers.js';
@@ -103,7 +104,7 @@ class Restored extends Subject {
   fireTimer(): number | undefined {
     if (this.#tree.timers.length === 0) return undefined;
     this.#nowMicros = Math.min(...this.#tree.timers.map(deadlineOf));
-    const [due] = this.#tree.dueTimers(this.#nowMicros);
+    const [due] = dueTimersOf(this.#tree.timers, this.#nowMicros);
     this.#step((tree) => tree.fireAll(({ number }) => number === due));
     return this.#nowMicros / 1000;
   }

@@ -57,6 +57,7 @@ for (const version of [CLUSTER_VERSION_2, CLUSTER_VERSION]) {
       reports.length = 0;
       // The deadline passes while the reply is in flight, so the host's clock cannot show it.
       const process = cluster.start(offer);
+      await cluster.advance();
       cluster.replyDelayMs = 100;
       const created = process.create('1');
       await Promise.resolve();
@@ -291,12 +292,13 @@ test('deploy: a nested state made final needs migrate, which takes onDone', asyn
 test('deploy: a migrate that returns no context is refused, and the context is kept', async (t) => {
   const machine = (version: string) => createMachine({ version, context: { cents: 5 } });
   const cluster = new TestCluster();
-  const ref = await cluster.start(machine('1')).create('1');
+  await cluster.start(machine('1')).create('1');
   const m = (({ value }) => ({ value })) as Migrate;
   await t.rejects(cluster.start(machine('2'), { migrate: { m } }).get('1').getSnapshot(), {
     code: 'INCOMPATIBLE',
     message: /no context/,
   });
+  const ref = cluster.start(machine('2'), { migrate: { m: (it) => it } }).get('1');
   t.same((await ref.getSnapshot()).context, { cents: 5 });
 });
 

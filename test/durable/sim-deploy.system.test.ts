@@ -34,7 +34,7 @@ const workflow: Workflow = {
   machines: { item: before },
   upgradesPerSecond: 2,
   workload: ({ client, random }) => {
-    // Old processes still create instances during the deploy.
+    // During the deploy, old processes refuse to create instances, and the clients try again.
     for (let id = 0; id < INSTANCES; id++) {
       client()
         .sleep(20_000 * random())
@@ -95,15 +95,19 @@ class DeployRun extends DurableRun {
   #startSweepers(): void {
     for (const process of this.processes.filter((it) => !this.#sweepers.has(it))) {
       const backend = { host: process.host, timeoutMs: undefined, assertCapacity: () => {} };
-      this.#sweepers.set(process, new Sweeper(backend, this.settings));
+      const settings = this.deployedSettings.get(process.address) ?? this.settings;
+      this.#sweepers.set(process, new Sweeper(backend, settings));
     }
   }
 
   #deploy(): void {
     const { definitions } = settingsOf({ machines: { item: after } });
+    for (const { address } of this.processes) this.deployedSettings.set(address, this.settings);
     this.settings = { ...this.settings, definitions };
-    for (const [at, old] of this.processes.entries()) {
+    for (const at of this.processes.keys()) {
       this.clock.after(this.random.below(20 * SECOND), () => {
+        const old = this.processes[at] as SimProcess;
+        this.deployedSettings.set(old.address, this.settings);
         if (!old.isAlive) return;
         old.kill();
         this.processes[at] = new SimProcess(this, old.address);

@@ -8,6 +8,7 @@ import {
   DELIVER,
   decodeReply,
   encodeRequest,
+  isStaleRevision,
   type Operation,
   READ,
   type ReplyOf,
@@ -189,10 +190,13 @@ function tampering<Request, Reply>(
   return (ports, run) => ({
     request: (shard, kind, bytes, done) => {
       if (bytes[0] !== operation.code) return ports.request(shard, kind, bytes, done);
-      const request = operation.request.read(new ByteReader(bytes.subarray(1)));
-      const changed = encodeRequest(operation, change.request?.(request, shard, run()) ?? request);
+      const reader = new ByteReader(bytes.subarray(1));
+      const request = operation.request.read(reader);
+      const revision = reader.isAtEnd ? undefined : reader.number();
+      const tampered = change.request?.(request, shard, run()) ?? request;
+      const changed = encodeRequest(operation, tampered, revision);
       ports.request(shard, kind, changed, (outcome) => {
-        if (!outcome.ok || change.reply === undefined) return done(outcome);
+        if (!outcome.ok || !change.reply || isStaleRevision(outcome.result)) return done(outcome);
         const writer = new ByteWriter();
         operation.reply.write(writer, change.reply(decodeReply(operation, outcome.result)));
         done({ ...outcome, result: writer.finish() });

@@ -10,6 +10,7 @@ import { DURABLE_CONTENT } from '../../src/services/durable/durable-content.js';
 import { type Backend, call, DurableRef } from '../../src/services/durable/durable-ref.js';
 import { Host } from '../../src/services/durable/host.js';
 import { type MachineOptions, settingsOf } from '../../src/services/durable/options.js';
+import type { HostPorts } from '../../src/services/durable/ports.js';
 import { countsOf, type InstanceCounts } from '../../src/services/durable/queries.js';
 import { Sweeper } from '../../src/services/durable/sweeper.js';
 import { SimStore } from '../../src/tools/durable-sim/sim-store.js';
@@ -30,8 +31,8 @@ export interface TestProcess {
   count(isIndexStale?: boolean): Promise<InstanceCounts>;
   /** Stops the host without any cleanup, like `kill -9`. */
   kill(): void;
-  /** Holds the process's requests back until `reconnect`. */
-  disconnect(): void;
+  /** Holds the process's requests to one shard, or to all, back until `reconnect`. */
+  disconnect(shard?: number): void;
   reconnect(): void;
   close(): Promise<void>;
 }
@@ -74,10 +75,12 @@ export class TestCluster {
     machine: AnyStateMachine,
     options: Partial<MachineOptions> = {},
     address = 'test',
+    ports: Partial<HostPorts> = {},
   ): TestProcess {
     const settings = settingsOf({ machines: { m: machine }, ...options });
     const incarnation = { isOver: false };
     let held: (() => void)[] | undefined;
+    let heldShard: number | undefined;
     const host: Host = new Host(
       {
         loop: this.#loop(incarnation),
@@ -85,7 +88,8 @@ export class TestCluster {
         shards: this.store.shards,
         request: (shard, kind, bytes, done) => {
           if (incarnation.isOver || shard === this.unavailableShard) return;
-          if (held?.push(() => host.ports.request(shard, kind, bytes, done))) return;
+          const isHeld = shard === (heldShard ?? shard);
+          if (isHeld && held?.push(() => host.ports.request(shard, kind, bytes, done))) return;
           // Any host may be a remote client, whose requests a server validates.
           DURABLE_CONTENT.check(bytes, { address, shard, shards: this.store.shards });
           this.requests[kind]++;
@@ -106,6 +110,7 @@ export class TestCluster {
         },
         startJob: (job, checkLease) => job.start(checkLease),
         onError: (error) => this.errors.push(error),
+        ...ports,
       },
       settings,
     );
@@ -122,7 +127,8 @@ export class TestCluster {
         await call(backend, keyOf(name, id), undefined, () => ({ type: 'create', input }));
         return get(id, name);
       },
-      disconnect: () => {
+      disconnect: (shard) => {
+        heldShard = shard;
         held = [];
       },
       reconnect: () => {

@@ -43,7 +43,7 @@ export const ERROR_CODES = {
     'A durable machine threw, looped or made a state that cannot be stored. See `cause`.',
   INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
-  INCOMPATIBLE: 'A stored instance does not fit the deployed machine. Its record is kept.',
+  INCOMPATIBLE: 'A stored instance does not fit the machine, or this process is outdated.',
   FINISHED: 'The durable instance finished without reaching the awaited state.',
   LIMIT: 'A limit of values or durable statecharts was reached. A rejected call had no effect.',
   INVARIANT: 'An internal consistency check failed. This is a bug.',

@@ -4,7 +4,14 @@ import type { Signal } from './definition.js';
 import { CREATION } from './draft.js';
 import { decodeCall } from './pending-calls.js';
 import type { PendingStep, Progress } from './progress.js';
-import { type ActorTree, deadlineOf, eventTypeOf } from './xstate/actor-tree.js';
+import { ADDRESS } from './values.js';
+import {
+  type ActorTree,
+  deadlineOf,
+  dueTimersOf,
+  eventTypeOf,
+  type TimerSchedule,
+} from './xstate/actor-tree.js';
 import { isRejection, JOB_UPDATE } from './xstate/jobs.js';
 
 const MESSAGE: PendingStep = { type: 'message' };
@@ -14,13 +21,13 @@ const MESSAGE: PendingStep = { type: 'message' };
  * A message precedes each timer whose deadline is later than its time of sending.
  */
 export function backlogOf(
-  tree: ActorTree | undefined,
+  tree: { readonly timers: readonly TimerSchedule[] } | undefined,
   { pending, hold }: Progress,
   inbox: readonly string[],
   nowMicros: number,
 ): PendingStep[] {
   const steps = [...pending];
-  for (const number of tree?.dueTimers(nowMicros) ?? []) {
+  for (const number of dueTimersOf(tree?.timers ?? [], nowMicros)) {
     const isPending = pending.some((it) => it.type === 'timer' && it.number === number);
     if (!isPending) steps.push({ type: 'timer', number });
   }
@@ -40,6 +47,22 @@ export function backlogOf(
 
 function isMessage({ type }: PendingStep): boolean {
   return type === 'message';
+}
+
+/** The type of the event that a step delivers to its own instance, if it delivers one. */
+export function eventTypeOfStep(
+  tree: ActorTree,
+  step: PendingStep,
+  body: string | undefined,
+): string | undefined {
+  if (step.type === 'message') return eventTypeOf(body ?? '');
+  if (step.type === 'timer') {
+    const timer = tree.timers.find(({ number }) => number === step.number);
+    return timer && tree.contains(timer.target[ADDRESS]) ? timer.event.type : undefined;
+  }
+  const request = decodeCall(tree, step);
+  if (request?.type === 'signal') return request.signal.event.type;
+  return request?.type === 'send' ? request.event.type : undefined;
 }
 
 /** `body` is the next message of the inbox. */

@@ -7,7 +7,13 @@ import type { AnyMachineSnapshot } from 'xstate';
 import { createsRecipient, isTruncated } from '../../../actors/durable/messages.js';
 import type { View } from '../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
-import { backlogOf, describeActor, describeSignal, describeStep } from './backlog.js';
+import {
+  backlogOf,
+  describeActor,
+  describeSignal,
+  describeStep,
+  eventTypeOfStep,
+} from './backlog.js';
 import type { Signal } from './definition.js';
 import {
   type ActionMode,
@@ -22,6 +28,7 @@ import {
   backingOff,
   eventDropped,
   eventLost,
+  eventOfRollback,
   instanceError,
   loadFailure,
   messageDropped,
@@ -400,7 +407,7 @@ export class Batch {
       if (step.type === 'message' && this.consumed > 0 && this.#awaitsJob) this.#endsEarly = true;
       if (this.#isFull || this.#hasFailed) break;
       const recorded = this.draft.recorder?.steps.length ?? 0;
-      const failure = this.#take(step);
+      const failure = this.#leftByRollback(step) ?? this.#take(step);
       if (failure !== undefined) {
         // Otherwise each read during a backoff would add the same failure to the history.
         const isCounted = !this.#isEarly(this.progress.hold) || failure.ranActions;
@@ -418,6 +425,18 @@ export class Batch {
   /** A call during a backoff tries the step again, but that attempt does not count. */
   #isEarly(hold: Hold | undefined): hold is Extract<Hold, { type: 'backoff' }> {
     return hold?.type === 'backoff' && this.#view.nowMicros < hold.untilMicros;
+  }
+
+  /** The machine must not ignore a stored event that a deploy handled before its rollback. */
+  #leftByRollback(step: PendingStep): StepFailure | undefined {
+    const deploys = this.#options.rolledBack?.();
+    const tree = deploys && this.draft.load();
+    if (deploys === undefined || tree?.isFinished) return undefined;
+    const type = eventTypeOfStep(this.#codec, step, this.#view.inbox[this.consumed]);
+    if (!type || !deploys.isOnlyHandler(type, tree?.snapshot._nodes ?? [])) return undefined;
+    // Like a full inbox, the rollback is no fault of the instance, so no attempt is counted.
+    const error = eventOfRollback(this.#options.key, type);
+    return { error, ranActions: false, isBackpressure: true };
   }
 
   #take(step: PendingStep): StepFailure | undefined {
@@ -669,7 +688,7 @@ export class Batch {
 }
 
 /** The capacity that a blocked instance has left for the events of its actors. */
-function freeBytesOf(pending: readonly PendingStep[]): number {
+export function freeBytesOf(pending: readonly PendingStep[]): number {
   let bytes = pending.length < PENDING_MAX ? BATCH_BYTES : 0;
   for (const step of pending) if (step.type === 'call') bytes -= step.encoded.length;
   return bytes;

@@ -7,6 +7,7 @@
 import type { AnyMachineSnapshot } from 'xstate';
 import {
   ALL_INBOXES,
+  HANDED_OVER,
   LEAVE,
   machineOf,
   READ,
@@ -22,13 +23,14 @@ import { InstanceCache } from './instance-cache.js';
 import { about, closedError, instanceError, loadFailure } from './instance-errors.js';
 import { JobPool } from './job-pool.js';
 import { LoadGuard } from './load-guard.js';
+import { loadUnchanged } from './outdated-host.js';
+import { OwnDeploys, type Standing } from './own-deploys.js';
 import { type HostPorts, type HostSettings, isOldCluster } from './ports.js';
 import { Probations } from './probations.js';
 import { isBlocked, progressOf } from './progress.js';
 import { HEARTBEATS_PER_LEASE, ShardLink, type Update } from './shard-link.js';
 import type { ActorTree } from './xstate/actor-tree.js';
 import { Observers } from './xstate/observers.js';
-import { loadTree } from './xstate/record.js';
 
 const NOT_STARTED = (): boolean => false;
 
@@ -40,6 +42,7 @@ export class Host implements InstanceOwner {
   readonly probations: Probations;
   readonly loads: LoadGuard;
   readonly pool: JobPool;
+  readonly deploys: OwnDeploys;
   readonly machines: readonly string[];
   readonly links: readonly ShardLink[];
   isClosed = false;
@@ -65,15 +68,23 @@ export class Host implements InstanceOwner {
     this.pool = new JobPool(ports, settings.concurrency);
     this.probations = new Probations(ports.loop, settings);
     this.loads = new LoadGuard(this, settings);
+    this.deploys = new OwnDeploys(ports, settings);
     this.machines = [...settings.definitions.keys()];
     this.links = Array.from({ length: ports.shards }, (_, shard) => new ShardLink(this, shard));
     this.#heartbeat = ports.loop.every(this.leaseMs / HEARTBEATS_PER_LEASE, () => this.heartbeat());
     this.heartbeat();
   }
 
-  get claimedMachines(): readonly string[] {
-    const machines = this.pool.isDraining ? [] : this.currentMachines;
-    return this.onCommand ? machines.flatMap((it) => [it, COMMANDS + it]) : machines;
+  claimedQueues({ deploys }: ShardLink): readonly string[] {
+    if (this.pool.isDraining) return [];
+    const latest = this.machines.filter((it) => !deploys.isOutdated(it));
+    const { currentMachines } = this;
+    const commanded = this.onCommand ? currentMachines.filter((it) => latest.includes(it)) : [];
+    // After a reload to an earlier deploy, only this host can take work that is handed over.
+    return currentMachines.concat(
+      latest.map((it) => HANDED_OVER + it),
+      commanded.map((it) => COMMANDS + it),
+    );
   }
 
   /** The machines that no hot reload has replaced. */
@@ -96,7 +107,9 @@ export class Host implements InstanceOwner {
 
   /** Checks and renews the leases, and looks for work that is due. */
   heartbeat(): void {
-    if (!this.isClosed) for (const link of this.links) link.heartbeat();
+    if (this.isClosed) return;
+    for (const link of this.links) link.heartbeat();
+    this.deploys.heartbeat();
   }
 
   /** A leader has reported that the shard has notices for this host. */
@@ -168,11 +181,24 @@ export class Host implements InstanceOwner {
     return end;
   }
 
+  /** The later deploys of an instance's machine, if its shard has any. */
+  standingOf(key: string): Standing | undefined {
+    return this.link(shardOf(key, this.ports.shards)).deploys.standingOf(machineOf(key));
+  }
+
   /** Loads a view without caching it. Throws `INCOMPATIBLE`. */
-  load({ key, record, committedMicros }: View): ActorTree {
-    const options = { key, definition: this.#definitionOf(key), post: this.#post };
+  load(view: View): ActorTree {
+    const { key } = view;
+    const standing = this.standingOf(key);
+    const options = {
+      key,
+      definition: this.#definitionOf(key),
+      post: this.#post,
+      leaseMs: this.leaseMs,
+      rolledBack: () => standing?.rolledBack,
+    };
     try {
-      return loadTree(options, record, committedMicros);
+      return loadUnchanged(options, standing, view);
     } catch (error) {
       throw loadFailure(key, error);
     }
@@ -200,8 +226,9 @@ export class Host implements InstanceOwner {
     // An ordinary claim needs no guard: if its load fails, the next claim is `abandoned`.
     const isTakeover = view.isOwner && !this.#active.has(key);
     const isRepeated = cause === 'claim' && progressOf(view.record).loading !== undefined;
-    const isGuarded =
-      (cause === 'abandoned' || isTakeover || isRepeated) && !isOldCluster(this.ports);
+    // An outdated host runs no migration, and hands over the instances that need one.
+    const mayMigrate = !isOldCluster(this.ports) && !this.standingOf(key)?.newer.length;
+    const isGuarded = (cause === 'abandoned' || isTakeover || isRepeated) && mayMigrate;
     if (!isGuarded || this.loads.inspect(view) !== 'unfit') this.#activate(key).update(update);
     else {
       this.#guarded++;
@@ -281,6 +308,7 @@ export class Host implements InstanceOwner {
       definition: this.#definitionOf(key),
       post: this.#post,
       observers: new Observers(),
+      rolledBack: () => this.standingOf(key)?.rolledBack,
       randomName: this.#randomName,
       leaseMs: this.leaseMs,
       maxAttempts: this.#settings.maxAttempts,

@@ -100,6 +100,12 @@ export function messageDropped(key: string): ConclaveError {
   return instanceError(key, 'NOT_FOUND', message);
 }
 
+export function eventOfRollback(key: string, type: string): ConclaveError {
+  const problem = `${key} has the event '${type}', whose only handler was rolled back`;
+  const advice = 'deploy a machine that handles it, or call skip() to drop it';
+  return instanceError(key, 'INCOMPATIBLE', `${problem}; ${advice}`);
+}
+
 export function eventLost(key: string, advice: string): ConclaveError {
   const problem = `${key} cannot restore a waiting event that is too large or not storable`;
   return instanceError(key, 'NOT_FOUND', `${problem}; ${advice}`);

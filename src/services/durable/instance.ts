@@ -10,7 +10,9 @@ import { isTruncated } from '../../../actors/durable/messages.js';
 import {
   awaitsWorker,
   COMMIT,
+  HAND_OVER,
   isLocked,
+  machineOf,
   READ,
   RESERVE,
   type ReplyOf,
@@ -23,11 +25,12 @@ import {
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { Batch, type BatchOptions, type Request, type Result } from './batch.js';
 import { type Commit, commitOf } from './commit.js';
-import type { LocalEvent } from './definition.js';
+import type { LocalEvent, Signal } from './definition.js';
 import { undo } from './draft.js';
 import {
   about,
   closedError,
+  eventDropped,
   instanceError,
   loadFailure,
   lockLost,
@@ -36,6 +39,8 @@ import {
   outboxFull,
 } from './instance-errors.js';
 import { type JobHost, JobRunner } from './job-runner.js';
+import { handOverOf, loadUnchanged, type OutdatedRefusal, refusalOf } from './outdated-host.js';
+import type { Standing } from './own-deploys.js';
 import { isOldCluster } from './ports.js';
 import { hasValidLock, progressOf, stateOf, tokenOf } from './progress.js';
 import type { ShardLink, Tenant, Update } from './shard-link.js';
@@ -89,6 +94,8 @@ export class Instance implements Tenant {
   #settledMicros = 0;
   /** The newest version that arrived without its notice, whose events are still to come; or 0. */
   #unnoticedVersion = 0;
+  /** The encoded events for jobs that this host cannot run, until it hands those jobs over. */
+  #unsentEvents: readonly string[] = NONE;
   #calls: Call[] = [];
   readonly #updates: Update[] = [];
   readonly #subscribers = new Set<Subscriber>();
@@ -114,6 +121,10 @@ export class Instance implements Tenant {
 
   get observers(): Observers {
     return this.#options.observers;
+  }
+
+  get #standing(): Standing | undefined {
+    return this.#link.deploys.standingOf(machineOf(this.key));
   }
 
   call(call: Call): void {
@@ -264,6 +275,11 @@ export class Instance implements Tenant {
   #runBatch(calls: Call[], isFresh: boolean, conflicts: number): void {
     const isOld = isOldCluster(this.#host.ports);
     const requests = calls.map(({ request }) => request);
+    const refusal = refusalOf(this.#options, this.#standing, this.#view, requests);
+    if (refusal !== undefined) {
+      this.#refuseOutdated(calls, refusal, isFresh, conflicts);
+      return;
+    }
     const mode = isOld ? 'postpone' : 'detect';
     const settledMicros = isOld || this.#host.isClosed ? Infinity : this.#settledMicros;
     let batch: Batch;
@@ -294,6 +310,62 @@ export class Instance implements Tenant {
     if (batch.record !== undefined) this.#commit(batch, calls, conflicts, beforeMicros);
     else if (isCurrent) this.#finish(batch, calls);
     else this.#verify(batch, calls);
+  }
+
+  /** A newer deploy would take one of the steps differently. */
+  #refuseOutdated(
+    calls: Call[],
+    refusal: OutdatedRefusal,
+    isFresh: boolean,
+    conflicts: number,
+  ): void {
+    if (!isFresh && !calls.every(isBackground)) this.#verify(undefined, calls);
+    else if (refusal.scope === 'requests' && calls.length > 1) {
+      this.#requeue(calls.splice(Math.ceil(calls.length / 2)));
+      this.#run(calls, isFresh, conflicts);
+    } else {
+      const deleteAt = calls.findIndex(({ request }) => request.type === 'delete');
+      if (deleteAt >= 0) this.#requeue(calls.splice(deleteAt));
+      for (const call of calls) if (!isBackground(call)) this.#reject(call, refusal.error);
+      const work = calls.filter(isBackground);
+      if (work.length > 0) this.#handOver(work, refusal);
+      else this.#next();
+    }
+  }
+
+  /** Stores the signals among the calls, and leaves the instance to the newer deploy's workers. */
+  #handOver(calls: Call[], { error, scope }: OutdatedRefusal): void {
+    const { key } = this;
+    const { term } = this.#link;
+    const signals = calls.flatMap(({ request: it }) => (it.type === 'signal' ? [it.signal] : []));
+    const { record, jobKeys, unstored } = handOverOf(this.#options, this.#view, signals);
+    // A promise whose result cannot be stored must run again.
+    if (unstored.some((it) => it.isResult)) this.#jobs?.release();
+    else if (scope === 'instance') this.#jobs?.keepPromises(jobKeys);
+    const keepsJobs = this.#jobs?.isOwner ?? false;
+    const events = this.#unsentEvents;
+    const host = this.#host.name;
+    const request = { host, key, expected: this.#view.version, record, keepsJobs, events };
+    this.#host.deploys.handedOver(machineOf(key));
+    this.#link.request(HAND_OVER, request, (reply) => {
+      if (reply instanceof ConclaveError) {
+        this.#notices = 'stale';
+        return this.#fail(calls, reply);
+      }
+      if (reply.status === 'conflict') {
+        this.#adopt(reply.view, term);
+        return this.#run(calls, true, 0);
+      }
+      this.#unsentEvents = NONE;
+      this.#view = reply.view;
+      this.#tree = undefined;
+      const isDropped = (it: Signal): boolean => unstored.includes(it) && !it.isResult;
+      for (const { request: it, done } of calls) {
+        const dropped = it.type === 'signal' && isDropped(it.signal) && it.signal.event.type;
+        done(dropped ? eventDropped(key, `the event '${dropped}'`, error) : undefined);
+      }
+      this.#next();
+    });
   }
 
   /** Fetches the messages that may precede the timers that are due. */
@@ -345,11 +417,12 @@ export class Instance implements Tenant {
    * they are, if a timer has become due, or if there is no batch, the calls run on the new view.
    */
   #verify(batch: Batch | undefined, calls: Call[]): void {
-    const { term } = this.#link;
+    const { term, deploys } = this.#link;
+    const { generation } = deploys;
     this.#link.request(READ, { host: this.#host.name, key: this.key }, (view) => {
       if (view instanceof ConclaveError) return this.#fail(calls, view);
-      const isSame = batch !== undefined && view.version === this.#view.version;
-      if (isSame && view.nowMicros < batch.nextTimerMicros) this.#finish(batch, calls);
+      const isSame = view.version === this.#view.version && generation === deploys.generation;
+      if (batch && isSame && view.nowMicros < batch.nextTimerMicros) this.#finish(batch, calls);
       else {
         this.#adopt(view, term);
         this.#run(calls, true, 0);
@@ -551,10 +624,11 @@ export class Instance implements Tenant {
     }
     const hasListeners = this.#subscribers.size > 0 || this.observers.hasListeners;
     if (!hasListeners && !this.#jobs?.isActive) return;
-    const { record, committedMicros } = this.#view;
     let events: readonly LocalEvent[] = NONE;
     try {
-      if (stateOf(record) !== '') this.#tree ??= loadTree(this.#options, record, committedMicros);
+      // A cached tree may be older than a deploy.
+      if (this.#standing?.newer.length) this.#tree = undefined;
+      if (stateOf(this.#view.record) !== '') this.#tree ??= this.#load();
       // An event may refer to a constant that this process lacks.
       events = encodedEvents
         .slice(isHandOver ? 1 : 0)
@@ -562,7 +636,10 @@ export class Instance implements Tenant {
         .filter(({ job }) => !isHandOver || job !== '');
     } catch (error) {
       this.#failSubscribers(loadFailure(this.key, error));
-      if (this.#jobs?.isOwner) this.#host.ports.onError(loadFailure(this.key, error));
+      if (this.#standing?.newer.length) {
+        if (this.#jobs?.isOwner) this.#unsentEvents = [...this.#unsentEvents, ...encodedEvents];
+        if (this.#jobs?.isActive) this.#wake();
+      } else if (this.#jobs?.isOwner) this.#host.ports.onError(loadFailure(this.key, error));
       return;
     }
     const tree = this.#tree;
@@ -573,6 +650,10 @@ export class Instance implements Tenant {
     const changes = isChanged ? this.observers.changesIn(tree) : undefined;
     for (const report of changes ?? NONE) this.#guarded('a listener', report);
     this.#publish(isChanged ? [tree.snapshot] : NONE, events);
+  }
+
+  #load(): ActorTree {
+    return loadUnchanged(this.#options, this.#standing, this.#view);
   }
 
   /** Whether only the header of the record has changed since the earlier view. */
@@ -632,12 +713,10 @@ export class Instance implements Tenant {
 
   /** The tree that running jobs see. Undefined if the instance is deleted or cannot be loaded. */
   readonly #latestTree = (): ActorTree | undefined => {
-    const { version, record, committedMicros } = this.#view;
+    const { version, record } = this.#view;
     if (this.#tree !== undefined || record === '') return this.#tree?.follow(this.#latestTree);
     try {
-      if (this.#copy?.version !== version) {
-        this.#copy = { version, tree: loadTree(this.#options, record, committedMicros) };
-      }
+      if (this.#copy?.version !== version) this.#copy = { version, tree: this.#load() };
       return this.#copy.tree.follow(this.#latestTree);
     } catch {
       return undefined;
@@ -696,6 +775,11 @@ function markInDoubt(calls: readonly Call[]): readonly Call[] {
 
 function isWake({ request }: Call): boolean {
   return request.type === 'wake';
+}
+
+/** Whether the call is work that has no caller, and that another host must do instead. */
+function isBackground({ request: { type } }: Call): boolean {
+  return type === 'wake' || type === 'abandoned' || type === 'signal';
 }
 
 /** Whether a call that may have taken effect can safely be made again. */

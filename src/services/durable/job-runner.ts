@@ -73,6 +73,24 @@ export class JobRunner {
     if (isCounted) this.#instance.record('survived', () => {});
   }
 
+  /**
+   * For an instance that this host can no longer load. If all its jobs are promises that run here,
+   * they may finish. Otherwise all jobs stop, and the result is false.
+   */
+  keepPromises(keys: readonly string[]): boolean {
+    const keeps = keys.length > 0 && keys.every((key) => this.#jobs.get(key)?.isRunningPromise());
+    this.#stop((_, key) => !keys.includes(key));
+    if (!keeps) this.release();
+    return keeps;
+  }
+
+  /** Stops the jobs, which will run again in another process. */
+  release(): void {
+    this.setOwner(false, false);
+    this.#endProbation();
+    this.#stop(() => true, new DOMException(SHUTDOWN, 'AbortError'));
+  }
+
   /** Starts and stops jobs to match the committed state, and passes them their events. */
   reconcile(all: readonly Job[], progress: Progress, events: readonly LocalEvent[]): void {
     if (this.#host.isClosed) return;

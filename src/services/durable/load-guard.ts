@@ -15,6 +15,7 @@ import type { Request, Result } from './batch.js';
 import type { Commit } from './commit.js';
 import type { Definition } from './definition.js';
 import { loadFailure, suspended } from './instance-errors.js';
+import type { Standing } from './own-deploys.js';
 import type { HostSettings } from './ports.js';
 import {
   ERROR_CHARS_MAX,
@@ -33,6 +34,7 @@ import { loadTree, outlineOf } from './xstate/record.js';
 
 interface GuardedHost extends LinkOwner {
   call(key: string, request: Request, done: (result: Result) => void): unknown;
+  standingOf(key: string): Standing | undefined;
 }
 
 /** `busy` asks for another attempt later. An error says why the instance cannot be loaded. */
@@ -57,7 +59,9 @@ export class LoadGuard {
     const given = this.#definitionOf(key);
     const definition = { ...given, migrate: given.migrate && (() => undefined) };
     try {
-      const tree = loadTree({ key, definition, post: () => {} }, stateOf(record), committedMicros);
+      const rolledBack = this.#host.standingOf(key)?.rolledBack;
+      const options = { key, definition, post: () => {}, rolledBack: () => rolledBack };
+      const tree = loadTree(options, stateOf(record), committedMicros);
       return tree.isOutdated || progressOf(record).loading ? 'outdated' : 'current';
     } catch {
       return 'unfit';
@@ -108,6 +112,7 @@ export class LoadGuard {
   #load(key: string, done: Done): void {
     this.#host.call(key, { type: 'upgrade' }, (result) => {
       if (!(result instanceof ConclaveError)) return done('done');
+      if (this.#isOutdated(key)) return done('busy');
       const isTooLarge = result.code === 'LIMIT' && result.cause !== undefined;
       const isRefused = ['INCOMPATIBLE', 'STEP_FAILED', 'SUSPENDED'].includes(result.code);
       done(isTooLarge || isRefused ? result : 'busy');
@@ -130,7 +135,7 @@ export class LoadGuard {
     failed: Done,
     next: (stored: View) => void,
   ): void {
-    if (this.#host.isClosed) {
+    if (this.#host.isClosed || this.#isOutdated(view.key)) {
       failed('busy');
       return;
     }
@@ -171,6 +176,11 @@ export class LoadGuard {
       jobs: hasJobs && !isFinished ? jobs : 'none',
       timerInMicros: isIdle ? Infinity : leaseMicros,
     };
+  }
+
+  /** The processes of the newer deploy upgrade the instance instead. */
+  #isOutdated(key: string): boolean {
+    return Boolean(this.#host.standingOf(key)?.newer.length);
   }
 
   #definitionOf(key: string): Definition {

@@ -8,6 +8,7 @@ import type { HistoryOptions } from './history.js';
 import type { HostSettings } from './ports.js';
 import { type Creation, copyOf } from './values.js';
 import { catalogOf, constantsOf, isMachine, machinesIn } from './xstate/internals.js';
+import { checkUnnamedInvokes } from './xstate/invoke-usage.js';
 import { checkXState } from './xstate/probe.js';
 
 /**
@@ -106,7 +107,10 @@ export function settingsOf(options: MachineOptions): HostSettings {
   for (const [name, logic] of actors) {
     if (typeof logic?.transition !== 'function') throw usage(`actors.${name} is not actor logic`);
   }
-  for (const machine of machinesIn(actors.values())) checkXState(machine);
+  for (const machine of machinesIn(actors.values())) {
+    checkXState(machine);
+    checkUnnamedInvokes(machine);
+  }
   const { constants: named = {} } = options;
   if (typeof named !== 'object' || named === null || Array.isArray(named)) {
     throw usage("the option 'constants' must be an object, such as { constants: { Money } }");

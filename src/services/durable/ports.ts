@@ -1,5 +1,6 @@
 /** The host's interface to the outside. Threads and the simulator implement it differently. */
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import type { DeployAnnouncement } from '../../../actors/durable/protocol.js';
 import type { Done } from '../../../actors/rsm/requests.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
 import type { EventLoop } from '../../runtime/support/event-loop.js';
@@ -19,6 +20,8 @@ export interface HostPorts {
   readonly assertCapacity?: () => void;
   /** Whether a newer host in this process takes the machine's work; see `reloads.ts`. */
   readonly isSuperseded?: ((machine: string) => boolean) | undefined;
+  /** The role in which the host announces its deploy of a machine; default `running`. */
+  readonly deployRole?: ((machine: string) => DeployAnnouncement['role']) | undefined;
   /** See `StoreAccess.lastShortage`. */
   readonly lastShortage?: (() => ConclaveError | undefined) | undefined;
   /** See `Job.start`. */

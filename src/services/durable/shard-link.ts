@@ -7,6 +7,7 @@ import {
   DELIVER,
   decodeReply,
   encodeRequest,
+  isStaleRevision,
   type Operation,
   POLL,
   type ReplyOf,
@@ -20,8 +21,10 @@ import {
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { failure } from '../../store/clients/base-client.js';
+import { DeployLink, STALE, type Transmit } from './deploy-link.js';
 import { messageDropped } from './instance-errors.js';
 import { OutboxFlush } from './outbox-flush.js';
+import type { OwnDeploys } from './own-deploys.js';
 import { type HostPorts, isOldCluster } from './ports.js';
 import { Semaphore } from './semaphore.js';
 
@@ -56,11 +59,12 @@ export interface LinkOwner {
   readonly ports: HostPorts;
   readonly name: string;
   readonly leaseMs: number;
-  /** The machines whose due work the host takes. */
-  readonly claimedMachines: readonly string[];
+  readonly deploys: OwnDeploys;
   readonly isClosed: boolean;
   /** How many more instances fit in memory. */
   readonly freeCapacity: number;
+  /** The names of the queues whose due work the host takes from a shard. */
+  claimedQueues(link: ShardLink): readonly string[];
   link(shard: number): ShardLink;
   update(update: Update): void;
 }
@@ -72,6 +76,7 @@ export class ShardLink {
   /** The shard's stalled instances whose inboxes were full at the last heartbeat. */
   full: readonly string[] = [];
   readonly flush: OutboxFlush;
+  readonly deploys: DeployLink;
   readonly resyncs: Semaphore;
   readonly #host: LinkOwner;
   readonly #shard: number;
@@ -93,6 +98,7 @@ export class ShardLink {
   constructor(host: LinkOwner, shard: number) {
     this.#host = host;
     this.#shard = shard;
+    this.deploys = new DeployLink(host, this.#transmit);
     this.flush = new OutboxFlush(host, shard);
     this.resyncs = new Semaphore(RESYNCS_MAX, (run) => host.ports.loop.gather(run));
   }
@@ -113,11 +119,17 @@ export class ShardLink {
     done: (reply: Reply | ConclaveError) => void,
     renews = false,
   ): void {
+    this.deploys.request(operation, request, done, renews);
+  }
+
+  readonly #transmit: Transmit = (operation, request, revision, done, renews) => {
     const kind = operation.isQuery ? 'read' : 'once';
     const sentMs = renews ? this.#nowMs : 0;
-    this.#host.ports.request(this.#shard, kind, encodeRequest(operation, request), (outcome) => {
+    const bytes = encodeRequest(operation, request, revision);
+    this.#host.ports.request(this.#shard, kind, bytes, (outcome) => {
       this.checkLease();
       if (!outcome.ok) done(failure(outcome, kind));
+      else if (isStaleRevision(outcome.result)) done(STALE);
       else if (outcome.result.length === 0) {
         done(new ConclaveError('REFUSED', 'a replica runs an older release; upgrade all servers'));
       } else {
@@ -125,10 +137,11 @@ export class ShardLink {
         done(decodeReply(operation, outcome.result));
       }
     });
-  }
+  };
 
   heartbeat(): void {
     this.checkLease();
+    this.deploys.heartbeat();
     if (this.tenants.size > 0 || this.#delivered.length > 0 || this.#hasFailed) this.sync();
     else if (!this.#isPolling && !this.#isSyncing) this.#poll();
   }
@@ -157,13 +170,14 @@ export class ShardLink {
   }
 
   sync(): void {
-    const { name, leaseMs, claimedMachines: machines, freeCapacity, isClosed } = this.#host;
+    const { name, leaseMs, freeCapacity, isClosed } = this.#host;
     this.#wantsSync = this.#isSyncing;
     if (this.#isSyncing || isClosed) return;
     this.#isSyncing = true;
     this.checkLease();
     const { term } = this;
     const waiters = this.#syncWaiters.length;
+    const machines = this.#host.claimedQueues(this);
     const claimsMax = Math.min(CLAIMS_MAX, freeCapacity);
     const request = {
       ...{ host: name, leaseMicros: 1000 * leaseMs, machines, claimsMax },
@@ -218,7 +232,8 @@ export class ShardLink {
 
   #poll(): void {
     this.#isPolling = true;
-    const { name: host, claimedMachines: machines } = this.#host;
+    const { name: host } = this.#host;
+    const machines = this.#host.claimedQueues(this);
     const done = (reply: number | ReplyOf<typeof TRACKED_POLL> | ConclaveError): void => {
       this.#isPolling = false;
       if (typeof reply === 'number') this.syncIn(reply);

@@ -1,8 +1,7 @@
 /** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
-import { isCaller } from '../../../actors/client-address.js';
-import { idOf, TRACKED_COMMIT } from '../../../actors/durable/protocol.js';
-import type { Done } from '../../../actors/rsm/requests.js';
+import { isCaller, isClientAddress } from '../../../actors/client-address.js';
+import { idOf } from '../../../actors/durable/protocol.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { type ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
@@ -47,6 +46,7 @@ import {
 } from './stored-instances.js';
 import { Sweeper } from './sweeper.js';
 import { copyOf } from './values.js';
+import { shapeOf } from './xstate/shape.js';
 
 const HOST_OPTIONS = { ...MACHINE_OPTIONS, timeoutMs: 0, visualize: 0 };
 const DURABLE_OPTIONS = { ...STORE_OPTIONS, ...HOST_OPTIONS };
@@ -183,7 +183,9 @@ function startHost<M extends Machines>(
     let store: StoreAccess | undefined;
     try {
       store = await open();
-      return new Durable(store, settings, options, visualizer);
+      const durable = new Durable(store, settings, options, visualizer);
+      await durable.announcement;
+      return durable;
     } catch (error) {
       await Promise.allSettled([store?.close(), visualizer?.close()]);
       throw error;
@@ -206,6 +208,11 @@ export class Durable<M extends Machines = Machines> {
   readonly store: Pick<KvStore, 'nodes' | 'network' | 'admin' | 'leader' | 'kill' | 'restart'>;
   /** The URL of the visualizer, with the option `visualize`. It contains a secret token. */
   readonly visualizerAddress: string | undefined;
+  /**
+   * The start waits for this promise, so that earlier deploys stop before the first call.
+   * @internal
+   */
+  readonly announcement: Promise<void>;
   readonly #backend: Backend;
   readonly #store: KvStore;
   readonly #sweeper: Sweeper;
@@ -214,25 +221,28 @@ export class Durable<M extends Machines = Machines> {
   constructor(
     store: StoreAccess,
     settings: HostSettings,
-    { machines, timeoutMs, onError, attach, dataDir = '' }: DurableOptions<M>,
+    { machines, timeoutMs, onError, attach, join, dataDir = '' }: DurableOptions<M>,
     visualizer: DurableVisualizer | undefined,
   ) {
     const client = store.client();
     const address = store.listen(ENDPOINT, (ticket) => host.notified(Number.parseInt(ticket, 10)));
     const id = attach ? directoryIdOf(dataDir) : store.cluster;
+    const deploys = attach ? deployIdsOf(settings) : undefined;
     const start =
       id && !isCaller(address)
-        ? registerStart({ store: id, machines: Object.keys(machines) })
+        ? registerStart({ store: id, machines: Object.keys(machines), deploys })
         : undefined;
+    const isOnlyProcess = !attach && join === undefined && !isClientAddress(address);
     let health: ReplicaHealth | undefined;
     const ports: HostPorts = {
       loop: { ...THREAD_LOOP, elapsedMs },
       address,
       shards: store.shards,
       isSuperseded: start?.isSuperseded,
+      deployRole: isOnlyProcess ? () => 'alone' : start?.deployRole,
       lastShortage: store.lastShortage,
       request: (shard, kind, bytes, done) => {
-        client.shard(shard).requestWithin(kind, bytes, undefined, this.#announced(bytes, done));
+        client.shard(shard).requestWithin(kind, bytes, undefined, done);
       },
       clusterVersion: () => store.clusterVersion(),
       assertCapacity: store.assertCapacity,
@@ -255,6 +265,7 @@ export class Durable<M extends Machines = Machines> {
     // If the store is unreachable, the command's sender reports a timeout.
     host.onCommand = (view) => void executeCommand(backend, view).catch(() => {});
     this.#sweeper = inEmptyContext(() => new Sweeper(backend, settings));
+    this.announcement = this.#sweeper.announcement;
     const metrics = durableMetrics(host, (machine, options) =>
       countsOf({ backend, machine, options }),
     );
@@ -395,12 +406,6 @@ export class Durable<M extends Machines = Machines> {
     return this.close();
   }
 
-  /** A process may exit after its first commit. The next sweep must know its machines by then. */
-  #announced(request: Uint8Array, done: Done): Done {
-    const announcement = request[0] === TRACKED_COMMIT.code && this.#sweeper.announcement;
-    return announcement ? (outcome) => void announcement.then(() => done(outcome)) : done;
-  }
-
   #checkMachine(machine: string): void {
     const { machines } = this.#backend.host;
     if (machines.includes(machine)) return;
@@ -408,6 +413,10 @@ export class Durable<M extends Machines = Machines> {
       `there is no machine '${String(machine)}'; the machines are: ${machines.join(', ')}`,
     );
   }
+}
+
+function deployIdsOf({ definitions }: HostSettings): ReadonlyMap<string, string> {
+  return new Map([...definitions].map(([name, it]) => [name, shapeOf(it).id]));
 }
 
 /** An item of `list`. An instance that cannot be loaded must not hide the other instances. */

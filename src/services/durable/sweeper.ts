@@ -56,8 +56,8 @@ const ANNOUNCEMENT_MS_MAX = 1_000;
 const COMPLETE = { shard: Infinity, cursor: 0, isIndexStale: false };
 
 export class Sweeper {
-  /** The first attempt to store this host's fingerprints, while it is in flight. */
-  announcement: Promise<void> | undefined;
+  /** Resolves after the first attempt to store this host's deploys and their fingerprints. */
+  readonly announcement: Promise<void>;
   readonly #backend: Backend;
   readonly #settings: HostSettings;
   readonly #fingerprints = new Map<string, Fingerprint>();
@@ -88,11 +88,10 @@ export class Sweeper {
     this.announcement = new Promise((resolve) => {
       const end = (): void => {
         loop.cancel(timer);
-        this.announcement = undefined;
         resolve();
       };
       const timer = loop.after(ANNOUNCEMENT_MS_MAX, end);
-      void announce().then(end);
+      void Promise.all([announce(), this.#announceDeploys()]).then(end);
     });
   }
 
@@ -140,16 +139,27 @@ export class Sweeper {
     return { ...own, sinceMicros, shard: 0, cursor: 0, isIndexStale };
   }
 
+  /** A shard that cannot be reached now gets the announcement at a later heartbeat. */
+  async #announceDeploys(): Promise<void> {
+    const { links } = this.#backend.host;
+    await Promise.all(links.map(({ deploys }) => new Promise((done) => deploys.refresh(done))));
+  }
+
   async #announce(): Promise<void> {
-    const { currentMachines: machines, leaseMs } = this.#backend.host;
+    const { currentMachines: machines, leaseMs, deploys: ownDeploys } = this.#backend.host;
     const unused = await this.#unused;
+    let hasFoundChange = false;
     const { nowMicros } = await this.#change((deploys, view) => {
       for (const machine of machines) {
         const stored = deploys.get(machine);
         const own = this.#replacing(machine, stored, view.nowMicros);
         deploys.set(machine, !stored && unused.includes(machine) ? { ...own, ...COMPLETE } : own);
+        // A process of release 0.3.0 stores only this fingerprint, and is in no order of deploys.
+        if (stored && stored !== own && ownDeploys.markChanged(machine)) hasFoundChange = true;
       }
     });
+    // The first call may only join an announcement that is in flight, and that lacks the change.
+    if (hasFoundChange) await this.#announceDeploys().then(() => this.#announceDeploys());
     for (const machine of machines) {
       const deploy = this.#known.get(machine) as Deploy;
       const isAgreed = nowMicros >= deploy.sinceMicros + 1000 * leaseMs;

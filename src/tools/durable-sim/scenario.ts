@@ -2,6 +2,7 @@
 import type { AnyMachineSnapshot } from 'xstate';
 import {
   type COMMIT,
+  HANDED_OVER,
   idOf,
   isLocked,
   machineOf,
@@ -117,8 +118,9 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   readonly random: Prng;
   readonly clock: VirtualClock;
   readonly store: SimStore;
-  /** A process reads these when it starts, so a change acts as a rolling deploy. */
+  /** A process reads its settings when it starts, so a change acts as a rolling deploy. */
   settings: HostSettings;
+  readonly deployedSettings = new Map<string, HostSettings>();
   readonly stubs: Readonly<Record<string, Stub>>;
   readonly wrapPorts: (ports: HostPorts) => HostPorts;
   readonly sendCounts = new Map<string, number>();
@@ -345,11 +347,18 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     });
   }
 
+  /** Whether the live processes can handle every message. During a rollback, they cannot. */
+  protected get handlesAllMessages(): boolean {
+    return true;
+  }
+
   /** Without faults, the next heartbeat at the latest must move a waiting message. */
   #checkMessages(): void {
     const { oldest } = this.store.messages;
     if (oldest === undefined) return;
     this.#isSettled = false;
+    if (!this.handlesAllMessages)
+      this.#recoveredMicros = this.clock.nowMicros + 1000 * this.settings.leaseMs;
     const waited = this.clock.nowMicros - Math.max(oldest.sinceMicros, this.#recoveredMicros);
     const limit = (1000 * this.settings.leaseMs) / HEARTBEATS_PER_LEASE + NETWORK_SLACK_MICROS;
     if (waited <= limit) return;
@@ -363,7 +372,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     const heartbeatMicros = leaseMicros / HEARTBEATS_PER_LEASE;
     // `POLL` also reports the end of each lease. Only the leases of dead processes should count.
     this.#renewLeases(Infinity);
-    const request = { host: '', machines: [...this.settings.definitions.keys()] };
+    const machines = [...this.settings.definitions.keys()].flatMap((it) => [it, HANDED_OVER + it]);
+    const request = { host: '', machines };
     const dueIn = Array.from({ length: SHARDS }, (_, at) => this.store.ask(at, POLL, request));
     const idleMicros = Math.min(this.clock.idleMicros, ...dueIn);
     const skipMicros = Math.floor(idleMicros - 1.5 * heartbeatMicros);

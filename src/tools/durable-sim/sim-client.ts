@@ -140,7 +140,10 @@ export class SimClient implements Script {
         );
         if (error?.code === 'CLOSED') return;
         if (error?.code === 'SUSPENDED' || error?.code === 'TIMEOUT') isRefused = true;
-        else if (error?.code === 'NOT_FOUND') world.sim.sometimes('durable.notFound');
+        else if (error !== undefined && isRefusedByDeploy(world, error)) {
+          world.sim.sometimes('durable.outdatedCalls');
+          isRefused = true;
+        } else if (error?.code === 'NOT_FOUND') world.sim.sometimes('durable.notFound');
         else if (error !== undefined) world.fail('durable.error', error.message);
         else if (request.type === 'create') world.created(process, key);
         else if (request.type === 'send') this.#finished.push({ key, request });
@@ -151,4 +154,10 @@ export class SimClient implements Script {
       });
     }
   }
+}
+
+/** The process is outdated, or the instance has a message that a rollback has left unhandled. */
+function isRefusedByDeploy({ deployedSettings }: ClientWorld, error: ConclaveError): boolean {
+  const isBlocked = error.code === 'STEP_FAILED' && error.message.includes('was rolled back');
+  return deployedSettings.size > 0 && (error.code === 'INCOMPATIBLE' || isBlocked);
 }

@@ -25,6 +25,8 @@ export interface ProcessWorld {
   readonly clock: VirtualClock;
   readonly store: SimStore;
   readonly settings: HostSettings;
+  /** By address, the settings of the processes that run another deploy than `settings`. */
+  readonly deployedSettings: ReadonlyMap<string, HostSettings>;
   readonly stubs: Readonly<Record<string, Stub>>;
   /** Whether the store is between two leaders. */
   readonly isStoreDown: boolean;
@@ -73,11 +75,15 @@ export class SimProcess {
         if (code === 'NOT_FOUND') world.sim.sometimes('durable.droppedMessages');
         // A partition may cost a process its lock, and with it the event of a callback.
         else if (code === 'TIMEOUT') world.sim.sometimes('durable.lostLocks');
+        else if (code === 'INCOMPATIBLE' && world.deployedSettings.size > 0) {
+          world.sim.sometimes('durable.deployReports');
+        }
         // A step that throws reports its own error before it suspends the instance.
         else if (code !== 'SUSPENDED') world.fail('durable.error', message);
       },
     };
-    this.host = new Host(world.wrapPorts(ports), world.settings);
+    const settings = world.deployedSettings.get(address) ?? world.settings;
+    this.host = new Host(world.wrapPorts(ports), settings);
   }
 
   /** The requests that the process has sent may still execute. */

@@ -11,6 +11,7 @@ import {
   decodeReply,
   encodeRequest,
   FLUSH,
+  isStaleRevision,
   type Operation,
   READ,
   type RequestOf,
@@ -50,6 +51,7 @@ export class SimStore {
     machine.advance(context);
     if (kind === 'read') return machine.read(bytes, context);
     const result = machine.apply(bytes, context);
+    if (isStaleRevision(result)) return result;
     const isCommit = bytes[0] === COMMIT.code || bytes[0] === TRACKED_COMMIT.code;
     if (isCommit && decodeReply(COMMIT, result).status === 'done') {
       const commit = COMMIT.request.read(new ByteReader(bytes.subarray(1)));
@@ -74,10 +76,13 @@ export class SimStore {
 
   /** Replaces a shard with a copy that is restored from its snapshot, as a shard move does. */
   move(shard: number): void {
-    const chunks = [...(this.#shards[shard] as DurableMachine).snapshot()];
     const copy = this.#emptyShard(shard);
-    copy.restore(concatenate(chunks));
+    copy.restore(this.snapshotOf(shard));
     this.#shards[shard] = copy;
+  }
+
+  snapshotOf(shard: number): Uint8Array {
+    return concatenate([...(this.#shards[shard] as DurableMachine).snapshot()]);
   }
 
   #emptyShard(shard: number): DurableMachine {

@@ -53,6 +53,7 @@ import {
   type System,
 } from './internals.js';
 import { JOB_UPDATE, PlaceholderJob, placeholderFor } from './jobs.js';
+import type { RolledBackDeploys, StepComparison } from './later-deploys.js';
 import type { Listener, Observers } from './observers.js';
 import { Origins } from './origins.js';
 import { checkXState } from './probe.js';
@@ -66,6 +67,9 @@ export interface TreeOptions {
   readonly key: string;
   readonly definition: Definition;
   readonly observers?: Observers;
+  /** Set while an outdated host tries steps, to compare them with newer deploys. */
+  readonly comparison?: StepComparison;
+  readonly rolledBack?: () => RolledBackDeploys | undefined;
   /** Queues a signal for the instance with the given key. */
   post(key: string, signal: Signal): void;
 }
@@ -87,6 +91,8 @@ export interface Timer {
   /** The time of the commit that added the timer. It is undefined until that commit. */
   startMicros: number | undefined;
 }
+
+export type TimerSchedule = Pick<Timer, 'number' | 'startMicros' | 'delayMicros'>;
 
 type StoredMessage = readonly [
   to: number,
@@ -295,13 +301,6 @@ export class ActorTree {
     this.storedValue = undefined;
   }
 
-  /** The numbers of the timers that are due, earliest first. */
-  dueTimers(nowMicros: number): readonly number[] {
-    if (this.timers.length === 0) return [];
-    const due = this.timers.filter((timer) => deadlineOf(timer) <= nowMicros);
-    return due.sort((a, b) => deadlineOf(a) - deadlineOf(b)).map(({ number }) => number);
-  }
-
   /** `reference` sees each address that is stored, and may shorten it. */
   flattener(reference = (address: Address): Partial<Address> => address): Convert {
     return flattener(this, reference);
@@ -388,8 +387,12 @@ export class ActorTree {
   /** XState reports each actor before the actor has a state, and reports each microstep. */
   readonly #inspect = (inspection: Inspection): void => {
     const { type, actorRef } = inspection;
-    if (type === '@xstate.actor') this.#adopt(actorRef);
-    else if (type === '@xstate.microstep') {
+    const comparison = this.#origins?.isReplaying ? undefined : this.options.comparison;
+    if (type === '@xstate.actor') {
+      if (!this.#isRestoring) comparison?.created(actorRef);
+      this.#adopt(actorRef);
+    } else if (type === '@xstate.microstep') {
+      comparison?.microstep(inspection);
       if (this.recorder && this.#isStepping && actorRef === this.root) {
         this.recorder.addTransitions(inspection._transitions ?? []);
       }
@@ -607,8 +610,15 @@ function startsChild({ event }: Timer): boolean {
 }
 
 /** Infinity for a timer that is not committed yet. */
-export function deadlineOf({ startMicros = Infinity, delayMicros }: Timer): number {
+export function deadlineOf({ startMicros = Infinity, delayMicros }: TimerSchedule): number {
   return startMicros + delayMicros;
+}
+
+/** The numbers of the timers that are due, earliest first. */
+export function dueTimersOf(timers: readonly TimerSchedule[], nowMicros: number): number[] {
+  if (timers.length === 0) return [];
+  const due = timers.filter((timer) => deadlineOf(timer) <= nowMicros);
+  return due.sort((a, b) => deadlineOf(a) - deadlineOf(b)).map(({ number }) => number);
 }
 
 /** Like `setTimeout`, treats a negative delay and NaN as 0. */

@@ -104,7 +104,9 @@ export interface Origin {
 export interface Inspection {
   readonly type: string;
   readonly actorRef: Actor;
-  /** The transitions of a microstep. */
+  /** The event, the resulting snapshot and the transitions of a microstep. */
+  readonly event?: AnyEventObject;
+  readonly snapshot?: Snapshot;
   readonly _transitions?: readonly AnyTransitionDefinition[];
 }
 

@@ -10,7 +10,7 @@ import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { suspended } from '../instance-errors.js';
 import { isSkippable, progressOf, stateOf, suspensionOf } from '../progress.js';
 import { ADDRESS, decode, displayed, encode, warnOnce } from '../values.js';
-import { ActorTree, type Timer, type TreeOptions } from './actor-tree.js';
+import { ActorTree, type Timer, type TimerSchedule, type TreeOptions } from './actor-tree.js';
 import { migrationOf } from './fingerprint.js';
 import {
   type Actor,
@@ -265,6 +265,7 @@ export function loadTree(
     const rest = { event: event ?? { type: id }, target: target ?? source, isDetached: stored[7] };
     return { number, source, delayMicros, startMicros, id, ...rest } as Timer;
   });
+  if (options.comparison) for (const it of tree.actors.values()) options.comparison.loaded(it);
   upgrade.finish();
   return tree;
 }
@@ -295,9 +296,31 @@ export function outlineOf(record: string, committedMicros: number): Outline {
   const started = timers.map((it) => it.with(3, it[3] ?? committedMicros));
   return {
     snapshot: { value, status: result?.status ?? 'active' },
-    hasJobs: actors.some(([, kind, wasRunning]) => wasRunning && KINDS[kind] === 'job'),
+    hasJobs: actors.some(isRunningJob),
     state: encode((stored as readonly unknown[]).with(4, started)),
   };
+}
+
+/** The timers and the running jobs of a record. */
+interface StoredWork {
+  readonly incarnation: string;
+  readonly timers: readonly TimerSchedule[];
+  readonly jobs: readonly { readonly number: number }[];
+}
+
+export function storedWorkOf({ record, committedMicros }: View): StoredWork {
+  const [, incarnation, , actors, timers] = decode(stateOf(record)) as StoredRecord;
+  return {
+    incarnation,
+    timers: timers.map(([number, , delayMicros, startMicros = committedMicros]) => {
+      return { number, delayMicros, startMicros };
+    }),
+    jobs: actors.filter(isRunningJob).map(([number]) => ({ number })),
+  };
+}
+
+function isRunningJob([, kind, wasRunning]: StoredActor): boolean {
+  return wasRunning && KINDS[kind] === 'job';
 }
 
 /** The contents of a record for display, as they are stored. */

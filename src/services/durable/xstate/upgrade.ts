@@ -31,6 +31,7 @@ import {
   nodesOf,
   STOPPED,
 } from './internals.js';
+import { usageDigestOf } from './invoke-usage.js';
 import { digestOf } from './origins.js';
 import { type SnapshotData, snapshotOf } from './snapshots.js';
 import { timedMigrate } from './timed-migrate.js';
@@ -44,8 +45,11 @@ export interface Declarations {
   readonly completed: readonly string[];
 }
 
-/** Only its position names inline logic, so a record also has its hash. Older records lack it. */
-type Invoke = readonly [id: string, src: string, digest?: number];
+/**
+ * Only its position names inline logic, so a record also has its hash. If the invoke has no `id`
+ * either, `usage` is the hash of its input and its transitions. Older records lack the hashes.
+ */
+type Invoke = readonly [id: string, src: string, digest?: number, usage?: number];
 
 export interface MachineState extends Declarations, SnapshotData {
   readonly version: string | undefined;
@@ -61,9 +65,11 @@ export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
   for (const { config, after, invoke } of nodes.filter(declaresAny)) {
     if (config.after) delays.push(...new Set(after.map(({ eventType }) => eventType)));
     for (const [at, { id, src }] of invoke.entries()) {
-      const logic = (Array.isArray(config.invoke) ? config.invoke[at] : config.invoke).src;
+      const given = Array.isArray(config.invoke) ? config.invoke[at] : config.invoke;
       const name = String(src);
-      invokes.push(typeof logic === 'string' ? [id, name] : [id, name, digestOf(logic)]);
+      if (typeof given.src === 'string') invokes.push([id, name]);
+      else if (given.id !== undefined) invokes.push([id, name, digestOf(given.src)]);
+      else invokes.push([id, name, digestOf(given.src), usageDigestOf(given)]);
     }
   }
   return { delays, invokes, completed: completedOf(nodes).map(({ path }) => path.join('.')) };
@@ -117,6 +123,7 @@ export class Upgrade {
     if (actor._parent === undefined) this.#tree.storedValue = value;
     if (!isRunning(actor) && actor._parent !== undefined) return snapshot;
     if (snapshot !== undefined && isRunning(actor)) this.#refuseMovedLogic(actor, snapshot, stored);
+    if (version !== machine.version) this.#refuseRolledBackVersion(actor, machine, stored);
     const problem = this.#problemOf(actor, snapshot, stored);
     const isOutdated = definition.migrate !== undefined && version !== machine.version;
     if (snapshot !== undefined && problem === undefined && !isOutdated) {
@@ -178,16 +185,20 @@ export class Upgrade {
     }
   }
 
+  /** Versions are compared only for `migrate`, but a rollback must not misread a context. */
+  #refuseRolledBackVersion(actor: Actor, machine: AnyStateMachine, stored: MachineState): void {
+    const { definition, rolledBack } = this.#tree.options;
+    if (definition.migrate || !rolledBack?.()?.hasMigratedTo(machine, stored.version)) return;
+    const problem = `it has the version ${stored.version} of a deploy that was rolled back`;
+    throw this.#refusal(actor, stored.value, problem);
+  }
+
   /** A running actor must not continue with the logic of its sibling. */
   #refuseMovedLogic(actor: Actor, snapshot: AnyMachineSnapshot, stored: MachineState): void {
-    for (const [id, src, digest] of stored.invokes) {
+    for (const invoke of stored.invokes) {
+      const [id, , digest] = invoke;
       if (digest === undefined) continue;
-      const { invokes } = declarationsOf(snapshot._nodes);
-      const inPlace = invokes.find((it) => it[0] === id && it[1] === src);
-      if (inPlace === undefined || inPlace[2] === digest) continue;
-      const isNew = (it: Invoke) =>
-        !stored.invokes.some((old) => old[1] === it[1] && old[2] === it[2]);
-      if (!invokes.some((it) => it[2] === digest && isNew(it))) continue;
+      if (!mayHaveMoved(invoke, stored.invokes, declarationsOf(snapshot._nodes).invokes)) continue;
       const problem = `the change is ambiguous, because the inline logic of '${id}' has moved`;
       throw this.#refusal(actor, stored.value, problem, "keep the order of the state's invokes");
     }
@@ -326,6 +337,19 @@ export class Upgrade {
     const remedy = `The record is kept: deploy the previous machine, or ${advice}`;
     return new ConclaveError('INCOMPATIBLE', `cannot load ${what}: ${problem}. ${remedy}`);
   }
+}
+
+/** Whether the position of a stored invoke with inline logic may now belong to another invoke. */
+function mayHaveMoved(invoke: Invoke, stored: readonly Invoke[], now: readonly Invoke[]): boolean {
+  const [id, src, digest, usage] = invoke;
+  const inPlace = now.find((it) => it[0] === id && it[1] === src);
+  if (inPlace === undefined) return false;
+  const isSame = (a: Invoke, b: Invoke): boolean =>
+    a[1] === b[1] && a[2] === b[2] && (a[3] ?? b[3]) === (b[3] ?? a[3]);
+  const changed = now.filter((it) => it[2] === digest && !stored.some((old) => isSame(old, it)));
+  if (inPlace[2] !== digest) return changed.length > 0;
+  // One function has made the logic of several invokes. One of them may be edited, but not two.
+  return usage !== undefined && changed.includes(inPlace) && changed.length > 1;
 }
 
 /** The actor that an `invoke` continues. Throws if there are several candidates. */

@@ -1,0 +1,209 @@
+/**
+ * The order of the deploys of each machine, as one shard stores it. The _current_ deploy is the
+ * latest one that has not been rolled back. docs/inside/durable.md explains the protocol.
+ *
+ * Processes of the current deploy write nothing here while they are alone. A process of an earlier
+ * deploy announces itself at each heartbeat, which counts the time as _absence_ of all later
+ * deploys. Their processes then announce themselves too, which resets that count.
+ */
+import { amount, flag, list, struct, text, type ValueOf } from '../codec/schema.js';
+import { getOrAdd } from '../get-or-add.js';
+import type {
+  ANNOUNCE,
+  DeployAnnouncement,
+  DeployStanding,
+  ReplyOf,
+  RequestOf,
+} from './protocol.js';
+
+/** A deploy is rolled back when its absence reaches this many of its leases. */
+export const ROLLBACK_LEASES = 7;
+/** A deploy counts as rolling out for this many leases after it has become current. */
+const ROLLOUT_LEASES = 120;
+/** A shard forgets a machine's oldest deploy beyond this number. It would count as new again. */
+const DEPLOYS_MAX = 256;
+/** Only this many of the latest deploys keep their shapes. An empty shape matches no other. */
+const SHAPES_MAX = 16;
+/** The approximate heap size of a deploy without its strings. */
+const DEPLOY_BYTES = 160;
+
+const DEPLOY = struct({
+  id: text,
+  /** The `version` of the machine, or an empty string. */
+  version: text,
+  /** Only hosts can decode a shape. */
+  shape: text,
+  /** Whether a different machine ran before. Hosts of release 0.3.0 may still have that machine. */
+  isChange: flag,
+  /** Whether any of its processes has had a `migrate` function. */
+  hasMigrate: flag,
+  leaseMicros: amount,
+  /** When the deploy was added, or returned after a rollback. */
+  sinceMicros: amount,
+  /** For how long only earlier deploys have announced themselves, as of `countedMicros`. */
+  absentMicros: amount,
+  countedMicros: amount,
+});
+type Deploy = ValueOf<typeof DEPLOY>;
+
+export const DEPLOY_ORDER = struct({
+  revision: amount,
+  machines: list(struct({ machine: text, deploys: list(DEPLOY) })),
+});
+type StoredOrder = ValueOf<typeof DEPLOY_ORDER>;
+type Announcements = RequestOf<typeof ANNOUNCE>;
+
+export class DeployOrder {
+  /** Grows whenever hosts must read the order again. A host that has read nothing uses 0. */
+  revision: number;
+  /** By machine, oldest first. */
+  readonly #deploys: Map<string, Deploy[]>;
+
+  constructor({ revision, machines }: StoredOrder = { revision: 1, machines: [] }) {
+    this.revision = revision;
+    this.#deploys = new Map(machines.map(({ machine, deploys }) => [machine, [...deploys]]));
+  }
+
+  get stored(): StoredOrder {
+    const machines = [...this.#deploys].map(([machine, deploys]) => ({ machine, deploys }));
+    return { revision: this.revision, machines };
+  }
+
+  get heapBytes(): number {
+    let bytes = 0;
+    for (const [machine, deploys] of this.#deploys) {
+      for (const { id, version, shape } of deploys) {
+        bytes += DEPLOY_BYTES + machine.length + id.length + version.length + shape.length;
+      }
+    }
+    return bytes;
+  }
+
+  announce({ deploys, leaseMicros }: Announcements, nowMicros: number): void {
+    for (const announced of deploys) {
+      const all = getOrAdd(this.#deploys, announced.machine, () => []);
+      if (!all.some(({ id }) => id === announced.id)) {
+        add(all, announced, leaseMicros, nowMicros);
+        this.revision++;
+      }
+      if (announced.role === 'replaced') continue;
+      const at = all.findIndex(({ id }) => id === announced.id);
+      const before = all[at] as Deploy;
+      const hasMigrate = before.hasMigrate || announced.hasMigrate;
+      if (isRolledBack(before) || hasMigrate !== before.hasMigrate) this.revision++;
+      all[at] = {
+        ...before,
+        isChange: before.isChange || announced.isChange,
+        hasMigrate,
+        leaseMicros,
+        sinceMicros: isRolledBack(before) ? nowMicros : before.sinceMicros,
+        absentMicros: 0,
+        countedMicros: nowMicros,
+      };
+      this.#countAbsence(all, at + 1, announced.role === 'alone' ? 'certain' : nowMicros);
+    }
+  }
+
+  /** The reply to `ANNOUNCE` and to `READ_DEPLOYS`. */
+  report({ deploys, revision }: Announcements, nowMicros: number): ReplyOf<typeof ANNOUNCE> {
+    const isUnchanged = revision === this.revision;
+    return {
+      revision: this.revision,
+      mustAnnounce: deploys.some((it) => this.#mustAnnounce(it)),
+      standings: isUnchanged ? [] : deploys.map((it) => this.#standingOf(it, nowMicros)),
+    };
+  }
+
+  /**
+   * Handles a request of a host of release 0.3.0, which names no deploy. Returns false if that host
+   * must not step the machine's instances. It then counts as a process of the earliest deploy.
+   */
+  admitsUnnamedDeploy(machine: string, nowMicros: number): boolean {
+    const all = this.#deploys.get(machine) ?? [];
+    if (all[currentOf(all)]?.isChange) this.#countAbsence(all, 0, nowMicros);
+    return !all[currentOf(all)]?.isChange;
+  }
+
+  /**
+   * One announcement adds at most one lease, so an outage of the store causes no rollback. Each
+   * full lease raises the revision, which makes the deploy's live processes announce themselves.
+   */
+  #countAbsence(all: Deploy[], from: number, until: number | 'certain'): void {
+    for (let at = from; at < all.length; at++) {
+      const deploy = all[at] as Deploy;
+      if (isRolledBack(deploy)) continue;
+      const { leaseMicros, absentMicros: before } = deploy;
+      const countedMicros = until === 'certain' ? deploy.countedMicros : until;
+      const addedMicros = Math.min(Math.max(0, countedMicros - deploy.countedMicros), leaseMicros);
+      const absentMicros = until === 'certain' ? Infinity : before + addedMicros;
+      all[at] = { ...deploy, absentMicros, countedMicros };
+      if (Math.floor(absentMicros / leaseMicros) > before / leaseMicros) this.revision++;
+    }
+  }
+
+  #mustAnnounce({ machine, id, role, isChange, hasMigrate }: DeployAnnouncement): boolean {
+    const all = this.#deploys.get(machine) ?? [];
+    const own = all.find((it) => it.id === id);
+    if (own === undefined) return true;
+    if (role === 'replaced') return false;
+    const hasNews = (isChange && !own.isChange) || (hasMigrate && !own.hasMigrate);
+    return own !== all[currentOf(all)] || own.absentMicros > 0 || hasNews;
+  }
+
+  #standingOf({ machine, id }: DeployAnnouncement, nowMicros: number): DeployStanding {
+    const all = this.#deploys.get(machine) ?? [];
+    const at = all.findIndex((it) => it.id === id);
+    const own = all[at];
+    if (own === undefined) return { machine, isKnown: false, isRollingOut: false, later: [] };
+    const isRecent = nowMicros < own.sinceMicros + ROLLOUT_LEASES * own.leaseMicros;
+    const later = all.slice(at + 1).map((it) => {
+      return {
+        id: it.id,
+        shape: it.shape,
+        hasMigrate: it.hasMigrate,
+        isRolledBack: isRolledBack(it),
+      };
+    });
+    return { machine, isKnown: true, isRollingOut: own.isChange && isRecent, later };
+  }
+}
+
+function isRolledBack({ absentMicros, leaseMicros }: Deploy): boolean {
+  return absentMicros >= ROLLBACK_LEASES * leaseMicros;
+}
+
+/** The position of the current deploy, or -1. */
+function currentOf(all: readonly Deploy[]): number {
+  return all.findLastIndex((it) => !isRolledBack(it));
+}
+
+/**
+ * A new deploy is the latest one. The exception is a version that the shard has never seen, and
+ * that is lower than a known version: its process is older than the store's record of deploys.
+ */
+function add(
+  all: Deploy[],
+  { id, version, shape, hasMigrate }: DeployAnnouncement,
+  leaseMicros: number,
+  nowMicros: number,
+): void {
+  if (all.length === DEPLOYS_MAX) all.shift();
+  const isSeen = all.some((it) => it.version === version);
+  const higher = isSeen ? -1 : all.findIndex((it) => isLowerVersion(version, it.version));
+  const times = { leaseMicros, sinceMicros: nowMicros, absentMicros: 0, countedMicros: nowMicros };
+  const deploy = { id, version, shape, hasMigrate, isChange: false, ...times };
+  all.splice(higher < 0 ? all.length : higher, 0, deploy);
+  for (const [at, it] of all.entries()) {
+    const keepsShape = at >= all.length - SHAPES_MAX;
+    all[at] = { ...it, isChange: it.isChange || at > 0, shape: keepsShape ? it.shape : '' };
+  }
+}
+
+/** Only versions such as `2` and `v1.10.3` are comparable. */
+function isLowerVersion(version: string, other: string): boolean {
+  if (![version, other].every((it) => /^v?\d+(\.\d+)*$/.test(it))) return false;
+  const numbersOf = (it: string): number[] => it.replace('v', '').split('.').map(Number);
+  const own = numbersOf(version);
+  const differences = numbersOf(other).map((number, at) => number - (own[at] ?? 0));
+  return (differences.find((it) => it !== 0) ?? 0) > 0;
+}
