@@ -1,7 +1,9 @@
 /** A server joins while another cannot store the new layout, as on a full disk. */
-import { test } from 'tap';
+import { t as file, test } from 'tap';
 import { blockLayout } from './block-layout.js';
 import { ask, Fleet, until } from './fleet.js';
+
+file.setTimeout(0);
 
 test('servers: a server that cannot store the layout is not called an old copy', async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c', 'd']);

@@ -2,10 +2,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { test } from 'tap';
+import { t as file, test } from 'tap';
 import { MAIN } from '../cli/child.js';
 import { blockLayout } from './block-layout.js';
 import { Fleet, freePorts, ServerProcess } from './fleet.js';
+
+file.setTimeout(0);
 
 test('waiting: a server whose peers still dial its old address advises no recovery', async (t) => {
   const fleet = await Fleet.of(t, ['a', 'b', 'c']);

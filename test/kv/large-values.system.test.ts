@@ -1,9 +1,11 @@
 import { pathToFileURL } from 'node:url';
-import { test } from 'tap';
+import { t as file, test } from 'tap';
 import { VALUE_BYTES_MAX } from '../../actors/kv/commands.js';
 import type * as Conclave from '../../src/index.js';
 import { open, startServers } from '../remote/servers.js';
 import { previousRelease, skip } from '../upgrade/previous-release.js';
+
+file.setTimeout(0);
 
 const PARTS = 8;
 

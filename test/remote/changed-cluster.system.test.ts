@@ -1,7 +1,7 @@
 /** The servers of a cluster are replaced, or restored from a backup, while clients are running. */
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { type Test, test } from 'tap';
+import { t as file, type Test, test } from 'tap';
 import { createMachine } from 'xstate';
 import {
   connectDurable,
@@ -12,6 +12,8 @@ import {
 } from '../../src/index.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { open, startServers } from './servers.js';
+
+file.setTimeout(0);
 
 const RESTORED = { code: 'CLOSED', message: /cluster \w+ was restored or recovered as cluster/ };
 

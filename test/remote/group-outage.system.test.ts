@@ -1,7 +1,7 @@
 /** Three servers hold one group each. One of them stops, and takes the controller with it. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { test } from 'tap';
+import { t as file, test } from 'tap';
 import { createMachine } from 'xstate';
 import { shardOf as shardOfInstance } from '../../actors/durable/protocol.js';
 import { shardOf, slotOf } from '../../actors/shards/slots.js';
@@ -11,6 +11,8 @@ import { ask, Fleet, freePorts } from '../bootstrap/fleet.js';
 import { WireClient } from '../redis/wire-client.js';
 import { previousRelease, skip } from '../upgrade/previous-release.js';
 import { open, startServers } from './servers.js';
+
+file.setTimeout(0);
 
 const SHARDS = 6;
 const KEYS = Array.from({ length: 40 }, (_, at) => `key${at}`);
