@@ -280,9 +280,8 @@ function stalledInboxBytesOf(row: Row | undefined): number {
 
 function bytesOfRow(row: Row | undefined): number {
   if (row === undefined) return 0;
-  const { key, record, idempotencyKeys, history } = row;
-  const stringBytes = key.length + record.length + bytesOfAll(idempotencyKeys);
-  return ROW_BYTES + stringBytes + heapBytesOf(history);
+  const { record, idempotencyKeys, history } = row;
+  return ROW_BYTES + record.length + bytesOfAll(idempotencyKeys) + heapBytesOf(history);
 }
 
 export function bytesOfAll(strings: readonly string[] = []): number {

@@ -126,7 +126,7 @@ test('a message does not reach a shard before the deploy that sent it', async (t
   const next = cluster.start(account(undefined, 1, { ...REFUNDS, cancel }));
   next.disconnect(1);
   const sent = (await next.create(from)).send({ type: 'cancel', to });
-  await cluster.advance(2_000);
+  await cluster.advance(2 * LEASE_MS);
   next.reconnect();
   await sent;
   await cluster.advance(2_000);
@@ -333,6 +333,18 @@ test('a rollback keeps the messages that only the later deploy handles', async (
   await cluster.advance(2 * LEASE_MS);
   t.equal(storedOf(cluster, 'kept').inbox.length, 0);
   t.equal((await next.get('kept').getSnapshot()).context.refunds, 1);
+});
+
+test('a rollback keeps a delayed event that only the later deploy handles', async (t) => {
+  const cluster = new TestCluster();
+  await deploy(cluster, plain);
+  const cancel = { actions: raise({ type: 'refund' }, { delay: 2 * ROLLBACK_MS }) };
+  const machine = account(undefined, 1, { ...REFUNDS, cancel });
+  const next = await deploy(cluster, machine);
+  await (await next.create('1')).send({ type: 'cancel' });
+  next.kill();
+  await cluster.advance(3 * ROLLBACK_MS);
+  t.equal((await cluster.start(machine).get('1').getSnapshot()).context.refunds, 1);
 });
 
 test('after a rollback, a migrated instance needs a migration back', async (t) => {
