@@ -6,6 +6,7 @@
 import {
   CLUSTER_VERSION,
   CLUSTER_VERSION_1,
+  CLUSTER_VERSION_3,
   isSupportedVersion,
 } from '../../../actors/cluster-version.js';
 import { LANES, type Lane } from '../router/lanes.js';
@@ -40,6 +41,11 @@ export interface Identity {
   readonly cluster: string;
   /** The settings that all servers must share. Empty or absent if there are none. */
   readonly settings?: string;
+  /**
+   * The options that decide what applying a log entry does. Earlier releases send none, so they are
+   * compared from cluster version 4.
+   */
+  readonly stateSettings?: string | undefined;
   readonly server: string;
   /**
    * A random id, generated at each start. It is used to detect a server that connects to itself,
@@ -124,6 +130,12 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
     return `it belongs to cluster '${self.cluster}', not '${cluster}': ${remedy}`;
   }
   const { protocol: version = CLUSTER_VERSION } = self;
+  const [theirs, own] = [hello.stateSettings, self.stateSettings];
+  const isCompared = Math.max(protocol, version) > CLUSTER_VERSION_3 && theirs !== undefined;
+  if (isCompared && theirs !== own) {
+    const remedy = "replace the server that differs from the rest, with 'conclave admin replace'";
+    return `it runs with ${own} and this server with ${theirs}, so they would diverge: ${remedy}`;
+  }
   if (protocol < version) {
     if (buildOf(hello).clusterVersionMax >= version) return SWITCHING;
     const remedy = `upgrade this server to release ${buildOf(self).release}`;

@@ -50,6 +50,12 @@ export interface ActorSystemOptions {
   readonly cluster?: string;
   /** Settings that all servers must share. Peers with others are refused. Default: none. */
   readonly settings?: string;
+  /**
+   * See `Identity.stateSettings`.
+   *
+   * @internal
+   */
+  readonly stateSettings?: string | undefined;
   /** Called when a peer connects or disconnects, and when the reason for a failure changes. */
   readonly onServer?: (event: ServerEvent) => void;
   /**

@@ -33,6 +33,7 @@ export type ServerOptions = Pick<
   | 'server'
   | 'cluster'
   | 'settings'
+  | 'stateSettings'
   | 'listen'
   | 'peers'
   | 'certs'
@@ -308,7 +309,8 @@ export class Servers {
     const disk = this.#identity?.identity;
     const protocol = this.#storedVersion;
     const build = { release: packageVersion(), clusterVersionMax: CLUSTER_VERSION };
-    const identity = { cluster, settings, server, disk, protocol, build };
+    const { stateSettings } = this.#options;
+    const identity = { cluster, settings, stateSettings, server, disk, protocol, build };
     this.#post({ type: 'open', identity, place: this.#place, certs });
     // The previous gateway may have died before it confirmed a new version.
     this.#post({ type: 'useVersion', version: protocol });

@@ -18,6 +18,7 @@ const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   certs: 0,
   cluster: 0,
   settings: 0,
+  stateSettings: 0,
   onServer: 0,
   onQuestion: 0,
   gatewayThread: 0,

@@ -25,12 +25,14 @@ export interface StoreSize {
   readonly shards: number;
 }
 
-/** What a server replicates. An earlier release reports neither field. */
+/** What a server replicates. An earlier release may report none of these fields. */
 export interface Workload {
   /** See `Content.name`. */
   readonly content?: string | undefined;
   /** See `Content.code`. */
   readonly code?: string | undefined;
+  /** See `stateSettingsOf`. */
+  readonly stateSettings?: string | undefined;
 }
 
 /** The part of a `PendingRestore` on which all initial members must agree. */
@@ -210,6 +212,10 @@ function workloadDifference(self: Workload, other: Workload): string | undefined
   if (self.content !== other.content) {
     const remedy = 'list only servers of the same kind in --join';
     return `it replicates '${other.content}', and this server '${self.content}': ${remedy}`;
+  }
+  const [own, its] = [self.stateSettings, other.stateSettings];
+  if (own !== undefined && its !== undefined && own !== its) {
+    return `it runs with ${its}, and this server with ${own}: use the same value on every server`;
   }
   if (self.code === other.code) return undefined;
   const remedy =

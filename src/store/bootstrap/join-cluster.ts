@@ -4,12 +4,13 @@ import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
-import type { Content } from '../replicas/options.js';
+import { type Content, rsmOptions } from '../replicas/options.js';
 import {
   checkReplicasOptions,
   handleEarlyEvent,
   type ReplicasOptions,
 } from '../replicas/replicas.js';
+import { stateSettingsOf } from '../replicas/session-ttl.js';
 import { type ClusterMember, removalNotice } from '../topology/cluster-member.js';
 import {
   type AskedSize,
@@ -54,11 +55,12 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   checkJoinOptions(options);
   checkReplicasOptions({ ...options, deployment: 'cluster' });
   const workload = { content: options.content?.name, code: options.content?.code };
+  const stateSettings = stateSettingsOf(rsmOptions(options));
   const found = await bootstrap({
     ...options,
     dataDir,
     signal,
-    workload,
+    workload: { ...workload, stateSettings },
     wishes: sizeOf(options, CLUSTER_SIZE),
     warn: (message) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;
@@ -88,7 +90,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
       writeClusterFile(dataDir, { ...found, whereabouts: changed }, true);
     },
     listen: `${listen.host}:${listen.port}`,
-    introduction: { ...introductionOf(cluster, own.name, own.place), ...workload },
+    introduction: { ...introductionOf(cluster, own.name, own.place), ...workload, stateSettings },
     watchCode: async (over) => {
       while (workload.code !== undefined && !over.aborted) {
         await sleep(CODE_CHECK_MS, { signal: over });

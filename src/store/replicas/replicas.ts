@@ -80,7 +80,7 @@ import {
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
 import { type GroupWithLostLogs, rebuildReplicas } from './rebuild-replicas.js';
 import { noticeOf, ReplicaHealth } from './replica-health.js';
-import { pinSessionTtl } from './session-ttl.js';
+import { pinSessionTtl, stateSettingsOf } from './session-ttl.js';
 import type { DiskSpace, MemorySpace } from './shortage.js';
 
 /**
@@ -234,6 +234,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       ...(network !== undefined && { network }),
       ...given.gateway,
       settings: sharedSettings(raftOptions(given, given.deployment ?? 'group')),
+      stateSettings: stateSettingsOf(rsmOptions(given)),
       onEvent: (event) => (made ? made.handleEvent(event) : handleEarlyEvent(given, event)),
       fsync,
     });

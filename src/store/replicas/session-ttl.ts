@@ -1,6 +1,7 @@
 /**
- * Ties the session TTL to a data directory. Sessions expire while the log is applied, so a replay
- * with another TTL would skip acknowledged commands, or apply commands that were refused.
+ * Keeps the session TTL the same for every replica that applies a log. Sessions expire while the
+ * log is applied, so a replica with another TTL would skip acknowledged commands, or apply commands
+ * that were refused. A data directory records its TTL, and servers compare theirs.
  */
 import { join } from 'node:path';
 import {
@@ -15,6 +16,15 @@ const VERSION = 1;
 
 interface StoredTtl extends Versioned {
   readonly ttlMicros: number;
+}
+
+/**
+ * The options that a replica's state machine depends on, as text. Servers with different texts do
+ * not create a cluster, join each other or connect. The layout has the number of shards, and
+ * `Content.code` identifies a user's code. No other option may reach a state machine.
+ */
+export function stateSettingsOf({ sessionTtlMicros }: { sessionTtlMicros: number }): string {
+  return `sessionTtlMs: ${sessionTtlMicros / 1000}`;
 }
 
 /** Records the TTL if the directory has none. Throws `USAGE` if it has another. */
