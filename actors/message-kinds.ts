@@ -63,6 +63,8 @@ export const MESSAGE_KINDS = [
   'announceResult',
   // The leader of an idle Raft group has stopped its heartbeats.
   'raftSleep',
+  // A server reports to the replicas of its groups that it is short of memory or disk space.
+  'rsmShortage',
 ] as const;
 
 /**

@@ -2,8 +2,10 @@
  * The binary encoding of the key/value store's commands, queries and results. Keys and values are
  * arbitrary bytes. A string key is encoded as UTF-8.
  */
+
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
+import { SCARCE_RESOURCES, type ScarceResource } from '../rsm/shortage.js';
 
 export const PUT = 1;
 export const APPEND = 2;
@@ -23,6 +25,16 @@ export const LIMITED_APPEND = 11;
 export const LIMITED_FETCH_APPEND = 12;
 export const GET = 16;
 export const HOLDER = 17;
+
+/** The operations that store a value. */
+export const ADDS_DATA: readonly number[] = [
+  PUT,
+  PUT_IF,
+  APPEND,
+  FETCH_APPEND,
+  LIMITED_APPEND,
+  LIMITED_FETCH_APPEND,
+];
 
 export const OK = 0;
 /** The key's version differs from the expected version. */
@@ -135,6 +147,19 @@ export function encodeHolder(name: string): Bytes {
 
 function keyed(operation: number, key: string, restBytes: number): ByteWriter {
   return new ByteWriter(briefBytes(5 + key.length + restBytes)).u8(operation).text(key);
+}
+
+/**
+ * The result of a command that was refused because a voter lacks a resource. To a client of release
+ * 0.3.0, its status already means that a server is full.
+ */
+export function encodeShortageResult(resource: ScarceResource): Bytes {
+  return Uint8Array.of(NOT_A_COMMAND, SCARCE_RESOURCES.indexOf(resource));
+}
+
+/** Returns undefined for any other result. */
+export function decodeShortageResult(result: Bytes): ScarceResource | undefined {
+  return result[0] === NOT_A_COMMAND ? SCARCE_RESOURCES[result[1] ?? -1] : undefined;
 }
 
 /** The result of a write. On success it contains the key's new version. */

@@ -13,8 +13,10 @@ import { FrozenTable } from '../rsm/frozen-table.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
 import {
   ACQUIRE,
+  ADDS_DATA,
   APPEND,
   DELETE,
+  encodeShortageResult,
   FETCH_APPEND,
   GET,
   HELD,
@@ -133,7 +135,7 @@ export class KvMachine implements StateMachine {
 
   memoryUse(): MemoryUse {
     const { size: keys, heapBytes } = this.#items;
-    return { keys, heapBytes, bufferBytes: this.#sizeBytes };
+    return { keys, heapBytes: heapBytes + this.#locks.sizeBytes, bufferBytes: this.#sizeBytes };
   }
 
   snapshot(): Uint8Array | Iterable<Uint8Array> {
@@ -213,6 +215,9 @@ export class KvMachine implements StateMachine {
 
   #execute(operation: number, reader: ByteReader, context: ApplyContext): Uint8Array {
     const key = stringOf(reader.bytes());
+    if (context.shortage !== undefined && ADDS_DATA.includes(operation)) {
+      return encodeShortageResult(context.shortage.resource);
+    }
     switch (operation) {
       case GET:
         return this.#get(key);
@@ -329,15 +334,23 @@ export class KvMachine implements StateMachine {
     return version === 0 ? MISSING : new ByteWriter(9).u8(WRONG_VERSION).number(version).finish();
   }
 
-  #acquire(name: string, reader: ByteReader, { timeMicros }: ApplyContext): Uint8Array {
-    const { isHeld, holder } = this.#locks.acquire(name, readClaim(reader, timeMicros));
+  #acquire(name: string, reader: ByteReader, { timeMicros, shortage }: ApplyContext): Uint8Array {
+    const claim = readClaim(reader, timeMicros);
+    if (shortage !== undefined && this.#locks.exceedsAllowance(name, claim)) {
+      return encodeShortageResult(shortage.resource);
+    }
+    const { isHeld, holder } = this.#locks.acquire(name, claim);
     return holderResult(isHeld ? OK : HELD, holder);
   }
 
-  #wait(name: string, reader: ByteReader, { timeMicros }: ApplyContext): Uint8Array {
+  #wait(name: string, reader: ByteReader, { timeMicros, shortage }: ApplyContext): Uint8Array {
     const [ticket, address] = [stringOf(reader.bytes()), stringOf(reader.bytes())];
     const waiter = { ticket, address, untilMicros: endOf(timeMicros, reader.count()) };
-    const outcome = this.#locks.wait(name, waiter, readClaim(reader, timeMicros));
+    const claim = readClaim(reader, timeMicros);
+    if (shortage !== undefined && this.#locks.exceedsAllowance(name, claim, ticket)) {
+      return encodeShortageResult(shortage.resource);
+    }
+    const outcome = this.#locks.wait(name, waiter, claim);
     if (outcome.isHeld) return holderResult(OK, outcome.holder);
     return new ByteWriter(9).u8(QUEUED).number(outcome.expiresInMicros).finish();
   }

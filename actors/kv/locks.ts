@@ -16,6 +16,15 @@ import type { Holder, WaitOutcome } from './commands.js';
 /** When the queue is full, a new waiter gets no place and retries with its next heartbeat. */
 export const LOCK_WAITERS_MAX = 10_000;
 
+/**
+ * While memory or disk space is short, a shard's locks and queues may still grow to this size. An
+ * application can then elect a leader, or take the lock that it needs to delete data. The limit
+ * and the sizes below decide the results of commands, so a change needs a new cluster version.
+ */
+const ALLOWANCE_BYTES = 64 * 1024;
+/** The approximate memory of a holder or a waiter, apart from its strings. */
+const RECORD_BYTES = 160;
+
 export interface Waiter {
   /** Identifies one call of `acquire`. */
   readonly ticket: string;
@@ -42,6 +51,7 @@ export class Locks {
   readonly #queues = new Map<string, Map<string, Waiter>>();
   readonly #notify: (waiter: Waiter) => void;
   #tokens = 0;
+  #sizeBytes = 0;
   /** The earliest expiry of a holder or a first waiter, or null if it must be recomputed. */
   #due: number | undefined | null;
 
@@ -55,6 +65,17 @@ export class Locks {
 
   get hasWaiters(): boolean {
     return this.#queues.size > 0;
+  }
+
+  /** The approximate memory of all holders and waiters. */
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  /** Whether a claim is too large to accept during a shortage. A queued waiter keeps its turn. */
+  exceedsAllowance(name: string, claim: Claim, ticket?: string): boolean {
+    if (ticket !== undefined && this.#queues.get(name)?.has(ticket) === true) return false;
+    return this.#sizeBytes + holderBytes(name, claim) > ALLOWANCE_BYTES;
   }
 
   /** Returns the lock's holder at `timeMicros`, if any. */
@@ -88,7 +109,11 @@ export class Locks {
     }
     const queue = this.#queues.get(name) ?? new Map<string, Waiter>();
     this.#queues.set(name, queue);
-    if (queue.size < LOCK_WAITERS_MAX || queue.has(waiter.ticket)) queue.set(waiter.ticket, waiter);
+    const before = queue.get(waiter.ticket);
+    if (queue.size < LOCK_WAITERS_MAX || before !== undefined) {
+      queue.set(waiter.ticket, waiter);
+      this.#sizeBytes += waiterBytes(name, waiter) - waiterBytes(name, before);
+    }
     if (!isFirst || holder === undefined) return { isHeld: false, expiresInMicros: 0 };
     this.#due = null;
     return { isHeld: false, expiresInMicros: holder.untilMicros - timeMicros };
@@ -97,7 +122,7 @@ export class Locks {
   /** Removes a waiter from the queue, if it is there. */
   leave(name: string, ticket: string, timeMicros: number): void {
     const wasFirst = this.#first(name)?.ticket === ticket;
-    this.#queues.get(name)?.delete(ticket);
+    this.#removeWaiter(name, ticket);
     if (wasFirst) this.#notifyNext(name, timeMicros);
   }
 
@@ -111,7 +136,7 @@ export class Locks {
 
   release(name: string, token: number, timeMicros: number): boolean {
     if (this.holder(name, timeMicros)?.token !== token) return false;
-    this.#held.delete(name);
+    this.#removeHolder(name);
     this.#notifyNext(name, timeMicros);
     return true;
   }
@@ -139,7 +164,7 @@ export class Locks {
     if (due === undefined || due > timeMicros) return;
     for (const [name, { untilMicros }] of this.#held) {
       if (untilMicros > timeMicros) continue;
-      this.#held.delete(name);
+      this.#removeHolder(name);
       this.#notifyNext(name, timeMicros);
     }
     for (const name of this.#queues.keys()) {
@@ -160,11 +185,13 @@ export class Locks {
     this.#held.clear();
     this.#queues.clear();
     this.#due = null;
+    this.#sizeBytes = 0;
     const { tokens, held } = HOLDERS.read(reader);
     this.#tokens = tokens;
-    for (const [name, holder] of held) this.#held.set(name, holder);
+    for (const [name, holder] of held) this.#put(name, holder);
     for (const [name, waiters] of hasWaiters ? QUEUES.read(reader) : []) {
       this.#queues.set(name, new Map(waiters.map((waiter) => [waiter.ticket, waiter])));
+      for (const waiter of waiters) this.#sizeBytes += waiterBytes(name, waiter);
     }
   }
 
@@ -182,7 +209,7 @@ export class Locks {
         this.#notify(waiter);
         return;
       }
-      queue.delete(waiter.ticket);
+      this.#removeWaiter(name, waiter.ticket);
     }
     this.#queues.delete(name);
   }
@@ -194,8 +221,29 @@ export class Locks {
   }
 
   #put(name: string, holder: Holder): void {
+    this.#sizeBytes += holderBytes(name, holder) - holderBytes(name, this.#held.get(name));
     // A renewed lock keeps its position in the map. The order is part of the snapshot.
     this.#held.set(name, holder);
     this.#due = null;
   }
+
+  #removeHolder(name: string): void {
+    this.#sizeBytes -= holderBytes(name, this.#held.get(name));
+    this.#held.delete(name);
+  }
+
+  #removeWaiter(name: string, ticket: string): void {
+    const queue = this.#queues.get(name);
+    this.#sizeBytes -= waiterBytes(name, queue?.get(ticket));
+    queue?.delete(ticket);
+  }
+}
+
+function holderBytes(name: string, holder: Pick<Holder, 'owner'> | undefined): number {
+  return holder === undefined ? 0 : RECORD_BYTES + name.length + holder.owner.length;
+}
+
+function waiterBytes(name: string, waiter: Waiter | undefined): number {
+  if (waiter === undefined) return 0;
+  return RECORD_BYTES + name.length + waiter.ticket.length + waiter.address.length;
 }

@@ -3,7 +3,8 @@ import type { RaftEvent } from '../../machines/raft/messages.js';
 import type { Micros } from '../ports.js';
 import type { Caller } from '../raft/clients.js';
 import { packCommands } from '../raft/entries.js';
-import { stamp } from './wire.js';
+import type { Shortage } from './shortage.js';
+import { markShortage, stamp } from './wire.js';
 
 export interface Proposal extends Caller {
   readonly entry: Uint8Array;
@@ -14,32 +15,40 @@ const PROPOSE_BYTES_MAX = 4 * 1024 * 1024;
 /** The header of a packed entry: its length and its Raft entry kind. */
 export const PACKED_HEAD_BYTES = 5;
 
-/** Stamps all entries with the same time. */
+/** Stamps all entries with the same time, and marks them if there is a `shortage`. */
 export function proposeEvents(
   proposals: readonly Proposal[],
   timeMicros: number,
   now: Micros,
+  shortage?: Shortage,
 ): readonly RaftEvent[] {
   const events: RaftEvent[] = [];
   let from = 0;
   let bytes = 0;
   for (const [at, { entry }] of proposals.entries()) {
     if (at > from && bytes + entry.length > PROPOSE_BYTES_MAX) {
-      events.push(eventOf(proposals.slice(from, at), timeMicros, now));
+      events.push(eventOf(proposals.slice(from, at), timeMicros, now, shortage));
       from = at;
       bytes = 0;
     }
     bytes += entry.length;
   }
-  if (from < proposals.length) events.push(eventOf(proposals.slice(from), timeMicros, now));
+  if (from < proposals.length)
+    events.push(eventOf(proposals.slice(from), timeMicros, now, shortage));
   return events;
 }
 
-function eventOf(batch: readonly Proposal[], timeMicros: number, now: Micros): RaftEvent {
+function eventOf(
+  batch: readonly Proposal[],
+  timeMicros: number,
+  now: Micros,
+  shortage: Shortage | undefined,
+): RaftEvent {
   const entries = packCommands(batch.map(({ entry }) => entry));
   let at = 0;
   for (const { entry } of batch) {
     stamp(entries, at + PACKED_HEAD_BYTES, timeMicros);
+    if (shortage !== undefined) markShortage(entries, at + PACKED_HEAD_BYTES, shortage);
     at += PACKED_HEAD_BYTES + entry.length;
   }
   const waiters = batch.map(({ client, correlation }): Caller => ({ client, correlation }));

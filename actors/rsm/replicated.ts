@@ -2,6 +2,7 @@
  * The replicated state: log time, the session table and the state machine. It changes only by
  * applying log entries in order. A snapshot contains all three at one index.
  */
+
 import { ByteReader, ByteWriter, concatenate } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { UnitReader } from '../codec/unit-reader.js';
@@ -9,6 +10,7 @@ import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from './closing.js';
 import { afterReading, type LogTime, type WallRelation } from './log-time.js';
 import { type Session, Sessions } from './sessions.js';
+import type { Shortage } from './shortage.js';
 import type { ApplyContext, StateMachine, Whole } from './state-machine.js';
 import {
   type CommandResult,
@@ -288,6 +290,10 @@ class BatchExecutor implements EntryVisitor {
     this.#replicated.relate(relation);
     this.#context.offsetMicros = relation.offsetMicros;
     this.#context.isNeverEarly = true;
+  }
+
+  shortage(shortage: Shortage): void {
+    this.#context.shortage = shortage;
   }
 
   open(random?: number): void {

@@ -7,8 +7,10 @@
  * Turns stay short: a large snapshot or a long log is applied in slices, one per turn. Until the
  * state has caught up with the commit index, the replica answers no reads and does no leader work.
  */
+
 import type { RaftEffect } from '../../machines/raft/effects.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
+import { CLUSTER_VERSION, CLUSTER_VERSION_3 } from '../cluster-version.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { LogCache } from '../log-cache.js';
 import type {
@@ -33,6 +35,7 @@ import { PACKED_HEAD_BYTES, type Proposal, proposeEvents } from './proposals.js'
 import { Reads, type ReadWaiter } from './reads.js';
 import type { Replicated } from './replicated.js';
 import { limitReply } from './reply-limit.js';
+import { type Shortage, ShortageReports } from './shortage.js';
 import { SnapshotRule } from './snapshot-rule.js';
 import { type ClockReading, TimeKeeper } from './time-keeper.js';
 import { Waiters } from './waiters.js';
@@ -173,6 +176,7 @@ export class Rsm implements RaftService {
   /** Proposals that wait until this leader has applied all earlier entries and knows the time. */
   readonly #held: Proposal[] = [];
   #heldBytes = 0;
+  readonly #shortages = new ShortageReports();
   readonly #rule: SnapshotRule;
   readonly #pace: Pace;
   readonly #backlog: Backlog;
@@ -256,7 +260,9 @@ export class Rsm implements RaftService {
     for (const input of inputs) {
       if (input.type === 'timer' && input.timer === BACKUP_TIMER) continue;
       if (isSlice(input) || work?.take(input, turn.now) === true) continue;
-      if (input.type === 'message') this.#takeMessage(input.envelope, input, logger, taken);
+      if (input.type === 'message' && input.envelope.kind === 'rsmShortage')
+        this.#shortages.receive(input.envelope.from, input.envelope.payload, turn.now);
+      else if (input.type === 'message') this.#takeMessage(input.envelope, input, logger, taken);
       else if (input.type === 'timer' && input.timer === DUE_TIMER)
         this.#checkExpiries(timers, taken);
       else if (input.type === 'completed' && input.port === 'rsm') this.#proposeTime(taken);
@@ -269,7 +275,11 @@ export class Rsm implements RaftService {
       }
     }
     const proposals = this.#leads ? this.#stampable(taken.proposals, logger) : taken.proposals;
-    if (proposals.length > 0) events.push(...proposeEvents(proposals, this.#time.now(), turn.now));
+    if (proposals.length > 0) {
+      events.push(
+        ...proposeEvents(proposals, this.#time.now(), turn.now, this.#shortageAt(turn.now)),
+      );
+    }
     const waiters = taken.reads;
     if (waiters.length > 0) events.push({ type: 'readsRequested', now: turn.now, waiters });
     return taken.rest;
@@ -472,6 +482,14 @@ export class Rsm implements RaftService {
     this.#time.caughtUp();
     this.#host.work?.arrived?.();
     if (this.#held.length > 0 || this.#time.wasSet) this.#host.complete('clock', 'caughtUp');
+  }
+
+  /** Earlier releases cannot read a marked entry. */
+  #shortageAt(now: Micros): Shortage | undefined {
+    const shortage = this.#shortages.worstAt(now);
+    if (shortage === undefined) return undefined;
+    const version = this.#host.clusterVersion?.() ?? CLUSTER_VERSION;
+    return version > CLUSTER_VERSION_3 ? shortage : undefined;
   }
 
   #dueMicros(): number | undefined {

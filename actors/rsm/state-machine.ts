@@ -6,6 +6,7 @@
  */
 
 import type { RestoreSink } from '../raft/backlog.js';
+import type { Shortage } from './shortage.js';
 
 /**
  * The state machines of all shards, including the current one. It is available only if all shards
@@ -28,6 +29,8 @@ export interface ApplyContext {
   readonly offsetMicros?: number;
   /** Internal. Absent for entries of data format 1, which replay by that format's time rules. */
   readonly isNeverEarly?: true;
+  /** Internal. Set while a voter is short of memory or disk space: refuse to add data. */
+  readonly shortage?: Shortage;
 }
 
 /** The context in which a state machine answers a query. */

@@ -3,10 +3,12 @@
  * message, and the replica batches the replies. A batch of commands already has the format of a log
  * entry, so the leader only fills in the timestamp.
  */
+
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { Address, Outgoing } from '../ports.js';
 import type { WallRelation } from './log-time.js';
+import { SHORTAGES, type Shortage, shortageIndex } from './shortage.js';
 
 const COMMANDS = 0;
 const OPEN = 1;
@@ -14,6 +16,8 @@ const TIME = 2;
 const CLOCK = 3;
 const WALL_RELATION = 4;
 const OPEN_SECRET = 5;
+/** Like `COMMANDS`. This kind and the next three stand for `SHORTAGES`, from cluster version 4. */
+const UNDER_SHORTAGE = 6;
 
 const STAMP_OFFSET = 1;
 export const HEAD_BYTES = 9;
@@ -110,6 +114,11 @@ export function stamp(bytes: Uint8Array, offset: number, timeMicros: number): vo
   view.setFloat64(offset + STAMP_OFFSET, timeMicros, true);
 }
 
+/** Marks the entry that begins at `offset` with a shortage, if it is a batch of commands. */
+export function markShortage(bytes: Uint8Array, offset: number, shortage: Shortage): void {
+  if (bytes[offset] === COMMANDS) bytes[offset] = UNDER_SHORTAGE + shortageIndex(shortage);
+}
+
 /** Receives the parts of an entry. Commands are views of the entry. */
 export interface EntryVisitor {
   begin(timeMicros: number): void;
@@ -123,6 +132,11 @@ export interface EntryVisitor {
    * may write such an entry.
    */
   wallRelation?(relation: WallRelation): void;
+  /**
+   * Called before `batch` for a marked entry. If the visitor omits this method, such an entry is
+   * rejected as malformed. Only a leader may write one.
+   */
+  shortage?(shortage: Shortage): void;
   open(random?: number): void;
   /** Return false to skip the rest of the batch. */
   batch(session: number, first: number): boolean;
@@ -133,8 +147,13 @@ export interface EntryVisitor {
 /** Passes an entry's parts to the visitor. Throws `MalformedMessage` for an invalid entry. */
 export function readEntry(entry: Uint8Array, visitor: EntryVisitor): void {
   const reader = new ByteReader(entry);
-  const kind = reader.u8();
+  let kind = reader.u8();
   visitor.begin(reader.count());
+  const shortage = kind < UNDER_SHORTAGE ? undefined : SHORTAGES[kind - UNDER_SHORTAGE];
+  if (shortage !== undefined && visitor.shortage !== undefined) {
+    visitor.shortage(shortage);
+    kind = COMMANDS;
+  }
   if (kind === OPEN) visitor.open();
   else if (kind === OPEN_SECRET) visitor.open(reader.count());
   else if (kind === COMMANDS) {

@@ -32,7 +32,13 @@ import type {
   ReadContext,
   StateMachine,
 } from '../rsm/state-machine.js';
-import { decodeQueries, encodeRefused, encodeResults, REPLY_BYTES_FULL } from '../rsm/wire.js';
+import {
+  decodeQueries,
+  encodeRefused,
+  encodeResults,
+  markShortage,
+  REPLY_BYTES_FULL,
+} from '../rsm/wire.js';
 import {
   decodeGroupCommand,
   decodeGroupQuery,
@@ -268,12 +274,15 @@ export class GroupMachine implements StateMachine {
 
   // ---- operations
 
-  #operate(shard: Shard, entry: Uint8Array, outer: ApplyContext): Uint8Array {
+  #operate(shard: Shard, given: Uint8Array, outer: ApplyContext): Uint8Array {
     const content = this.slots[shard]?.serving;
     if (content === undefined) return this.#misrouted(shard);
     content.replyBytesFull = this.#replyBytesFull;
     const context = timeIn(content, outer);
     const slot = this.slots[shard] as ShardSlot;
+    // The shard's own entry carries the mark, because the next group may replay that entry.
+    const entry = outer.shortage === undefined ? given : new Uint8Array(given);
+    if (outer.shortage !== undefined) markShortage(entry, 0, outer.shortage);
     slot.note(context, entry);
     const before = content.commandCount;
     const whole = this.times.wholeAt(unixMicrosAt(context));

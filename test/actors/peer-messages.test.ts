@@ -2,6 +2,7 @@
  * Messages from peers are untrusted. Any bytes sent as a Raft or state machine message are either
  * rejected as malformed or decode to valid fields (S28, S30). `wire.test.ts` covers MapReduce.
  */
+
 import { test } from 'tap';
 import { concatenate } from '../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../actors/codec/fields.js';
@@ -12,6 +13,7 @@ import * as clients from '../../actors/raft/clients.js';
 import { ownEntry, packCommands } from '../../actors/raft/entries.js';
 import { headerOf } from '../../actors/raft/framing.js';
 import { decodeMessage, encodeMessage } from '../../actors/raft/wire.js';
+import { encodeShortageReport, ShortageReports } from '../../actors/rsm/shortage.js';
 import * as rsm from '../../actors/rsm/wire.js';
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
 import { damaged, mistyped, replaced } from './corruption.js';
@@ -125,6 +127,13 @@ const SAMPLES: Readonly<Record<Kind, readonly Sample[]>> = {
     plain(it, rsm.checkEntry),
   ),
   rsmRead: [plain(rsm.encodeQueries([Uint8Array.of(1, 2)]), rsm.decodeQueries)],
+  rsmShortage: [
+    plain(encodeShortageReport({ resource: 'disk', isSevere: true }), (bytes) => {
+      const reports = new ShortageReports();
+      reports.receive('a', bytes, 0);
+      return reports.worstAt(0);
+    }),
+  ],
   rsmResult: [
     plain(rsm.encodeResults([Uint8Array.of(1), undefined]), rsm.decodeAnswer),
     plain(rsm.encodeRefused('notLeader', 'n2'), rsm.decodeAnswer),

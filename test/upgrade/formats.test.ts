@@ -20,7 +20,7 @@ const ADVICE = 'if a format has changed, follow docs/inside/storage.md and then 
 const CODES = {
   'actors/raft/entries.ts': 3,
   'actors/raft/records.ts': 5,
-  'actors/rsm/wire.ts': 6,
+  'actors/rsm/wire.ts': 7,
   'actors/rsm/replicated.ts': 3,
   'actors/kv/commands.ts': 22,
   'actors/kv/kv-machine.ts': 3,
@@ -48,7 +48,7 @@ function emptySnapshotBytes(machine: StateMachine): number {
 
 test('upgrade: the formats are those of cluster version 4', async (t) => {
   t.equal(CLUSTER_VERSION, 4);
-  t.equal(MESSAGE_KINDS.length, 46, ADVICE);
+  t.equal(MESSAGE_KINDS.length, 47, ADVICE);
   const counts = Object.keys(CODES).map((path) => [path, codeCount(path)]);
   t.same(Object.fromEntries(counts), CODES, ADVICE);
   const create = () => new KvMachine();

@@ -1,36 +1,39 @@
 import { t as file, test } from 'tap';
-import { checkLinearizable, models } from '../../src/tools/checker/public.js';
-import { Fleet, freePorts } from '../bootstrap/fleet.js';
-import { Cluster, NAMES } from './cluster.js';
-import { skip } from './previous-release.js';
+import { ask, Fleet, until } from '../bootstrap/fleet.js';
+import { NAMES } from './cluster.js';
+import { previousRelease, skip } from './previous-release.js';
+import { upgradeFrom } from './rolling.js';
 
 file.setTimeout(0);
 
-test('upgrade: release 0.2.0 is upgraded, with a rollback and a move', { skip }, async (t) => {
-  const cluster = new Cluster(t, await Fleet.of(t, NAMES, '--groups', '2'), '0.2.0');
-  await cluster.start('old', ...NAMES);
-  await cluster.stop('a');
-  await cluster.startBehind('new', 'a');
-  await cluster.lead('a', 1);
-  t.equal(await cluster.admin('a', 'leave', '2'), 'OK', 'a new server changes the topology');
-  t.equal(await cluster.admin('b', 'join', '2'), 'OK');
-  await cluster.stop('a');
-  t.equal(cluster.dataVersion('a'), 2);
-  await cluster.startBehind('old', 'a');
-  await cluster.lead('a', 1);
+test('upgrade: release 0.3.0 is upgraded, with a rollback and a move', { skip }, (t) => {
+  return upgradeFrom(t, '0.3.0', 3);
+});
 
-  await cluster.stop('b');
-  const [port = 0] = await freePorts(1);
-  (cluster.fleet.peerPorts as Map<string, number>).set('b', port);
-  await cluster.start('new', 'b');
-  for (const name of ['a', 'c']) {
-    await cluster.stop(name);
-    await cluster.progress();
-    await cluster.start('new', name);
+test('upgrade: a full leader marks no entry while release 0.3.0 follows it', {
+  skip,
+}, async (t) => {
+  const fleet = await Fleet.of(t, NAMES);
+  const main = previousRelease('src/cli/main.js', '0.3.0');
+  const [, b = 0] = await Promise.all(NAMES.map((name) => fleet.start(name, { main }).ready()));
+  for (const key of ['one', 'two']) t.equal(await ask(b, 'SET', key, 'v'.repeat(900_000)), 'OK');
+  await fleet.get('a').end('SIGTERM');
+  const a = await fleet.start('a', { words: ['--max-memory', '1mb'] }).ready();
+  await until(async () => /OOM/.test(String(await ask(a, 'SET', 'k', 'v'))));
+  const transferTo = async (server: string) => {
+    const { groups } = JSON.parse(String(await ask(b, 'CONCLAVE.ADMIN', 'status')));
+    const nodes: string[] = groups[0].replicas.map((it: { node: string }) => it.node);
+    const node = nodes.find((it) => it.endsWith(`@${server}`)) as string;
+    await until(async () => (await ask(b, 'CONCLAVE.ADMIN', 'transfer', '1', node)) === 'OK');
+  };
+  await transferTo('a');
+  t.equal(await ask(b, 'SET', 'k', 'mixed'), 'OK');
+  await transferTo('b');
+  t.equal(await ask(b, 'GET', 'k'), 'mixed');
+
+  for (const name of ['b', 'c']) {
+    await fleet.get(name).end('SIGTERM');
+    await fleet.start(name).ready();
   }
-  for (const name of NAMES) await cluster.until(async () => cluster.dataVersion(name) === 4);
-  await cluster.progress();
-  await cluster.load.stop();
-  const { history } = cluster.load;
-  t.equal(checkLinearizable(history, models.kv).verdict, 'linearizable', `${history.length} calls`);
+  await until(async () => /OOM/.test(String(await ask(fleet.get('b').port, 'SET', 'k', 'v'))));
 });

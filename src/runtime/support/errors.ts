@@ -29,7 +29,7 @@ export const ERROR_CODES = {
   BUSY: 'The change conflicts with one in progress, or a later command cancelled it.',
   DATA_LOCKED: 'Another process is using the data directory.',
   DATA_CORRUPT: 'A file is corrupt, and not just by a torn last write. Nothing was changed.',
-  DATA_MISSING: 'The data directory or one of its files was deleted or replaced while in use.',
+  DATA_MISSING: 'The data directory or one of its files was deleted or replaced.',
   DATA_VERSION: 'The data directory or one of its files has an unsupported format.',
   LISTEN: 'Cannot listen: the port is in use or not permitted, or the address is not local.',
   UNREACHABLE: 'No server responds at the address.',

@@ -8,6 +8,7 @@ import {
   decodeDeleted,
   decodeFetched,
   decodeGot,
+  decodeShortageResult,
   decodeWrite,
   encodeAppend,
   encodeDelete,
@@ -28,6 +29,7 @@ import {
   type RequestOptions,
   withCloseReason,
 } from '../../store/clients/base-client.js';
+import { shortageError } from '../../store/replicas/shortage.js';
 import { bytesOf, checkedName, checkedVersion, type Value } from './arguments.js';
 import { Election } from './election.js';
 import type { KeyRouter } from './key-router.js';
@@ -221,10 +223,14 @@ export class Clerk {
     return encodeLimitedAppend(name, bytes, { isFetching, bytesMax: VALUE_BYTES_MAX });
   }
 
-  /** Throws if the server has rejected a write before the client learned of the shortage. */
+  /** Throws if the group, or the server of a remote client, has refused the write. */
   #accepted(result: Uint8Array): Uint8Array {
     if (result[0] === VALUE_TOO_LARGE) throw new ConclaveError('LIMIT', APPEND_REFUSED);
     if (result[0] !== NOT_A_COMMAND) return result;
+    const resource = decodeShortageResult(result);
+    // If the full server is this one, its own error has the details.
+    this.#host.assertCapacity?.();
+    if (resource !== undefined) throw shortageError(resource);
     const message = "a server rejected the write: check the servers' memory and disk space";
     throw this.#host.lastShortage?.() ?? new ConclaveError('REFUSED', message);
   }

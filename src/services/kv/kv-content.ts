@@ -1,21 +1,12 @@
 /** The content of a key/value store, and the operations that a remote client may send to it. */
 import { stringOf } from '../../../actors/codec/byte-strings.js';
 import { ByteReader } from '../../../actors/codec/bytes.js';
-import {
-  APPEND,
-  FETCH_APPEND,
-  LIMITED_APPEND,
-  LIMITED_FETCH_APPEND,
-  PUT,
-  PUT_IF,
-  WAIT,
-} from '../../../actors/kv/commands.js';
+import { ADDS_DATA, WAIT } from '../../../actors/kv/commands.js';
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
 import { ensure } from '../../store/remote/request-check.js';
 import type { SharedContent } from '../../store/remote/shared-store.js';
 
 const TICKET_BYTES_MAX = 64;
-const ADDS_DATA = [PUT, PUT_IF, APPEND, FETCH_APPEND, LIMITED_APPEND, LIMITED_FETCH_APPEND];
 
 export const KV_CONTENT: SharedContent = {
   name: 'kv',

@@ -5,9 +5,11 @@
  * A timeout, an abort or `close()` rejects the caller at once. The attempt then continues in the
  * background until it has left the queue, or has released a lock that was granted too late.
  */
+
 import { randomUUID } from 'node:crypto';
 import {
   decodeAcquired,
+  decodeShortageResult,
   decodeWaited,
   encodeAcquire,
   encodeLeave,
@@ -24,6 +26,7 @@ import {
   TIMEOUT_MS_MAX,
   withCloseReason,
 } from '../../store/clients/base-client.js';
+import { shortageError } from '../../store/replicas/shortage.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
 /** A waiter's queue entry expires after the lock's TTL, clamped to these bounds. */
@@ -139,14 +142,18 @@ export class LockAttempt<Held> implements LockClaim {
     const { name, owner, ttlMicros, client, session, isWaiting } = this.#options;
     if (!isWaiting || !session.hub.canQueue) {
       const command = encodeAcquire(name, owner, ttlMicros);
-      const { isHeld, holder } = await client.result('once', command, decodeAcquired);
+      const { isHeld, holder } = await client.result(
+        'once',
+        command,
+        unlessRefused(decodeAcquired),
+      );
       return isHeld ? { isHeld, holder } : { isHeld, expiresInMicros: POLL_MICROS };
     }
     this.#hasQueued = true;
     const place = { ticket: this.#ticket, address: session.hub.address };
     const placeMicros = 1000 * this.#placeMs;
     const command = encodeWait(name, { ...place, placeMicros, owner, ttlMicros });
-    return client.result('once', command, decodeWaited);
+    return client.result('once', command, unlessRefused(decodeWaited));
   }
 
   /** Waits for a notification, the holder's expiry, the next heartbeat or the caller's timeout. */
@@ -198,6 +205,15 @@ export class LockAttempt<Held> implements LockClaim {
     for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
     answerCaller();
   }
+}
+
+/** Wraps a decoder so that it throws `MEMORY_FULL` or `DISK_FULL` for a refused command. */
+function unlessRefused<T>(decode: (result: Uint8Array) => T): (result: Uint8Array) => T {
+  return (result) => {
+    const resource = decodeShortageResult(result);
+    if (resource !== undefined) throw shortageError(resource, 'delete keys or release locks');
+    return decode(result);
+  };
 }
 
 /**

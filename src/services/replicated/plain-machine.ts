@@ -4,10 +4,13 @@
  * operation that caused it.
  */
 
+import type { ScarceResource } from '../../../actors/rsm/shortage.js';
 import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rsm/state-machine.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { UserModule } from '../../runtime/support/user-module.js';
+import { shortageError } from '../../store/replicas/shortage.js';
 import { decodeStructured, encodeStructured } from './structured.js';
+import { STRUCTURED } from './structured-format.js';
 
 /**
  * A state machine for `startReplicated`. It must be deterministic: every replica applies the same
@@ -38,6 +41,16 @@ export type CreateStateMachine = (() => UserStateMachine) | (new () => UserState
 /** Results and snapshots may contain functions, which are dropped. Operations may not. */
 const OF_MACHINE = { isStrict: false };
 
+/**
+ * Precedes an operation that is applied even while memory or disk space is short, from cluster
+ * version 4. No encoded value begins with these bytes.
+ */
+export const FORCED = Uint8Array.of(STRUCTURED, 0xff);
+/** Replaces a result's success flag if the operation was refused for a lack of space. */
+const SHORTAGE = 'shortage';
+/** How the user of a state machine frees space. */
+export const FORCE_REMEDY = 'remove data with submit(operation, { force: true })';
+
 export class PlainMachine implements StateMachine {
   readonly #machine: UserStateMachine;
 
@@ -46,7 +59,12 @@ export class PlainMachine implements StateMachine {
   }
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
-    return answer(() => this.#machine.apply(decodeStructured(command), withoutShards(context)));
+    const isForced = FORCED.every((byte, at) => command[at] === byte);
+    if (context.shortage !== undefined && !isForced) {
+      return encodeStructured([SHORTAGE, context.shortage.resource], OF_MACHINE);
+    }
+    const operation = isForced ? command.subarray(FORCED.length) : command;
+    return answer(() => this.#machine.apply(decodeStructured(operation), withoutShards(context)));
   }
 
   read(query: Uint8Array, context: ReadContext): Uint8Array {
@@ -93,7 +111,8 @@ export function encodeFailure(message: string): Uint8Array {
 
 /** Decodes a result. Throws `APP` if the state machine threw an exception. */
 export function resultOf(bytes: Uint8Array): unknown {
-  const [isDone, value] = decodeStructured(bytes) as [boolean | null, unknown];
+  const [isDone, value] = decodeStructured(bytes) as [boolean | null | typeof SHORTAGE, unknown];
+  if (isDone === SHORTAGE) throw shortageError(value as ScarceResource, FORCE_REMEDY);
   if (isDone) return value;
   if (isDone === null) throw new ConclaveError('APP', String(value));
   throw new ConclaveError('APP', `the state machine refused it: ${String(value)}`);

@@ -3,6 +3,7 @@
  * servers.
  */
 
+import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import {
   type Abortable,
   abortableCall,
@@ -30,7 +31,7 @@ import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
 import { CodeRecord, codeTagOf, hashOf } from './code-record.js';
 import { closeWithSnapshot, snapshotWholeLog } from './last-snapshot.js';
-import { resultOf } from './plain-machine.js';
+import { FORCE_REMEDY, FORCED, resultOf } from './plain-machine.js';
 import { encodeStructured, NotCloneable } from './structured.js';
 import type { UserReplicaInput } from './user-replica.js';
 
@@ -123,7 +124,7 @@ async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
     isIndivisible: true,
     warnsAs: ACTOR,
     capacity: {
-      remedy: 'remove data with submit(operation, { force: true })',
+      remedy: FORCE_REMEDY,
       ...(maxRaftState === -1 && { compact: async () => {} }),
     },
   };
@@ -201,7 +202,9 @@ export class ReplicatedMachine extends StoreHandle {
     const { force, ...limits } = typeof options === 'object' ? (options ?? {}) : {};
     if (force !== true) this.#capacity.assert();
     this.#hasSubmitted = true;
-    const command = this.#codeTag === undefined ? bytes : Buffer.concat([this.#codeTag, bytes]);
+    const isMarked = force === true && this.#replicas.system.clusterVersion > CLUSTER_VERSION_3;
+    const marked = isMarked ? Buffer.concat([FORCED, bytes]) : bytes;
+    const command = this.#codeTag === undefined ? marked : Buffer.concat([this.#codeTag, marked]);
     return (await this.#ask('submit', command, limits)) as Result;
   }
 

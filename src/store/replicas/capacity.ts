@@ -7,6 +7,7 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Micros } from '../../../actors/ports.js';
+import type { Shortage } from '../../../actors/rsm/shortage.js';
 import { ConclaveError, hasCode } from '../../runtime/support/errors.js';
 import { clearTimeout, performance, setTimeout } from '../../runtime/support/timers.js';
 import { adviceOn } from './disk-space.js';
@@ -18,7 +19,13 @@ import {
   type ReplicaMemory,
   WATCH_MEMORY,
 } from './memory-space.js';
-import { type DiskSpace, isMemoryShort, isShort, type MemorySpace } from './shortage.js';
+import {
+  type DiskSpace,
+  isMemoryShort,
+  isShort,
+  type MemorySpace,
+  shortageOf,
+} from './shortage.js';
 
 export interface CapacityMonitorOptions {
   readonly maxBytes: number;
@@ -35,6 +42,8 @@ export interface CapacityMonitorOptions {
   /** Called after each report of a replica, with the totals and the highest fsync latency. */
   readonly onMemory?: (space: MemorySpace, syncMicros: Micros) => void;
   readonly onDisk?: (space: DiskSpace) => void;
+  /** Called after each reading, before `onMemory` and `onDisk`, with the current shortage. */
+  readonly onShortage?: (shortage: Shortage | undefined) => void;
   /** Returns the reason why no write can succeed any more, which `assert` then throws. */
   readonly failure?: () => Error | undefined;
   /** Called for each write that `assert` refuses. */
@@ -173,11 +182,17 @@ export class CapacityMonitor {
     const reports = groups().map((nodes) => nodes.map((node) => this.#watched.get(node)?.memory));
     const space = memorySpaceOf(reports, maxBytes);
     this.#space = space;
+    this.#reportShortage();
     onMemory?.(space, this.syncMicros);
     if (isMemoryShort(space) === (this.#memoryMessage !== undefined)) return;
     const message = memoryWarning?.(space) ?? memoryAdviceOn(space, remedy);
     this.#memoryMessage = isMemoryShort(space) ? message : undefined;
     warn(message, isMemoryShort(space));
+  }
+
+  #reportShortage(): void {
+    const memory = this.#options.memoryWarning ? undefined : this.#space;
+    this.#options.onShortage?.(shortageOf(memory, this.disk));
   }
 
   async #pollDisk(read: () => Promise<DiskSpace>): Promise<void> {
@@ -190,6 +205,7 @@ export class CapacityMonitor {
     const { freeBytes, reserveBytes } = this.disk ?? {};
     // A user's `diskSpace` callback may return the same object with other values.
     this.disk = { ...space };
+    this.#reportShortage();
     if (space.freeBytes !== freeBytes || space.reserveBytes !== reserveBytes) {
       onDisk?.(space);
       for (const { port } of this.#watched.values()) this.#reportDiskShare(port);

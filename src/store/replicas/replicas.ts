@@ -49,6 +49,7 @@ import {
   storageError,
   usage,
 } from '../../runtime/support/errors.js';
+import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import {
   performance,
   queueMicrotask,
@@ -82,6 +83,7 @@ import { type GroupWithLostLogs, rebuildReplicas } from './rebuild-replicas.js';
 import { noticeOf, ReplicaHealth } from './replica-health.js';
 import { pinSessionTtl, stateSettingsOf } from './session-ttl.js';
 import type { DiskSpace, MemorySpace } from './shortage.js';
+import { ShortageReporter } from './shortage-reporter.js';
 
 /**
  * A client that is notified when a replica dies, so that it can retry without waiting for a
@@ -196,6 +198,14 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   readonly #logMemoryBytes: number;
   /** Undefined if groups do not sleep. */
   readonly #liveness: LivenessMonitor | undefined;
+  readonly #shortageReporter = new ShortageReporter({
+    loop: THREAD_LOOP,
+    receivers: () => {
+      const { voters, isHere, addressOf } = this.layout;
+      return voters.flatMap((nodes) => (nodes.some(isHere) ? nodes.map(addressOf) : []));
+    },
+    send: (message) => this.operator.send(message),
+  });
   readonly #clients = new Set<DeathListener>();
   readonly #dead = new Set<string>();
   /** The dead replicas that failed and will not be restarted. */
@@ -343,6 +353,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       channel: (node) => this.system.channel(node),
       readDisk: diskSpace ?? (dataDir ? diskSpaceReader(dataDir, this.isDiskFull) : undefined),
       failure: () => this.missing,
+      onShortage: (shortage) => this.#shortageReporter.update(shortage),
       onRefused: this.health.callFailed,
       onMemory: (space, syncMicros) => this.events.emit('memory', space, syncMicros),
       onDisk: (space) => this.events.emit('disk', space),
@@ -372,6 +383,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   #stopMonitorsIfDraining(): void {
     if (this.lifecycle.state !== 'draining') return;
     this.capacity?.close();
+    this.#shortageReporter.close();
     this.#directory?.check();
     this.#directory?.close();
   }

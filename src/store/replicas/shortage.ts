@@ -1,5 +1,10 @@
 /** The conditions under which writes that add data are refused. */
 
+import type { ScarceResource, Shortage } from '../../../actors/rsm/shortage.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+
+const SEVERE = { memoryShare: 1.25, reserveShare: 0.5 } as const;
+
 /** How the user of a store frees space. The messages at the limits include it. */
 export const DELETE_KEYS = 'delete keys';
 
@@ -35,4 +40,37 @@ export function isMemoryShort(space: MemorySpace | undefined, comingBytes = 0): 
   if (space === undefined) return false;
   const { usedBytes, maxBytes, copies, heapBytes, heapMaxBytes } = space;
   return usedBytes + copies * comingBytes >= maxBytes || heapBytes >= heapMaxBytes;
+}
+
+/** Whether the data exceeds 125% of the memory limit, or half of the disk reserve is used. */
+export function isSeverelyShort(
+  memory: MemorySpace | undefined,
+  disk: DiskSpace | undefined,
+): boolean {
+  return (
+    isMemoryShort(memory && { ...memory, maxBytes: SEVERE.memoryShare * memory.maxBytes }) ||
+    isShort(disk && { ...disk, reserveBytes: SEVERE.reserveShare * disk.reserveBytes })
+  );
+}
+
+/** Returns undefined if there is enough memory and disk space. */
+export function shortageOf(
+  memory: MemorySpace | undefined,
+  disk: DiskSpace | undefined,
+): Shortage | undefined {
+  if (!isMemoryShort(memory) && !isShort(disk)) return undefined;
+  const resource = isMemoryShort(memory) ? 'memory' : 'disk';
+  return { resource, isSevere: isSeverelyShort(memory, disk) };
+}
+
+/** The error for a write that its group's leader has refused. The write had no effect. */
+export function shortageError(resource: ScarceResource, remedy = DELETE_KEYS): ConclaveError {
+  const isMemory = resource === 'memory';
+  const problem = isMemory ? 'has reached its memory limit' : 'has a nearly full disk';
+  const next = isMemory ? `${remedy}, or raise the limit` : `free disk space, or ${remedy}`;
+  return new ConclaveError(
+    isMemory ? 'MEMORY_FULL' : 'DISK_FULL',
+    `a server with a replica of this data ${problem} (see the servers' logs): writes that add ` +
+      `data are refused; ${next}`,
+  );
 }

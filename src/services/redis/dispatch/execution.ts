@@ -22,7 +22,14 @@ import {
   SLOTS,
   shardOf,
 } from '../store/commands.js';
-import { commandTooLong, EXEC_ABORTED, NO_ROOM, NOT_IN_A_SESSION } from '../store/errors.js';
+import {
+  commandTooLong,
+  discardedBecause,
+  EXEC_ABORTED,
+  NO_ROOM,
+  NOT_IN_A_SESSION,
+} from '../store/errors.js';
+import { isGrowing } from '../store/growth.js';
 import type { ErrorReply, Reply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
 import { effectOnLibraries } from '../store/scripts/function-command.js';
@@ -34,7 +41,7 @@ import { unknownWithHint } from './missing-types.js';
 import { refusalInCluster, refusalWithoutCluster } from './not-in-cluster.js';
 import { Placement } from './placement.js';
 import { RequestBuilder } from './request-builder.js';
-import { exhaustedResource, isGrowing, mayRunScriptUnderShortage } from './resource-checks.js';
+import { exhaustedResource, mayRunScriptUnderShortage } from './resource-checks.js';
 import { isKill, SlowScripts } from './slow-scripts.js';
 import { isLong, uploadAndExecute } from './upload.js';
 
@@ -119,11 +126,10 @@ function refusalInSession(spec: CommandSpec, argv: Argv): ErrorReply | undefined
 const NO_AUTH = refusal('NOAUTH Authentication required.');
 
 /** As in Redis, a rejected `EXEC` discards the transaction. */
-function abandon(client: ClientState, { error }: ErrorReply): ErrorReply {
+function abandon(client: ClientState, reason: ErrorReply): ErrorReply {
   client.collected = undefined;
   client.watched = [];
-  const words = error.replace(/^ERR /, '');
-  return refusal(`EXECABORT Transaction discarded because of: ${words}`);
+  return discardedBecause(reason);
 }
 
 export class Execution<D extends ClientServices = PortServices> {

@@ -12,7 +12,8 @@ import type { ClientState } from '../clients/client-state.js';
 import { NOT_EXECUTED, OrderedReply } from '../clients/deferred-reply.js';
 import { RUN_BYTES_MAX, RUN_COMMANDS_MAX, RUN_SHARDS_MAX } from '../protocol/limits.js';
 import type { ProtocolVersion, ReplyWriter } from '../protocol/reply-writer.js';
-import { decodeReply, isError, type Reply } from '../store/reply.js';
+import { NO_ROOM } from '../store/errors.js';
+import { decodeReply, type ErrorReply, isError, type Reply } from '../store/reply.js';
 import { type Replied, ShardBatch } from './shard-batch.js';
 import type { Store } from './store.js';
 import { type AnyRequest, isRequest, SpreadRequest, StoreRequest } from './store-request.js';
@@ -237,7 +238,20 @@ function combineShardReplies({ isRead, join }: SpreadRequest, replied: readonly 
     return { error: unknown ?? (isDefinite ? failed[0] : PARTLY_DONE) };
   }
   const replies = replied.map((it) => decodeReply(it as Uint8Array));
-  return replies.find(isError) ?? join(replies);
+  const error = replies.find(isError);
+  if (error === undefined) return join(replies);
+  // Each group decides for itself whether it is full.
+  const isPartly = !isRead && isShortageError(error) && !replies.every(isError);
+  return isPartly ? PARTLY_FULL : error;
 }
 
 const PARTLY_DONE = 'ERR Not all shards answered; the command has taken effect on some of its keys';
+const PARTLY_FULL = {
+  error:
+    'ERR Some shards lack memory or disk space; the command has taken effect on the others: ' +
+    'free space and repeat it',
+};
+
+function isShortageError({ error }: ErrorReply): boolean {
+  return error === NO_ROOM.memory.error || error === NO_ROOM.disk.error;
+}

@@ -165,3 +165,8 @@ export const NO_ROOM = {
     error: 'DISKFULL The disk of the server is nearly full: free space on it, or delete keys',
   },
 } as const;
+
+/** The reply to an `EXEC` that has executed nothing. */
+export function discardedBecause({ error }: ErrorReply): ErrorReply {
+  return { error: `EXECABORT Transaction discarded because of: ${error.replace(/^ERR /, '')}` };
+}

@@ -25,6 +25,7 @@ import {
   WRITES,
 } from './errors.js';
 import { RequestExecution } from './execute.js';
+import { refusalUnder } from './growth.js';
 import type { KeyEvents } from './key-events.js';
 import type { Keyspace, KeyspaceOptions } from './keyspace/keyspace.js';
 import { forgetParts, pieceOf, takePart, takeWhole, withoutLong, wordsWith } from './parts.js';
@@ -142,12 +143,17 @@ export class RedisMachine implements StateMachine {
   /** Applies a request. `within` is the data that it can access, by default this shard's. */
   applyRequest(
     command: Uint8Array,
-    { timeMicros, offsetMicros = 0 }: ApplyContext,
+    { timeMicros, offsetMicros = 0, shortage }: ApplyContext,
     within: Databases = this.databases,
   ): Uint8Array {
     const nowMs = milliseconds(timeMicros);
     this.databases.sweep(nowMs, SWEEP_KEYS);
     let request = requestOf(command);
+    if (request !== undefined && shortage !== undefined) {
+      const refusal = refusalUnder(shortage, request);
+      if (refusal !== undefined) return encodeReply(refusal);
+      request = { ...request, shortage: shortage.resource };
+    }
     if (request !== undefined && 'uploaded' in request) {
       const whole = takeWhole(this.databases, request.uploaded);
       if (whole === undefined) return encodeReply(PARTS_GONE);

@@ -3,8 +3,10 @@
  * transaction, executes atomically. Requests are stored in the log, so old encodings must stay
  * readable.
  */
+
 import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../../actors/codec/fields.js';
+import { SCARCE_RESOURCES, type ScarceResource } from '../../../../actors/rsm/shortage.js';
 
 /** The number of databases that clients can select, as in Redis. */
 export const DATABASES = 16;
@@ -12,10 +14,6 @@ export const DATABASES = 16;
 export const PARTS_DATABASE = DATABASES;
 /** The hidden database that holds function libraries. */
 export const LIBRARIES_DATABASE = DATABASES + 1;
-
-/** The resources that can run out. The index is stored in the log, so keep the order. */
-const SCARCE_RESOURCES = ['memory', 'disk'] as const;
-export type ScarceResource = (typeof SCARCE_RESOURCES)[number];
 
 export type Argv = readonly Uint8Array[];
 

@@ -42,6 +42,7 @@ const OPERATIONS: ReadonlyMap<number, string> = new Map([
 export function batchText(entry: Uint8Array, executor: Executor): string {
   const words: string[] = [];
   readEntry(entry, {
+    shortage: () => {},
     begin: () => {},
     clock: () => words.push('clock'),
     open: () => words.push('new session'),

@@ -3,6 +3,7 @@
  * for the server's main thread, so that faults crash and pause the reconciler too. They may hit it
  * without its replicas, which then keep running under an outdated layout.
  */
+
 import { setup } from 'xstate';
 import { CLUSTER_VERSION, mustPoll } from '../../../../../actors/cluster-version.js';
 import { defineActor } from '../../../../../actors/define-actor.js';
@@ -20,6 +21,8 @@ import { ControllerMachine } from '../../../../../actors/shards/controller-machi
 import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
 import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import {
+  allGroups,
+  committedVoters,
   firstConfiguration,
   type GroupLayout,
   type StoreLayout,
@@ -27,6 +30,7 @@ import {
 } from '../../../../../machines/topology/layout.js';
 import { processOffset, RequestNumbers } from '../../../../runtime/router/request-numbers.js';
 import { ShardEndpoint } from '../../../../store/clients/shard-endpoint.js';
+import { ShortageReporter } from '../../../../store/replicas/shortage-reporter.js';
 import { Reconciler, type ReconcilerHost } from '../../../../store/topology/reconciler.js';
 import type { SimActor } from '../../sim-actor.js';
 import type { SimPorts } from '../../sim-ports.js';
@@ -77,6 +81,7 @@ export interface Process {
   readonly endpoint: SimEndpoint;
   readonly client: ShardEndpoint;
   readonly reconciler: Reconciler;
+  readonly shortages: ShortageReporter;
 }
 
 export class SimServer {
@@ -144,7 +149,18 @@ export class SimServer {
       loop,
     });
     const reconciler = new Reconciler(this.#host({ loop, endpoint, client }), this.layout);
-    this.#process = { loop, endpoint, client, reconciler };
+    const shortages = new ShortageReporter({
+      loop,
+      receivers: () => {
+        const voters = allGroups(reconciler.current).map(committedVoters);
+        return voters
+          .filter((nodes) => nodes.some((it) => this.names.includes(it)))
+          .flat()
+          .filter((it) => this.#cluster.replicas.has(it));
+      },
+      send: (message) => endpoint.send(message),
+    });
+    this.#process = { loop, endpoint, client, reconciler, shortages };
     endpoint.onRequest = () => reconciler.announced();
     let unreachable = '';
     loop.every(GATEWAY_MS, () => {
@@ -205,7 +221,7 @@ export class SimServer {
     return this.names.flatMap((name) => this.#cluster.replicas.get(name) ?? []);
   }
 
-  #host({ loop, endpoint, client }: Omit<Process, 'reconciler'>): ReconcilerHost {
+  #host({ loop, endpoint, client }: Omit<Process, 'reconciler' | 'shortages'>): ReconcilerHost {
     const { sim, servers, replicas, random, bug } = this.#cluster;
     const record = (node: Address) => replicas.get(node) as ReplicaRecord;
     return {

@@ -8,6 +8,7 @@
 import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
 import { DEFAULT_MOVER } from '../../../../../actors/mover/mover.js';
 import type { Address, Envelope } from '../../../../../actors/ports.js';
+import { SHORTAGES } from '../../../../../actors/rsm/shortage.js';
 import { DEFAULT_OPTIONS } from '../../../../../machines/raft/state.js';
 import {
   allGroups,
@@ -20,6 +21,7 @@ import {
 } from '../../../../../machines/topology/layout.js';
 import { serversForGroup } from '../../../../../machines/topology/placement.js';
 import type { TopologyRequest } from '../../../../../machines/topology/requests.js';
+import type { Prng } from '../../../../runtime/random/prng.js';
 import { PendingRequest } from '../../../../store/topology/pending-request.js';
 import type { ScenarioRun, World } from '../../scenario.js';
 import type { Flight } from '../../wire.js';
@@ -62,6 +64,7 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
   'topology: a removed server exited',
   'topology: a disk failed',
   'topology: a log went missing',
+  'topology: a write was refused for lack of space',
   'topology: a backup was restored',
   'topology: a lock was restored',
   'topology: a process restarted',
@@ -98,6 +101,8 @@ export class TopologyRun {
       this.#every(paceSeconds * SECOND, () => this.#upgrade());
     }
     this.#planFaults(world);
+    const shortages = world.sim.stream('plan.shortages');
+    if (bug === undefined && !world.isCalm && shortages.bernoulli(1, 3)) this.#runShort(shortages);
   }
 
   run(): ScenarioRun {
@@ -269,6 +274,22 @@ export class TopologyRun {
       if (rpc !== 'reply') return;
       const request = logs.get(to)?.requests.findLast((it) => it.correlation === correlation);
       if (request !== undefined) request.reply ??= flight;
+    });
+  }
+
+  /** A server is short of space for a while, again and again. Its process may die meanwhile. */
+  #runShort(random: Prng): void {
+    const { sim } = this.#cluster;
+    sim.after(1 + random.exponential(2 * SECOND), () => {
+      if (this.#isHealed) return;
+      const { name, process } = random.pick(this.#servers);
+      const shortage = random.pick(SHORTAGES);
+      const durationMs = random.uniform(10, 1_500);
+      if (process !== undefined && sim.allowsFault('full', name, `lacks ${shortage.resource}`)) {
+        process.loop.turn(() => process.shortages.update(shortage));
+        process.loop.after(durationMs, () => process.shortages.update(undefined));
+      }
+      this.#runShort(random);
     });
   }
 

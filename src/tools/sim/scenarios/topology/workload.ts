@@ -2,7 +2,12 @@
  * Clients that append unique values and read them back, through any server. Every read must contain
  * all appends that were acknowledged before it began, in the same order as every other read (S81).
  */
-import { decodeGot, encodeAppend, encodeGet } from '../../../../../actors/kv/commands.js';
+import {
+  decodeGot,
+  decodeShortageResult,
+  encodeAppend,
+  encodeGet,
+} from '../../../../../actors/kv/commands.js';
 import type { BaseClient } from '../../../../store/clients/base-client.js';
 import type { Cluster } from './cluster.js';
 import type { Process, SimServer } from './server.js';
@@ -20,6 +25,8 @@ interface Key {
   readonly sentAt: number[];
   /** When each append was acknowledged, by its value. */
   readonly acknowledged: Map<number, number>;
+  /** The appends that were refused, which must have had no effect. */
+  readonly refused: Set<number>;
   /** The longest value that has been read. */
   longest: readonly number[];
   /** A read that began after the faults has been checked. */
@@ -34,7 +41,13 @@ export class Workload {
   constructor(cluster: Cluster<SimServer>) {
     this.#cluster = cluster;
     this.#keys = Array.from({ length: cluster.shards }, () => {
-      return { sentAt: [], acknowledged: new Map(), longest: [], isVerified: false };
+      return {
+        sentAt: [],
+        acknowledged: new Map(),
+        refused: new Set(),
+        longest: [],
+        isVerified: false,
+      };
     });
     this.#think();
   }
@@ -110,8 +123,13 @@ export class Workload {
     const { sim } = this.#cluster;
     const value = key.sentAt.push(sim.now);
     const command = encodeAppend('key', Uint8Array.of(value >> 8, value & 0xff), false);
-    client.requestWithin('once', command, TIMEOUT_MS, ({ ok }) => {
-      if (!ok) return;
+    client.requestWithin('once', command, TIMEOUT_MS, (outcome) => {
+      if (!outcome.ok) return;
+      if (decodeShortageResult(outcome.result) !== undefined) {
+        sim.sometimes('topology: a write was refused for lack of space');
+        key.refused.add(value);
+        return;
+      }
       key.acknowledged.set(value, sim.now);
       then?.();
     });
@@ -124,7 +142,11 @@ export class Workload {
     client.requestWithin('read', encodeGet('key'), TIMEOUT_MS, (outcome) => {
       if (!outcome.ok) return;
       const values = valuesIn(decodeGot(outcome.result)?.value ?? new Uint8Array());
-      const problem = problemWith(values, required, key.longest);
+      const refused = values.find((value) => key.refused.has(value));
+      const problem =
+        refused === undefined
+          ? problemWith(values, required, key.longest)
+          : `holds append ${refused}, which was refused`;
       if (problem !== undefined)
         this.#cluster.sim.violate('topology.S81', `shard ${shard} ${problem}`);
       if (values.length > key.longest.length) key.longest = values;

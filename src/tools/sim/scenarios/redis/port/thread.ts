@@ -143,6 +143,10 @@ export class SimEndpoint implements CallingEndpoint {
     this.#endpoint.send({ to, kind, payload, rpc: 'request', correlation, timeoutMicros });
   }
 
+  send(message: Pick<Outgoing, 'to' | 'kind' | 'payload'>): void {
+    this.#endpoint.send(message);
+  }
+
   get openCount(): number {
     return this.#waiters.size;
   }

@@ -1,0 +1,99 @@
+import { test } from 'tap';
+import * as kv from '../../../actors/kv/commands.js';
+import { KvMachine } from '../../../actors/kv/kv-machine.js';
+import { Replicated } from '../../../actors/rsm/replicated.js';
+import { Sessions } from '../../../actors/rsm/sessions.js';
+import {
+  encodeShortageReport,
+  REPORT_VALID_MICROS,
+  SHORTAGES,
+  type Shortage,
+  ShortageReports,
+} from '../../../actors/rsm/shortage.js';
+import {
+  checkEntry,
+  decodeAnswer,
+  encodeCommands,
+  encodeOpenSession,
+  markShortage,
+} from '../../../actors/rsm/wire.js';
+import { scriptEngine } from '../../../src/services/redis/script-engine.js';
+import { RedisMachine } from '../../../src/services/redis/store/redis-machine.js';
+import { decodeReply } from '../../../src/services/redis/store/reply.js';
+import { encodeCommand } from '../../../src/services/redis/store/request.js';
+
+const DISK: Shortage = { resource: 'disk', isSevere: false };
+const MEMORY: Shortage = { resource: 'memory', isSevere: false };
+const VALUE = Uint8Array.of(1);
+
+function entryOf(sequence: number, command: Uint8Array, shortage?: Shortage): Uint8Array {
+  const entry = encodeCommands({ session: 1, first: 1, commands: [[sequence, command]] }).slice();
+  if (shortage !== undefined) markShortage(entry, 0, shortage);
+  return entry;
+}
+
+test('shortage: a retry gets the result of its first copy, whichever copy is marked', async (t) => {
+  const state = new Replicated(new KvMachine(), new Sessions(1e9));
+  state.apply(1, encodeOpenSession(), false);
+  const append = (sequence: number, shortage?: Shortage) => {
+    const entry = entryOf(sequence, kv.encodeAppend('k', VALUE, false), shortage);
+    const answer = decodeAnswer(state.apply(state.lastApplied + 1, entry, true) as Uint8Array);
+    const result = (answer.status === 'done' && answer.results[0]) as Uint8Array;
+    return kv.decodeShortageResult(result) ?? kv.decodeWrite(result);
+  };
+  t.same(append(1), { ok: true, version: 1 });
+  t.same(append(1, DISK), { ok: true, version: 1 });
+  t.equal(append(2, DISK), 'disk');
+  t.equal(append(2), 'disk', 'a refusal is final, so the caller knows that it had no effect');
+  t.same(append(3), { ok: true, version: 2 });
+});
+
+test('shortage: a client cannot submit a marked entry', async (t) => {
+  for (const it of SHORTAGES) t.throws(() => checkEntry(entryOf(1, VALUE, it)), /entry kind/);
+});
+
+test('shortage: the worst report counts until its sender withdraws it or is silent', async (t) => {
+  const reports = new ShortageReports();
+  reports.receive('a', encodeShortageReport(DISK), 0);
+  reports.receive('b', encodeShortageReport(MEMORY), 5);
+  t.same(reports.worstAt(10), MEMORY);
+  reports.receive('b', encodeShortageReport(undefined), 20);
+  t.same(reports.worstAt(REPORT_VALID_MICROS - 1), DISK);
+  t.equal(reports.worstAt(REPORT_VALID_MICROS), undefined);
+});
+
+test('shortage: locks count as memory, equally after a restore, until they end', async (t) => {
+  const machine = new KvMachine();
+  const apply = (command: Uint8Array, shortage?: Shortage) =>
+    machine.apply(command, { index: 1, timeMicros: 1, ...(shortage && { shortage }) });
+  const wait = (ticket: string) =>
+    kv.encodeWait('l', { ticket, address: 'a', placeMicros: 9, owner: 'o', ttlMicros: 9 });
+  apply(kv.encodeAcquire('l', 'o'.repeat(70_000), 5));
+  apply(kv.encodeRenew('l', 1, 7));
+  for (const ticket of ['first', 'first', 'second']) apply(wait(ticket));
+  t.ok(machine.memoryUse().heapBytes > 70_000);
+  const restored = new KvMachine();
+  restored.restore(machine.snapshot() as Uint8Array);
+  t.same(restored.memoryUse(), machine.memoryUse());
+  t.equal(kv.decodeShortageResult(apply(wait('third'), MEMORY)), 'memory');
+  t.equal(kv.decodeWaited(apply(wait('second'), MEMORY)).isHeld, false, 'a waiter keeps its place');
+  apply(kv.encodeLeave('l', 'first'));
+  machine.advance({ index: 2, timeMicros: 100 });
+  t.equal(machine.memoryUse().heapBytes, new KvMachine().memoryUse().heapBytes);
+});
+
+test('shortage: a script may delete, unless the shortage is severe', async (t) => {
+  const machine = new RedisMachine({ scripts: { engine: scriptEngine, shard: 0, shards: 1 } });
+  const run = (shortage: Shortage | undefined, ...words: string[]) => {
+    const request = encodeCommand(words.map((it) => Buffer.from(it)));
+    const context = { index: 1, timeMicros: 1, ...(shortage && { shortage }) };
+    return decodeReply(machine.applyRequest(request, context));
+  };
+  const remove = ['EVAL', "return redis.call('DEL', KEYS[1])", '1', 'k'];
+  run(undefined, 'SET', 'k', 'v');
+  t.match(run({ ...DISK, isSevere: true }, ...remove), { error: /^DISKFULL/ });
+  t.match(run(DISK, 'EVAL', "return redis.call('SET', KEYS[1], 1)", '1', 'n'), {
+    error: /DISKFULL/,
+  });
+  t.equal(run(DISK, ...remove), 1);
+});
