@@ -108,6 +108,9 @@ test('limits: a full voter stops Redis commands on other servers', async (t) => 
   await reply('SET', 'new', 'v');
   t.match(await reply('EXEC'), /EXECABORT.*OOM/);
   t.equal(await reply('EXISTS', 'k0', 'new'), '1');
+  await reply('MULTI');
+  for (let at = 0; at < 100; at++) await reply('DEL', String(at).padEnd(60_000, 'k'));
+  t.match(await reply('EXEC'), /^0,0,/, 'a transaction that is uploaded in chunks may delete');
   t.equal(await reply('FLUSHALL'), 'OK');
   await until(async () => (await ask(a.port, 'SET', 'new', 'v')) === 'OK');
 });

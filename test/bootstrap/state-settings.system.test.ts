@@ -1,5 +1,5 @@
 /** Servers whose options would make their replicas diverge never share a log. */
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { startStore } from '../../src/index.js';
@@ -58,4 +58,21 @@ test('settings: a member with another session TTL is cut off, and the rest serve
   await until(async () => hasJoined || warnings.some((it) => /sessionTtlMs.*replace/.test(it)));
   await first.clerk().put('k', 'v');
   t.notOk(hasJoined);
+});
+
+test('settings: an upgrade does not finish while the session TTLs differ', async (t) => {
+  const { folder, start, warnings } = await servers(t);
+  const first = await Promise.all([start(0), start(1), start(2)]);
+  await Promise.all(first.map((it) => it.close()));
+  for (const at of [0, 1, 2]) {
+    const path = join(folder, `s${at}/conclave-data.json`);
+    writeFileSync(path, JSON.stringify({ format: 'conclave-data', version: 3 }));
+  }
+  rmSync(join(folder, 's2/sessions.json'));
+  const [store, , odd] = await Promise.all([start(0), start(1), start(2, { sessionTtlMs: 2000 })]);
+  await until(async () => warnings.some((it) => /s2 runs with sessionTtlMs: 2000/.test(it)));
+  t.equal((await store.admin().status()).clusterVersion, 3);
+  await odd.close();
+  await until(() => store.admin().finishUpgrade(['s2']).then(() => true, () => false));
+  await store.clerk().put('k', 'v');
 });

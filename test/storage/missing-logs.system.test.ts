@@ -1,8 +1,10 @@
 /** A replica that has run before and lost its log never votes: it is rebuilt, or the start fails. */
-import { cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { served } from '../cli/served.js';
+import { agreeAfterPowerFailure } from '../../src/store/replicas/power-failure-recovery.js';
+import { cpSync, existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { RaftCluster, startStore } from '../../src/index.js';
+import { RaftCluster, startServer, startStore } from '../../src/index.js';
 import { ask, Fleet, until } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);
@@ -78,12 +80,41 @@ for (const [at, [name, lose]] of Object.entries(LOSSES).entries()) {
   });
 }
 
-test('missing logs: a corrupt replica does not count as intact', async (t) => {
-  const { dataDir, folder } = await storeWithStaleReplica(t);
-  rmSync(folder('n1'), { recursive: true });
-  rmSync(segmentsIn(folder('n2'))[0] as string);
-  const started = startStore({ dataDir }).then((store) => store.close());
+for (const fsync of [true, false]) {
+  test(`missing logs: a corrupt replica does not count as intact (fsync: ${fsync})`, async (t) => {
+    const { dataDir, folder } = await storeWithStaleReplica(t, { fsync });
+    if (!fsync) writeFileSync(join(folder('n3'), 'sync-state'), 'unsynced\n');
+    rmSync(folder('n1'), { recursive: true });
+    rmSync(segmentsIn(folder('n2'))[0] as string);
+    const started = startStore({ dataDir, fsync }).then((store) => store.close());
+    await t.rejects(started, { code: 'DATA_MISSING' });
+  });
+}
+
+test('missing logs: a repair after a power failure does not allow an empty start', async (t) => {
+  const { dataDir, folder } = await storeWithStaleReplica(t, { fsync: false });
+  const nodes = ['n1', 'n2', 'n3'];
+  writeFileSync(join(folder('n3'), 'sync-state'), 'unsynced\n');
+  agreeAfterPowerFailure({ dataDir, nodes, fsync: false, warn: () => {} });
+  for (const node of nodes) rmSync(folder(node), { recursive: true });
+  const started = startStore({ dataDir, fsync: false }).then((store) => store.close());
   await t.rejects(started, { code: 'DATA_MISSING' });
+});
+
+test('missing logs: the journal of a crash waits for a log that is put back', async (t) => {
+  const folder = t.testdir();
+  const dataDir = join(folder, 'data');
+  const layout = ['--groups', '2', '--replicas', '1', '--threads', '1'];
+  const server = await served(['--port', '0', '--no-http', '--data', dataDir, ...layout]);
+  server.child.kill('SIGKILL');
+  await server.ended();
+  const journals = () => readdirSync(join(dataDir, 'actors')).filter((it) => /^journal/.test(it));
+  renameSync(join(dataDir, 'actors/g2n1'), join(folder, 'aside'));
+  await t.rejects(startServer({ dataDir, port: 0 }), { code: 'DATA_MISSING' });
+  t.equal(journals().length, 1);
+  renameSync(join(folder, 'aside'), join(dataDir, 'actors/g2n1'));
+  await (await startServer({ dataDir, port: 0 })).close();
+  t.same(journals(), []);
 });
 
 for (const options of [{}, { groups: 2 }]) {
@@ -107,8 +138,9 @@ test('missing logs: a node does not restart without its log, unless it is added 
   await raft.kill('n3');
   rmSync(join(dataDir, 'actors/n3'), { recursive: true });
   await t.rejects(raft.restart('n3'), { code: 'DATA_MISSING' });
-  t.match(await raft.changeMembership({ voters: ['n1', 'n2'], learners: [] }), { ok: true });
   await raft.removeNode('n3');
+  await t.rejects(raft.addNode('n3'), { code: 'DATA_MISSING', message: /changeMembership/ });
+  t.match(await raft.changeMembership({ voters: ['n1', 'n2'], learners: [] }), { ok: true });
   await raft.addNode('n3');
   t.match(await raft.changeMembership({ voters: ['n1', 'n2', 'n3'], learners: [] }), { ok: true });
 });

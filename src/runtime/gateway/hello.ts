@@ -42,8 +42,8 @@ export interface Identity {
   /** The settings that all servers must share. Empty or absent if there are none. */
   readonly settings?: string;
   /**
-   * The options that decide what applying a log entry does. Earlier releases send none, so they are
-   * compared from cluster version 4.
+   * The options that affect the result of applying a log entry. They are compared from
+   * cluster version 4.
    */
   readonly stateSettings?: string | undefined;
   readonly server: string;
@@ -133,8 +133,8 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
   const [theirs, own] = [hello.stateSettings, self.stateSettings];
   const isCompared = Math.max(protocol, version) > CLUSTER_VERSION_3 && theirs !== undefined;
   if (isCompared && theirs !== own) {
-    const remedy = "replace the server that differs from the rest, with 'conclave admin replace'";
-    return `it runs with ${own} and this server with ${theirs}, so they would diverge: ${remedy}`;
+    const remedy = "run 'conclave admin replace' for the server whose value is not the cluster's";
+    return `it runs with ${own} and this server with ${theirs}, so replicas would diverge: ${remedy}`;
   }
   if (protocol < version) {
     if (buildOf(hello).clusterVersionMax >= version) return SWITCHING;

@@ -30,6 +30,8 @@ export interface PeerStats {
   readonly lanes: Readonly<Record<Lane, LaneStats>>;
   /** The software that the peer runs. Undefined while the peer has no connection to this server. */
   readonly build?: Build | undefined;
+  /** See `Identity.stateSettings`. */
+  readonly stateSettings?: string | undefined;
 }
 
 /** Long enough for the connections of a dead process to time out. */
@@ -99,7 +101,8 @@ export class Peer {
     const lanes = { control: control.stats(), log: log.stats(), bulk: bulk.stats() };
     const hello = this.#incoming.get('control')?.hello;
     const build = hello && buildOf(hello);
-    return { isConnected: this.#isConnected, reason: this.#reason, lanes, build };
+    const stateSettings = hello?.stateSettings;
+    return { isConnected: this.#isConnected, reason: this.#reason, lanes, build, stateSettings };
   }
 
   /** Whether a message on the control lane would be sent now instead of being queued. */

@@ -3,6 +3,7 @@
  * thread it must release them when it ends, because the thread goes on.
  */
 
+import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { MessagePort } from 'node:worker_threads';
 import type { Envelope, Outgoing } from '../../../actors/ports.js';
 import { payloadCopy } from '../router/payload.js';
@@ -10,7 +11,7 @@ import type { GatewayMailbox } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import type { ThreadJournal } from '../storage/disk-journal.js';
 import { openDiskLog } from '../storage/disk-log.js';
-import { logMissing, recordLogIdentity, whyLogMissing } from '../storage/disk-log-identity.js';
+import { logMissing, logIdentityRecorder, whyLogMissing } from '../storage/disk-log-identity.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';
@@ -261,7 +262,8 @@ export class Hosted {
     if (where !== undefined) warn(`${CUT_LOG} ${where}`);
     this.#files = new NodeFiles(storageDir);
     const journal = this.#journal?.join(storageDir, !isMostlyIdle, warn);
-    const onSegment = isReplica ? recordLogIdentity.bind(undefined, storageDir) : undefined;
+    const isUpgraded = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_3;
+    const onSegment = isReplica ? logIdentityRecorder(storageDir, isUpgraded) : undefined;
     return openDiskLog({ directory: storageDir, fsync, files: this.#files, journal, onSegment });
   }
 }

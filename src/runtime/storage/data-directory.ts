@@ -4,6 +4,7 @@
  * paths of its actors.
  */
 
+import { hasMissingLog } from './disk-log-identity.js';
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -56,7 +57,8 @@ export class DataDirectory {
         makeDirectory(join(absolute, ACTORS));
         for (const journal of journalsIn(join(absolute, ACTORS))) {
           replayDiskJournal(journal);
-          removeJournal(journal);
+          // A missing log may be put back, and the journal may have its last batches.
+          if (!hasMissingLog(join(absolute, ACTORS))) removeJournal(journal);
         }
         return new DataDirectory(absolute, version, release);
       } catch (error) {

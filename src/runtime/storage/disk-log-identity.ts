@@ -39,14 +39,7 @@ export function allowNewLogs(directories: readonly string[]): void {
   }
 }
 
-/** Call this before a log is repaired or replaced on purpose. */
-export function allowAnyLog(directory: string): void {
-  const path = identityPath(directory);
-  makeFolderFor(path);
-  writeFileAtomic(path, [], PRIVATE_FILE);
-}
-
-/** Call this when a replica is retired. */
+/** Call this when a replica is retired, or its log has been repaired or replaced on purpose. */
 export function forgetLogIdentity(directory: string): void {
   const path = identityPath(directory);
   if (!existsSync(path)) return;
@@ -54,7 +47,11 @@ export function forgetLogIdentity(directory: string): void {
   syncDirectory(dirname(path));
 }
 
-/** Returns what is missing from a replica's directory, or undefined if the replica may start. */
+export function hasLogIdentity(directory: string): boolean {
+  return existsSync(identityPath(directory));
+}
+
+/** Returns the reason why the replica in this directory must not start, if there is one. */
 export function whyLogMissing(directory: string): string | undefined {
   try {
     const text = readIdentity(directory);
@@ -82,27 +79,45 @@ export function logMissing(problem: string, remedy?: string): ConclaveError {
   return new ConclaveError('DATA_MISSING', remedy ? `${message}: ${remedy}` : message);
 }
 
+/** Whether any replica of a data directory has lost a log that it has recorded. */
+export function hasMissingLog(actors: string): boolean {
+  const names = unlessAbsent(() => readdirSync(join(dirname(actors), LOG_IDS))) ?? [];
+  // The name of a temporary file has a dot.
+  return names.some((it) => !it.includes('.') && whyLogMissing(join(actors, it)) !== undefined);
+}
+
 /**
- * Records the newest segment of a log, which must be durable. Only a new log needs its record: for
- * any other, an outdated or absent record detects less but is never wrong, so errors are ignored.
+ * Returns a function that records the newest segment of a log, which must be durable. An error is
+ * fatal only for a new log, whose empty file would allow the replica to start empty again. For any
+ * other log, the previous record still holds.
+ *
+ * `isAllowed` returns false while an earlier release may still open the directory. That release
+ * could replace the log without updating the record.
  */
-export function recordLogIdentity(directory: string, newest: SegmentHeader): void {
+export function logIdentityRecorder(
+  directory: string,
+  isAllowed: () => boolean,
+): (newest: SegmentHeader) => void {
   const path = identityPath(directory);
-  const text = `${idOf(newest)} ${String(newest.number).padStart(10, '0')}\n`;
-  const before = readIdentity(directory);
-  if (before === text) return;
-  try {
-    if (IDENTITY.test(before ?? '')) {
-      writeFileSync(path, text, { flag: 'r+' });
-      return;
+  let stored = readIdentity(directory);
+  return (newest) => {
+    const number = String(newest.number).padStart(10, '0');
+    const text = isAllowed() ? `${idOf(newest)} ${number}\n` : undefined;
+    if (text === stored) return;
+    try {
+      if (text === undefined) forgetLogIdentity(directory);
+      else if (IDENTITY.test(stored ?? '')) writeFileSync(path, text, { flag: 'r+' });
+      else {
+        // A log without fsync has not synced the entry of its directory.
+        syncDirectory(dirname(directory));
+        makeFolderFor(path);
+        writeFileAtomic(path, [Buffer.from(text)], PRIVATE_FILE);
+      }
+      stored = text;
+    } catch (cause) {
+      if (stored === '') throw storageError(`${path} cannot be written`, cause);
     }
-    // A log without fsync has not synced the entry of its directory.
-    syncDirectory(dirname(directory));
-    makeFolderFor(path);
-    writeFileAtomic(path, [Buffer.from(text)], PRIVATE_FILE);
-  } catch (cause) {
-    if (before === '') throw storageError(`${path} cannot be written`, cause);
-  }
+  };
 }
 
 function identityPath(directory: string): string {

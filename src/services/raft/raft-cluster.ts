@@ -2,6 +2,11 @@
  * A Raft cluster with one worker thread per node. The `RaftCluster` object lives in the caller's
  * thread. Its requests bypass the network between the nodes, so injected faults never drop them.
  */
+import { votersOf } from '../../../machines/raft/configuration.js';
+import { actorPath } from '../../runtime/storage/data-directory.js';
+import { allowNewLogs, hasLogIdentity, logMissing, whyLogMissing } from '../../runtime/storage/disk-log-identity.js';
+import { retireActorDirectory } from '../../runtime/storage/retired-files.js';
+import { unixMs } from '../../runtime/support/timers.js';
 import { resolve as resolvePath } from 'node:path';
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Envelope } from '../../../actors/ports.js';
@@ -319,9 +324,27 @@ export class RaftCluster {
       if (this.#links.has(name))
         throw new ConclaveError('NAME_IN_USE', `node '${name}' already exists`);
       const { layout } = this.#replicas;
+      await this.#allowEmptyRestart(name);
       layout.setNodes([...layout.nodes.filter((it) => it !== name), name]);
       await this.#spawn(name);
     });
+  }
+
+  /** An earlier node with this name may have lost its log. A new one must not inherit its vote. */
+  async #allowEmptyRestart(name: NodeName): Promise<void> {
+    const { dataDir } = this.#given;
+    if (dataDir === undefined) return;
+    const directory = actorPath(dataDir, name);
+    const problem = hasLogIdentity(directory) ? whyLogMissing(directory) : undefined;
+    if (problem === undefined) return;
+    const node = await this.leader();
+    const { configuration, lastIndex: index, currentTerm: term } = await this.status(node);
+    const isVoter = votersOf(configuration).includes(name);
+    if (isVoter || (await this.settled({ node, index, term })) !== 'committed') {
+      throw logMissing(problem, `remove '${name}' from the voters with changeMembership first`);
+    }
+    retireActorDirectory(dataDir, name, unixMs());
+    allowNewLogs([directory]);
   }
 
   /** Stops a node that is no longer a member. Its log stays on disk. */

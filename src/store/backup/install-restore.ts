@@ -12,7 +12,7 @@ import type { GroupId } from '../../../machines/shards/configuration.js';
 import { syncDirectory } from '../../runtime/storage/atomic-file.js';
 import { actorPath } from '../../runtime/storage/data-directory.js';
 import { openDiskLog, openDiskSnapshots } from '../../runtime/storage/disk-log.js';
-import { allowAnyLog } from '../../runtime/storage/disk-log-identity.js';
+import { forgetLogIdentity } from '../../runtime/storage/disk-log-identity.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree } from '../../runtime/storage/held-files.js';
 import { makeDirectories } from '../../runtime/storage/make-directories.js';
@@ -103,7 +103,6 @@ function* writeReplicas(
   snapshot: Iterable<Uint8Array>,
 ): Generator<void> {
   const replicas = directories.map((directory) => {
-    allowAnyLog(directory);
     removeTree(directory);
     makeDirectories(directory, (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
     return { directory, writer: openDiskSnapshots(directory, false, SYNC_BYTES).create() };
@@ -126,6 +125,7 @@ function* writeReplicas(
     } finally {
       log.close();
     }
+    forgetLogIdentity(directory);
     yield;
   }
 }

@@ -29,7 +29,7 @@ import {
 import { syncDirectory } from '../../runtime/storage/atomic-file.js';
 import { actorPath } from '../../runtime/storage/data-directory.js';
 import { openDiskSnapshots } from '../../runtime/storage/disk-log.js';
-import { allowAnyLog } from '../../runtime/storage/disk-log-identity.js';
+import { allowNewLogs, forgetLogIdentity } from '../../runtime/storage/disk-log-identity.js';
 import { repairDiskLog } from '../../runtime/storage/disk-repair.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree, renameFile } from '../../runtime/storage/held-files.js';
@@ -76,8 +76,6 @@ export function agreeAfterPowerFailure({ dataDir, nodes, fsync, warn }: GroupInD
   if (!there.some(({ directory }) => isInDoubt(directory, fsync ? 'always' : 'never'))) return;
   // Mark all logs as unsynced first, so that an interrupted recovery runs again at the next start.
   for (const { directory } of there) syncMarkOf(directory).write(false);
-  // The repair may shorten, replace or empty a log.
-  for (const { directory } of there) allowAnyLog(directory);
   const replicas: Replica[] = [];
   try {
     for (const it of there) replicas.push(open(it, warn));
@@ -96,6 +94,8 @@ function open(
   const { log, cutAt } = repairDiskLog(directory, (records) => {
     contents = read(directory, records);
   });
+  // The log may have been shortened, and may be replaced next.
+  forgetLogIdentity(directory);
   if (cutAt !== undefined) warn(node, `${CUT_LOG} ${cutAt}`);
   return { node, directory, log, contents };
 }
@@ -193,6 +193,7 @@ function replaceBy(source: string, directory: string): void {
 /** Moves an unusable directory aside for manual recovery. The replica starts empty. */
 function setAside(node: string, directory: string, warn: GroupInDoubt['warn']): void {
   const aside = `${directory}.lost`;
+  allowNewLogs([directory]);
   removeTree(aside);
   renameFile(directory, aside);
   mkdirSync(directory, PRIVATE_DIRECTORY);

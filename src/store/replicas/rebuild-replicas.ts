@@ -6,6 +6,7 @@
  * acknowledged write may have existed only in the lost logs, and the start fails.
  */
 
+import { journalsIn, removeJournal } from '../../runtime/storage/disk-journal.js';
 import { constants, copyFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
@@ -14,25 +15,27 @@ import {
   lastTerm,
 } from '../../../machines/raft/log-metadata.js';
 import { syncDirectory, syncFile } from '../../runtime/storage/atomic-file.js';
-import { actorPath } from '../../runtime/storage/data-directory.js';
-import { logMissing } from '../../runtime/storage/disk-log-identity.js';
+import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
+import { logMissing, whyLogMissing } from '../../runtime/storage/disk-log-identity.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree, renameDirectory } from '../../runtime/storage/held-files.js';
 import { retireActorDirectory } from '../../runtime/storage/retired-files.js';
 import { SYNC_MARK } from '../../runtime/storage/sync-mark.js';
-import { environmentCodeOf } from '../../runtime/support/errors.js';
+import { environmentCodeOf, messageOf } from '../../runtime/support/errors.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import { StoppedReplica } from './stopped-replica.js';
 
-export interface GroupWithLostLogs {
-  /** A data directory that this process has opened. */
-  readonly dataDir: string;
+export interface LocalGroup {
   readonly nodes: readonly string[];
   /** The initial voters. */
   readonly founders: readonly string[];
-  /** The result of `whyLogMissing` for each replica that has lost its log. */
-  readonly lost: ReadonlyMap<string, string>;
-  readonly warn: (node: string, message: string) => void;
+}
+
+/** A replica that has lost its log, and the replica to copy. */
+interface Rebuild {
+  readonly node: string;
+  readonly problem: string;
+  readonly source: string;
 }
 
 /** A replica whose log can be read to its end. */
@@ -42,13 +45,41 @@ interface IntactReplica {
 }
 
 const REMEDY =
-  "too few replicas are intact to rebuild it. Put the files back, or restore a backup; 'conclave " +
-  "recover' continues with the remaining data, which may lack acknowledged writes";
+  'too few replicas are intact to rebuild it. Put the files back (never an older copy), or ' +
+  "restore a backup; 'conclave recover' continues with the remaining data, which may lack " +
+  'acknowledged writes';
 
-/** Throws `DATA_MISSING`, without a change, if the intact replicas may lack a committed entry. */
-export function rebuildReplicas({ dataDir, nodes, founders, lost, warn }: GroupWithLostLogs): void {
+/**
+ * This process must have opened the directory. Throws `DATA_MISSING`, without a change, if the
+ * intact replicas of a group may lack a committed entry. If a copy fails, its replica stays down.
+ */
+export function rebuildReplicas(
+  dataDir: string,
+  groups: readonly LocalGroup[],
+  warn: (node: string, message: string) => void,
+): void {
+  const rebuilds = groups.flatMap((group) => rebuildsOf(dataDir, group));
+  if (rebuilds.length === 0) return;
+  // The journals were kept only for the missing logs, and must not be applied to the copies.
+  for (const journal of journalsIn(join(dataDir, ACTORS))) removeJournal(journal);
+  for (const { node, problem, source } of rebuilds) {
+    try {
+      replaceWithCopy(dataDir, node, source);
+      warn(node, `${problem}; the replica was rebuilt from ${source}`);
+    } catch (error) {
+      warn(node, `${problem}; the next start tries again to rebuild it: ${messageOf(error)}`);
+    }
+  }
+}
+
+function rebuildsOf(dataDir: string, { nodes, founders }: LocalGroup): readonly Rebuild[] {
+  const lost = new Map<string, string>();
+  for (const node of nodes) {
+    const problem = whyLogMissing(actorPath(dataDir, node));
+    if (problem !== undefined) lost.set(node, problem);
+  }
   const [firstProblem] = lost.values();
-  if (firstProblem === undefined) return;
+  if (firstProblem === undefined) return [];
   const intact = nodes.filter((it) => !lost.has(it)).flatMap((it) => readIntact(dataDir, it));
   const [best] = intact.sort((a, b) => {
     return lastTerm(b.log) - lastTerm(a.log) || b.log.lastIndex - a.log.lastIndex;
@@ -61,10 +92,7 @@ export function rebuildReplicas({ dataDir, nodes, founders, lost, warn }: GroupW
   if (lacksMajority(voters.length > 0 ? voters : founders) || lacksMajority(outgoing)) {
     throw logMissing(firstProblem, REMEDY);
   }
-  for (const [node, problem] of lost) {
-    replaceWithCopy(dataDir, node, best.node);
-    warn(node, `${problem}; the replica was rebuilt from ${best.node}, and no write was lost`);
-  }
+  return [...lost].map(([node, problem]) => ({ node, problem, source: best.node }));
 }
 
 function readIntact(dataDir: string, node: string): readonly IntactReplica[] {
@@ -86,10 +114,14 @@ function replaceWithCopy(dataDir: string, node: string, source: string): void {
   const directory = actorPath(dataDir, node);
   const copy = `${directory}.copy`;
   removeTree(copy);
-  mkdirSync(copy, PRIVATE_DIRECTORY);
-  copyReplicaFiles(actorPath(dataDir, source), copy);
-  retireActorDirectory(dataDir, node, unixMs());
-  renameDirectory(copy, directory);
+  try {
+    mkdirSync(copy, PRIVATE_DIRECTORY);
+    copyReplicaFiles(actorPath(dataDir, source), copy);
+    retireActorDirectory(dataDir, node, unixMs());
+    renameDirectory(copy, directory);
+  } finally {
+    removeTree(copy);
+  }
   syncDirectory(dirname(directory));
 }
 

@@ -79,7 +79,7 @@ import {
   withoutLease,
 } from './options.js';
 import { agreeAfterPowerFailure } from './power-failure-recovery.js';
-import { type GroupWithLostLogs, rebuildReplicas } from './rebuild-replicas.js';
+import { type LocalGroup, rebuildReplicas } from './rebuild-replicas.js';
 import { noticeOf, ReplicaHealth } from './replica-health.js';
 import { pinSessionTtl, stateSettingsOf } from './session-ttl.js';
 import type { DiskSpace, MemorySpace } from './shortage.js';
@@ -105,8 +105,8 @@ export interface ReplicaLayout {
     readonly nodes: readonly string[];
     readonly founders: readonly string[];
   }[];
-  /** All Raft groups, including the controller. */
-  readonly raftGroups: readonly Pick<GroupWithLostLogs, 'nodes' | 'founders'>[];
+  /** The Raft groups that may hold data, including the controller. */
+  readonly raftGroups: readonly LocalGroup[];
   /** The replicas of the controller, in a sharded store. */
   readonly controllers?: readonly string[];
   readonly serverCount: number;
@@ -301,16 +301,12 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
    */
   #repairLocalGroups(dataDir: string, fsync: boolean): void {
     const { layout, warn } = this;
-    for (const { nodes, founders } of layout.raftGroups) {
-      if (!nodes.every(layout.isHere)) continue;
-      const lost = new Map<string, string>();
-      for (const node of nodes) {
-        const problem = whyLogMissing(actorPath(dataDir, node));
-        if (problem !== undefined) lost.set(node, problem);
-      }
-      const voters = layout.voters.flat().filter((it) => nodes.includes(it) && !lost.has(it));
-      agreeAfterPowerFailure({ dataDir, nodes: voters, fsync, warn });
-      rebuildReplicas({ dataDir, nodes, founders, lost, warn });
+    const isLocal = (nodes: readonly string[]): boolean => nodes.every(layout.isHere);
+    // The rebuild comes first, because the repair makes a corrupt log look intact.
+    rebuildReplicas(dataDir, layout.raftGroups.filter(({ nodes }) => isLocal(nodes)), warn);
+    for (const voters of layout.voters.filter(isLocal)) {
+      const nodes = voters.filter((node) => whyLogMissing(actorPath(dataDir, node)) === undefined);
+      agreeAfterPowerFailure({ dataDir, nodes, fsync, warn });
     }
   }
 

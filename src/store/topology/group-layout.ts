@@ -5,8 +5,6 @@
  */
 
 import { join } from 'node:path';
-import { actorPath } from '../../runtime/storage/data-directory.js';
-import { forgetLogIdentity } from '../../runtime/storage/disk-log-identity.js';
 import {
   assertContent,
   assertLayoutKind,
@@ -85,9 +83,6 @@ export class SingleGroupLayout implements ReplicaLayout {
     if (dataDir !== undefined) {
       admitNewReplicas(dataDir, 'group', { before, after: layout.nodes });
       writeLayoutFile(join(dataDir, LAYOUT_FILES.group), layout);
-      // The name of a removed node can be used for a new one.
-      const removed = before?.filter((node) => !layout.nodes.includes(node)) ?? [];
-      for (const node of removed) forgetLogIdentity(actorPath(dataDir, node));
     }
     this.#layout = layout;
   }

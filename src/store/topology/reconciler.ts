@@ -88,6 +88,8 @@ const REQUEST_MS = 2_000;
  * The minimum time between two replica moves. It also limits how often a failing move is retried.
  */
 const PLACEMENT_MS = 1_000;
+/** The longest backoff between two attempts to replace a replica that has lost its log. */
+const REPLACE_MS_MAX = 60_000;
 /** A new replica is abandoned when its server has been unreachable for this long. */
 const GIVE_UP_MS = 10_000;
 
@@ -101,6 +103,8 @@ export class Reconciler {
   readonly #watchers = new Set<() => void>();
   /** When each unreachable server was first found to be unreachable. */
   readonly #downSinceMs = new Map<string, number>();
+  /** When each replica without a log may be replaced next. Its new replica may fail to boot. */
+  readonly #replacements = new Map<string, { atMs: number; backoffMs: number }>();
   #pollMs = POLL_MS_MIN;
   #nextPlacementMs = 0;
   /** Undefined while the reconciler is idle. */
@@ -370,12 +374,17 @@ export class Reconciler {
   #replaceMissing(): void {
     const layout = this.#layout;
     const server = this.#host.self?.name;
+    const nowMs = this.#host.loop.elapsedMs();
     if (server === undefined || layout.moving !== undefined) return;
     for (const group of allGroups(layout)) {
       const from = group.nodes.find((node) => {
         return this.#local.get(node) === 'logMissing' && replicaState(group, node) === 'voting';
       });
       if (from === undefined || group.state === 'starting') continue;
+      const { atMs = 0, backoffMs = PLACEMENT_MS } = this.#replacements.get(from) ?? {};
+      if (nowMs < atMs) continue;
+      const next = { atMs: nowMs + backoffMs, backoffMs: Math.min(2 * backoffMs, REPLACE_MS_MAX) };
+      this.#replacements.set(from, next);
       const { gid } = group;
       this.#report({ type: 'moveReplica', number: layout.number ?? 0, gid, from, server });
       return;

@@ -146,12 +146,11 @@ export class ShardedLayout implements ReplicaLayout {
 
   /** Excludes groups and replicas that are still being added, because they hold no data alone. */
   get voters(): readonly (readonly string[])[] {
-    const started = allGroups(this.#layout).filter(({ state }) => state !== 'starting');
-    return started.map(committedVoters);
+    return this.raftGroups.map(committedVoters);
   }
 
   get raftGroups(): readonly GroupLayout[] {
-    return allGroups(this.#layout);
+    return allGroups(this.#layout).filter(({ state }) => state !== 'starting');
   }
 
   get controllers(): readonly string[] {

@@ -249,7 +249,7 @@ const PARTLY_DONE = 'ERR Not all shards answered; the command has taken effect o
 const PARTLY_FULL = {
   error:
     'ERR Some shards lack memory or disk space; the command has taken effect on the others: ' +
-    'free space and repeat it',
+    'free space, and repeat the command',
 };
 
 function isShortageError({ error }: ErrorReply): boolean {

@@ -149,11 +149,6 @@ export class RedisMachine implements StateMachine {
     const nowMs = milliseconds(timeMicros);
     this.databases.sweep(nowMs, SWEEP_KEYS);
     let request = requestOf(command);
-    if (request !== undefined && shortage !== undefined) {
-      const refusal = refusalUnder(shortage, request);
-      if (refusal !== undefined) return encodeReply(refusal);
-      request = { ...request, shortage: shortage.resource };
-    }
     if (request !== undefined && 'uploaded' in request) {
       const whole = takeWhole(this.databases, request.uploaded);
       if (whole === undefined) return encodeReply(PARTS_GONE);
@@ -161,6 +156,14 @@ export class RedisMachine implements StateMachine {
     }
     if (request !== undefined && 'part' in request) {
       return encodeReply(takePart(this.databases, request.part, nowMs));
+    }
+    if (request !== undefined && shortage !== undefined) {
+      const refusal = refusalUnder(shortage, request);
+      if (refusal !== undefined) {
+        if ('parted' in request && request.parted?.length) forgetParts(this.databases, request.parted);
+        return encodeReply(refusal);
+      }
+      request = { ...request, shortage: shortage.resource };
     }
     const unixMicros = timeMicros + offsetMicros;
     const offsetMs = milliseconds(offsetMicros);
