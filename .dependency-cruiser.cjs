@@ -19,7 +19,7 @@ const PURE = [
 const NOT_PURE = [
   '^src/tools/checker/public[.]',
   '^src/runtime/router/thread-',
-  '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z]+|file-modes|free-space|journal|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|io-threads|io-worker|write-behind)[.]',
+  '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z-]+|file-modes|free-space|journal|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|io-threads|io-worker|write-behind)[.]',
 ].join('|');
 
 /**
@@ -28,7 +28,7 @@ const NOT_PURE = [
  */
 const PORT = [
   '^src/runtime/(support/(aborted|addresses|event-loop|fake-timers|misspelt|timers)|gateway/majority-clock)[.]',
-  '^src/store/(clients/|replicas/shortage[.]|topology/(pending-request|reconciler)[.])',
+  '^src/store/(clients/|replicas/shortage(-reporter)?[.]|topology/(pending-request|reconciler)[.])',
   '^src/services/redis/(dispatch|requests)/',
   '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscription(s|-commands)|tracking(-commands)?)[.]',
 ].join('|');

@@ -3,6 +3,7 @@
  * decode, checks their versions, and hands out the work that is due. It never runs a statechart.
  * docs/inside/durable.md describes the protocol.
  */
+
 import { ALL_WORKERS, isCaller } from '../client-address.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -11,6 +12,7 @@ import { itemsRestoring } from '../codec/unit-reader.js';
 import { getOrAdd } from '../get-or-add.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
+import { SCARCE_RESOURCES, type Shortage } from '../rsm/shortage.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
 import { DEPLOY_ORDER, DeployOrder } from './deploy-order.js';
 import { emptyHistory, type History, historyAfter, matchesTimes, stepsOf } from './history.js';
@@ -81,6 +83,7 @@ import {
   UNRECORDED_UPDATE,
   UNSTARTED,
   type View,
+  VOTER_FULL,
   WATCH,
 } from './protocol.js';
 
@@ -137,6 +140,8 @@ export class DurableMachine implements StateMachine {
   #nowMicros = 0;
   /** Unix time minus the shard's time, for the entry that is being applied. */
   #offsetMicros = 0;
+  /** The mark of the entry that is being applied. */
+  #shortage: Shortage | undefined;
   #snapshotVersion = UNTRACKED_SNAPSHOT;
 
   /** `notify` is called when a host has a new notice. It must not change the state. */
@@ -147,6 +152,7 @@ export class DurableMachine implements StateMachine {
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
     this.advance(context);
+    this.#shortage = context.shortage;
     switch (command[0]) {
       case COMMIT.code:
         return this.#serve(COMMIT, command, (request) => this.#commit(request));
@@ -342,6 +348,10 @@ export class DurableMachine implements StateMachine {
     if (!this.#admits(commit, before) || nowMicros >= beforeMicros) {
       return { ...REFUSED, status: 'conflict', views: [this.#view(key, host, nowMicros)] };
     }
+    if (commit.isRefusable && this.#shortage !== undefined) {
+      const version = 1 + SCARCE_RESOURCES.indexOf(this.#shortage.resource);
+      return { ...REFUSED, status: 'full', version };
+    }
     if (commit.isRefusable && this.#lacksCapacity(commit)) {
       return { ...REFUSED, status: 'full' };
     }
@@ -483,7 +493,8 @@ export class DurableMachine implements StateMachine {
     const reply = this.#sync({ ...request, machines }, true);
     const keys = reply.claims.map(({ key }) => key);
     const abandoned = keys.filter((key) => this.#table.get(key)?.reservedFor === ABANDONED);
-    return { ...reply, abandoned, full: this.#full };
+    const full = this.#shortage === undefined ? this.#full : [VOTER_FULL, ...this.#full];
+    return { ...reply, abandoned, full };
   }
 
   #sync(request: RequestOf<typeof SYNC>, marks: boolean): ReplyOf<typeof SYNC> {

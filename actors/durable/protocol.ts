@@ -178,6 +178,7 @@ export const COMMIT = {
   request: struct(COMMIT_FIELDS),
   reply: struct({
     status: oneOf('done', 'conflict', 'full'),
+    /** With `full`: 0 for a full queue, or one more than the index in `SCARCE_RESOURCES`. */
     version: amount,
     nowMicros: amount,
     isOwner: flag,
@@ -364,6 +365,8 @@ export const FLUSH = { ...DELIVER, code: 22 };
 
 /** In the list `full`, this entry stands for all instances of the shard. */
 export const ALL_INBOXES = '*';
+/** In the same list, this says that a voter of the group is short of memory or disk space. */
+export const VOTER_FULL = '!';
 
 /**
  * Reads the outbox's messages for one shard from the sequence number `next`, even if a host

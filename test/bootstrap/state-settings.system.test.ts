@@ -73,6 +73,14 @@ test('settings: an upgrade does not finish while the session TTLs differ', async
   await until(async () => warnings.some((it) => /s2 runs with sessionTtlMs: 2000/.test(it)));
   t.equal((await store.admin().status()).clusterVersion, 3);
   await odd.close();
-  await until(() => store.admin().finishUpgrade(['s2']).then(() => true, () => false));
+  await until(() =>
+    store
+      .admin()
+      .finishUpgrade(['s2'])
+      .then(
+        () => true,
+        () => false,
+      ),
+  );
   await store.clerk().put('k', 'v');
 });

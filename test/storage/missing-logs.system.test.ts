@@ -1,11 +1,12 @@
-/** A replica that has run before and lost its log never votes: it is rebuilt, or the start fails. */
-import { served } from '../cli/served.js';
-import { agreeAfterPowerFailure } from '../../src/store/replicas/power-failure-recovery.js';
+/** A replica that has lost its log never votes: it is rebuilt, or the start fails. */
+
 import { cpSync, existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { RaftCluster, startServer, startStore } from '../../src/index.js';
+import { agreeAfterPowerFailure } from '../../src/store/replicas/power-failure-recovery.js';
 import { ask, Fleet, until } from '../bootstrap/fleet.js';
+import { served } from '../cli/served.js';
 
 file.setTimeout(0);
 

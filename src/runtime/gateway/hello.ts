@@ -134,7 +134,7 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
   const isCompared = Math.max(protocol, version) > CLUSTER_VERSION_3 && theirs !== undefined;
   if (isCompared && theirs !== own) {
     const remedy = "run 'conclave admin replace' for the server whose value is not the cluster's";
-    return `it runs with ${own} and this server with ${theirs}, so replicas would diverge: ${remedy}`;
+    return `it runs with ${own} and this server with ${theirs}, which is unsafe: ${remedy}`;
   }
   if (protocol < version) {
     if (buildOf(hello).clusterVersionMax >= version) return SWITCHING;

@@ -3,15 +3,15 @@
  * thread it must release them when it ends, because the thread goes on.
  */
 
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { MessagePort } from 'node:worker_threads';
+import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { Envelope, Outgoing } from '../../../actors/ports.js';
 import { payloadCopy } from '../router/payload.js';
 import type { GatewayMailbox } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import type { ThreadJournal } from '../storage/disk-journal.js';
 import { openDiskLog } from '../storage/disk-log.js';
-import { logMissing, logIdentityRecorder, whyLogMissing } from '../storage/disk-log-identity.js';
+import { logIdentityRecorder, logMissing, whyLogMissing } from '../storage/disk-log-identity.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';

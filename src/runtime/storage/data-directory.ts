@@ -4,7 +4,6 @@
  * paths of its actors.
  */
 
-import { hasMissingLog } from './disk-log-identity.js';
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -14,6 +13,7 @@ import { OF_DESKTOP, OF_VOLUME } from '../platform/system.js';
 import { ConclaveError, messageOf, storageError } from '../support/errors.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
 import { journalsIn, removeJournal, replayDiskJournal } from './disk-journal.js';
+import { hasMissingLog } from './disk-log-identity.js';
 import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
 import { makeDirectories } from './make-directories.js';
 import { holdDirectory, isLockName } from './process-lock.js';

@@ -13,6 +13,7 @@ import {
   READ,
   shardOf,
   type View,
+  VOTER_FULL,
 } from '../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
@@ -355,6 +356,7 @@ export class Host implements InstanceOwner {
     this.link(shardOf(key, this.ports.shards)).full.includes(ALL_INBOXES);
 
   get #isStoreFull(): boolean {
+    if (this.links.some(({ full }) => full.includes(VOTER_FULL))) return true;
     try {
       this.ports.assertCapacity?.();
       return false;

@@ -1,7 +1,10 @@
 /** The errors that concern one instance. Each has the fields `machine` and `id`. */
+
 import type { AnyMachineSnapshot } from 'xstate';
 import { idOf, machineOf } from '../../../actors/durable/protocol.js';
+import { SCARCE_RESOURCES } from '../../../actors/rsm/shortage.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { shortageError } from '../../store/replicas/shortage.js';
 
 const UNREAD_REASONS: Partial<Record<ConclaveError['code'], string>> = {
   TIMEOUT: 'the call timed out',
@@ -78,7 +81,13 @@ export function eventDropped(key: string, event: string, blocker: ConclaveError)
   return instanceError(key, blocker.code, `${problem}; ${blocker.message}`);
 }
 
-export function outboxFull(key: string): ConclaveError {
+/** The error for a commit's reply with the status `full`. */
+export function commitRefused(key: string, reply: { readonly version: number }): ConclaveError {
+  const resource = SCARCE_RESOURCES[reply.version - 1];
+  return resource === undefined ? outboxFull(key) : shortageError(resource, 'delete instances');
+}
+
+function outboxFull(key: string): ConclaveError {
   const problem = `too many messages or events for actors are undelivered, so ${key} is unchanged`;
   const advice = 'retry later, and check that their recipients have a worker process';
   return instanceError(key, 'LIMIT', `${problem}; ${advice}`);

@@ -30,13 +30,13 @@ import { undo } from './draft.js';
 import {
   about,
   closedError,
+  commitRefused,
   eventDropped,
   instanceError,
   loadFailure,
   lockLost,
   messageDropped,
   notFound,
-  outboxFull,
 } from './instance-errors.js';
 import { type JobHost, JobRunner } from './job-runner.js';
 import { handOverOf, loadUnchanged, type OutdatedRefusal, refusalOf } from './outdated-host.js';
@@ -441,7 +441,7 @@ export class Instance implements Tenant {
       if (reply instanceof ConclaveError) {
         if (!commit.isRefusable || reply.code !== 'REFUSED') this.#fail(calls, reply);
         else this.#refuse(calls, this.#host.ports.lastShortage?.() ?? reply);
-      } else if (reply.status === 'full') this.#refuse(calls, outboxFull(this.key));
+      } else if (reply.status === 'full') this.#refuse(calls, commitRefused(this.key, reply));
       else if (reply.status === 'conflict') {
         this.#adopt(reply.views[0] as View, term);
         // The first copy may have stored the events, and another host may have taken them since.

@@ -2,11 +2,7 @@
  * A Raft cluster with one worker thread per node. The `RaftCluster` object lives in the caller's
  * thread. Its requests bypass the network between the nodes, so injected faults never drop them.
  */
-import { votersOf } from '../../../machines/raft/configuration.js';
-import { actorPath } from '../../runtime/storage/data-directory.js';
-import { allowNewLogs, hasLogIdentity, logMissing, whyLogMissing } from '../../runtime/storage/disk-log-identity.js';
-import { retireActorDirectory } from '../../runtime/storage/retired-files.js';
-import { unixMs } from '../../runtime/support/timers.js';
+
 import { resolve as resolvePath } from 'node:path';
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Envelope } from '../../../actors/ports.js';
@@ -21,10 +17,19 @@ import {
   type Status,
 } from '../../../actors/raft/clients.js';
 import type { Membership } from '../../../machines/raft/configuration.js';
+import { votersOf } from '../../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../../machines/raft/effects.js';
 import type { ThreadStats } from '../../runtime/host/control-protocol.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import type { Network } from '../../runtime/router/network.js';
+import { actorPath } from '../../runtime/storage/data-directory.js';
+import {
+  allowNewLogs,
+  hasLogIdentity,
+  logMissing,
+  whyLogMissing,
+} from '../../runtime/storage/disk-log-identity.js';
+import { retireActorDirectory } from '../../runtime/storage/retired-files.js';
 import {
   type Abortable,
   abortable,
@@ -36,7 +41,7 @@ import {
 import { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
-import { queueMicrotask } from '../../runtime/support/timers.js';
+import { queueMicrotask, unixMs } from '../../runtime/support/timers.js';
 import { NETWORK_OPTIONS } from '../../runtime/system/system-names.js';
 import { retryAdminRequest } from '../../store/replicas/admin-retry.js';
 import { nodeNames } from '../../store/replicas/options.js';

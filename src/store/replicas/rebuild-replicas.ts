@@ -6,7 +6,6 @@
  * acknowledged write may have existed only in the lost logs, and the start fails.
  */
 
-import { journalsIn, removeJournal } from '../../runtime/storage/disk-journal.js';
 import { constants, copyFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
@@ -16,6 +15,7 @@ import {
 } from '../../../machines/raft/log-metadata.js';
 import { syncDirectory, syncFile } from '../../runtime/storage/atomic-file.js';
 import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
+import { journalsIn, removeJournal } from '../../runtime/storage/disk-journal.js';
 import { logMissing, whyLogMissing } from '../../runtime/storage/disk-log-identity.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree, renameDirectory } from '../../runtime/storage/held-files.js';

@@ -303,7 +303,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const { layout, warn } = this;
     const isLocal = (nodes: readonly string[]): boolean => nodes.every(layout.isHere);
     // The rebuild comes first, because the repair makes a corrupt log look intact.
-    rebuildReplicas(dataDir, layout.raftGroups.filter(({ nodes }) => isLocal(nodes)), warn);
+    rebuildReplicas(
+      dataDir,
+      layout.raftGroups.filter(({ nodes }) => isLocal(nodes)),
+      warn,
+    );
     for (const voters of layout.voters.filter(isLocal)) {
       const nodes = voters.filter((node) => whyLogMissing(actorPath(dataDir, node)) === undefined);
       agreeAfterPowerFailure({ dataDir, nodes, fsync, warn });

@@ -3,13 +3,14 @@
  * Any server may decide that. The other servers follow when it reconnects to them with the new
  * version; see `docs/inside/storage.md`.
  */
-import { stateSettingsOf } from '../replicas/session-ttl.js';
+
 import { CLUSTER_VERSION, CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { requireServer } from '../../../machines/topology/commands.js';
 import type { PeerStats } from '../../runtime/gateway/peer.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import type { Replicas } from '../replicas/replicas.js';
+import { stateSettingsOf } from '../replicas/session-ttl.js';
 import type { ClusterMember } from './cluster-member.js';
 import type { Reconciler } from './reconciler.js';
 
@@ -126,7 +127,11 @@ export class ClusterUpgrade {
   }
 }
 
-function blockerOf(server: string, peer: PeerStats | undefined, settings: string): Blocker | undefined {
+function blockerOf(
+  server: string,
+  peer: PeerStats | undefined,
+  settings: string,
+): Blocker | undefined {
   const build = peer?.isConnected === true ? peer.build : undefined;
   if (build !== undefined && build.clusterVersionMax >= CLUSTER_VERSION) {
     const { stateSettings = settings } = peer ?? {};

@@ -35,7 +35,7 @@ export async function assertRebuildable(
       const { answers } = await replicas.survey(voters);
       if (2 * answers.size > voters.length) continue;
       const silent = voters.filter((node) => !answers.has(node)).join(', ');
-      const problem = `The replica cannot be rebuilt, because ${groupTitle(gid)} has no majority`;
+      const problem = `The replica cannot be rebuilt: ${groupTitle(gid)} has no majority`;
       const remedy = 'Start the other servers first, or put the files back (never an older copy)';
       const message = `${messageOf(cause)}. ${problem} without ${silent}. ${remedy}; ${RECOVERY_HINT}`;
       throw new ConclaveError('DATA_MISSING', message, { cause });

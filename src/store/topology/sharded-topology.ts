@@ -275,7 +275,10 @@ export class ShardedTopology implements Topology {
     if (event.type === 'spawned') setImmediate(() => this.#readdress(actor));
     if (event.type !== 'exited' || !isDataLost(event.death.error) || this.replicas.missing) return;
     if (this.member !== undefined && hasCode(event.death.error, 'DATA_MISSING')) {
-      this.replicas.warn(actor, `a new replica will replace ${actor} once its group has a majority`);
+      this.replicas.warn(
+        actor,
+        `a new replica will replace ${actor} once its group has a majority`,
+      );
       this.placement.logMissing(actor);
       return;
     }

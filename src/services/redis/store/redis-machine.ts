@@ -160,7 +160,8 @@ export class RedisMachine implements StateMachine {
     if (request !== undefined && shortage !== undefined) {
       const refusal = refusalUnder(shortage, request);
       if (refusal !== undefined) {
-        if ('parted' in request && request.parted?.length) forgetParts(this.databases, request.parted);
+        if ('parted' in request && request.parted?.length)
+          forgetParts(this.databases, request.parted);
         return encodeReply(refusal);
       }
       request = { ...request, shortage: shortage.resource };
