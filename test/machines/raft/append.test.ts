@@ -27,7 +27,7 @@ test('AppendEntries 2: a follower rejects if the previous entry has another term
   t.strictSame([a.log, a.commitIndex], ['1 1', 0]);
 });
 
-test('AppendEntries 2: a rejection names the last entry that could match (§5.3)', async (t) => {
+test('AppendEntries 2: a rejection names the last possible match (Raft §5.3)', async (t) => {
   const b = follower({ term: 5, log: '1 1 4 4 4' }).from('b');
   t.hasStrict(b.appendEntries({ prevIndex: 9, prevTerm: 5 }), { conflictIndex: 5 }, 'a short log');
   const reply = b.appendEntries({ prevIndex: 5, prevTerm: 3 });

@@ -68,7 +68,7 @@ test('RequestVote 2: a candidate and a leader have already voted for themselves'
   }
 });
 
-test('RequestVote 2: the log with the later last term is more up to date (§5.4.1)', async (t) => {
+test('RequestVote 2: a later last term makes a log more up to date (Raft §5.4.1)', async (t) => {
   const vote = (lastTerm: number, lastIndex: number) => {
     return follower({ log: '1 2 2' }).from('b').requestVote({ term: 4, lastTerm, lastIndex });
   };
@@ -179,7 +179,7 @@ test('candidates: a timeout starts a new election, without the earlier votes', a
   t.equal(a.role, 'candidate');
 });
 
-test('candidates: each election has a random timeout, so split votes end (§5.2)', async (t) => {
+test('candidates: random timeouts end split votes (Raft §5.2)', async (t) => {
   const a = candidate({ term: 3 });
   a.random = 70_000;
   a.advance(TIMEOUT_MS + 60);

@@ -22,7 +22,7 @@ test('commit: a majority does not commit an entry of an earlier term (Figure 8)'
   t.equal(a.commitIndex, 0);
 });
 
-test("commit: a new leader's first entry commits all earlier entries (§8)", async (t) => {
+test("commit: a new leader's first entry commits all earlier entries (Raft §8)", async (t) => {
   const a = newLeader({ term: 4, log: '1 2' });
   t.equal(a.log, '1 2 4');
   a.from('b').acknowledge({ matchIndex: 3 });

@@ -38,7 +38,7 @@ test("leaders: a client's command is appended to the log and sent to all followe
   }
 });
 
-test('leaders: other nodes refuse commands, and name the leader (§8)', async (t) => {
+test('leaders: other nodes refuse commands, and name the leader (Raft §8)', async (t) => {
   const a = follower({ log: '1' });
   a.from('b').appendEntries();
   a.propose('x');
@@ -52,7 +52,7 @@ test('leaders: after a rejection, the leader retries from an earlier entry', asy
   t.hasStrict(messageTo('b', sent), { prevIndex: 3, prevTerm: 3, entries: '3 4' });
 });
 
-test('leaders: the retry skips the terms that the follower cannot have (§5.3)', async (t) => {
+test('leaders: the retry skips terms that the follower lacks (Raft §5.3)', async (t) => {
   // The follower's log is '1 1 2 2'.
   const a = newLeader({ term: 4, log: '1 1 3 3' });
   const sent = a.from('b').reject({ rejectedIndex: 4, conflictIndex: 4, conflictTerm: 2 });
