@@ -37,7 +37,8 @@ export async function assertRebuildable(
       const silent = voters.filter((node) => !answers.has(node)).join(', ');
       const problem = `The replica cannot be rebuilt: ${groupTitle(gid)} has no majority`;
       const remedy = 'Start the other servers first, or put the files back (never an older copy)';
-      const message = `${messageOf(cause)}. ${problem} without ${silent}. ${remedy}; ${RECOVERY_HINT}`;
+      const next = `${remedy}; ${RECOVERY_HINT}`;
+      const message = `${messageOf(cause)}. ${problem} without ${silent}. ${next}`;
       throw new ConclaveError('DATA_MISSING', message, { cause });
     }
   }
