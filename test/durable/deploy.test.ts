@@ -109,6 +109,22 @@ test('unnamed invokes that one function has made cannot be swapped unnoticed', a
   t.doesNotThrow(() => cluster.start(cart({ invoke: twins.map((it, id) => ({ ...it, id })) })));
 });
 
+test('an unnamed invoke keeps its instances when it gets its default id', async (t) => {
+  const runs: string[] = [];
+  const invoke = [1, 2].map((input) => ({
+    src: fromPromise(({ input: given }) => new Promise(() => runs.push(`${input}:${given}`))),
+    input,
+  }));
+  const { cluster, old } = await deployed(cart({ invoke }));
+  const ids = Object.keys((await old.get('1').getSnapshot()).children);
+  await old.close();
+  t.match(ids, [/^0\./, /^1\./]);
+  const process = cluster.start(cart({ invoke: invoke.map((it, at) => ({ ...it, id: ids[at] })) }));
+  await cluster.advance(1_000);
+  t.same(Object.keys((await process.get('1').getSnapshot()).children), ids);
+  t.same(runs, ['1:1', '2:2', '1:1', '2:2']);
+});
+
 test('named invokes keep their inputs when their order changes', async (t) => {
   const runs: string[] = [];
   const logic = (name: string) =>

@@ -50,7 +50,8 @@ export function checkUnnamedInvokes(machine: AnyStateMachine): void {
       if (twin.src === invoke.src) continue;
       throw usage(
         `the state '${id}' has invokes that cannot be told apart after a deploy, because their ` +
-          "logic, inputs and transitions have the same source text; give each invoke an 'id'",
+          "logic, inputs and transitions have the same source text; give each invoke an 'id'. " +
+          `To keep stored instances, use their present ids: '0.${id}', '1.${id}' and so on`,
       );
     }
   }
