@@ -38,10 +38,12 @@ const DEPLOY = struct({
   /** Whether any of its processes has had a `migrate` function. */
   hasMigrate: flag,
   leaseMicros: amount,
+  addedMicros: amount,
   /** When the deploy was added, or returned after a rollback. */
   sinceMicros: amount,
   /** For how long only earlier deploys have announced themselves, as of `countedMicros`. */
   absentMicros: amount,
+  /** It stops advancing at the rollback. */
   countedMicros: amount,
 });
 type Deploy = ValueOf<typeof DEPLOY>;
@@ -100,7 +102,7 @@ export class DeployOrder {
         absentMicros: 0,
         countedMicros: nowMicros,
       };
-      this.#countAbsence(all, at + 1, announced.role === 'alone' ? 'certain' : nowMicros);
+      this.#countAbsence(all, at + 1, nowMicros, announced.role);
     }
   }
 
@@ -120,7 +122,7 @@ export class DeployOrder {
    */
   admitsUnnamedDeploy(machine: string, nowMicros: number): boolean {
     const all = this.#deploys.get(machine) ?? [];
-    if (all[currentOf(all)]?.isChange) this.#countAbsence(all, 0, nowMicros);
+    if (all[currentOf(all)]?.isChange) this.#countAbsence(all, 0, nowMicros, 'running');
     return !all[currentOf(all)]?.isChange;
   }
 
@@ -128,15 +130,14 @@ export class DeployOrder {
    * One announcement adds at most one lease, so an outage of the store causes no rollback. Each
    * full lease raises the revision, which makes the deploy's live processes announce themselves.
    */
-  #countAbsence(all: Deploy[], from: number, until: number | 'certain'): void {
+  #countAbsence(all: Deploy[], from: number, nowMicros: number, role: 'running' | 'alone'): void {
     for (let at = from; at < all.length; at++) {
       const deploy = all[at] as Deploy;
       if (isRolledBack(deploy)) continue;
       const { leaseMicros, absentMicros: before } = deploy;
-      const countedMicros = until === 'certain' ? deploy.countedMicros : until;
-      const addedMicros = Math.min(Math.max(0, countedMicros - deploy.countedMicros), leaseMicros);
-      const absentMicros = until === 'certain' ? Infinity : before + addedMicros;
-      all[at] = { ...deploy, absentMicros, countedMicros };
+      const passedMicros = Math.min(Math.max(0, nowMicros - deploy.countedMicros), leaseMicros);
+      const absentMicros = role === 'alone' ? Infinity : before + passedMicros;
+      all[at] = { ...deploy, absentMicros, countedMicros: nowMicros };
       if (Math.floor(absentMicros / leaseMicros) > before / leaseMicros) this.revision++;
     }
   }
@@ -161,7 +162,8 @@ export class DeployOrder {
         id: it.id,
         shape: it.shape,
         hasMigrate: it.hasMigrate,
-        isRolledBack: isRolledBack(it),
+        addedMicros: it.addedMicros,
+        rolledBackMicros: isRolledBack(it) ? it.countedMicros : Infinity,
       };
     });
     return { machine, isKnown: true, isRollingOut: own.isChange && isRecent, later };
@@ -177,10 +179,6 @@ function currentOf(all: readonly Deploy[]): number {
   return all.findLastIndex((it) => !isRolledBack(it));
 }
 
-/**
- * A new deploy is the latest one. The exception is a version that the shard has never seen, and
- * that is lower than a known version: its process is older than the store's record of deploys.
- */
 function add(
   all: Deploy[],
   { id, version, shape, hasMigrate }: DeployAnnouncement,
@@ -188,15 +186,24 @@ function add(
   nowMicros: number,
 ): void {
   if (all.length === DEPLOYS_MAX) all.shift();
-  const isSeen = all.some((it) => it.version === version);
-  const higher = isSeen ? -1 : all.findIndex((it) => isLowerVersion(version, it.version));
   const times = { leaseMicros, sinceMicros: nowMicros, absentMicros: 0, countedMicros: nowMicros };
-  const deploy = { id, version, shape, hasMigrate, isChange: false, ...times };
-  all.splice(higher < 0 ? all.length : higher, 0, deploy);
+  const deploy = { id, version, shape, hasMigrate, isChange: false, addedMicros: nowMicros };
+  all.splice(positionOf(version, all), 0, { ...deploy, ...times });
   for (const [at, it] of all.entries()) {
     const keepsShape = at >= all.length - SHAPES_MAX;
     all[at] = { ...it, isChange: it.isChange || at > 0, shape: keepsShape ? it.shape : '' };
   }
+}
+
+/**
+ * A new deploy is the latest one, unless its `version` belongs before another one. An edit or
+ * another build of an earlier version must not overtake the version that has migrated instances.
+ */
+function positionOf(version: string, all: readonly Deploy[]): number {
+  const same = version === '' ? -1 : all.findLastIndex((it) => it.version === version);
+  if (same >= 0) return same + 1;
+  const higher = all.findIndex((it) => isLowerVersion(version, it.version));
+  return higher < 0 ? all.length : higher;
 }
 
 /** Only versions such as `2` and `v1.10.3` are comparable. */

@@ -497,7 +497,16 @@ const DEPLOY_STANDING = struct({
   /** The deploy has recently replaced another one, whose processes may still be running. */
   isRollingOut: flag,
   /** Oldest first. */
-  later: list(struct({ id: text, shape: text, hasMigrate: flag, isRolledBack: flag })),
+  later: list(
+    struct({
+      id: text,
+      shape: text,
+      hasMigrate: flag,
+      addedMicros: amount,
+      /** Infinity unless the deploy is rolled back. */
+      rolledBackMicros: amount,
+    }),
+  ),
 });
 export type DeployStanding = ValueOf<typeof DEPLOY_STANDING>;
 

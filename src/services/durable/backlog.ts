@@ -49,20 +49,24 @@ function isMessage({ type }: PendingStep): boolean {
   return type === 'message';
 }
 
-/** The type of the event that a step delivers to its own instance, if it delivers one. */
-export function eventTypeOfStep(
+/**
+ * The event that a step delivers to its own instance, if it delivers one. Only messages and timers
+ * record when they were stored.
+ */
+export function eventOfStep(
   tree: ActorTree,
   step: PendingStep,
-  body: string | undefined,
-): string | undefined {
-  if (step.type === 'message') return eventTypeOf(body ?? '');
+  body = '',
+): { readonly type: string; readonly storedMicros?: number } | undefined {
+  if (step.type === 'message') return { type: eventTypeOf(body), storedMicros: sentMicrosOf(body) };
   if (step.type === 'timer') {
     const timer = tree.timers.find(({ number }) => number === step.number);
-    return timer && tree.contains(timer.target[ADDRESS]) ? timer.event.type : undefined;
+    if (timer === undefined || !tree.contains(timer.target[ADDRESS])) return undefined;
+    return { type: timer.event.type, storedMicros: timer.startMicros ?? Infinity };
   }
   const request = decodeCall(tree, step);
-  if (request?.type === 'signal') return request.signal.event.type;
-  return request?.type === 'send' ? request.event.type : undefined;
+  if (request?.type === 'signal') return { type: request.signal.event.type };
+  return request?.type === 'send' ? { type: request.event.type } : undefined;
 }
 
 /** `body` is the next message of the inbox. */

@@ -7,13 +7,7 @@ import type { AnyMachineSnapshot } from 'xstate';
 import { createsRecipient, isTruncated } from '../../../actors/durable/messages.js';
 import type { View } from '../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
-import {
-  backlogOf,
-  describeActor,
-  describeSignal,
-  describeStep,
-  eventTypeOfStep,
-} from './backlog.js';
+import { backlogOf, describeActor, describeSignal, describeStep, eventOfStep } from './backlog.js';
 import type { Signal } from './definition.js';
 import {
   type ActionMode,
@@ -432,10 +426,11 @@ export class Batch {
     const deploys = this.#options.rolledBack?.();
     const tree = deploys && this.draft.load();
     if (deploys === undefined || tree?.isFinished) return undefined;
-    const type = eventTypeOfStep(this.#codec, step, this.#view.inbox[this.consumed]);
-    if (!type || !deploys.isOnlyHandler(type, tree?.snapshot._nodes ?? [])) return undefined;
+    const event = eventOfStep(this.#codec, step, this.#view.inbox[this.consumed]);
+    const active = tree?.snapshot._nodes ?? [];
+    if (!event || !deploys.isOnlyHandler(event.type, event.storedMicros, active)) return undefined;
     // Like a full inbox, the rollback is no fault of the instance, so no attempt is counted.
-    const error = eventOfRollback(this.#options.key, type);
+    const error = eventOfRollback(this.#options.key, event.type);
     return { error, ranActions: false, isBackpressure: true };
   }
 

@@ -64,18 +64,18 @@ export class OwnDeploys {
     before: Standing | undefined,
     { machine, later }: DeployStanding,
   ): Standing | undefined {
-    const signature = later.map((it) => [it.id, it.isRolledBack, it.hasMigrate]).join();
+    const signature = later.map((it) => [it.id, it.rolledBackMicros, it.hasMigrate]).join();
     if (signature === (before?.signature ?? '')) return before;
     const own = shapeOf(this.#definitionOf(machine));
     const all = later.map((it) => ({ ...it, ...decodeShape(it.shape) }));
-    const newer = all.filter((it) => !it.isRolledBack && differsFrom(own, it));
+    const newer = all.filter((it) => it.rolledBackMicros === Infinity && differsFrom(own, it));
     const wasOutdated = (before?.newer.length ?? 0) > 0;
     if (newer.length > 0 && !wasOutdated && !this.#outdated.has(machine)) {
       this.#outdated.set(machine, { warningMs: undefined });
     } else if (newer.length === 0 && wasOutdated && this.#outdated.delete(machine)) {
       this.#report(machine, rolledBackMessage(machine));
     }
-    const rolledBack = all.filter((it) => it.isRolledBack);
+    const rolledBack = all.filter((it) => it.rolledBackMicros < Infinity);
     return { signature, newer, rolledBack: new RolledBackDeploys(own, rolledBack) };
   }
 

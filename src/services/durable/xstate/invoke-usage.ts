@@ -1,7 +1,7 @@
 /**
- * Tells apart the invokes that have neither an `id` nor named logic. XState identifies them by
- * position. If one function has made their logic, its source text is equal too, and only their
- * inputs and transitions can show that a deploy has reordered them.
+ * Tells apart the invokes that have no `id`. XState identifies them by position. If they name the
+ * same logic, or one function has made their logic, only their inputs and transitions can show that
+ * a deploy has reordered them.
  */
 import { createHash } from 'node:crypto';
 import type { AnyActorLogic, AnyStateMachine } from 'xstate';
@@ -14,19 +14,26 @@ import { digestOf } from './origins.js';
 interface InvokeConfig {
   readonly id?: string | undefined;
   readonly src: unknown;
+  readonly input?: unknown;
 }
 
 /** Data below this depth is not compared, which also ends cycles. */
 const DEPTH_MAX = 6;
 
-const digests = new WeakMap<InvokeConfig, number>();
+/** The hashes of an invoke's input, and of its whole configuration except the logic. */
+type UsageDigests = readonly [input: number, config: number];
 
-/** The hash of everything in an invoke's configuration except its logic. */
-export function usageDigestOf(config: InvokeConfig): number {
+const digests = new WeakMap<InvokeConfig, UsageDigests>();
+
+export function usageDigestsOf(config: InvokeConfig): UsageDigests {
   return getOrAdd(digests, config, () => {
-    const text = JSON.stringify(describeConfig({ ...config, src: undefined }, 0));
-    return createHash('sha256').update(text).digest().readUInt32LE();
+    return [hashOf(config.input), hashOf({ ...config, src: undefined })] as const;
   });
+}
+
+function hashOf(value: unknown): number {
+  const text = JSON.stringify(describeConfig(value, 0));
+  return createHash('sha256').update(text).digest().readUInt32LE();
 }
 
 function describeConfig(value: unknown, depth: number): unknown {
@@ -45,7 +52,7 @@ export function checkUnnamedInvokes(machine: AnyStateMachine): void {
     const seen = new Map<string, InvokeConfig>();
     for (const invoke of [config.invoke ?? []].flat()) {
       if (invoke.id !== undefined || typeof invoke.src === 'string') continue;
-      const digest = `${digestOf(invoke.src as AnyActorLogic)} ${usageDigestOf(invoke)}`;
+      const digest = `${digestOf(invoke.src as AnyActorLogic)} ${usageDigestsOf(invoke)}`;
       const twin = getOrAdd(seen, digest, () => invoke);
       if (twin.src === invoke.src) continue;
       throw usage(

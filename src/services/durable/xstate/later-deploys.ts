@@ -24,6 +24,9 @@ import {
 
 export interface LaterDeploy extends Shape {
   readonly hasMigrate: boolean;
+  /** The period in which the deploy ran, in the shard's time. */
+  readonly addedMicros: number;
+  readonly rolledBackMicros: number;
 }
 
 /** False if the later deploy is only another build, or only lacks some of the `actors`. */
@@ -152,18 +155,35 @@ export class RolledBackDeploys {
   hasMigratedTo(machine: AnyStateMachine, version: string | undefined): boolean {
     const name = this.#own.names.get(machine);
     if (name === undefined || version === undefined) return false;
-    return this.#deploys.some((it) => it.hasMigrate && it.logics.get(name)?.version === version);
+    const versionOf = ({ logics }: Shape): string | undefined => logics.get(name)?.version;
+    // The deploys after a migration keep its contexts, even if they have no `migrate` themselves.
+    const first = this.#deploys.findIndex((it) => {
+      return it.hasMigrate && versionOf(it) !== machine.version;
+    });
+    return first >= 0 && this.#deploys.slice(first).some((it) => versionOf(it) === version);
   }
 
-  /** Whether the own machine would ignore an event that one of the deploys handles. */
-  isOnlyHandler(type: string, active: readonly AnyStateNode[]): boolean {
+  /**
+   * Whether the own machine would ignore an event that one of the deploys handles. A machine that
+   * handles the event in other states ignores it on purpose, so the event then counts only if it
+   * was stored while that deploy ran. `storedMicros` is undefined if that time is unknown.
+   */
+  isOnlyHandler(
+    type: string,
+    storedMicros: number | undefined,
+    active: readonly AnyStateNode[],
+  ): boolean {
     const hasHandler = (states: readonly (Iterable<string> | undefined)[]): boolean =>
       states.some((parts) => [...(parts ?? [])].some((it) => it !== `${ON}*` && handles(it, type)));
     const anywhere = ({ logics }: Shape): boolean =>
       [...logics.values()].some((it) => hasHandler([...it.states.values()].map((s) => s.keys())));
     const inActiveState = ({ logics }: Shape): boolean =>
       hasHandler(active.map((it) => logics.get('')?.states.get(pathOfState(it))?.keys()));
-    return [anywhere, inActiveState].some((test) => !test(this.#own) && this.#deploys.some(test));
+    if (!anywhere(this.#own)) return this.#deploys.some(anywhere);
+    const wasRunning = ({ addedMicros, rolledBackMicros }: LaterDeploy): boolean =>
+      storedMicros === undefined ||
+      (addedMicros <= storedMicros && storedMicros < rolledBackMicros);
+    return !inActiveState(this.#own) && this.#deploys.filter(wasRunning).some(inActiveState);
   }
 }
 

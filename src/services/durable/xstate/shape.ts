@@ -198,15 +198,37 @@ class ShapeEncoder {
     return [String(check).includes('.every('), guards?.map(inner), this.#arguments(guard)];
   }
 
-  #actions(machine: AnyStateMachine, actions: readonly unknown[]): unknown {
+  #actions(machine: AnyStateMachine, actions: readonly unknown[], depth = 0): unknown {
     return actions.flatMap((action) => {
       const { type: name = action, params } = typeof action === 'function' ? {} : Object(action);
       const isNamed = typeof name === 'string';
       const resolved = Object(isNamed ? machine.implementations.actions[name] : action);
       if (resolved.type === 'xstate.log') return [];
-      const builtIn = 'resolve' in resolved ? this.#arguments(resolved) : undefined;
+      const isBuiltIn = 'resolve' in resolved;
+      const builtIn = isBuiltIn && [
+        this.#arguments(resolved),
+        this.#used(machine, resolved, depth),
+      ];
       return [[isNamed && name, this.#value(params), builtIn]];
     });
+  }
+
+  /** Describes the implementations that a built-in action names, as in `enqueue('pay')`. */
+  #used(machine: AnyStateMachine, builtIn: unknown, depth: number): unknown {
+    if (depth > DEPTH_MAX) return undefined;
+    const { actions, guards, delays } = machine.implementations;
+    const { collect = '', delay } = Object(builtIn);
+    const source = String(collect);
+    const usedIn = (all: object): string[] => {
+      const isUsed = (name: string): boolean =>
+        name === delay || [...'\'"`'].some((quote) => source.includes(quote + name + quote));
+      return Object.keys(all).filter(isUsed).sort();
+    };
+    return [
+      this.#actions(machine, usedIn(actions), depth + 1),
+      usedIn(guards).map((name) => this.#guard(machine, name)),
+      usedIn(delays).map((name) => this.#value(delays[name])),
+    ];
   }
 
   #arguments(builtIn: unknown): unknown {

@@ -31,7 +31,7 @@ import {
   nodesOf,
   STOPPED,
 } from './internals.js';
-import { usageDigestOf } from './invoke-usage.js';
+import { usageDigestsOf } from './invoke-usage.js';
 import { digestOf } from './origins.js';
 import { type SnapshotData, snapshotOf } from './snapshots.js';
 import { timedMigrate } from './timed-migrate.js';
@@ -46,10 +46,14 @@ export interface Declarations {
 }
 
 /**
- * Only its position names inline logic, so a record also has its hash. If the invoke has no `id`
- * either, `usage` is the hash of its input and its transitions. Older records lack the hashes.
+ * Only its position names inline logic, so a record also has its hash. If the invoke has no `id`,
+ * the hashes of its input and of its whole configuration follow. Named logic has these hashes only
+ * if its state invokes it several times, and its `digest` is `NAMED`. Older records lack them.
  */
-type Invoke = readonly [id: string, src: string, digest?: number, usage?: number];
+type Invoke = readonly [id: string, src: string, digest?: number, input?: number, config?: number];
+const INPUT = 3;
+const CONFIG = 4;
+const NAMED = 0;
 
 export interface MachineState extends Declarations, SnapshotData {
   readonly version: string | undefined;
@@ -67,9 +71,11 @@ export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
     for (const [at, { id, src }] of invoke.entries()) {
       const given = Array.isArray(config.invoke) ? config.invoke[at] : config.invoke;
       const name = String(src);
-      if (typeof given.src === 'string') invokes.push([id, name]);
-      else if (given.id !== undefined) invokes.push([id, name, digestOf(given.src)]);
-      else invokes.push([id, name, digestOf(given.src), usageDigestOf(given)]);
+      const usage = given.id === undefined ? usageDigestsOf(given) : ([] as const);
+      const isShared = invoke.some((it, other) => other !== at && it.src === src);
+      if (typeof given.src !== 'string') invokes.push([id, name, digestOf(given.src), ...usage]);
+      else if (isShared && given.id === undefined) invokes.push([id, name, NAMED, ...usage]);
+      else invokes.push([id, name]);
     }
   }
   return { delays, invokes, completed: completedOf(nodes).map(({ path }) => path.join('.')) };
@@ -199,7 +205,8 @@ export class Upgrade {
       const [id, , digest] = invoke;
       if (digest === undefined) continue;
       if (!mayHaveMoved(invoke, stored.invokes, declarationsOf(snapshot._nodes).invokes)) continue;
-      const problem = `the change is ambiguous, because the inline logic of '${id}' has moved`;
+      const what = digest === NAMED ? 'input' : 'inline logic';
+      const problem = `the change is ambiguous, because the ${what} of '${id}' has moved`;
       throw this.#refusal(actor, stored.value, problem, "keep the order of the state's invokes");
     }
   }
@@ -339,17 +346,33 @@ export class Upgrade {
   }
 }
 
-/** Whether the position of a stored invoke with inline logic may now belong to another invoke. */
+/** Whether the position of a stored invoke may now belong to another invoke. */
 function mayHaveMoved(invoke: Invoke, stored: readonly Invoke[], now: readonly Invoke[]): boolean {
-  const [id, src, digest, usage] = invoke;
+  const [id, src, digest, input, config] = invoke;
   const inPlace = now.find((it) => it[0] === id && it[1] === src);
   if (inPlace === undefined) return false;
+  if (digest === NAMED) {
+    // Another build may change all hashes, so only a hash that has changed its position counts.
+    const isElsewhere = (hash: typeof INPUT | typeof CONFIG): boolean => {
+      const idsIn = (all: readonly Invoke[]): string[] =>
+        all.filter((it) => it[1] === src && it[hash] === invoke[hash]).map(([other]) => other);
+      return !idsIn(now).includes(id) && idsIn(now).some((it) => !idsIn(stored).includes(it));
+    };
+    return isElsewhere(INPUT) || isElsewhere(CONFIG);
+  }
+  const hasSameLogic = (it: Invoke): boolean => it[2] === digest;
   const isSame = (a: Invoke, b: Invoke): boolean =>
-    a[1] === b[1] && a[2] === b[2] && (a[3] ?? b[3]) === (b[3] ?? a[3]);
-  const changed = now.filter((it) => it[2] === digest && !stored.some((old) => isSame(old, it)));
+    a[1] === b[1] && a[2] === b[2] && (a[CONFIG] ?? b[CONFIG]) === (b[CONFIG] ?? a[CONFIG]);
+  const changed = now.filter((it) => hasSameLogic(it) && !stored.some((old) => isSame(old, it)));
   if (inPlace[2] !== digest) return changed.length > 0;
-  // One function has made the logic of several invokes. One of them may be edited, but not two.
-  return usage !== undefined && changed.includes(inPlace) && changed.length > 1;
+  // An input that only this invoke has identifies it, even if a deploy has edited its transitions.
+  const [first, ...others] = now.filter((it) => hasSameLogic(it) && it[INPUT] === input);
+  const hadOwnInput = stored.every(
+    (it) => it === invoke || !hasSameLogic(it) || it[INPUT] !== input,
+  );
+  if (first === inPlace && others.length === 0 && hadOwnInput) return false;
+  // Otherwise one of the invokes with this logic may be edited, but not two.
+  return config !== undefined && changed.includes(inPlace) && changed.length > 1;
 }
 
 /** The actor that an `invoke` continues. Throws if there are several candidates. */
