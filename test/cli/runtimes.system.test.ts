@@ -57,4 +57,20 @@ for (const runtime of RUNTIMES) {
     );
     t.match(await second.stop('SIGTERM'), { code: 0 }, 'and it stops cleanly');
   });
+
+  test(`${name}: groups sync and write snapshots in the background`, { skip }, async (t) => {
+    const data = join(t.testdir(), 'data');
+    const words = ['--port', '0', '--no-http', '--data', data];
+    const first = await served([...words, '--groups', '2'], undefined, runtime);
+    t.teardown(() => first.child.kill('SIGKILL'));
+    const client = new WireClient(first.port);
+    const value = 'x'.repeat(300_000);
+    for (let n = 0; n < 60; n++) t.equal(await client.ask('SET', `key-${n}`, value), 'OK');
+    t.match(await first.stop('SIGTERM'), { code: 0 });
+    t.match(readdirSync(data, { recursive: true }).join('\n'), /\.snapshot$/m);
+    const second = await served(words, undefined, runtime);
+    t.teardown(() => second.child.kill('SIGKILL'));
+    t.ok((await new WireClient(second.port).ask('GET', 'key-0')) === value);
+    await second.stop('SIGTERM');
+  });
 }

@@ -1,6 +1,6 @@
 /** The capabilities of the operating system. All platform checks belong in this file. */
 import { constants } from 'node:fs';
-import { platform } from 'node:process';
+import { platform, versions } from 'node:process';
 
 const isWindows = platform === 'win32';
 const isMac = platform === 'darwin';
@@ -20,6 +20,9 @@ export const RENAMES_OPEN_FILES = !isWindows;
 export const EXCLUSIVE_OPEN = isWindows ? 0x10000000 : undefined;
 /** The flag for write-through to the disk. Node.js does not export the constant for Windows. */
 export const WRITE_THROUGH = isWindows ? 0x04000000 : constants.O_DSYNC;
+
+/** A worker can use a file descriptor that another thread has opened. On Deno it gets `EBADF`. */
+export const SHARES_DESCRIPTORS = versions['deno'] === undefined;
 
 /** File modes such as 0600 control access. Windows uses inherited access control lists. */
 export const HAS_FILE_MODES = !isWindows;

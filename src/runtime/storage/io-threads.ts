@@ -5,10 +5,12 @@
  *
  * A worker starts when a call finds no idle one, and exits when it has been idle for a while. Only
  * the caller's thread opens and closes files, because Node closes the descriptors that a thread has
- * opened when that thread ends.
+ * opened when that thread ends. On Deno, a worker cannot use the caller's descriptors, so all calls
+ * run on the runtime's own pool.
  */
 import fs from 'node:fs';
 import { Worker } from 'node:worker_threads';
+import { SHARES_DESCRIPTORS } from '../platform/system.js';
 import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 
 /** The name and the arguments of a function of `node:fs`. Buffers are copied unless shared. */
@@ -127,8 +129,9 @@ export class IoThreads {
     return this.#bulk.length > 0 && !this.#isBulkRunning ? this.#bulk : undefined;
   }
 
-  /** Starts a worker if one is missing. Returns false if the system has no thread for it. */
+  /** Starts a worker if one is missing. Returns false if the call must run on Node's pool. */
   #expectWorker(): boolean {
+    if (!SHARES_DESCRIPTORS) return false;
     const isStarting = this.#threads.some(({ state }) => state === 'starting');
     if (isStarting || this.#threads.length === WORKERS_MAX) return true;
     if (performance.now() < this.#mayStartAtMs) return false;
