@@ -18,6 +18,7 @@ import {
   TO_SERVER,
   type ToClient,
   type ToServer,
+  welcomeStatus,
 } from './client-protocol.js';
 
 /** A client that sends nothing, or stays backlogged, for this many heartbeats is disconnected. */
@@ -112,7 +113,7 @@ export class ClientConnection implements ConnectionHandler {
       this.address = address;
       this.routesByGroup = hello.routesByGroup;
       this.#reader.limitBytes = REQUEST_BYTES_MAX;
-      this.#send(greeting);
+      this.#send({ ...greeting, status: welcomeStatus(greeting.status) });
     } else this.#end(greeting);
   }
 

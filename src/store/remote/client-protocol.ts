@@ -30,6 +30,9 @@ export const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 /** A call beyond these limits on the calls in flight gets an empty reply, and is sent again. */
 export const CALLS_MAX = 1_024;
 export const CALL_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
+/** The space for `members` and `unservedNodes` in a `welcome`; see `welcomeStatus`. */
+const WELCOME_MEMBERS_BYTES_MAX = 1_536;
+const WELCOME_UNSERVED_BYTES_MAX = 512;
 
 const HELLO = struct({
   protocol: u32,
@@ -97,6 +100,24 @@ export type ToClient = ValueOf<typeof TO_CLIENT>;
 export type RelayedCall = Extract<ToServer, { type: 'call' }>;
 export type Welcome = ValueOf<typeof WELCOME>;
 export type ServerStatus = ValueOf<typeof STATUS>;
+
+/**
+ * Shortens the lists that grow with the cluster, so that the status fits in a `welcome`. A client
+ * of any release rejects a first frame above 4 KiB. The next heartbeat carries the whole lists.
+ */
+export function welcomeStatus(status: ServerStatus): ServerStatus {
+  const members = leadingNames(status.members, WELCOME_MEMBERS_BYTES_MAX);
+  const unservedNodes = leadingNames(status.unservedNodes, WELCOME_UNSERVED_BYTES_MAX);
+  return { ...status, members, unservedNodes };
+}
+
+function leadingNames(names: readonly string[], bytesMax: number): readonly string[] {
+  let sizeBytes = 0;
+  return names.filter((name) => {
+    sizeBytes += LENGTH_BYTES + Buffer.byteLength(name);
+    return sizeBytes <= bytesMax;
+  });
+}
 
 export function clientFrame<T>(schema: Schema<T>, message: NoInfer<T>): Uint8Array {
   const writer = new ByteWriter().u32(0).u8(CLIENT);
