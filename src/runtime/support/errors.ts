@@ -45,7 +45,7 @@ export const ERROR_CODES = {
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
   INCOMPATIBLE: 'A stored instance does not fit the machine, or this process is outdated.',
   FINISHED: 'The durable instance finished without reaching the awaited state.',
-  LIMIT: 'A limit of values or durable statecharts was reached. A rejected call had no effect.',
+  LIMIT: 'A limit was reached. The call had no effect, unless only its reply was too large.',
   INVARIANT: 'An internal consistency check failed. This is a bug.',
   INTERNAL: 'The command line hit an unexpected error. This is a bug.',
 } as const;
