@@ -24,6 +24,8 @@ export interface StoreAccess
   readonly closeReason?: ConclaveError | undefined;
   /** Whether the store was started with `join`, so that replies may pass between servers. */
   readonly isCluster: boolean;
+  /** Whether no other process can be using the store now. A client lacks this function. */
+  readonly isOnlyProcess?: () => boolean;
   /** In a client of a cluster: the cluster's id. */
   readonly cluster?: string;
   /** The store whose replicas run in this process. Throws `USAGE` if there is none. */
@@ -47,6 +49,7 @@ export function localAccess(store: Store, capacity: CapacityMonitor): StoreAcces
     ...notificationsOf(store.replicas.system),
     shards: store.shards,
     isCluster: store.topology.description.cluster !== undefined,
+    isOnlyProcess: () => store.topology.description.cluster === undefined,
     assertCapacity: capacity.assert,
     client: () => store.client(),
     onClose: (steps) => store.onClose(steps),

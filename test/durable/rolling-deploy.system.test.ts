@@ -72,3 +72,18 @@ test('with attach, a restart is no rollback, but a hot reload that undoes an edi
   await using undone = await start('2');
   await t.resolves(undone.create('account', 'ann'));
 });
+
+test('with attach, the only process of a directory rolls back at once', async (t) => {
+  const options = { dataDir: t.testdir(), replicas: 1, attach: true, onError: () => {} };
+  const start = (version: string) => startDurable({ ...options, machines: account(version, 1) });
+  for (const version of ['1', '2', '1']) {
+    await using durable = await start(version);
+    await t.resolves((await durable.create('account', 'ann')).send(DEPOSIT));
+  }
+  // A client may still be about to reconnect when the owner restarts.
+  const owner = await start('2');
+  await (await start('2')).close();
+  await owner.close();
+  await using restarted = await start('1');
+  await t.rejects(restarted.get('account', 'ann').send(DEPOSIT), OUTDATED);
+});

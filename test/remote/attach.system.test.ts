@@ -59,9 +59,11 @@ for (const isAttached of [true, false]) {
     const start = async (target: string, worker = true) => {
       const states = { waiting: { after: { 1: target } }, old: {}, edited: {} };
       const m = createMachine({ initial: 'waiting', states });
+      // The rollback after `second.close()` takes seven leases.
+      const options = { machines: { m }, leaseMs: 500, onError: () => {} };
       const durable = isAttached
-        ? await startDurable({ dataDir, attach: true, replicas: 1, machines: { m } })
-        : await connectDurable({ servers, worker, machines: { m } });
+        ? await startDurable({ ...options, dataDir, attach: true, replicas: 1 })
+        : await connectDurable({ ...options, servers, worker });
       t.teardown(() => durable.close());
       return durable;
     };

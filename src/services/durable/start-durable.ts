@@ -1,6 +1,6 @@
 /** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
-import { isCaller, isClientAddress } from '../../../actors/client-address.js';
+import { isCaller } from '../../../actors/client-address.js';
 import { idOf } from '../../../actors/durable/protocol.js';
 import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
@@ -221,7 +221,7 @@ export class Durable<M extends Machines = Machines> {
   constructor(
     store: StoreAccess,
     settings: HostSettings,
-    { machines, timeoutMs, onError, attach, join, dataDir = '' }: DurableOptions<M>,
+    { machines, timeoutMs, onError, attach, dataDir = '' }: DurableOptions<M>,
     visualizer: DurableVisualizer | undefined,
   ) {
     const client = store.client();
@@ -232,14 +232,14 @@ export class Durable<M extends Machines = Machines> {
       id && !isCaller(address)
         ? registerStart({ store: id, machines: Object.keys(machines), deploys })
         : undefined;
-    const isOnlyProcess = !attach && join === undefined && !isClientAddress(address);
     let health: ReplicaHealth | undefined;
     const ports: HostPorts = {
       loop: { ...THREAD_LOOP, elapsedMs },
       address,
       shards: store.shards,
       isSuperseded: start?.isSuperseded,
-      deployRole: isOnlyProcess ? () => 'alone' : start?.deployRole,
+      deployRole: (machine) =>
+        store.isOnlyProcess?.() ? 'alone' : (start?.deployRole(machine) ?? 'running'),
       lastShortage: store.lastShortage,
       request: (shard, kind, bytes, done) => {
         client.shard(shard).requestWithin(kind, bytes, undefined, done);

@@ -13,12 +13,15 @@ import { writeFileAtomic } from '../../runtime/storage/atomic-file.js';
 import { PRIVATE_FILE } from '../../runtime/storage/file-modes.js';
 import { removeFile } from '../../runtime/storage/held-files.js';
 import { storageError } from '../../runtime/support/errors.js';
+import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import type { Store } from '../store.js';
 import type { ClientRelay } from './client-relay.js';
 import type { Candidate } from './remote-store.js';
 
 const FILE = 'attach.json';
 const HOST = '127.0.0.1';
+/** A directory stops being shared when two checks in a row find no client. */
+const IDLE_CHECK_MS = 5_000;
 
 /** Differs between a directory and its copy. Undefined if the directory does not exist. */
 export function directoryIdOf(dataDir: string): string | undefined {
@@ -26,35 +29,70 @@ export function directoryIdOf(dataDir: string): string | undefined {
   return stats && `${stats.dev}:${stats.ino}`;
 }
 
-/** Listens until the store stops. Rejects with `LISTEN` or `STORAGE`. */
+/**
+ * Listens until the store stops. Rejects with `LISTEN` or `STORAGE`. The returned function reports
+ * whether the directory is _shared_: another process is attached, or may be about to reconnect.
+ */
 export async function openAttachPort(
   store: Store,
   relay: ClientRelay,
   dataDir: string,
-): Promise<void> {
+): Promise<() => boolean> {
   const [token, proof, path] = [randomUUID(), randomUUID(), join(dataDir, FILE)];
+  let isShared = wasShared(dataDir);
+  const write = (): void => {
+    const directory = directoryIdOf(dataDir);
+    const content = { port: listener.port, token, proof, directory, isShared };
+    writeFileAtomic(path, [Buffer.from(JSON.stringify(content))], PRIVATE_FILE);
+  };
+  const changeOwnFile = (change: () => void): void => {
+    try {
+      if (readAttachPort(dataDir)?.token === token) change();
+    } catch {
+      // The port in a stale file is harmless, as after a crash. Clients must still be served.
+    }
+  };
+  const setShared = (value: boolean): void => {
+    if (value === isShared) return;
+    isShared = value;
+    changeOwnFile(write);
+  };
   const listener = await new SocketTransport(undefined).listen({ host: HOST, port: 0 }, (it) => {
     return relay.accept(it.connection, (given) => {
       if (!isSameSecret(given, token)) return undefined;
       it.admitClient?.();
+      setShared(true);
       return proof;
     });
   });
+  let wasIdle = false;
+  const timer = setInterval(() => {
+    if (wasIdle && !relay.hasClients) setShared(false);
+    wasIdle = !relay.hasClients;
+  }, IDLE_CHECK_MS).unref();
   const { lifecycle } = store.replicas;
   lifecycle.onStateChange(() => {
     if (lifecycle.state !== 'draining') return;
     listener.close();
-    try {
-      if (readAttachPort(dataDir)?.token === token) removeFile(path);
-    } catch {
-      // A stale file is harmless, as after a crash.
-    }
+    clearInterval(timer);
+    // The next owner must learn that the clients may reconnect.
+    if (!isShared) changeOwnFile(() => removeFile(path));
   });
-  const content = { port: listener.port, token, proof, directory: directoryIdOf(dataDir) };
   try {
-    writeFileAtomic(path, [Buffer.from(JSON.stringify(content))], PRIVATE_FILE);
+    write();
   } catch (cause) {
     throw storageError(`${path} cannot be written`, cause);
+  }
+  return () => isShared;
+}
+
+/** Whether clients of the last owner may still be running. Release 0.3.0 does not record that. */
+function wasShared(dataDir: string): boolean {
+  try {
+    const { isShared, directory } = JSON.parse(readFileSync(join(dataDir, FILE), 'utf8'));
+    return isShared !== false && directory === directoryIdOf(dataDir);
+  } catch (error) {
+    return Object(error).code !== 'ENOENT';
   }
 }
 

@@ -64,6 +64,10 @@ export class ClientRelay {
     });
   }
 
+  get hasClients(): boolean {
+    return this.#clients.size > 0;
+  }
+
   accept(connection: Connection, authenticate: Authenticate = () => ''): ConnectionHandler {
     const client: ClientConnection = new ClientConnection(connection, {
       greet: (address, hello) => this.#greet(address, authenticate(hello.token), hello),

@@ -35,14 +35,16 @@ export function ownStore(content: SharedContent, options: SharedOptions): Promis
     if (!isMember && !options.attach) return localAccess(store, await store.started);
     const relay = new ClientRelay(store, content.check);
     // An attached process has no other server to try, so it may connect during the start.
-    if (options.attach) await openAttachPort(store, relay, resolve(options.dataDir as string));
+    const isShared = options.attach
+      ? await openAttachPort(store, relay, resolve(options.dataDir as string))
+      : undefined;
     const access = localAccess(store, await store.started);
     if (isMember) store.replicas.system.servers.acceptClient = (it) => relay.accept(it);
     const listen: StoreAccess['listen'] = (name, listener) => {
       relay.onWork = listener;
       return access.listen(name, listener);
     };
-    return { ...access, listen };
+    return { ...access, listen, isOnlyProcess: () => !isMember && !isShared?.() };
   });
 }
 
