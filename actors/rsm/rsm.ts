@@ -261,7 +261,7 @@ export class Rsm implements RaftService {
       if (input.type === 'timer' && input.timer === BACKUP_TIMER) continue;
       if (isSlice(input) || work?.take(input, turn.now) === true) continue;
       if (input.type === 'message' && input.envelope.kind === 'rsmShortage')
-        this.#shortages.receive(input.envelope.from, input.envelope.payload, turn.now);
+        this.#takeShortageReport(input.envelope, turn.now, logger);
       else if (input.type === 'message') this.#takeMessage(input.envelope, input, logger, taken);
       else if (input.type === 'timer' && input.timer === DUE_TIMER)
         this.#checkExpiries(timers, taken);
@@ -482,6 +482,15 @@ export class Rsm implements RaftService {
     this.#time.caughtUp();
     this.#host.work?.arrived?.();
     if (this.#held.length > 0 || this.#time.wasSet) this.#host.complete('clock', 'caughtUp');
+  }
+
+  #takeShortageReport({ from, payload }: Envelope, now: Micros, logger: LoggerPort): void {
+    const { resource } = this.#shortages.receive(from, payload, now) ?? {};
+    // A sender without a server name is this server, which logs its own shortage.
+    const [, server] = from.split('@');
+    if (resource === undefined || server === undefined) return;
+    const problem = resource === 'memory' ? 'has reached its memory limit' : 'is low on disk space';
+    logger.log('warn', `server '${server}' ${problem}, so this group refuses writes that add data`);
   }
 
   /** Earlier releases cannot read a marked entry. */

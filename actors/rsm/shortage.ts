@@ -45,10 +45,13 @@ export function encodeShortageReport(shortage: Shortage | undefined): Uint8Array
 export class ShortageReports {
   readonly #bySender = new Map<Address, { readonly index: number; readonly until: Micros }>();
 
-  receive(from: Address, [index]: Uint8Array, now: Micros): void {
+  /** Returns the shortage if the sender had not reported one before. */
+  receive(from: Address, [index]: Uint8Array, now: Micros): Shortage | undefined {
+    const wasShort = (this.#bySender.get(from)?.until ?? 0) > now;
     if (index === undefined) this.#bySender.delete(from);
     else if (index < SHORTAGES.length)
       this.#bySender.set(from, { index, until: now + REPORT_VALID_MICROS });
+    return wasShort ? undefined : SHORTAGES[index ?? -1];
   }
 
   /** The worst shortage of any voter. */

@@ -69,6 +69,19 @@ test('limits: a full voter stops the writes of clerks on other servers', async (
   t.equal(await c.clerk().get('probe'), 'v');
 });
 
+test('limits: the other servers log which voter is full', async (t) => {
+  const warnings: string[] = [];
+  const { disk } = await cluster(t, (options) => {
+    return startStore({
+      ...options,
+      onEvent: (it) => it.type === 'log' && warnings.push(`${it.actor}: ${it.message}`),
+    });
+  });
+  disk.freeBytes = 0;
+  await until(async () => warnings.some((it) => /^g1.*@a: server 'c' is low on disk/.test(it)));
+  t.notMatch(warnings.join('\n'), /server '[ab]' is low/);
+});
+
 test('limits: locks count toward the memory limit', async (t) => {
   await using store = await startStore({ replicas: 1, maxMemory: 2 * MB });
   const options = { owner: 'o'.repeat(100_000), ttlMs: 600_000, releaseOnClose: false };

@@ -61,7 +61,9 @@ test('changed cluster: after a restore, every durable call gives the reason', as
   const machines = { door: createMachine({ on: { knock: {} } }) };
   const options = { machines, join: [`127.0.0.1:${peerPort}`], peerPort, replicas: 1 };
   const server = closeLater(t, await startDurable({ ...options, dataDir: join(folder, 'first') }));
-  const client = closeLater(t, await connectDurable({ machines, servers: options.join }));
+  const errors: Error[] = [];
+  const onError = (error: Error) => void errors.push(error);
+  const client = closeLater(t, await connectDurable({ machines, servers: options.join, onError }));
   const door = await client.create('door', '1');
   const subscription = new Promise((resolve, reject) => {
     door.subscribe({ error: reject, complete: () => resolve('completed') });
@@ -77,6 +79,7 @@ test('changed cluster: after a restore, every durable call gives the reason', as
   const pending = callAll().map((call) => t.rejects(call, RESTORED));
   closeLater(t, await startDurable({ ...options, dataDir }));
   await Promise.all([subscribed, ...pending]);
+  t.match(errors.map((it) => it.message).join(), RESTORED.message, 'onError receives the reason');
   await Promise.all(callAll().map((call) => t.rejects(call, RESTORED)));
 });
 

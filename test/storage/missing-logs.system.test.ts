@@ -159,7 +159,7 @@ test('missing logs: a server waits for the copy of a write, and rebuilds its rep
   const [b, c] = [fleet.start('b'), fleet.start('c')];
   const outcome = await Promise.race([b.ended, c.ready().then(() => 'c serves')]);
   t.equal(outcome, 1);
-  t.match(b.stderr, /are missing.*group 1 has no majority.*Start the other servers first/);
+  t.match(b.stderr, /are missing.*group 1 has no majority.*start them first/);
 
   await Promise.all([fleet.start('a').ready(), c.ready()]);
   await fleet.start('b').ready();

@@ -276,6 +276,8 @@ export class Durable<M extends Machines = Machines> {
     this.visualizerAddress = visualizer?.address;
     visualizer?.show(this as Durable<Machines>);
     const endLeases = async (): Promise<void> => {
+      // A worker may make no calls, and would not notice that its cluster is gone.
+      if (store.closeReason !== undefined && onError) ports.onError(store.closeReason);
       const ended = new AbortController();
       start?.end();
       this.#sweeper.close();

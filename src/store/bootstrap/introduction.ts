@@ -97,9 +97,9 @@ export function decide(
   if (member !== undefined && self.restore !== undefined && member[1].cluster !== self.consent) {
     return wait(
       `this server holds restored or recovered data, but ${member[0]} belongs to cluster ` +
-        `${member[1].cluster}, which may have newer writes. To keep that cluster, move this ` +
-        "server's data directory aside. To keep the restored data and lose those writes, take a " +
-        'backup of that cluster, then stop its servers and move their data directories aside',
+        `${member[1].cluster}, which may have newer writes. To keep that cluster, check that it ` +
+        "still serves, and move this server's data directory aside. To keep the restored data, " +
+        'back up that cluster if it serves, stop its servers, and move their directories aside',
     );
   }
   if (member !== undefined) return joining(member, others);

@@ -201,8 +201,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   readonly #shortageReporter = new ShortageReporter({
     loop: THREAD_LOOP,
     receivers: () => {
-      const { voters, isHere, addressOf } = this.layout;
-      return voters.flatMap((nodes) => (nodes.some(isHere) ? nodes.map(addressOf) : []));
+      const { voters, controllers = [], isHere, addressOf } = this.layout;
+      const nodes = voters.filter((it) => it.some(isHere)).flat();
+      return nodes.filter((it) => !controllers.includes(it)).map(addressOf);
     },
     send: (message) => this.operator.send(message),
   });
@@ -367,6 +368,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       },
       ...overrides,
     });
+    if (this.layout.serverCount > 1) this.#shortageReporter.withdrawEarlier();
     return this.capacity;
   }
 

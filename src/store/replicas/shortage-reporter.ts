@@ -40,6 +40,11 @@ export class ShortageReporter {
     this.#report();
   }
 
+  /** Replaces the reports of this server's previous process, which may have had a lower limit. */
+  withdrawEarlier(): void {
+    this.#report();
+  }
+
   close(): void {
     this.#host.loop.cancel(this.#timer);
   }

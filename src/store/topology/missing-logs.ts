@@ -3,12 +3,7 @@
  * a majority of the group's other replicas. Without one, the start would wait forever.
  */
 import type { GroupId } from '../../../machines/shards/configuration.js';
-import {
-  committedVoters,
-  groupOf,
-  groupTitle,
-  RECOVERY_HINT,
-} from '../../../machines/topology/layout.js';
+import { committedVoters, groupOf, groupTitle } from '../../../machines/topology/layout.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import type { Replicas } from '../replicas/replicas.js';
@@ -16,6 +11,9 @@ import type { Reconciler } from './reconciler.js';
 
 /** The time that the other servers get to start. */
 const WAIT_MS = 10_000;
+const REMEDY =
+  'If other servers are down, start them first. If they have lost files too, put the files back ' +
+  "(never an older copy), restore a backup, or run 'conclave recover' on an intact server";
 
 /**
  * `missing` has the boot error of each such replica, by group. Resolves when `started` is aborted.
@@ -36,9 +34,7 @@ export async function assertRebuildable(
       if (2 * answers.size > voters.length) continue;
       const silent = voters.filter((node) => !answers.has(node)).join(', ');
       const problem = `The replica cannot be rebuilt: ${groupTitle(gid)} has no majority`;
-      const remedy = 'Start the other servers first, or put the files back (never an older copy)';
-      const next = `${remedy}; ${RECOVERY_HINT}`;
-      const message = `${messageOf(cause)}. ${problem} without ${silent}. ${next}`;
+      const message = `${messageOf(cause)}. ${problem} without ${silent}. ${REMEDY}`;
       throw new ConclaveError('DATA_MISSING', message, { cause });
     }
   }

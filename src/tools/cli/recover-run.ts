@@ -65,7 +65,11 @@ function textOf(dataDir: string, report: RecoveryReport): string {
     }),
     'Acknowledged writes after that point may be lost. Writes that were in flight may take effect.',
     ...lineAbout(missingGroups, (list) => `This server has no usable replica of group ${list}.`),
-    ...lineAbout(missingShards, (list) => `DATA LOSS: shards ${list} will be empty.`),
+    ...lineAbout(
+      missingShards,
+      (list) =>
+        `DATA LOSS: shards ${list} will be empty. If another survivor has them, recover there.`,
+    ),
     ...lineAbout(movingShards, (list) => {
       return `Shards ${list} were moving: writes that another group accepted for them may be lost.`;
     }),
