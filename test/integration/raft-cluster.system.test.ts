@@ -226,9 +226,9 @@ test('raft on threads: each node runs a service that takes its own snapshots', a
     [5050, 5050, 5050],
   );
   const again = await system(t, { nodes: 3, dataDir, service });
-  await again.submit('1000');
+  const last = await again.submit('1000');
   for (const node of again.nodes) {
-    for await (const item of again.applied(node)) if (item.index > index + 1) break;
+    for await (const item of again.applied(node)) if (item.index >= last.index) break;
   }
   await again.close();
   for (const { sum, applied, restored } of reports()) {
