@@ -9,12 +9,14 @@ const UNKNOWN = { code: 'TIMEOUT', message: /session expired.*may have taken eff
 /** Returns the result or error of the retried write, and checks that it took effect once. */
 async function retryAfter(t: Test, traffic: (others: KvStore) => Promise<void>) {
   const [peerPort = 0] = await freePorts(1);
-  const servers = [`127.0.0.1:${peerPort}`];
-  const layout = { replicas: 1, shards: 1, maxRaftState: -1 };
-  const server = await startStore({ join: servers, peerPort, dataDir: t.testdir(), ...layout });
   const proxy = await wireTap(t, peerPort);
-  const client = await connectStore({ servers: [`127.0.0.1:${proxy.port}`] });
-  const others = await connectStore({ servers });
+  // A client falls back on the address that the server advertises, so that must be the proxy's too.
+  const advertise = `127.0.0.1:${proxy.port}`;
+  const network = { join: [advertise], advertise, peerPort };
+  const layout = { replicas: 1, shards: 1, maxRaftState: -1 };
+  const server = await startStore({ ...network, dataDir: t.testdir(), ...layout });
+  const client = await connectStore({ servers: [advertise] });
+  const others = await connectStore({ servers: [`127.0.0.1:${peerPort}`] });
   t.teardown(() => Promise.all([client.close(), others.close(), server.close()]));
   const clerk = client.clerk({ timeoutMs: 600_000 });
   await clerk.append('k', 'a');
