@@ -20,7 +20,7 @@ import {
   WATCH,
 } from '../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import type { OwnDeploys, Standing } from './own-deploys.js';
+import { isOutdated, type OwnDeploys, type Standing } from './own-deploys.js';
 import type { HostPorts } from './ports.js';
 
 /** The outcome of a request whose revision the shard has refused. */
@@ -76,7 +76,7 @@ export class DeployLink {
   }
 
   isOutdated(machine: string): boolean {
-    return (this.#standings.get(machine)?.newer.length ?? 0) > 0;
+    return isOutdated(this.#standings.get(machine));
   }
 
   heartbeat(): void {

@@ -25,7 +25,7 @@ import { about, closedError, instanceError, loadFailure } from './instance-error
 import { JobPool } from './job-pool.js';
 import { LoadGuard } from './load-guard.js';
 import { loadUnchanged } from './outdated-host.js';
-import { OwnDeploys, type Standing } from './own-deploys.js';
+import { isOutdated, OwnDeploys, type Standing } from './own-deploys.js';
 import { type HostPorts, type HostSettings, isOldCluster } from './ports.js';
 import { Probations } from './probations.js';
 import { isBlocked, progressOf } from './progress.js';
@@ -228,7 +228,7 @@ export class Host implements InstanceOwner {
     const isTakeover = view.isOwner && !this.#active.has(key);
     const isRepeated = cause === 'claim' && progressOf(view.record).loading !== undefined;
     // An outdated host runs no migration, and hands over the instances that need one.
-    const mayMigrate = !isOldCluster(this.ports) && !this.standingOf(key)?.newer.length;
+    const mayMigrate = !isOldCluster(this.ports) && !isOutdated(this.standingOf(key));
     const isGuarded = (cause === 'abandoned' || isTakeover || isRepeated) && mayMigrate;
     if (!isGuarded || this.loads.inspect(view) !== 'unfit') this.#activate(key).update(update);
     else {

@@ -40,7 +40,7 @@ import {
 } from './instance-errors.js';
 import { type JobHost, JobRunner } from './job-runner.js';
 import { handOverOf, loadUnchanged, type OutdatedRefusal, refusalOf } from './outdated-host.js';
-import type { Standing } from './own-deploys.js';
+import { isOutdated, type Standing } from './own-deploys.js';
 import { isOldCluster } from './ports.js';
 import { hasValidLock, progressOf, stateOf, tokenOf } from './progress.js';
 import type { ShardLink, Tenant, Update } from './shard-link.js';
@@ -627,7 +627,7 @@ export class Instance implements Tenant {
     let events: readonly LocalEvent[] = NONE;
     try {
       // A cached tree may be older than a deploy.
-      if (this.#standing?.newer.length) this.#tree = undefined;
+      if (isOutdated(this.#standing)) this.#tree = undefined;
       if (stateOf(this.#view.record) !== '') this.#tree ??= this.#load();
       // An event may refer to a constant that this process lacks.
       events = encodedEvents
@@ -636,7 +636,7 @@ export class Instance implements Tenant {
         .filter(({ job }) => !isHandOver || job !== '');
     } catch (error) {
       this.#failSubscribers(loadFailure(this.key, error));
-      if (this.#standing?.newer.length) {
+      if (isOutdated(this.#standing)) {
         if (this.#jobs?.isOwner) this.#unsentEvents = [...this.#unsentEvents, ...encodedEvents];
         if (this.#jobs?.isActive) this.#wake();
       } else if (this.#jobs?.isOwner) this.#host.ports.onError(loadFailure(this.key, error));

@@ -75,13 +75,12 @@ export class JobRunner {
 
   /**
    * For an instance that this host can no longer load. If all its jobs are promises that run here,
-   * they may finish. Otherwise all jobs stop, and the result is false.
+   * they may finish. Otherwise all jobs stop.
    */
-  keepPromises(keys: readonly string[]): boolean {
+  keepPromises(keys: readonly string[]): void {
     const keeps = keys.length > 0 && keys.every((key) => this.#jobs.get(key)?.isRunningPromise());
     this.#stop((_, key) => !keys.includes(key));
     if (!keeps) this.release();
-    return keeps;
   }
 
   /** Stops the jobs, which will run again in another process. */

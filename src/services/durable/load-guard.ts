@@ -15,7 +15,7 @@ import type { Request, Result } from './batch.js';
 import type { Commit } from './commit.js';
 import type { Definition } from './definition.js';
 import { loadFailure, suspended } from './instance-errors.js';
-import type { Standing } from './own-deploys.js';
+import { isOutdated, type Standing } from './own-deploys.js';
 import type { HostSettings } from './ports.js';
 import {
   ERROR_CHARS_MAX,
@@ -180,7 +180,7 @@ export class LoadGuard {
 
   /** The processes of the newer deploy upgrade the instance instead. */
   #isOutdated(key: string): boolean {
-    return Boolean(this.#host.standingOf(key)?.newer.length);
+    return isOutdated(this.#host.standingOf(key));
   }
 
   #definitionOf(key: string): Definition {

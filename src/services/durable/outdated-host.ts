@@ -8,7 +8,7 @@ import { backlogOf } from './backlog.js';
 import { Batch, type BatchOptions, freeBytesOf, type Request } from './batch.js';
 import { jobKeyOf, type Signal } from './definition.js';
 import { instanceError } from './instance-errors.js';
-import { outdatedAdvice, type Standing } from './own-deploys.js';
+import { isOutdated, outdatedAdvice, type Standing } from './own-deploys.js';
 import { encodeCall } from './pending-calls.js';
 import { progressOf, recordOf, runnable, stateOf, tokenOf } from './progress.js';
 import { ActorTree, type TreeOptions } from './xstate/actor-tree.js';
@@ -36,7 +36,7 @@ export function loadUnchanged(
   standing: Standing | undefined,
   view: View,
 ): ActorTree {
-  if (standing?.newer.length) {
+  if (standing && isOutdated(standing)) {
     const comparison = new StepComparison(shapeOf(options.definition), standing.newer);
     loadForComparison({ ...options, comparison }, view);
     if (comparison.change !== undefined) throw outdatedError(options, comparison.change);
@@ -51,7 +51,7 @@ export function refusalOf(
   view: View,
   requests: readonly Request[],
 ): OutdatedRefusal | undefined {
-  if (!standing?.newer.length || requests[0]?.type === 'delete') return undefined;
+  if (!standing || !isOutdated(standing) || requests[0]?.type === 'delete') return undefined;
   const found = compare(options, standing, view, requests);
   if (found === undefined) return undefined;
   const backlog = found.scope === 'requests' && compare(options, standing, view, WAKE);

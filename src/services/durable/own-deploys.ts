@@ -16,6 +16,11 @@ export interface Standing {
   readonly rolledBack: RolledBackDeploys;
 }
 
+/** Whether a later deploy runs and differs from the host's deploy. */
+export function isOutdated(standing: Standing | undefined): boolean {
+  return standing !== undefined && standing.newer.length > 0;
+}
+
 /** A larger shape is not stored, so earlier deploys assume that everything has changed. */
 const SHAPE_CHARS_MAX = 256 * 1024;
 /** A host warns once if it is still outdated this long after it first handed work over. */
@@ -69,7 +74,7 @@ export class OwnDeploys {
     const own = shapeOf(this.#definitionOf(machine));
     const all = later.map((it) => ({ ...it, ...decodeShape(it.shape) }));
     const newer = all.filter((it) => it.rolledBackMicros === Infinity && differsFrom(own, it));
-    const wasOutdated = (before?.newer.length ?? 0) > 0;
+    const wasOutdated = isOutdated(before);
     if (newer.length > 0 && !wasOutdated && !this.#outdated.has(machine)) {
       this.#outdated.set(machine, { warningMs: undefined });
     } else if (newer.length === 0 && wasOutdated && this.#outdated.delete(machine)) {
