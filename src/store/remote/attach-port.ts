@@ -12,7 +12,7 @@ import { isSameSecret } from '../../runtime/platform/same-secret.js';
 import { writeFileAtomic } from '../../runtime/storage/atomic-file.js';
 import { PRIVATE_FILE } from '../../runtime/storage/file-modes.js';
 import { removeFile } from '../../runtime/storage/held-files.js';
-import { storageError } from '../../runtime/support/errors.js';
+import { codeOf, storageError } from '../../runtime/support/errors.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import type { Store } from '../store.js';
 import type { ClientRelay } from './client-relay.js';
@@ -92,7 +92,7 @@ function wasShared(dataDir: string): boolean {
     const { isShared, directory } = JSON.parse(readFileSync(join(dataDir, FILE), 'utf8'));
     return isShared !== false && directory === directoryIdOf(dataDir);
   } catch (error) {
-    return Object(error).code !== 'ENOENT';
+    return codeOf(error) !== 'ENOENT';
   }
 }
 
