@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream';
 import { test } from 'tap';
 import { checkAnswers } from '../../bench/peers/answer-check.js';
 import { Refusal, RequestParser } from '../../src/services/redis/protocol/request-parser.js';
-import { FAULTS, faulty } from '../redis/differential/faulty-link.js';
+import { FAULTS, faulty } from '../services/redis/differential/faulty-link.js';
 
 /** So much of Redis as is asked here. */
 class TinyServer extends Duplex {

@@ -4,7 +4,7 @@ import { LoadGenerator, Measurement } from '../../bench/load/generator.js';
 import { startEtcd } from '../../bench/systems/deployments.js';
 import { isInstalled } from '../../bench/systems/installed.js';
 import { Sandbox } from '../../bench/systems/sandbox.js';
-import { conclave } from '../cli/child.js';
+import { conclave } from '../tools/cli/child.js';
 import { processesIn } from './processes.js';
 
 file.setTimeout(300_000);

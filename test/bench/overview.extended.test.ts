@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { isInstalled } from '../../bench/systems/installed.js';
-import { conclave } from '../cli/child.js';
+import { conclave } from '../tools/cli/child.js';
 import { processesIn } from './processes.js';
 
 file.setTimeout(300_000);

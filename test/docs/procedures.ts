@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { MAIN } from '../cli/child.js';
+import { MAIN } from '../tools/cli/child.js';
 import { DOCUMENTS, ROOT } from './documents.js';
 
 /** The code blocks in one language in a `##` section, including its subsections and lists. */

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
 import { COMMANDS } from '../../src/services/redis/store/commands.js';
-import { MachineServer } from '../redis/differential/machine-server.js';
-import type { Value } from '../redis/differential/resp2.js';
+import { MachineServer } from '../services/redis/differential/machine-server.js';
+import type { Value } from '../services/redis/differential/resp2.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const DOCUMENT = readFileSync(join(ROOT, 'docs/reference/redis.md'), 'utf8');

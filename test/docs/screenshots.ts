@@ -7,10 +7,10 @@ import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
 import { fromPromise } from 'xstate';
 import { startDurable } from '../../src/entry/durable.js';
-import { Fleet, ServerProcess } from '../bootstrap/fleet.js';
-import { order } from '../durable/machines.js';
-import { openBrowser, openPage, PAGE } from '../viz/chromium.js';
-import { advance, advanceUntil, caption, click } from '../viz/controls.js';
+import { order } from '../services/durable/machines.js';
+import { Fleet, ServerProcess } from '../store/bootstrap/fleet.js';
+import { openBrowser, openPage, PAGE } from '../tools/viz/chromium.js';
+import { advance, advanceUntil, caption, click } from '../tools/viz/controls.js';
 import { ROOT } from './documents.js';
 
 tap.setTimeout(0);

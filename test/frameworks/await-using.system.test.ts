@@ -4,7 +4,7 @@ import { test } from 'tap';
 import ts from 'typescript';
 import { ActorSystem, RaftCluster, startDurable, startStore, visualize } from '../../src/index.js';
 import { ROOT } from '../installation/forms.js';
-import { machines } from '../remote/orders.js';
+import { machines } from '../store/remote/orders.js';
 
 /** These results are Node.js objects, or parts that only their owner may close. */
 const NOT_HANDLES = /\.(list|channel|disk)$|^Servers|^SimDisk|\.storeOf/;

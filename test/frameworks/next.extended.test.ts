@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import tap, { type Test, test } from 'tap';
-import { freePorts, until } from '../bootstrap/fleet.js';
 import { packBuild, ROOT, run } from '../installation/forms.js';
+import { freePorts, until } from '../store/bootstrap/fleet.js';
 
 const PNPM = 'pnpm@12.31.0';
 const WEBPACK = 'webpack@5.114.4';

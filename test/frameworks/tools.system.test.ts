@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { test } from 'tap';
-import { freePorts } from '../bootstrap/fleet.js';
 import { ROOT, run } from '../installation/forms.js';
+import { freePorts } from '../store/bootstrap/fleet.js';
 
 const read = (name: string) => JSON.parse(readFileSync(join(ROOT, name), 'utf8'));
 

@@ -13,8 +13,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { freePorts, until } from '../bootstrap/fleet.js';
-import { inChromium, openBrowser } from '../viz/chromium.js';
+import { freePorts, until } from '../store/bootstrap/fleet.js';
+import { inChromium, openBrowser } from '../tools/viz/chromium.js';
 import { commitWorkingTree, copyBuild, ROOT, run } from './forms.js';
 
 file.setTimeout(0);

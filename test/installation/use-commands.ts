@@ -3,9 +3,9 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { COMMANDS } from '../../src/tools/cli/commands.js';
-import { freePorts } from '../bootstrap/fleet.js';
-import { conclave, type Ended } from '../cli/child.js';
-import { WireClient } from '../redis/wire-client.js';
+import { WireClient } from '../services/redis/wire-client.js';
+import { freePorts } from '../store/bootstrap/fleet.js';
+import { conclave, type Ended } from '../tools/cli/child.js';
 
 /** These commands run in this order, after the server has stopped. */
 const OFFLINE = [

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
-import { conclave, NODE } from '../cli/child.js';
-import { BOOKS, outputOf, workshop } from '../cli/workshop.js';
 import { install, ROOT } from '../libraries/install.js';
+import { conclave, NODE } from '../tools/cli/child.js';
+import { BOOKS, outputOf, workshop } from '../tools/cli/workshop.js';
 
 file.setTimeout(0);
 

@@ -13,10 +13,10 @@ import {
   makeAuthority,
   makeServerCertificate,
 } from '../../src/runtime/gateway/make-certificates.js';
-import { askOn, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
 import { blocksUnder, runCommand } from '../docs/procedures.js';
 import { install, ROOT } from '../libraries/install.js';
-import { WireClient } from '../redis/wire-client.js';
+import { WireClient } from '../services/redis/wire-client.js';
+import { askOn, freePorts, ServerProcess, until } from '../store/bootstrap/fleet.js';
 
 file.setTimeout(0);
 

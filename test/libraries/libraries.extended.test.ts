@@ -9,7 +9,7 @@ import { t as file, test } from 'tap';
 import { type RedisServer, startServer } from '../../src/services/redis/index.js';
 import { unpadded } from '../docs/documents.js';
 import { table } from '../docs/tables.js';
-import { WireClient } from '../redis/wire-client.js';
+import { WireClient } from '../services/redis/wire-client.js';
 import { FOLDER, install, ROOT, run, SOURCES } from './install.js';
 
 file.setTimeout(0);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { t as file, test } from 'tap';
 import { startServer } from '../../src/services/redis/index.js';
-import { served } from '../cli/served.js';
+import { served } from '../tools/cli/served.js';
 import { FOLDER, install } from './install.js';
 
 const ROUNDS = Number(process.env['CONCLAVE_ROUNDS'] ?? 1000);

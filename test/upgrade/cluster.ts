@@ -3,10 +3,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import type { MeasuredServer } from '../../src/store/topology/server-report.js';
-import { ask, type Fleet, until } from '../bootstrap/fleet.js';
-import { conclave, MAIN } from '../cli/child.js';
 import { commandsUnder } from '../docs/procedures.js';
-import { WireClient } from '../redis/wire-client.js';
+import { WireClient } from '../services/redis/wire-client.js';
+import { ask, type Fleet, until } from '../store/bootstrap/fleet.js';
+import { conclave, MAIN } from '../tools/cli/child.js';
 import { Load } from './load.js';
 import { previousRelease, type Release } from './previous-release.js';
 

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, type Test, test } from 'tap';
 import type { KvStore, StoreOptions } from '../../src/index.js';
-import { freePorts, until } from '../bootstrap/fleet.js';
-import { conclave } from '../cli/child.js';
+import { freePorts, until } from '../store/bootstrap/fleet.js';
+import { conclave } from '../tools/cli/child.js';
 import { previousRelease, skip } from './previous-release.js';
 
 file.setTimeout(0);

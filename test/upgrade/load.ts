@@ -1,7 +1,7 @@
 /** Redis clients that keep working during an upgrade, and record a history for the checker. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OperationResult, RecordedOperation } from '../../src/tools/checker/public.js';
-import { asArray, type Shown, WireClient } from '../redis/wire-client.js';
+import { asArray, type Shown, WireClient } from '../services/redis/wire-client.js';
 
 const KEYS = 24;
 const PACE_MS = 15;

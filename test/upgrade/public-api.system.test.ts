@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
-import { apiFixture, RECORDED } from '../storage/released-data.js';
+import { apiFixture, RECORDED } from '../runtime/storage/released-data.js';
 import { currentApi, missingFrom } from './public-api.js';
 
 file.setTimeout(0);

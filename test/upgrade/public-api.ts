@@ -6,8 +6,8 @@ import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import ts from 'typescript';
 import { COMMANDS } from '../../src/tools/cli/commands.js';
-import { MAIN } from '../cli/child.js';
 import { ROOT, run } from '../installation/forms.js';
+import { MAIN } from '../tools/cli/child.js';
 
 /** The members of each export, such as `conclave/kv Clerk`, and the flags of each command. */
 export type Api = Map<string, readonly string[]>;

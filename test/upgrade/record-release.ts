@@ -9,12 +9,12 @@ import { fromPromise } from 'xstate';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { startDurable, startReplicated, startStore } from '../../src/index.js';
 import { packageVersion } from '../../src/runtime/platform/package-version.js';
-import { ServerProcess } from '../bootstrap/fleet.js';
-import { MAIN } from '../cli/child.js';
 import { run } from '../installation/forms.js';
-import { WireClient } from '../redis/wire-client.js';
-import { LONG, order, range, TEN_YEARS_MS } from '../storage/released-contents.js';
-import { apiFixture, packReleased } from '../storage/released-data.js';
+import { LONG, order, range, TEN_YEARS_MS } from '../runtime/storage/released-contents.js';
+import { apiFixture, packReleased } from '../runtime/storage/released-data.js';
+import { WireClient } from '../services/redis/wire-client.js';
+import { ServerProcess } from '../store/bootstrap/fleet.js';
+import { MAIN } from '../tools/cli/child.js';
 import { COMMITS } from './previous-release.js';
 import { currentApi, formatApi } from './public-api.js';
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'tap';
 import { packageVersion } from '../../src/runtime/platform/package-version.js';
-import { RECORDED } from '../storage/released-data.js';
+import { RECORDED } from '../runtime/storage/released-data.js';
 
 test('release: the changelog names the version, and its newest release is recorded', async (t) => {
   const changelog = readFileSync(new URL('../../../CHANGELOG.md', import.meta.url), 'utf8');

@@ -2,7 +2,7 @@ import { t as file, type Test, test } from 'tap';
 import { packageVersion } from '../../src/runtime/platform/package-version.js';
 import type { MeasuredServer } from '../../src/store/topology/server-report.js';
 import { checkLinearizable, models } from '../../src/tools/checker/public.js';
-import { ask, Fleet } from '../bootstrap/fleet.js';
+import { ask, Fleet } from '../store/bootstrap/fleet.js';
 import { Cluster, FINISH, NAMES, SERVERS, STATUS } from './cluster.js';
 import { previousRelease, skip } from './previous-release.js';
 

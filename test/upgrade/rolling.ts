@@ -2,7 +2,7 @@
 import type { Test } from 'tap';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { checkLinearizable, models } from '../../src/tools/checker/public.js';
-import { Fleet, freePorts } from '../bootstrap/fleet.js';
+import { Fleet, freePorts } from '../store/bootstrap/fleet.js';
 import { Cluster, NAMES } from './cluster.js';
 import type { Release } from './previous-release.js';
 

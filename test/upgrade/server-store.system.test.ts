@@ -2,7 +2,7 @@
 import { pathToFileURL } from 'node:url';
 import { test } from 'tap';
 import { startServer } from '../../src/index.js';
-import { freePorts } from '../bootstrap/fleet.js';
+import { freePorts } from '../store/bootstrap/fleet.js';
 import { previousRelease, skip } from './previous-release.js';
 
 const PARTS = ['admin', 'fleet', 'memory', 'placement', 'progress', 'replicas', 'upgrade'];

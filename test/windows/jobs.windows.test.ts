@@ -3,8 +3,8 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { findInputs } from '../../src/services/mapreduce/input/inputs.js';
-import { conclave } from '../cli/child.js';
-import { BOOKS, outputOf, workshop } from '../cli/workshop.js';
+import { conclave } from '../tools/cli/child.js';
+import { BOOKS, outputOf, workshop } from '../tools/cli/workshop.js';
 
 test('inputs: backslashes separate folders, case is ignored, and apps get paths with /', async (t) => {
   const cwd = t.testdir({

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { test } from 'tap';
 import { startStore } from '../../src/index.js';
-import { killWriter } from '../integration/writer-kills.js';
 import { pathsBelow } from '../paths-below.js';
+import { killWriter } from '../runtime/system/writer-kills.js';
 
 const KEYS = ['a', 'A', 'con', 'c:d'];
 const ROUNDS = 3;

@@ -2,9 +2,9 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';
-import { conclave, NODE } from '../cli/child.js';
-import { type Served, served } from '../cli/served.js';
-import { WireClient } from '../redis/wire-client.js';
+import { WireClient } from '../services/redis/wire-client.js';
+import { conclave, NODE } from '../tools/cli/child.js';
+import { type Served, served } from '../tools/cli/served.js';
 
 const CONSOLE = `--import=${new URL('console-event.js', import.meta.url)}`;
 /** In the order of their numbers. */

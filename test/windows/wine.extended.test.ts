@@ -2,10 +2,10 @@
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { conclave, MAIN } from '../cli/child.js';
-import { BOOKS, outputOf, workshop } from '../cli/workshop.js';
 import { ROOT } from '../docs/documents.js';
 import { examplesOf } from '../docs/examples.js';
+import { conclave, MAIN } from '../tools/cli/child.js';
+import { BOOKS, outputOf, workshop } from '../tools/cli/workshop.js';
 import { NPM, noWine, Wine, type WineRun, windowsPath } from './wine.js';
 
 file.setTimeout(0);
@@ -15,9 +15,9 @@ const FILES = [
   'windows/kills.windows',
   'windows/serve.windows',
   'windows/jobs.windows',
-  'storage/data-directory',
-  'storage/released.system',
-  'mapreduce/planned-job',
+  'runtime/storage/data-directory',
+  'runtime/storage/released.system',
+  'services/mapreduce/planned-job',
 ];
 
 const CLI = windowsPath(MAIN);

@@ -3,7 +3,7 @@
  * hold under any fault. Liveness invariants (L) must become true within a bounded time after the
  * faults stop.
  *
- * Add a line here for each new check. `test/sim/invariants.test.ts` fails if one is missing.
+ * Add a line here for each new check. `test/tools/sim/invariants.test.ts` fails if one is missing.
  */
 
 export interface Invariant {

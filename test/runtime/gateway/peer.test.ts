@@ -1,0 +1,44 @@
+import { test } from 'tap';
+import { frameOf, HELLO, receivedFrame } from '../../../src/runtime/gateway/frames.js';
+import { encodeGreeting } from '../../../src/runtime/gateway/hello.js';
+import { Peer } from '../../../src/runtime/gateway/peer.js';
+import type { Transport } from '../../../src/runtime/gateway/transport.js';
+import { TICK_MS } from '../../../src/runtime/gateway/watch.js';
+
+const IDENTITY = { cluster: 'shop', server: 'b', instance: '2' };
+
+test('peer: a new server suspects the firewall only after DNS caches have expired', (t) => {
+  const handlers: Parameters<Transport['dial']>[1][] = [];
+  const dial: Transport['dial'] = (_, handler) => {
+    handlers.push(handler);
+    return { write: () => {}, end: () => {}, destroy: () => {}, waitingBytes: 0 };
+  };
+  const reasons: (string | undefined)[] = [];
+  const peer = new Peer({
+    server: 'b',
+    place: { host: 'b', port: 1 },
+    self: { ...IDENTITY, server: 'a', instance: '1' },
+    transport: { dial } as Transport,
+    now: () => 0,
+    authenticate: () => undefined,
+    onDown: () => {},
+    onChange: (_, reason) => reasons.push(reason),
+  });
+  t.teardown(() => peer.destroy());
+  for (const handler of handlers) {
+    handler.opened();
+    handler.received(Buffer.from(frameOf(HELLO, encodeGreeting(IDENTITY))));
+  }
+  const answerFor = (durationMs: number): void => {
+    for (let ms = 0; ms < durationMs; ms += TICK_MS) {
+      for (const handler of handlers) handler.received(Buffer.from(receivedFrame(0, 0)));
+      peer.tick();
+    }
+  };
+  answerFor(40_000);
+  t.match(reasons, [/cannot connect back yet, which is normal/]);
+  t.notMatch(reasons.join(), /firewall/);
+  answerFor(30_000);
+  t.match(reasons.at(-1), /firewall/);
+  t.end();
+});

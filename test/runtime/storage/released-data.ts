@@ -1,0 +1,58 @@
+/** Data directories that released versions have written. */
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
+import { pathsBelow } from '../../paths-below.js';
+
+const FIXTURES = new URL('../../../../test/fixtures/', import.meta.url);
+
+/** The releases that `record-release.ts` has recorded. Earlier ones have data, but no API file. */
+export const RECORDED: readonly string[] = readdirSync(FIXTURES).flatMap(
+  (name) => /^api-(.+)\.txt$/.exec(name)?.[1] ?? [],
+);
+
+export const apiFixture = (release: string): URL => new URL(`api-${release}.txt`, FIXTURES);
+
+/**
+ * - `released-VERSION`: the stores of that release. Those of 0.1.1 include a cluster on the peer
+ *   ports 20401 to 20403.
+ * - `damaged-0.1.1`: stores in which that release deleted a group, or was interrupted.
+ */
+type Archive = `released-${string}` | 'damaged-0.1.1';
+
+/** By path: a file's content without its trailing zeros, and its length. */
+type Files = Readonly<Record<string, readonly [content: string, sizeBytes: number]>>;
+
+/** Writes the files under `root` to the archive. */
+export function packReleased(root: string, archive: Archive): void {
+  const names = pathsBelow(root).filter((name) => statSync(join(root, name)).isFile());
+  const files: Files = Object.fromEntries(
+    names.map((name) => {
+      const bytes = readFileSync(join(root, name));
+      const end = bytes.findLastIndex((byte) => byte !== 0) + 1;
+      return [name, [bytes.toString('latin1', 0, end), bytes.length]];
+    }),
+  );
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 9, [constants.BROTLI_PARAM_LGWIN]: 24 };
+  const packed = brotliCompressSync(JSON.stringify(files), { params });
+  writeFileSync(new URL(`${archive}.json.br`, FIXTURES), packed);
+}
+
+/** Creates the archive's data directories under `root`. */
+export function unpackReleased(root: string, archive: Archive = 'released-0.1.0'): void {
+  const url = new URL(`${archive}.json.br`, FIXTURES);
+  const files = JSON.parse(brotliDecompressSync(readFileSync(url)).toString()) as Files;
+  for (const [name, [content, sizeBytes]] of Object.entries(files)) {
+    const path = join(root, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, content, 'latin1');
+    truncateSync(path, sizeBytes);
+  }
+}

@@ -1,0 +1,135 @@
+/** The data of every release since 0.1.1 opens. Half is in snapshots, half in log tails. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
+import { restore, startDurable, startReplicated, startStore } from '../../../src/index.js';
+import { startServer } from '../../../src/services/redis/index.js';
+import { WireClient } from '../../services/redis/wire-client.js';
+import { LONG, order, range } from './released-contents.js';
+import { RECORDED, unpackReleased } from './released-data.js';
+
+file.setTimeout(0);
+
+const root = file.testdir();
+const RELEASES = ['0.1.1', '0.2.0', ...RECORDED];
+for (const release of RELEASES) unpackReleased(join(root, release), `released-${release}`);
+const clusterVersionOf = (release: string): number =>
+  Number(readFileSync(join(root, release, 'cluster-version'), 'utf8'));
+
+async function checkRedisData(t: Test, port: number, isRestored = false): Promise<void> {
+  const wire = new WireClient(port);
+  t.same(
+    await wire.ask('MGET', ...range(1000).map((at) => `k${at}`)),
+    range(1000).map((at) => `v${at}`),
+  );
+  t.ok((await wire.ask('GET', 'long')) === LONG && (await wire.ask('GET', 'long2')) === `${LONG}2`);
+  t.equal(await wire.ask('FCALL', 'twice', '0', 'ab'), 'abab');
+  const [value, version] = (await wire.ask('CONCLAVE.GET', 'ver')) as [string, number];
+  t.equal(value, 'v2');
+  if (isRestored) t.ok(version > 2, 'a restore raises all versions');
+  else t.equal(version, 2);
+  t.same(await wire.ask('MGET', 'a', 'scripted'), ['42', 'hi!']);
+  t.equal(await wire.ask('DBSIZE'), 1007);
+  await wire.ask('SELECT', '7');
+  t.equal(await wire.ask('GET', 'k1'), 'of seven');
+  wire.close();
+}
+
+for (const [name, storedVersion] of [
+  ['0.1.1/serve-killed', 1],
+  ['0.1.1/serve-stopped', 1],
+  ['0.2.0/serve-killed', 2],
+  ...RECORDED.map((it) => [`${it}/serve-killed`, clusterVersionOf(it)] as const),
+] as const) {
+  test(`${name} opens, and gets the new format version`, async (t) => {
+    const dataDir = join(root, name);
+    const version = () =>
+      JSON.parse(readFileSync(join(dataDir, 'conclave-data.json'), 'utf8')).version;
+    t.equal(version(), storedVersion);
+    const server = await startServer({ dataDir, port: 0 });
+    t.teardown(() => server.close());
+    await checkRedisData(t, server.port);
+    t.equal(version(), CLUSTER_VERSION, 'so that the earlier release refuses the directory');
+  });
+}
+
+for (const release of RECORDED) {
+  test(`${release}: a sharded server opens, and so does its backup`, async (t) => {
+    const pathOf = (name: string): string => join(root, release, name);
+    await restore({ from: pathOf('serve-sharded.backup'), dataDir: pathOf('serve-restored') });
+    for (const name of ['serve-sharded', 'serve-restored']) {
+      await using server = await startServer({ dataDir: pathOf(name), port: 0 });
+      // MGET needs all its keys in one group.
+      if (server.groups.length > 1) await server.store.admin.leave(2);
+      await checkRedisData(t, server.port, name === 'serve-restored');
+    }
+  });
+}
+
+test('0.1.1: a cluster of three servers opens, and its topology can change', async (t) => {
+  const peerPorts = [20_401, 20_402, 20_403];
+  const list = peerPorts.map((port) => `127.0.0.1:${port}`);
+  const servers = await Promise.all(
+    peerPorts.map((peerPort, at) => {
+      return startServer({
+        dataDir: join(root, '0.1.1', `server-${at + 1}`),
+        port: 0,
+        join: list,
+        peerPort,
+      });
+    }),
+  );
+  t.teardown(() => Promise.all(servers.map((it) => it.close())));
+  await checkRedisData(t, servers[1]?.port ?? 0);
+  await servers[0]?.store.admin.join(2);
+  await servers[2]?.store.admin.leave(1);
+  await checkRedisData(t, servers[2]?.port ?? 0);
+});
+
+for (const release of RELEASES) {
+  test(`${release}: the stores and the state machine of a program open`, async (t) => {
+    for (const name of ['store-data', 'shard-data']) {
+      const store = await startStore({ dataDir: join(root, release, name) });
+      const clerk = store.clerk();
+      t.same(
+        await Promise.all(range(400).map((at) => clerk.get(`key-${at}`))),
+        range(400).map((at) => `value-${at}`),
+      );
+      await store.close();
+    }
+    const stateMachine = join(root, release, 'tally.mjs');
+    const tally = await startReplicated({
+      stateMachine,
+      dataDir: join(root, release, 'tally-data'),
+    });
+    t.teardown(() => tally.close());
+    const entryOf = (key: number) => ({ at: new Date(key), weights: new Float64Array([key / 2]) });
+    t.same(await tally.read(undefined), new Map(range(200).map((key) => [key, entryOf(key)])));
+  });
+}
+
+for (const release of ['0.2.0', ...RECORDED]) {
+  test(`${release}: durable statecharts continue, also from their backup`, async (t) => {
+    const pathOf = (name: string): string => join(root, release, name);
+    await restore({ from: pathOf('durable.backup'), dataDir: pathOf('restored') });
+    for (const name of ['durable-data', 'restored']) {
+      await using durable = await startDurable({
+        machines: { order },
+        history: release !== '0.2.0',
+        dataDir: pathOf(name),
+      });
+      await durable.get('order', '190').waitFor((snapshot) => snapshot.matches('paid'));
+      const unpaid = durable.get('order', '199');
+      const snapshot = await unpaid.send({ type: 'note' }, { idempotencyKey: 'once' });
+      t.match(snapshot, { value: 'unpaid', context: { notes: 1, at: new Date(199) } });
+      t.equal((await unpaid.timers()).length, 1);
+      if (release === '0.2.0') continue;
+      const steps = await durable.get('order', '190').history();
+      t.same(
+        steps.map(({ source, to }) => `${source} ${to}`),
+        ['create unpaid', 'send paying', 'actor paid'],
+      );
+    }
+  });
+}

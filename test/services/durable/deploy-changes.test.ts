@@ -1,0 +1,155 @@
+/** The position of a new deploy, the edits that old processes detect, and rollbacks. */
+// biome-ignore-all lint/suspicious/noExplicitAny: these machines are written as in JavaScript.
+import { test } from 'tap';
+import * as xstate from 'xstate';
+import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
+import { essenceOfSource } from '../../../src/services/durable/xstate/source-digest.js';
+import { TestCluster } from './test-cluster.js';
+
+const { assign, createMachine, enqueueActions, fromPromise, raise, sendTo } = xstate as any;
+
+const ROLLBACK_MS = 40_000;
+const OUTDATED = { code: 'INCOMPATIBLE', message: /a later deploy has changed/ };
+const ROLLED_BACK = { code: 'INCOMPATIBLE', message: /rolled back/ };
+const DEPOSIT = { type: 'deposit', euros: 10 };
+
+const toCents: Migrate = ({ value, context }) => ({
+  value,
+  context: { balance: 100 * context.balance },
+});
+const CENTS = { migrate: { m: toCents } };
+
+function account(version: string, unit: number, on = {}) {
+  const balance = ({ context, event }: any) => context.balance + unit * event.euros;
+  const deposit = { actions: assign({ balance }) };
+  return createMachine({ version, context: { balance: 0 }, on: { deposit, ...on } });
+}
+
+async function deploy(cluster: TestCluster, ...given: Parameters<TestCluster['start']>) {
+  const process = cluster.start(...given);
+  await cluster.advance();
+  return process;
+}
+
+test('an edit of an earlier version does not overtake a later version', async (t) => {
+  for (const [earlier = '', later = ''] of [
+    ['1', '2'],
+    ['euros', 'cents'],
+  ]) {
+    const cluster = new TestCluster();
+    const first = await deploy(cluster, account(earlier, 1));
+    await (await first.create('1')).send(DEPOSIT);
+    const next = await deploy(cluster, account(later, 100), CENTS);
+    await next.get('1').getSnapshot();
+    const edited = await deploy(cluster, account(earlier, 1, { note: {} }));
+    await t.rejects(edited.get('1').send(DEPOSIT), OUTDATED);
+    await t.resolves(next.get('1').send(DEPOSIT));
+    next.kill();
+    await cluster.advance(ROLLBACK_MS);
+    await t.rejects(edited.get('1').send(DEPOSIT), ROLLED_BACK);
+    await t.resolves((await edited.create('2')).send({ type: 'note' }));
+  }
+});
+
+test('a rollback past a migration refuses the instances of all later versions', async (t) => {
+  const cluster = new TestCluster();
+  const first = await deploy(cluster, account('1', 1));
+  (await deploy(cluster, account('2', 100), CENTS)).kill();
+  const third = await deploy(cluster, account('3', 100));
+  await (await third.create('1')).send(DEPOSIT);
+  third.kill();
+  await cluster.advance(ROLLBACK_MS);
+  await t.rejects(first.get('1').send(DEPOSIT), ROLLED_BACK);
+});
+
+test('after a rollback, a state ignores new events as it did before the deploy', async (t) => {
+  const remind = { type: 'remind' };
+  const on = {
+    later: { actions: raise(remind, { delay: 2 * ROLLBACK_MS }) },
+    tell: { actions: sendTo(({ event }: any) => instanceRef('m', event.to), remind) },
+  };
+  const order = (paid: object) =>
+    createMachine({ initial: 'paid', on, states: { paid, open: { on: { remind: {} } } } });
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, order({}));
+  const [stored, timer, message] = await Promise.all([...'abc'].map((id) => old.create(id)));
+  const next = await deploy(cluster, order({ on: { remind: 'open' } }));
+  await next.get('a').send({ type: 'later' });
+  next.kill();
+  await cluster.advance(ROLLBACK_MS);
+  await timer?.send({ type: 'later' });
+  await timer?.send({ type: 'tell', to: 'c' });
+  await cluster.advance(3 * ROLLBACK_MS);
+  await t.resolves(async () => timer?.send({ type: 'other' }));
+  await t.resolves(async () => message?.send({ type: 'other' }));
+  await t.rejects(async () => stored?.send({ type: 'other' }), {
+    message: /'remind'.*rolled back/,
+  });
+});
+
+test('an old process finds edits in named implementations and in field names', async (t) => {
+  const go = (actions: unknown, implementations = {}) =>
+    createMachine({ context: { n: 1 }, on: { go: { actions } } }, implementations);
+  const computing = (source: string) => go(assign(new Function(`return ${source}`)()));
+  const enqueues = enqueueActions(({ enqueue, check }: any) => check('allowed') && enqueue('pay'));
+  const named = (n: number, allowed: () => boolean) =>
+    go(enqueues, { actions: { pay: assign({ n }) }, guards: { allowed } });
+  const delayed = (soon: number) =>
+    go(raise({ type: 'x' }, { delay: 'soon' }), { delays: { soon } });
+  const changes = {
+    action: [named(1, () => true), named(2, () => true)],
+    guard: [named(1, () => true), named(1, () => false)],
+    delay: [delayed(1), delayed(2)],
+    field: ['() => ({ paid: true })', '() => ({ refunded: true })'].map(computing),
+    unused: ['(_args) => ({ n: 1 })', '(_args) => ({ n: 2 })'].map(computing),
+  };
+  for (const [name, [before, after]] of Object.entries(changes)) {
+    const cluster = new TestCluster();
+    const ref = await (await deploy(cluster, before)).create('1');
+    await deploy(cluster, after);
+    await t.resolves(ref.getSnapshot(), name);
+    await t.rejects(ref.send({ type: 'go' }), OUTDATED, name);
+  }
+});
+
+test('comments, shorthands and casts around fields are no edits', async (t) => {
+  const essences = [
+    '(a) => ({ a, b: undefined, c: 1 })',
+    '(a2) => ({ a: (a2), b: void 0, // the default\n "c": 1 })',
+    '(a) => ({ a, b: undefined, /* the default */ c: 1 })',
+  ].map(essenceOfSource);
+  t.same(new Set(essences), new Set(["'c 1"]));
+});
+
+/** Deploys a machine with other invokes, and loads an instance whose invokes are running. */
+async function redeploy(before: readonly object[], after: readonly object[]) {
+  const actors = { fetch: fromPromise(() => new Promise(() => {})) };
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, createMachine({ invoke: before }, { actors }));
+  await old.create('1');
+  await old.close();
+  return (await deploy(cluster, createMachine({ invoke: after }, { actors })))
+    .get('1')
+    .getSnapshot();
+}
+
+test('invokes without ids that share named logic cannot be swapped unnoticed', async (t) => {
+  const fetch = (field: string) => {
+    const onDone = { actions: assign({ [field]: ({ event }: any) => event.output }) };
+    return { src: 'fetch', input: field, onDone };
+  };
+  const invokes = () => ['price', 'stock'].map(fetch);
+  await t.resolves(redeploy(invokes(), invokes()));
+  await t.resolves(redeploy(invokes(), ['cost', 'count'].map(fetch)), 'edits move nothing');
+  await t.rejects(redeploy(invokes(), invokes().reverse()), { message: /ambiguous/ });
+});
+
+test('invokes that differ in their inputs may all get other transitions', async (t) => {
+  const invokes = (rest: object) =>
+    ['price', 'stock'].map((input) => {
+      return { src: fromPromise(() => new Promise(() => {})), input, ...rest };
+    });
+  const edit = { onError: { actions: () => {} } };
+  await t.resolves(redeploy(invokes({}), invokes(edit)));
+  await t.rejects(redeploy(invokes({}), invokes(edit).reverse()), { message: /ambiguous/ });
+});

@@ -1,0 +1,327 @@
+import { test } from 'tap';
+import {
+  type AnyActorRef,
+  type AnyEventObject,
+  assign,
+  createMachine,
+  emit,
+  forwardTo,
+  fromCallback,
+  fromPromise,
+  sendTo,
+} from 'xstate';
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { idempotencyKeyOf, instanceRef, startDurable } from '../../../src/entry/durable.js';
+import { account, order } from './machines.js';
+import { TestCluster } from './test-cluster.js';
+
+const LEASE_MS = 5_000;
+const BOOM = new Error('boom');
+const boom = (): never => {
+  throw BOOM;
+};
+
+/** Appends the item of each `add` event to a list. */
+const list = createMachine({
+  context: { items: [] as unknown[] },
+  on: {
+    add: { actions: assign({ items: ({ context, event }) => [...context.items, event['item']] }) },
+    throw: { actions: [assign({ items: ['lost'] }), assign(boom)] },
+  },
+});
+const add = (item: unknown) => ({ type: 'add', item });
+
+/** A machine whose promise the test settles. */
+function paying() {
+  const runs: { key: string; signal: AbortSignal; resolve(value: string): void }[] = [];
+  const charge = fromPromise<string, { cents: number }>(({ self, signal }) => {
+    return new Promise((resolve) => runs.push({ key: idempotencyKeyOf(self), signal, resolve }));
+  });
+  return { runs, machine: order.provide({ actors: { charge } }) };
+}
+
+test('send: a cached instance needs one commit and no read, and calls share a commit', async (t) => {
+  const cluster = new TestCluster();
+  const ref = await cluster.start(list).create('1');
+  const { once, read } = cluster.requests;
+  await ref.send(add(0));
+  const snapshots = await Promise.all([1, 2, 3].map((item) => ref.send(add(item))));
+  t.same(cluster.requests, { once: once + 2, read });
+  t.same(
+    snapshots.map(({ context }) => context.items.join('')),
+    ['01', '012', '0123'],
+  );
+});
+
+test('send: two processes lose no event, and deduplicate by idempotency key', async (t) => {
+  const cluster = new TestCluster();
+  const a = await cluster.start(list).create('1');
+  const b = cluster.start(list).get('1');
+  await Promise.all([a.send(add('a')), b.send(add('b'))]);
+  await Promise.all([a, a, b].map((ref) => ref.send(add('c'), { idempotencyKey: 'k' })));
+  for (const ref of [a, b]) t.same((await ref.getSnapshot()).context.items, ['a', 'b', 'c']);
+});
+
+test('send: a failed step rejects alone and stores nothing', async (t) => {
+  const cluster = new TestCluster();
+  const ref = await cluster.start(list, { maxRecordBytes: 500 }).create('1');
+  const bad = [{ type: 'throw' }, add(() => {}), add(new WeakMap()), add('x'.repeat(500))];
+  const results = await Promise.allSettled([add(1), ...bad, add(2)].map((it) => ref.send(it)));
+  t.match(results.slice(1, -1), [
+    { reason: { code: 'STEP_FAILED', cause: { message: 'boom' } } },
+    { reason: { code: 'STEP_FAILED', message: /a function at 'items' cannot be stored/ } },
+    { reason: { code: 'STEP_FAILED', message: /an instance of WeakMap/ } },
+    { reason: { code: 'LIMIT', message: /maxRecordBytes is 500/ } },
+  ]);
+  t.same((await cluster.start(list).get('1').getSnapshot()).context.items, [1, 2]);
+});
+
+test('send: the event is copied, and an aborted call that is still queued has no effect', async (t) => {
+  const ref = await new TestCluster().start(list).create('1');
+  const [item, abort] = [{ n: 1 }, new AbortController()];
+  const aborted = ref.send(add('never'), { signal: abort.signal });
+  const sent = ref.send(add(item));
+  abort.abort();
+  item.n = 2;
+  await t.rejects(aborted, { code: 'INTERRUPTED', message: /no effect/ });
+  t.same((await sent).context.items, [{ n: 1 }]);
+});
+
+test('actions: at cluster version 2, they run after the commit of their step', async (t) => {
+  const cluster = new TestCluster();
+  cluster.clusterVersion = CLUSTER_VERSION_2;
+  const ran: string[] = [];
+  const note = ({ event }: { event: { type: string } }) => void ran.push(event.type);
+  const machine = createMachine({
+    on: {
+      good: { actions: [note, boom, ({ self }) => self.send({ type: 'next' })] },
+      bad: { actions: [note, assign(boom)] },
+      next: { actions: note },
+    },
+  });
+  const ref = await cluster.start(machine).create('1');
+  await Promise.allSettled([ref.send({ type: 'good' }), ref.send({ type: 'bad' })]);
+  await cluster.advance();
+  t.same(ran, ['good', 'next']);
+  t.match(cluster.errors, [{ code: 'APP', message: /an action of m\/1 threw/ }]);
+});
+
+test('timers: each instance has its own, which fires on time in another process', async (t) => {
+  const cluster = new TestCluster();
+  const first = cluster.start(order);
+  for (const id of ['1', '2']) await first.create(id, { cents: 1, timeoutMs: 2_500 });
+  await first.get('1').send({ type: 'pay' });
+  await cluster.advance(1_000);
+  first.kill();
+  const ref = cluster.start(order).get('2');
+  const seen: unknown[] = [];
+  ref.subscribe(({ value }) => seen.push(value));
+  await cluster.advance(1_499);
+  t.match(await ref.timers(), [{ remainingMs: 1 }]);
+  t.same(seen, ['unpaid']);
+  await cluster.advance(1);
+  t.same(seen, ['unpaid', 'cancelled']);
+});
+
+test('timers: a process without the machine leaves them, and they precede a send', async (t) => {
+  const cluster = new TestCluster();
+  const first = cluster.start(order);
+  await first.create('1', { cents: 1, timeoutMs: 100 });
+  first.kill();
+  cluster.start(list, { machines: { list } });
+  await cluster.advance(3 * LEASE_MS);
+  t.same(cluster.errors, []);
+  t.equal((await cluster.start(order).get('1').send({ type: 'pay' })).value, 'cancelled');
+});
+
+test('timers: a step that throws is reported, and retried until a fix is deployed', async (t) => {
+  const cluster = new TestCluster();
+  const machine = createMachine({
+    initial: 'a',
+    states: { a: { after: { 10: { target: 'b', actions: 'work' } } }, b: {} },
+  });
+  const broken = cluster.start(machine.provide({ actions: { work: assign(boom) } }));
+  await broken.create('1');
+  await cluster.advance(LEASE_MS + 10);
+  t.same(
+    cluster.errors.map(({ cause }) => cause),
+    [BOOM, BOOM],
+  );
+  await broken.close();
+  const waiting = cluster.start(machine).get('1');
+  t.equal((await waiting.getSnapshot()).value, 'b');
+});
+
+test('promises: another process takes over after the lease, with the same key', async (t) => {
+  const cluster = new TestCluster();
+  const { runs, machine } = paying();
+  const [first, second] = [cluster.start(machine), cluster.start(machine)];
+  await (await first.create('1', { cents: 1 })).send({ type: 'pay' });
+  await cluster.advance(3 * LEASE_MS);
+  t.equal(runs.length, 1, 'a live process keeps its job');
+  first.kill();
+  await cluster.advance(LEASE_MS + 1_000);
+  t.same(
+    runs.map(({ key }) => key),
+    [runs[0]?.key, runs[0]?.key],
+  );
+  runs[1]?.resolve('second');
+  const { context } = await second.get('1').waitFor((it) => it.matches('paid'));
+  t.equal(context.receipt, 'second');
+});
+
+test('promises: leaving the state aborts the signal, and a stale result is ignored', async (t) => {
+  const cluster = new TestCluster();
+  const { runs, machine } = paying();
+  const [first, second] = [cluster.start(machine), cluster.start(machine)];
+  await (await first.create('1', { cents: 1 })).send({ type: 'pay' });
+  await second.get('1').delete();
+  await (await second.create('1', { cents: 2 })).send({ type: 'pay' });
+  runs[0]?.resolve('stale');
+  await cluster.advance();
+  t.not(runs[0]?.key, runs[1]?.key);
+  t.equal((await first.get('1').getSnapshot()).value, 'paying');
+  await first.get('1').send({ type: 'cancel' });
+  await cluster.advance();
+  t.same(
+    runs.map(({ signal }) => signal.aborted),
+    [true, true],
+  );
+});
+
+test('promises: a rejection that no state handles is stored as the error', async (t) => {
+  const cluster = new TestCluster();
+  const machine = createMachine({ invoke: { src: fromPromise(async () => boom()) } });
+  await cluster.start(machine).create('1');
+  await cluster.advance();
+  const ref = cluster.start(machine).get('1');
+  t.match(await ref.getSnapshot(), { status: 'error', error: { message: 'boom' } });
+  await ref.send({ type: 'late' });
+  await cluster.advance(60_000);
+  t.equal(cluster.errors.length, 1, 'the failure is reported once');
+  t.match(cluster.errors[0], { code: 'INSTANCE_FAILED', cause: { message: 'boom' } });
+});
+
+test('create: an instance whose context throws is not created', async (t) => {
+  const host = new TestCluster().start(createMachine({ context: () => boom() }));
+  await t.rejects(host.create('1'), { code: 'STEP_FAILED', message: /m\/1 was not created.*boom/ });
+  await t.rejects(host.get('1').getSnapshot(), { code: 'NOT_FOUND' });
+});
+
+test('callbacks: events cross processes, and close() hands the callback over', async (t) => {
+  const cluster = new TestCluster();
+  const log: string[] = [];
+  const echoIn = (name: string) => {
+    const src = fromCallback(({ receive, sendBack }) => {
+      log.push(`start ${name}`);
+      receive(() => sendBack({ type: 'pong', name }));
+      return () => log.push(`stop ${name}`);
+    });
+    return createMachine({
+      invoke: { id: 'echo', src },
+      on: { ping: { actions: forwardTo('echo') }, pong: { actions: emit(({ event }) => event) } },
+    });
+  };
+  const first = cluster.start(echoIn('a'));
+  await first.create('1');
+  const ref = cluster.start(echoIn('b')).get('1');
+  ref.on('pong', (event) => log.push(`pong ${event.name}`));
+  await ref.send({ type: 'ping' });
+  await cluster.advance();
+  await first.close();
+  await cluster.advance(1_000);
+  await ref.send({ type: 'ping' });
+  await cluster.advance();
+  t.same(log, ['start a', 'pong a', 'stop a', 'start b', 'pong b']);
+});
+
+test('messages: references travel in inputs and events, so an instance can reply', async (t) => {
+  const cluster = new TestCluster();
+  const asker = createMachine({
+    context: ({ input }) => ({ peer: input as AnyActorRef, answers: 0 }),
+    on: {
+      go: {
+        actions: sendTo(
+          ({ context }) => context['peer'],
+          ({ self }) => ({ type: 'ask', replyTo: self }),
+          { delay: 10 },
+        ),
+      },
+      ask: {
+        actions: sendTo(({ event }) => (event as AnyEventObject)['replyTo'], { type: 'answer' }),
+      },
+      answer: { actions: assign({ answers: ({ context }) => context['answers'] + 1 }) },
+    },
+  });
+  const process = cluster.start(asker, { cacheSize: 0 });
+  const b = await process.create('b', instanceRef('m', 'a'));
+  const a = await process.create('a', b);
+  await Promise.all([a.send({ type: 'go' }), b.send({ type: 'go' })]);
+  await cluster.advance(10);
+  for (const ref of [a, b]) t.equal((await ref.getSnapshot()).context.answers, 1);
+});
+
+test('messages: one to a missing instance is reported, and blocks no other', async (t) => {
+  const cluster = new TestCluster();
+  const process = cluster.start(account, { machines: { account } });
+  const [a, b] = await Promise.all(
+    ['a', 'b'].map((id) => process.create(id, undefined, 'account')),
+  );
+  for (const to of ['missing', 'b']) await a?.send({ type: 'transfer', to, cents: 1 });
+  await b?.waitFor(({ context }) => context.cents === 101);
+  t.match(cluster.errors, [{ code: 'NOT_FOUND', message: /account\/missing/ }]);
+});
+
+test('expiry: only finished instances are deleted, after their time', async (t) => {
+  const cluster = new TestCluster();
+  const process = cluster.start(order, { expireAfterMs: 1_000 });
+  const done = await process.create('1', { cents: 1 });
+  await done.send({ type: 'cancel' });
+  await cluster.advance(999);
+  const active = await process.create('2', { cents: 1 });
+  t.equal((await done.send({ type: 'pay' })).status, 'done');
+  await cluster.advance(1);
+  await t.rejects(done.send({ type: 'pay' }), { code: 'NOT_FOUND' });
+  t.equal((await active.getSnapshot()).status, 'active');
+});
+
+test('limits: calls beyond maxPending or maxInstances are refused until there is capacity', async (t) => {
+  const cluster = new TestCluster();
+  const process = cluster.start(list, { maxPending: 2, maxInstances: 1 });
+  const ref = await process.create('1');
+  const sends = [ref.send(add(1)), ref.send(add(2))];
+  await t.rejects(ref.send(add(3)), { code: 'LIMIT', message: /maxPending/ });
+  await Promise.all(sends);
+  const subscription = ref.subscribe(() => {});
+  await t.rejects(process.create('2'), { code: 'LIMIT', message: /maxInstances/ });
+  subscription.unsubscribe();
+  await cluster.advance();
+  await t.resolves(process.create('2'));
+  t.same((await ref.getSnapshot()).context.items, [1, 2]);
+});
+
+test('bad input is refused with advice', async (t) => {
+  const machines = { list };
+  const options: [unknown, RegExp][] = [
+    [undefined, /at least one machine/],
+    [{ machines: list }, /at least one machine/],
+    [{ machines: [list] }, /must be an object, not an array/],
+    [{ machines: { list: list.config } }, /not an XState 5 machine/],
+    [{ machines: { 'a/b': list } }, /slash/],
+    [{ machines, datadir: 'x' }, /did you mean 'dataDir'/],
+    [{ machines, migrate: () => {} }, /for each machine name/],
+    [{ machines, expireAfterMs: { other: 1 } }, /not in 'machines'/],
+    [{ machines, leaseMs: Number.NaN }, /leaseMs must be a whole number/],
+  ];
+  for (const [given, message] of options) {
+    await t.rejects(startDurable(given as never), { code: 'USAGE', message });
+  }
+  const ref = await new TestCluster().start(list).create('1');
+  for (const event of ['add', null, { type: 'xstate.stop' }]) {
+    await t.rejects(ref.send(event), { code: 'USAGE' });
+  }
+  await t.rejects(ref.send(add(1), { idempotencyKey: '' }), { code: 'USAGE' });
+  await t.rejects(ref.send(add(1), { timeoutMs: -1 }), { code: 'USAGE' });
+  t.throws(() => instanceRef('m', 42 as never), { code: 'USAGE' });
+  t.same((await ref.getSnapshot()).context.items, []);
+});

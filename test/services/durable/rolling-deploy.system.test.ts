@@ -1,0 +1,89 @@
+/** Rolling deploys and rollbacks with real stores and remote clients. */
+import { test } from 'tap';
+import { assign, createMachine } from 'xstate';
+import { connectDurable, type Migrate, startDurable } from '../../../src/entry/durable.js';
+import { freePorts } from '../../store/bootstrap/fleet.js';
+
+const OUTDATED = { code: 'INCOMPATIBLE', message: /a later deploy/ };
+const DEPOSIT = { type: 'deposit', euros: 10 };
+
+function account(version: string, unit: number) {
+  const deposit = assign(({ context, event }) => ({
+    balance: context['balance'] + unit * Object(event).euros,
+  }));
+  return {
+    account: createMachine({
+      version,
+      context: { balance: 0 },
+      on: { deposit: { actions: deposit } },
+    }),
+  };
+}
+
+const toCents: Migrate = ({ version, value, context }) =>
+  version === '1' ? { value, context: { balance: 100 * context.balance } } : undefined;
+
+test('an old remote client cannot add euros to cents, even if it restarts', async (t) => {
+  const [peerPort = 0] = await freePorts(1);
+  const servers = [`127.0.0.1:${peerPort}`];
+  const machines = { other: createMachine({}) };
+  const dataDir = t.testdir();
+  const server = await startDurable({ machines, join: servers, peerPort, dataDir });
+  const handles: { close(): Promise<void> }[] = [server];
+  const connect = async (options: Omit<Parameters<typeof connectDurable>[0], 'servers'>) => {
+    const durable = await connectDurable({ ...options, servers });
+    handles.unshift(durable);
+    return durable;
+  };
+  try {
+    const old = await connect({ machines: account('1', 1), worker: false });
+    await (await old.create('account', 'ann')).send(DEPOSIT);
+    const next = await connect({ machines: account('2', 100), migrate: { account: toCents } });
+    await t.rejects(old.get('account', 'ann').send(DEPOSIT), OUTDATED, 'before the migration');
+    await next.get('account', 'ann').getSnapshot();
+    for (const process of [old, await connect({ machines: account('1', 1) })]) {
+      await t.rejects(process.get('account', 'ann').send(DEPOSIT), OUTDATED);
+    }
+    t.equal((await next.get('account', 'ann').send(DEPOSIT)).context.balance, 2_000);
+  } finally {
+    for (const handle of handles) await handle.close();
+  }
+});
+
+test('the only process of a store rolls back at once, and says so', async (t) => {
+  const messages: string[] = [];
+  const onError = ({ message }: Error): void => void messages.push(message);
+  const options = { dataDir: t.testdir(), replicas: 1, onError };
+  for (const version of ['1', '2', '1']) {
+    await using durable = await startDurable({ ...options, machines: account(version, 1) });
+    await t.resolves((await durable.create('account', 'ann')).send(DEPOSIT));
+  }
+  t.match(messages, { length: 1, 0: /'account' was rolled back/ });
+});
+
+test('with attach, a restart is no rollback, but a hot reload that undoes an edit is', async (t) => {
+  const options = { dataDir: t.testdir(), replicas: 1, attach: true, onError: () => {} };
+  const start = (version: string) => startDurable({ ...options, machines: account(version, 1) });
+  await (await start('1')).close();
+  await using _second = await start('2');
+  await using restarted = await start('1');
+  await t.rejects(restarted.create('account', 'ann'), OUTDATED);
+  await using _edited = await start('3');
+  await using undone = await start('2');
+  await t.resolves(undone.create('account', 'ann'));
+});
+
+test('with attach, the only process of a directory rolls back at once', async (t) => {
+  const options = { dataDir: t.testdir(), replicas: 1, attach: true, onError: () => {} };
+  const start = (version: string) => startDurable({ ...options, machines: account(version, 1) });
+  for (const version of ['1', '2', '1']) {
+    await using durable = await start(version);
+    await t.resolves((await durable.create('account', 'ann')).send(DEPOSIT));
+  }
+  // A client may still be about to reconnect when the owner restarts.
+  const owner = await start('2');
+  await (await start('2')).close();
+  await owner.close();
+  await using restarted = await start('1');
+  await t.rejects(restarted.get('account', 'ann').send(DEPOSIT), OUTDATED);
+});

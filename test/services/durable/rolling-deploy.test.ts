@@ -1,0 +1,404 @@
+/** Processes of an earlier deploy never undo or misapply the changes of a later deploy. */
+// biome-ignore-all lint/suspicious/noExplicitAny: these machines are written as in JavaScript.
+import { test } from 'tap';
+import * as xstate from 'xstate';
+import { clientAddress } from '../../../actors/client-address.js';
+import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
+import { READ, shardOf } from '../../../actors/durable/protocol.js';
+import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
+import { progressOf } from '../../../src/services/durable/progress.js';
+import { TestCluster, type TestProcess } from './test-cluster.js';
+
+const { assign, createMachine, fromCallback, fromPromise, raise, sendTo } = xstate as any;
+
+const LEASE_MS = 5_000;
+const ROLLBACK_MS = 8 * LEASE_MS;
+const CALLER = clientAddress('caller', 'test');
+const OUTDATED = { code: 'INCOMPATIBLE', message: /a later deploy has changed/ };
+const RELEASE_0_3 = { clusterVersion: () => CLUSTER_VERSION_3 };
+const DEPOSIT = { type: 'deposit', euros: 10 };
+const KEEP = { migrate: { m: ((it) => it) as Migrate } };
+
+const toCents: Migrate = ({ version, value, context }) =>
+  version === '1' ? { value, context: { ...context, balance: 100 * context.balance } } : undefined;
+const CENTS = { migrate: { m: toCents } };
+
+function account(version: string | undefined, unit = 1, on = {}, rest = {}) {
+  const balance = ({ context, event }: any) => context.balance + unit * event.euros;
+  const deposit = { actions: assign({ balance }) };
+  const context = { balance: 0, refunds: 0 };
+  return createMachine({ version, context, on: { deposit, ...on }, ...rest });
+}
+
+const REFUNDS = { refund: { actions: assign({ refunds: (it: any) => it.context.refunds + 1 }) } };
+const [plain, refunding] = [account(undefined), account(undefined, 1, REFUNDS)];
+const recipient = ({ event }: any) => instanceRef('m', event.to, { create: true });
+const shop = createMachine({ on: { cancel: { actions: sendTo(recipient, { type: 'refund' }) } } });
+
+function offer(open: object, rest = {}) {
+  const states = { open: { on: { accept: 'taken' }, ...open }, taken: {}, expired: {}, ...rest };
+  return createMachine({ initial: 'open', states });
+}
+
+/** Starts a process, and waits until it has announced its deploy, as `startDurable` does. */
+async function deploy(cluster: TestCluster, ...given: Parameters<TestCluster['start']>) {
+  const process = cluster.start(...given);
+  await cluster.advance();
+  return process;
+}
+
+/** Sends a refund from a process that does not have the recipient's machine. */
+async function refund(cluster: TestCluster, to: string): Promise<void> {
+  const process = cluster.start(shop, { machines: { shop } }, CALLER);
+  await (await process.create(to, undefined, 'shop')).send({ type: 'cancel', to });
+  await process.close();
+}
+
+function storedOf(cluster: TestCluster, id: string) {
+  const key = `m/${id}`;
+  const view = cluster.store.ask(shardOf(key, cluster.store.shards), READ, { host: '', key });
+  return { ...view, ...progressOf(view.record) };
+}
+
+test('an old process cannot add euros to cents, even after a restart or a shard move', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, account('1'));
+  for (const id of ['touched', 'untouched']) await (await old.create(id)).send(DEPOSIT);
+  const next = await deploy(cluster, account('2', 100), CENTS);
+  await next.get('touched').getSnapshot();
+  cluster.store.move(0);
+  for (const process of [old, cluster.start(account('1'))]) {
+    for (const id of ['touched', 'untouched'])
+      await t.rejects(process.get(id).send(DEPOSIT), OUTDATED);
+    await t.rejects(process.create('new'), OUTDATED);
+    await t.rejects(process.get('touched').getSnapshot(), OUTDATED);
+    await t.rejects(process.get('touched').waitFor(Boolean), OUTDATED);
+  }
+  await cluster.advance(2 * ROLLBACK_MS);
+  await t.rejects(old.get('touched').send(DEPOSIT), OUTDATED, 'the new process is still running');
+  t.equal((await next.get('touched').send(DEPOSIT)).context.balance, 2_000);
+  await t.resolves(old.get('untouched').delete());
+  t.same(cluster.errors, []);
+});
+
+test('an unknown lower version does not count as the latest deploy', async (t) => {
+  const cluster = new TestCluster();
+  const ref = await (await deploy(cluster, account('1.10', 100))).create('1');
+  await t.rejects(cluster.start(account('1.9')).get('1').send(DEPOSIT), OUTDATED);
+  t.equal((await ref.send(DEPOSIT)).context.balance, 1_000);
+});
+
+test('an old worker leaves new messages to a new worker, and does not spin', async (t) => {
+  const cluster = new TestCluster(2);
+  await (await deploy(cluster, plain)).create('existing');
+  await deploy(cluster, refunding, {}, CALLER);
+  for (const id of ['existing', 'missing']) await refund(cluster, id);
+  await cluster.advance(LEASE_MS);
+  const { once } = cluster.requests;
+  await cluster.advance(20 * LEASE_MS);
+  t.ok(cluster.requests.once - once <= 2 * 20 * 6, 'only announcements are written');
+  for (const shard of [0, 1]) cluster.store.move(shard);
+  t.match(storedOf(cluster, 'existing'), { attempts: 0, inbox: { length: 1 } });
+  const next = await deploy(cluster, refunding);
+  t.equal(storedOf(cluster, 'existing').inbox.length, 0);
+  for (const id of ['existing', 'missing']) {
+    t.equal((await next.get(id).getSnapshot()).context.refunds, 1);
+  }
+  t.same(cluster.errors, []);
+});
+
+test('an old worker warns once if work keeps waiting for the later deploy', async (t) => {
+  const cluster = new TestCluster();
+  await deploy(cluster, plain);
+  await deploy(cluster, refunding, {}, CALLER);
+  await refund(cluster, '1');
+  await cluster.advance(130 * LEASE_MS);
+  t.same(cluster.errors.length, 1);
+  t.match(cluster.errors, [{ machine: 'm', message: /check that a worker of that deploy runs/ }]);
+});
+
+test('a message does not reach a shard before the deploy that sent it', async (t) => {
+  const cluster = new TestCluster(2);
+  const idIn = (shard: number) => [...'abcdef'].find((it) => shardOf(`m/${it}`, 2) === shard);
+  const [from, to] = [idIn(0) as string, idIn(1) as string];
+  await (await deploy(cluster, plain)).create(to);
+  const cancel = { actions: sendTo(recipient, { type: 'refund' }) };
+  const next = cluster.start(account(undefined, 1, { ...REFUNDS, cancel }));
+  next.disconnect(1);
+  const sent = (await next.create(from)).send({ type: 'cancel', to });
+  await cluster.advance(2 * LEASE_MS);
+  next.reconnect();
+  await sent;
+  await cluster.advance(2_000);
+  t.equal((await next.get(to).getSnapshot()).context.refunds, 1);
+});
+
+test('an old process does not cancel a new timer, or accept the expired offer', async (t) => {
+  const cluster = new TestCluster();
+  cluster.sweeps = true;
+  const old = await deploy(cluster, offer({}));
+  await old.create('1');
+  const next = await deploy(cluster, offer({ after: { 3000: 'expired' } }), {}, CALLER);
+  await next.get('1').getSnapshot();
+  await t.rejects(old.get('1').getSnapshot(), OUTDATED);
+  await cluster.advance(4 * LEASE_MS);
+  await t.rejects(old.get('1').send({ type: 'accept' }), OUTDATED);
+  t.match(storedOf(cluster, '1'), { attempts: 0, loading: undefined });
+  t.equal((await next.get('1').send({ type: 'accept' })).value, 'expired');
+});
+
+test('an old process takes the steps that a deploy has not changed', async (t) => {
+  const cluster = new TestCluster();
+  const open = { after: { 1000: 'expired' }, on: { accept: 'taken', note: {} } };
+  const old = await deploy(cluster, offer(open));
+  const changed = { ...open, description: 'edited', on: { ...open.on, reject: 'expired' } };
+  await deploy(cluster, offer(changed, { taken: { entry: () => {} }, other: {} }), {}, CALLER);
+  const ref = await old.create('1');
+  const types = ['note', 'reject', 'note', 'accept', 'unknown'];
+  const results = await Promise.allSettled(types.map((type) => ref.send({ type })));
+  t.same(
+    results.map(({ status }) => status === 'fulfilled'),
+    [true, false, true, false, true],
+  );
+  await cluster.advance(2_000);
+  t.same((await old.count()).states, { expired: 1 }, 'its worker fires the unchanged timer');
+});
+
+test('an old process finds each kind of change that a step would observe', async (t) => {
+  const go = (transition: object, rest = {}) => createMachine({ on: { go: transition }, ...rest });
+  const child = (on: object) => ({ invoke: { id: 'child', src: createMachine({ on }) } });
+  const nested = (a: object) => ({ initial: 'a', states: { a } });
+  const tell = { actions: sendTo('child', { type: 'go' }) };
+  const raising = { actions: raise({ type: 'inner' }) };
+  const limit = (params: object) => go({ guard: { type: 'below', params } });
+  const below = { guards: { below: () => true } };
+  const changes = {
+    code: [1, 2].map((it) =>
+      go({ actions: assign(it === 1 ? () => ({ n: 1 }) : () => ({ n: 2 })) }),
+    ),
+    value: [go({ actions: assign({ fee: 1 }) }), go({ actions: assign({ fee: 2 }) })],
+    guard: [go({}), go({ guard: () => false })],
+    params: [limit({ max: 1 }).provide(below), limit({ max: 2 }).provide(below)],
+    wildcard: [createMachine({}), createMachine({ on: { '*': { actions: () => {} } } })],
+    raised: [go(raising), createMachine({ on: { go: raising, inner: { actions: () => {} } } })],
+    child: [go(tell, child({})), go(tell, child({ go: { actions: () => {} } }))],
+    reentry: [go({ target: '.a' }, nested({})), go({ target: '.a' }, nested({ exit: () => {} }))],
+  };
+  for (const [name, [before, after]] of Object.entries(changes)) {
+    const cluster = new TestCluster();
+    const ref = await (await deploy(cluster, before)).create('1');
+    await deploy(cluster, after);
+    await t.resolves(ref.getSnapshot(), name);
+    await t.rejects(ref.send({ type: 'go' }), OUTDATED, name);
+  }
+});
+
+test('other builds, machines, actors and stubs make no process outdated', async (t) => {
+  const build = (source: string, job: () => unknown = () => 1) => {
+    const deposit = { actions: assign(new Function(`return ${source}`)()) };
+    const actors = { job: fromPromise(async () => job()) };
+    const context = { balance: 0, pid: Math.random() };
+    return createMachine({ context, on: { deposit } }, { actors });
+  };
+  const source = "({ context, event }) => ({ balance: context.balance + 1000 * event['euros'] })";
+  const cluster = new TestCluster();
+  const first = await deploy(cluster, build(source), { ...KEEP, actors: { extra: plain } });
+  const others = [
+    '({ context: c2, event }) => {\n// cents\nreturn { balance: c2.balance + 1e3 * event["euros"] }; }',
+    '({context:e,event:t})=>({balance:e.balance+t.euros*1e3})',
+  ];
+  for (const [id, it] of others.entries()) {
+    const m = build(it, () => 2);
+    await deploy(cluster, m, { machines: { m, shop } });
+    await t.resolves((await first.create(`${id}`)).send(DEPOSIT));
+  }
+  t.notOk(first.backend.host.link(0).deploys.isOutdated('m'));
+});
+
+test('a promise finishes in the old worker, and the new machine handles its result', async (t) => {
+  const finishers: ((output: number) => void)[] = [];
+  const src = fromPromise(() => new Promise((resolve) => finishers.push(resolve)));
+  const machine = (version: string, unit: number) => {
+    const onDone = { actions: assign({ balance: ({ event }: any) => unit * event.output }) };
+    return account(version, unit, {}, { invoke: { id: 'charge', src, onDone } });
+  };
+  const cluster = new TestCluster();
+  await (await deploy(cluster, machine('1', 1))).create('1');
+  const ref = (await deploy(cluster, machine('2', 100), CENTS)).get('1');
+  await ref.getSnapshot();
+  await cluster.advance(2_000);
+  finishers[0]?.(5);
+  await cluster.advance(2_000);
+  t.match(storedOf(cluster, '1'), { pending: { length: 0 }, attempts: 0 });
+  t.same([(await ref.getSnapshot()).context.balance, finishers.length], [500, 1]);
+  t.same(cluster.errors, []);
+});
+
+test('a callback moves to a new worker, and none of its events is lost', async (t) => {
+  const log: string[] = [];
+  let report = (): void => {};
+  const machine = (version: string, on: object) => {
+    const src = fromCallback(({ sendBack, receive }: any) => {
+      log.push(`start ${version}`);
+      receive(({ type }: any) => log.push(`${type} ${version}`));
+      report = () => sendBack({ type: 'refund' });
+      return () => log.push(`stop ${version}`);
+    });
+    const ping = { actions: sendTo('feed', { type: 'ping' }) };
+    return account(version, 1, { ping, ...on }, { invoke: { id: 'feed', src } });
+  };
+  const cluster = new TestCluster();
+  await (await deploy(cluster, machine('1', {}))).create('reports');
+  const caller = await deploy(cluster, machine('2', REFUNDS), {}, CALLER);
+  report();
+  await (await caller.create('receives')).send({ type: 'ping' });
+  await cluster.advance(3 * LEASE_MS);
+  t.same(log.splice(0), ['start 1', 'stop 1']);
+  await deploy(cluster, machine('2', REFUNDS));
+  await cluster.advance(2_000);
+  t.same(log.sort(), ['ping 2', 'start 2', 'start 2']);
+  t.equal((await caller.get('reports').getSnapshot()).context.refunds, 1);
+  t.same(cluster.errors, []);
+});
+
+test('an old process neither counts nor ends failures', async (t) => {
+  const failing = { target: 'expired', actions: assign(() => JSON.parse('invalid')) };
+  const machine = (rest: object) => offer({ after: { 1000: failing } }, rest);
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, machine({}), { maxAttempts: 1 });
+  const suspended = await old.create('suspended');
+  await cluster.advance(2_000);
+  await old.create('due');
+  await deploy(cluster, machine({ other: {} }), {}, CALLER);
+  await cluster.advance(4 * LEASE_MS);
+  t.match(storedOf(cluster, 'due'), { attempts: 0, hold: undefined });
+  await t.rejects(suspended.retry(), OUTDATED);
+  await t.rejects(suspended.skip(), OUTDATED);
+});
+
+test('a deploy during a plain action lets that step commit', async (t) => {
+  const cluster = new TestCluster();
+  const actions = t.captureFn(() => old.disconnect());
+  const old: TestProcess = await deploy(cluster, account('1', 1, { go: { actions } }));
+  const sent = (await old.create('1')).send({ type: 'go' });
+  await cluster.advance();
+  await deploy(cluster, account('2'));
+  old.reconnect();
+  await sent;
+  t.same([actions.calls.length, storedOf(cluster, '1').hold], [1, undefined]);
+});
+
+test('with three versions, a rollback returns to the latest one that still runs', async (t) => {
+  const cluster = new TestCluster();
+  const first = await deploy(cluster, account('1'));
+  await first.create('1');
+  const second = await deploy(cluster, account('2'));
+  const third = await deploy(cluster, account('3'));
+  for (const it of [first, second]) await t.rejects(it.get('1').send(DEPOSIT), OUTDATED);
+  third.kill();
+  await cluster.advance(ROLLBACK_MS);
+  await t.resolves(second.get('1').send(DEPOSIT));
+  await t.rejects(first.get('1').send(DEPOSIT), OUTDATED);
+  t.match(cluster.errors, { length: 1, 0: { machine: 'm', message: /was rolled back/ } });
+  await deploy(cluster, account('3'));
+  await t.rejects(second.get('1').send(DEPOSIT), OUTDATED, 'the rollback is undone');
+});
+
+test('neither a short restart nor an outage of the store is a rollback', async (t) => {
+  const cluster = new TestCluster();
+  const ref = await (await deploy(cluster, account('1'))).create('1');
+  for (let left = 3; left > 0; left--) {
+    await (await deploy(cluster, account('2'))).close();
+    await cluster.advance(5 * LEASE_MS);
+    await t.rejects(ref.send(DEPOSIT), OUTDATED);
+  }
+  (await deploy(cluster, account('2'))).disconnect();
+  cluster.stall(100 * LEASE_MS);
+  await cluster.advance(2 * LEASE_MS);
+  await t.rejects(ref.send(DEPOSIT), OUTDATED);
+  t.same(cluster.errors, []);
+});
+
+test('a rollback keeps the messages that only the later deploy handles', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, plain);
+  const [kept, skipped] = [await old.create('kept'), await old.create('skipped')];
+  (await deploy(cluster, refunding)).kill();
+  for (const { id } of [kept, skipped]) await refund(cluster, id);
+  await cluster.advance(5 * ROLLBACK_MS);
+  await t.rejects(kept.send(DEPOSIT), { message: /'refund'.*rolled back.*skip\(\)/ });
+  await skipped.skip();
+  await t.resolves(skipped.send(DEPOSIT));
+  const next = await deploy(cluster, refunding);
+  await cluster.advance(2 * LEASE_MS);
+  t.equal(storedOf(cluster, 'kept').inbox.length, 0);
+  t.equal((await next.get('kept').getSnapshot()).context.refunds, 1);
+});
+
+test('a rollback keeps a delayed event that only the later deploy handles', async (t) => {
+  const cluster = new TestCluster();
+  await deploy(cluster, plain);
+  const cancel = { actions: raise({ type: 'refund' }, { delay: 2 * ROLLBACK_MS }) };
+  const machine = account(undefined, 1, { ...REFUNDS, cancel });
+  const next = await deploy(cluster, machine);
+  await (await next.create('1')).send({ type: 'cancel' });
+  next.kill();
+  await cluster.advance(3 * ROLLBACK_MS);
+  t.equal((await cluster.start(machine).get('1').getSnapshot()).context.refunds, 1);
+});
+
+test('after a rollback, a migrated instance needs a migration back', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, account('1'));
+  for (const id of ['migrated', 'untouched']) await (await old.create(id)).send(DEPOSIT);
+  const next = await deploy(cluster, account('2', 100), CENTS);
+  await next.get('migrated').getSnapshot();
+  next.kill();
+  await cluster.advance(ROLLBACK_MS);
+  t.equal((await old.get('untouched').send(DEPOSIT)).context.balance, 20);
+  await t.rejects(old.get('migrated').send(DEPOSIT), { message: /version 2 .*rolled back/ });
+  const m: Migrate = ({ value, context }) => ({
+    value,
+    context: { balance: context.balance / 100 },
+  });
+  const fixed = cluster.start(account('1'), { migrate: { m } });
+  t.equal((await fixed.get('migrated').send(DEPOSIT)).context.balance, 20);
+});
+
+test('a process of release 0.3.0 works until its machine changes, and after a rollback', async (t) => {
+  const cluster = new TestCluster();
+  const ref = await (await deploy(cluster, plain, {}, 'test', RELEASE_0_3)).create('1');
+  const same = await deploy(cluster, plain);
+  await t.resolves(ref.send(DEPOSIT));
+  same.kill();
+  const caller = await deploy(cluster, refunding, {}, CALLER);
+  await refund(cluster, '1');
+  await cluster.advance(2 * ROLLBACK_MS);
+  await t.rejects(ref.send(DEPOSIT), { code: 'INCOMPATIBLE', message: /upgrade Conclave/ });
+  t.same((await caller.get('1').getSnapshot()).context, { balance: 10, refunds: 1 });
+  caller.kill();
+  for (let left = 7; left > 0; left--) {
+    await cluster.advance(LEASE_MS);
+    await ref.send({ type: 'unknown' }).catch(() => {});
+  }
+  t.equal((await ref.send(DEPOSIT)).context.balance, 20);
+});
+
+test('a deploy that also upgrades Conclave stops the processes of release 0.3.0', async (t) => {
+  const cluster = new TestCluster();
+  cluster.sweeps = true;
+  const ref = await (await deploy(cluster, account('1'), {}, 'test', RELEASE_0_3)).create('1');
+  await deploy(cluster, account('2', 100), CENTS);
+  await t.rejects(ref.send(DEPOSIT), { code: 'INCOMPATIBLE' });
+});
+
+test('at cluster version 3, a shard keeps the snapshot format of release 0.3.0', async (t) => {
+  const cluster = new TestCluster();
+  cluster.clusterVersion = CLUSTER_VERSION_3;
+  await (await deploy(cluster, account('1'))).create('1');
+  await deploy(cluster, account('2'));
+  t.equal(cluster.store.snapshotOf(0)[0], 2);
+  cluster.clusterVersion++;
+  await cluster.advance(2_000);
+  t.equal(cluster.store.snapshotOf(0)[0], 3);
+});

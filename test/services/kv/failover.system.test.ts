@@ -1,0 +1,61 @@
+/** Failure hints and lease reads on worker threads. */
+import { t as file, test } from 'tap';
+import { startStore } from '../../../src/services/kv/start-store.js';
+import { RaftCluster } from '../../../src/services/raft/index.js';
+
+file.setTimeout(120_000);
+
+/** Longer than any call below may take, so that only a hint can start an election. */
+const electionMs = [30_000, 60_000] as const;
+const options = { heartbeatMicros: 100_000 };
+const timeoutMs = 25_000;
+
+for (const [kind, layout] of [
+  ['a group', {}],
+  ['a sharded store', { groups: 1 }],
+] as const) {
+  test(`failover: ${kind} replaces a dead leader without waiting for its lease`, async (t) => {
+    const store = await startStore({ ...layout, electionMs, options });
+    t.teardown(() => store.close());
+    const clerk = store.clerk({ timeoutMs });
+    await clerk.put('k', 'before');
+    // A follower ignores a hint about a leader that it did not know yet, and a write needs only
+    // one follower. Make each follower acknowledge a write.
+    const leader = await store.leader();
+    for (const node of [1, 2, 3].map((number) => leader.slice(0, -1) + number)) {
+      if (node === leader) continue;
+      store.network.cut(leader, node);
+      await clerk.put('k', 'before');
+      store.network.heal();
+    }
+    await store.kill(leader);
+    t.equal(await clerk.fetchAppend('k', '!'), 'before');
+    t.equal(await clerk.get('k'), 'before!');
+  });
+}
+
+test('leases: by default a read needs no message to the followers', async (t) => {
+  const store = await startStore({ electionMs, options });
+  t.teardown(() => store.close());
+  const clerk = store.clerk({ timeoutMs });
+  await clerk.put('k', 'v');
+  const leader = await store.leader();
+  for (const other of ['n1', 'n2', 'n3']) store.network.cut(leader, other);
+  t.equal(await clerk.get('k'), 'v');
+});
+
+test('leases: a leader that was paused and replaced serves no read', async (t) => {
+  const raft = await RaftCluster.start({ nodes: 3, options: { leaseReads: true } });
+  t.teardown(() => raft.close());
+  await raft.readIndex();
+  const old = await raft.leader();
+  const { currentTerm } = await raft.status(old);
+  // The old leader must not learn of the new term from a message.
+  raft.network.disconnect(old);
+  await raft.pause(old);
+  // This read waits in the old leader's mailbox.
+  const read = raft.readIndex({ timeoutMs });
+  await raft.leader({ newerThan: currentTerm });
+  await raft.resume(old);
+  t.not((await read).node, old);
+});

@@ -1,0 +1,130 @@
+/** The backup format: a valid file is read back, and no damaged file is accepted. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { gzipSync } from 'node:zlib';
+import { test } from 'tap';
+import type { ConclaveError } from '../../../src/runtime/support/errors.js';
+import { BackupEncoder, BackupReader, verifyFile } from '../../../src/store/backup/backup-file.js';
+import { restore, verifyBackup } from '../../../src/store/backup/restore.js';
+
+const WATERMARKS = { unixMicros: 0, lagMicros: 0, versionFloor: 0 };
+const HEADER = { content: 'kv', isSharded: true, createdMs: 0, ...WATERMARKS };
+
+/** Each attempt is a list of shards. */
+function fileOf(...attempts: readonly (readonly string[])[]): Buffer {
+  const encoder = new BackupEncoder();
+  const pieces = attempts.flatMap((shards) => [
+    encoder.begin({ ...HEADER, shards: 2 }),
+    ...shards.flatMap((it) => [encoder.shard(), ...encoder.data(Buffer.from(it))]),
+  ]);
+  return Buffer.concat([...pieces, ...encoder.end()]);
+}
+
+/** Returns the error code, or `valid`. */
+function verdictOn(path: string, bytes: Uint8Array): string {
+  writeFileSync(path, bytes);
+  const reader = new BackupReader(path);
+  try {
+    for (const _ of reader.verify());
+    return 'valid';
+  } catch (error) {
+    return (error as ConclaveError).code;
+  } finally {
+    reader.close();
+  }
+}
+
+test('backup file: every truncation, flipped byte and added byte is refused', async (t) => {
+  const path = join(t.testdir(), 'file');
+  const file = fileOf(['a', 'b']);
+  const verdicts = (change: (at: number) => Uint8Array) => {
+    return new Set([...file.keys()].map((at) => verdictOn(path, change(at))));
+  };
+  t.equal(verdictOn(path, file), 'valid');
+  t.same(
+    verdicts((at) => file.subarray(0, at)),
+    new Set(['DATA_CORRUPT']),
+  );
+  t.same(
+    verdicts((at) => file.map((byte, place) => (place === at ? byte ^ (1 << (at % 8)) : byte))),
+    new Set(['INPUT', 'DATA_VERSION', 'DATA_CORRUPT']),
+  );
+  t.equal(verdictOn(path, Buffer.concat([file, Buffer.of(0)])), 'DATA_CORRUPT');
+});
+
+test('backup file: only the last attempt counts', async (t) => {
+  const path = join(t.testdir(), 'file');
+  writeFileSync(path, fileOf(['abandoned'], ['a', 'b']));
+  const { offsets } = await verifyFile(path);
+  const reader = new BackupReader(path);
+  const shards = offsets.map((at) => Array.from(reader.shardAt(at), String).join(''));
+  reader.close();
+  t.same(shards, ['a', 'b']);
+});
+
+test('restore: a damaged file or a used directory is refused, and nothing is written', async (t) => {
+  const root = t.testdir();
+  const [from, dataDir] = [join(root, 'file'), join(root, 'data')];
+  writeFileSync(from, fileOf(['a', 'b']).subarray(0, -1));
+  await t.rejects(restore({ from, dataDir }), { code: 'DATA_CORRUPT', message: /truncated/ });
+  t.notOk(existsSync(dataDir));
+  writeFileSync(from, fileOf(['a', 'b']));
+  mkdirSync(dataDir);
+  writeFileSync(join(dataDir, 'notes'), 'mine');
+  await t.rejects(restore({ from, dataDir }), { code: 'USAGE', message: /is not empty/ });
+  t.same(readdirSync(dataDir), ['notes']);
+  t.equal(readFileSync(join(dataDir, 'notes'), 'utf8'), 'mine');
+});
+
+test('restore: it names a gzip, RDB or AOF file, and says what to do', async (t) => {
+  const root = t.testdir();
+  const [path, dataDir] = [join(root, 'file'), join(root, 'data')];
+  for (const [bytes, message] of [
+    [gzipSync(fileOf(['a', 'b'])), /compressed with gzip.*gunzip/],
+    ['REDIS0010', /RDB file.*from-redis\.md/],
+    ['VALKEY080', /RDB file.*from-redis\.md/],
+    ['*2\r\n$6\r\nSELECT\r\n', /AOF.*from-redis\.md/],
+    ['REDISTRIBUTION', /conclave admin backup/],
+  ] as const) {
+    writeFileSync(path, bytes);
+    for (const from of [path, Readable.from([bytes])]) {
+      await t.rejects(restore({ from, dataDir }), { code: 'INPUT', message });
+    }
+  }
+  t.notOk(existsSync(dataDir));
+});
+
+test('restore: a stream needs no temporary directory, and a bad one leaves nothing', async (t) => {
+  const root = t.testdir({ empty: {} });
+  const missing = join(root, 'missing');
+  t.intercept(process, 'env', { value: { ...process.env, TMPDIR: missing, TEMP: missing } });
+  const file = fileOf(['a', 'b']);
+  const bytewise = (bytes: Buffer) => Readable.from([...bytes].map((byte) => Buffer.of(byte)));
+  t.match(await verifyBackup({ from: bytewise(file) }), { sizeBytes: file.length });
+  for (const dataDir of [join(root, 'empty'), join(root, 'new')]) {
+    for (const bytes of [file.subarray(0, -1), Buffer.concat([file, Buffer.of(0)])]) {
+      await t.rejects(restore({ from: bytewise(bytes), dataDir }), { code: 'DATA_CORRUPT' });
+    }
+  }
+  t.same(readdirSync(root, { recursive: true }), ['empty']);
+  const endless = () => new Readable({ read: () => {} });
+  const other = endless();
+  other.push('a file of another kind');
+  await t.rejects(verifyBackup({ from: other }), /is not a Conclave backup/);
+  const abort = new AbortController();
+  const stalled = verifyBackup({ from: endless(), signal: abort.signal });
+  abort.abort();
+  await t.rejects(stalled, { code: 'INTERRUPTED' });
+  await restore({ from: Readable.from([file]), dataDir: join(root, 'new') });
+  t.same(readFileSync(join(root, 'new', 'restore.backup')), file);
+});
+
+test('restore: it warns if the clock is behind the time of the backup', async (t) => {
+  const encoder = new BackupEncoder();
+  const header = { ...HEADER, shards: 1, createdMs: Date.parse('2200-01-01') };
+  const from = Readable.from([encoder.begin(header), encoder.shard(), ...encoder.end()]);
+  const warnings = t.capture(process, 'emitWarning');
+  await restore({ from, dataDir: join(t.testdir(), 'data') });
+  t.match(warnings.args(), [[/clock .* is behind .*2200-01-01/]]);
+});

@@ -1,0 +1,72 @@
+import { test } from 'tap';
+import type { ConnectionHandler, Transport } from '../../../src/runtime/gateway/transport.js';
+import { ClientConnection } from '../../../src/store/remote/client-connection.js';
+import { CLIENT_PROTOCOL, type ServerStatus } from '../../../src/store/remote/client-protocol.js';
+import { ServerConnection } from '../../../src/store/remote/server-connection.js';
+
+const WELCOME = {
+  proof: '',
+  cluster: 'cluster',
+  content: 'kv',
+  shards: 1024,
+  isSharded: true,
+  sessionTtlMicros: 1,
+};
+
+function pipeTo(handler: () => ConnectionHandler) {
+  const write = (parts: readonly Uint8Array[]): void => handler().received(Buffer.concat(parts));
+  return { write, waitingBytes: 0, end: () => {}, destroy: () => {} };
+}
+
+/** Connects a client to a server with this status, without a network. */
+function connect(status: ServerStatus): ServerConnection {
+  const dial: Transport['dial'] = (_, client) => {
+    const server = new ClientConnection(
+      pipeTo(() => client),
+      {
+        greet: (address) => ({ type: 'welcome', welcome: { ...WELCOME, address }, status }),
+        relay: () => {},
+        closed: () => {},
+      },
+    );
+    queueMicrotask(client.opened);
+    return pipeTo(() => server);
+  };
+  const hello = { protocol: CLIENT_PROTOCOL, secret: 'secret', token: '', routesByGroup: true };
+  const place = { host: '127.0.0.1', port: 1 };
+  return new ServerConnection({ dial } as Transport, place, {
+    type: 'hello',
+    role: 'caller',
+    ...hello,
+  });
+}
+
+function statusOf(counts: { members: number; unserved: number }): ServerStatus {
+  const server = 's'.repeat(63);
+  const names = (length: number, nameOf: (at: number) => string): string[] =>
+    Array.from({ length }, (_, at) => nameOf(at));
+  return {
+    nodes: names(9, (at) => `c${at}@${server}`),
+    clusterVersion: 4,
+    shortages: [{ code: 'DISK_FULL', message: 'm'.repeat(600) }],
+    members: names(counts.members, (at) => `conclave-${at}.conclave.prod.svc.cluster.local:6370`),
+    unservedNodes: names(counts.unserved, (at) => `g${at}-1@${server}`),
+    restoredFrom: 'older',
+  };
+}
+
+test('welcome: a client can connect to a large cluster with many unserved groups', async (t) => {
+  const connection = connect(statusOf({ members: 100, unserved: 90 }));
+  t.teardown(() => connection.close());
+  const { status } = await connection.welcomed;
+  t.ok(status.unservedNodes.length > 0, 'the client knows that it needs another server');
+  t.ok(status.members.length > 0);
+  t.equal(status.restoredFrom, 'older');
+});
+
+test('welcome: the status of a small cluster is complete', async (t) => {
+  const status = statusOf({ members: 9, unserved: 6 });
+  const connection = connect(status);
+  t.teardown(() => connection.close());
+  t.same((await connection.welcomed).status, status);
+});

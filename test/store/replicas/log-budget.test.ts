@@ -1,0 +1,35 @@
+import { test } from 'tap';
+import {
+  defaultMaxRaftState,
+  diskShareOf,
+  logBytesMaxOn,
+  retainedBytesMaxOn,
+} from '../../../src/store/replicas/log-budget.js';
+
+const MB = 1024 * 1024;
+
+test('log budget: only a log in memory has a fixed default limit', async (t) => {
+  t.equal(defaultMaxRaftState('data', 4 * MB), Number.POSITIVE_INFINITY);
+  t.equal(defaultMaxRaftState(undefined, 4 * MB), 4 * MB);
+  t.equal(defaultMaxRaftState(undefined, 500 * MB), 64 * MB);
+});
+
+test('log budget: logs are compacted before their growth makes the store refuse writes', async (t) => {
+  const [replicas, snapshotBytes] = [3, 1000 * MB];
+  for (const diskBytes of [10_000 * MB, 12_000 * MB, 20_000 * MB]) {
+    const spaceAt = (logBytes: number) => {
+      const reserveBytes = replicas * (snapshotBytes + logBytes);
+      return { freeBytes: diskBytes - reserveBytes, reserveBytes };
+    };
+    let logBytes = 0;
+    while (logBytes <= logBytesMaxOn(diskShareOf(spaceAt(logBytes), replicas))) logBytes += MB;
+    const { freeBytes, reserveBytes } = spaceAt(logBytes);
+    t.ok(logBytes > 64 * MB);
+    t.ok(freeBytes - replicas * snapshotBytes >= reserveBytes, `a disk of ${diskBytes / MB} MB`);
+  }
+});
+
+test('log budget: a leader retains no log for followers once the disk is nearly full', async (t) => {
+  t.equal(retainedBytesMaxOn({ freeBytes: 300 * MB, reserveBytes: 100 * MB }), 200 * MB);
+  t.equal(retainedBytesMaxOn({ freeBytes: 99 * MB, reserveBytes: 100 * MB }), 0);
+});

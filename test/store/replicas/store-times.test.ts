@@ -1,0 +1,37 @@
+import { test } from 'tap';
+import { raftOptions, sharedSettings } from '../../../src/store/replicas/options.js';
+
+function millisOf(...given: Parameters<typeof raftOptions>): number[] {
+  const { electionMinMicros, heartbeatMicros, reserveMicros } = raftOptions(...given);
+  return [electionMinMicros, heartbeatMicros, reserveMicros].map((micros) => micros / 1000);
+}
+
+test('store times: a deferred follower waits a fifth of a heartbeat, at most 20 ms, unless configured', (t) => {
+  t.same(millisOf({}, 'sharded'), [300, 100, 20]);
+  t.same(millisOf({}, 'cluster'), [600, 100, 20]);
+  t.same(millisOf({ electionMs: [30, 60] }, 'cluster'), [30, 10, 2]);
+  t.same(millisOf({ electionMs: [3000, 6000] }, 'sharded'), [3000, 1000, 20]);
+  t.same(millisOf({ options: { reserveMicros: 0 } }, 'sharded'), [300, 100, 0]);
+  t.end();
+});
+
+test('store options: lease reads are the default only where the replicas share a clock', (t) => {
+  const defaults = (['group', 'sharded', 'cluster'] as const).map((it) => raftOptions({}, it));
+  t.same(
+    defaults.map((it) => it.leaseReads),
+    [true, true, false],
+  );
+  t.equal(raftOptions({ options: { leaseReads: false } }, 'group').leaseReads, false);
+  t.equal(raftOptions({ options: { leaseReads: true } }, 'cluster').leaseReads, true);
+  t.end();
+});
+
+test('store options: a server that would not honor a lease has other shared settings', (t) => {
+  const settingsOf = (options: object) => sharedSettings(raftOptions({ options }, 'cluster'));
+  const leased = { leaseReads: true, electionMinMicros: 200_000 };
+  const unsafe = [{ leaseReads: false }, { checkQuorum: false }, { electionMinMicros: 199_999 }];
+  for (const it of unsafe) t.not(settingsOf({ ...leased, ...it }), settingsOf(leased));
+  t.equal(settingsOf({ ...leased, heartbeatMicros: 10_000 }), settingsOf(leased));
+  t.equal(settingsOf({ electionMinMicros: 200_000 }), settingsOf({}), 'no lease, no constraint');
+  t.end();
+});

@@ -1,0 +1,39 @@
+/**
+ * Fails if an injected bug escapes, as `conclave sim --bug all` does. To save time, each bug first
+ * runs with its seed in `bug-seeds.json`. `UPDATE=1` rewrites that file after a scenario changes.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { t as file, test } from 'tap';
+import { BUG_SEEDS, isExpected } from '../../../src/tools/cli/sim-bugs.js';
+import runSeed from '../../../src/tools/cli/sim-worker.js';
+import { LABS, SCENARIOS } from '../../../src/tools/sim/index.js';
+
+file.setTimeout(0);
+
+const FILE = new URL('../../../../test/tools/sim/bug-seeds.json', import.meta.url);
+const SEEDS = Array.from({ length: BUG_SEEDS.last }, (_, at) => at + 1);
+/** The bugs that seed 1 does not catch. */
+const known: Record<string, number | undefined> = JSON.parse(readFileSync(FILE, 'utf8'));
+const found: Record<string, number> = {};
+const inherited = new Set(SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs)));
+
+for (const scenario of [...SCENARIOS, ...LABS]) {
+  const { name, bugs, caughtBy } = scenario;
+  for (const bug of Object.keys(bugs)) {
+    if (LABS.includes(scenario) && inherited.has(bug)) continue;
+    test(`${name}: the injected bug '${bug}' is caught`, async (t) => {
+      const id = `${name} ${bug}`;
+      const seed = [...new Set([known[id] ?? 1, ...SEEDS])].find((seed) => {
+        const task = { scenario: name, bug, seed, nodes: undefined, durationMicros: 30_000_000 };
+        const { failure } = runSeed(task).result;
+        return failure !== undefined && isExpected(failure.invariant, caughtBy?.[bug] ?? []);
+      });
+      t.ok(seed, `within ${SEEDS.length} seeds`);
+      if (seed !== undefined && seed > 1) found[id] = seed;
+    });
+  }
+}
+
+if (process.env['UPDATE'] === '1') {
+  file.teardown(() => writeFileSync(FILE, `${JSON.stringify(found, null, 2)}\n`));
+}

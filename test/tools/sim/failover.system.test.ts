@@ -1,0 +1,24 @@
+import { test } from 'tap';
+import { findScenario, simulate } from '../../../src/tools/sim/index.js';
+import { invariantIdOf } from '../../../src/tools/sim/invariants.js';
+import { checkSeeds } from './seed-batch.js';
+
+const scenario = findScenario('raft-failover');
+const durationMicros = 10_000_000;
+
+test('raft: true hints replace a dead leader, and false ones leave a healthy leader alone', (t) => {
+  const run = (seed: number) => simulate({ scenario, seed, durationMicros });
+  checkSeeds(t, { seeds: 4, run, reached: ['raft: leader replaced after a hint'] });
+  t.end();
+});
+
+for (const [bug, invariants] of Object.entries(scenario.caughtBy ?? {})) {
+  test(`raft: the injected bug ${bug} is caught`, (t) => {
+    let caught: string | undefined;
+    for (let seed = 1; caught === undefined && seed <= 20; seed++) {
+      caught = simulate({ scenario, seed, bug, durationMicros }).violations[0]?.invariant;
+    }
+    t.ok(invariants.includes(invariantIdOf(caught ?? '') ?? ''), `by ${caught}`);
+    t.end();
+  });
+}

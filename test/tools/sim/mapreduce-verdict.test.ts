@@ -1,0 +1,39 @@
+import { test } from 'tap';
+import type { ClientNews, JobStatusResult } from '../../../machines/mapreduce/messages.js';
+import type { SimJob } from '../../../src/tools/sim/scenarios/mapreduce-app.js';
+import { checkJob } from '../../../src/tools/sim/scenarios/mapreduce-verdict.js';
+
+const FULL: ClientNews = { type: 'commitFailed', message: 'the disk is full' };
+
+function verdictOf(
+  phase: string,
+  news: ClientNews,
+  more: { failure?: string; variant?: string } = {},
+) {
+  const { failure = null, variant = 'none' } = more;
+  const status = { phase, failure: failure && { message: failure }, report: { skipped: [] } };
+  const job = { variant, inputs: [], plan: [], reduces: 0 } as unknown as SimJob;
+  const ending = { job, news, committed: [], sometimes: () => {} };
+  return checkJob(status as unknown as JobStatusResult, ending);
+}
+
+test('mapreduce: the outcome of a job must match its input and its user’s actions', (t) => {
+  t.equal(verdictOf('succeeded', { type: 'committed' }), undefined);
+  t.match(verdictOf('succeeded', { type: 'cancel' }), /without its output/);
+  t.equal(verdictOf('cancelled', { type: 'cancel' }), undefined);
+  t.match(verdictOf('cancelled', { type: 'committed' }), /cancelled without a request/);
+  t.equal(verdictOf('failed', FULL, { failure: 'the disk is full' }), undefined);
+  t.match(
+    verdictOf('failed', FULL, { failure: 'map task 3 failed' }),
+    /the job failed: map task 3/,
+  );
+  t.equal(
+    verdictOf('failed', FULL, { failure: 'map task 3 failed', variant: 'poison' }),
+    undefined,
+  );
+  t.match(
+    verdictOf('succeeded', { type: 'committed' }, { variant: 'poison' }),
+    /in spite of a poisoned/,
+  );
+  t.end();
+});

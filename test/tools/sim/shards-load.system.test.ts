@@ -1,0 +1,54 @@
+import { t as file, test } from 'tap';
+import { DEFAULT_MOVER } from '../../../actors/mover/mover.js';
+import { SimulationSession } from '../../../src/tools/sim/index.js';
+import { shardOf } from '../../../src/tools/sim/scenarios/shards/client.js';
+import { labPlan } from '../../../src/tools/sim/scenarios/shards/plan.js';
+import { shardsScenarioWith } from '../../../src/tools/sim/scenarios/shards/shards.js';
+
+/** Simulations always end, so a busy machine needs no timeout. */
+file.setTimeout(0);
+
+const MILLI = 1000;
+const SECOND = 1_000_000;
+const SHARDS = 12;
+const NODES = 3;
+
+/** Few keys, so that some shards are busy and others idle. */
+const skewed = shardsScenarioWith(() => {
+  const settings = { shards: SHARDS, joined: NODES, operationsPerMinute: 1, electionMillis: 300 };
+  const plan = labPlan(settings, 4);
+  return {
+    ...plan,
+    mover: { ...DEFAULT_MOVER, loadMicros: 500 * MILLI, idleRate: 1 },
+    load: { ...plan.load, slots: 2, thinkMicros: 20 * MILLI, keys: 3 },
+  };
+});
+
+/** Operations of each group since then, by where its shards are now. */
+function loadsOf({ run }: SimulationSession, sinceMicros: number): readonly number[] {
+  const owners = run.shards?.().shards.map(({ owner }) => owner) ?? [];
+  const loads = Array.from({ length: NODES }, () => 0);
+  for (const { key, call } of Object.values(run.histories?.() ?? {}).flat()) {
+    const at = (owners[shardOf(key, SHARDS)] ?? 0) - 1;
+    if (call / 1000 >= sinceMicros) loads[at] = (loads[at] ?? 0) + 1;
+  }
+  return loads;
+}
+
+test('shards: busy shards spread over the groups, and then stop moving', (t) => {
+  const session = new SimulationSession({ scenario: skewed, seed: 1, nodes: NODES, isCalm: true });
+  const all = Array.from({ length: SHARDS }, (_, shard) => shard);
+  session.runUntil(SECOND);
+  session.act({ type: 'ask', request: { type: 'move', shards: all, gid: 1 } });
+  session.runUntil(2 * SECOND);
+  t.same(loadsOf(session, SECOND).slice(1), [0, 0], 'all of the load is on the first');
+  session.runUntil(14 * SECOND);
+  const loads = loadsOf(session, 10 * SECOND);
+  const mean = loads.reduce((sum, load) => sum + load, 0) / NODES;
+  t.ok(Math.max(...loads) < 1.4 * mean, `${loads}`);
+  // There was time for eight.
+  const newest = session.run.shards?.().newest ?? 0;
+  t.ok(newest > 2 && newest <= 6, `${newest - 2} configurations were made because of the load`);
+  t.same(session.violations, []);
+  t.end();
+});

@@ -1,0 +1,38 @@
+/** The scenario `servers` catches admin commands that delete data, and wrong backups. */
+import { t as file, test } from 'tap';
+import { simulate } from '../../../src/tools/sim/index.js';
+
+file.setTimeout(0);
+
+const durationMicros = 10_000_000;
+const SEEDS_MAX = 100;
+
+for (const bug of ['join-undone-on-timeout', 'leave-finished-late']) {
+  test(`servers: '${bug}' deletes the last copy of a shard, and the real code does not`, (t) => {
+    for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+      const [violation] = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations;
+      // The deleted group may own no shard yet. The bug then only stalls the command.
+      if (violation === undefined || violation.invariant === 'liveness.L13') continue;
+      t.equal(violation.invariant, 'topology.S80', `seed ${seed}: ${violation.detail}`);
+      t.same(simulate({ scenario: 'servers', seed, durationMicros }).violations, []);
+      return t.end();
+    }
+    t.fail(`not caught in ${SEEDS_MAX} seeds`);
+    return t.end();
+  });
+}
+
+for (const bug of ['backup-without-pause', 'restore-reuses-versions']) {
+  test(`servers: the restored data reveals '${bug}'`, (t) => {
+    let found: string | undefined;
+    for (let seed = 1; found === undefined && seed <= SEEDS_MAX; seed++) {
+      found = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations[0]?.invariant;
+    }
+    t.equal(found, 'topology.S96');
+    t.end();
+  });
+}
+
+test('servers: S46 allows the paused shard clocks of cluster version 2', async (t) => {
+  t.same(simulate({ scenario: 'servers', seed: 2941, durationMicros: 30_000_000 }).violations, []);
+});

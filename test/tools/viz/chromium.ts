@@ -1,0 +1,73 @@
+/** Launches Debian's Chromium. The visualizer tests are skipped if it is not installed. */
+import { accessSync, constants } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { type Browser, chromium, type Page } from 'playwright-core';
+import type { Test } from 'tap';
+
+const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
+
+const chromiumPath = find();
+
+/** Test options that skip a browser test if Chromium is missing. */
+export const inChromium = { skip: chromiumPath === undefined && 'Chromium is not installed' };
+
+export const PAGE = new URL('../../../playground/index.html', import.meta.url).href;
+
+/** A browser that is closed when the test ends. */
+export async function openBrowser(t: Test): Promise<Browser> {
+  const browser = await chromium.launch({
+    executablePath: chromiumPath as string,
+    // The page makes no external requests, and the sandbox needs privileges that containers lack.
+    args: ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run'],
+  });
+  t.teardown(() => browser.close());
+  return browser;
+}
+
+/** The page at that address, ready and standing still; what goes wrong on it fails the test. */
+export async function openPage(t: Test, browser: Browser, address = PAGE): Promise<Page> {
+  const context = await browser.newContext({
+    viewport: { width: 1440, height: 900 },
+    reducedMotion: 'reduce',
+    acceptDownloads: true,
+  });
+  // Long before the whole file is given up, so that the page says what it was waiting for.
+  context.setDefaultTimeout(200_000);
+  const page = await context.newPage();
+  page.on('pageerror', (error) => t.fail(`the page threw: ${error.message}`));
+  page.on('console', (message) => {
+    if (message.type() === 'error') t.fail(`the page complains: ${message.text()}`);
+  });
+  page.on('request', (request) => {
+    const { protocol, origin } = new URL(request.url());
+    // All files have the origin null: of them the page itself is the only one.
+    const isSame = request.url().split('#')[0] === address.split('#')[0];
+    const isOwn = isSame || (protocol === 'http:' && origin === new URL(address).origin);
+    t.ok(isOwn || ['data:', 'blob:'].includes(protocol), `asks for ${request.url()}`);
+  });
+  await page.goto(address);
+  await page.waitForSelector('html[data-ready=true]', { state: 'attached' });
+  return page;
+}
+
+/** Polls in each frame. `waitForFunction` uses `eval`, which the visualizer forbids. */
+export const waitUntil = (page: Page, condition: string) =>
+  page.evaluate(`new Promise(function check(resolve) {
+    if (${condition}) resolve();
+    else requestAnimationFrame(() => check(resolve));
+  })`);
+
+function find(): string | undefined {
+  for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
+    for (const name of NAMES) {
+      const file = join(folder, name);
+      try {
+        accessSync(file, constants.X_OK);
+        return file;
+      } catch {
+        // Not there.
+      }
+    }
+  }
+  return undefined;
+}

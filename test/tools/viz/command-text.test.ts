@@ -1,0 +1,35 @@
+import { test } from 'tap';
+import { encodeQueries } from '../../../actors/rsm/wire.js';
+import {
+  encodePipeline,
+  IN_PORTIONS,
+  ON_ALL_SHARDS,
+} from '../../../src/services/redis/store/pipeline.js';
+import { queriesText, shortened } from '../../../src/tools/viz/model/command-text.js';
+import { answerText } from '../../../src/tools/viz/model/words.js';
+
+test('page: Redis commands are shown with their arguments, however they are answered', async (t) => {
+  const argv = ['set', 'greeting', 'hello'].map((word) => Buffer.from(word));
+  const request = { argv, random: 0, database: 3 };
+  for (const marks of [[], [IN_PORTIONS], [ON_ALL_SHARDS], [ON_ALL_SHARDS, IN_PORTIONS]]) {
+    const payload = encodeQueries([encodePipeline([...marks, request])]);
+    t.equal(queriesText(payload, 'store'), 'set greeting hello');
+  }
+});
+
+test('page: shortened text keeps its distinguishing part', (t) => {
+  t.equal(shortened('set user:17 x', 12), 'set user:17');
+  t.equal(shortened('set user:17 x', 8), 'user:17');
+  t.equal(shortened('append clients:0:c x', 8), '…nts:0:c');
+  t.equal(shortened('configuration 2', 9), 'config… 2');
+  t.equal(shortened('client-1 #2', 8), '…1 #2');
+  t.equal(shortened('new session', 8), 'session');
+  t.equal(shortened('conversation', 8), 'convers…');
+  t.end();
+});
+
+test('page: several groups join', (t) => {
+  t.equal(answerText('group 1,2 joins: configuration 1'), 'groups 1 and 2 join: configuration 1');
+  t.equal(answerText('group 3 leaves: configuration 2'), 'group 3 leaves: configuration 2');
+  t.end();
+});

@@ -1,0 +1,104 @@
+import { test } from 'tap';
+import type { Attempt } from '../../../actors/mapreduce/attempt-log.js';
+import type { TraceBody, TraceHeader } from '../../../src/runtime/trace/record.js';
+import { OperationLog } from '../../../src/tools/viz/live/operation-log.js';
+import { Attempts } from '../../../src/tools/viz/model/attempts.js';
+import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
+import { Player } from '../../../src/tools/viz/model/player.js';
+import { raftNodeOf } from '../../../src/tools/viz/model/raft-node.js';
+import { lab, PLAIN, propose, timeOut } from '../../../src/tools/viz/stories/phrases.js';
+
+const HEADER: TraceHeader = {
+  trace: 'conclave',
+  version: 1,
+  host: 'threads',
+  seed: '1',
+  scenario: null,
+  options: {},
+};
+
+test('live player: the attempts of a job stay when it is over, until another one begins', (t) => {
+  const player = new LivePlayer({ title: 'a job', header: HEADER, now: () => 0 });
+  const { recording } = player;
+  let seq = 0;
+  const addEvents = (body: TraceBody): void => {
+    seq++;
+    player.addEvents([{ at: seq, seq, actor: 'mr-coordinator', ...body }], seq);
+  };
+  const attempts = new Attempts();
+  const shownAt = (position: number) => attempts.at(recording, 'mr-coordinator', position);
+  const state = (...tasks: string[]): TraceBody => {
+    const all = tasks.map((task) => ({ task, kind: 'map', worker: 'mr-worker-1' }) as Attempt);
+    const what = { machine: 'job', value: 'mapping', context: null } as const;
+    return { type: 'state', incarnation: 1, ...what, shown: { type: 'job', attempts: all } };
+  };
+  addEvents(state('map 0'));
+  addEvents(state('map 0', 'map 1'));
+  addEvents({ type: 'exit', incarnation: 1, reason: 'stopped' });
+  t.match(recording.stateOf('mr-coordinator', 3), { status: 'down', hasStopped: true });
+  t.match(shownAt(3), [{ task: 'map 0' }, { task: 'map 1' }]);
+  t.equal(shownAt(1).length, 1, 'as it was then');
+  // A new coordinator has the same name, and is in its first incarnation.
+  addEvents(state());
+  t.match(recording.stateOf('mr-coordinator', 4), { status: 'up', hasStopped: false });
+  t.same(shownAt(4), []);
+  t.end();
+});
+
+test('live player: histories grow with each reply, and are evicted by key', (t) => {
+  const log = new OperationLog();
+  const asked = { client: 'a', op: 'get', key: 'k0', call: 5 };
+  log.add({ ...asked, result: null, return: null });
+  t.match(log.all, [{ return: null }]);
+  log.add({ ...asked, result: { ok: true, value: null }, return: 9 });
+  t.match(log.all, [{ return: 9 }], 'the same operation');
+  for (let at = 1; at <= 8_000; at++) {
+    const key = `k${Math.floor(at / 1_000)}`;
+    log.add({ client: 'b', op: 'get', key, result: null, call: at, return: null });
+  }
+  t.ok(log.all.length <= 4_000);
+  const keys = [...new Set(log.all.map(({ key }) => key))];
+  t.notOk(keys.includes('k0'), 'the oldest has gone');
+  for (const key of keys.slice(0, -1)) {
+    t.equal(log.all.filter((it) => it.key === key).length, 1_000, `${key} is whole`);
+  }
+  t.same(log.clients, ['a', 'b']);
+  t.end();
+});
+
+test('live player: a follower never shows more as committed than its leader', (t) => {
+  const run = new Player(lab(3, PLAIN));
+  run.act(timeOut('n1'));
+  run.advance(200_000);
+  const player = new LivePlayer({ title: 'a store', header: HEADER, now: () => 0 });
+  let seq = 0;
+  const sample = (actor: string): void => {
+    const { value, context } = run.session.sim.state(actor) as { value: never; context: unknown };
+    seq++;
+    const what = { type: 'state', incarnation: 1, machine: 'raft', value, context } as const;
+    player.addEvents([{ at: run.time, seq, actor, ...what }], run.time);
+  };
+  const committed = (): number[] =>
+    ['n1', 'n2'].map((actor) => {
+      const { recording } = player;
+      return raftNodeOf(recording.stateOf(actor, recording.length).snapshot)?.commitIndex ?? -1;
+    });
+  sample('n1');
+  sample('n2');
+  t.same(committed(), [1, 1]);
+  run.act(propose('n1', 'x=1'));
+  run.advance(200_000);
+  sample('n2');
+  t.same(committed(), [1, 1], "the leader's last sample is older");
+  sample('n1');
+  t.same(committed(), [2, 2]);
+
+  // A leader that has gone silent does not hold back the others.
+  run.act(propose('n1', 'x=2'));
+  run.advance(200_000);
+  sample('n2');
+  run.advance(1_000_000);
+  sample('n3');
+  t.same(committed(), [2, 3]);
+  t.end();
+});
