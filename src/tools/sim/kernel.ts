@@ -9,6 +9,7 @@
 import type { Observation } from '../../../actors/actor.js';
 import { BinaryHeap } from '../../../actors/binary-heap.js';
 import type { Address, Micros } from '../../../actors/ports.js';
+import { type LimitOverrides, withLimits } from '../../../machines/limits.js';
 import { type Prng, type Seed, stream } from '../../runtime/random/prng.js';
 import { TraceHash } from '../../runtime/trace/hash.js';
 import type { Recorder, TraceBody } from '../../runtime/trace/record.js';
@@ -94,6 +95,8 @@ export class Kernel {
   readonly recorder: Recorder | undefined;
   readonly violations: Violation[] = [];
   readonly choices = new Choices();
+  /** The size limits of this run. Undefined selects the production values. */
+  limits: LimitOverrides | undefined;
   /** It receives steps only if the run also has a recorder. */
   narrator: Narrator | undefined;
   /**
@@ -222,6 +225,15 @@ export class Kernel {
    * invariant has failed.
    */
   step(): boolean {
+    return this.enter(() => this.#step());
+  }
+
+  /** Calls simulated code with the limits of this run. Needed only between events. */
+  enter<T>(run: () => T): T {
+    return withLimits(this.limits, run);
+  }
+
+  #step(): boolean {
     const event = this.violations.length > 0 ? undefined : this.#nextHeap().pop();
     if (event === undefined) return false;
     const { at } = event;

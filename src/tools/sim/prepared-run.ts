@@ -9,7 +9,7 @@ import type { Crc32 } from '../../runtime/storage/crc32.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { type NamesOf, warnOnce } from '../../runtime/support/misspelt.js';
 import { type Recorder, TRACE_VERSIONS, type TraceHeader } from '../../runtime/trace/record.js';
-import { type DrivenRun, type PlacedAction, perform } from './actions.js';
+import { type DrivenRun, type PlacedAction, perform, type SimAction } from './actions.js';
 import { parseKeep } from './choices.js';
 import type { Violation, Watchdogs } from './kernel.js';
 import { RunPhases } from './run-phases.js';
@@ -17,6 +17,7 @@ import type { Scenario, ScenarioRun, Setting, World } from './scenario.js';
 import { findScenario, SCENARIOS } from './scenarios/index.js';
 import { retirementNotice } from './scenarios/retired.js';
 import { Simulation } from './simulation.js';
+import { smallLimits } from './small-limits.js';
 
 const DEFAULT_DURATION_MICROS = 30_000_000;
 /** The number of scenarios that `swarm` picked from in version 0.2.0. */
@@ -105,10 +106,13 @@ export class PreparedRun {
       ...scenario.network,
       capacity: Math.max(scenario.namesMax ?? 64, 4 * this.nodes),
     });
-    if (options.keep !== undefined) this.sim.kernel.choices.filter = parseKeep(options.keep);
-    options.watch?.(this.sim);
-    this.run = scenario.start(this.#world());
+    const { kernel } = this.sim;
     const { isOpen, isCalm = false, variant = 0 } = options;
+    const { hasSmallLimits = SCENARIOS.includes(scenario) } = scenario;
+    if (hasSmallLimits && !isCalm) kernel.limits = smallLimits(seed, kernel.choices);
+    if (options.keep !== undefined) kernel.choices.filter = parseKeep(options.keep);
+    options.watch?.(this.sim);
+    this.run = kernel.enter(() => scenario.start(this.#world()));
     this.phases = new RunPhases(this.sim, this.run, {
       durationMicros: this.durationMicros,
       isCalm,
@@ -130,7 +134,12 @@ export class PreparedRun {
   /** Runs up to the action's position, which must not be in the past, and applies the action. */
   place({ step, at, action }: PlacedAction): void {
     this.goTo(step, at);
-    perform(this.sim, this.run, action);
+    this.act(action);
+  }
+
+  /** Applies an action at the current position. */
+  act(action: SimAction): void {
+    this.sim.kernel.enter(() => perform(this.sim, this.run, action));
   }
 
   /** Runs until `step` events have been handled, then advances the clock to `at`. */

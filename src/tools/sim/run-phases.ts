@@ -36,7 +36,7 @@ export class RunPhases {
     this.#options = options;
     this.#endsAt = sim.now + options.durationMicros;
     this.#chaos = options.isCalm ? undefined : new Chaos(sim, run.faults);
-    this.faults = this.#chaos?.start(options.variant) ?? [];
+    this.faults = sim.kernel.enter(() => this.#chaos?.start(options.variant)) ?? [];
   }
 
   /** The result of the scenario's `isDone()` after the last event. */
@@ -48,8 +48,10 @@ export class RunPhases {
 
   /** Handles one event or moves to the next phase. Returns false when the run is over. */
   advance(): boolean {
-    if (this.#phase === 'faults') this.#advanceFaults();
-    else if (this.#phase === 'recovery') this.#advanceRecovery();
+    this.#sim.kernel.enter(() => {
+      if (this.#phase === 'faults') this.#advanceFaults();
+      else if (this.#phase === 'recovery') this.#advanceRecovery();
+    });
     if (this.#sim.violations.length > 0) this.#phase = 'over';
     return this.#phase !== 'over';
   }

@@ -201,5 +201,10 @@ export interface Scenario {
    * keeps or removes all operations of a source together.
    */
   readonly needsWholeSources?: boolean;
+  /**
+   * Makes Conclave's internal size limits small in some seeds. Default: true only for the scenarios
+   * that `swarm` picks.
+   */
+  readonly hasSmallLimits?: boolean;
   start(world: World): ScenarioRun;
 }

@@ -2,7 +2,7 @@
 import type { Micros } from '../../../actors/ports.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import type { Recorder, TraceHeader } from '../../runtime/trace/record.js';
-import { type DrivenRun, type PlacedAction, perform, type SimAction } from './actions.js';
+import type { DrivenRun, PlacedAction, SimAction } from './actions.js';
 import type { Violation } from './kernel.js';
 import { PreparedRun, RUN_OPTIONS, type RunOptions } from './prepared-run.js';
 import type { Phase } from './run-phases.js';
@@ -138,7 +138,7 @@ export class SimulationSession {
 
   /** Applies an action at the current position. Throws a RangeError if the action is invalid. */
   act(action: SimAction): void {
-    perform(this.sim, this.run, action);
+    this.#prepared.act(action);
     this.#actions.push({ step: this.steps, at: this.now, action });
   }
 }
