@@ -35,18 +35,33 @@ export interface FileRun extends FileReport {
   readonly tap: string;
 }
 
+interface RunOptions {
+  readonly cwd?: string;
+  /** Additional environment variables. */
+  readonly env?: NodeJS.ProcessEnv;
+  /** Kills the file at once. */
+  readonly signal?: AbortSignal;
+}
+
 /** `silentMs`: for how long a test may say nothing before it counts as hung. */
-export async function runFile(path: string, name: string, silentMs: number): Promise<FileRun> {
+export async function runFile(
+  path: string,
+  name: string,
+  silentMs: number,
+  options: RunOptions = {},
+): Promise<FileRun> {
   const began = performance.now();
   const child = spawn(process.execPath, [BEFORE, path], {
     // The end of a file that takes too long is up to this one alone.
-    env: { ...process.env, TAP_TIMEOUT: '0' },
+    env: { ...process.env, ...options.env, TAP_TIMEOUT: '0' },
+    cwd: options.cwd,
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: SENDS_SIGNALS,
   });
   const leader = child.pid as number;
   groups.add(leader);
   child.once('exit', () => endGroup(leader));
+  options.signal?.addEventListener('abort', () => child.kill('SIGKILL'));
   let tap = '';
   let stderr = '';
   let problem = '';

@@ -4,6 +4,7 @@ import { dirname, join, relative } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 import { instrument, type Mode } from './instrument.js';
 import type { Mutant } from './mutant.js';
+import { LIMITS } from './sources.js';
 import { SWITCH, SWITCH_TEXT } from './switch.js';
 import { isForChecker } from './worlds.js';
 
@@ -35,7 +36,8 @@ export async function bundleMutants(
         if (importer.includes('node_modules')) return undefined;
         const source = join(resolveDir, path.replace(/\.js$/, '.ts'));
         const names = [importer, source].map((it) => relative(root, it)) as [string, string];
-        const isRight = namespace === RIGHT || isForChecker(...names);
+        // Checkers must see the same limits as the system, so that module has only one copy.
+        const isRight = names[1] !== LIMITS && (namespace === RIGHT || isForChecker(...names));
         return { path: source, namespace: isRight ? RIGHT : 'file' };
       });
       onLoad({ filter: /\.ts$/, namespace: RIGHT }, ({ path }) => {

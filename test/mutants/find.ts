@@ -36,7 +36,7 @@ function mutantsOf(name: string, file: ts.SourceFile, checker: ts.TypeChecker): 
     },
   };
   const visit = (node: ts.Node): void => {
-    if (tellsOnly(node, textOf)) return;
+    if (tellsOnly(node, textOf) || declaresLimit(node)) return;
     if (ts.isIfStatement(node) && onlyThrows(node.thenStatement)) {
       // The checked condition never holds, so removing the check changes nothing.
       if (node.elseStatement !== undefined) visit(node.elseStatement);
@@ -62,6 +62,11 @@ function tellsOnly(node: ts.Node, textOf: (node: ts.Node) => string): boolean {
     return /^(description|meta|detail|types)$/.test(textOf(node.name));
   if (ts.isExpressionStatement(node)) return tellsOnly(node.expression, textOf);
   return ts.isCallExpression(node) && /(^|\.#?)logger\??\./.test(textOf(node.expression));
+}
+
+/** The protocols must be correct with any value of a size limit. */
+function declaresLimit(node: ts.Node): boolean {
+  return ts.isCallExpression(node) && node.expression.getText() === 'limit';
 }
 
 /** `[a, b] = pair`: what is on the left is no value. */

@@ -54,7 +54,7 @@ export function instrument(
 }
 
 function chosen(usual: string, { form, text }: Mutant, number: number): string {
-  const isChosen = `$chosen[${number}] === 1 && $changed()`;
+  const isChosen = `$chosen[${number}] === 1 && $changed(${number})`;
   if (form === 'statement') return `{ if (${isChosen}) {} else ${usual} }`;
   return `(${isChosen} ? (${text}) : (${usual}))`;
 }

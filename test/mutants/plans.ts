@@ -17,13 +17,17 @@ const SHARDS = ['shards', 'shards', 'shards', 'redis'];
 
 /** The first matching pattern applies. A scenario that is listed twice runs twice as many seeds. */
 const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] = [
-  [/^(machines|actors)\/raft\//, RAFT],
+  // The durable scenario needs a workflow. The system tests run it with their own workflows.
+  [/\/durable\//, []],
+  [/^(machines|actors)\/raft\/|\/log-cache/, RAFT],
+  [/^src\/runtime\/storage\//, ['raft', 'kv', 'raft', 'servers']],
+  [/^src\/store\//, ['servers']],
   [/\/mr-worker|^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],
   [/^machines\/(topology|store)\//, ['servers']],
   [/^actors\/client\/|\/rsm\/client/, ['kv', ...SHARDS]],
   [/\/(mover|shards)\/|\/adaptive-timeout/, SHARDS],
-  [/\/rsm\//, RSM],
+  [/\/(kv|rsm)\//, RSM],
 ];
 
 const EVERYTHING = ['raft', 'kv', 'shards', 'redis', 'mapreduce'];

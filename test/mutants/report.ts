@@ -1,14 +1,22 @@
 /** Formats the result of each mutant and the summary. */
 import type { Failure, Run } from './evaluate.js';
+import { KINDS, type Label } from './explained.js';
 import type { Mutant } from './mutant.js';
 import type { Conduct } from './shared-runs.js';
 
-export interface Result {
+export interface Result extends Partial<Label> {
   readonly mutant: Mutant;
   /** Undefined: no seed saw it. */
   readonly caught?: Run & Failure;
-  /** The reason why no check could catch the mutant. If set, no seed ran. */
-  readonly explained?: string;
+  /** The test that caught a survivor of the simulator. */
+  readonly failedTest?: { readonly name: string; readonly isTimeout: boolean };
+  /** The test files that passed with the mutant, and those of them that executed it. */
+  readonly passedFiles?: readonly string[];
+  readonly reachedFiles?: readonly string[];
+  /** Sampling skipped the mutant as syntactically harmless. */
+  readonly isPassedOver?: boolean;
+  /** The seed of the sample. */
+  readonly draw?: number;
   /** Seeds that ran, those in which its place was reached, and those in which it decided. */
   readonly runs: number;
   readonly reached: number;
@@ -19,8 +27,7 @@ export interface Result {
 export interface Totals {
   /** How many mutants there are in all. */
   readonly possible: number;
-  /** The number of mutants that sampling skipped as harmless. */
-  readonly passed: number;
+  readonly lines: { readonly mutated: number; readonly product: number };
   /** Explanations of mutants that do not exist any more. */
   readonly stale: readonly string[];
   readonly seconds: number;
@@ -28,7 +35,13 @@ export interface Totals {
 
 const DETAIL_MAX = 80;
 
-export function lineOf({ mutant, caught, runs, reached, differed }: Result): string {
+export function isCaught({ caught, failedTest }: Result): boolean {
+  return caught !== undefined || failedTest !== undefined;
+}
+
+export function lineOf(result: Result): string {
+  const { mutant, caught, failedTest, runs, reached, differed, kind, explained } = result;
+  const { passedFiles = [], reachedFiles = [] } = result;
   const { id, file, line, rule, before, after } = mutant;
   const place = `${id}  ${file}:${line}  ${rule}`;
   if (caught !== undefined) {
@@ -36,28 +49,41 @@ export function lineOf({ mutant, caught, runs, reached, differed }: Result): str
     const by = `${invariant}, ${scenario} ${seed}`;
     return `caught       ${place}: ${by} (seed ${runs}): ${detail.slice(0, DETAIL_MAX)}`;
   }
-  const verdict = reached === 0 ? 'NOT REACHED ' : 'SURVIVED    ';
-  const seen = `${runs} seeds, reached in ${reached}, changed a value in ${differed}`;
-  return `${verdict} ${place} (${seen})\n    - ${before}\n    + ${after}`;
+  if (failedTest !== undefined) {
+    return `caught       ${place}: ${failedTest.name}${failedTest.isTimeout ? ' hangs' : ''}`;
+  }
+  return [
+    `${reached + reachedFiles.length === 0 ? 'NOT REACHED ' : 'SURVIVED    '} ${place}`,
+    `reached in ${reached} of ${runs} seeds (changed a value in ${differed}), ` +
+      `and in ${reachedFiles.length} of ${passedFiles.length} test files`,
+    `- ${before}`,
+    `+ ${after}`,
+    ...(kind === undefined ? [] : [`${kind}: ${explained}`]),
+  ].join('\n    ');
 }
 
-export function reportOf(results: readonly Result[], totals: Totals): string {
-  const { possible, passed, stale, seconds } = totals;
-  const caught = results.filter((it) => it.caught !== undefined);
-  const explained = results.filter((it) => it.explained !== undefined);
-  const open = results.filter((it) => it.caught === undefined && it.explained === undefined);
-  const unreached = open.filter((it) => it.reached === 0);
-  const score = (100 * caught.length) / Math.max(1, results.length);
-  const runs = caught.map((it) => it.runs).sort((a, b) => a - b);
+export function reportOf(sample: readonly Result[], totals: Totals): string {
+  const { possible, lines, stale, seconds } = totals;
+  const results = sample.filter((it) => it.isPassedOver !== true);
+  const skipped = sample.length - results.length;
+  const runs = results.flatMap((it) => (it.caught ? it.runs : [])).sort((a, b) => a - b);
   const median = runs[Math.floor(runs.length / 2)] ?? 0;
+  const tests = results.flatMap((it) => it.failedTest ?? []);
+  const hangs = tests.filter((it) => it.isTimeout);
+  const survivors = results.filter((it) => !isCaught(it));
+  const countOf = (kind: string | undefined) => survivors.filter((it) => it.kind === kind).length;
+  const share = Math.round((100 * lines.mutated) / lines.product);
   return [
+    ...survivors.map(lineOf),
     '',
+    `Mutants cover ${lines.mutated} of the ${lines.product} lines outside src/tools (${share}%).`,
     `${results.length} mutants of ${possible}, in ${Math.round(seconds)} s`,
-    `  ${caught.length} caught (${score.toFixed(1)}%), half of them within ${median} seeds`,
-    `  ${open.length - unreached.length} survived`,
-    `  ${unreached.length} that no seed reached`,
-    `  ${explained.length} explained: equivalent to the original`,
-    ...(passed > 0 ? [`  ${passed} more were skipped as harmless`] : []),
-    ...(stale.length > 0 ? [`  explanations without a mutant: ${stale.join(', ')}`] : []),
+    `  ${runs.length} caught by the simulator, half of them within ${median} seeds`,
+    `  ${tests.length} more caught by tests, ${hangs.length} of them by a test that hangs`,
+    `  ${survivors.length} survived, model-labelled as follows`,
+    ...Object.entries(KINDS).map(([kind, meaning]) => `    ${countOf(kind)} ${kind}: ${meaning}`),
+    `    ${countOf(undefined)} without a label`,
+    ...(skipped > 0 ? [`  ${skipped} more were skipped as syntactically harmless`] : []),
+    ...(stale.length > 0 ? [`  labels without a mutant: ${stale.join(', ')}`] : []),
   ].join('\n');
 }

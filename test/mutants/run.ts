@@ -1,23 +1,27 @@
 /**
- * Mutation testing: changes the source by rule, runs the simulator, and reports the survivors.
+ * Mutation testing: changes the source by rule, and reports the mutants that survive the simulator,
+ * the quick tests and the system tests.
  *
  *     npm run mutants -- --count 100 --seed 7      # sample and test 100 mutants
  *     npm run mutants -- --mutant 0a1b2c3d         # test one, and show what catches it
  *     npm run mutants -- --only machines/raft --list
  *
- * A survivor points to a missing invariant, a missing scenario or dead code. If it is equivalent
- * to the original, add the reason to `explained/`.
+ * A survivor points to a missing invariant, scenario or test, or to dead code. Classify it in
+ * `explained/`.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Campaign } from './campaign.js';
-import { type Explained, readExplained, staleOf } from './explained.js';
+import { readExplained, staleOf } from './explained.js';
 import { knownMutants } from './known.js';
 import type { Mutant } from './mutant.js';
-import { lineOf, type Result, reportOf } from './report.js';
+import { scenariosFor } from './plans.js';
+import { isCaught, lineOf, type Result, reportOf } from './report.js';
 import { drawOrder } from './sample.js';
+import { countLines } from './sources.js';
+import { runTestStage } from './test-stage.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 
@@ -26,17 +30,19 @@ const HELP = `npm run mutants -- [options]
   --seed S         the random seed of the sample (1)
   --only TEXT      mutants whose location, such as machines/raft/append.ts:57, contains this
   --rule TEXT      mutants of the rules whose name contains this
-  --mutant ID,ID   test these mutants, even if they are listed in explained/
+  --mutant ID,ID   test only these mutants
+  --stages A,B     the stages to run (sim,quick,system); none only prints the report
+  --tests REGEXP   the test files to run (all quick tests, and the system tests near a survivor)
   --seeds K        the maximum number of simulator seeds per mutant (400)
   --duration S     simulated seconds with faults in most seeds (5)
-  --minutes M      stop after this time and report the results so far, as Ctrl-C does (no limit)
-  --jobs N         threads (one for each processor)
-  --json FILE      save the results to this file after each mutant
-  --resume         continue the run in the --json file
+  --minutes M      the time after which a stage starts no further seed or test file (no limit)
+  --jobs N         threads or test processes (one for each processor)
+  --json FILE      save the results to this file as they arrive
+  --resume         continue with the sample and the results in the --json file
   --known FILE     results of an earlier run, whose failing seeds are tried first (repeatable)
   --harmless       test only the mutants that are otherwise skipped as harmless
   --list           list the mutants without testing them
-  --verbose        also print the mutants that are caught
+  --verbose        also print the mutants that are caught, and the test files that ran
 `;
 
 const { values } = parseArgs({
@@ -46,6 +52,8 @@ const { values } = parseArgs({
     only: { type: 'string', default: '' },
     rule: { type: 'string', default: '' },
     mutant: { type: 'string', default: '' },
+    stages: { type: 'string', default: 'sim,quick,system' },
+    tests: { type: 'string' },
     seeds: { type: 'string', default: '400' },
     duration: { type: 'string', default: '5' },
     minutes: { type: 'string', default: '100000' },
@@ -85,76 +93,114 @@ function choose(all: readonly Mutant[]): readonly Mutant[] {
 }
 
 /** The results of an earlier run, by mutant id. */
-function readResults(file: string | undefined): ReadonlyMap<string, Result> {
-  if (file === undefined) return new Map();
+function readResults(file: string): ReadonlyMap<string, Result> {
   const results = JSON.parse(readFileSync(file, 'utf8')) as readonly Result[];
   return new Map(results.map((it) => [it.mutant.id, it]));
 }
 
-async function evaluateAll(
-  chosen: readonly Mutant[],
-  passed: readonly Mutant[],
-  explained: Explained,
-): Promise<readonly Result[]> {
-  const { json } = values;
-  const isResumed = values.resume && json !== undefined && existsSync(json);
-  const before = readResults(isResumed ? json : undefined);
-  // All stand there from the beginning: a file without those at large would flatter the score.
-  const results = new Map<string, Result>(
-    chosen.map((mutant) => {
-      return [mutant.id, { runs: 0, reached: 0, differed: 0, ...before.get(mutant.id), mutant }];
-    }),
-  );
-  const keep = (result: Result): void => {
-    // A mutant that fails to load could never be released.
-    if (result.caught?.invariant === 'at load') results.delete(result.mutant.id);
-    else results.set(result.mutant.id, result);
-    if (json === undefined) return;
-    const all = [...results.values(), ...passed.map((mutant) => ({ mutant, isPassedOver: true }))];
-    const drawn = all.map((it) => ({ ...it, draw: numberOf('seed') }));
-    writeFileSync(json, `${JSON.stringify(drawn, null, 1)}\n`);
-  };
-  const open: Mutant[] = [];
-  for (const mutant of chosen) {
-    const known = before.get(mutant.id);
-    const why = explained.get(mutant.id);
-    if (why !== undefined) keep({ mutant, explained: why, runs: 0, reached: 0, differed: 0 });
-    else if (known?.caught !== undefined) keep({ ...known, mutant });
-    else open.push(mutant);
-  }
-  const end = new AbortController();
-  for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => end.abort());
-  setTimeout(() => end.abort(), Math.min(2 ** 31 - 1, numberOf('minutes') * 60_000)).unref();
+/** The sample's results by mutant id. Untested mutants are included, and count as survivors. */
+const results = new Map<string, Result>();
+
+function isMeant({ harmless }: Mutant): boolean {
+  return values.mutant !== '' || (harmless !== undefined) === values.harmless;
+}
+
+function drawSample(order: readonly Mutant[]): readonly Result[] {
+  const drawn = values.mutant === '' ? order.filter(isMeant).slice(0, numberOf('count')) : order;
+  const withSkipped = order.slice(0, order.indexOf(drawn.at(-1) as Mutant) + 1);
+  return (values.harmless ? drawn : withSkipped).map((mutant) => {
+    const isPassedOver = !isMeant(mutant);
+    return { mutant, isPassedOver, draw: numberOf('seed'), runs: 0, reached: 0, differed: 0 };
+  });
+}
+
+function resultOf(mutant: Mutant): Result {
+  return { ...(results.get(mutant.id) as Result), mutant };
+}
+
+function record(result: Result): void {
+  const { mutant, caught } = result;
+  // A mutant that fails to load could never be released.
+  if (caught?.invariant === 'at load') results.delete(mutant.id);
+  else results.set(mutant.id, { ...resultOf(mutant), ...result });
+  if (!isCaught(result)) return;
+  save();
+  if (values.verbose || values.mutant !== '') say(lineOf(result));
+}
+
+function save(): void {
+  if (values.json === undefined) return;
+  writeFileSync(values.json, `${JSON.stringify([...results.values()], null, 1)}\n`);
+}
+
+type Stage = (mutants: readonly Mutant[], signal: AbortSignal) => Promise<void>;
+
+function runSimulator(mutants: readonly Mutant[], signal: AbortSignal): Promise<void> {
   const campaign = new Campaign({
     known: new Map(
       values.known.flatMap((it) => [...readResults(it)]).filter(([, it]) => it.caught),
     ),
-    begun: before,
-    signal: end.signal,
+    begun: results,
+    signal,
     root: ROOT,
     seeds: numberOf('seeds'),
     durationMicros: Math.round(numberOf('duration') * 1_000_000),
     jobs: Math.max(1, numberOf('jobs')),
-    onResult: (result) => {
-      keep(result);
-      if (values.verbose || !result.caught) say(lineOf(result));
-    },
+    onResult: record,
     onSpoilt: ({ scenario, seed }, { invariant, detail }) => {
       say(`${scenario}, seed ${seed} fails without any change: ${invariant}: ${detail}`);
     },
   });
-  await campaign.run(open);
-  return [...results.values()];
+  return campaign.run(mutants.filter(({ file }) => scenariosFor(file).length > 0));
+}
+
+function stageOf(name: string): Stage {
+  if (name === 'sim') return runSimulator;
+  if (name !== 'quick' && name !== 'system') {
+    throw new RangeError(`--stages takes sim, quick, system or none, not '${name}'`);
+  }
+  return (mutants, signal) =>
+    runTestStage(mutants, {
+      root: ROOT,
+      suite: name,
+      files: values.tests === undefined ? undefined : new RegExp(values.tests),
+      jobs: Math.max(1, numberOf('jobs')),
+      signal,
+      resultOf,
+      onResult: record,
+      onFileEnd: (file, seconds, failure) => {
+        save();
+        if (failure !== undefined) say(`fails without any change: ${failure}`);
+        if (values.verbose) say(`ran          ${file} for ${seconds.toFixed(1)} s`);
+      },
+    });
+}
+
+/** Runs each stage against the survivors of the previous one. Ctrl-C skips to the report. */
+async function runStages(chosen: readonly Mutant[]): Promise<void> {
+  const stages = values.stages === 'none' ? [] : values.stages.split(',').map(stageOf);
+  let isInterrupted = false;
+  for (const stage of stages) {
+    const open = chosen.filter((it) => results.has(it.id) && !isCaught(resultOf(it)));
+    if (isInterrupted || open.length === 0) return;
+    const end = new AbortController();
+    for (const name of ['SIGINT', 'SIGTERM'] as const) {
+      process.once(name, () => {
+        isInterrupted = true;
+        end.abort();
+      });
+    }
+    setTimeout(() => end.abort(), Math.min(2 ** 31 - 1, numberOf('minutes') * 60_000)).unref();
+    await stage(open, end.signal);
+    save();
+  }
 }
 
 async function main(): Promise<void> {
   if (values.help) return say(HELP);
   const started = performance.now();
   const all = knownMutants(ROOT);
-  const explained = readExplained(ROOT);
-  const isNamed = values.mutant !== '';
   const order = choose(all);
-  const isMeant = (it: Mutant) => isNamed || (it.harmless !== undefined) === values.harmless;
   const chosen = order.filter(isMeant);
   if (values.list) {
     for (const { id, file, line, rule, before, after } of chosen) {
@@ -162,13 +208,18 @@ async function main(): Promise<void> {
     }
     return say(`${chosen.length} mutants of ${all.length}`);
   }
-  const drawn = isNamed ? chosen : chosen.slice(0, numberOf('count'));
-  const way = order.slice(0, order.indexOf(drawn.at(-1) as Mutant) + 1);
-  const passed = values.harmless ? [] : way.filter((it) => !isMeant(it));
-  const results = await evaluateAll(drawn, passed, isNamed ? new Map() : explained);
+  const explained = readExplained(ROOT);
+  const { json } = values;
+  const isResumed = values.resume && json !== undefined && existsSync(json);
+  for (const result of isResumed ? readResults(json).values() : drawSample(order)) {
+    results.set(result.mutant.id, { ...result, ...explained.get(result.mutant.id) });
+  }
+  save();
+  await runStages(chosen);
   const seconds = (performance.now() - started) / 1000;
   const stale = staleOf(explained, all);
-  say(reportOf(results, { possible: all.length, passed: passed.length, stale, seconds }));
+  const totals = { possible: all.length, lines: countLines(ROOT), stale, seconds };
+  say(reportOf([...results.values()], totals));
 }
 
 await main();

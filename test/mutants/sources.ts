@@ -1,13 +1,24 @@
 /** Parses and type-checks the source files that are mutated. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { globSync } from 'tinyglobby';
 import ts from 'typescript';
 
-/** The files that determine the system's behavior. */
-const CHANGED = ['machines/**/*.ts', 'actors/{mover,raft,rsm,shards}/**/*.ts'];
+/** The protocols, storage, clients, the key/value machine and durable statecharts. */
+const CHANGED = [
+  'machines/**/*.ts',
+  'actors/{client,durable,kv,mover,raft,rsm,shards}/**/*.ts',
+  'actors/log-cache.ts',
+  'src/{runtime/storage,services/durable,store/clients,store/remote}/**/*.ts',
+];
+/** The registry of size limits, through which the simulator configures a run. */
+export const LIMITS = 'machines/limits.ts';
 /**
  * Tables of names and reasons, code that displays state, and the invariants, which only read state.
  */
-const LEFT_ALONE = ['**/{index,charts,chart,ignored,invariants,overview,job-status}.ts'];
+const LEFT_ALONE = ['**/{index,charts,chart,ignored,invariants,overview,job-status}.ts', LIMITS];
+/** The code that runs in production, without the simulator, the visualizer and other tools. */
+const PRODUCT = ['{machines,actors,src}/**/*.ts', '!src/tools'];
 
 export interface Sources {
   readonly checker: ts.TypeChecker;
@@ -17,6 +28,13 @@ export interface Sources {
 
 export function changedFiles(root: string): readonly string[] {
   return globSync(CHANGED, { cwd: root, ignore: LEFT_ALONE }).sort();
+}
+
+/** Counts the lines of the files that are mutated, and of the whole product. */
+export function countLines(root: string): { readonly mutated: number; readonly product: number } {
+  const linesOf = (name: string) => readFileSync(join(root, name), 'utf8').split('\n').length - 1;
+  const total = (names: readonly string[]) => names.reduce((sum, it) => sum + linesOf(it), 0);
+  return { mutated: total(changedFiles(root)), product: total(globSync(PRODUCT, { cwd: root })) };
 }
 
 export function readSources(root: string, names = changedFiles(root)): Sources {
@@ -30,7 +48,7 @@ export function readSources(root: string, names = changedFiles(root)): Sources {
       strict: true,
       noEmit: true,
       skipLibCheck: true,
-      types: [],
+      types: names.some((name) => name.startsWith('src/')) ? ['node'] : [],
     },
   });
   const files = names.map((name) => [name, program.getSourceFile(`${root}/${name}`)] as const);

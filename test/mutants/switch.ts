@@ -56,3 +56,23 @@ export function watched() {
   return { reached, differed };
 }
 `;
+
+/**
+ * The same module for test processes. It appends a mutant's number to a file when a thread first
+ * reaches that mutant. A time limit ends infinite loops here, so loops are not counted.
+ */
+export const TEST_SWITCH_TEXT = `
+import { appendFileSync } from 'node:fs';
+const { MUTANTS_ACTIVE = '', MUTANTS_REACHED } = process.env;
+export const $chosen = new Uint8Array(${NUMBERS});
+for (const mutant of MUTANTS_ACTIVE.split(',')) $chosen[Number(mutant)] = 1;
+const seen = new Uint8Array(${NUMBERS});
+export function $loop() { return false; }
+export function $changed(mutant) {
+  if (seen[mutant] === 1) return true;
+  seen[mutant] = 1;
+  // Some tests take away the permissions or the file descriptors of a process.
+  try { appendFileSync(MUTANTS_REACHED, mutant + '\\n'); } catch {}
+  return true;
+}
+`;

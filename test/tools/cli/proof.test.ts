@@ -114,6 +114,9 @@ test('proof: surviving mutants are listed with a reason', (t) => {
     { mutant, runs: 400, reached: 0 },
     { mutant, explained: 'It is as good.', runs: 0, reached: 0 },
     { mutant, draw: 7, caught: { invariant: 'S1' }, runs: 1, reached: 1 },
+    { mutant, draw: 7, kind: 'harmful', explained: 'It stalls.', failedTest: {}, runs: 9 },
+    { mutant, draw: 7, kind: 'harmful', explained: 'It leaks.', runs: 9, reached: 1 },
+    { mutant, draw: 7, passedFiles: ['a', 'b'], reachedFiles: ['a'], runs: 9, reached: 0 },
   ];
   writeFileSync(file, JSON.stringify(mutantResults));
   const { mutants = null } = readDocuments([file]);
@@ -121,7 +124,10 @@ test('proof: surviving mutants are listed with a reason', (t) => {
   t.same(mutants?.passedOver, [['a wording', 1]]);
   const page = proofPage({ ...EVIDENCE, mutants });
   t.match(page, '| Mutants caught, sample 1 | 3 of 5 (60.0%) |');
-  t.match(page, '| Mutants caught, sample 7 | 1 of 1 (100.0%) |');
+  t.match(page, '| Mutants caught, sample 7 | 2 of 4 (50.0%) |');
+  t.match(mutants?.others, [{ caught: 1, caughtByTests: 1, harmful: 1, explained: 0 }]);
+  t.match(page, '| **harmful**: It leaks. |');
+  t.match(page, '| **not caught** in 9 seeds and 2 test files |');
   t.match(
     page,
     '| `machines/a.ts:5` | boundary | `a < b` | `a <= b` | **not reached** in 400 seeds |',

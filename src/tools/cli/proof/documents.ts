@@ -109,7 +109,14 @@ interface MutantResult {
   readonly isPassedOver?: boolean;
   /** Undefined if no seed caught the mutant. */
   readonly caught?: { readonly invariant: string };
-  /** Why no run can detect the mutant. */
+  /** The test that caught a mutant which no seed caught. */
+  readonly failedTest?: object;
+  /** The test files that passed with the mutant, and those of them that executed it. */
+  readonly passedFiles?: readonly string[];
+  readonly reachedFiles?: readonly string[];
+  /** The label of a survivor: `equivalent`, `benign` or `harmful`. */
+  readonly kind?: string;
+  /** The reason for the label. */
   readonly explained?: string;
   /** The number of seeds that were run against the mutant. */
   readonly runs: number;
@@ -134,22 +141,28 @@ function drawOf(seed: number, all: readonly MutantResult[]): Draw {
   const tested = all.filter((it) => it.isPassedOver !== true);
   const kinds = all.flatMap((it) => (it.isPassedOver === true ? (it.mutant.harmless ?? []) : []));
   const caught = tested.filter((it) => it.caught !== undefined);
+  const survivors = tested.filter((it) => it.caught === undefined && it.failedTest === undefined);
   const seeds = caught.map(({ runs }) => runs).sort((a, b) => a - b);
   return {
     seed,
     total: tested.length,
     caught: caught.length,
     endless: caught.filter((it) => ENDLESS.includes(it.caught?.invariant ?? '')).length,
-    explained: tested.filter((it) => it.explained !== undefined).length,
+    caughtByTests: tested.length - caught.length - survivors.length,
+    explained: survivors.filter((it) => it.explained !== undefined && it.kind !== 'harmful').length,
+    harmful: survivors.filter((it) => it.kind === 'harmful').length,
     medianSeeds: seeds[Math.floor(seeds.length / 2)] ?? 0,
     passedOver: [...tally(kinds.sort())],
-    survivors: tested.filter((it) => it.caught === undefined).map(survivorOf),
+    survivors: survivors.map(survivorOf),
   };
 }
 
-function survivorOf({ mutant, explained, runs, reached }: MutantResult): Survivor {
+function survivorOf(result: MutantResult): Survivor {
+  const { mutant, kind, explained, runs, reached, passedFiles, reachedFiles = [] } = result;
   const { file, line, rule, before, after } = mutant;
-  const open = reached === 0 ? 'not reached' : 'not caught';
-  const reason = explained ?? `**${open}** in ${plural(runs, 'seed')}`;
+  const open = reached + reachedFiles.length === 0 ? 'not reached' : 'not caught';
+  const tests = passedFiles === undefined ? '' : ` and ${plural(passedFiles.length, 'test file')}`;
+  const label = kind === undefined ? explained : `**${kind}**: ${explained}`;
+  const reason = label ?? `**${open}** in ${plural(runs, 'seed')}${tests}`;
   return { place: `${file}:${line}`, rule, before, after, reason };
 }

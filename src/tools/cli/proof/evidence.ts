@@ -37,7 +37,7 @@ export interface Failed {
   readonly replay?: string;
 }
 
-/** A mutant that no seed caught. */
+/** A mutant that no seed and no test caught. */
 export interface Survivor {
   readonly place: string;
   readonly rule: string;
@@ -57,11 +57,16 @@ export interface Mutants extends Draw {
 export interface Draw {
   readonly seed: number;
   readonly total: number;
+  /** Mutants that the simulator caught. */
   readonly caught: number;
+  /** Mutants that survived the simulator, but failed a test. */
+  readonly caughtByTests: number;
   /** Caught mutants whose run was aborted because it took far longer than the original. */
   readonly endless: number;
-  /** Uncaught mutants with a written explanation of why no run can detect them. */
+  /** Survivors that are labelled as equivalent or benign. */
   readonly explained: number;
+  /** Survivors that are labelled as harmful. */
+  readonly harmful: number;
   /** The median number of seeds needed to catch a mutant. */
   readonly medianSeeds: number;
   /** Mutations skipped as syntactically harmless, by kind. They are not included in `total`. */

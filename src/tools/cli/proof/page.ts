@@ -63,10 +63,10 @@ function summary(evidence: Evidence): string {
     ['Injected bugs caught', share(caught.length, kills.length)],
     [
       wrong ? `Mutants caught, sample ${wrong.seed}` : 'Mutants caught',
-      wrong ? share(wrong.caught, wrong.total) : 'not measured',
+      wrong ? share(wrong.caught + wrong.caughtByTests, wrong.total) : 'not measured',
     ],
     ...(wrong?.others ?? []).map((it) => {
-      return [`Mutants caught, sample ${it.seed}`, share(it.caught, it.total)];
+      return [`Mutants caught, sample ${it.seed}`, share(it.caught + it.caughtByTests, it.total)];
     }),
     ['Transitions and guards covered', share(litWays, ways)],
     ['Code blocks that no seed ran', pieces.filter(({ reason }) => reason === null).length],
@@ -143,12 +143,12 @@ function mutants(found: Mutants | null): string {
   if (found === null) {
     return `${title}Not measured for this report.`;
   }
-  const caveat = 'The scores are optimistic, because the simulator was tuned on earlier samples.';
+  const caveat = 'A score is optimistic if checks were added for the survivors of its sample.';
   return title + [caveat, ...[found, ...found.others].map(sample)].join('\n\n');
 }
 
 function sample(found: Draw): string {
-  const { seed, total, caught, endless, explained, medianSeeds, survivors } = found;
+  const { seed, total, caught, endless, explained, harmful, medianSeeds, survivors } = found;
   const rows = survivors.map(({ place, rule, before, after, reason }) => {
     return [`\`${place}\``, rule, code(before), code(after), reason];
   });
@@ -156,9 +156,10 @@ function sample(found: Draw): string {
     `Of ${formatCount(total)} randomly sampled mutants, the simulator caught`,
     `${formatCount(caught)} (${percent(caught, total)}), half of them within`,
     `${plural(medianSeeds, 'seed')}, and ${endless} only because the run did not finish.`,
-    `Of the survivors, ${explained} have an explanation of why no run can detect them;`,
-    `they do not count as caught. The other ${survivors.length - explained} need more`,
-    'seeds, an invariant, a scenario or an explanation.',
+    `Tests caught ${formatCount(found.caughtByTests)} more.`,
+    `The survivors are model-labelled: ${harmful} harmful, ${explained} equivalent or benign`,
+    `(only speed, memory use or diagnostics), and ${survivors.length - explained - harmful}`,
+    'without a label. No label counts as a catch.',
   );
   const head = [`### Sample ${seed}`, text, ...leftOut(found)].join('\n\n');
   if (rows.length === 0) return head;
