@@ -27,6 +27,8 @@ const NOT_PURE = [
  * name things that only threads have.
  */
 const PORT = [
+  // The simulator also runs the code that wakes a sleeping replica.
+  '^src/(store/replicas/thread/(keepalives|wake-ups)|runtime/(host/notices|support/periodic))[.]',
   '^src/runtime/(support/(aborted|addresses|event-loop|fake-timers|misspelt|timers)|gateway/majority-clock)[.]',
   '^src/store/(clients/|replicas/shortage(-reporter)?[.]|topology/(pending-request|reconciler)[.])',
   '^src/services/redis/(dispatch|requests)/',

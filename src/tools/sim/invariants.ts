@@ -19,6 +19,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S7: ['monotonic terms', "A node's term never decreases, even across crashes."],
   S8: ['one vote per term', 'A node votes at most once per term, even across restarts.'],
   S29: ['lease exclusion', 'While a lease is valid, no other node holds a lease or is elected.'],
+  S55: ['no needless election', 'A group without faults has no election after its first.'],
 
   // Logs.
   S2: ['leader append-only', 'A leader only appends to its log.'],
@@ -69,6 +70,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S15: ['exactly once', 'A command takes effect once, and its duplicates get the same reply.'],
   S16: ['fresh reads', 'A read reflects everything that was committed before it started.'],
   S18: ['accurate snapshots', 'A snapshot equals the state at its index.'],
+  S54: ['equivalent restore', 'A restored replica behaves like the one that wrote the snapshot.'],
   S46: ['timely expiry', 'TTLs keep running, also during downtime and moves of other shards.'],
   S95: [
     'no early expiry',

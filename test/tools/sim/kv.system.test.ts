@@ -13,6 +13,7 @@ const REACHED = [
   'a clock was set by hours',
   'clocks made a small step',
   'outcome expired',
+  'a sleeping leader was cut off',
   'a free lock was reserved for a waiter',
   'a lock was granted from its queue',
   'the waiter of a lock expired',
@@ -64,6 +65,8 @@ test('kv: each injected bug that ends a TTL early is caught (S95)', (t) => {
 const CLIENT_VISIBLE_BUGS = {
   'lease-ignores-drift': /^probe read .* which already held/,
   'lease-survives-transfer': /^probe read .* which already held/,
+  'lease-valid-after-sleep': /^probe read .* which already held/,
+  'woken-follower-votes': /^probe read .* which already held/,
   'expired-command-resent': /took effect 2 times/,
   'idle-session-reused': /got 'expired'/,
   'idle-step-not-recorded': /was granted again/,

@@ -7,9 +7,9 @@ import type { Outgoing } from '../../../../actors/ports.js';
 import type { Wake } from '../../../../actors/raft/inbox.js';
 import { emptyHeartbeatOf, encodeMessage, KIND_OF } from '../../../../actors/raft/wire.js';
 import type { RaftContext } from '../../../../machines/raft/state.js';
-import type { PortContext } from '../../../runtime/host/binding.js';
+import type { WakeContext } from './wake-ups.js';
 
-export function connectKeepalives({ complete, thread }: PortContext): void {
+export function connectKeepalives({ complete, thread }: WakeContext): void {
   thread?.onBlocked((state) => {
     const { context } = state as { context: RaftContext };
     // The heartbeat wakes the followers, which then expect more. The leader must wake up too.

@@ -4,7 +4,7 @@ import type { Address, Micros } from '../../../../actors/ports.js';
 import type { Wake } from '../../../../actors/raft/inbox.js';
 import { membersOf } from '../../../../machines/raft/configuration.js';
 import { configurationOf, type RaftContext } from '../../../../machines/raft/state.js';
-import type { PortContext } from '../../../runtime/host/binding.js';
+import type { PortContext, ThreadContext } from '../../../runtime/host/binding.js';
 import { splitAddress } from '../../../runtime/router/server-address.js';
 import { periodically } from '../../../runtime/support/periodic.js';
 
@@ -17,8 +17,13 @@ interface MonitoredInput {
   readonly ticks?: Int32Array | undefined;
 }
 
+/** The facilities that wake-ups and keepalives need. The simulator provides them too. */
+export interface WakeContext extends Omit<PortContext, 'thread'> {
+  readonly thread?: Pick<ThreadContext, 'notices' | 'clusterVersion' | 'onTurn' | 'onBlocked'>;
+}
+
 /** Wakes the node when a notice says that a member of its group may have failed. */
-export function connectWakeUps({ input, complete, onStop, thread }: PortContext): void {
+export function connectWakeUps({ input, complete, onStop, thread }: WakeContext): void {
   if (thread === undefined) return;
   const ticks = (input as MonitoredInput | undefined)?.ticks;
   if (ticks !== undefined) onStop(periodically(THREAD_TICK_MS, () => Atomics.add(ticks, 0, 1)));

@@ -21,6 +21,8 @@ import type { Endpoint, Simulation } from '../simulation.js';
 import { CLIENT_PAUSES } from './kv/clients.js';
 import { drawRaftOptions, EPOCH_MICROS } from './kv/options.js';
 import { inMemoryReplica } from './memory-snapshots.js';
+import { RestoreChecker } from './restore/checker.js';
+import { jobSubject } from './restore/subjects.js';
 import { connectClient } from './sim-client.js';
 
 const SECOND = 1_000_000;
@@ -64,6 +66,25 @@ export function spawnReplicas(
     );
   }
   new CoordinatorProxy(sim, coordinator, rsm.sessionTtlMicros);
+}
+
+/** In a quarter of the seeds, also feeds a coordinator's calls to the replicated job (S54). */
+export function checkJobRestores(
+  sim: Simulation,
+  coordinator: string,
+  job: Omit<ReplicatedJobInput, 'startedMicros'>,
+): void {
+  if (!sim.stream('plan.restores').bernoulli(1, 4)) return;
+  const checker = new RestoreChecker(sim, 'the job', jobSubject({ ...job, startedMicros: 0 }));
+  let sweptAt = 0;
+  sim.watchArrivals((envelope) => {
+    if (envelope.to !== coordinator) return;
+    if (sim.now >= sweptAt + SWEEP_MICROS) {
+      sweptAt = sim.now;
+      checker.execute(encodeJobSweep(), sim.now);
+    }
+    checker.execute(encodeJobCall(envelope), sim.now);
+  });
 }
 
 /** The simulated counterpart of `src/services/mapreduce/job/replicated-coordinator.ts`. */

@@ -33,7 +33,7 @@ import { coordinatorIn, MAPREDUCE_BUGS, workerIn } from './mapreduce-bugs.js';
 import { CoordinatorChecker } from './mapreduce-checks.js';
 import { SimFiles } from './mapreduce-files.js';
 import { startOutages } from './mapreduce-outages.js';
-import { REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
+import { checkJobRestores, REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
 import { checkJob } from './mapreduce-verdict.js';
 import { WATCHABLE } from './watchable.js';
@@ -162,6 +162,7 @@ class MapReduceRun {
         this.#checkStep(observation.before, observation.after);
       };
       sim.spawn(COORDINATOR, { definition: coordinatorIn(this.#world) }, { input, observe });
+      if (!this.#isLab) checkJobRestores(sim, COORDINATOR, input);
     }
     const workers = Array.from({ length: Math.max(2, nodes - 1) }, (_, i) => `mr-worker-${i + 1}`);
     const endOutages = this.#isLab ? undefined : startOutages(this.#world, COORDINATOR, workers);

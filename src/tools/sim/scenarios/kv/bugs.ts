@@ -31,9 +31,12 @@ interface InjectedBug {
     | 'lateAnswers'
     | 'clocks'
     | 'leases'
+    | 'sleep'
     | 'sessions'
     | 'idleClocks';
   readonly parts?: Partial<ReplicaParts>;
+  /** The session table of the states that `RestoreChecker` compares. */
+  readonly twinSessions?: typeof Sessions;
   readonly client?: MakeClient;
   readonly reducers?: Partial<RaftReducers>;
 }
@@ -42,6 +45,21 @@ interface InjectedBug {
 class UnsavedSessions extends Sessions {
   override write(...[writer]: Parameters<Sessions['write']>): void {
     new Sessions(1).write(writer);
+  }
+}
+
+/** Restores only the first five replies of each session. */
+class TruncatedSessions extends Sessions {
+  #isReading = false;
+
+  override read(reader: ByteReader): void {
+    this.#isReading = true;
+    super.read(reader);
+    this.#isReading = false;
+  }
+
+  override keep(session: Session, sequence: number, reply: Uint8Array): void {
+    if (!this.#isReading || (session.more?.size ?? 0) < 4) super.keep(session, sequence, reply);
   }
 }
 
@@ -290,6 +308,11 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
     needs: 'snapshots',
     parts: { sessions: (ttl) => new UnsavedSessions(ttl) },
   },
+  'F7-replies-truncated': {
+    what: 'only five replies of each session survive a snapshot',
+    caughtBy: ['S54'],
+    twinSessions: TruncatedSessions,
+  },
   'F16-snapshot-of-moving-state': {
     what: 'a snapshot includes changes made after its index',
     caughtBy: ['S18'],
@@ -336,6 +359,20 @@ export const KV_BUGS: Readonly<Record<string, InjectedBug>> = {
   'lease-survives-transfer': wrongLease('a read lease resumes after an aborted transfer', (it) => {
     return withLeader(it, { transferStarted: it.leader?.transfer != null });
   }),
+  'lease-valid-after-sleep': {
+    what: 'a leader that was replaced while it slept serves reads from its old lease',
+    caughtBy: ['S16'],
+    needs: 'sleep',
+    reducers: ofRaft('lease-outlasts-sleep'),
+  },
+  'woken-follower-votes': {
+    what: "a woken follower forgets the last heartbeat, and votes within its leader's lease",
+    caughtBy: ['S16'],
+    needs: 'sleep',
+    reducers: {
+      wakeUp: (context, event) => RAFT_REDUCERS.wakeUp({ ...context, contactAt: null }, event),
+    },
+  },
   'expired-command-resent': {
     what: 'a client resends a command in a new session after its session has expired',
     caughtBy: ['S15'],
@@ -470,6 +507,7 @@ export function partsOf(bug: string | undefined) {
       reducers === undefined
         ? rsmActor
         : defineRsmActor(createRaftMachine({ ...RAFT_REDUCERS, ...reducers })),
+    TwinSessions: injected?.twinSessions ?? Sessions,
     makeClient: injected?.client ?? makeClient,
   };
 }

@@ -12,10 +12,13 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { RaftChecker } from '../raft/checker.js';
 import { RaftOperator } from '../raft/clients.js';
+import { isFaultFreeSeed, NO_FAULTS, withoutFaults } from '../raft/fault-free.js';
 import { HintSource } from '../raft/hints.js';
 import { stateIn } from '../raft/service.js';
 import { WakeSource, withSleepingStore } from '../raft/sleep.js';
 import { TargetedFaults } from '../raft/targeted-faults.js';
+import { RestoreChecker } from '../restore/checker.js';
+import { kvSubject } from '../restore/subjects.js';
 import { KV_BUGS, partsOf } from './bugs.js';
 import { KvChecker } from './checker.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from './clients.js';
@@ -36,6 +39,7 @@ type PlanOf = (world: World, needs: string | undefined) => KvPlan;
 export const kvScenario = kvScenarioWith((world, needs) => {
   const plan = drawPlan(world, needs);
   const hasBug = Object.keys(KV_BUGS).some((it) => world.hasBug(it));
+  if (!hasBug && isFaultFreeSeed(world)) return withSleepingStore(withoutFaults(plan), world);
   return withSchedule(hasBug ? plan : withSleepingStore(plan, world), world, needs);
 });
 
@@ -47,6 +51,7 @@ export function kvScenarioWith(planOf: PlanOf): Scenario {
     ...injectedBugs(KV_BUGS),
     rareStates: [
       'kv: a clock was set by hours',
+      'kv: a sleeping leader was cut off',
       'kv: a third of the batches has several commands',
       'store: a batch answered in part',
       'store: a batch executed in part, the rest was known',
@@ -66,6 +71,7 @@ class KvRun {
   readonly #clients: KvSimClient[] = [];
   readonly #targetedFaults: TargetedFaults | undefined;
   readonly #hints: HintSource;
+  readonly #wakes: WakeSource;
   readonly #beginTogether: boolean;
   readonly #wallClocks: WallClocks;
   readonly #manualClient: ManualKvClient;
@@ -80,26 +86,29 @@ class KvRun {
     const needs = bug === undefined ? undefined : KV_BUGS[bug]?.needs;
     this.#plan = planOf(world, needs);
     const isIdle = this.#plan.schedule === 'idleClocks';
-    const clockFaults = needs === 'clocks' ? 'wrong' : randomClockFaults(world.sim, bug);
+    const { options, rsm, load, isFaultFree } = this.#plan;
+    const usualFaults = isFaultFree ? 'none' : randomClockFaults(world.sim, bug);
+    const clockFaults = needs === 'clocks' ? 'wrong' : usualFaults;
     this.#wallClocks = new WallClocks(world.sim, this.#names, isIdle ? 'scripted' : clockFaults);
-    const { options, rsm, load } = this.#plan;
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
     this.#beginTogether = beginsTogether(world.sim, bug);
     this.#raft = new RaftChecker(world.sim, {
       names: this.#names,
       initial,
       stateIn,
+      isFaultFree,
     });
     // These bugs must be caught by a client's stale read, without the help of Raft's checker.
-    if (needs === 'leases') this.#raft.fail = () => {};
+    if (needs === 'leases' || needs === 'sleep') this.#raft.fail = () => {};
     this.#kv = new KvChecker(world.sim, rsm);
     world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     if (needs === 'lateAnswers') this.#targetedFaults = this.#createTargetedFaults();
     this.#hints = new HintSource(world.sim);
-    const hasHints = world.sim.stream('plan.failover').bernoulli(1, 2);
+    const hasHints = world.sim.stream('plan.failover').bernoulli(1, 2) && !isFaultFree;
     const isLab = this.#plan.clients !== undefined;
     if (hasHints && !isLab && !isIdle && world.isCalm !== true)
       this.#hints.sendDuringFaults(world, options);
+    this.#wakes = new WakeSource(world.sim, options);
     this.#spawn(bug);
     const quiet = { ...load, slots: 0 };
     this.#manualClient = new ManualKvClient({
@@ -115,6 +124,7 @@ class KvRun {
       clients: this.#clients,
       probe: this.#addClient('probe', this.#names, bug, quiet),
       hints: this.#hints,
+      wakes: this.#wakes,
       clocks: this.#wallClocks,
     });
   }
@@ -133,6 +143,9 @@ class KvRun {
         network: [...this.#names, ...this.#clients.map(({ name }) => name)],
         expendable: this.#plan.options.preVote ? this.#names.slice(0, minority) : [],
         ...(this.#plan.schedule === 'idleClocks' && { classes: [] }),
+        // A group sleeps only while all of its members respond.
+        ...(this.#plan.schedule === 'sleep' && { classes: ['crash', 'pause', 'timers'] }),
+        ...(this.#plan.isFaultFree && NO_FAULTS),
       },
       heal: (lost) => this.#heal(lost),
       livenessMicros: RECOVERY_TIMEOUTS * this.#plan.options.electionMaxMicros + 65 * SECOND,
@@ -158,18 +171,19 @@ class KvRun {
   #spawn(bug: string | undefined): void {
     const { sim, random } = this.#world;
     const { options, rsm } = this.#plan;
-    const { parts, definition } = partsOf(bug);
+    const { parts, definition, TwinSessions } = partsOf(bug);
     const sometimes = (what: string): void => sim.sometimes(what);
-    const checkers = { raft: this.#raft, kv: this.#kv, sometimes };
+    const subject = kvSubject(() => new TwinSessions(rsm.sessionTtlMicros));
+    const restores = new RestoreChecker(sim, 'the store', subject);
+    const checkers = { raft: this.#raft, kv: this.#kv, restores, sometimes };
     const clockOf = (name: string): number => sim.actor(name).clock.now();
     const beginTogether = this.#beginTogether;
     const given = { ...parts, yieldsAtStartup: beginTogether };
     const ports = replicaPorts(checkers, rsm, given, clockOf, this.#wallClocks);
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
     const input: RsmSpawnInput = { options, configuration, rsm, beginTogether };
-    const wakes = new WakeSource(sim, options);
     for (const name of this.#names) {
-      const watched = wakes.connect((context) => {
+      const watched = this.#wakes.connect((context) => {
         const made = ports(context);
         this.#services.set(name, made['service'] as WatchedRsm);
         return made;

@@ -26,12 +26,14 @@ export interface KvPlan {
   readonly clients?: number;
   /** The fault schedule of this run, if it has one; see `schedules.ts`. */
   readonly schedule?: string;
+  /** The run has no faults, and must have no needless election; see `fault-free.ts`. */
+  readonly isFaultFree?: boolean;
 }
 
-/** Gives 3 of 8 seeds a fault schedule, with the settings that the schedule needs. */
+/** Gives half of the seeds a fault schedule, with the settings that the schedule needs. */
 export function withSchedule(plan: KvPlan, { sim, isCalm }: World, needs?: string): KvPlan {
   const random = sim.stream('plan.schedule');
-  const schedule = needs ?? ['leases', 'sessions', 'none', 'idleClocks'][random.below(8)];
+  const schedule = needs ?? ['leases', 'sessions', 'sleep', 'idleClocks'][random.below(8)];
   if (isCalm === true) return plan;
   const options = { ...plan.options, preVote: true, checkQuorum: true };
   const quiet = { ...plan, hasTransfers: false, load: { ...plan.load, slots: 0 } };
@@ -42,6 +44,10 @@ export function withSchedule(plan: KvPlan, { sim, isCalm }: World, needs?: strin
         schedule,
         options: { ...options, leaseReads: true },
       };
+    case 'sleep': {
+      const sleepMicros = options.heartbeatMicros;
+      return { ...quiet, schedule, options: { ...options, leaseReads: true, sleepMicros } };
+    }
     case 'deposedLeaders':
       return { ...plan, schedule };
     case 'sessions':

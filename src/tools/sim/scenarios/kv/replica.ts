@@ -12,6 +12,7 @@ import type { TimeKeeper } from '../../../../../actors/rsm/time-keeper.js';
 import { Waiters } from '../../../../../actors/rsm/waiters.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import type { RaftChecker } from '../raft/checker.js';
+import type { RestoreChecker } from '../restore/checker.js';
 import { smallLog } from '../small-log.js';
 import { CheckedRsm, completionsOf, ObservedReplicated, snapshotsOf } from './checked-rsm.js';
 import type { KvChecker } from './checker.js';
@@ -25,6 +26,7 @@ const PACE: Pace = { sliceBytes: 400, wholeBytesMax: 150 };
 export interface Checkers {
   readonly raft: RaftChecker;
   readonly kv: Pick<KvChecker, 'applied' | 'snapshot'>;
+  readonly restores?: RestoreChecker;
   readonly sometimes: (what: string) => void;
 }
 
@@ -205,6 +207,7 @@ export function replicaPorts(
     };
     const replica = { name, checkers, clock, wallClocks };
     const service: WatchedRsm = new parts.service(options, host, parts, context, replica);
+    checkers.restores?.watch(service.replicated);
     context.onStop(() => service.shutDown());
     return { log, snapshots: new SnapshotStore(), service };
   };

@@ -3,10 +3,14 @@
  * rounds until the faults stop, and only the clients' replies decide whether the store was correct.
  */
 import { encodeAdminRequest } from '../../../../../actors/raft/clients.js';
+import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
+import { hasBeenIdle } from '../../../../../machines/raft/sleep.js';
+import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { Endpoint, Simulation } from '../../simulation.js';
 import { type Coroutine, runCoroutine, sleep, waitFor } from '../coroutine.js';
-import type { HintSource } from '../raft/hints.js';
+import type { HintSource, Tenure } from '../raft/hints.js';
+import type { WakeSource } from '../raft/sleep.js';
 import type { KvSimClient } from './clients.js';
 import type { KvPlan } from './plan.js';
 import type { WallClocks } from './wall-clocks.js';
@@ -27,6 +31,7 @@ export interface ScheduleWorld {
   /** A client without a workload of its own. */
   readonly probe: KvSimClient;
   readonly hints: HintSource;
+  readonly wakes: WakeSource;
   readonly clocks: WallClocks;
 }
 
@@ -72,6 +77,7 @@ export class Schedules {
       if (hints.latest === undefined) continue;
       if (plan.schedule === 'sessions') yield* this.#expireSession();
       else if (plan.schedule === 'idleClocks') yield* this.#stepIdleClocks();
+      else if (plan.schedule === 'sleep') yield* this.#deposeSleeper(hints.latest);
       else yield* this.#deposeLeader(hints.latest);
     }
   }
@@ -118,6 +124,52 @@ export class Schedules {
     this.#cut(followers, [leader]);
     yield* this.#sleep(timeout);
     sim.network.heal();
+  }
+
+  /**
+   * Cuts a sleeping leader off and wakes its followers, during its lease or after it. The leader's
+   * host may not notice, so that the next read finds the replaced leader still asleep.
+   */
+  *#deposeSleeper({ name: leader, term }: Tenure): Coroutine {
+    const { sim, plan, nodes, hints, wakes } = this.#world;
+    const { electionMinMicros: timeout, heartbeatMicros, clockDriftPpm } = plan.options;
+    const random = this.#random;
+    const followers = random.shuffle(nodes.filter((it) => it !== leader));
+    const isAboutToSleep = (it: RaftContext): boolean =>
+      !it.isAsleep && hasBeenIdle(it, sim.actor(leader).clock.now() + heartbeatMicros);
+    // The group wakes first, so that it falls asleep with a fresh lease.
+    wakes.suspect(leader, leader, 0);
+    if (followers.length === 0 || !(yield* this.#waitUntil(leader, isAboutToSleep))) return;
+    if (!sim.allowsFault('depose', leader, 'is cut off from its peers as it falls asleep')) return;
+    for (const it of nodes) {
+      sim.actor(it).setClockRate(it === leader ? -clockDriftPpm : clockDriftPpm);
+    }
+    if (random.bernoulli(3, 4)) wakes.delayDetection(leader, 5 * timeout);
+    // A follower that misses the last heartbeat campaigns before the lease ends.
+    if (random.bernoulli(1, 2)) this.#cut([leader], followers.slice(0, 1));
+    if (yield* this.#waitUntil(leader, (it) => it.isAsleep)) {
+      sim.sometimes('kv: a sleeping leader was cut off');
+    }
+    yield* this.#sleep(random.pick([3 * MILLI, 3 * MILLI, random.below(2 * timeout)]));
+    this.#cut([leader], followers);
+    this.#cut(followers, [leader]);
+    for (const it of followers) {
+      if (random.bernoulli(3, 4)) wakes.suspect(it, leader, random.pick([0, timeout, timeout]));
+    }
+    if (random.bernoulli(1, 3)) hints.send(followers, { term, isCertain: false }, 0);
+    yield* this.#sleep(2.5 * timeout);
+    sim.network.heal();
+  }
+
+  /** Waits for a state of a node, for at most five heartbeats. Returns whether it was reached. */
+  *#waitUntil(name: string, isReached: (context: RaftContext) => boolean): Coroutine<boolean> {
+    const { sim, plan } = this.#world;
+    for (let polls = 0; polls < 20; polls++) {
+      const context = sim.state<RaftSnapshot>(name)?.context;
+      if (context !== undefined && isReached(context)) return true;
+      yield* this.#sleep(plan.options.heartbeatMicros / 4);
+    }
+    return false;
   }
 
   /** A client loses a reply, and keeps queuing requests while it is cut off for about a TTL. */

@@ -23,6 +23,7 @@ import {
   type DurableWatcher,
   type StoredSnapshot,
 } from './durable-view.js';
+import { checkNoElection } from './fault-free.js';
 import { countRareStates } from './rare-states.js';
 import { RetentionCheck } from './retention-check.js';
 import { SentMessages } from './sent-messages.js';
@@ -39,6 +40,8 @@ export interface RaftCheckerOptions {
   readonly initial: Configuration;
   /** Extracts the state hash from a snapshot. Without it, snapshot contents are not checked. */
   readonly stateIn?: (bytes: Uint8Array) => number;
+  /** Set if the run has no faults; see `fault-free.ts`. */
+  readonly isFaultFree?: boolean | undefined;
 }
 
 type Entry = DurableEntry & { readonly node: string; readonly prevTerm: number | undefined };
@@ -47,6 +50,8 @@ export class RaftChecker implements DurableWatcher {
   readonly sim: Simulation;
   readonly nodes = new Map<string, Watched>();
   readonly contacts: Contacts;
+  /** While this is set, the group must have no election. */
+  isFaultFree: boolean;
   readonly #stateIn: RaftCheckerOptions['stateIn'];
   readonly #sent: SentMessages;
   readonly #retention = new RetentionCheck();
@@ -64,9 +69,10 @@ export class RaftChecker implements DurableWatcher {
   readonly #dropped: (() => void)[] = [];
   #wrong: string | undefined;
 
-  constructor(sim: Simulation, { names, initial, stateIn }: RaftCheckerOptions) {
+  constructor(sim: Simulation, { names, initial, stateIn, isFaultFree }: RaftCheckerOptions) {
     this.sim = sim;
     this.#stateIn = stateIn;
+    this.isFaultFree = isFaultFree === true;
     this.contacts = new Contacts(this);
     this.#sent = new SentMessages(this, this.contacts);
     this.#leases = new Leases(this);
@@ -174,6 +180,7 @@ export class RaftChecker implements DurableWatcher {
     if (step.event.type === 'persisted') this.#checkDiskLatency(after.context);
     this.#leases.stepped(step);
     this.contacts.observe(step);
+    if (this.isFaultFree) checkNoElection(this, step);
     countRareStates(this.sim, step);
   }
 

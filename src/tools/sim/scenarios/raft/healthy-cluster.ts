@@ -10,6 +10,9 @@
  *
  * A cluster that cannot spare a node replaces steps 2 to 4: it tries to add a dead voter, which
  * must neither block writes nor stay pending (L6).
+ *
+ * Before these steps, a group that sleeps is woken by each kind of request, and then left idle. It
+ * must have no election (S55).
  */
 import { decodeReadResult, encodeAdminRequest } from '../../../../../actors/raft/clients.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
@@ -56,6 +59,8 @@ export class HealthyCluster {
 
   *#run(leader: RaftContext | undefined): Steps {
     const { sim } = this.#checker;
+    if (leader !== undefined && leader.options.sleepMicros > 0) yield* this.#wakeByRequests(leader);
+    this.#checker.isFaultFree = false;
     if (leader !== undefined) {
       yield* this.#writeAndRead(leader);
       const { voters } = configurationOf(leader);
@@ -71,6 +76,31 @@ export class HealthyCluster {
     for (const name of victims) sim.kill(name, 'power');
     for (const name of victims) sim.restart(name);
     yield NETWORK_MICROS;
+  }
+
+  *#wakeByRequests(leader: RaftContext): Steps {
+    const checker = this.#checker;
+    const { id, options } = leader;
+    const { voters, learners } = configurationOf(leader);
+    if (![...voters, ...learners].every((it) => this.#live.includes(it))) return;
+    if (!checker.sim.kernel.choices.allowsGroup('idle-requests')) return;
+    const idleMicros = options.sleepMicros + 2 * options.electionMaxMicros;
+    checker.isFaultFree = true;
+    this.#send(id, 'raftPropose', Uint8Array.of(0));
+    yield idleMicros;
+    checker.readAsked(CLIENT, this.#correlation + 1);
+    this.#send(id, 'raftRead', new Uint8Array());
+    yield idleMicros;
+    const follower = voters.find((it) => it !== id);
+    if (follower === undefined) return;
+    const demoted = {
+      voters: voters.filter((it) => it !== follower),
+      learners: [...learners, follower],
+    };
+    for (const membership of [demoted, { voters, learners }]) {
+      this.#send(id, 'raftAdmin', encodeAdminRequest({ type: 'change', membership }));
+      yield idleMicros;
+    }
   }
 
   *#writeAndRead(leader: RaftContext): Steps {
@@ -175,8 +205,10 @@ export class HealthyCluster {
   }
 
   #send(to: string, kind: 'raftPropose' | 'raftRead' | 'raftAdmin', payload: Uint8Array): void {
-    const what = { raftPropose: 'command', raftRead: 'read', raftAdmin: 'transfer request' }[kind];
-    this.#checker.sim.kernel.choices.require('operation', CLIENT, `sends a ${what} to ${to}`);
+    const what = { raftPropose: 'a command', raftRead: 'a read', raftAdmin: 'an admin request' }[
+      kind
+    ];
+    this.#checker.sim.kernel.choices.require('operation', CLIENT, `sends ${what} to ${to}`);
     this.#client.send({ to, kind, rpc: 'request', correlation: ++this.#correlation, payload });
   }
 }

@@ -38,6 +38,8 @@ export interface RaftPlan {
   readonly isNoisy?: boolean;
   /** Cuts one direction of a link permanently, if the cluster can tolerate that. */
   readonly isSevered?: boolean;
+  /** The run has no faults, and must have no needless election; see `fault-free.ts`. */
+  readonly isFaultFree?: boolean;
   /** Checks timeouts, leases and request latency. This needs the default network and disks. */
   readonly checksTiming?: boolean;
 }

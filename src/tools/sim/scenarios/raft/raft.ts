@@ -15,6 +15,7 @@ import { RaftClient, RaftOperator } from './clients.js';
 import { withConditions } from './conditions.js';
 import { DiskUsage } from './disk-usage.js';
 import { ElectionTimeouts } from './election-timeouts.js';
+import { isFaultFreeSeed, NO_FAULTS, withoutFaults } from './fault-free.js';
 import { FaultScriptRun } from './fault-scripts.js';
 import { HealthyCluster } from './healthy-cluster.js';
 import { HintSource } from './hints.js';
@@ -33,8 +34,14 @@ import { RaftVisitor } from './visitor.js';
 
 export const raftScenario: Scenario = raftScenarioWith((world) => {
   const drawn = withReserve(drawPlan(world.random, world.nodes), world.sim);
-  const plan = withIdleTime(withFailover(withConditions(drawn, world), world), world);
-  const under = RAFT_BUGS[bugOf(world) ?? '']?.under;
+  const { under, caughtBy } = RAFT_BUGS[bugOf(world) ?? ''] ?? {};
+  const isFaultFree = caughtBy?.includes('S55') ?? isFaultFreeSeed(world);
+  const plan = withIdleTime(
+    isFaultFree
+      ? withoutFaults({ ...drawn, targetedFaults: [] })
+      : withFailover(withConditions(drawn, world), world),
+    world,
+  );
   return { ...plan, options: { ...plan.options, ...under }, checksTiming: true };
 });
 
@@ -50,7 +57,7 @@ function withFailover(plan: RaftPlan, { sim, isCalm }: World): RaftPlan {
 function withIdleTime(plan: RaftPlan, world: World): RaftPlan {
   const bug = bugOf(world);
   if (bug !== undefined && !(bug in SLEEP_BUGS)) return plan;
-  const options = withSleep(plan.options, world, bug !== undefined);
+  const options = withSleep(plan, world, bug !== undefined);
   if (options.sleepMicros === 0) return plan;
   const paceMicros = Math.max(plan.load.paceMicros, 2 * options.electionMinMicros);
   return { ...plan, options, load: { ...plan.load, paceMicros } };
@@ -108,7 +115,7 @@ class RaftRun {
     const { severed, expendable, doomed, spared } = this.#losses;
     if (severed !== undefined) sim.sever(...severed);
     const watched = { names: this.#names, initial: configuration, stateIn: wholeStateIn };
-    this.#checker = new RaftChecker(sim, watched);
+    this.#checker = new RaftChecker(sim, { ...watched, isFaultFree: plan.isFaultFree });
     this.#replies = new PendingReplies(this.#checker);
     this.#diskUsage = new DiskUsage(this.#checker);
     if (plan.checksTiming === true) this.#timeouts = new ElectionTimeouts(this.#checker);
@@ -133,7 +140,7 @@ class RaftRun {
     for (const name of this.#names) {
       this.#spawn(name, members.includes(name) ? configuration : NO_MEMBERS, bug);
     }
-    if (plan.options.reserveMicros > 0) slowSomeDisks(sim, this.#names);
+    if (plan.options.reserveMicros > 0 && !plan.isFaultFree) slowSomeDisks(sim, this.#names);
     const parts = { sim, checker: this.#checker, nodes: this.#names, random };
     const clients = plan.load.paceMicros === 0 ? [] : ['client-1', 'client-2'];
     this.#clients = clients.map((name) => new RaftClient(name, parts, plan.load));
@@ -154,6 +161,7 @@ class RaftRun {
       restart: (name) => this.#targetedFaults.revive(name),
       doomed: () => this.#targetedFaults.doomed,
       favourite: () => this.#names.find((name) => this.#leads(name)),
+      ...(this.#plan.isFaultFree && NO_FAULTS),
     };
     return {
       faults,

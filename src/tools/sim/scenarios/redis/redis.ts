@@ -7,6 +7,7 @@
 
 import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
+import { Sessions } from '../../../../../actors/rsm/sessions.js';
 import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import type { RaftOptions } from '../../../../../machines/raft/state.js';
 import type { Scripts } from '../../../../services/redis/store/scripts/evaluate.js';
@@ -22,6 +23,7 @@ import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
 import { WakeSource, withSleep } from '../raft/sleep.js';
+import { RestoreChecker } from '../restore/checker.js';
 import {
   correctMachine,
   machineWithScripts,
@@ -96,7 +98,7 @@ class RedisRun {
     const machine = scripts === undefined ? correctMachine : () => machineWithScripts(scripts);
     const bug = Object.entries(bugs).find(([name]) => world.hasBug(name))?.[1];
     const options = drawRaftOptions(random, false);
-    this.#options = bug === undefined ? withSleep(options, world) : options;
+    this.#options = bug === undefined ? withSleep({ options }, world) : options;
     const often = random.pick([300, 2000] as const);
     const maxRaftState = random.pick([-1, often, 20_000] as const);
     this.#rsm = {
@@ -115,7 +117,9 @@ class RedisRun {
     this.#clientChecks = new ClientCheckers(sim, this.#redis);
     sim.mark(JSON.stringify({ ...this.#options, ...this.#rsm, ...this.#plan }));
     this.#wallClocks = new WallClocks(sim, this.#names, randomClockFaults(sim, bug));
-    this.#spawn(bug?.machine ?? machine);
+    const sessions = (): Sessions => new Sessions(this.#rsm.sessionTtlMicros);
+    const restores = new RestoreChecker(sim, 'the store', { machine, sessions });
+    this.#spawn(bug?.machine ?? machine, restores);
   }
 
   run(): ScenarioRun {
@@ -151,10 +155,10 @@ class RedisRun {
     };
   }
 
-  #spawn(machine: (typeof CORRECT_PARTS)['machine']): void {
+  #spawn(machine: (typeof CORRECT_PARTS)['machine'], restores: RestoreChecker): void {
     const { sim, random } = this.#world;
     const sometimes = (what: string): void => sim.sometimes(what);
-    const checkers = { raft: this.#raft, kv: this.#redis, sometimes };
+    const checkers = { raft: this.#raft, kv: this.#redis, restores, sometimes };
     const clockOf = (name: string): number => sim.actor(name).clock.now();
     const parts = { ...CORRECT_PARTS, machine };
     const wakes = new WakeSource(sim, this.#options);

@@ -38,6 +38,8 @@ export interface ShardsPlan {
    * operators change the configuration continually.
    */
   readonly joined?: number;
+  /** The run has no faults, and must have no needless election; see `fault-free.ts`. */
+  readonly isFaultFree?: boolean;
 }
 
 export function drawPlan({ random, sim, nodes }: World): ShardsPlan {
@@ -79,6 +81,7 @@ function randomOptions(random: Prng): RaftOptions {
     heartbeatMicros: Math.floor(electionMinMicros / 3),
     preVote,
     checkQuorum: preVote,
+    clockDriftPpm: 50_000,
     uncommittedBytesMax: random.pick([4000, 64 << 20] as const),
     keepEntries: random.pick([0, 5] as const),
   };

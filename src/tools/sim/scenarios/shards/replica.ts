@@ -31,10 +31,13 @@ import {
   type ShardEvent,
 } from '../../../../../machines/shards/shard.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
+import type { Simulation } from '../../simulation.js';
 import { CheckedRsm, completionsOf, ObservedReplicated, snapshotsOf } from '../kv/checked-rsm.js';
 import { foldResult, NO_EFFECTS } from '../kv/effects.js';
 import type { WallClocks } from '../kv/wall-clocks.js';
 import type { RaftChecker } from '../raft/checker.js';
+import { RestoreChecker } from '../restore/checker.js';
+import { shardsSubject } from '../restore/subjects.js';
 import { smallLog } from '../small-log.js';
 import type { At, ShardsChecker } from './checker.js';
 import type { ControllerChecker } from './controller-checker.js';
@@ -256,7 +259,14 @@ export class ShardsRsm extends CheckedRsm {
   }
 }
 
-export function replicaPorts(cluster: Cluster): SimPorts {
+export function restoreCheckerOf(sim: Simulation, cluster: Cluster): RestoreChecker {
+  const { gid, shards, history, create, rsm } = cluster;
+  const { sessionTtlMicros } = rsm;
+  const subject = shardsSubject({ gid, shards, history, create, sessionTtlMicros });
+  return new RestoreChecker(sim, gid === 0 ? 'the controller' : `group ${gid}`, subject);
+}
+
+export function replicaPorts(cluster: Cluster, restores?: RestoreChecker): SimPorts {
   return (context) => {
     const log = smallLog(context.archive);
     const machine = machineOf(cluster, context.name);
@@ -271,6 +281,7 @@ export function replicaPorts(cluster: Cluster): SimPorts {
       ...(machine instanceof ControllerMachine && { work: new Announcer(machine) }),
     };
     const service: ShardsRsm = new ShardsRsm(machine, cluster, host, context);
+    restores?.watch(service.replicated);
     context.onStop(() => service.shutDown());
     return { log, snapshots: new SnapshotStore(), service };
   };

@@ -27,8 +27,10 @@ import { checkHistories } from '../kv/kv.js';
 import { lagging, unanswered } from '../kv/liveness.js';
 import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
+import { isFaultFreeSeed, NO_FAULTS, withoutFaults } from '../raft/fault-free.js';
 import { stateIn } from '../raft/service.js';
 import { WakeSource, withSleepingStore } from '../raft/sleep.js';
+import { DurableShardWorkload } from '../restore/durable-shard.js';
 import type { MakeClient } from '../sim-client.js';
 import { partsOf, SHARDS_BUGS } from './bugs.js';
 import { ShardsChecker } from './checker.js';
@@ -39,7 +41,13 @@ import { MoveReplayer } from './move-replayer.js';
 import { controllerClient, ShardOperator } from './operator.js';
 import { Overview } from './overview.js';
 import { drawPlan, type ShardsPlan } from './plan.js';
-import { type Cluster, replicaPorts, type ShardParts, type ShardsRsm } from './replica.js';
+import {
+  type Cluster,
+  replicaPorts,
+  restoreCheckerOf,
+  type ShardParts,
+  type ShardsRsm,
+} from './replica.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -49,7 +57,9 @@ const LEAVER_PAUSE_MICROS = 2 * SECOND;
 
 export const shardsScenario: Scenario = shardsScenarioWith((world) => {
   const hasBug = Object.keys(SHARDS_BUGS).some((it) => world.hasBug(it));
-  return hasBug ? drawPlan(world) : withSleepingStore(drawPlan(world), world);
+  const plan = drawPlan(world);
+  if (hasBug) return plan;
+  return withSleepingStore(isFaultFreeSeed(world) ? withoutFaults(plan) : plan, world);
 });
 
 /** Creates the scenario with a custom plan. */
@@ -115,7 +125,8 @@ class ShardsRun {
     this.#checker = new ShardsChecker(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
     const bug = Object.keys(SHARDS_BUGS).find((name) => world.hasBug(name));
     this.#parts = partsOf(bug);
-    const clockFaults = plan.joined === undefined ? randomClockFaults(sim, bug) : 'none';
+    const hasFaults = plan.joined === undefined && !plan.isFaultFree;
+    const clockFaults = hasFaults ? randomClockFaults(sim, bug) : 'none';
     this.#wallClocks = new WallClocks(sim, this.#names, clockFaults);
     sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     this.#spawn();
@@ -123,10 +134,14 @@ class ShardsRun {
     this.#operators = plan.joined === undefined ? this.#makeOperators() : [];
     for (const operator of this.#operators) operator.begin();
     if (plan.joined !== undefined) this.#manualClient = this.#makeManualClient(plan.joined);
-    if (plan.joined === undefined) this.#repeatOld();
+    if (hasFaults) this.#repeatOld();
     if (plan.joined === undefined) this.#clients[1]?.closeSometime();
     if (plan.spares > 0 && plan.replicated !== 0) this.#changer = this.#makeChanger();
-    if (plan.history?.historyMin !== undefined && world.isCalm !== true) this.#pauseLeavers();
+    if (hasFaults && plan.history?.historyMin !== undefined && world.isCalm !== true)
+      this.#pauseLeavers();
+    if (plan.joined === undefined && sim.stream('plan.durable').bernoulli(1, 2)) {
+      new DurableShardWorkload(sim);
+    }
     sim.invariant('shards.crashes', () => this.#noteCrashes());
   }
 
@@ -149,6 +164,7 @@ class ShardsRun {
         expendable: this.#plan.options.preVote
           ? this.#members.flatMap(({ names }) => names.slice(2, 3))
           : [],
+        ...(this.#plan.isFaultFree && NO_FAULTS),
       },
       heal: (lost) => this.#heal(lost),
       livenessMicros: RECOVERY_TIMEOUTS * this.#plan.options.electionMaxMicros + 90 * SECOND,
@@ -168,8 +184,8 @@ class ShardsRun {
     for (const members of this.#members) {
       const { gid, names } = members;
       const initial = simpleConfiguration({ voters: specOf(members).servers, learners: [] });
-      const raft = new RaftChecker(this.#world.sim, { names, initial, stateIn });
-      const { rsm, shards, history, pace } = this.#plan;
+      const { rsm, shards, history, pace, isFaultFree } = this.#plan;
+      const raft = new RaftChecker(this.#world.sim, { names, initial, stateIn, isFaultFree });
       const checker = this.#checker;
       const sizes = { shards, history, pace };
       const shared = { checker, rsm, ...sizes, mover, parts, create: smallContent };
@@ -183,7 +199,7 @@ class ShardsRun {
     const initialMembers = specOf(members).servers;
     const configuration = simpleConfiguration({ voters: initialMembers, learners: [] });
     const { options, rsm } = this.#plan;
-    const ports = this.#wakes.connect(replicaPorts(cluster));
+    const ports = this.#wakes.connect(replicaPorts(cluster, restoreCheckerOf(sim, cluster)));
     for (const name of names) {
       const watched: typeof ports = (context) => {
         const made = ports(context);

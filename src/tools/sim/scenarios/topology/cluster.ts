@@ -1,5 +1,6 @@
 /** What the parts of the topology simulation share: its settings, servers and replicas. */
 
+import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import type { Mover, MoverOptions } from '../../../../../actors/mover/mover.js';
 import type { Address } from '../../../../../actors/ports.js';
 import type { Replicated } from '../../../../../actors/rsm/replicated.js';
@@ -10,6 +11,8 @@ import type { GroupId } from '../../../../../machines/shards/configuration.js';
 import type { StoreLayout } from '../../../../../machines/topology/layout.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { Simulation } from '../../simulation.js';
+import { RestoreChecker } from '../restore/checker.js';
+import { shardsSubject } from '../restore/subjects.js';
 import type { TopologyBug } from './bugs.js';
 
 /** A replica, as the checkers know it. The record outlives the replica's files. */
@@ -27,6 +30,8 @@ export interface ReplicaRecord {
   /** The most advanced state of any of its incarnations. */
   readonly states: Replicated[];
   mover: Mover | undefined;
+  /** All replicas of a generation share this checker. */
+  readonly restores: RestoreChecker;
 }
 
 /** A server, as the checkers know it. */
@@ -50,6 +55,16 @@ export interface Cluster<Server = ServerRecord> {
   /** The actors and the network names that faults may hit. They change as replicas come and go. */
   readonly actors: Address[];
   readonly network: Address[];
+}
+
+/** Returns the restore checker of a group's generation, and creates it for the first replica. */
+export function restoresOf(cluster: Cluster, gid: GroupId, generation: string): RestoreChecker {
+  const { sim, replicas, shards, rsm } = cluster;
+  const peer = [...replicas.values()].find((it) => it.gid === gid && it.generation === generation);
+  if (peer !== undefined) return peer.restores;
+  const create = (): KvMachine => new KvMachine({ wholeBytesMax: 100, chunkBytes: 100 });
+  const subject = shardsSubject({ gid, shards, create, sessionTtlMicros: rsm.sessionTtlMicros });
+  return new RestoreChecker(sim, `group ${gid} (${generation})`, subject);
 }
 
 /** The state that has applied the most entries among these replicas. */

@@ -38,7 +38,7 @@ import { inMemorySnapshots } from '../memory-snapshots.js';
 import { SimEndpoint, SimThread } from '../redis/port/thread.js';
 import { smallLog } from '../small-log.js';
 import { checkDeletion } from './checks.js';
-import { type Cluster, newestState, type ReplicaRecord } from './cluster.js';
+import { type Cluster, newestState, type ReplicaRecord, restoresOf } from './cluster.js';
 
 const MILLI = 1000;
 const CLIENT_REQUEST_MS = 500;
@@ -287,15 +287,17 @@ export class SimServer {
   #spawn(group: GroupLayout, name: Address): void {
     const cluster = this.#cluster;
     const { sim, options, rsm } = cluster;
+    const generation = group.founders[0] ?? '';
     const replica: ReplicaRecord = {
       name,
       gid: group.gid,
-      generation: group.founders[0] ?? '',
+      generation,
       files: 'present',
       isWanted: true,
       lastIndex: 0,
       states: [],
       mover: undefined,
+      restores: restoresOf(cluster, group.gid, generation),
     };
     cluster.replicas.set(name, replica);
     const input: RsmSpawnInput = { options, configuration: firstConfiguration(group, name), rsm };
@@ -351,6 +353,7 @@ export class SimServer {
       };
       replica.mover = machine instanceof GroupMachine ? new Mover(machine, options) : undefined;
       const state = new Replicated(machine, new Sessions(sessionTtlMicros));
+      replica.restores.watch(state);
       const before = newestState([replica]);
       replica.states.splice(0, replica.states.length, state, ...(before ? [before] : []));
       const log = smallLog(context.archive);

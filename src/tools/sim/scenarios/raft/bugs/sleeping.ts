@@ -26,6 +26,17 @@ export const SLEEP_BUGS: RaftBugs = {
       },
     },
   },
+  'write-does-not-wake': {
+    what: 'a sleeping leader replicates a write, but does not restart its heartbeats',
+    caughtBy: ['S55'],
+    reducers: {
+      wakeUp: (context, event) => {
+        const isWrite = context.leader !== null && event.type === 'propose';
+        const result = right.wakeUp(context, event);
+        return isWrite ? without('setTimer', result) : result;
+      },
+    },
+  },
   'wakes-without-timer': {
     what: 'a node that wakes does not restart its timers',
     caughtBy: ['S39'],

@@ -18,7 +18,12 @@ import { WallClocks } from '../../kv/wall-clocks.js';
 import { partsOf } from '../../shards/bugs.js';
 import { ShardsChecker } from '../../shards/checker.js';
 import { ShardOperator } from '../../shards/operator.js';
-import { type Cluster, replicaPorts, type WatchedGroup } from '../../shards/replica.js';
+import {
+  type Cluster,
+  replicaPorts,
+  restoreCheckerOf,
+  type WatchedGroup,
+} from '../../shards/replica.js';
 import { SMALL } from '../bugs.js';
 
 const MILLI = 1000;
@@ -108,7 +113,7 @@ export class PortStore {
     const { options, rsm } = plan;
     const configuration = simpleConfiguration({ voters: servers, learners: [] });
     const input: RsmSpawnInput = { options, configuration, rsm };
-    const ports = replicaPorts(cluster);
+    const ports = replicaPorts(cluster, restoreCheckerOf(sim, cluster));
     for (const name of servers) sim.spawn(name, { definition: rsmActor }, { input, ports });
   }
 }
