@@ -365,6 +365,37 @@ test('after a rollback, a migrated instance needs a migration back', async (t) =
   t.equal((await fixed.get('migrated').send(DEPOSIT)).context.balance, 20);
 });
 
+/** This event's name alone makes a shape too large to store. */
+const HUGE = { ['e'.repeat(300_000)]: {} };
+
+test('a rollback from a very large machine keeps the messages from its period', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, plain);
+  const [during, after] = [await old.create('during'), await old.create('after')];
+  const large = account(undefined, 1, { ...REFUNDS, ...HUGE });
+  (await deploy(cluster, large)).kill();
+  await refund(cluster, 'during');
+  await cluster.advance(2 * ROLLBACK_MS);
+  await refund(cluster, 'after');
+  await t.rejects(during.send(DEPOSIT), { message: /'refund'.*rolled back/ });
+  await t.resolves(after.send(DEPOSIT));
+  const next = await deploy(cluster, large);
+  await cluster.advance(2 * LEASE_MS);
+  t.equal((await next.get('during').getSnapshot()).context.refunds, 1);
+});
+
+test('a rollback from a very large machine does not misread a migrated context', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, account('1'));
+  for (const id of ['migrated', 'untouched']) await (await old.create(id)).send(DEPOSIT);
+  const next = await deploy(cluster, account('2', 100, HUGE), CENTS);
+  await next.get('migrated').getSnapshot();
+  next.kill();
+  await cluster.advance(ROLLBACK_MS);
+  t.equal((await old.get('untouched').send(DEPOSIT)).context.balance, 20);
+  await t.rejects(old.get('migrated').send(DEPOSIT), { message: /version 2 .*rolled back/ });
+});
+
 test('a process of release 0.3.0 works until its machine changes, and after a rollback', async (t) => {
   const cluster = new TestCluster();
   const ref = await (await deploy(cluster, plain, {}, 'test', RELEASE_0_3)).create('1');

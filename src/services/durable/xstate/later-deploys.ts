@@ -29,9 +29,14 @@ export interface LaterDeploy extends Shape {
   readonly rolledBackMicros: number;
 }
 
+/** The store keeps no shape for a very large or very old deploy, which may contain anything. */
+function isUnknown({ logics }: Shape): boolean {
+  return logics.size === 0;
+}
+
 /** False if the later deploy is only another build, or only lacks some of the `actors`. */
 export function differsFrom(own: OwnShape, later: Shape): boolean {
-  if (later.logics.size === 0) return true;
+  if (isUnknown(later)) return true;
   return [...later.logics].some(([name, { version, states }]) => {
     const ownLogic = own.logics.get(name);
     if (ownLogic === undefined || ownLogic.version !== version) return true;
@@ -118,7 +123,7 @@ export class StepComparison {
       const [a, b] = [own, later].map(({ states }) => states.get('')?.get(ACTIVE));
       if (!isMachine(logic) && !isSamePart(this.#own, deploy, a, b)) this.change ??= 'a reducer';
     }
-    if (this.#later.some(({ logics }) => logics.size === 0)) this.change ??= 'its definition';
+    if (this.#later.some(isUnknown)) this.change ??= 'its definition';
   }
 
   #compare(logic: AnyActorLogic, nodes: readonly AnyStateNode[], part: string): void {
@@ -158,9 +163,11 @@ export class RolledBackDeploys {
     const versionOf = ({ logics }: Shape): string | undefined => logics.get(name)?.version;
     // The deploys after a migration keep its contexts, even if they have no `migrate` themselves.
     const first = this.#deploys.findIndex((it) => {
-      return it.hasMigrate && versionOf(it) !== machine.version;
+      return it.hasMigrate && (isUnknown(it) || versionOf(it) !== machine.version);
     });
-    return first >= 0 && this.#deploys.slice(first).some((it) => versionOf(it) === version);
+    const mayHaveVersion = (it: Shape): boolean =>
+      isUnknown(it) ? version !== machine.version : versionOf(it) === version;
+    return first >= 0 && this.#deploys.slice(first).some(mayHaveVersion);
   }
 
   /**
@@ -179,11 +186,15 @@ export class RolledBackDeploys {
       [...logics.values()].some((it) => hasHandler([...it.states.values()].map((s) => s.keys())));
     const inActiveState = ({ logics }: Shape): boolean =>
       hasHandler(active.map((it) => logics.get('')?.states.get(pathOfState(it))?.keys()));
-    if (!anywhere(this.#own)) return this.#deploys.some(anywhere);
     const wasRunning = ({ addedMicros, rolledBackMicros }: LaterDeploy): boolean =>
       storedMicros === undefined ||
       (addedMicros <= storedMicros && storedMicros < rolledBackMicros);
-    return !inActiveState(this.#own) && this.#deploys.filter(wasRunning).some(inActiveState);
+    const running = this.#deploys.filter(wasRunning);
+    // A deploy with an unknown shape may handle any event of the application from its period.
+    const isInDoubt = running.some(isUnknown) && !type.startsWith('xstate.');
+    if (!anywhere(this.#own)) return isInDoubt || this.#deploys.some(anywhere);
+    if (inActiveState(this.#own)) return false;
+    return (isInDoubt && storedMicros !== undefined) || running.some(inActiveState);
   }
 }
 
