@@ -7,6 +7,7 @@
  * Without an archive all entries stay in memory. With one, only the recent entries do, and a
  * follower that lags further behind is served from disk.
  */
+import { limit } from '../machines/limits.js';
 
 /** The index of an entry, starting at 1. */
 type Index = number;
@@ -17,8 +18,8 @@ const LENGTH_BYTES = 4;
  * The default maximum size of a chunk. Large chunks avoid an object per entry. A new or freshly
  * compacted log starts with a small chunk, because a simulation creates thousands of logs.
  */
-const CHUNK_BYTES = 256 * 1024;
-const CHUNK_BYTES_FIRST = 4096;
+const CHUNK_BYTES = limit('logCache.chunkBytes', 256 * 1024, [64, 1024]);
+const CHUNK_BYTES_FIRST = limit('logCache.firstChunkBytes', 4096, [16, 128]);
 const CHUNK_GROWTH = 4;
 /** Small enough for V8 to allocate `ends` on its own heap, which costs a tenth as much. */
 const CHUNK_ENTRIES_FIRST = 16;
@@ -49,7 +50,7 @@ export interface LogCacheOptions {
 /** The maximum number of buffers kept for reuse. */
 const FREE_CHUNKS_MAX = 4;
 
-export const RECENT_BYTES = 4 * 1024 * 1024;
+export const RECENT_BYTES = limit('logCache.recentBytes', 4 * 1024 * 1024, [64, 2048]);
 
 /** Consecutive entries in one buffer. */
 interface Chunk {
@@ -96,7 +97,7 @@ export class LogCache {
   #usedBytes = 0;
 
   constructor(options: LogCacheOptions = {}) {
-    const { chunkBytes = CHUNK_BYTES, archive, recentBytes = RECENT_BYTES } = options;
+    const { chunkBytes = CHUNK_BYTES(), archive, recentBytes = RECENT_BYTES() } = options;
     this.#isReused = options.isReused ?? false;
     this.#chunkBytes = chunkBytes;
     this.#archive = archive;
@@ -233,7 +234,7 @@ export class LogCache {
     if (hasSpace) return last;
     this.#evict();
     const grown = CHUNK_GROWTH * lastBytes;
-    const capacityBytes = Math.min(this.#chunkBytes, Math.max(CHUNK_BYTES_FIRST, grown));
+    const capacityBytes = Math.min(this.#chunkBytes, Math.max(CHUNK_BYTES_FIRST(), grown));
     const position = this.#archive?.position ?? 0;
     const chunk: Chunk = {
       first,

@@ -22,7 +22,7 @@ export function takeMessage(batches: Batch[]): Batch[] {
   let [count, sizeBytes] = [0, 0];
   for (const batch of batches) {
     sizeBytes += SHARD_HEAD_BYTES + bytesOf(batch);
-    if (count > 0 && (sizeBytes > BATCH_BYTES_MAX || batch.queue.shard === UNSHARDED)) break;
+    if (count > 0 && (sizeBytes > BATCH_BYTES_MAX() || batch.queue.shard === UNSHARDED)) break;
     count++;
   }
   return batches.splice(0, count);

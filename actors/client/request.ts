@@ -1,4 +1,6 @@
 /** A client's request, and the session that lets the replicas deduplicate its retries. */
+
+import { limit } from '../../machines/limits.js';
 import type { Shard } from '../../machines/shards/configuration.js';
 import type { Micros } from '../ports.js';
 import type { Done, Outcome, RequestKind } from '../rsm/requests.js';
@@ -61,7 +63,7 @@ export class Request {
 }
 
 /** The limit on a session's commands in flight. It is below `SESSION_WINDOW`. */
-const WINDOW = 32_768;
+const WINDOW = limit('client.window', 32_768, [1, 8]);
 
 /** The client side of a session (Raft thesis §6.3). */
 export class Session {
@@ -83,7 +85,7 @@ export class Session {
 
   /** Assigns the next sequence number to the request. Returns false if the window is full. */
   add(request: Request): boolean {
-    if (this.#next >= this.first + WINDOW) return false;
+    if (this.#next >= this.first + WINDOW()) return false;
     request.session = this;
     request.sequence = this.#next++;
     this.#requests.push(request);

@@ -2,6 +2,8 @@
  * A client's state for one shard: the queued requests, the session, and the group to send to. An
  * unsharded group has one such queue, whose route never changes.
  */
+
+import { limit } from '../../machines/limits.js';
 import { type GroupId, NO_GROUP, type Shard } from '../../machines/shards/configuration.js';
 import type { Micros } from '../ports.js';
 import type { RequestKind } from '../rsm/requests.js';
@@ -20,8 +22,8 @@ export interface Batch {
   sizeBytes: number;
 }
 
-const BATCH_REQUESTS_MAX = 4096;
-export const BATCH_BYTES_MAX = 1024 * 1024;
+const BATCH_REQUESTS_MAX = limit('client.batchRequests', 4096, [1, 4]);
+export const BATCH_BYTES_MAX = limit('client.batchBytes', 1024 * 1024, [1, 256]);
 const NO_BYTES = new Uint8Array(0);
 
 export class ShardQueue {
@@ -160,6 +162,6 @@ export class ShardQueue {
 }
 
 function fits({ session, bytes }: Request, batch: Batch): boolean {
-  if (session !== batch.session || batch.requests.length >= BATCH_REQUESTS_MAX) return false;
-  return batch.sizeBytes + bytes.length <= BATCH_BYTES_MAX;
+  if (session !== batch.session || batch.requests.length >= BATCH_REQUESTS_MAX()) return false;
+  return batch.sizeBytes + bytes.length <= BATCH_BYTES_MAX();
 }

@@ -7,14 +7,17 @@
  * waits about as long as that reply took, and never for a message that is much older, so a slow
  * or failed group does not set the pace of the others. Reads are never held.
  */
+
+import { limit } from '../../machines/limits.js';
 import type { Micros } from '../ports.js';
 import { WAIT_MICROS_MIN } from './batch-policy.js';
 import type { ClientHost } from './host.js';
 
 /** With fewer writes in flight, few of them would share an entry. */
-const WRITES_MIN = 8;
+const WRITES_MIN = limit('client.roundWrites', 8, [1, 3]);
 /** A message of this size gains little from more writes, so its reply starts no wait. */
-const FULL = { count: 32, sizeBytes: 32 * 1024 } as const;
+const FULL_COUNT = limit('client.fullMessageRequests', 32, [2, 4]);
+const FULL_BYTES = limit('client.fullMessageBytes', 32 * 1024, [32, 256]);
 /** The longest wait. It bounds the delay that the reply of a slow group can cause. */
 const WAIT_MICROS_MAX: Micros = 10_000;
 
@@ -49,14 +52,14 @@ export class WriteRounds {
   /** Starts to wait for the other groups, if that is worthwhile. Call `ended` afterwards. */
   answered(message: WriteMessage, now: Micros): void {
     if (this.#inFlight.size < 2 || this.isHolding) return;
-    if (message.count >= FULL.count || message.sizeBytes >= FULL.sizeBytes) return;
+    if (message.count >= FULL_COUNT() || message.sizeBytes >= FULL_BYTES()) return;
     const waitMicros = Math.min(now - message.sentAt, WAIT_MICROS_MAX);
     if (waitMicros < WAIT_MICROS_MIN) return;
     const others = [...this.#inFlight].filter(({ to, sentAt }) => {
       return to !== message.to && sentAt >= message.sentAt - waitMicros;
     });
     const writes = others.reduce((sum, { count }) => sum + count, message.count);
-    if (others.length === 0 || writes < WRITES_MIN) return;
+    if (others.length === 0 || writes < WRITES_MIN()) return;
     for (const other of others) this.#awaited.add(other);
     this.#host.setTimer(waitMicros, this.#stopWaiting);
   }

@@ -1,4 +1,6 @@
 /** Reads units (groups of binary fields) from a stream whose chunks may split a unit anywhere. */
+
+import { limit } from '../../machines/limits.js';
 import { ByteReader, concatenate } from './bytes.js';
 import { FieldCutOff, MalformedMessage } from './fields.js';
 
@@ -6,7 +8,7 @@ import { FieldCutOff, MalformedMessage } from './fields.js';
  * The number of bytes first copied from a new chunk to complete a unit that began in the previous
  * chunk.
  */
-const SEAM_BYTES = 1024;
+const SEAM_BYTES = limit('codec.seamBytes', 1024, [1, 32]);
 
 export class UnitReader {
   #begun: Uint8Array = new Uint8Array(0);
@@ -37,7 +39,7 @@ export class UnitReader {
     }
     const begun = this.rest;
     let [at, isMore] = [0, true];
-    const seamBytes = Math.max(SEAM_BYTES, this.#missingBytes);
+    const seamBytes = Math.max(SEAM_BYTES(), this.#missingBytes);
     for (let seam = seamBytes; isMore && at < begun.length; seam *= 4) {
       const bytes = concatenate([begun, piece.subarray(0, seam)]);
       const isWhole = seam >= piece.length;

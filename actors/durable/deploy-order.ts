@@ -6,6 +6,8 @@
  * deploy announces itself at each heartbeat, which counts the time as _absence_ of all later
  * deploys. Their processes then announce themselves too, which resets that count.
  */
+
+import { limit } from '../../machines/limits.js';
 import { amount, flag, list, struct, text, type ValueOf } from '../codec/schema.js';
 import { getOrAdd } from '../get-or-add.js';
 import type {
@@ -23,7 +25,7 @@ const ROLLOUT_LEASES = 120;
 /** A shard forgets a machine's oldest deploy beyond this number. It would count as new again. */
 const DEPLOYS_MAX = 256;
 /** Only this many of the latest deploys keep their shapes. An empty shape matches no other. */
-const SHAPES_MAX = 16;
+const SHAPES_MAX = limit('durable.shapes', 16, [1, 2]);
 /** The approximate heap size of a deploy without its strings. */
 const DEPLOY_BYTES = 160;
 
@@ -190,7 +192,7 @@ function add(
   const deploy = { id, version, shape, hasMigrate, isChange: false, addedMicros: nowMicros };
   all.splice(positionOf(version, all), 0, { ...deploy, ...times });
   for (const [at, it] of all.entries()) {
-    const keepsShape = at >= all.length - SHAPES_MAX;
+    const keepsShape = at >= all.length - SHAPES_MAX();
     all[at] = { ...it, isChange: it.isChange || at > 0, shape: keepsShape ? it.shape : '' };
   }
 }

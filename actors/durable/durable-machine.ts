@@ -4,6 +4,7 @@
  * docs/inside/durable.md describes the protocol.
  */
 
+import { limit } from '../../machines/limits.js';
 import { ALL_WORKERS, isCaller } from '../client-address.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -102,16 +103,20 @@ const HEAD = struct({
   received: list(struct({ from: amount, next: amount })),
   rows: amount,
 });
-const CHUNK_BYTES = 64 * 1024;
+const CHUNK_BYTES = limit('durable.chunkBytes', 64 * 1024, [4, 1024]);
 
 /** While all inboxes together exceed this size, messages wait in their senders' outboxes. */
-const INBOXES_BYTES_MAX = 64 * 1024 * 1024;
+export const INBOXES_BYTES_MAX = limit('durable.inboxesBytes', 64 * 1024 * 1024, [64, 512]);
 /** Flushes keep the outboxes from filling up, so at this size hosts refuse the senders' calls. */
-const FLUSHED_INBOXES_BYTES_MAX = 80 * 1024 * 1024;
+export const FLUSHED_INBOXES_BYTES_MAX = limit(
+  'durable.flushedInboxesBytes',
+  80 * 1024 * 1024,
+  [512, 1024],
+);
 /** The approximate size of the views in a reply. */
-const REPLY_BYTES = 512 * 1024;
+const REPLY_BYTES = limit('durable.replyBytes', 512 * 1024, [1, 1024]);
 /** The most rows that one `LIST` examines, and that one entry deletes because they expired. */
-const SCAN_ROWS_MAX = 2_000;
+const SCAN_ROWS_MAX = limit('durable.scanRows', 2_000, [1, 4]);
 /** After this many conflicts in a row, an instance is reserved for the host that lost them. */
 const CONFLICTS_MAX = 2;
 const RESERVATION_MICROS = 500_000;
@@ -176,7 +181,7 @@ export class DurableMachine implements StateMachine {
           this.#trackedSync(it, revision),
         );
       case DELIVER.code:
-        return this.#serve(DELIVER, command, (it) => this.#deliver(it, INBOXES_BYTES_MAX));
+        return this.#serve(DELIVER, command, (it) => this.#deliver(it, INBOXES_BYTES_MAX()));
       case FLUSH.code:
         return this.#serve(FLUSH, command, (it) => this.#deliver(it, Infinity));
       case LEAVE.code:
@@ -232,7 +237,7 @@ export class DurableMachine implements StateMachine {
   advance({ timeMicros, offsetMicros = 0 }: ApplyContext): void {
     this.#offsetMicros = offsetMicros;
     this.#nowMicros = timeMicros;
-    for (let left = SCAN_ROWS_MAX; left > 0; left--) {
+    for (let left = SCAN_ROWS_MAX(); left > 0; left--) {
       const row = this.#table.earliest(FINISHED);
       if (row === undefined || row.wakeMicros > timeMicros) return;
       // The view of a missing instance has the counter as its version, which must be the newer one.
@@ -314,7 +319,7 @@ export class DurableMachine implements StateMachine {
 
   get #full(): readonly string[] {
     const { full, inboxBytes } = this.#table;
-    return inboxBytes < FLUSHED_INBOXES_BYTES_MAX ? full : [ALL_INBOXES, ...full];
+    return inboxBytes < FLUSHED_INBOXES_BYTES_MAX() ? full : [ALL_INBOXES, ...full];
   }
 
   get #rowSchema(): typeof ROW {
@@ -547,7 +552,7 @@ export class DurableMachine implements StateMachine {
         bytes += bytesOfAll(events);
       }
       bytes += bytesOfView(view);
-      if (bytes >= REPLY_BYTES) break;
+      if (bytes >= REPLY_BYTES()) break;
     }
     return claims;
   }
@@ -659,7 +664,11 @@ export class DurableMachine implements StateMachine {
         items.push({ view, times, position: row.created });
         bytes += bytesOfView(view);
       }
-      if (++scanned === SCAN_ROWS_MAX || bytes >= REPLY_BYTES || items.length === filter?.limit) {
+      if (
+        ++scanned === SCAN_ROWS_MAX() ||
+        bytes >= REPLY_BYTES() ||
+        items.length === filter?.limit
+      ) {
         return { items, cursor: row.created };
       }
     }
@@ -717,7 +726,7 @@ function rowHandedOver(row: Row, record: string, nowMicros: number): Row {
 }
 
 function viewedInboxOf(row: Row | undefined): readonly string[] {
-  return prefixOf(row?.inbox ?? NONE, VIEW_INBOX_BYTES, (body) => body.length);
+  return prefixOf(row?.inbox ?? NONE, VIEW_INBOX_BYTES(), (body) => body.length);
 }
 
 /** A creation that fails or is skipped must not drop a message that can create the instance. */
@@ -810,8 +819,8 @@ function* chunksOf(
   let writer = head;
   for (const [, row] of rows) {
     schema.write(writer, row);
-    if (writer.sizeBytes < CHUNK_BYTES) continue;
-    writer = ByteWriter.in(yield writer.finishInPlace(), 1.25 * CHUNK_BYTES);
+    if (writer.sizeBytes < CHUNK_BYTES()) continue;
+    writer = ByteWriter.in(yield writer.finishInPlace(), 1.25 * CHUNK_BYTES());
   }
   yield writer.finishInPlace();
 }

@@ -1,5 +1,6 @@
 /** The instances of one shard, with indexes by deadline, state, owner and order of creation. */
 
+import { limit } from '../../machines/limits.js';
 import { BinaryHeap } from '../binary-heap.js';
 import {
   amount,
@@ -65,9 +66,13 @@ export const FINISHED = '';
 const ROW_BYTES = 320;
 const STRING_BYTES = 24;
 /** An index is rebuilt when it has this many entries more than twice the number of rows. */
-const STALE_ENTRIES_MIN = 1024;
+const STALE_ENTRIES_MIN = limit('durable.staleEntries', 1024, [0, 4]);
 /** Hosts refuse calls that send messages to a stalled instance whose inbox has this size. */
-const STALLED_INBOX_BYTES_MAX = 16 * 1024 * 1024;
+export const STALLED_INBOX_BYTES_MAX = limit(
+  'durable.stalledInboxBytes',
+  16 * 1024 * 1024,
+  [1, 256],
+);
 
 /** The instances of one machine. */
 class MachineIndex {
@@ -160,7 +165,7 @@ export class InstanceTable {
     const index = this.#indexOf(row.key);
     this.#rows.delete(row.key);
     this.#account(index, row, undefined);
-    if (index.keys.length <= 2 * --index.size + STALE_ENTRIES_MIN) return;
+    if (index.keys.length <= 2 * --index.size + STALE_ENTRIES_MIN()) return;
     const isLive = index.keys.map((key, at) => this.get(key)?.created === index.created[at]);
     index.keys = index.keys.filter((_, at) => isLive[at]);
     index.created = index.created.filter((_, at) => isLive[at]);
@@ -217,8 +222,8 @@ export class InstanceTable {
     }
     const [bytesBefore, bytesAfter] = [stalledInboxBytesOf(before), stalledInboxBytesOf(after)];
     this.#stalledInboxBytes += bytesAfter - bytesBefore;
-    if (before && bytesBefore >= STALLED_INBOX_BYTES_MAX) this.#full.delete(before.key);
-    if (after && bytesAfter >= STALLED_INBOX_BYTES_MAX) this.#full.add(after.key);
+    if (before && bytesBefore >= STALLED_INBOX_BYTES_MAX()) this.#full.delete(before.key);
+    if (after && bytesAfter >= STALLED_INBOX_BYTES_MAX()) this.#full.add(after.key);
     if (before?.owner === after?.owner) return;
     if (after?.owner) getOrAdd(this.#owned, after.owner, () => new Set()).add(after.key);
     if (!before?.owner) return;
@@ -230,7 +235,7 @@ export class InstanceTable {
     const queue = queueOf(row);
     const deadlines = getOrAdd(this.#deadlines, queue, () => new BinaryHeap(isEarlier));
     deadlines.push({ atMicros: row.wakeMicros, key: row.key });
-    if (deadlines.size <= 2 * this.size + STALE_ENTRIES_MIN) return;
+    if (deadlines.size <= 2 * this.size + STALE_ENTRIES_MIN()) return;
     // A row that returns to an earlier deadline has two valid entries. Keep one.
     const kept = new Set<string>();
     deadlines.filter((it) => {

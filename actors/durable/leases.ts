@@ -1,4 +1,6 @@
 /** The hosts that run jobs or watch instances in one shard, with their leases and notices. */
+
+import { limit } from '../../machines/limits.js';
 import { amount, list, struct, text, type ValueOf } from '../codec/schema.js';
 import { getOrAdd } from '../get-or-add.js';
 import { bytesOfAll } from './instance-table.js';
@@ -23,12 +25,12 @@ export interface Lease {
 }
 
 /** Above this size, a host's notices are replaced by one notice that reports the loss. */
-const NOTICES_BYTES_MAX = 4 * 1024 * 1024;
+const NOTICES_BYTES_MAX = limit('durable.noticesBytes', 4 * 1024 * 1024, [256, 2048]);
 const VIEW_BYTES = 256;
 /** A snapshot stores held events as a lease, whose name is this prefix and the instance's key. */
 const HELD = '#held ';
 /** When an instance's held events have this size, calls that may add to them are refused. */
-const HELD_BYTES_MAX = 1024 * 1024;
+export const HELD_BYTES_MAX = limit('durable.heldBytes', 1024 * 1024, [1, 1024]);
 
 export class Leases {
   readonly #leases = new Map<string, Lease>();
@@ -76,7 +78,7 @@ export class Leases {
   }
 
   addNotice(lease: Lease, view: View, events: readonly string[]): void {
-    if (lease.noticeBytes > NOTICES_BYTES_MAX) this.#loseNotices(lease);
+    if (lease.noticeBytes > NOTICES_BYTES_MAX()) this.#loseNotices(lease);
     const notice = { number: this.#nextNumber(), views: [view], events };
     lease.notices.push(notice);
     lease.noticeBytes += bytesOfNotice(notice);
@@ -97,7 +99,7 @@ export class Leases {
   }
 
   canHoldEvents(key: string): boolean {
-    return (this.#held.get(HELD + key)?.noticeBytes ?? 0) < HELD_BYTES_MAX;
+    return (this.#held.get(HELD + key)?.noticeBytes ?? 0) < HELD_BYTES_MAX();
   }
 
   /** Keeps the events for an instance's jobs until a worker claims them. */

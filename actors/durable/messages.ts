@@ -3,6 +3,8 @@
  * body starts with `HEADER`, its kind, the sending shard and the time of sending. A body without
  * an envelope passes through these functions unchanged.
  */
+
+import { limit } from '../../machines/limits.js';
 import { HEADER, type Transfer } from './protocol.js';
 
 const KINDS = { plain: `${HEADER}m`, creating: `${HEADER}c` };
@@ -11,7 +13,7 @@ const TIME_AT = SOURCE_AT + 4;
 const PAYLOAD_AT = TIME_AT + 14;
 
 /** The inbox in a view ends with the message that reaches this size. */
-export const VIEW_INBOX_BYTES = 16 * 1024;
+export const VIEW_INBOX_BYTES = limit('durable.viewInboxBytes', 16 * 1024, [1, 128]);
 
 /** The shard `from` sets the time when it commits the message. */
 export function withEnvelope(payload: string, from: number, creates: boolean): string {
@@ -78,5 +80,5 @@ export function mergeByTime(
 
 /** Whether the shard may hold more messages than this inbox of a view. */
 export function isTruncated(inbox: readonly string[]): boolean {
-  return inbox.reduce((sum, body) => sum + body.length, 0) >= VIEW_INBOX_BYTES;
+  return inbox.reduce((sum, body) => sum + body.length, 0) >= VIEW_INBOX_BYTES();
 }

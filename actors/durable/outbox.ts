@@ -2,6 +2,8 @@
  * The messages that a shard's instances have sent and that their recipients' shards have not yet
  * confirmed. Each destination has one lane, whose messages have consecutive sequence numbers.
  */
+
+import { limit } from '../../machines/limits.js';
 import { amount, list, struct, type ValueOf } from '../codec/schema.js';
 import { getOrAdd } from '../get-or-add.js';
 import { convertTimes, withTime } from './messages.js';
@@ -25,9 +27,9 @@ interface Lane {
 }
 
 /** Above this size, calls that send messages are refused. */
-const OUTBOX_BYTES_MAX = 16 * 1024 * 1024;
+export const OUTBOX_BYTES_MAX = limit('durable.outboxBytes', 16 * 1024 * 1024, [128, 1024]);
 /** A transfer ends with the message that reaches this size. */
-const TRANSFER_BYTES = 64 * 1024;
+const TRANSFER_BYTES = limit('durable.transferBytes', 64 * 1024, [1, 512]);
 const MESSAGE_BYTES = 96;
 
 export class Outbox {
@@ -50,7 +52,7 @@ export class Outbox {
   }
 
   get isFull(): boolean {
-    return this.#sizeBytes >= OUTBOX_BYTES_MAX;
+    return this.#sizeBytes >= OUTBOX_BYTES_MAX();
   }
 
   get wakeMicros(): number {
@@ -77,7 +79,7 @@ export class Outbox {
   peek(from: number, to: number, next: number, nowMicros: number): ReplyOf<typeof PEEK> {
     const lane = this.#lanes.get(to) ?? { first: 0, messages: [] };
     const first = Math.max(next, lane.first);
-    const messages = prefixOf(lane.messages.slice(first - lane.first), TRANSFER_BYTES, bytesOf);
+    const messages = prefixOf(lane.messages.slice(first - lane.first), TRANSFER_BYTES(), bytesOf);
     const transfer = convertTimes({ from, to, first, messages }, nowMicros);
     return { transfer, end: lane.first + lane.messages.length, nowMicros };
   }

@@ -3,6 +3,8 @@
  * (put, append, get and versioned put), plus delete and locks. It does not deduplicate commands:
  * the session layer does that before a command arrives here.
  */
+
+import { limit } from '../../machines/limits.js';
 import { stringOf } from '../codec/byte-strings.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -57,8 +59,8 @@ export interface KvMachineOptions {
   readonly notify?: (waiter: Waiter) => void;
 }
 
-const WHOLE_BYTES_MAX = 512 * 1024;
-const CHUNK_BYTES = 64 * 1024;
+const WHOLE_BYTES_MAX = limit('kv.wholeSnapshotBytes', 512 * 1024, [1, 256]);
+const CHUNK_BYTES = limit('kv.chunkBytes', 64 * 1024, [4, 256]);
 /** The overhead of an item in a snapshot, in addition to its key and value. */
 const ITEM_BYTES = 16;
 
@@ -89,7 +91,7 @@ export class KvMachine implements StateMachine {
   #versionFloor = 0;
 
   constructor(options: KvMachineOptions = {}) {
-    const { wholeBytesMax = WHOLE_BYTES_MAX, chunkBytes = CHUNK_BYTES } = options;
+    const { wholeBytesMax = WHOLE_BYTES_MAX(), chunkBytes = CHUNK_BYTES() } = options;
     this.#locks = new Locks(options.notify);
     this.#wholeBytesMax = wholeBytesMax;
     this.#chunkBytes = chunkBytes;

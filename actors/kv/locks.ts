@@ -9,19 +9,20 @@
  * queue only until its place expires, and not for the lock's whole time to live.
  */
 
+import { limit } from '../../machines/limits.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { blob, count, list, pair, struct, text } from '../codec/schema.js';
 import type { Holder, WaitOutcome } from './commands.js';
 
 /** When the queue is full, a new waiter gets no place and retries with its next heartbeat. */
-export const LOCK_WAITERS_MAX = 10_000;
+export const LOCK_WAITERS_MAX = limit('kv.lockWaiters', 10_000, [1, 2]);
 
 /**
  * While memory or disk space is short, a shard's locks and queues may still grow to this size. An
  * application can then elect a leader, or take the lock that it needs to delete data. The limit
  * and the sizes below decide the results of commands, so a change needs a new cluster version.
  */
-const ALLOWANCE_BYTES = 64 * 1024;
+const ALLOWANCE_BYTES = limit('kv.lockAllowanceBytes', 64 * 1024, [1, 512]);
 /** The approximate memory of a holder or a waiter, apart from its strings. */
 const RECORD_BYTES = 160;
 
@@ -75,7 +76,7 @@ export class Locks {
   /** Whether a claim is too large to accept during a shortage. A queued waiter keeps its turn. */
   exceedsAllowance(name: string, claim: Claim, ticket?: string): boolean {
     if (ticket !== undefined && this.#queues.get(name)?.has(ticket) === true) return false;
-    return this.#sizeBytes + holderBytes(name, claim) > ALLOWANCE_BYTES;
+    return this.#sizeBytes + holderBytes(name, claim) > ALLOWANCE_BYTES();
   }
 
   /** Returns the lock's holder at `timeMicros`, if any. */
@@ -110,7 +111,7 @@ export class Locks {
     const queue = this.#queues.get(name) ?? new Map<string, Waiter>();
     this.#queues.set(name, queue);
     const before = queue.get(waiter.ticket);
-    if (queue.size < LOCK_WAITERS_MAX || before !== undefined) {
+    if (queue.size < LOCK_WAITERS_MAX() || before !== undefined) {
       queue.set(waiter.ticket, waiter);
       this.#sizeBytes += waiterBytes(name, waiter) - waiterBytes(name, before);
     }

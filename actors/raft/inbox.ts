@@ -4,6 +4,7 @@
  * one event (more if they are large), and then all reads in one event.
  */
 
+import { limit } from '../../machines/limits.js';
 import type { EventOf, RaftEvent, SnapshotBytes } from '../../machines/raft/messages.js';
 import type { Draft } from '../../machines/raft/state.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -14,7 +15,7 @@ import { packCommands } from './entries.js';
 import { decodeMessage } from './wire.js';
 
 /** The approximate size limit of one `propose` event, and thus of its log record. */
-const PROPOSE_BYTES_MAX = 4 * 1024 * 1024;
+const PROPOSE_BYTES_MAX = limit('raft.proposeBytes', 4 * 1024 * 1024, [1, 256]);
 
 /** The event that the service sends with `complete('service', …)` when a snapshot is ready. */
 export interface SnapshotTaken {
@@ -132,7 +133,7 @@ class Inbox {
   #propose(envelope: Envelope): void {
     this.#proposals.push(envelope);
     this.#proposalBytes += envelope.payload.length;
-    if (this.#proposalBytes >= PROPOSE_BYTES_MAX) this.#flush();
+    if (this.#proposalBytes >= PROPOSE_BYTES_MAX()) this.#flush();
   }
 
   #flush(): void {

@@ -6,6 +6,8 @@
  * A snapshot is valid only once its last record, the marker, is written. A large snapshot is stored
  * in a separate file, which is made durable before the marker that names it.
  */
+
+import { limit } from '../../machines/limits.js';
 import type { Configuration } from '../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../machines/raft/effects.js';
 import {
@@ -38,7 +40,7 @@ const MARKER = 3;
 const LATE_MARKER = 4;
 
 /** The approximate size limit of a record of rewritten entries or snapshot bytes. */
-const RECORD_BYTES = 1024 * 1024;
+const RECORD_BYTES = limit('raft.recordBytes', 1024 * 1024, [128, 4096]);
 
 type PersistSnapshot = Extract<RaftEffect, { type: 'persistSnapshot' }>;
 
@@ -65,8 +67,8 @@ export function writeSnapshot(
   const isFile = !(bytes instanceof Uint8Array);
   const sizeBytes = isFile ? bytes.sizeBytes : bytes.byteLength;
   let token = effect.firstToken;
-  for (let at = 0; !isFile && at < sizeBytes; at += RECORD_BYTES) {
-    const piece = bytes.subarray(at, at + RECORD_BYTES);
+  for (let at = 0; !isFile && at < sizeBytes; at += RECORD_BYTES()) {
+    const piece = bytes.subarray(at, at + RECORD_BYTES());
     storage.write([headerOf([PIECE, snapshot.index, at]), piece], token++);
   }
   const { index, term, configuration } = snapshot;
@@ -115,7 +117,7 @@ function endOfRecord(log: LogCache, first: number, last: number): number {
   let end = first;
   log.forEach(first, last, (index, entry) => {
     bytes += entry.byteLength;
-    if (bytes <= RECORD_BYTES) end = index;
+    if (bytes <= RECORD_BYTES()) end = index;
   });
   return end;
 }

@@ -3,6 +3,8 @@
  * that is being received. A small snapshot is kept in memory and persisted as log records. A large
  * snapshot is a separate file that is written and read in chunks.
  */
+
+import { limit } from '../../machines/limits.js';
 import type { NodeId } from '../../machines/raft/configuration.js';
 import type { SnapshotMetadata } from '../../machines/raft/log-metadata.js';
 import type { SnapshotBytes } from '../../machines/raft/messages.js';
@@ -62,10 +64,10 @@ export interface StoredSnapshot {
  * A snapshot up to this size is stored in the log, so that it shares one write and one sync with
  * the other records.
  */
-export const RECORD_SNAPSHOT_BYTES_MAX = 1024 * 1024;
+export const RECORD_SNAPSHOT_BYTES_MAX = limit('raft.recordSnapshotBytes', 1024 * 1024, [16, 1024]);
 
 /** The snapshot bytes in one message. */
-const PIECE_BYTES = 256 * 1024;
+const PIECE_BYTES = limit('raft.snapshotPieceBytes', 256 * 1024, [512, 4096]);
 
 export interface SnapshotStoreOptions {
   /** If omitted, all snapshots are kept in memory. */
@@ -94,7 +96,11 @@ export class SnapshotStore {
   readonly #announced = new Set<string>();
 
   constructor(options: SnapshotStoreOptions = {}) {
-    const { files, recordBytesMax = RECORD_SNAPSHOT_BYTES_MAX, pieceBytes = PIECE_BYTES } = options;
+    const {
+      files,
+      recordBytesMax = RECORD_SNAPSHOT_BYTES_MAX(),
+      pieceBytes = PIECE_BYTES(),
+    } = options;
     this.pieceBytes = pieceBytes;
     this.#files = files;
     this.#recordBytesMax = recordBytesMax;

@@ -3,6 +3,8 @@
  * one log index, which the reader then fetches in chunks while the group keeps serving. Captures
  * exist only in the leader's memory. docs/inside/storage.md describes the protocol.
  */
+
+import { limit } from '../../machines/limits.js';
 import type { ByteWriter } from '../codec/bytes.js';
 import type { Micros } from '../ports.js';
 import {
@@ -21,9 +23,9 @@ export const PAUSE_MICROS_MAX = 1_000_000;
 /** A capture is dropped when its reader has sent no query for this long. */
 export const IDLE_MICROS_MAX = 60_000_000;
 /** Further captures are refused with `busy`, because each one retains overwritten values. */
-export const CAPTURES_MAX = 8;
+export const CAPTURES_MAX = limit('backup.captures', 8, [1, 2]);
 /** The size of a chunk. Producing one delays the leader's clients by less than a millisecond. */
-const CHUNK_BYTES = 128 * 1024;
+const CHUNK_BYTES = limit('backup.chunkBytes', 128 * 1024, [64, 512]);
 
 interface Pause {
   /** Differs between two pauses, so that a capture detects writes between them. */
@@ -133,7 +135,7 @@ export class BackupSource {
     const pausedToken = this.#pauses.get(id)?.token ?? 0;
     this.#pauses.delete(id);
     if (pausedToken !== token) return backupReply('gone');
-    if (this.#captures.size >= CAPTURES_MAX) return backupReply('busy');
+    if (this.#captures.size >= CAPTURES_MAX()) return backupReply('busy');
     const held = heldShards(this.#replicated).filter(({ stage }) => stage !== 'arriving');
     const description = {
       ...watermarksOf(this.#replicated),
@@ -158,14 +160,14 @@ function chunkOf(capture: OpenCapture, shard: number, number: number): ByteWrite
   if (capture.last?.shard === shard && capture.last.number === number) return capture.last.reply;
   const snapshot = capture.shards.get(shard);
   if (snapshot?.nextNumber !== number) return undefined;
-  const reply = backupReply('ok', CHUNK_BYTES);
+  const reply = backupReply('ok', CHUNK_BYTES());
   snapshot.writeNext(reply);
   capture.last = { shard, number, reply };
   return reply;
 }
 
 export function isLastChunk(chunk: Uint8Array): boolean {
-  return chunk.length < CHUNK_BYTES;
+  return chunk.length < CHUNK_BYTES();
 }
 
 /** Cuts a snapshot into chunks of `CHUNK_BYTES`. */
@@ -180,7 +182,7 @@ class ChunkedSnapshot {
 
   writeNext(writer: ByteWriter): void {
     this.nextNumber++;
-    for (let left = CHUNK_BYTES; left > 0; ) {
+    for (let left = CHUNK_BYTES(); left > 0; ) {
       if (this.#rest.length === 0) {
         const { done, value } = this.#pieces.next();
         if (done === true) return;

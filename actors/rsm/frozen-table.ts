@@ -6,6 +6,8 @@
  * Entries are iterated in insertion order. That order is the same on every replica, including one
  * that restored a snapshot. No operation rehashes or copies the whole table, so no call is slow.
  */
+
+import { limit } from '../../machines/limits.js';
 import { type ClosingIterator, closing } from './closing.js';
 import { StepwiseMap } from './stepwise-map.js';
 
@@ -28,7 +30,7 @@ interface Block<V> {
   count: number;
 }
 
-const BLOCK_SLOTS = 1024;
+const BLOCK_SLOTS = limit('table.blockSlots', 1024, [1, 8]);
 /** A block is compacted when it has this many slots for each remaining entry. */
 const SLOTS_PER_ENTRY_MAX = 4;
 
@@ -42,7 +44,7 @@ export class FrozenTable<V> {
   /** The active iterators over the current blocks. */
   #walks: Walk<V>[] = [];
 
-  constructor(blockSlots = BLOCK_SLOTS) {
+  constructor(blockSlots = BLOCK_SLOTS()) {
     this.#blockSlots = blockSlots;
     this.#blocks.set(0, this.#last);
   }

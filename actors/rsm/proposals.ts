@@ -1,4 +1,6 @@
 /** Packs the proposals of a turn, and their callers, into `propose` events for the Raft machine. */
+
+import { limit } from '../../machines/limits.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
 import type { Micros } from '../ports.js';
 import type { Caller } from '../raft/clients.js';
@@ -11,7 +13,7 @@ export interface Proposal extends Caller {
 }
 
 /** The size limit of one event, and so of one log record. A single larger batch is not split. */
-const PROPOSE_BYTES_MAX = 4 * 1024 * 1024;
+const PROPOSE_BYTES_MAX = limit('rsm.proposeBytes', 4 * 1024 * 1024, [1, 256]);
 /** The header of a packed entry: its length and its Raft entry kind. */
 export const PACKED_HEAD_BYTES = 5;
 
@@ -26,7 +28,7 @@ export function proposeEvents(
   let from = 0;
   let bytes = 0;
   for (const [at, { entry }] of proposals.entries()) {
-    if (at > from && bytes + entry.length > PROPOSE_BYTES_MAX) {
+    if (at > from && bytes + entry.length > PROPOSE_BYTES_MAX()) {
       events.push(eventOf(proposals.slice(from, at), timeMicros, now, shortage));
       from = at;
       bytes = 0;

@@ -95,7 +95,7 @@ export function runQueries(
   machine: QueryReader,
   queries: readonly Uint8Array[],
   context: ReadContext,
-  replyBytesFull = REPLY_BYTES_FULL,
+  replyBytesFull = REPLY_BYTES_FULL(),
 ): Uint8Array[] | undefined {
   const results: Uint8Array[] = [];
   let sizeBytes = 0;

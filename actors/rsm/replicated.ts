@@ -47,7 +47,7 @@ export function snapshotHeadAt(unixMicros: number, lagMicros: number): Uint8Arra
 export class Replicated implements LogTime {
   readonly machine: StateMachine;
   /** The size at which a reply takes no more results. It is not replicated state. */
-  replyBytesFull = REPLY_BYTES_FULL;
+  replyBytesFull = REPLY_BYTES_FULL();
   readonly #sessions: Sessions;
   #timeMicros = 0;
   #offsetMicros = 0;

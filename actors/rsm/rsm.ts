@@ -8,6 +8,7 @@
  * state has caught up with the commit index, the replica answers no reads and does no leader work.
  */
 
+import { limit } from '../../machines/limits.js';
 import type { RaftEffect } from '../../machines/raft/effects.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
 import { CLUSTER_VERSION, CLUSTER_VERSION_3 } from '../cluster-version.js';
@@ -83,12 +84,17 @@ export interface Pace {
 }
 
 /** A slice of small commands takes a few milliseconds. */
-export const DEFAULT_PACE: Pace = {
-  sliceBytes: 128 * 1024,
-  wholeBytesMax: 512 * 1024,
-  acknowledgesFirst: true,
-  collectMicros: 20_000,
-};
+const SLICE_BYTES = limit('rsm.sliceBytes', 128 * 1024, [128, 2048]);
+const WHOLE_BYTES_MAX = limit('rsm.wholeRestoreBytes', 512 * 1024, [1, 512]);
+
+export function defaultPace(): Pace {
+  return {
+    sliceBytes: SLICE_BYTES(),
+    wholeBytesMax: WHOLE_BYTES_MAX(),
+    acknowledgesFirst: true,
+    collectMicros: 20_000,
+  };
+}
 
 /** The fixed cost that each entry adds to a slice, in addition to its size. */
 const ENTRY_BYTES = 64;
@@ -110,7 +116,7 @@ const TIME_ENTRY_INTERVAL_MICROS = 60_000_000;
  * A new leader buffers proposals until it can timestamp them. Beyond this many bytes, it replies
  * with `busy`.
  */
-const HELD_BYTES_MAX = 32 * 1024 * 1024;
+const HELD_BYTES_MAX = limit('rsm.heldBytes', 32 * 1024 * 1024, [1, 256]);
 
 /** The facilities that a replica's host provides to the service. */
 export interface RsmHost {
@@ -208,7 +214,7 @@ export class Rsm implements RaftService {
       },
     });
     this.#time = parts.time ?? new TimeKeeper(replicated, options);
-    this.#pace = parts.pace ?? DEFAULT_PACE;
+    this.#pace = parts.pace ?? defaultPace();
     this.#backlog = new Backlog(host.log, (...entry) => this.#execute(...entry));
   }
 
@@ -578,7 +584,7 @@ export class Rsm implements RaftService {
   }
 
   #hold(proposal: Proposal): void {
-    if (isClient(proposal) && this.#heldBytes >= HELD_BYTES_MAX) {
+    if (isClient(proposal) && this.#heldBytes >= HELD_BYTES_MAX()) {
       this.#refuse([proposal], 'busy');
       return;
     }

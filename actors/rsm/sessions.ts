@@ -7,6 +7,8 @@
  * sessions expire by log time (I7). A client opens a session with an explicit command. An expired
  * session is therefore never mistaken for a new one, which would execute its commands again.
  */
+
+import { limit } from '../../machines/limits.js';
 import { bytesOf, stringOf } from '../codec/byte-strings.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
 
@@ -30,11 +32,11 @@ export interface Session {
  */
 type Reply = Uint8Array | string;
 
-const STRING_BYTES_MAX = 64;
+const STRING_BYTES_MAX = limit('sessions.stringBytes', 64, [0, 16]);
 
 /** Reuses the previous reply if it is equal, which is common and avoids an allocation. */
 function replyOf(bytes: Uint8Array, before: Reply | undefined): Reply {
-  if (bytes.length > STRING_BYTES_MAX) return bytes;
+  if (bytes.length > STRING_BYTES_MAX()) return bytes;
   if (typeof before !== 'string' || before.length !== bytes.length) return stringOf(bytes);
   for (let at = 0; at < bytes.length; at++) {
     if (before.charCodeAt(at) !== bytes[at]) return stringOf(bytes);
@@ -57,8 +59,8 @@ export const SECRET_SESSIONS = 2 ** 52;
  * sessions end or lose their replies. A retry then fails, and never executes twice. The limits
  * decide which commands of a log execute, so changing them needs a new cluster version.
  */
-const SECRET_SESSIONS_MAX = 65_536;
-const SECRET_REPLY_BYTES_MAX = 64 * 1024 * 1024;
+const SECRET_SESSIONS_MAX = limit('sessions.remoteSessions', 65_536, [2, 4]);
+const SECRET_REPLY_BYTES_MAX = limit('sessions.remoteReplyBytes', 64 * 1024 * 1024, [128, 1024]);
 const REPLY_OVERHEAD_BYTES = 64;
 
 export class Sessions {
@@ -89,7 +91,7 @@ export class Sessions {
       if (random !== undefined) id = SECRET_SESSIONS + ((random + id) % SECRET_SESSIONS);
     } while (random !== undefined && this.#byId.has(id));
     this.#add(id, timeMicros, 1);
-    if (this.#secretCount > SECRET_SESSIONS_MAX) this.#evict();
+    if (this.#secretCount > SECRET_SESSIONS_MAX()) this.#evict();
     return id;
   }
 
@@ -126,7 +128,7 @@ export class Sessions {
       session.more.set(sequence, reply);
     }
     this.#account(session, reply, 1);
-    if (this.#secretReplyBytes > SECRET_REPLY_BYTES_MAX) this.#evict();
+    if (this.#secretReplyBytes > SECRET_REPLY_BYTES_MAX()) this.#evict();
   }
 
   /** Drops sessions that have been idle for their TTL. Called for every log entry. */
@@ -188,8 +190,8 @@ export class Sessions {
   #evict(): void {
     for (const [id, session] of this.#byId) {
       if (!session.isSecret) continue;
-      if (this.#secretCount > SECRET_SESSIONS_MAX) this.#delete(id, session);
-      else if (this.#secretReplyBytes <= SECRET_REPLY_BYTES_MAX) return;
+      if (this.#secretCount > SECRET_SESSIONS_MAX()) this.#delete(id, session);
+      else if (this.#secretReplyBytes <= SECRET_REPLY_BYTES_MAX()) return;
       else
         for (const [sequence] of repliesOf(session).slice(-1)) this.#forget(session, sequence + 1);
     }

@@ -4,9 +4,10 @@
  * when those entries are larger than the last snapshot. The total cost of snapshots is then
  * proportional to the bytes written to the log.
  */
+import { limit } from '../../machines/limits.js';
 
 /** The minimum size of entries to replay that justifies a snapshot. */
-const REPLAYED_BYTES_MIN = 4 * 1024 * 1024;
+const REPLAYED_BYTES_MIN = limit('rsm.replayedBytes', 4 * 1024 * 1024, [256, 4096]);
 
 export interface Sizes {
   readonly logBytes: number;
@@ -43,7 +44,7 @@ export class SnapshotRule {
     if (this.#logBytesMax < 0) return false;
     const { logBytes, snapshotBytes = Number.POSITIVE_INFINITY } = sizes();
     if (logBytes > this.#logBytesMax && 2 * this.#appliedBytes >= logBytes) return true;
-    const replayedMax = Math.max(REPLAYED_BYTES_MIN, snapshotBytes);
+    const replayedMax = Math.max(REPLAYED_BYTES_MIN(), snapshotBytes);
     return this.#appliedBytes > replayedMax;
   }
 }

@@ -3,6 +3,7 @@
  * takes about 0.5 s for a million entries and would trigger an election. This map spreads its
  * entries over many small maps and splits one at a time (linear hashing).
  */
+import { limit } from '../../machines/limits.js';
 
 /**
  * The heap overhead of an entry with a small object as its value, excluding the key's characters.
@@ -10,7 +11,7 @@
 const ENTRY_HEAP_BYTES = 400;
 
 /** The mean number of entries per part that triggers a split. A split takes about 1 ms. */
-const PART_SIZE = 4096;
+const PART_SIZE = limit('table.partSize', 4096, [1, 4]);
 
 export class StepwiseMap<V> {
   readonly #partSize: number;
@@ -23,7 +24,7 @@ export class StepwiseMap<V> {
   #lastKey: string | undefined;
   #lastPart: Map<string, V> | undefined;
 
-  constructor(partSize = PART_SIZE) {
+  constructor(partSize = PART_SIZE()) {
     this.#partSize = partSize;
   }
 

@@ -4,6 +4,7 @@
  * entry, so the leader only fills in the timestamp.
  */
 
+import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { Address, Outgoing } from '../ports.js';
@@ -35,7 +36,7 @@ export const COMMAND_BYTES_MAX = 15 * 1024 * 1024;
  * have no result. The gateway drops a message of more than 64 MiB, so a batch with many large
  * results could otherwise never be answered.
  */
-export const REPLY_BYTES_FULL = 8 * 1024 * 1024;
+export const REPLY_BYTES_FULL = limit('rsm.replyBytes', 8 * 1024 * 1024, [1, 256]);
 
 /** The largest result that fits in a message between servers, after two nearly full replies. */
 export const RESULT_BYTES_MAX = 32 * 1024 * 1024;
@@ -239,12 +240,12 @@ export function encodeResults(results: readonly CommandResult[]): Uint8Array {
 }
 
 /** A single result of at least this size is sent after its header without being copied. */
-const LARGE_RESULT_BYTES = 16 * 1024;
+const LARGE_RESULT_BYTES = limit('rsm.largeResultBytes', 16 * 1024, [1, 64]);
 
 /** Like `encodeResults`, but returns a message payload, which may have several parts. */
 export function payloadOfResults(results: readonly Uint8Array[]): Outgoing['payload'] {
   const [result] = results;
-  const isLarge = results.length === 1 && (result?.length ?? 0) >= LARGE_RESULT_BYTES;
+  const isLarge = results.length === 1 && (result?.length ?? 0) >= LARGE_RESULT_BYTES();
   if (result === undefined || !isLarge) return encodeResults(results);
   return [new ByteWriter(5).u8(0).u32(result.length).finish(), result];
 }

@@ -4,6 +4,7 @@
  * machine (`actors/rsm`), so retried commands take effect once and queries are linearizable.
  */
 
+import { limit } from '../../machines/limits.js';
 import { type Change, changed, redistributed } from '../../machines/shards/changes.js';
 import {
   emptyConfiguration,
@@ -63,8 +64,8 @@ export interface ShownController {
   readonly complete: number;
 }
 
-const HISTORY_MIN = 1024;
-const PENDING_MAX = 1024;
+const HISTORY_MIN = limit('controller.history', 1024, [1, 4]);
+const PENDING_MAX = limit('controller.pending', 1024, [1, 4]);
 /** Version 1 has no placement. */
 const SNAPSHOT_VERSIONS = [1, 2];
 const SNAPSHOT_VERSION = 2;
@@ -101,8 +102,8 @@ export class ControllerMachine implements StateMachine {
     if (!Number.isInteger(shards) || shards < 1 || shards > SHARDS_MAX) {
       throw new RangeError(`there are 1 … ${SHARDS_MAX} shards, not ${shards}`);
     }
-    this.#historyMin = Math.max(1, historyMin ?? HISTORY_MIN);
-    this.#pendingMax = pendingMax ?? PENDING_MAX;
+    this.#historyMin = Math.max(1, historyMin ?? HISTORY_MIN());
+    this.#pendingMax = pendingMax ?? PENDING_MAX();
     this.#history = [emptyConfiguration(shards)];
   }
 

@@ -316,7 +316,7 @@ export class GroupMachine implements StateMachine {
   /** A client of release 0.1.1 fails a request whose result is omitted from a shard's reply. */
   get #replyBytesFull(): number {
     const isOld = this.#options.clusterVersion?.() === CLUSTER_VERSION_1;
-    return isOld ? Number.POSITIVE_INFINITY : REPLY_BYTES_FULL;
+    return isOld ? Number.POSITIVE_INFINITY : REPLY_BYTES_FULL();
   }
 
   /** Rejects an operation. For a moving shard, the reply names the other group in the move. */

@@ -2,6 +2,8 @@
  * The snapshot format of a group: its configurations, the state of each shard, and each shard's
  * content. It is written in chunks, which all reflect the moment when the snapshot was taken.
  */
+
+import { limit } from '../../machines/limits.js';
 import type { Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import { SHARD_VALUES } from '../../machines/shards/shard.js';
 import { type ByteReader, ByteWriter } from '../codec/bytes.js';
@@ -17,7 +19,7 @@ const SNAPSHOT_VERSION = 1;
 const SNAPSHOT_VERSION_SEPARATE_CLOCKS = 2;
 /** Marks the end of a shard's chunks. */
 const END = 0xffff_ffff;
-const SMALL_BYTES = 4096;
+const SMALL_BYTES = limit('group.copiedPieceBytes', 4096, [1, 128]);
 
 /** The parts of a slot that a snapshot holds. */
 type StoredSlot = Pick<ShardSlot, 'state' | 'staged'> & {
@@ -72,7 +74,7 @@ function* framed(
   const iterator: Iterator<Uint8Array, unknown, Uint8Array | undefined> = pieces[Symbol.iterator]();
   for (let next = iterator.next(); next.done !== true; ) {
     const piece = next.value;
-    if (piece.length < SMALL_BYTES) {
+    if (piece.length < SMALL_BYTES()) {
       yield new ByteWriter(4 + piece.length).bytes(piece).finish();
       next = iterator.next();
     } else {

@@ -7,33 +7,25 @@
  * A copy exists only in the memory of the source's leader. If that leader fails, the new owner
  * starts another copy. The source's log does not depend on it.
  */
+import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { Replicated } from '../rsm/replicated.js';
 import type { ApplyContext } from '../rsm/state-machine.js';
 import type { Chunk, StepResult, WantedChunk } from './group-commands.js';
 
-export interface CopyLimits {
-  /** The number of recent chunks kept for retransmission. */
-  readonly keptChunks: number;
-  /** The maximum size of a snapshot chunk. Larger pieces are split to fit in a log entry. */
-  readonly contentBytesMax: number;
-  /** The maximum size of a chunk of entries, unless a single entry is larger. */
-  readonly entriesBytes: number;
-  /**
-   * If the entries that wait to be sent exceed the snapshot bytes sent so far by more than this,
-   * the source drops the copy and the move must restart. A snapshot of any size therefore arrives
-   * if it is sent as fast as the shard is written.
-   */
-  readonly waitingBytesMax: number;
-}
-
-const LIMITS: CopyLimits = {
-  keptChunks: 64,
-  contentBytesMax: 1024 * 1024,
-  entriesBytes: 256 * 1024,
-  waitingBytesMax: 64 * 1024 * 1024,
-};
+/** The number of recent chunks kept for retransmission. */
+const KEPT_CHUNKS = limit('copy.keptChunks', 64, [8, 16]);
+/** The maximum size of a snapshot chunk. Larger pieces are split to fit in a log entry. */
+const CONTENT_BYTES_MAX = limit('copy.contentBytes', 1024 * 1024, [32, 512]);
+/** The maximum size of a chunk of entries, unless a single entry is larger. */
+const ENTRIES_BYTES = limit('copy.entriesBytes', 256 * 1024, [1, 256]);
+/**
+ * If the entries that wait to be sent exceed the snapshot bytes sent so far by more than this, the
+ * source drops the copy and the move must restart. A snapshot of any size therefore arrives if it
+ * is sent as fast as the shard is written.
+ */
+const WAITING_BYTES_MAX = limit('copy.waitingBytes', 64 * 1024 * 1024, [256, 4096]);
 
 /** An empty entry, which only advances the time. */
 const NO_ENTRY = new Uint8Array();
@@ -42,7 +34,6 @@ export class ShardCopy {
   readonly id: number;
   /** The shard's clock offset when the copy started. The copy is dropped if the offset changes. */
   readonly offsetMicros: number;
-  readonly #limits: CopyLimits;
   readonly #content: Iterator<Uint8Array>;
   /** The unsent part of the latest piece from `#content`. */
   #piece: Uint8Array = NO_ENTRY;
@@ -57,9 +48,8 @@ export class ShardCopy {
   readonly #kept: Chunk[] = [];
   #count = 0;
 
-  constructor(id: number, content: Replicated, limits = LIMITS) {
+  constructor(id: number, content: Replicated) {
     this.id = id;
-    this.#limits = limits;
     this.offsetMicros = content.offsetMicros;
     const state = content.snapshot();
     this.#content = (state instanceof Uint8Array ? [state] : state)[Symbol.iterator]();
@@ -72,7 +62,7 @@ export class ShardCopy {
   }
 
   get isTooLong(): boolean {
-    return this.#waitingBytes > this.#limits.waitingBytesMax + this.#contentBytes;
+    return this.#waitingBytes > WAITING_BYTES_MAX() + this.#contentBytes;
   }
 
   /** Records an applied entry, or only the passage of time if `entry` is omitted. */
@@ -112,7 +102,7 @@ export class ShardCopy {
     let count = 0;
     let sizeBytes = 0;
     for (const { length } of this.#entries) {
-      if (count > 0 && sizeBytes + length > this.#limits.entriesBytes) break;
+      if (count > 0 && sizeBytes + length > ENTRIES_BYTES()) break;
       sizeBytes += length;
       count++;
     }
@@ -125,7 +115,7 @@ export class ShardCopy {
   #keep(kind: Chunk['kind'], bytes: Uint8Array): Chunk {
     const chunk: Chunk = { copy: this.id, at: this.#count++, kind, bytes };
     this.#kept.push(chunk);
-    if (this.#kept.length > this.#limits.keptChunks) this.#kept.shift();
+    if (this.#kept.length > KEPT_CHUNKS()) this.#kept.shift();
     return chunk;
   }
 
@@ -135,8 +125,8 @@ export class ShardCopy {
       if (done === true) return undefined;
       this.#piece = value;
     }
-    const bytes = this.#piece.subarray(0, this.#limits.contentBytesMax);
-    this.#piece = this.#piece.subarray(this.#limits.contentBytesMax);
+    const bytes = this.#piece.subarray(0, CONTENT_BYTES_MAX());
+    this.#piece = this.#piece.subarray(CONTENT_BYTES_MAX());
     return bytes;
   }
 }

@@ -15,7 +15,7 @@ import { runQueries } from '../rsm/reads.js';
 import type { Replicated } from '../rsm/replicated.js';
 import type { ApplyContext, MemoryUse, ReadContext, Whole } from '../rsm/state-machine.js';
 import type { Chunk, NextChunk, StepResult, WantedChunk } from './group-commands.js';
-import { type CopyLimits, ShardCopy } from './shard-copy.js';
+import { ShardCopy } from './shard-copy.js';
 
 /**
  * The number of copy ids reserved for each log index. Deriving the ids from the log index keeps
@@ -42,12 +42,6 @@ export class ShardSlot {
   /** The copy being sent to the new owner. Not replicated. */
   #copy: ShardCopy | undefined;
   #lastCopy = 0;
-  readonly #copyLimits: CopyLimits | undefined;
-
-  /** The simulator passes small `copyLimits`, so that its runs reach those limits. */
-  constructor(copyLimits?: CopyLimits) {
-    this.#copyLimits = copyLimits;
-  }
 
   get state(): ShardState {
     return this.#state;
@@ -113,7 +107,7 @@ export class ShardSlot {
     if (this.content === undefined || this.#copy?.isFresh === true) return;
     this.dropCopy();
     this.#lastCopy = Math.max(this.#lastCopy + 1, index * COPIES_PER_ENTRY);
-    this.#copy = new ShardCopy(this.#lastCopy, this.content, this.#copyLimits);
+    this.#copy = new ShardCopy(this.#lastCopy, this.content);
   }
 
   /** Records an applied entry, or the passage of time, in the current copy. */

@@ -1,4 +1,6 @@
 /** The pipeline's reducers, which propose, append, acknowledge and commit entries. */
+
+import { limit } from '../limits.js';
 import type { Reduced } from '../reducer.js';
 import type {
   Epoch,
@@ -14,7 +16,7 @@ type Event<T extends PipelineEvent['type']> = Extract<PipelineEvent, { type: T }
 type Result = Reduced<PipelineContext, PipelineEffect>;
 
 /** The maximum number of unacknowledged entries per follower. Sending pauses at this limit. */
-const WINDOW_ENTRIES = 16_384;
+const WINDOW_ENTRIES = limit('pipeline.windowEntries', 16_384, [2, 16]);
 
 /**
  * Starts a new epoch when the leader starts. Followers may hold entries that the leader sent before
@@ -160,7 +162,7 @@ function replicate(context: PipelineContext, { isHeartbeat = false } = {}): Resu
   const followers = context.followers.map(([to, progress]): readonly [ReplicaId, Progress] => {
     const { matchIndex, nextIndex, cut } = progress;
     const acknowledged = Math.max(matchIndex, cut?.index ?? 0);
-    const last = Math.min(lastIndex, acknowledged + WINDOW_ENTRIES);
+    const last = Math.min(lastIndex, acknowledged + WINDOW_ENTRIES());
     if (last < nextIndex && !isHeartbeat) return [to, progress];
     effects.push({ type: 'replicate', to, epoch, cut, first: nextIndex, last, commitIndex });
     return [to, { matchIndex, nextIndex: Math.max(nextIndex, last + 1), cut }];

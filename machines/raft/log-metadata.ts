@@ -3,6 +3,8 @@
  * run-length encoded, so this grows with the number of terms since the last snapshot, not with the
  * number of entries. The payloads are in the actor's log cache.
  */
+
+import { limit } from '../limits.js';
 import type { Configuration } from './configuration.js';
 
 /** Log positions start at 1; 0 is before the first entry. */
@@ -50,8 +52,8 @@ export interface Appended {
 }
 
 /** Size marks closer together than `MARK_BYTES` are merged, and at most `MARKS_MAX` are kept. */
-const MARK_BYTES = 32 * 1024;
-const MARKS_MAX = 256;
+const MARK_BYTES = limit('raft.markBytes', 32 * 1024, [1, 512]);
+const MARKS_MAX = limit('raft.marks', 256, [4, 16]);
 
 /** An empty log that starts right after the snapshot. */
 export function logAfter(snapshot: SnapshotMetadata): LogMetadata {
@@ -259,10 +261,10 @@ function withSize(sizes: readonly SizeMark[], index: Index, bytes: number): read
   const total = (sizes.at(-1) as SizeMark)[1];
   const mark: SizeMark = [index, total + bytes];
   const before = sizes.at(-2);
-  const isNear = before !== undefined && mark[1] - before[1] < MARK_BYTES;
+  const isNear = before !== undefined && mark[1] - before[1] < MARK_BYTES();
   const marks = sizes.slice();
   marks[isNear ? sizes.length - 1 : sizes.length] = mark;
-  if (marks.length <= MARKS_MAX) return marks;
+  if (marks.length <= MARKS_MAX()) return marks;
   // Drop every other mark in the older half. Followers that far behind need less precision.
-  return marks.filter((_, at) => at > MARKS_MAX / 2 || at % 2 === 0);
+  return marks.filter((_, at) => at > MARKS_MAX() / 2 || at % 2 === 0);
 }

@@ -8,6 +8,7 @@
  * after `persisted` (thesis §10.2.1).
  */
 
+import { limit } from '../limits.js';
 import type { RaftEffect } from './effects.js';
 import { type Appended, appendTo, bytesOf, type Index, type TermCount } from './log-metadata.js';
 import type { EventOf, Micros } from './messages.js';
@@ -30,7 +31,7 @@ export const SNAPSHOT_TOKENS = 2 ** 20;
  * `PLACES_MAX` elements.
  */
 const PLACES_PER_TAIL = 4;
-const PLACES_MAX = 256;
+const PLACES_MAX = limit('raft.places', 256, [4, 16]);
 
 /** Persists the term and vote if they differ from `before`. */
 export function saveHardState(before: RaftContext, result: Result): Result {
@@ -88,8 +89,8 @@ function withPlace(
   const apartBytes = options.rewrittenBytesMax / PLACES_PER_TAIL;
   if (last !== undefined && bytesOf(log, last[0], from - 1) < apartBytes) return kept;
   const places: PlacedEntries[] = [...kept, [from, token]];
-  if (places.length <= PLACES_MAX) return places;
-  return places.filter((_, at) => at > PLACES_MAX / 2 || at % 2 === 0);
+  if (places.length <= PLACES_MAX()) return places;
+  return places.filter((_, at) => at > PLACES_MAX() / 2 || at % 2 === 0);
 }
 
 /**

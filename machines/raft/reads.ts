@@ -3,6 +3,8 @@
  * confirms that it is still the leader, either with a heartbeat round that starts after the read
  * arrived or with its lease (Raft §8; thesis §6.4).
  */
+
+import { limit } from '../limits.js';
 import { quorumValue } from './configuration.js';
 import type { RaftEffect } from './effects.js';
 import type { EventOf, Micros } from './messages.js';
@@ -22,7 +24,7 @@ const MILLION = 1_000_000;
  * The maximum number of reads that wait for the term's first commit. Further reads fail with
  * `busy`.
  */
-const EARLY_READS_MAX = 65_536;
+const EARLY_READS_MAX = limit('raft.earlyReads', 65_536, [1, 4]);
 
 /**
  * Whether an entry of this term is committed. Until then, the leader's commit index may be out of
@@ -38,7 +40,7 @@ export function askReads(context: RaftContext, event: EventOf<'readsRequested'>)
   // A group that serves reads is not idle.
   if (leader.idle !== null) return askReads(withLeader(context, { idle: null }), event);
   if (!isSettled(context)) {
-    if (leader.early.length + waiters.length > EARLY_READS_MAX)
+    if (leader.early.length + waiters.length > EARLY_READS_MAX())
       return refuseReads(context, waiters);
     return [withLeader(context, { early: [...leader.early, ...waiters] }), []];
   }

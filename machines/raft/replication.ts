@@ -3,6 +3,8 @@
  * the leader does not know where a follower's log matches, it probes with one message at a time. If
  * the follower needs compacted entries, it gets a snapshot (Raft §5.3, §7; thesis §10.2).
  */
+
+import { limit } from '../limits.js';
 import { membersOf, type NodeId } from './configuration.js';
 import type { RaftEffect } from './effects.js';
 import { bytesOf, type Index, lastWithin, runsOf, type Term, termAt } from './log-metadata.js';
@@ -29,7 +31,7 @@ import {
  * The maximum number of unconfirmed rounds whose send time the leader keeps. Omitting a round is
  * safe, because that can only shorten the lease.
  */
-const ROUNDS_MAX = 64;
+const ROUNDS_MAX = limit('raft.rounds', 64, [1, 4]);
 
 /**
  * Why the leader is sending. `entries`: send new entries, if any. `round`: send at least an empty
@@ -162,7 +164,7 @@ export function startRound(
 ): Result {
   const leader = leaderOf(context);
   const round = leader.round + 1;
-  const isFull = leader.rounds.length >= ROUNDS_MAX;
+  const isFull = leader.rounds.length >= ROUNDS_MAX();
   const rounds = isFull ? leader.rounds : [...leader.rounds, [round, now] as const];
   return replicateAll(withLeader(context, { round, rounds }), cause);
 }

@@ -6,6 +6,8 @@
  * Retention is bounded in size and in time, so a dead or stalled follower cannot make the log grow
  * without limit (F20). A follower beyond the bounds gets a snapshot instead.
  */
+
+import { limit } from '../limits.js';
 import type { RaftEffect } from './effects.js';
 import { bytesOf, compactTo, type Index, type LogMetadata } from './log-metadata.js';
 import type { EventOf, Micros } from './messages.js';
@@ -25,7 +27,7 @@ import { shortestTimeout } from './timing.js';
  * snapshot's size, beyond which sending the snapshot is cheaper.
  */
 const CATCH_UP_SNAPSHOTS = 4;
-const CATCH_UP_BYTES_MIN = 64 * 1024 * 1024;
+const CATCH_UP_BYTES_MIN = limit('raft.catchUpBytes', 64 * 1024 * 1024, [256, 8192]);
 
 /**
  * A follower counts as gone after this many election timeouts without a reply. The limit is higher
@@ -63,7 +65,7 @@ interface Compaction {
 export function firstRetained(context: RaftContext, compaction: Compaction): Index | undefined {
   const { index, snapshotBytes, now, retainedBytesMax = Number.POSITIVE_INFINITY } = compaction;
   const { log, leader, options } = context;
-  const catchUpBytes = Math.max(CATCH_UP_SNAPSHOTS * snapshotBytes, CATCH_UP_BYTES_MIN);
+  const catchUpBytes = Math.max(CATCH_UP_SNAPSHOTS * snapshotBytes, CATCH_UP_BYTES_MIN());
   let oldest: Index | undefined;
   for (const { 1: progress } of leader?.progress ?? []) {
     const first = firstNeeded(log, progress, index);

@@ -8,6 +8,7 @@
  * and resends its requests as soon as one of them proves to be the leader.
  */
 import { setup } from 'xstate';
+import { limit } from '../limits.js';
 import { type Reduced, reducerFor, unchanged } from '../reducer.js';
 
 type NodeId = string;
@@ -81,7 +82,7 @@ type EventOf<T extends RsmClientEvent['type']> = Extract<RsmClientEvent, { type:
 /** The client starts to probe after waiting between once and twice this long for a reply. */
 export const STALL_MICROS = 50_000;
 /** The interval between probes grows by `searchMicrosMin` after this many rounds. */
-const PROBES_PER_STEP = 256;
+const PROBES_PER_STEP = limit('client.probesPerStep', 256, [4, 16]);
 
 const on = reducerFor<RsmClientContext, RsmClientEvent, RsmClientEffect>();
 
@@ -146,7 +147,7 @@ function backOff(context: RsmClientContext): Result {
 
 function scheduleProbe(context: RsmClientContext): Result {
   const { probes, pauseMicrosMin, searchMicrosMin = pauseMicrosMin, pauseMicrosMax } = context;
-  const steps = 1 + Math.floor(probes / PROBES_PER_STEP);
+  const steps = 1 + Math.floor(probes / PROBES_PER_STEP());
   return setTimer(context, 'progress', Math.min(pauseMicrosMax, searchMicrosMin * steps));
 }
 

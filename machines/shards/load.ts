@@ -7,6 +7,8 @@
  * lower the higher of their loads by at least 5% of the mean, so a single hot shard is not passed
  * around. Every move replaces a load with lower ones, so the process terminates.
  */
+
+import { limit } from '../limits.js';
 import type { GroupId, GroupSpec, Shard } from './configuration.js';
 
 /** Thresholds, as multiples of the mean load. */
@@ -17,7 +19,7 @@ const GAIN_SHARE = 0.05;
  * The maximum number of moves per configuration. Later rebalancing corrects any remaining
  * imbalance.
  */
-const MOVES_MAX = 8;
+const MOVES_MAX = limit('controller.loadMoves', 8, [1, 2]);
 
 interface GroupLoad {
   readonly gid: GroupId;
@@ -47,7 +49,7 @@ export function relieve(
   const mean = parts.reduce((sum, part) => sum + part.rate, 0) / weight;
   const next = [...owners];
   let isBegun = false;
-  for (let moves = 0; moves < MOVES_MAX; moves++) {
+  for (let moves = 0; moves < MOVES_MAX(); moves++) {
     // Ties go to the lowest group id.
     const busiest = parts.reduce((most, it) => (loadOf(it) > loadOf(most) ? it : most));
     const idlest = parts.reduce((least, it) => (loadOf(it) < loadOf(least) ? it : least));

@@ -6,6 +6,7 @@
  * This state is not replicated. A new leader starts at `queued` and repeats the idempotent steps.
  */
 import { setup } from 'xstate';
+import { limit } from '../limits.js';
 import { type Reduced, reducerFor, unchanged } from '../reducer.js';
 import type { ChunkKind, ShardContext } from './shard.js';
 
@@ -91,17 +92,17 @@ type On<T extends MoveEvent['type']> = Extract<MoveEvent, { type: T }>;
 /** The backoff after a failed request is `retryMicros` divided by this. */
 const BACKOFF_SHARE = 20;
 /** A round of at most this many bytes is short: it takes a few milliseconds. */
-const SHORT_ROUND_BYTES = 64 * 1024;
+const SHORT_ROUND_BYTES = limit('move.shortRoundBytes', 64 * 1024, [1, 256]);
 /**
  * A shard that is written faster than it can be copied is frozen after this many rounds, plus one
  * for every `CONTENT_BYTES_PER_ROUND` of its snapshot. More entries pile up during a longer copy,
  * and clients would wait for those that remain at the freeze.
  */
-const ROUNDS_MAX = 256;
-const CONTENT_BYTES_PER_ROUND = 128 * 1024;
+const ROUNDS_MAX = limit('move.rounds', 256, [1, 4]);
+const CONTENT_BYTES_PER_ROUND = limit('move.contentBytesPerRound', 128 * 1024, [64, 1024]);
 /** The number of short rounds before the freeze, if the last one was fast and if it was slow. */
 const SHORT_ROUNDS_MIN = 3;
-const SHORT_ROUNDS_MAX = 16;
+const SHORT_ROUNDS_MAX = limit('move.shortRounds', 16, [3, 4]);
 /** A round is fast if it takes at most this multiple of the fastest round. */
 const FAST_RATIO = 1.5;
 
@@ -286,8 +287,8 @@ function isRoundOver(context: MoveContext, event: MoveEvent): boolean {
 /** The durations of the short rounds, including the round that has just ended. */
 function shortRounds(context: MoveContext, now: Micros): readonly Micros[] {
   const { rounds, roundBytes, roundAt, shortRoundsMicros } = context;
-  if (rounds === 0 || roundBytes > SHORT_ROUND_BYTES) return shortRoundsMicros;
-  return [...shortRoundsMicros, now - roundAt].slice(-SHORT_ROUNDS_MAX);
+  if (rounds === 0 || roundBytes > SHORT_ROUND_BYTES()) return shortRoundsMicros;
+  return [...shortRoundsMicros, now - roundAt].slice(-SHORT_ROUNDS_MAX());
 }
 
 /**
@@ -296,12 +297,12 @@ function shortRounds(context: MoveContext, now: Micros): readonly Micros[] {
  */
 function isCaughtUp(context: MoveContext, { now }: MoveEvent): boolean {
   const { rounds, roundBytes, roundAt, contentBytes } = context;
-  if (rounds === 0 || roundBytes > SHORT_ROUND_BYTES) {
-    return rounds >= ROUNDS_MAX + Math.floor(contentBytes / CONTENT_BYTES_PER_ROUND);
+  if (rounds === 0 || roundBytes > SHORT_ROUND_BYTES()) {
+    return rounds >= ROUNDS_MAX() + Math.floor(contentBytes / CONTENT_BYTES_PER_ROUND());
   }
   const durations = shortRounds(context, now);
   const isFast = now - roundAt <= FAST_RATIO * Math.min(...durations);
-  return roundBytes === 0 || durations.length >= (isFast ? SHORT_ROUNDS_MIN : SHORT_ROUNDS_MAX);
+  return roundBytes === 0 || durations.length >= (isFast ? SHORT_ROUNDS_MIN : SHORT_ROUNDS_MAX());
 }
 
 /** Rewinds to the last applied chunk if the move stalls, because a proposal can be lost. */

@@ -2,6 +2,8 @@
  * The elementary edits of a layout, from which commands are built. Groups and replicas change
  * state only here, and only as their charts in `lifecycle.ts` allow.
  */
+
+import { limit } from '../limits.js';
 import type { GroupId } from '../shards/configuration.js';
 import {
   allGroups,
@@ -107,13 +109,13 @@ export function withServerFields(
 }
 
 /** The maximum number of removed servers that the layout lists. The oldest is dropped first. */
-const REMOVED_MAX = 64;
+const REMOVED_MAX = limit('topology.removedServers', 64, [1, 2]);
 
 export function withoutServer(layout: StoreLayout, name: string): StoreLayout {
   const { servers = [], removed = [] } = layout;
   return {
     ...layout,
     servers: servers.filter((it) => it.name !== name),
-    removed: [...removed.filter((it) => it !== name), name].slice(-REMOVED_MAX),
+    removed: [...removed.filter((it) => it !== name), name].slice(-REMOVED_MAX()),
   };
 }

@@ -6,6 +6,7 @@
 import type { AnyMachineSnapshot } from 'xstate';
 import { createsRecipient, isTruncated } from '../../../actors/durable/messages.js';
 import type { View } from '../../../actors/durable/protocol.js';
+import { limit } from '../../../machines/limits.js';
 import type { ConclaveError } from '../../runtime/support/errors.js';
 import { backlogOf, describeActor, describeSignal, describeStep, eventOfStep } from './backlog.js';
 import type { Signal } from './definition.js';
@@ -88,7 +89,7 @@ export interface BatchOptions extends DraftOptions {
 }
 
 /** A blocked instance keeps this many events of its actors, and reports further ones as errors. */
-const PENDING_MAX = 1_000;
+const PENDING_MAX = limit('durable.pendingEvents', 1_000, [1, 4]);
 const NO_FAILURES = { attempts: 0, isLastAttempt: false, hold: undefined };
 const SEPARATE = new Set<Request['type']>(['delete', 'retry', 'skip', 'abandoned', 'upgrade']);
 
@@ -217,7 +218,7 @@ export class Batch {
     const pending = this.#backlog();
     let bytes = 0;
     for (const request of requests) {
-      if (needsOwnBatch(request) || bytes >= BATCH_BYTES) break;
+      if (needsOwnBatch(request) || bytes >= BATCH_BYTES()) break;
       this.results.push(undefined);
       if (request.type === 'read' && request.endsBatch) break;
       const { type } = request;
@@ -684,7 +685,7 @@ export class Batch {
 
 /** The capacity that a blocked instance has left for the events of its actors. */
 export function freeBytesOf(pending: readonly PendingStep[]): number {
-  let bytes = pending.length < PENDING_MAX ? BATCH_BYTES : 0;
+  let bytes = pending.length < PENDING_MAX() ? BATCH_BYTES() : 0;
   for (const step of pending) if (step.type === 'call') bytes -= step.encoded.length;
   return bytes;
 }

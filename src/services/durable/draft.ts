@@ -2,6 +2,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { AnyMachineSnapshot } from 'xstate';
 import type { View } from '../../../actors/durable/protocol.js';
+import { limit } from '../../../machines/limits.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { Effect, Signal } from './definition.js';
 import type { HistoryOptions } from './history.js';
@@ -33,7 +34,7 @@ export const NEEDS_LOCK = Symbol('a step has plain actions');
 export const CREATION = 'its creation';
 const MIGRATION = 'its migration';
 /** A draft takes no further step once its messages and events have this size. */
-export const BATCH_BYTES = 1024 * 1024;
+export const BATCH_BYTES = limit('durable.batchBytes', 1024 * 1024, [1, 512]);
 
 export interface StepFailure {
   readonly error: ConclaveError;
@@ -87,7 +88,7 @@ export class Draft {
   }
 
   get isFull(): boolean {
-    return this.#outputBytes + (this.recorder?.sizeBytes ?? 0) >= BATCH_BYTES;
+    return this.#outputBytes + (this.recorder?.sizeBytes ?? 0) >= BATCH_BYTES();
   }
 
   /** Returns the tree. After a failed step, it restores the tree from the last saved state. */

@@ -1,9 +1,11 @@
 /** The idle instances that a host keeps in memory. It evicts the least recently used ones. */
+
+import { limit } from '../../../machines/limits.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Instance } from './instance.js';
 
 /** The capacity for observed instances, unless `cacheSize` is larger. */
-const OBSERVED_MIN = 10_000;
+const OBSERVED_MIN = limit('durable.observedInstances', 10_000, [1, 4]);
 
 export class InstanceCache {
   readonly #recent = new Map<string, Instance>();
@@ -34,7 +36,7 @@ export class InstanceCache {
         if (this.#observed.get(it.key) === it) this.#observed.delete(it.key);
       };
     }
-    const limit = Math.max(OBSERVED_MIN, this.#size);
+    const limit = Math.max(OBSERVED_MIN(), this.#size);
     if (this.#observed.size > limit) this.#onError(evictionError(evict(this.#observed, limit)));
   }
 

@@ -22,6 +22,7 @@ import {
   type View,
   WATCH,
 } from '../../../actors/durable/protocol.js';
+import { limit } from '../../../machines/limits.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { Batch, type BatchOptions, type Request, type Result } from './batch.js';
 import { type Commit, commitOf } from './commit.js';
@@ -51,7 +52,7 @@ import { loadTree, saveTree } from './xstate/record.js';
 /** The longest pause between two checks of another host's lock. */
 const LOCK_POLL_MS_MAX = 100;
 /** The most calls that share one commit. */
-const BATCH_CALLS_MAX = 256;
+const BATCH_CALLS_MAX = limit('durable.batchCalls', 256, [1, 3]);
 
 export interface Call {
   readonly request: Request;
@@ -209,7 +210,7 @@ export class Instance implements Tenant {
     else this.#link.tenants.delete(this);
     if (this.#notices === 'stale') this.#readAgain(wantsWatch);
     else if (this.#notices !== (wantsWatch ? 'on' : 'off')) this.#watch(wantsWatch);
-    else if (this.#calls.length > 0) this.#run(this.#calls.splice(0, BATCH_CALLS_MAX), false, 0);
+    else if (this.#calls.length > 0) this.#run(this.#calls.splice(0, BATCH_CALLS_MAX()), false, 0);
     else {
       this.#activity = 'idle';
       if (!isTenant) this.#host.idle(this);

@@ -1,6 +1,7 @@
 /** The deploys that one host runs, and their standing compared with later deploys. */
 import { ROLLBACK_LEASES } from '../../../actors/durable/deploy-order.js';
 import type { DeployAnnouncement, DeployStanding } from '../../../actors/durable/protocol.js';
+import { limit } from '../../../machines/limits.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Definition } from './definition.js';
 import type { HostPorts, HostSettings } from './ports.js';
@@ -22,7 +23,7 @@ export function isOutdated(standing: Standing | undefined): boolean {
 }
 
 /** A larger shape is not stored, so earlier deploys assume that everything has changed. */
-const SHAPE_CHARS_MAX = 256 * 1024;
+const SHAPE_CHARS_MAX = limit('durable.shapeChars', 256 * 1024, [1, 256]);
 /** A host warns once if it is still outdated this long after it first handed work over. */
 const OUTDATED_LEASES = 120;
 
@@ -61,7 +62,7 @@ export class OwnDeploys {
 
   withShape(announcement: DeployAnnouncement): DeployAnnouncement {
     const { encoded } = shapeOf(this.#definitionOf(announcement.machine));
-    return encoded.length > SHAPE_CHARS_MAX ? announcement : { ...announcement, shape: encoded };
+    return encoded.length > SHAPE_CHARS_MAX() ? announcement : { ...announcement, shape: encoded };
   }
 
   /** Returns `before` if nothing has changed. It reports a rollback once, for all shards. */

@@ -18,6 +18,7 @@ import {
   type Transfer,
   type View,
 } from '../../../actors/durable/protocol.js';
+import { limit } from '../../../machines/limits.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { failure } from '../../store/clients/base-client.js';
@@ -31,12 +32,12 @@ import { Semaphore } from './semaphore.js';
 /** A host sends this many heartbeats during one lease. */
 export const HEARTBEATS_PER_LEASE = 5;
 /** The most instances that one `SYNC` claims. */
-const CLAIMS_MAX = 128;
+const CLAIMS_MAX = limit('durable.claims', 128, [1, 3]);
 /**
  * The most tenants that read their state again at once; the others wait. Without a limit, their
  * requests could delay the lease's renewal until it expires, which makes all of them read again.
  */
-const RESYNCS_MAX = 64;
+const RESYNCS_MAX = limit('durable.resyncs', 64, [1, 2]);
 
 type SyncReply = ReplyOf<typeof SYNC> & Partial<ReplyOf<typeof TRACKED_SYNC>>;
 
@@ -100,7 +101,7 @@ export class ShardLink {
     this.#shard = shard;
     this.deploys = new DeployLink(host, this.#transmit);
     this.flush = new OutboxFlush(host, shard);
-    this.resyncs = new Semaphore(RESYNCS_MAX, (run) => host.ports.loop.gather(run));
+    this.resyncs = new Semaphore(RESYNCS_MAX(), (run) => host.ports.loop.gather(run));
   }
 
   get hasLease(): boolean {
@@ -178,7 +179,7 @@ export class ShardLink {
     const { term } = this;
     const waiters = this.#syncWaiters.length;
     const machines = this.#host.claimedQueues(this);
-    const claimsMax = Math.min(CLAIMS_MAX, freeCapacity);
+    const claimsMax = Math.min(CLAIMS_MAX(), freeCapacity);
     const request = {
       ...{ host: name, leaseMicros: 1000 * leaseMs, machines, claimsMax },
       ...{ lastNotice: this.#lastNotice, delivered: this.#delivered.splice(0) },

@@ -99,7 +99,7 @@ export class ApplyFeed implements RaftService {
   }
 
   restoreFrom(index: number, term: number, source: SnapshotSource): void {
-    const isLarge = source.sizeBytes > RECORD_SNAPSHOT_BYTES_MAX;
+    const isLarge = source.sizeBytes > RECORD_SNAPSHOT_BYTES_MAX();
     const sink = isLarge ? this.#service.beginRestore?.(index, term) : undefined;
     if (sink === undefined) {
       this.restore(index, term, source.read(0, source.sizeBytes));

@@ -238,6 +238,6 @@ function unavailable(reason: string): ConclaveError {
 }
 
 export function tooManyBackups(): ConclaveError {
-  const message = `${CAPTURES_MAX} backups are in progress: try again in a minute`;
+  const message = `${CAPTURES_MAX()} backups are in progress: try again in a minute`;
   return new ConclaveError('BUSY', message);
 }

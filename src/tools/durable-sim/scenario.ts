@@ -31,6 +31,7 @@ import { loadTree } from '../../services/durable/xstate/record.js';
 import { show } from '../replicated-sim/values.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { Simulation } from '../sim/simulation.js';
+import { hasBackpressure } from './backpressure.js';
 import { type ClientWorld, SimClient } from './sim-client.js';
 import { SimProcess } from './sim-process.js';
 import { SimStore } from './sim-store.js';
@@ -357,7 +358,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     const { oldest } = this.store.messages;
     if (oldest === undefined) return;
     this.#isSettled = false;
-    if (!this.handlesAllMessages)
+    if (!this.handlesAllMessages || hasBackpressure())
       this.#recoveredMicros = this.clock.nowMicros + 1000 * this.settings.leaseMs;
     const waited = this.clock.nowMicros - Math.max(oldest.sinceMicros, this.#recoveredMicros);
     const limit = (1000 * this.settings.leaseMs) / HEARTBEATS_PER_LEASE + NETWORK_SLACK_MICROS;

@@ -7,6 +7,7 @@ import { checkEvent, checkedKey } from '../../services/durable/options.js';
 import { failureIdOf, progressOf } from '../../services/durable/progress.js';
 import { copyOf } from '../../services/durable/values.js';
 import { show } from '../replicated-sim/values.js';
+import { hasBackpressure } from './backpressure.js';
 import type { ProcessWorld, SimProcess } from './sim-process.js';
 import type { Script } from './workflow.js';
 
@@ -118,7 +119,8 @@ export class SimClient implements Script {
       retry();
       return;
     }
-    const end = this.#steps.findIndex((step) => step.key !== key);
+    // Backpressure can refuse one call and accept the next, which would change their order.
+    const end = hasBackpressure() ? 1 : this.#steps.findIndex((step) => step.key !== key);
     const calls = this.#steps.slice(0, end < 0 ? undefined : end) as Call[];
     let left = calls.length;
     let isRefused = false;
@@ -139,7 +141,7 @@ export class SimClient implements Script {
           process.address,
         );
         if (error?.code === 'CLOSED') return;
-        if (error?.code === 'SUSPENDED' || error?.code === 'TIMEOUT') isRefused = true;
+        if (error !== undefined && isTransient(error)) isRefused = true;
         else if (error !== undefined && isRefusedByDeploy(world, error)) {
           world.sim.sometimes('durable.outdatedCalls');
           isRefused = true;
@@ -154,6 +156,12 @@ export class SimClient implements Script {
       });
     }
   }
+}
+
+/** Only small limits excuse backpressure. With the real ones, it is a problem of the workflow. */
+function isTransient({ code }: ConclaveError): boolean {
+  if (code === 'LIMIT') return hasBackpressure();
+  return code === 'SUSPENDED' || code === 'TIMEOUT';
 }
 
 /** The process is outdated, or the instance has a message that a rollback has left unhandled. */

@@ -298,7 +298,7 @@ test('locks: a snapshot without waiters has the form of earlier releases', (t) =
 
 test('locks: a full queue takes no further waiter until there is capacity', (t) => {
   const table = new Table();
-  for (let waiter = 0; waiter <= LOCK_WAITERS_MAX; waiter++) waits(table, String(waiter));
+  for (let waiter = 0; waiter <= LOCK_WAITERS_MAX(); waiter++) waits(table, String(waiter));
   const full = whole(table.machine);
   waits(table, 'extra');
   t.equal(whole(table.machine).length, full.length);

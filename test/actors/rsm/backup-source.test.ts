@@ -44,7 +44,7 @@ test('backup source: a pause ends by itself, and a capture after that fails', as
 
 test('backup source: captures are limited, and expire when they are not read', async (t) => {
   const { source, ask } = leader();
-  for (let id = 0; id < CAPTURES_MAX; id++) t.equal(ask(0, { id: `${id}` }).status, 'ok');
+  for (let id = 0; id < CAPTURES_MAX(); id++) t.equal(ask(0, { id: `${id}` }).status, 'ok');
   t.equal(ask(0, { id: 'one more' }).status, 'busy');
   const chunk = ask(IDLE_MICROS_MAX - 1, { operation: 'chunk', id: '0' });
   t.same(ask(IDLE_MICROS_MAX, { operation: 'chunk', id: '0' }), chunk, 'a repeat gets the same');

@@ -7,10 +7,11 @@ import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import { encodeCommand } from '../../../actors/rsm/wire.js';
 import type { Chunk, WantedChunk } from '../../../actors/shards/group-commands.js';
-import { type CopyLimits, passTime, replay, ShardCopy } from '../../../actors/shards/shard-copy.js';
+import { passTime, replay, ShardCopy } from '../../../actors/shards/shard-copy.js';
 import { ShardSlot } from '../../../actors/shards/shard-slot.js';
 import { ABSENT } from '../../../machines/shards/shard.js';
 import type { Prng } from '../../../src/runtime/random/prng.js';
+import { withLimitValues } from '../../limit-values.js';
 import { checkSeeds, runRandomActions } from '../../seeds.js';
 import { namedCommand, RecordingMachine, snapshotBytesOf } from '../recording-machine.js';
 
@@ -48,6 +49,13 @@ test('shards: a value larger than an entry of the log moves in chunks that fit',
 const ENTRY_HEAD_BYTES = 20;
 
 const emptyContent = () => new Replicated(new RecordingMachine(), new Sessions(1_000_000));
+
+interface CopyLimits {
+  readonly keptChunks: number;
+  readonly contentBytesMax: number;
+  readonly entriesBytes: number;
+  readonly waitingBytesMax: number;
+}
 
 /** The fuzzer's view of one copy. */
 interface CopyInProgress {
@@ -88,12 +96,22 @@ class CopyFuzzer {
       entriesBytes: random.pick([80, 200]),
       waitingBytesMax: random.pick([300, 3000]),
     };
-    this.#source = new ShardSlot(this.#limits);
+    this.#source = new ShardSlot();
     this.#source.content = this.#content;
     this.#source.state = { ...ABSENT, value: 'offered' };
   }
 
   run(): void {
+    const values = {
+      'copy.keptChunks': this.#limits.keptChunks,
+      'copy.contentBytes': this.#limits.contentBytesMax,
+      'copy.entriesBytes': this.#limits.entriesBytes,
+      'copy.waitingBytes': this.#limits.waitingBytesMax,
+    };
+    withLimitValues(values, () => this.#copyShard());
+  }
+
+  #copyShard(): void {
     runRandomActions(this.#random, this.#random.below(150), [
       [20, () => this.#write()],
       [4, () => passTime(this.#content, this.#note())],

@@ -105,7 +105,7 @@ class EffectsRun extends DurableRun {
 
 test('sim: actions and emits follow their commit at most once, and snapshots are in order', (t) => {
   const start = (world: World): DurableRun => new EffectsRun(world);
-  const scenario = { ...durableScenario(workflowWith(() => {})), start };
+  const scenario = { ...durableScenario(workflowWith(() => {})), start, hasSmallLimits: true };
   checkSeeds(t, {
     seeds: Number(process.env['SEEDS'] ?? 40),
     run: (seed) => simulate({ scenario, seed }),

@@ -199,7 +199,7 @@ function settingsFor(features: readonly Feature[]): HostSettings {
 
 function violationsOf(plan: Plan, seed: number, wrapPorts?: (ports: HostPorts) => HostPorts) {
   const start = (world: World) => new VersionsRun(world, plan, wrapPorts);
-  const scenario = { ...durableScenario(workflow), start };
+  const scenario = { ...durableScenario(workflow), start, hasSmallLimits: true };
   return simulate({ scenario, seed, durationMicros: 120_000_000 }).violations;
 }
 

@@ -126,7 +126,8 @@ const workflow: Workflow<{ node: typeof node }> = {
 test('sim: events, messages, timers and jobs keep their guarantees under faults', async (t) => {
   const totals = new Map<string, number>();
   for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 40); seed++) {
-    const scenario = durableScenario({ ...workflow, repeatActions: seed % 4 === 0 });
+    const repeatActions = seed % 4 === 0;
+    const scenario = { ...durableScenario({ ...workflow, repeatActions }), hasSmallLimits: true };
     const { violations, counters } = simulate({ scenario, seed, nodes: 1 + (seed % 3) });
     t.same(violations, [], `seed ${seed}`);
     for (const [name, n] of Object.entries(counters)) totals.set(name, n + (totals.get(name) ?? 0));

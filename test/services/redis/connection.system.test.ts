@@ -77,7 +77,7 @@ class Played {
       this.#isSent = next.done === true;
       socket.push(next.done === true ? null : next.value);
     }
-    if (socket.writableLength > OUTPUT_BYTES_HIGH) met.fullOutputs++;
+    if (socket.writableLength > OUTPUT_BYTES_HIGH()) met.fullOutputs++;
   }
 }
 
@@ -117,8 +117,11 @@ async function play(plan: Plan): Promise<void> {
 
 test('connection: replies are correct and in order, whichever side is slow', async (t) => {
   await fc.assert(fc.asyncProperty(plans, play), { numRuns: 20, seed: 1, endOnFailure: true });
-  t.ok(met.pauses > 0, `input beyond ${INPUT_BYTES_HIGH} bytes was not read ${met.pauses} times`);
-  t.ok(met.fullOutputs > 0, `${met.fullOutputs} times a client had not read ${OUTPUT_BYTES_HIGH}`);
+  t.ok(met.pauses > 0, `input beyond ${INPUT_BYTES_HIGH()} bytes was not read ${met.pauses} times`);
+  t.ok(
+    met.fullOutputs > 0,
+    `${met.fullOutputs} times a client had not read ${OUTPUT_BYTES_HIGH()}`,
+  );
   t.ok(met.partialCommands > 0, `${met.partialCommands} commands were answered in part`);
   t.ok(met.partialQueries > 0, `${met.partialQueries} queries were answered in part`);
   t.ok(met.whole > 0, `${met.whole} times a group was asked for all shards, and had them`);

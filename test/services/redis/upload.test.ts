@@ -20,7 +20,7 @@ test('upload: after each part it yields the log for as long as the part took, up
     nowMs += tookMs.shift() ?? 0;
     done({ ok: true, result: new Uint8Array(), isRepeated: false });
   };
-  const request = { argv: [new Uint8Array(LONG_WORD_BYTES + 1)], random: 0 };
+  const request = { argv: [new Uint8Array(LONG_WORD_BYTES() + 1)], random: 0 };
   const asked = new StoreRequest({ request, isRead: false, shard: 0 });
   const loop = { ...THREAD_LOOP, elapsedMs: () => nowMs, after };
   uploadAndExecute({ client: { ask } } as unknown as Store, {} as ClientState, asked, loop).begin(

@@ -44,7 +44,7 @@ export class BackupDownloads {
   }
 
   async #start(): Promise<string> {
-    if (this.#open.size >= CAPTURES_MAX) {
+    if (this.#open.size >= CAPTURES_MAX()) {
       const limitMs = performance.now() - EVICT_MS;
       const [idle] = [...this.#open].find(([, it]) => it.idleSinceMs <= limitMs) ?? [];
       if (idle === undefined) throw tooManyBackups();

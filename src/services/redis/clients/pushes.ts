@@ -3,11 +3,12 @@
  * `PUBLISH` commands would cost 1,000 socket writes per subscriber.
  */
 
+import { limit } from '../../../../machines/limits.js';
 import { concatBytes } from '../protocol/fresh-bytes.js';
 import type { OutputLimit } from './output-limit.js';
 
 /** Larger messages are written separately, because copying them costs more than a write. */
-const COPIED_BYTES_MAX = 16 * 1024;
+const COPIED_BYTES_MAX = limit('redis.copiedPushBytes', 16 * 1024, [1, 64]);
 
 export class Pushes {
   readonly #write: (bytes: Uint8Array) => void;
@@ -49,7 +50,7 @@ export class Pushes {
     this.#sizeBytes = 0;
     let small: Uint8Array[] = [];
     for (const piece of pieces) {
-      if (piece.byteLength <= COPIED_BYTES_MAX) small.push(piece);
+      if (piece.byteLength <= COPIED_BYTES_MAX()) small.push(piece);
       else {
         this.#writeAll(small);
         small = [];

@@ -16,7 +16,7 @@ function parameters(services: PortServices): ReadonlyMap<string, string> {
   const { input, port, cluster, settings, slowLog } = services;
   const { about, times } = input;
   const seconds = (ms: number): string => String(Math.ceil(ms / 1000));
-  const normal = `normal ${OUTPUT_BYTES_HIGH} 0 ${seconds(times.stalledMs)}`;
+  const normal = `normal ${OUTPUT_BYTES_HIGH()} 0 ${seconds(times.stalledMs)}`;
   const limits = `${normal} pubsub ${textOfOutputLimit(settings.outputLimit)}`;
   return new Map([
     ['appendfsync', about.fsync ? 'always' : 'no'],

@@ -92,9 +92,9 @@ async function send({ client, services, loop }: LocalCall, bytes: Uint8Array): P
   for (let at = 0; at < bytes.length; ) {
     const connection = services.clients.get(client.id);
     if (connection === undefined) throw new ExportAborted();
-    if (connection.outputBytes < OUTPUT_BYTES_HIGH) {
-      connection.push(bytes.subarray(at, at + OUTPUT_BYTES_HIGH));
-      at += OUTPUT_BYTES_HIGH;
+    if (connection.outputBytes < OUTPUT_BYTES_HIGH()) {
+      connection.push(bytes.subarray(at, at + OUTPUT_BYTES_HIGH()));
+      at += OUTPUT_BYTES_HIGH();
     } else await new Promise<void>((resolve) => loop.after(BACKPRESSURE_POLL_MS, resolve));
   }
 }

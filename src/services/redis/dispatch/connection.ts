@@ -176,7 +176,7 @@ export class Connection implements ConnectedClient {
         this.#takenMs = nowMs;
       }
       // Node reports no progress within one large write, so scale the timeout with its size.
-      const share = Math.max(1, this.#socket.writableLength / OUTPUT_BYTES_HIGH);
+      const share = Math.max(1, this.#socket.writableLength / OUTPUT_BYTES_HIGH());
       return nowMs - this.#takenMs >= share * times.stalledMs;
     }
     this.#takenMs = 0;
@@ -201,10 +201,10 @@ export class Connection implements ConnectedClient {
   /** Pauses the socket while too much input is buffered, and resumes it at half the limit. */
   #pace(): void {
     const waitingBytes = this.#parser.waitingBytes;
-    if (!this.#isPaused && waitingBytes > INPUT_BYTES_HIGH) {
+    if (!this.#isPaused && waitingBytes > INPUT_BYTES_HIGH()) {
       this.#isPaused = true;
       this.#socket.pause();
-    } else if (this.#isPaused && (this.#isEnding || waitingBytes <= INPUT_BYTES_HIGH / 2)) {
+    } else if (this.#isPaused && (this.#isEnding || waitingBytes <= INPUT_BYTES_HIGH() / 2)) {
       this.#isPaused = false;
       this.#socket.resume();
     }
@@ -213,7 +213,7 @@ export class Connection implements ConnectedClient {
   /** Starts the next run, unless one is in flight or backpressure applies. */
   #work(): void {
     if (this.#run !== undefined || this.#isScheduled || this.#isClosed || this.#isEnding) return;
-    if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return;
+    if (this.#socket.writableLength > OUTPUT_BYTES_HIGH()) return;
     const { store } = this.#options.services;
     if (!store.backpressure.hasCapacity) {
       if (this.#awaitsCapacity) return;
@@ -255,7 +255,7 @@ export class Connection implements ConnectedClient {
 
   /** Adds parsed commands to the run. Returns true if more commands may be waiting. */
   #fill(run: Run): boolean {
-    for (let left = TURN_COMMANDS_MAX; ; left--) {
+    for (let left = TURN_COMMANDS_MAX(); ; left--) {
       if ((left <= 0 && !run.isAsking) || run.isFull) return true;
       const found = this.#held ?? this.#parser.next();
       this.#held = undefined;
@@ -357,7 +357,7 @@ export class Connection implements ConnectedClient {
     this.#write(run);
     if (run.isAsking) {
       this.#flush();
-      if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) this.#isRunHeld = true;
+      if (this.#socket.writableLength > OUTPUT_BYTES_HIGH()) this.#isRunHeld = true;
       else this.#ask(run);
     } else this.#over();
   }
@@ -433,7 +433,7 @@ export class Connection implements ConnectedClient {
 
   /** Returns true if backpressure is holding back buffered input. */
   #hasBackpressure(): boolean {
-    return this.#awaitsCapacity || this.#socket.writableLength > OUTPUT_BYTES_HIGH;
+    return this.#awaitsCapacity || this.#socket.writableLength > OUTPUT_BYTES_HIGH();
   }
 
   #close(): void {

@@ -27,12 +27,12 @@ const PAUSE_MS_MAX = 20;
 /** Returns the total size of the arguments, excluding large ones. */
 export function plainBytes(argv: Argv): number {
   let sizeBytes = 0;
-  for (const { length } of argv) if (length <= LONG_WORD_BYTES) sizeBytes += length;
+  for (const { length } of argv) if (length <= LONG_WORD_BYTES()) sizeBytes += length;
   return sizeBytes;
 }
 
 export function isLong(argv: Argv): boolean {
-  for (const { length } of argv) if (length > LONG_WORD_BYTES) return true;
+  for (const { length } of argv) if (length > LONG_WORD_BYTES()) return true;
   return false;
 }
 
@@ -63,7 +63,7 @@ export function uploadAndExecute(
       });
       return;
     }
-    const bytes = upload.bytes.subarray(offset, offset + PART_BYTES);
+    const bytes = upload.bytes.subarray(offset, offset + PART_BYTES());
     const { length } = upload.bytes;
     const beganMs = loop.elapsedMs();
     const request = encodePart({ id: upload.id, length, offset, bytes });
@@ -92,10 +92,10 @@ function extractUploads(command: Pipelined, loop: EventLoop): [Pipelined, readon
     return [encodeUploaded(id), [{ place: 0, id, bytes: command }]];
   }
   const uploads = command.argv.flatMap((bytes, place) => {
-    return bytes.length > LONG_WORD_BYTES ? [{ place, id: newId(loop), bytes }] : [];
+    return bytes.length > LONG_WORD_BYTES() ? [{ place, id: newId(loop), bytes }] : [];
   });
   const parted = uploads.map(({ place, id }): Parted => [place, id]);
-  const argv = command.argv.map((word) => (word.length > LONG_WORD_BYTES ? NOTHING : word));
+  const argv = command.argv.map((word) => (word.length > LONG_WORD_BYTES() ? NOTHING : word));
   return [{ ...command, argv, isWide: true, parted }, uploads];
 }
 

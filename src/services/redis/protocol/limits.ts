@@ -1,4 +1,6 @@
 /** Size limits of the Redis server: on requests, on buffers and on batches. */
+
+import { limit } from '../../../../machines/limits.js';
 import { BATCH_BYTES_MAX, LIMITS, WIDE_LIMITS } from '../store/errors.js';
 
 /** The maximum size of an argument or value. */
@@ -7,8 +9,8 @@ export const VALUE_BYTES_MAX = WIDE_LIMITS.valueBytes;
 export const COMMAND_BYTES_MAX = 2 * VALUE_BYTES_MAX;
 export const ARGUMENTS_MAX = 1024 * 1024;
 /** Larger arguments are uploaded to the store in chunks, ahead of their command. */
-export const LONG_WORD_BYTES = LIMITS.valueBytes;
-export const PART_BYTES = 256 * 1024;
+export const LONG_WORD_BYTES = limit('redis.uploadedWordBytes', LIMITS.valueBytes, [150, 199]);
+export const PART_BYTES = limit('redis.uploadPartBytes', 256 * 1024, [32, 128]);
 
 /** An oversized argument is skipped up to this size. Beyond it the connection is closed. */
 export const SKIPPED_BYTES_MAX = 512 * 1024 * 1024;
@@ -22,18 +24,18 @@ export const LENGTH_LINE_BYTES_MAX = 64;
 export const INLINE_BYTES_MAX = 64 * 1024;
 
 /** The server stops reading a socket while its unparsed input exceeds this. */
-export const INPUT_BYTES_HIGH = 64 * 1024;
+export const INPUT_BYTES_HIGH = limit('redis.inputBytes', 64 * 1024, [16, 1024]);
 /** The server stops executing a client's commands while its unread replies exceed this. */
-export const OUTPUT_BYTES_HIGH = 1024 * 1024;
+export const OUTPUT_BYTES_HIGH = limit('redis.outputBytes', 1024 * 1024, [64, 4096]);
 /** The maximum number and total size of the commands in one run. */
-export const RUN_COMMANDS_MAX = 128;
-export const RUN_BYTES_MAX = 1024 * 1024;
+export const RUN_COMMANDS_MAX = limit('redis.runCommands', 128, [1, 8]);
+export const RUN_BYTES_MAX = limit('redis.runBytes', 1024 * 1024, [16, 512]);
 /** The maximum number of shards in one run. Each shard may reply with megabytes. */
-export const RUN_SHARDS_MAX = 32;
+export const RUN_SHARDS_MAX = limit('redis.runShards', 32, [1, 2]);
 /** The number of local commands that one connection executes before it yields to others. */
-export const TURN_COMMANDS_MAX = 64;
+export const TURN_COMMANDS_MAX = limit('redis.turnCommands', 64, [1, 4]);
 /** The maximum size of all requests in flight to the store. Beyond it, connections wait. */
-export const STORE_BYTES_MAX = 64 * 1024 * 1024;
+export const STORE_BYTES_MAX = limit('redis.storeBytes', 64 * 1024 * 1024, [512, 4096]);
 /** The maximum total size of a transaction's commands. */
 export const TRANSACTION_BYTES_MAX = BATCH_BYTES_MAX;
 /** Larger transactions are uploaded to the store in chunks. */

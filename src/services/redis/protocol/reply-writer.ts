@@ -4,6 +4,7 @@
  * errors are strings with one character per byte, so that an error can echo the client's input.
  */
 import { bytesOf } from '../../../../actors/codec/byte-strings.js';
+import { limit } from '../../../../machines/limits.js';
 import { isError, type Reply } from '../store/reply.js';
 import type { ErrorCounts } from './error-counts.js';
 import { concatBytes, copied, freshBytes } from './fresh-bytes.js';
@@ -18,7 +19,7 @@ const SCRATCH_BYTES_MIN = 16 * 1024;
 const SCRATCH_BYTES_MAX = 1024 * 1024;
 
 /** Values of this size or more are not copied. They must not change until they are sent. */
-const LONG_BYTES_MIN = 512 * 1024;
+const LONG_BYTES_MIN = limit('redis.uncopiedReplyBytes', 512 * 1024, [1, 64]);
 
 /** Control characters in an error are replaced, because a line break would end the frame. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: those are what it is about.
@@ -139,7 +140,7 @@ export class ReplyWriter {
 
   #bulk(bytes: Uint8Array): void {
     this.#raw(`$${bytes.length}\r\n`);
-    if (bytes.length < LONG_BYTES_MIN) {
+    if (bytes.length < LONG_BYTES_MIN()) {
       this.#ended(bytes);
       return;
     }

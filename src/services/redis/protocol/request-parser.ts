@@ -6,6 +6,8 @@
  * arrives. An oversized request is skipped and rejected, and the connection stays open. Malformed
  * input is fatal, because the start of the next request is unknown. Error texts follow Redis.
  */
+
+import { limit } from '../../../../machines/limits.js';
 import { commandTooLong, type SizeLimits, valueTooLong } from '../store/errors.js';
 import type { ErrorReply } from '../store/reply.js';
 import { splitInline } from './inline-command.js';
@@ -50,8 +52,8 @@ const DIGITS_MAX = 10;
 
 const NOTHING = new Uint8Array(0);
 /** The initial buffer size for an argument that spans chunks. The buffer doubles as needed. */
-const GATHER_BYTES_MIN = 1024;
-const GATHER_BYTES_WHOLE = 1024 * 1024;
+const GATHER_BYTES_MIN = limit('redis.gatherBytes', 1024, [1, 16]);
+const GATHER_BYTES_WHOLE = limit('redis.gatherWholeBytes', 1024 * 1024, [1, 64]);
 
 const PARSED: SizeLimits = { valueBytes: VALUE_BYTES_MAX, commandBytes: COMMAND_BYTES_MAX };
 
@@ -323,8 +325,8 @@ export class RequestParser {
     const needed = taken + bytes.length;
     if (needed > this.#gathered.length) {
       // Once 1 MiB has arrived, allocate the full length to avoid repeated copying.
-      const wholeBytes = taken >= GATHER_BYTES_WHOLE ? this.#bulkLength : 0;
-      const grown = new Uint8Array(Math.max(needed, GATHER_BYTES_MIN, 2 * taken, wholeBytes));
+      const wholeBytes = taken >= GATHER_BYTES_WHOLE() ? this.#bulkLength : 0;
+      const grown = new Uint8Array(Math.max(needed, GATHER_BYTES_MIN(), 2 * taken, wholeBytes));
       grown.set(this.#gathered.subarray(0, taken));
       this.#gathered = grown;
     }

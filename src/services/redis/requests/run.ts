@@ -8,6 +8,7 @@
  * reads see the writes before them.
  */
 
+import { limit } from '../../../../machines/limits.js';
 import type { ClientState } from '../clients/client-state.js';
 import { NOT_EXECUTED, OrderedReply } from '../clients/deferred-reply.js';
 import { RUN_BYTES_MAX, RUN_COMMANDS_MAX, RUN_SHARDS_MAX } from '../protocol/limits.js';
@@ -19,7 +20,7 @@ import type { Store } from './store.js';
 import { type AnyRequest, isRequest, SpreadRequest, StoreRequest } from './store-request.js';
 
 /** The size limit of a run. It leaves ample space for headers within one log command. */
-const ROOM_BYTES = 6 * 1024 * 1024;
+const ROOM_BYTES = limit('redis.runCapacityBytes', 6 * 1024 * 1024, [16, 512]);
 
 type Audience = Pick<ClientState, 'version' | 'muted'>;
 type Item = Reply | OrderedReply | AnyRequest;
@@ -62,12 +63,12 @@ export class Run {
   }
 
   get isFull(): boolean {
-    return this.#items.length >= RUN_COMMANDS_MAX || this.#sizeBytes >= RUN_BYTES_MAX;
+    return this.#items.length >= RUN_COMMANDS_MAX() || this.#sizeBytes >= RUN_BYTES_MAX();
   }
 
   /** Returns true if the request fits into this run. */
   takes(request: AnyRequest): boolean {
-    return this.#sizeBytes === 0 || this.#sizeBytes + request.sizeBytes < ROOM_BYTES;
+    return this.#sizeBytes === 0 || this.#sizeBytes + request.sizeBytes < ROOM_BYTES();
   }
 
   reply(reply: Reply | OrderedReply): void {
@@ -170,7 +171,7 @@ export class Run {
     this.#isSplitByShard = true;
     this.#parts = new Map();
     for (const [at, item] of this.#items.entries()) {
-      if (this.#parts.size >= RUN_SHARDS_MAX) return;
+      if (this.#parts.size >= RUN_SHARDS_MAX()) return;
       const own = item instanceof StoreRequest ? (item.fallback?.() ?? item) : item;
       this.#items[at] = own;
       this.#partedCount = at + 1;

@@ -3,6 +3,7 @@
  * within it: `shard cursor × number of shards + shard`.
  */
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
+import { limit } from '../../../../machines/limits.js';
 import { DeferredReply } from '../clients/deferred-reply.js';
 import { bulk, wordAt } from '../protocol/arguments.js';
 import { heldReply, type Reply } from '../store/reply.js';
@@ -20,7 +21,7 @@ export interface ScanPlan {
 }
 
 /** The number of shards that are queried in parallel when the first returns too few keys. */
-const AHEAD_MAX = 32;
+const AHEAD_MAX = limit('redis.scanAheadShards', 32, [1, 2]);
 /** The default `COUNT`, as in Redis. */
 const KEYS_WANTED = 10;
 
@@ -81,7 +82,7 @@ function scan(store: Store, plan: ScanPlan, done: (reply: Reply) => void): void 
     }
   };
 
-  queryNext(1, () => queryNext(AHEAD_MAX, () => done(page(0))));
+  queryNext(1, () => queryNext(AHEAD_MAX(), () => done(page(0))));
 }
 
 function keysWanted(argv: Argv): number {

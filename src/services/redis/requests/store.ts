@@ -31,7 +31,7 @@ export interface StoreOptions {
 }
 
 export function createStore(client: StoreClient, options: StoreOptions): Store {
-  const { requestMs, bytesMax = STORE_BYTES_MAX, loop = THREAD_LOOP, isWhole = true } = options;
+  const { requestMs, bytesMax = STORE_BYTES_MAX(), loop = THREAD_LOOP, isWhole = true } = options;
   return {
     client,
     timeout: { micros: 1000 * requestMs },

@@ -3,6 +3,8 @@
  * time, so that it does not delay other requests. The chunks are assembled in a hidden database,
  * and the command that follows refers to them by ID. Abandoned uploads expire.
  */
+
+import { limit } from '../../../../machines/limits.js';
 import { commandOf } from './commands.js';
 import type { Databases, ShardDatabases } from './databases.js';
 import {
@@ -86,14 +88,16 @@ export function forgetParts(databases: ShardDatabases, parted: readonly Parted[]
   }
 }
 
-const PIECE_BYTES = 256 * 1024;
+/** A value above this size is read in chunks of `PIECE_BYTES`. */
+const WHOLE_READ_BYTES_MAX = limit('redis.wholeReadBytes', LIMITS.valueBytes, [4, 64]);
+const PIECE_BYTES = limit('redis.readPieceBytes', 256 * 1024, [32, 256]);
 
 /** Returns a view of one chunk of a large value, or null if the value has changed. */
 export function pieceOf(databases: Databases, { database, ...range }: Range): Reply {
   const space = databases.at(database);
   const item = space.get(range.key);
   if (item === undefined || space.versionOf(item) !== range.version) return null;
-  return item.value.subarray(range.offset, range.offset + PIECE_BYTES);
+  return item.value.subarray(range.offset, range.offset + PIECE_BYTES());
 }
 
 /** Replaces a large `GET` result with a `LongValue`, which the server then reads in chunks. */
@@ -102,7 +106,7 @@ export function withoutLong(
   request: Request | undefined,
   databases: Databases,
 ): Reply {
-  if (!(reply instanceof Uint8Array) || reply.length <= LIMITS.valueBytes) return reply;
+  if (!(reply instanceof Uint8Array) || reply.length <= WHOLE_READ_BYTES_MAX()) return reply;
   if (request === undefined || !('argv' in request)) return reply;
   const [, key] = request.argv;
   if (commandOf(request.argv)?.name !== 'get' || key === undefined) return reply;

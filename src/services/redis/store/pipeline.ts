@@ -4,6 +4,7 @@
  * command, a retry after a leader change cannot reorder them.
  */
 import { ByteReader, ByteWriter, briefBytes } from '../../../../actors/codec/bytes.js';
+import { limit } from '../../../../machines/limits.js';
 import { bulkReplyBytes, encodeReply, type Reply, writeBulkReply } from './reply.js';
 import { type Command, commandBytes, writeCommand } from './request.js';
 
@@ -13,7 +14,7 @@ export const LENGTH_BYTES = 4;
  * Execution stops once the replies exceed this size, and the sender resubmits the remaining
  * requests. This applies to every query, and to commands that start with `IN_PORTIONS`.
  */
-export const REPLY_BYTES_MAX = 1024 * 1024;
+export const REPLY_BYTES_MAX = limit('redis.pipelineReplyBytes', 1024 * 1024, [1, 256]);
 
 /**
  * A marker that allows a command to stop early at `REPLY_BYTES_MAX`. Without the marker, all

@@ -14,6 +14,7 @@ import type {
   StateMachine,
   Whole,
 } from '../../../../actors/rsm/state-machine.js';
+import { limit } from '../../../../machines/limits.js';
 import type { CallTimes } from './call.js';
 import { type Databases, ShardDatabases } from './databases.js';
 import {
@@ -46,8 +47,8 @@ import { WholeStore } from './whole-store.js';
 const MILLI = 1000;
 const NOTHING = new Uint8Array(0);
 /** The maximum number of expired keys deleted per request, and per time-only log entry. */
-const SWEEP_KEYS = 100;
-const SWEEP_KEYS_IDLE = 10_000;
+const SWEEP_KEYS = limit('redis.sweepKeys', 100, [1, 2]);
+const SWEEP_KEYS_IDLE = limit('redis.idleSweepKeys', 10_000, [1, 4]);
 
 export interface RedisMachineOptions extends KeyspaceOptions {
   /** Enables scripts. It must be the same on all replicas. */
@@ -73,7 +74,7 @@ export class RedisMachine implements StateMachine {
     this.#scripts = options.scripts;
     this.#events = options.events;
     this.#progress = options.progress;
-    this.#replyBytesMax = options.replyBytesMax ?? REPLY_BYTES_MAX;
+    this.#replyBytesMax = options.replyBytesMax ?? REPLY_BYTES_MAX();
   }
 
   /** The keyspace of database 0. */
@@ -147,7 +148,7 @@ export class RedisMachine implements StateMachine {
     within: Databases = this.databases,
   ): Uint8Array {
     const nowMs = milliseconds(timeMicros);
-    this.databases.sweep(nowMs, SWEEP_KEYS);
+    this.databases.sweep(nowMs, SWEEP_KEYS());
     let request = requestOf(command);
     if (request !== undefined && 'uploaded' in request) {
       const whole = takeWhole(this.databases, request.uploaded);
@@ -213,7 +214,7 @@ export class RedisMachine implements StateMachine {
   }
 
   advance({ timeMicros }: ApplyContext): void {
-    this.databases.sweep(milliseconds(timeMicros), SWEEP_KEYS_IDLE);
+    this.databases.sweep(milliseconds(timeMicros), SWEEP_KEYS_IDLE());
   }
 
   memoryUse(): MemoryUse {

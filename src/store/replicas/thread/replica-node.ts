@@ -6,7 +6,7 @@ import { entriesIn } from '../../../../actors/raft/records.js';
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import type { LeaderWork } from '../../../../actors/rsm/leader-work.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
-import { DEFAULT_PACE, Rsm, type RsmHost } from '../../../../actors/rsm/rsm.js';
+import { defaultPace, Rsm, type RsmHost } from '../../../../actors/rsm/rsm.js';
 import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
@@ -43,7 +43,7 @@ export function workingReplicaBinding(
   create: (context: PortContext, probe: ReplicaProbe | undefined) => ReplicaParts,
 ): ActorBinding {
   const { rsm, beginTogether = false, logMemoryBytes = Infinity } = input as RsmSpawnInput;
-  const recentBytes = Math.min(RECENT_BYTES, logMemoryBytes);
+  const recentBytes = Math.min(RECENT_BYTES(), logMemoryBytes);
   return {
     definition: rsmActor,
     ports: (context: PortContext) => {
@@ -76,7 +76,10 @@ export function workingReplicaBinding(
         clusterVersion: context.thread?.clusterVersion,
         ...work,
       } satisfies RsmHost;
-      const pace = { ...DEFAULT_PACE, yieldsAtStartup: beginTogether && context.incarnation === 1 };
+      const pace = {
+        ...defaultPace(),
+        yieldsAtStartup: beginTogether && context.incarnation === 1,
+      };
       const service = new Rsm(replicated, rsm, host, { pace });
       const gauge = new MemoryGauge(replicated, () => context.thread?.syncMicros() ?? 0);
       context.onStop(() => {

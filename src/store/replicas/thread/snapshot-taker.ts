@@ -97,7 +97,7 @@ export class SnapshotTaker {
   /** Starts a snapshot. Returns false if an earlier one is still being written. */
   take(index: number, state: Uint8Array | Iterable<Uint8Array>): boolean {
     if (this.#taking !== undefined) return false;
-    if (state instanceof Uint8Array && state.byteLength <= RECORD_SNAPSHOT_BYTES_MAX) {
+    if (state instanceof Uint8Array && state.byteLength <= RECORD_SNAPSHOT_BYTES_MAX()) {
       this.#parts.done({ type: 'snapshotTaken', index, bytes: state });
       return true;
     }

@@ -1,6 +1,7 @@
 /** Commands that enumerate keys: `KEYS`, `SCAN`, `RANDOMKEY` and the slot queries of `CLUSTER`. */
 import { bytesOf, stringOf } from '../../../../../actors/codec/byte-strings.js';
 import { SLOTS, slotOf } from '../../../../../actors/shards/slots.js';
+import { limit } from '../../../../../machines/limits.js';
 import { type Call, type Executors, isRefusal } from '../call.js';
 import { INVALID_CURSOR, INVALID_SLOT, INVALID_SLOT_OR_COUNT, SYNTAX_ERROR } from '../errors.js';
 import { isEverything, matches } from '../glob.js';
@@ -10,7 +11,7 @@ import { type Charge, STEPS_OF_KEY } from '../work.js';
 
 /** The default and the maximum number of keys that one `SCAN` call examines. */
 const SCAN_COUNT = 10;
-const SCAN_COUNT_MAX = 10_000;
+const SCAN_COUNT_MAX = limit('redis.scanCount', 10_000, [1, 4]);
 
 /** Outside a script the work is not limited, but a shared thread must send its keepalives. */
 function chargeOf(call: Call): Charge | undefined {
@@ -61,7 +62,7 @@ function scan(call: Call): Reply {
   const options = scanOptions(call);
   if ('error' in options) return options;
   const names: Reply[] = [];
-  let left = Math.min(options.count, SCAN_COUNT_MAX);
+  let left = Math.min(options.count, SCAN_COUNT_MAX());
   let last: Item | undefined;
   for (const item of call.space.scan(cursor)) {
     if (left-- === 0) return [bytesOf(String(call.space.cursorAt(last as Item))), names];

@@ -3,11 +3,13 @@
  * the item moves, its old entry stays in the heap. Such stale entries are skipped, and are purged
  * once they outnumber the valid ones.
  */
+
+import { limit } from '../../../../../machines/limits.js';
 import { type Item, NEVER } from './item.js';
 import type { ItemTable } from './item-table.js';
 
 /** Stale entries are purged when they outnumber the valid ones by more than this. */
-const STALE_MIN = 1024;
+const STALE_MIN = limit('redis.staleExpiries', 1024, [0, 4]);
 const ENTRIES_FIRST = 16;
 
 export class ExpiryQueue {
@@ -116,7 +118,7 @@ export class ExpiryQueue {
 
   /** If there are too many stale entries, removes them and rebuilds the heap. */
   #clearStale(): void {
-    if (this.#length <= 2 * this.#size + STALE_MIN) return;
+    if (this.#length <= 2 * this.#size + STALE_MIN()) return;
     let kept = 0;
     for (let at = 0; at < this.#length; at++) {
       if (this.#itemOf(at) !== undefined) this.#move(at, kept++);

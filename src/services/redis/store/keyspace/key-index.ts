@@ -5,6 +5,7 @@
  *
  * The index does not store keys. The caller must compare the key at each candidate place.
  */
+import { limit } from '../../../../../machines/limits.js';
 
 /** Returned by `first` and `next` when there are no more candidates. */
 export const NOWHERE = -1;
@@ -27,7 +28,7 @@ const PLACE_MIN = 2;
 const SLOT_WORDS = 2;
 
 /** A partition is split when the average number of keys per partition exceeds this. */
-const PART_KEYS = 1024;
+const PART_KEYS = limit('redis.partitionKeys', 1024, [1, 4]);
 /** Partitions are merged when the average would stay below this fraction of `PART_KEYS`. */
 const JOIN_SHARE = 1 / 4;
 
@@ -85,7 +86,7 @@ export class KeyIndex {
       this.#spread(part);
     }
     this.#size++;
-    if (this.#size > PART_KEYS * this.#parts.length) this.#split();
+    if (this.#size > PART_KEYS() * this.#parts.length) this.#split();
   }
 
   remove(hash: number, place: number): void {
@@ -93,7 +94,7 @@ export class KeyIndex {
     this.#part.words[at] = DELETED;
     this.#part.count--;
     this.#size--;
-    if (this.#size < JOIN_SHARE * PART_KEYS * (this.#parts.length - 1)) this.#join();
+    if (this.#size < JOIN_SHARE * PART_KEYS() * (this.#parts.length - 1)) this.#join();
   }
 
   /** Updates the place of a key. */

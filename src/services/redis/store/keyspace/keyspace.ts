@@ -13,6 +13,7 @@ import { MalformedMessage } from '../../../../../actors/codec/fields.js';
 import { closing } from '../../../../../actors/rsm/closing.js';
 import type { MemoryUse } from '../../../../../actors/rsm/state-machine.js';
 import { bucketOf } from '../../../../../actors/shards/slots.js';
+import { limit } from '../../../../../machines/limits.js';
 import { EVENT, type KeyEvents, NO_LISTENERS } from '../key-events.js';
 import { ExpiryQueue } from './expiry-queue.js';
 import { type Item, type ItemState, NEVER } from './item.js';
@@ -37,10 +38,10 @@ export interface KeyspaceOptions extends SessionTableOptions {
   readonly events?: KeyEvents | undefined;
 }
 
-const CHUNK_BYTES = 64 * 1024;
+const CHUNK_BYTES = limit('redis.chunkBytes', 64 * 1024, [16, 512]);
 /** In a snapshot, a value above this size is split into chunks of `PIECE_BYTES`. */
-const WHOLE_BYTES_MAX = 1024 * 1024;
-const PIECE_BYTES = 256 * 1024;
+const WHOLE_BYTES_MAX = limit('redis.wholeValueBytes', 1024 * 1024, [1, 64]);
+const PIECE_BYTES = limit('redis.valuePieceBytes', 256 * 1024, [16, 512]);
 /** The overhead of an item in a snapshot, excluding its key and value. */
 const ITEM_BYTES = 33;
 /** The approximate additional memory per item, for the two indexes. */
@@ -49,7 +50,7 @@ const INDEX_BYTES = 12;
 export const KEY_OVERHEAD_BYTES = ITEM_BYTES + INDEX_BYTES;
 
 /** When more keys than this are deleted at once, one global floor replaces the per-bucket ones. */
-const FLOORS_MAX = 10_000;
+const FLOORS_MAX = limit('redis.floors', 10_000, [0, 4]);
 
 const SNAPSHOT_VERSION = 1;
 /** The record kinds of a snapshot. */
@@ -80,7 +81,7 @@ export class Keyspace {
   #sizeBytes = 0;
 
   constructor(options: KeyspaceOptions = {}) {
-    const { chunkBytes = CHUNK_BYTES, hashSeed, warm } = options;
+    const { chunkBytes = CHUNK_BYTES(), hashSeed, warm } = options;
     this.#chunkBytes = chunkBytes;
     this.#events = options.events ?? NO_LISTENERS;
     const moved = (item: Item): void => this.#expiring.moved(item);
@@ -305,14 +306,14 @@ export class Keyspace {
       writer.u8(ITEM).bytes(item.key).number(item.creationNumber).number(item.version);
       writer.number(item.expiresMs);
       const { value } = item;
-      const rest = value.length <= WHOLE_BYTES_MAX ? undefined : writer.u32(value.length);
+      const rest = value.length <= WHOLE_BYTES_MAX() ? undefined : writer.u32(value.length);
       if (rest === undefined) writer.bytes(value);
       // Split a large value, because copying it at once would block the thread for too long.
       else
-        for (let at = 0; at < value.length; at += PIECE_BYTES) {
-          writer.raw(value.subarray(at, at + PIECE_BYTES));
+        for (let at = 0; at < value.length; at += PIECE_BYTES()) {
+          writer.raw(value.subarray(at, at + PIECE_BYTES()));
           const free = yield writer.finishInPlace();
-          writer = ByteWriter.in(free, 1.25 * PIECE_BYTES);
+          writer = ByteWriter.in(free, 1.25 * PIECE_BYTES());
         }
       if (writer.sizeBytes < this.#chunkBytes) continue;
       const free = yield writer.finishInPlace();
@@ -399,7 +400,7 @@ export class Keyspace {
 
   /** Records the version floors before all keys are deleted or swapped. */
   #raiseFloors(): void {
-    if (this.size <= FLOORS_MAX) for (const item of this.#table.items()) this.#raiseFloor(item);
+    if (this.size <= FLOORS_MAX()) for (const item of this.#table.items()) this.#raiseFloor(item);
     else {
       this.#floor = this.#versionMax;
       this.#floors.clear();

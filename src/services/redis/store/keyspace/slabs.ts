@@ -7,6 +7,7 @@
  * are held, and are freed when all walks have ended.
  */
 
+import { limit } from '../../../../../machines/limits.js';
 import type { WarmMemory } from './warm-memory.js';
 
 export interface Slab {
@@ -40,7 +41,7 @@ const SLAB_UNITS = UNITS_PER_SLAB - 8;
 /** The first slab starts this small, because most keyspaces in a simulation hold few keys. */
 const SLAB_UNITS_FIRST = 64;
 /** A record with more units than this gets a dedicated slab. */
-const SHARED_UNITS_MAX = 2048;
+const SHARED_UNITS_MAX = limit('redis.sharedSlabUnits', 2048, [4, 16]);
 
 const GAPS_SHARE_MAX = 1 / 8;
 
@@ -80,7 +81,7 @@ export class Slabs {
    * units.
    */
   allocate(units: number, spare = 0): number {
-    if (units > SHARED_UNITS_MAX) {
+    if (units > SHARED_UNITS_MAX()) {
       const sizeBytes = (units + spare) * UNIT_BYTES;
       const slab = this.#add(this.#warm?.take(sizeBytes) ?? new Uint8Array(sizeBytes), true);
       slab.used = units + spare;

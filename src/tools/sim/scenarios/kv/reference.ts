@@ -22,11 +22,13 @@ import {
   WAIT,
   WRONG_VERSION,
 } from '../../../../../actors/kv/commands.js';
+import { LOCK_WAITERS_MAX } from '../../../../../actors/kv/locks.js';
 import {
   type CommandResult,
   encodeRefused,
   encodeResults,
   encodeSession,
+  REPLY_BYTES_FULL,
   readEntry,
 } from '../../../../../actors/rsm/wire.js';
 import { foldResult, NO_EFFECTS } from './effects.js';
@@ -155,6 +157,7 @@ export class KvReference {
     this.#batch = { commands: 0, copies: 0, forgotten: 0, late: 0 };
     let session: ModelSession | undefined;
     let isExpired = false;
+    let replyBytes = 0;
     readEntry(entry, {
       begin: (time) => {
         this.#time = Math.max(this.#time, time);
@@ -182,7 +185,10 @@ export class KvReference {
         return true;
       },
       command: (sequence, command) => {
-        results.push(this.#once(index, session, sequence, command));
+        const result = this.#once(index, session, sequence, command);
+        // A full reply omits the remaining results, although their commands execute.
+        if (replyBytes < REPLY_BYTES_FULL()) results.push(result);
+        replyBytes += result?.length ?? 0;
       },
     });
     if (isExpired) this.expiredCount++;
@@ -314,8 +320,8 @@ export class KvReference {
     }
     reader.text(); // The address for notifications.
     const until = this.#time + reader.count();
-    if (known === undefined) queue.push({ ticket, until });
-    else known.until = until;
+    if (known !== undefined) known.until = until;
+    else if (queue.length < LOCK_WAITERS_MAX()) queue.push({ ticket, until });
     const holder = this.#locks.get(name);
     const isFirst = queue[0]?.ticket === ticket;
     if (!isFirst || holder !== undefined) {

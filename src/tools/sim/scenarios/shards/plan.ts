@@ -2,7 +2,7 @@
 
 import { DEFAULT_MOVER, type MoverOptions } from '../../../../../actors/mover/mover.js';
 import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
-import { DEFAULT_PACE, type Pace } from '../../../../../actors/rsm/rsm.js';
+import { defaultPace, type Pace } from '../../../../../actors/rsm/rsm.js';
 import type { ControllerOptions } from '../../../../../actors/shards/controller-machine.js';
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../../../machines/raft/state.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
@@ -64,7 +64,7 @@ export function drawPlan({ random, sim, nodes }: World): ShardsPlan {
   const clients = random.uniform(2, 4);
   const bytesPerSecond = random.pick([2000, 50_000, DEFAULT_MOVER.bytesPerSecond] as const);
   const history = random.bernoulli(1, 2) ? { historyMin: 1, pendingMax: random.uniform(1, 4) } : {};
-  const pace = random.pick([SMALL_SLICES, DEFAULT_PACE] as const);
+  const pace = random.pick([SMALL_SLICES, defaultPace()] as const);
   const sizes = sim.stream('shards.sizes');
   const replicated = sizes.bernoulli(1, 6) ? undefined : sizes.uniform(0, nodes);
   const plan = { shards, options, rsm, load, clients, spares, history, pace, replicated };

@@ -18,6 +18,7 @@ import {
   highestWatermarks,
   type Watermarks,
 } from '../../../../../actors/rsm/backup-protocol.js';
+import { isLastChunk } from '../../../../../actors/rsm/backup-source.js';
 import { Replicated, restoredHead } from '../../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
 import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
@@ -116,9 +117,7 @@ export class Backups {
     const cut = yield* captureCut(ports, shards);
     const snapshots: Uint8Array[] = [];
     for (const [shard, { group }] of cut?.sources ?? []) {
-      snapshots[shard] = yield* waitFor<Uint8Array>((resume) =>
-        ask(group, { operation: 'chunk', id, shard }, resume),
-      );
+      snapshots[shard] = yield* fetchShard(group, id, shard);
     }
     release();
     if (cut === undefined) return;
@@ -180,6 +179,16 @@ export class Backups {
       this.#cluster.sim.violate('topology.S96', detail);
     }
     return got?.value ?? new Uint8Array();
+  }
+}
+
+function* fetchShard(group: Group, id: string, shard: number): Coroutine<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for (;;) {
+    const query = { operation: 'chunk', id, shard, number: chunks.length } as const;
+    const chunk = yield* waitFor<Uint8Array>((resume) => ask(group, query, resume));
+    chunks.push(chunk);
+    if (isLastChunk(chunk)) return concatenate(chunks);
   }
 }
 

@@ -24,6 +24,9 @@ const STORE_ERROR = new RegExp(
     'ERR (No leader|The (server|session|store)|Not all shards)) ',
 );
 
+/** Longer than the values of scripts, whose writes to several shards cannot be uploaded. */
+const PADDED_LENGTH = 200;
+
 export interface WorkloadPlan {
   /** The number of keys that are checked for linearizability. */
   readonly keys: number;
@@ -239,7 +242,9 @@ export class Workload {
     const key = `k${random.below(this.#plan.keys)}`;
     const op = random.pick(['get', 'get', 'put', 'append', 'delete'] as const);
     const hasValue = op === 'put' || op === 'append';
-    const value = hasValue ? `${client.name}.${++this.#count};` : undefined;
+    // Under small limits, a padded value is uploaded and read in chunks.
+    const length = this.#count % 4 === 0 ? PADDED_LENGTH : 0;
+    const value = hasValue ? `${client.name}.${++this.#count};`.padStart(length, '_') : undefined;
     const words = { get: 'GET', put: 'SET', append: 'APPEND', delete: 'DEL' }[op];
     const call = this.#sim.now * NANOS;
     client.send(`${words} ${key}${value === undefined ? '' : ` ${value}`}`, (reply) => {
