@@ -23,14 +23,17 @@ const NOT_PURE = [
 ].join('|');
 
 /**
- * The path of a request through the Redis server, which the simulator runs unchanged. Its types may
- * name things that only threads have.
+ * The paths of a request through the Redis server and from a remote client, which the simulator
+ * runs unchanged. Their types may name things that only threads have.
  */
 const PORT = [
   // The simulator also runs the code that wakes a sleeping replica.
   '^src/(store/replicas/thread/(keepalives|wake-ups)|runtime/(host/notices|support/periodic))[.]',
   '^src/runtime/(support/(aborted|addresses|event-loop|fake-timers|misspelt|timers)|gateway/majority-clock)[.]',
   '^src/store/(clients/|replicas/shortage(-reporter)?[.]|topology/(pending-request|reconciler)[.])',
+  '^src/runtime/gateway/(frames|place|transport)[.]',
+  '^src/store/remote/(?!(attach-port|connect|node-ports|shared-store)[.])',
+  '^src/(store/topology/configuration-cache|services/kv/(key-router|operation-check))[.]',
   '^src/services/redis/(dispatch|requests)/',
   '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscription(s|-commands)|tracking(-commands)?)[.]',
 ].join('|');

@@ -5,14 +5,12 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { concatenate } from '../../../actors/codec/bytes.js';
-import { FRAME_BYTES_MAX } from './frames.js';
+import { UNSENT_BYTES_MAX } from './frames.js';
 import type { Connection, ConnectionHandler } from './transport.js';
 
 /** Takes a client's connection. The first bytes that the handler receives are the hello. */
 export type ClientAcceptor = (connection: Connection) => ConnectionHandler;
 
-/** A client that leaves this many bytes unread is disconnected. It then retries its requests. */
-export const UNSENT_BYTES_MAX = 2 * FRAME_BYTES_MAX;
 /** The gateway stops reading from a client while the main thread is this far behind. */
 const WINDOW_BYTES = 1024 * 1024;
 

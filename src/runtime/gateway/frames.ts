@@ -13,6 +13,7 @@
  *
  * After the hello, frames of an unknown type are skipped, because a later version may send them.
  */
+import { concatenate } from '../../../actors/codec/bytes.js';
 
 export const HELLO = 0;
 export const PING = 1;
@@ -27,46 +28,57 @@ export const CLIENT = 8;
 export const LENGTH_BYTES = 4;
 /** A frame that declares a greater length closes the connection. */
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+/** A client that leaves this many bytes unread is disconnected. It then retries its requests. */
+export const UNSENT_BYTES_MAX = 2 * FRAME_BYTES_MAX;
 /** The maximum size of a frame before the peer's hello has been accepted. */
 const HELLO_BYTES_MAX = 4 * 1024;
 
 /** The peer sent data that is not a valid frame. */
 export class BadFrame extends Error {}
 
+/** The simulator also reads frames in a browser, which has no `Buffer`. */
+const joinChunks: (chunks: Uint8Array[]) => Uint8Array = globalThis.Buffer?.concat ?? concatenate;
+
+function lengthAt(bytes: Uint8Array, at: number): number {
+  const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+  const high = (bytes[at + 2] as number) | ((bytes[at + 3] as number) << 8);
+  return low + high * 2 ** 16;
+}
+
 /** Splits a byte stream into frame bodies, regardless of how the stream was chunked. */
-export class FrameReader {
+export class FrameReader<Bytes extends Uint8Array = Buffer> {
   /** Longer frames are rejected before any memory is allocated for them. */
   limitBytes = HELLO_BYTES_MAX;
-  readonly #take: (body: Buffer) => void;
+  readonly #take: (body: Bytes) => void;
   /** The received parts of an incomplete frame. */
-  #parts: Buffer[] = [];
+  #parts: Bytes[] = [];
   #partBytes = 0;
   /** The number of bytes needed before parsing can continue. */
   #neededBytes = LENGTH_BYTES;
 
   /** A body that arrived in one chunk is a view of that chunk. */
-  constructor(take: (body: Buffer) => void) {
+  constructor(take: (body: Bytes) => void) {
     this.#take = take;
   }
 
   /** Throws `BadFrame` if a frame is empty or exceeds the limit. */
-  read(piece: Buffer): void {
+  read(piece: Bytes): void {
     if (this.#partBytes + piece.byteLength < this.#neededBytes) {
       this.#keep(piece);
       return;
     }
     let bytes = piece;
     if (this.#partBytes > 0) {
-      bytes = Buffer.concat([...this.#parts, piece]);
+      bytes = joinChunks([...this.#parts, piece]) as Bytes;
       this.#parts = [];
       this.#partBytes = 0;
     }
     const end = this.#takeWhole(bytes);
-    if (end < bytes.byteLength) this.#keep(bytes.subarray(end));
+    if (end < bytes.byteLength) this.#keep(bytes.subarray(end) as Bytes);
   }
 
   /** Like `read`, but returns false instead of throwing `BadFrame`, also if `take` throws it. */
-  tryRead(piece: Buffer): boolean {
+  tryRead(piece: Bytes): boolean {
     try {
       this.read(piece);
       return true;
@@ -76,25 +88,25 @@ export class FrameReader {
     }
   }
 
-  #keep(piece: Buffer): void {
+  #keep(piece: Bytes): void {
     if (piece.byteLength === 0) return;
     this.#parts.push(piece);
     this.#partBytes += piece.byteLength;
   }
 
   /** Delivers all complete frames, and returns the offset of the first incomplete one. */
-  #takeWhole(bytes: Buffer): number {
+  #takeWhole(bytes: Bytes): number {
     let at = 0;
     for (;;) {
       this.#neededBytes = LENGTH_BYTES;
       if (bytes.byteLength - at < LENGTH_BYTES) return at;
-      const length = bytes.readUInt32LE(at);
+      const length = lengthAt(bytes, at);
       if (length === 0 || length > this.limitBytes)
         throw new BadFrame(`invalid frame length ${length}`);
       const end = at + LENGTH_BYTES + length;
       this.#neededBytes = end - at;
       if (end > bytes.byteLength) return at;
-      this.#take(bytes.subarray(at + LENGTH_BYTES, end));
+      this.#take(bytes.subarray(at + LENGTH_BYTES, end) as Bytes);
       at = end;
     }
   }

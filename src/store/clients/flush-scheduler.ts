@@ -8,13 +8,14 @@
  * single request does not wait.
  */
 import type { Client } from '../../../actors/client/client.js';
+import { limit } from '../../../machines/limits.js';
 import type { EventLoop } from '../../runtime/support/event-loop.js';
 
 /** A batch this large is sent immediately, so that replicas work while the next batch fills. */
-const ENOUGH_REQUESTS = 64;
-const ENOUGH_BYTES = 16 * 1024;
+const ENOUGH_REQUESTS = limit('flush.requests', 64, [1, 4]);
+const ENOUGH_BYTES = limit('flush.bytes', 16 * 1024, [1, 200]);
 /** The most event loop iterations that a trickle of requests can delay a flush. */
-const ROUNDS_MAX = 8;
+const ROUNDS_MAX = limit('flush.rounds', 8, [1, 3]);
 
 export class FlushScheduler {
   readonly #client: Pick<Client, 'unflushed' | 'flush'>;
@@ -46,9 +47,9 @@ export class FlushScheduler {
     const { requests, bytes } = this.#client.unflushed;
     // The first iteration may have polled the sockets before the replies were written.
     const isQuiet = this.#rounds > 0 && requests === this.#requestsBefore;
-    const isEnough = requests >= ENOUGH_REQUESTS || bytes >= ENOUGH_BYTES;
+    const isEnough = requests >= ENOUGH_REQUESTS() || bytes >= ENOUGH_BYTES();
     this.#requestsBefore = requests;
-    if (isQuiet || isEnough || ++this.#rounds >= ROUNDS_MAX) this.#flush();
+    if (isQuiet || isEnough || ++this.#rounds >= ROUNDS_MAX()) this.#flush();
     else this.#loop.soon(this.#roundEnded);
   };
 

@@ -16,7 +16,7 @@ import { codeOf, storageError } from '../../runtime/support/errors.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import type { Store } from '../store.js';
 import type { ClientRelay } from './client-relay.js';
-import type { Candidate } from './remote-store.js';
+import type { Candidate } from './server-connector.js';
 
 const FILE = 'attach.json';
 const HOST = '127.0.0.1';

@@ -1,10 +1,9 @@
 /** A server's end of one client's connection. It holds all that the server keeps for the client. */
-import { createHash } from 'node:crypto';
 import { clientAddress } from '../../../actors/client-address.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import type { Address } from '../../../actors/ports.js';
-import { UNSENT_BYTES_MAX } from '../../runtime/gateway/client-tunnel.js';
-import { BadFrame, FrameReader } from '../../runtime/gateway/frames.js';
+import { limit } from '../../../machines/limits.js';
+import { BadFrame, FrameReader, UNSENT_BYTES_MAX } from '../../runtime/gateway/frames.js';
 import type { Connection, ConnectionHandler } from '../../runtime/gateway/transport.js';
 import {
   CALL_BYTES_MAX,
@@ -20,12 +19,14 @@ import {
   type ToServer,
   welcomeStatus,
 } from './client-protocol.js';
+import type { RemotePorts } from './remote-ports.js';
 
 /** A client that sends nothing, or stays backlogged, for this many heartbeats is disconnected. */
 const SILENT_TICKS_MAX = 24;
+const BACKLOG_BYTES = limit('remote.backlogBytes', UNSENT_BYTES_MAX, [1, 500]);
 const NO_REPLY = new Uint8Array(0);
 
-export interface ConnectionOwner {
+export interface ConnectionOwner extends Pick<RemotePorts, 'hashSecret'> {
   /** Returns a `welcome` or a refusal. */
   greet(address: Address, hello: Extract<ToServer, { type: 'hello' }>): ToClient;
   /** Calls `done` once, or throws `MalformedMessage`. */
@@ -40,7 +41,9 @@ export class ClientConnection implements ConnectionHandler {
   routesByGroup = false;
   readonly #connection: Connection;
   readonly #owner: ConnectionOwner;
-  readonly #reader = new FrameReader((body) => this.#handle(messageIn(TO_SERVER, body)));
+  readonly #reader = new FrameReader<Uint8Array>((body) =>
+    this.#handle(messageIn(TO_SERVER, body)),
+  );
   readonly #inFlight = { calls: 0, bytes: 0 };
   #silentTicks = 0;
   #hasEnded = false;
@@ -50,7 +53,7 @@ export class ClientConnection implements ConnectionHandler {
     this.#owner = owner;
   }
 
-  received(bytes: Buffer): void {
+  received(bytes: Uint8Array): void {
     if (this.#hasEnded) return;
     if (this.address !== undefined && !this.#isBacklogged) this.#silentTicks = 0;
     try {
@@ -84,7 +87,7 @@ export class ClientConnection implements ConnectionHandler {
 
   /** A backlogged client gets empty replies. One large reply can cause a backlog. */
   get #isBacklogged(): boolean {
-    return this.#connection.waitingBytes > UNSENT_BYTES_MAX;
+    return this.#connection.waitingBytes > BACKLOG_BYTES();
   }
 
   tick(): void {
@@ -106,8 +109,7 @@ export class ClientConnection implements ConnectionHandler {
   #handshake(hello: ToServer): void {
     if (hello.type !== 'hello') throw new BadFrame('expected a hello');
     if (hello.protocol !== CLIENT_PROTOCOL) throw new BadFrame(`protocol ${hello.protocol}`);
-    const id = createHash('sha256').update(hello.secret).digest('base64url').slice(0, 22);
-    const address = clientAddress(hello.role, id);
+    const address = clientAddress(hello.role, this.#owner.hashSecret(hello.secret));
     const greeting = this.#owner.greet(address, hello);
     if (greeting.type === 'welcome') {
       this.address = address;
@@ -127,7 +129,8 @@ export class ClientConnection implements ConnectionHandler {
     };
     inFlight.calls++;
     inFlight.bytes += sizeBytes;
-    if (inFlight.calls > CALLS_MAX || inFlight.bytes > CALL_BYTES_MAX) done();
+    const isTooLarge = inFlight.calls > 1 && inFlight.bytes > CALL_BYTES_MAX();
+    if (inFlight.calls > CALLS_MAX() || isTooLarge) done();
     else this.#owner.relay(call, address, done);
   }
 

@@ -19,6 +19,7 @@ import {
   type ValueOf,
   view,
 } from '../../../actors/codec/schema.js';
+import { limit } from '../../../machines/limits.js';
 import { BadFrame, CLIENT, LENGTH_BYTES } from '../../runtime/gateway/frames.js';
 
 /** Raise this when a client of this release could no longer work with the servers. */
@@ -28,11 +29,14 @@ export const HEARTBEAT_MS = 500;
 /** A larger frame closes the connection. The largest command has 15 MiB. */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 /** A call beyond these limits on the calls in flight gets an empty reply, and is sent again. */
-export const CALLS_MAX = 1_024;
-export const CALL_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
+export const CALLS_MAX = limit('remote.calls', 1_024, [1, 4]);
+export const CALL_BYTES_MAX = (): number => 2 * WINDOW_BYTES();
+/** A client queues the calls beyond this size. A single call is exempt from both byte limits. */
+export const WINDOW_BYTES = limit('remote.windowBytes', REQUEST_BYTES_MAX, [1, 300]);
 /** The space for `members` and `unservedNodes` in a `welcome`; see `welcomeStatus`. */
-const WELCOME_MEMBERS_BYTES_MAX = 1_536;
-const WELCOME_UNSERVED_BYTES_MAX = 512;
+const WELCOME_MEMBERS_BYTES_MAX = limit('remote.welcomeMembersBytes', 1_536, [16, 40]);
+const WELCOME_UNSERVED_BYTES_MAX = limit('remote.welcomeUnservedBytes', 512, [8, 24]);
+const ENCODER = new TextEncoder();
 
 const HELLO = struct({
   protocol: u32,
@@ -106,15 +110,15 @@ export type ServerStatus = ValueOf<typeof STATUS>;
  * of any release rejects a first frame above 4 KiB. The next heartbeat carries the whole lists.
  */
 export function welcomeStatus(status: ServerStatus): ServerStatus {
-  const members = leadingNames(status.members, WELCOME_MEMBERS_BYTES_MAX);
-  const unservedNodes = leadingNames(status.unservedNodes, WELCOME_UNSERVED_BYTES_MAX);
+  const members = leadingNames(status.members, WELCOME_MEMBERS_BYTES_MAX());
+  const unservedNodes = leadingNames(status.unservedNodes, WELCOME_UNSERVED_BYTES_MAX());
   return { ...status, members, unservedNodes };
 }
 
 function leadingNames(names: readonly string[], bytesMax: number): readonly string[] {
   let sizeBytes = 0;
   return names.filter((name) => {
-    sizeBytes += LENGTH_BYTES + Buffer.byteLength(name);
+    sizeBytes += LENGTH_BYTES + ENCODER.encode(name).length;
     return sizeBytes <= bytesMax;
   });
 }
@@ -128,7 +132,7 @@ export function clientFrame<T>(schema: Schema<T>, message: NoInfer<T>): Uint8Arr
 }
 
 /** Decodes a frame's body. Throws `BadFrame`. */
-export function messageIn<T>(schema: Schema<T>, body: Buffer): T {
+export function messageIn<T>(schema: Schema<T>, body: Uint8Array): T {
   if (body[0] !== CLIENT) throw new BadFrame(`a frame of type ${body[0]}`);
   try {
     // This copies the body. Decoders rely on `slice` to copy, which that of a Buffer does not.

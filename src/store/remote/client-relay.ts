@@ -7,12 +7,11 @@ import { ALL_WORKERS, CLIENTS, isCaller } from '../../../actors/client-address.j
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
+import { limit } from '../../../machines/limits.js';
 import type { Connection, ConnectionHandler } from '../../runtime/gateway/transport.js';
-import type { Endpoint } from '../../runtime/host/endpoint.js';
 import { serverAddress, splitAddress } from '../../runtime/router/server-address.js';
-import { clearInterval, queueMicrotask, setInterval } from '../../runtime/support/timers.js';
+import type { Timer } from '../../runtime/support/event-loop.js';
 import { fallbackReply } from '../clients/configuration-fallback.js';
-import type { Store } from '../store.js';
 import { ClientConnection } from './client-connection.js';
 import {
   HEARTBEAT_MS,
@@ -20,10 +19,12 @@ import {
   type ServerStatus,
   type ToClient,
 } from './client-protocol.js';
+import type { RelayEndpoint, RelayStore } from './relay-store.js';
+import type { RemotePorts } from './remote-ports.js';
 import { type CallTarget, checkedPayload, type OperationCheck } from './request-check.js';
 
 /** A server with this many clients refuses the next one, which then tries another server. */
-const CLIENTS_MAX = 10_000;
+const CLIENTS_MAX = limit('remote.clients', 10_000, [3, 5]);
 const CALL_TIMEOUT_MS_MAX = 120_000;
 
 /** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
@@ -34,19 +35,21 @@ type ClientAbilities = Pick<ClientConnection, 'routesByGroup'>;
 export class ClientRelay {
   /** Receives the notifications for `ALL_WORKERS`, in a process that is a worker itself. */
   onWork: (ticket: string) => void = () => {};
-  readonly #store: Store;
+  readonly #store: RelayStore;
   readonly #check: OperationCheck;
-  readonly #endpoint: Endpoint;
+  readonly #endpoint: RelayEndpoint;
+  readonly #ports: RemotePorts;
   readonly #clients = new Set<ClientConnection>();
   /** It runs only while a client is connected. */
-  #heartbeat: NodeJS.Timeout | undefined;
+  #heartbeat: Timer | undefined;
   #wasShort = false;
 
-  constructor(store: Store, check: OperationCheck) {
+  constructor(store: RelayStore, check: OperationCheck, ports: RemotePorts) {
     const { replicas } = store;
     const { events } = replicas;
     this.#store = store;
     this.#check = check;
+    this.#ports = ports;
     this.#endpoint = replicas.system.endpoint(CLIENTS);
     this.#endpoint.onMessage = (message) => this.#notify(message);
     replicas.addDeathListener(this.#endpoint);
@@ -57,8 +60,9 @@ export class ClientRelay {
       for (const client of this.#clients) if (this.#whyCutOff(client)) client.destroy();
     });
     // The monitor emits these events just before it decides whether to refuse writes.
-    const checkCapacity = (): void => queueMicrotask(() => this.#reportShortage());
-    events.on('memory', checkCapacity).on('disk', checkCapacity);
+    const checkCapacity = (): void => ports.loop.gather(() => this.#reportShortage());
+    events.on('memory', checkCapacity);
+    events.on('disk', checkCapacity);
     replicas.lifecycle.onStateChange(() => {
       if (replicas.lifecycle.isStopping) this.#disconnectAll();
     });
@@ -69,15 +73,17 @@ export class ClientRelay {
   }
 
   accept(connection: Connection, authenticate: Authenticate = () => ''): ConnectionHandler {
+    const { loop, hashSecret } = this.#ports;
     const client: ClientConnection = new ClientConnection(connection, {
+      hashSecret,
       greet: (address, hello) => this.#greet(address, authenticate(hello.token), hello),
       relay: (call, address, done) => this.#relay(call, address, done),
       closed: () => {
         this.#clients.delete(client);
-        if (this.#clients.size === 0) clearInterval(this.#heartbeat);
+        if (this.#clients.size === 0) loop.cancel(this.#heartbeat);
       },
     });
-    if (this.#clients.size === 0) this.#heartbeat = setInterval(() => this.#tick(), HEARTBEAT_MS);
+    if (this.#clients.size === 0) this.#heartbeat = loop.every(HEARTBEAT_MS, () => this.#tick());
     this.#clients.add(client);
     return client;
   }
@@ -95,8 +101,8 @@ export class ClientRelay {
   #whyUnavailable(): string | undefined {
     const { system, lifecycle } = this.#store.replicas;
     if (lifecycle.isStopping) return 'it is stopping';
-    if (this.#clients.size > CLIENTS_MAX) {
-      return `it already has ${CLIENTS_MAX} clients: close some, or add a server`;
+    if (this.#clients.size > CLIENTS_MAX()) {
+      return `it already has ${CLIENTS_MAX()} clients: close some, or add a server`;
     }
     if (system.clusterVersion > CLUSTER_VERSION_2) return lifecycle.conflict;
     return 'its cluster has not finished upgrading: upgrade every server first';
@@ -151,7 +157,8 @@ export class ClientRelay {
       done(stored);
       return;
     }
-    const payload = checkedPayload(call, target, { address, shards }, this.#check, () => {
+    const sender = { address, shards, randomSessionId: this.#ports.randomSessionId };
+    const payload = checkedPayload(call, target, sender, this.#check, () => {
       const shortage = replicas.capacity?.shortage;
       if (shortage !== undefined) replicas.health.callFailed(shortage.code);
       return shortage !== undefined;

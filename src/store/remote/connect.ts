@@ -1,7 +1,7 @@
 /** Connects a process without replicas to the servers of a cluster. */
 import type { ClientRole } from '../../../actors/client-address.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
-import { isLoopback, parsePlace, placeText } from '../../runtime/gateway/place.js';
+import { isLoopback, parsePlace } from '../../runtime/gateway/place.js';
 import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
 import type { Place } from '../../runtime/gateway/transport.js';
 import { onAbort, signalOf } from '../../runtime/support/aborted.js';
@@ -10,7 +10,9 @@ import type { NamesOf } from '../../runtime/support/misspelt.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { TIMEOUT_MS_MAX } from '../clients/base-client.js';
 import type { StoreAccess } from '../store-access.js';
-import { backOff, CONNECT_TIMEOUT_MS, RemoteStore } from './remote-store.js';
+import { backOff, NODE_PORTS } from './node-ports.js';
+import { CONNECT_TIMEOUT_MS, RemoteStore } from './remote-store.js';
+import { clusterCandidates } from './server-connector.js';
 
 /** The options of `connectStore`, which `connectDurable` accepts too. */
 export interface ConnectOptions {
@@ -45,20 +47,9 @@ export async function connectToServers(
   const transport = new SocketTransport(
     certs === undefined ? certs : new Certificates(certs, 'app'),
   );
-  // A random start spreads the clients over the servers. Each round starts at the next server.
-  let first = Math.floor(Math.random() * 2 ** 30);
-  const rotated = (list: readonly Place[]): readonly Place[] =>
-    list.map((_, at) => list[(first + at) % list.length] as Place);
-  const candidates = (members: readonly string[]): readonly Place[] => {
-    first++;
-    // The given addresses come first: behind NAT, the client cannot reach the servers' own ones.
-    const learned = members
-      .map((it) => parsePlace(it))
-      .filter((it) => certs !== undefined || isLoopback(it.host))
-      .filter((it) => !places.some((given) => placeText(given) === placeText(it)));
-    return [...rotated(places), ...rotated(learned)];
-  };
-  const store = new RemoteStore({ content, role, transport, candidates });
+  const isAllowed = ({ host }: Place): boolean => certs !== undefined || isLoopback(host);
+  const candidates = clusterCandidates(places, NODE_PORTS.loop, isAllowed);
+  const store = new RemoteStore({ content, role, transport, candidates }, NODE_PORTS);
   const over = new AbortController();
   const timer = setTimeout(() => over.abort(), Math.min(connectTimeoutMs, TIMEOUT_MS_MAX));
   const unsubscribe = onAbort(signalOf(options), () => over.abort());

@@ -2,7 +2,8 @@
  * Validates the requests of remote clients. Replicas trust their senders, so a server relays only
  * operations on the content of a shard, and the query for the newest shard configuration.
  */
-import { randomBytes } from 'node:crypto';
+
+import { stringOf } from '../../../actors/codec/byte-strings.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import type { Address } from '../../../actors/ports.js';
 import { SECRET_SESSIONS } from '../../../actors/rsm/sessions.js';
@@ -20,6 +21,7 @@ import {
   encodeOperate,
 } from '../../../actors/shards/group-commands.js';
 import type { RelayedCall } from './client-protocol.js';
+import type { RemotePorts } from './remote-ports.js';
 
 /** The sender of a command or query, and the shard that it is for. */
 export interface RequestOrigin {
@@ -28,13 +30,15 @@ export interface RequestOrigin {
   readonly shards: number;
 }
 
+type Sender = Omit<RequestOrigin, 'shard'> & Pick<RemotePorts, 'randomSessionId'>;
+
 /** Checks one command or query, and returns whether it adds data. Throws `MalformedMessage`. */
 export type OperationCheck = (bytes: Uint8Array, origin: RequestOrigin) => boolean;
 
 /** The kind of replica that a call is for. */
 export type CallTarget = 'controller' | 'group' | 'unsharded';
 
-const CONFIGURATION_QUERY = Buffer.from(encodeQuery(NEWEST));
+const CONFIGURATION_QUERY = stringOf(encodeQuery(NEWEST));
 
 /** Throws `MalformedMessage` with this description unless the condition holds. */
 export function ensure(condition: boolean, problem: string): asserts condition {
@@ -50,24 +54,25 @@ export function ensure(condition: boolean, problem: string): asserts condition {
 export function checkedPayload(
   { kind, payload }: Pick<RelayedCall, 'kind' | 'payload'>,
   target: CallTarget,
-  sender: Omit<RequestOrigin, 'shard'>,
+  { address, shards, randomSessionId }: Sender,
   check: OperationCheck,
   isFull: () => boolean = () => false,
 ): Uint8Array {
   const checkFor = (shard: number): ((bytes: Uint8Array) => Uint8Array) => {
-    ensure(shard < sender.shards, `there is no shard ${shard}`);
-    const origin = { ...sender, shard };
+    ensure(shard < shards, `there is no shard ${shard}`);
+    const origin = { address, shards, shard };
     return (bytes) => (check(bytes, origin) && isFull() ? new Uint8Array(0) : bytes);
   };
   if (kind === 'rsmSubmit') {
     ensure(target !== 'controller', 'a command for the controller');
-    const entry =
-      target === 'group' ? groupEntry(payload, checkFor) : shardEntry(payload, checkFor(0));
+    const checkedEntry = (shard: number, entry: Uint8Array): Uint8Array =>
+      shardEntry(entry, checkFor(shard), randomSessionId);
+    const entry = target === 'group' ? groupEntry(payload, checkedEntry) : checkedEntry(0, payload);
     checkEntry(entry);
     return entry;
   }
   for (const bytes of decodeQueries(payload)) {
-    if (target === 'controller') ensure(CONFIGURATION_QUERY.equals(bytes), 'an admin query');
+    if (target === 'controller') ensure(isConfigurationQuery(bytes), 'an admin query');
     else if (target === 'unsharded') checkFor(0)(bytes);
     else {
       const query = decodeGroupQuery(bytes);
@@ -78,9 +83,13 @@ export function checkedPayload(
   return payload;
 }
 
+function isConfigurationQuery(bytes: Uint8Array): boolean {
+  return bytes.length === CONFIGURATION_QUERY.length && stringOf(bytes) === CONFIGURATION_QUERY;
+}
+
 function groupEntry(
   entry: Uint8Array,
-  checkFor: (shard: number) => (command: Uint8Array) => Uint8Array,
+  checkedEntry: (shard: number, entry: Uint8Array) => Uint8Array,
 ): Uint8Array {
   const commands: [number, Uint8Array][] = [];
   readEntry(entry, {
@@ -90,7 +99,7 @@ function groupEntry(
     command: (_, bytes) => {
       const it = decodeGroupCommand(bytes);
       ensure(it.type === 'operate', 'an admin command');
-      commands.push([0, encodeOperate(it.shard, shardEntry(it.entry, checkFor(it.shard)))]);
+      commands.push([0, encodeOperate(it.shard, checkedEntry(it.shard, it.entry))]);
     },
   });
   ensure(commands.length > 0, 'an entry without commands');
@@ -98,13 +107,17 @@ function groupEntry(
 }
 
 /** A client gets only sessions with random ids, so it cannot use the session of another. */
-function shardEntry(entry: Uint8Array, check: (command: Uint8Array) => Uint8Array): Uint8Array {
+function shardEntry(
+  entry: Uint8Array,
+  check: (command: Uint8Array) => Uint8Array,
+  randomSessionId: () => number,
+): Uint8Array {
   let checked: Uint8Array | undefined;
   const batch = { session: 0, first: 0, commands: [] as [number, Uint8Array][] };
   readEntry(entry, {
     begin: (timeMicros) => ensure(timeMicros === 0, 'an entry with a timestamp'),
     open: () => {
-      checked = encodeOpenSecretSession(Number(randomBytes(8).readBigUInt64LE() >> 12n));
+      checked = encodeOpenSecretSession(randomSessionId());
     },
     batch: (session, first) => {
       ensure(first < Number.MAX_SAFE_INTEGER / 2, 'a sequence number that is too high');

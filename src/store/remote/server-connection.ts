@@ -1,21 +1,20 @@
 /** A client's connection to one server: the handshake, the heartbeats and the calls in flight. */
 import { FrameReader, HELLO, parseObject } from '../../runtime/gateway/frames.js';
 import type { Connection, Place, Transport } from '../../runtime/gateway/transport.js';
-import { elapsedMs } from '../../runtime/host/clock.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import { clearInterval, setInterval } from '../../runtime/support/timers.js';
+import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
 import {
   CALLS_MAX,
   clientFrame,
   HEARTBEAT_MS,
   messageIn,
-  REQUEST_BYTES_MAX,
   type RelayedCall,
   type ServerStatus,
   TO_CLIENT,
   TO_SERVER,
-  type ToClient,
   type ToServer,
+  type Welcome,
+  WINDOW_BYTES,
 } from './client-protocol.js';
 
 /** A server that sends nothing for this many heartbeats counts as dead. */
@@ -30,6 +29,16 @@ const OTHER_PROTOCOL =
 export interface ServerListener {
   status(status: ServerStatus): void;
   notified(ticket: string): void;
+  /** The code is `REFUSED` if another attempt would fail too, and else `UNREACHABLE`. */
+  ended(cause: ConclaveError): void;
+}
+
+export interface Handshake {
+  readonly hello: Omit<Extract<ToServer, { type: 'hello' }>, 'type'>;
+  /** Must either set the connection's `listener`, or close the connection. */
+  welcomed(welcome: Welcome, status: ServerStatus): void;
+  /** The connection has ended before it had a listener. See `ServerListener.ended`. */
+  failed(cause: ConclaveError): void;
 }
 
 interface PendingCall {
@@ -38,10 +47,6 @@ interface PendingCall {
 }
 
 export class ServerConnection {
-  /** Rejects with the error of `ended`. */
-  readonly welcomed: Promise<Extract<ToClient, { type: 'welcome' }>>;
-  /** Resolves with `REFUSED` if another attempt would fail too, and else with `UNREACHABLE`. */
-  readonly ended: Promise<ConclaveError>;
   /** The client sets this once it has accepted the server's welcome. */
   listener: ServerListener | undefined;
   readonly #connection: Connection;
@@ -49,24 +54,25 @@ export class ServerConnection {
   readonly #inFlight = new Map<number, PendingCall>();
   /** The calls that wait for space in the send window, oldest first. */
   readonly #queued = new Set<PendingCall>();
-  readonly #heartbeat = setInterval(() => this.#tick(), HEARTBEAT_MS);
-  #welcome = (_: Extract<ToClient, { type: 'welcome' }>): void => {};
-  #end = (_: ConclaveError): void => {};
+  readonly #loop: EventLoop;
+  readonly #handshake: Handshake;
+  readonly #heartbeat: Timer;
+  #hasEnded = false;
   #lastId = 0;
   #inFlightBytes = 0;
   #silentTicks = 0;
   #nextPingMs = 0;
 
-  constructor(transport: Transport, place: Place, hello: ToServer) {
-    this.ended = new Promise((resolve) => {
-      this.#end = resolve;
-    });
-    this.welcomed = new Promise((resolve, reject) => {
-      this.#welcome = resolve;
-      void this.ended.then(reject);
-    });
+  constructor(
+    transport: Pick<Transport, 'dial'>,
+    place: Place,
+    loop: EventLoop,
+    handshake: Handshake,
+  ) {
+    this.#loop = loop;
+    this.#handshake = handshake;
     this.#connection = transport.dial(place, {
-      opened: () => this.#send(hello),
+      opened: () => this.#send({ type: 'hello', ...handshake.hello }),
       received: (bytes) => {
         this.#silentTicks = 0;
         if (!this.#reader.tryRead(bytes)) this.close(OTHER_PROTOCOL, true);
@@ -77,6 +83,7 @@ export class ServerConnection {
         this.close(reason, this.listener === undefined && /its certificate|use TLS/.test(reason));
       },
     });
+    this.#heartbeat = loop.every(HEARTBEAT_MS, () => this.#tick());
   }
 
   /** Calls `done` once. The server enforces the call's timeout. */
@@ -92,7 +99,7 @@ export class ServerConnection {
         this.#inFlight.size,
         this.#inFlightBytes + pending.call.payload.length,
       ];
-      if (count >= CALLS_MAX || (count > 0 && bytes > REQUEST_BYTES_MAX)) return;
+      if (count >= CALLS_MAX() || (count > 0 && bytes > WINDOW_BYTES())) return;
       this.#queued.delete(pending);
       this.#inFlight.set(pending.call.id, pending);
       this.#inFlightBytes = bytes;
@@ -101,22 +108,29 @@ export class ServerConnection {
   }
 
   close(reason = 'the client was closed', isFinal = false): void {
+    if (this.#hasEnded) return;
+    const { listener } = this;
+    this.#hasEnded = true;
     this.listener = undefined;
-    clearInterval(this.#heartbeat);
+    this.#loop.cancel(this.#heartbeat);
     this.#connection.destroy();
     // The transport words its reasons for a server that dials another server.
     const message = reason.replace('this server', 'this client').replace('--certs', 'certs');
-    this.#end(new ConclaveError(isFinal ? 'REFUSED' : 'UNREACHABLE', message));
+    const cause = new ConclaveError(isFinal ? 'REFUSED' : 'UNREACHABLE', message);
     const pending = [...this.#inFlight.values(), ...this.#queued];
     this.#inFlight.clear();
     this.#queued.clear();
     for (const { done } of pending) done();
+    if (listener === undefined) this.#handshake.failed(cause);
+    else listener.ended(cause);
   }
 
-  #handle(body: Buffer): void {
+  #handle(body: Uint8Array): void {
+    if (this.#hasEnded) return;
     if (body[0] === HELLO) {
       // The gateway has refused the connection before it reached the relay.
-      this.close(String(parseObject(body.toString('utf8', 1))['refused']), true);
+      const { refused } = parseObject(new TextDecoder().decode(body.subarray(1)));
+      this.close(String(refused), true);
       return;
     }
     const it = messageIn(TO_CLIENT, body);
@@ -124,10 +138,10 @@ export class ServerConnection {
     else if (it.type === 'notification') this.listener?.notified(it.ticket);
     else if (it.type === 'status') this.listener?.status(it.status);
     else if (it.type === 'refused') this.close(it.reason, it.isFinal);
-    else {
+    else if (this.listener === undefined) {
       // Appends can grow a value, and thus a reply, to any size.
       this.#reader.limitBytes = Infinity;
-      this.#welcome(it);
+      this.#handshake.welcomed(it.welcome, it.status);
     }
   }
 
@@ -145,8 +159,8 @@ export class ServerConnection {
 
   #tick(): void {
     if (++this.#silentTicks > SILENT_TICKS_MAX) this.close('it does not answer');
-    else if (this.listener !== undefined && elapsedMs() >= this.#nextPingMs) {
-      this.#nextPingMs = elapsedMs() + PING_INTERVAL_MS;
+    else if (this.listener !== undefined && this.#loop.elapsedMs() >= this.#nextPingMs) {
+      this.#nextPingMs = this.#loop.elapsedMs() + PING_INTERVAL_MS;
       this.#send({ type: 'ping' });
     }
   }

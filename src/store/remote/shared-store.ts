@@ -18,7 +18,8 @@ import { SingleGroupLayout } from '../topology/group-layout.js';
 import { ShardedLayout } from '../topology/sharded-layout.js';
 import { directoryIdOf, openAttachPort, readAttachPort } from './attach-port.js';
 import { ClientRelay } from './client-relay.js';
-import { backOff, CONNECT_TIMEOUT_MS, RemoteStore } from './remote-store.js';
+import { backOff, NODE_PORTS } from './node-ports.js';
+import { CONNECT_TIMEOUT_MS, type RemoteOptions, RemoteStore } from './remote-store.js';
 import type { OperationCheck } from './request-check.js';
 
 /** A content that remote clients can use. */
@@ -33,7 +34,7 @@ export function ownStore(content: SharedContent, options: SharedOptions): Promis
   return openStore(content, options, async (store) => {
     const isMember = options.join !== undefined;
     if (!isMember && !options.attach) return localAccess(store, await store.started);
-    const relay = new ClientRelay(store, content.check);
+    const relay = new ClientRelay(store, content.check, NODE_PORTS);
     // An attached process has no other server to try, so it may connect during the start.
     const isShared = options.attach
       ? await openAttachPort(store, relay, resolve(options.dataDir as string))
@@ -63,7 +64,7 @@ export async function ownOrAttach(
   const dataDir = resolve(given.dataDir);
   const options = { ...given, dataDir };
   let directoryId: string | undefined;
-  const remote = new RemoteStore({
+  const remoteOptions: RemoteOptions = {
     content: content.name,
     role,
     transport: new SocketTransport(undefined),
@@ -72,7 +73,8 @@ export async function ownOrAttach(
       return [readAttachPort(dataDir) ?? []].flat();
     },
     takeOver: (signal) => takeOver(content, { ...options, signal }),
-  });
+  };
+  const remote = new RemoteStore(remoteOptions, NODE_PORTS);
   const signal = signalOf(options);
   const endMs = performance.now() + CONNECT_TIMEOUT_MS;
   for (let round = 0; ; round++) {

@@ -26,6 +26,7 @@ import {
 import { failure } from '../../store/clients/base-client.js';
 import { readAttachPort } from '../../store/remote/attach-port.js';
 import { connectToServers } from '../../store/remote/connect.js';
+import { NODE_PORTS } from '../../store/remote/node-ports.js';
 import { RemoteStore } from '../../store/remote/remote-store.js';
 import type { StoreAccess } from '../../store/store-access.js';
 import type { ExitCode } from './command.js';
@@ -173,7 +174,10 @@ async function connect({ values, signal }: InstancesInvocation): Promise<StoreAc
   }
   const candidates = () => [readAttachPort(data) ?? []].flat();
   const transport = new SocketTransport(undefined);
-  const store = new RemoteStore({ content: 'durable', role: 'caller', transport, candidates });
+  const store = new RemoteStore(
+    { content: 'durable', role: 'caller', transport, candidates },
+    NODE_PORTS,
+  );
   const cause = await store.connect(signal);
   if (cause === undefined) return store;
   signal.throwIfAborted();

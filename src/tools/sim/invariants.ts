@@ -108,6 +108,13 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S23: ['controller agreement', 'Each configuration is balanced and identical on all controllers.'],
   S50: ['controller commands', 'Every acknowledged join, leave or move takes effect.'],
 
+  // Remote clients.
+  S110: [
+    'healthy connections',
+    'A healthy connection stays open, and carries all messages of its client and no others.',
+  ],
+  L20: ['silence detected', 'Both ends close a silent connection in time, and the client redials.'],
+
   // MapReduce.
   S24: ['correct result', "A job's output equals that of a sequential run."],
   S25: ['atomic output', 'Partial output is never visible.'],

@@ -6,7 +6,9 @@ import { createMachine } from 'xstate';
 import { connectDurable, startDurable, startStore } from '../../../src/index.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
 import { readAttachPort } from '../../../src/store/remote/attach-port.js';
-import { type Candidate, RemoteStore } from '../../../src/store/remote/remote-store.js';
+import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
+import { RemoteStore } from '../../../src/store/remote/remote-store.js';
+import type { Candidate } from '../../../src/store/remote/server-connector.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
 import { kill, startProcess } from './processes.js';
@@ -97,7 +99,10 @@ test('attach: both ends must know the private file of this very directory', asyn
   ] as const) {
     const candidates = () => [{ ...port, [field]: 'other' }];
     const transport = new SocketTransport(undefined);
-    const client = new RemoteStore({ content: 'kv', role: 'caller', transport, candidates });
+    const client = new RemoteStore(
+      { content: 'kv', role: 'caller', transport, candidates },
+      NODE_PORTS,
+    );
     t.match(await client.connect(undefined), { message });
     await client.close();
   }

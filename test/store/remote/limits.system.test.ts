@@ -7,7 +7,8 @@ import { Durable } from '../../../src/services/durable/start-durable.js';
 import { KV_CONTENT } from '../../../src/services/kv/kv-content.js';
 import { KvStore } from '../../../src/services/kv/start-store.js';
 import { CALL_BYTES_MAX, CALLS_MAX } from '../../../src/store/remote/client-protocol.js';
-import { ServerConnection } from '../../../src/store/remote/server-connection.js';
+import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
+import { type Handshake, ServerConnection } from '../../../src/store/remote/server-connection.js';
 import { ownOrAttach, type SharedContent } from '../../../src/store/remote/shared-store.js';
 import { until } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
@@ -34,15 +35,23 @@ test("limits: a client stays within the server's limits on calls in flight", asy
     let [sent, ended] = [0, 0];
     const transport = { dial: () => ({ write: () => sent++, destroy: () => {} }) };
     const place = { host: '127.0.0.1', port: 0 };
-    const connection = new ServerConnection(transport as unknown as Transport, place, {
-      type: 'ping',
-    });
+    const failures: string[] = [];
+    const handshake = { failed: ({ code }) => void failures.push(code) } as Handshake;
+    const connection = new ServerConnection(
+      transport as unknown as Transport,
+      place,
+      NODE_PORTS.loop,
+      handshake,
+    );
     for (let count = 0; count < 2_000; count++) {
       connection.call({ to: 'n1', kind: 'rsmSubmit', timeoutMs: 1, payload }, () => ended++);
     }
     connection.close();
-    await t.rejects(connection.welcomed);
-    t.ok(sent > 1 && sent <= CALLS_MAX && sent * payload.length <= CALL_BYTES_MAX, `${sent} calls`);
+    t.same(failures, ['UNREACHABLE']);
+    t.ok(
+      sent > 1 && sent <= CALLS_MAX() && sent * payload.length <= CALL_BYTES_MAX(),
+      `${sent} calls`,
+    );
     t.equal(ended, 2_000);
   }
 });

@@ -44,6 +44,7 @@ import {
 import { DURABLE_CONTENT } from '../../../src/services/durable/durable-content.js';
 import { type Hold, recordOf } from '../../../src/services/durable/progress.js';
 import { KV_CONTENT } from '../../../src/services/kv/kv-content.js';
+import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { type CallTarget, checkedPayload } from '../../../src/store/remote/request-check.js';
 import { TestCluster } from '../../services/durable/test-cluster.js';
 
@@ -61,13 +62,10 @@ function commit(changes: object = {}): Uint8Array {
   });
 }
 
+const sender = { address, shards: 1, randomSessionId: NODE_PORTS.randomSessionId };
+
 function check(payload: Uint8Array, target: CallTarget = 'unsharded', content = DURABLE_CONTENT) {
-  return checkedPayload(
-    { kind: 'rsmSubmit', payload },
-    target,
-    { address, shards: 1 },
-    content.check,
-  );
+  return checkedPayload({ kind: 'rsmSubmit', payload }, target, sender, content.check);
 }
 
 const entry = (command: Uint8Array): Uint8Array => encodeCommand([command]);
@@ -101,10 +99,7 @@ test('request check: a client cannot administer, impersonate or misroute', async
   t.throws(() => check(foreign, 'unsharded', KV_CONTENT), /another client/);
   const query = { kind: 'rsmRead', payload: encodeQueries([encodeStatusQuery()]) } as const;
   for (const target of ['group', 'controller'] as const) {
-    t.throws(
-      () => checkedPayload(query, target, { address, shards: 1 }, () => false),
-      /admin query/,
-    );
+    t.throws(() => checkedPayload(query, target, sender, () => false), /admin query/);
   }
 });
 
@@ -129,13 +124,7 @@ test('request check: a full server rejects a new write, but not the retry of a s
       kind: 'rsmSubmit',
       payload: encodeCommands({ session, first: 1, commands }),
     } as const;
-    const checked = checkedPayload(
-      call,
-      'unsharded',
-      { address, shards: 1 },
-      KV_CONTENT.check,
-      () => isFull,
-    );
+    const checked = checkedPayload(call, 'unsharded', sender, KV_CONTENT.check, () => isFull);
     return replica.apply(1, checked, true)?.[5];
   };
   t.same([put(1, false), put(1, true)], [OK, OK]);

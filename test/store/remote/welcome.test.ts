@@ -2,6 +2,7 @@ import { test } from 'tap';
 import type { ConnectionHandler, Transport } from '../../../src/runtime/gateway/transport.js';
 import { ClientConnection } from '../../../src/store/remote/client-connection.js';
 import { CLIENT_PROTOCOL, type ServerStatus } from '../../../src/store/remote/client-protocol.js';
+import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { ServerConnection } from '../../../src/store/remote/server-connection.js';
 
 const WELCOME = {
@@ -18,13 +19,14 @@ function pipeTo(handler: () => ConnectionHandler) {
   return { write, waitingBytes: 0, end: () => {}, destroy: () => {} };
 }
 
-/** Connects a client to a server with this status, without a network. */
-function connect(status: ServerStatus): ServerConnection {
+/** Resolves with the status in the welcome of a server that has this status. */
+function welcomeFrom(status: ServerStatus): Promise<ServerStatus> {
   const dial: Transport['dial'] = (_, client) => {
     const server = new ClientConnection(
       pipeTo(() => client),
       {
         greet: (address) => ({ type: 'welcome', welcome: { ...WELCOME, address }, status }),
+        hashSecret: NODE_PORTS.hashSecret,
         relay: () => {},
         closed: () => {},
       },
@@ -34,10 +36,15 @@ function connect(status: ServerStatus): ServerConnection {
   };
   const hello = { protocol: CLIENT_PROTOCOL, secret: 'secret', token: '', routesByGroup: true };
   const place = { host: '127.0.0.1', port: 1 };
-  return new ServerConnection({ dial } as Transport, place, {
-    type: 'hello',
-    role: 'caller',
-    ...hello,
+  return new Promise((resolve, failed) => {
+    const connection = new ServerConnection({ dial }, place, NODE_PORTS.loop, {
+      hello: { role: 'caller', ...hello },
+      welcomed: (_, received): void => {
+        resolve(received);
+        connection.close();
+      },
+      failed,
+    });
   });
 }
 
@@ -56,9 +63,7 @@ function statusOf(counts: { members: number; unserved: number }): ServerStatus {
 }
 
 test('welcome: a client can connect to a large cluster with many unserved groups', async (t) => {
-  const connection = connect(statusOf({ members: 100, unserved: 90 }));
-  t.teardown(() => connection.close());
-  const { status } = await connection.welcomed;
+  const status = await welcomeFrom(statusOf({ members: 100, unserved: 90 }));
   t.ok(status.unservedNodes.length > 0, 'the client knows that it needs another server');
   t.ok(status.members.length > 0);
   t.equal(status.restoredFrom, 'older');
@@ -66,7 +71,5 @@ test('welcome: a client can connect to a large cluster with many unserved groups
 
 test('welcome: the status of a small cluster is complete', async (t) => {
   const status = statusOf({ members: 9, unserved: 6 });
-  const connection = connect(status);
-  t.teardown(() => connection.close());
-  t.same((await connection.welcomed).status, status);
+  t.same(await welcomeFrom(status), status);
 });

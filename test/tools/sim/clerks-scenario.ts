@@ -1,8 +1,18 @@
 /** Remote clerks append to one key, compete for one lock, and campaign in one election. */
+
+import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { performance, sleep } from '../../../src/runtime/support/timers.js';
 import type { Clerk } from '../../../src/services/kv/clerk.js';
-import type { Scenario, ScenarioRun, World } from '../../../src/tools/sim/scenario.js';
-import { RemoteCluster } from './remote-cluster.js';
+import { KvStore } from '../../../src/services/kv/start-store.js';
+import {
+  FAULT_CLASSES,
+  type Scenario,
+  type ScenarioRun,
+  type World,
+} from '../../../src/tools/sim/scenario.js';
+import type { ClientMachine } from '../../../src/tools/sim/scenarios/remote/client-machine.js';
+import { RemoteCluster } from '../../../src/tools/sim/scenarios/remote/cluster.js';
+import { randomRemotePlan, SECOND } from '../../../src/tools/sim/scenarios/remote/plan.js';
 import { useVirtualTime } from './virtual-timers.js';
 
 const CLIENTS = ['a', 'b', 'c'];
@@ -31,7 +41,13 @@ class ClerksRun {
   constructor(world: World) {
     useVirtualTime(world.sim);
     this.#world = world;
-    this.#cluster = new RemoteCluster(world);
+    const isSharded = false;
+    const plan = randomRemotePlan(world, isSharded);
+    // No call may fail here, so sessions are long and disks have space.
+    const rsm = { ...plan.store.rsm, sessionTtlMicros: 3_600 * SECOND };
+    const store = { ...plan.store, replicas: 3, options: DEFAULT_OPTIONS, rsm };
+    const faults = { writesPerFault: 40, faultMicros: 15 * SECOND, hasShortages: false };
+    this.#cluster = new RemoteCluster(world, { ...plan, ...faults, store });
   }
 
   run(): ScenarioRun {
@@ -47,20 +63,20 @@ class ClerksRun {
       this.#client(name).catch((error) => sim.violate('exception', `${name}: ${error}`));
     }
     return {
-      faults: this.#cluster.faults,
-      heal: () => {
-        this.#cluster.isHealed = true;
-      },
+      // The class `clock` causes more drift than a lock allows for.
+      faults: { ...this.#cluster.targets, classes: FAULT_CLASSES.filter((it) => it !== 'clock') },
+      heal: () => this.#cluster.heal(),
       isDone: () => this.#finished === CLIENTS.length,
       livenessMicros: 120_000_000,
     };
   }
 
   async #client(name: string): Promise<void> {
-    const store = await this.#cluster.connect();
+    const machine = await new Promise<ClientMachine>((done) => this.#cluster.addClient(name, done));
+    const store = new KvStore(machine.store);
     const clerk = store.clerk();
     const repeat = async (task: (round: number) => Promise<void>): Promise<void> => {
-      for (let round = 0; !this.#cluster.isHealed; round++) {
+      for (let round = 0; !this.#cluster.faults.isOver; round++) {
         await task(round);
         await sleep(this.#world.random.below(500));
       }
@@ -70,6 +86,7 @@ class ClerksRun {
       repeat(() => this.#lock(clerk)),
       repeat(() => this.#campaign(clerk, name)),
     ]);
+    machine.expectClose();
     await store.close();
     this.#finished++;
   }

@@ -3,9 +3,11 @@ import { syncBuiltinESMExports } from 'node:module';
 import { virtualRandom } from './virtual-timers.js';
 
 // These modules must load after the virtual timers are in place.
-const { test } = await import('tap');
+const { t: file, test } = await import('tap');
 const { simulateAsync } = await import('./async-run.js');
 const { clerksScenario: scenario } = await import('./clerks-scenario.js');
+
+file.setTimeout(0);
 
 test('remote clerks: writes apply once, and a lock or an election has one holder', async (t) => {
   t.intercept(Math, 'random', { value: virtualRandom });

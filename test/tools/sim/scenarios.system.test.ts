@@ -19,6 +19,7 @@ const BATCHES: Readonly<Record<string, readonly [seeds: number, bug: string]>> =
   redis: [6, 'I4-numbered-executed-again'],
   shards: [2, 'J2-early-copy'],
   servers: [4, 'D13-old-disk-serves'],
+  remote: [6, 'keeps-silent-server'],
 };
 
 for (const scenario of SCENARIOS) {

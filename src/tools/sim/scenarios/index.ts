@@ -12,6 +12,7 @@ import { raftLab } from './raft/lab.js';
 import { raftWithOldDisk } from './raft/old-disk.js';
 import { raftScenario } from './raft/raft.js';
 import { redisScenario } from './redis/redis.js';
+import { remoteScenario } from './remote/remote.js';
 import { RETIRED_SCENARIOS } from './retired.js';
 import { serversScenario } from './servers.js';
 import { shardsLab } from './shards/lab.js';
@@ -27,6 +28,7 @@ export const SCENARIOS: readonly Scenario[] = [
   redisScenario,
   shardsScenario,
   serversScenario,
+  remoteScenario,
 ];
 
 /** Scenarios that `swarm` never picks: the interactive ones, and variants of those above. */

@@ -39,6 +39,8 @@ export interface StorePlan {
   readonly paceMicros: Micros;
   /** Larger replies are split into several. */
   readonly replyBytesMax: number;
+  /** Creates the content of a shard. Default: a Redis keyspace. */
+  readonly create?: Cluster['create'];
 }
 
 export function randomStorePlan({ random, nodes }: World): StorePlan {
@@ -82,7 +84,7 @@ export class PortStore {
     this.names = groups.flatMap(({ servers }) => servers);
     this.#checker = new MovesChecker(sim, sessionTtlMicros, () => 0);
     const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
-    const create = () => new RedisMachine({ ...SMALL, replyBytesMax: plan.replyBytesMax });
+    const { replyBytesMax, create = () => new RedisMachine({ ...SMALL, replyBytesMax }) } = plan;
     const parts = { ...partsOf(undefined), group };
     const clocks = new WallClocks(sim, this.names, 'none');
     const shared = { checker: this.#checker, rsm, shards, mover, parts, create, clocks };

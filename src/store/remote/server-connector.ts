@@ -1,0 +1,281 @@
+/**
+ * Keeps a remote client connected. It dials the servers one after another, checks each welcome, and
+ * dials again whenever the pool is empty or cannot serve every group.
+ */
+import type { ClientRole } from '../../../actors/client-address.js';
+import { parsePlace, placeText } from '../../runtime/gateway/place.js';
+import type { Place, Transport } from '../../runtime/gateway/transport.js';
+import { ConclaveError, hasCode, messageOf } from '../../runtime/support/errors.js';
+import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
+import { CLIENT_PROTOCOL, type ServerStatus, type Welcome } from './client-protocol.js';
+import type { RemotePorts } from './remote-ports.js';
+import { type ForeignServer, whyReplaced } from './replaced-cluster.js';
+import { ServerConnection, type ServerListener } from './server-connection.js';
+import { type PooledServer, ServerPool } from './server-pool.js';
+
+const BACKOFF_MS = { min: 20, max: 500 };
+/** While a group is unserved, the client looks for further servers at about this interval. */
+const SEARCH_MS = 2_000;
+
+/** A server to try. Only an attach port has a `token` and a `proof`. */
+export interface Candidate extends Place {
+  readonly token?: string;
+  readonly proof?: string;
+}
+
+export interface ConnectorOptions {
+  readonly content: string;
+  readonly role: ClientRole;
+  readonly transport: Pick<Transport, 'dial'>;
+  /** The servers for one round of attempts, in order. `members` are the last known addresses. */
+  candidates(members: readonly string[]): readonly Candidate[];
+}
+
+/** `status` receives only the status of the pool's primary server. */
+interface ConnectorOwner extends Omit<ServerListener, 'ended'> {
+  /** No server is reachable. The owner may start one in this process, and must then call `done`. */
+  takeOver(done: (hasStarted: boolean) => void): void;
+  /** The client can never use the store again. */
+  failed(error: unknown): void;
+}
+
+/** One attempt at each unconnected server, until one accepts. */
+interface DialRound {
+  /** The addresses of all candidates, connected or not. */
+  readonly places: readonly string[];
+  untried: Candidate[];
+  readonly failures: { readonly place: string; readonly error: unknown }[];
+  readonly foreign: ForeignServer[];
+  /** The connection that waits for its welcome. */
+  handshake: ServerConnection | undefined;
+  done(failure?: ConclaveError): void;
+}
+
+export class ServerConnector {
+  readonly pool = new ServerPool();
+  /** Set by the first connection, before the store is used. */
+  welcome!: Welcome;
+  readonly #options: ConnectorOptions;
+  readonly #ports: RemotePorts;
+  readonly #owner: ConnectorOwner;
+  /** Proves to each server that this is the same client. */
+  readonly #secret: string;
+  /** While `waiting`, the next round starts when `#timer` fires or the pool becomes worse. */
+  #stage: 'waiting' | 'dialling' | 'takingOver' | 'closed' = 'waiting';
+  #round: DialRound | undefined;
+  #timer: Timer | undefined;
+  /** Whether the pool has lost a server or a group since the last round began. */
+  #hasDegraded = false;
+  /** Describes the time since the client last had a connection. */
+  #outage = { rounds: 0, hasWarned: false };
+  #members: readonly string[] = [];
+  /** Whether the client has last reached a server at that server's own address. */
+  #usesMemberAddresses = false;
+
+  constructor(options: ConnectorOptions, ports: RemotePorts, owner: ConnectorOwner) {
+    this.#options = options;
+    this.#ports = ports;
+    this.#owner = owner;
+    this.#secret = ports.newSecret();
+  }
+
+  /** Starts a round; see `RemoteStore.connect`. */
+  connect(done: DialRound['done']): void {
+    this.#stage = 'dialling';
+    this.#hasDegraded = false;
+    const candidates = this.#options.candidates(this.#members);
+    const places = candidates.map(placeText);
+    const untried = candidates.filter((it) => !this.pool.has(placeText(it)));
+    this.#round = { places, untried, failures: [], foreign: [], handshake: undefined, done };
+    this.#dialNext(this.#round);
+  }
+
+  /** Makes the current round fail now. */
+  abortRound(): void {
+    if (this.#round === undefined) return;
+    this.#round.untried = [];
+    this.#round.handshake?.close('it did not answer in time');
+  }
+
+  close(): void {
+    this.#stage = 'closed';
+    this.#ports.loop.cancel(this.#timer);
+    this.abortRound();
+    this.pool.close();
+  }
+
+  #dialNext(round: DialRound): void {
+    const candidate = this.pool.isSufficient ? undefined : round.untried.shift();
+    if (candidate === undefined) {
+      this.#endRound(round, failureOf(round));
+      return;
+    }
+    const { transport, role } = this.#options;
+    const { token = '', proof = '' } = candidate;
+    const place = placeText(candidate);
+    const secret = this.#secret;
+    const failed = (error: unknown): void => {
+      round.failures.push({ place, error });
+      this.#dialNext(round);
+    };
+    try {
+      const connection = new ServerConnection(transport, candidate, this.#ports.loop, {
+        hello: { protocol: CLIENT_PROTOCOL, role, secret, token, routesByGroup: true },
+        welcomed: (welcome, status): void => {
+          if (welcome.proof !== proof) connection.close('it does not own the data directory');
+          else this.#checkWelcome(round, { place, connection, status }, welcome);
+        },
+        failed,
+      });
+      round.handshake = connection;
+    } catch (error) {
+      failed(error);
+    }
+  }
+
+  #checkWelcome(round: DialRound, server: PooledServer, welcome: Welcome): void {
+    const { place, connection, status } = server;
+    const { cluster, content } = welcome;
+    if (cluster !== (this.welcome?.cluster ?? cluster)) {
+      round.foreign.push({ place, cluster, restoredFrom: status.restoredFrom });
+      connection.close(`it belongs to cluster ${cluster}, not ${this.welcome.cluster}`, true);
+    } else if (content !== this.#options.content) connection.close(otherContent(content), true);
+    else {
+      this.welcome = welcome;
+      this.#usesMemberAddresses = status.members.includes(place);
+      this.#outage = { rounds: 0, hasWarned: false };
+      this.#use(server);
+      this.#endRound(round, undefined);
+      this.#stayConnected();
+    }
+  }
+
+  #endRound(round: DialRound, failure: ConclaveError | undefined): void {
+    this.#round = undefined;
+    const reason = this.#whyReplaced(round);
+    if (reason !== undefined) this.#fail(new ConclaveError('REFUSED', reason));
+    if (this.#stage === 'dialling') this.#stage = 'waiting';
+    round.done(failure);
+  }
+
+  #whyReplaced({ places, foreign }: DialRound): string | undefined {
+    if (foreign.length === 0 || this.pool.primary !== undefined) return undefined;
+    // Behind NAT, the servers' own addresses may lead to unrelated machines.
+    const given = places.filter((it) => !this.#members.includes(it));
+    const own = this.#usesMemberAddresses ? this.#members : given;
+    return whyReplaced(this.welcome.cluster, own, foreign);
+  }
+
+  #use(server: PooledServer): void {
+    const update = (status: ServerStatus): void => {
+      const wasSufficient = this.pool.isSufficient;
+      server.status = status;
+      this.pool.update(server);
+      if (server === this.pool.primary) {
+        this.#members = status.members;
+        this.#owner.status(status);
+      }
+      if (wasSufficient && !this.pool.isSufficient) this.#degraded();
+    };
+    server.connection.listener = {
+      status: update,
+      notified: (ticket) => this.#owner.notified(ticket),
+      ended: (cause) => {
+        this.pool.remove(server);
+        // The client would send the refused request again, to every server.
+        if (cause.code === 'REFUSED') this.#fail(cause);
+        else this.#degraded();
+      },
+    };
+    update(server.status);
+  }
+
+  #degraded(): void {
+    this.#hasDegraded = true;
+    this.#stayConnected();
+  }
+
+  /** Starts a round if the pool needs another server. */
+  #stayConnected(): void {
+    if (this.#stage !== 'waiting') return;
+    const { loop } = this.#ports;
+    loop.cancel(this.#timer);
+    if (this.pool.isSufficient) return;
+    try {
+      this.connect((failure) => {
+        if (failure === undefined || this.#stage === 'closed') return;
+        if (this.#hasDegraded) this.#stayConnected();
+        else if (this.pool.primary === undefined) this.#handleOutage(failure);
+        else this.#retryAfter(SEARCH_MS * (0.5 + randomFraction(loop)));
+      });
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #handleOutage({ code, message }: ConclaveError): void {
+    const outage = this.#outage;
+    if (code === 'REFUSED' && !outage.hasWarned) this.#ports.warn(code, message);
+    outage.hasWarned ||= code === 'REFUSED';
+    this.#stage = 'takingOver';
+    this.#owner.takeOver((hasStarted) => {
+      if (this.#stage === 'closed') return;
+      this.#stage = 'waiting';
+      if (hasStarted) this.#stayConnected();
+      else this.#retryAfter(backoffMs(outage.rounds++, this.#ports.loop));
+    });
+  }
+
+  #retryAfter(delayMs: number): void {
+    this.#timer = this.#ports.loop.after(delayMs, () => this.#stayConnected());
+  }
+
+  #fail(error: unknown): void {
+    this.#stage = 'closed';
+    this.#owner.failed(error);
+  }
+}
+
+function failureOf({ failures, foreign }: DialRound): ConclaveError {
+  const haveAllRefused = failures.every(({ error }) => hasCode(error, 'REFUSED'));
+  const isRefused = foreign.length > 0 || (failures.length > 0 && haveAllRefused);
+  const reasons = failures.map(({ place, error }) => `${place}: ${messageOf(error)}`);
+  const message = `cannot connect to the store (${reasons.join('; ')})`;
+  return new ConclaveError(isRefused ? 'REFUSED' : 'UNREACHABLE', message);
+}
+
+function otherContent(content: string): string {
+  const remedy =
+    content === 'durable' ? 'connectDurable or startDurable' : 'connectStore or startStore';
+  return `it has a '${content}' store: use ${remedy}`;
+}
+
+/** The candidates of a cluster's client: the given servers, and the allowed other members. */
+export function clusterCandidates(
+  given: readonly Place[],
+  loop: EventLoop,
+  isAllowed: (member: Place) => boolean,
+): ConnectorOptions['candidates'] {
+  // A random start spreads the clients over the servers. Each round starts at the next server.
+  let first = loop.random();
+  const rotated = (list: readonly Place[]): readonly Place[] =>
+    list.map((_, at) => list[(first + at) % list.length] as Place);
+  return (members) => {
+    first++;
+    // The given addresses come first: behind NAT, the client cannot reach the servers' own ones.
+    const learned = members
+      .map((it) => parsePlace(it))
+      .filter((it) => isAllowed(it) && !given.some((place) => placeText(place) === placeText(it)));
+    return [...rotated(given), ...rotated(learned)];
+  };
+}
+
+/** The jitter keeps the clients of a failed server from returning all at once. */
+export function backoffMs(round: number, loop: EventLoop): number {
+  const limitMs = Math.min(BACKOFF_MS.max, BACKOFF_MS.min * 2 ** round);
+  return (limitMs * (1 + randomFraction(loop))) / 2;
+}
+
+function randomFraction(loop: EventLoop): number {
+  return loop.random() / 2 ** 32;
+}

@@ -1,0 +1,47 @@
+/** The store behind the relays: one group, or a controller and groups whose shards move. */
+import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
+import { SnapshotStore } from '../../../../../actors/raft/snapshot-store.js';
+import { Replicated } from '../../../../../actors/rsm/replicated.js';
+import { Rsm } from '../../../../../actors/rsm/rsm.js';
+import { rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
+import { Sessions } from '../../../../../actors/rsm/sessions.js';
+import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
+import type { SimPorts } from '../../sim-ports.js';
+import type { Simulation } from '../../simulation.js';
+import { inMemorySnapshots } from '../memory-snapshots.js';
+import { PortStore } from '../redis/port/store.js';
+import { WatchedGroup } from '../shards/replica.js';
+import { smallLog } from '../small-log.js';
+import type { RemotePlan } from './plan.js';
+
+export interface RelayedReplicas {
+  /** The replicas of each group. The controller of a sharded store comes last. */
+  readonly groups: readonly (readonly string[])[];
+  readonly controllers: readonly string[] | undefined;
+  readonly shards: number;
+  readonly sessionTtlMicros: number;
+  stopMoves?(): void;
+}
+
+export function startReplicas(sim: Simulation, { store, isSharded }: RemotePlan): RelayedReplicas {
+  const { options, rsm, replicas, shards } = store;
+  const { sessionTtlMicros } = rsm;
+  if (isSharded) {
+    const create = (): KvMachine => new KvMachine();
+    const { names, controllers, operator } = new PortStore(sim, { ...store, create }, WatchedGroup);
+    const groups = Array.from({ length: store.groups + 1 }, (_, gid) => {
+      return names.slice(gid * replicas, (gid + 1) * replicas);
+    }).reverse();
+    return { groups, controllers, shards, sessionTtlMicros, stopMoves: () => operator?.stop() };
+  }
+  const ports: SimPorts = ({ archive, complete }) => {
+    const log = smallLog(archive);
+    const state = new Replicated(new KvMachine(), new Sessions(sessionTtlMicros));
+    const service = new Rsm(state, rsm, { log, complete, snapshot: inMemorySnapshots(complete) });
+    return { log, snapshots: new SnapshotStore(), service };
+  };
+  const voters = Array.from({ length: replicas }, (_, at) => `n${at + 1}`);
+  const input = { options, configuration: simpleConfiguration({ voters, learners: [] }), rsm };
+  for (const name of voters) sim.spawn(name, { definition: rsmActor }, { input, ports });
+  return { groups: [voters], controllers: undefined, shards: 1, sessionTtlMicros };
+}
