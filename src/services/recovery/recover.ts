@@ -5,7 +5,7 @@
 
 import { copyFileSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { syncDirectory } from '../../runtime/storage/atomic-file.js';
+import { syncDirectory, syncFile } from '../../runtime/storage/atomic-file.js';
 import {
   ACTORS,
   CLUSTER_FILE,
@@ -146,6 +146,9 @@ async function recoverLocked(
     const kept = keptFolder(dataDir, saved);
     makeDirectories(kept, undefined, PRIVATE_DIRECTORY);
     copyFileSync(versionFile, join(kept, VERSION_FILE));
+    syncFile(join(kept, VERSION_FILE));
+    syncDirectory(kept);
+    syncDirectory(dataDir);
     // An older release would not notice the pending restore, so it must refuse the directory.
     writeVersion(versionFile);
   };
