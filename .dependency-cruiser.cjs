@@ -19,7 +19,7 @@ const PURE = [
 const NOT_PURE = [
   '^src/tools/checker/public[.]',
   '^src/runtime/router/thread-',
-  '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z-]+|file-modes|free-space|journal|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|io-threads|io-worker|write-behind)[.]',
+  '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z-]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|io-threads|io-worker|write-behind)[.]',
 ].join('|');
 
 /**
@@ -93,7 +93,7 @@ module.exports = {
       from: { path: PURE, pathNot: NOT_PURE },
       to: {
         path: '^src/',
-        pathNot: `${PURE}|${PORT}|^src/(runtime/(support/errors|host/binding|chart-model/)|tools/charts/)`,
+        pathNot: `${PURE}|${PORT}|^src/(runtime/(support/(errors|long-task)|host/binding|chart-model/)|tools/charts/)`,
       },
     },
     {

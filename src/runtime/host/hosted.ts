@@ -3,19 +3,20 @@
  * thread it must release them when it ends, because the thread goes on.
  */
 
+import { basename } from 'node:path';
 import type { MessagePort } from 'node:worker_threads';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { Envelope, Outgoing } from '../../../actors/ports.js';
 import { payloadCopy } from '../router/payload.js';
 import type { GatewayMailbox } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
-import type { ThreadJournal } from '../storage/disk-journal.js';
 import { openDiskLog } from '../storage/disk-log.js';
 import { logIdentityRecorder, logMissing, whyLogMissing } from '../storage/disk-log-identity.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';
 import { NodeFiles } from '../storage/node-files.js';
+import type { ThreadJournal } from '../storage/thread-journal.js';
 import type { UserModule } from '../support/user-module.js';
 import {
   ACTOR,
@@ -143,7 +144,7 @@ export class Hosted {
       ...this.#cleanups.splice(0),
       () => this.actor?.release(),
       () => this.#files?.close(),
-      () => this.#files && this.#journal?.leave(this.#files.path),
+      () => new Promise<void>((resolve) => this.#leaveJournal(resolve)),
       () => this.#parts.observer.remove(this.setup.name),
     ];
     for (const step of steps) {
@@ -154,6 +155,11 @@ export class Hosted {
       }
     }
     for (const port of this.#channels) port.close();
+  }
+
+  #leaveJournal(done: () => void): void {
+    if (this.#files === undefined || this.#journal === undefined) done();
+    else this.#journal.leave(basename(this.#files.path), done);
   }
 
   #handOver(port: MessagePort): void {
@@ -261,7 +267,7 @@ export class Hosted {
     };
     if (where !== undefined) warn(`${CUT_LOG} ${where}`);
     this.#files = new NodeFiles(storageDir);
-    const journal = this.#journal?.join(storageDir, !isMostlyIdle, warn);
+    const journal = this.#journal?.join(basename(storageDir), !isMostlyIdle, warn);
     const isUpgraded = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_3;
     const onSegment = isReplica ? logIdentityRecorder(storageDir, isUpgraded) : undefined;
     return openDiskLog({ directory: storageDir, fsync, files: this.#files, journal, onSegment });

@@ -11,7 +11,8 @@ import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Directory } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
-import { ThreadJournal } from '../storage/disk-journal.js';
+import { diskJournal } from '../storage/disk-journal.js';
+import type { ThreadJournal } from '../storage/thread-journal.js';
 import { messageOf } from '../support/errors.js';
 import { nextTurn, performance, setImmediate } from '../support/timers.js';
 import { UserModule } from '../support/user-module.js';
@@ -202,7 +203,7 @@ class ThreadMain {
   #journalFor({ setup, index }: ToTenant & { type: 'addTenant' }): ThreadJournal | undefined {
     if (setup.storageDir === undefined || !this.#boot.fsync) return undefined;
     const isAllowed = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_2;
-    this.#journal ??= new ThreadJournal(dirname(setup.storageDir), index, isAllowed);
+    this.#journal ??= diskJournal(dirname(setup.storageDir), index, isAllowed);
     return this.#journal;
   }
 

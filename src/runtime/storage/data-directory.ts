@@ -56,9 +56,9 @@ export class DataDirectory {
         const version = checkVersion(absolute);
         makeDirectory(join(absolute, ACTORS));
         for (const journal of journalsIn(join(absolute, ACTORS))) {
-          replayDiskJournal(journal);
+          const isObsolete = replayDiskJournal(journal);
           // A missing log may be put back, and the journal may have its last batches.
-          if (!hasMissingLog(join(absolute, ACTORS))) removeJournal(journal);
+          if (isObsolete && !hasMissingLog(join(absolute, ACTORS))) removeJournal(journal);
         }
         return new DataDirectory(absolute, version, release);
       } catch (error) {

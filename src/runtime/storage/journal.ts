@@ -9,21 +9,33 @@
  *
  *     segment seed 4 · offset 4 · path length 2 · path (ASCII, `ACTOR/SEGMENT`) · batch
  */
+import { limit } from '../../../machines/limits.js';
 import { codeOf } from '../support/errors.js';
 import { longTask } from '../support/long-task.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentSeed } from './log-format.js';
-import { type Disk, type OpenSegment, openSegments, recoverRecords } from './log-recovery.js';
+import {
+  type Disk,
+  type OpenSegment,
+  openSegments,
+  recoverRecords,
+  secureDeletions,
+} from './log-recovery.js';
 import type { SegmentedLog, WrittenBatch } from './segmented-log.js';
 
 const OFFSET_AT = 4;
 const PATH_LENGTH_AT = 8;
 const PATH_AT = 10;
 /** While checkpoints lag by this much, the journal takes no copies. It bounds the replay time. */
-const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
+const BACKLOG_BYTES_MAX = limit('journal.backlogBytes', 64 * 1024 * 1024, [512, 8192]);
 
-/** Opens a segment of any actor's log, by the path `ACTOR/SEGMENT`. */
-export type Segments = Pick<LogFiles, 'open'>;
+/** The logs of all actors. */
+export interface Segments {
+  /** Opens a segment by the path `ACTOR/SEGMENT`. */
+  open(path: string): SegmentFile;
+  /** The files of one log. A replay needs them if the journal is deleted afterward. */
+  readonly filesOf?: (actor: string) => LogFiles;
+}
 
 type Done = (isDurable: boolean) => void;
 
@@ -36,7 +48,8 @@ interface DirtySegment {
   /** The reusable start of this segment's records. */
   readonly header: Uint8Array;
   readonly view: DataView;
-  synced?: Promise<void>;
+  /** The callbacks that wait for the segment's sync. Undefined until that sync starts. */
+  waiting?: (() => void)[];
 }
 
 export class Journal {
@@ -89,35 +102,35 @@ export class Journal {
     this.#schedule();
   }
 
-  /** Syncs and closes the segments of one actor, or of all. Never rejects. */
-  async release(actor?: string): Promise<void> {
-    // One sync at a time, to leave the disk to the syncs that clients wait for.
-    for (const dirty of [...this.#dirty]) {
-      if (actor !== undefined && dirty.actor !== actor) continue;
-      dirty.synced ??= this.#syncSegment(dirty);
-      await dirty.synced;
-    }
+  /** Syncs and closes the segments of one actor. */
+  release(actor: string, done: () => void): void {
+    const own = [...this.#dirty].filter((dirty) => dirty.actor === actor);
+    this.#syncSegments(own, done);
   }
 
-  /** Deletes the copies made so far, in whole segments. Calls must not overlap. Never rejects. */
-  async checkpoint(): Promise<void> {
+  /** Deletes the copies made so far, in whole segments. Checkpoints must not overlap. */
+  checkpoint(done: () => void): void {
+    // The syncs may miss the batches that are copied from now on, so those copies must stay.
     const end = this.#appendedCount + 1;
     const coveredBytes = this.#backlogBytes;
-    await this.release();
-    this.#backlogBytes -= coveredBytes;
+    this.#syncSegments([...this.#dirty], () => {
+      this.#backlogBytes -= coveredBytes;
+      if (this.#mustKeep) done();
+      else this.#deleteBefore(end, done);
+    });
+  }
+
+  #deleteBefore(end: number, done: () => void): void {
     try {
-      for (let hasMore = !this.#mustKeep; hasMore; ) {
-        hasMore = await new Promise<boolean>((resolve) => {
-          if (!this.#log.truncateSoon(end, () => resolve(true))) resolve(false);
-        });
-      }
+      if (this.#log.truncateSoon(end, () => this.#deleteBefore(end, done))) return;
     } catch {
       this.#hasFailed = true;
     }
+    done();
   }
 
   #append(actor: string, { segment, offset, bytes }: WrittenBatch): boolean {
-    if (this.hasStopped || this.#backlogBytes > BACKLOG_BYTES_MAX) return false;
+    if (this.hasStopped || this.#backlogBytes > BACKLOG_BYTES_MAX()) return false;
     try {
       const { header, view } = this.#current.get(segment) ?? this.#open(actor, segment);
       view.setUint32(OFFSET_AT, offset, true);
@@ -177,26 +190,39 @@ export class Journal {
     for (const done of this.#waiting.splice(0)) done(false);
   }
 
-  async #syncSegment(dirty: DirtySegment): Promise<void> {
-    this.#current.delete(dirty.segment);
-    const file = dirty.file as Required<SegmentFile>;
+  /** Syncs one segment at a time, to leave the disk to the syncs that clients wait for. */
+  #syncSegments(segments: readonly DirtySegment[], done: () => void): void {
+    const dirty = segments.find((it) => this.#dirty.has(it));
+    const next = (): void => this.#syncSegments(segments, done);
+    if (dirty === undefined) done();
+    else if (dirty.waiting !== undefined) dirty.waiting.push(next);
+    else {
+      dirty.waiting = [next];
+      this.#current.delete(dirty.segment);
+      (dirty.file as Required<SegmentFile>).syncSoon((error) => this.#segmentSynced(dirty, error));
+    }
+  }
+
+  #segmentSynced(dirty: DirtySegment, error: Error | null): void {
+    if (error !== null) this.keep();
     try {
-      if ((await new Promise((resolve) => file.syncSoon(resolve))) !== null) this.keep();
-      file.close();
+      dirty.file.close();
     } catch {
       this.keep();
     }
     this.#dirty.delete(dirty);
+    for (const next of dirty.waiting ?? []) next();
   }
 }
 
 /**
  * Writes a journal's copies back to the segments of one actor, or of all, and syncs them. Throws
- * `CorruptLogError` after it has written the copies before the corruption.
+ * `CorruptLogError` after it has written the copies before the corruption. Returns true if the
+ * journal may be deleted.
  */
-export function replayJournal(journal: Disk, segments: Segments, actor?: string): void {
+export function replayJournal(journal: Disk, segments: Segments, actor?: string): boolean {
   const own = openSegments(journal);
-  if (own.length === 0) return;
+  if (own.length === 0) return true;
   const targets = new Map<string, { file: SegmentFile; seed?: number } | undefined>();
   const open = (path: string): void => {
     const file = openIfPresent(segments, path);
@@ -206,6 +232,7 @@ export function replayJournal(journal: Disk, segments: Segments, actor?: string)
     if (typeof header === 'string') return;
     targets.set(path, { file, seed: segmentSeed(header, journal.crc) });
   };
+  const actorsWithDeletions = new Set<string>();
   const decoder = new TextDecoder();
   const options = { durable: false, isNew: false, clearedBytesMax: 0 };
   try {
@@ -218,13 +245,20 @@ export function replayJournal(journal: Disk, segments: Segments, actor?: string)
       if (!targets.has(path)) open(path);
       const target = targets.get(path);
       // The segment may have been deleted, or belong to a new log of an actor with the same name.
-      if (target?.seed !== view.getUint32(0, true)) continue;
-      target.file.write(view.getUint32(OFFSET_AT, true), record.subarray(batchAt));
+      if (target?.seed === view.getUint32(0, true)) {
+        target.file.write(view.getUint32(OFFSET_AT, true), record.subarray(batchAt));
+      } else actorsWithDeletions.add(path.slice(0, path.indexOf('/')));
     }
     for (const target of targets.values()) target?.file.sync();
   } finally {
     for (const target of targets.values()) target?.file.close();
   }
+  const { filesOf } = segments;
+  if (actor !== undefined || filesOf === undefined) return false;
+  // A power failure could bring a deleted segment back, without the batches that were skipped.
+  return [...actorsWithDeletions].every((name) => {
+    return secureDeletions({ files: filesOf(name), crc: journal.crc });
+  });
 }
 
 function openIfPresent(segments: Segments, path: string): SegmentFile | undefined {

@@ -2,7 +2,8 @@
  * Log recovery: verifies every batch, yields the records, and finds and repairs the end of the log.
  * It writes nothing until the whole log has been verified, so a corrupt log is left unchanged.
  */
-import { ConclaveError, isDiskFull } from '../support/errors.js';
+import { limit } from '../../../machines/limits.js';
+import { ConclaveError, codeOf, isDiskFull } from '../support/errors.js';
 import type { Crc32 } from './crc32.js';
 import { type LogFiles, type SegmentFile, withFile } from './log-files.js';
 import {
@@ -21,9 +22,9 @@ import {
 } from './log-format.js';
 
 /** The read-ahead size, which matters when batches are small. */
-const WINDOW_BYTES = 256 * 1024;
+const WINDOW_BYTES = limit('log.readAheadBytes', 256 * 1024, [64, 2048]);
 /** The size of each write that zeroes part of a segment. */
-const ZEROS_BYTES = 1024 * 1024;
+const ZEROS_BYTES = limit('log.zeroingBytes', 1024 * 1024, [1024, 4096]);
 
 export interface OpenSegment {
   readonly name: string;
@@ -194,7 +195,7 @@ function repairTail(
 
 /** Overwrites part of a file with zeros. */
 export function clear(file: SegmentFile, from: number, length: number): void {
-  const zeros = new Uint8Array(Math.min(length, ZEROS_BYTES));
+  const zeros = new Uint8Array(Math.min(length, ZEROS_BYTES()));
   for (let done = 0; done < length; done += zeros.length) {
     file.write(from + done, zeros.subarray(0, Math.min(zeros.length, length - done)));
   }
@@ -232,8 +233,7 @@ function rewriteSegment(files: LogFiles, { file, segment, offset }: SegmentReade
 export function redoLastDeletion({ files, crc }: Disk, { header }: OpenSegment): boolean {
   // An interrupted call can leave its placeholder, whose name may not be on disk. A second one
   // could then cause a gap, and is not needed: the segment before it was deleted durably.
-  const isPlaceholder = header.capacityBytes === SEGMENT_HEADER_BYTES;
-  if (header.number === 1 || isPlaceholder) return true;
+  if (header.number === 1 || isPlaceholder(header)) return true;
   const placeholder = { ...header, number: header.number - 1, capacityBytes: SEGMENT_HEADER_BYTES };
   let file: SegmentFile;
   try {
@@ -250,6 +250,28 @@ export function redoLastDeletion({ files, crc }: Disk, { header }: OpenSegment):
     file.close();
   }
   files.remove(segmentName(placeholder.number));
+  return true;
+}
+
+function isPlaceholder(header: SegmentHeader): boolean {
+  return header.capacityBytes === SEGMENT_HEADER_BYTES;
+}
+
+/**
+ * Makes sure that no deleted segment comes back. The log must not be open. Returns false if the
+ * disk is too full for that.
+ */
+export function secureDeletions(disk: Disk): boolean {
+  let oldest: OpenSegment | undefined;
+  try {
+    [oldest] = openSegments(disk);
+  } catch (error) {
+    // A missing or invalid log is reported when its actor starts.
+    if (!(error instanceof ConclaveError) && codeOf(error) !== 'ENOENT') throw error;
+  }
+  if (oldest === undefined) return true;
+  if (!isPlaceholder(oldest.header)) return redoLastDeletion(disk, oldest);
+  disk.files.remove(oldest.name);
   return true;
 }
 
@@ -319,7 +341,7 @@ export class SegmentReader {
   #read(offset: number, length: number): Uint8Array {
     let from = offset - this.#windowAt;
     if (from < 0 || from + length > this.#window.length) {
-      const left = Math.min(WINDOW_BYTES, this.#sizeBytes - offset);
+      const left = Math.min(WINDOW_BYTES(), this.#sizeBytes - offset);
       this.#window = this.file.read(offset, Math.max(length, left));
       this.#windowAt = offset;
       from = 0;
@@ -349,7 +371,7 @@ export class SegmentReader {
   #lastByteEnd(): number {
     let to = this.#sizeBytes;
     while (to > this.offset) {
-      const from = Math.max(this.offset, to - WINDOW_BYTES);
+      const from = Math.max(this.offset, to - WINDOW_BYTES());
       const bytes = this.file.read(from, to - from);
       const length = lengthWithoutZeros(bytes);
       if (length > 0) return from + length;

@@ -3,6 +3,7 @@
  * During a slow background sync more may arrive than one batch can hold, and the batches then queue
  * up.
  */
+import { limit } from '../../../machines/limits.js';
 import {
   BATCH_HEADER_BYTES,
   BODY_BYTES_MAX,
@@ -10,9 +11,9 @@ import {
   RECORD_HEADER_BYTES,
 } from './log-format.js';
 
-const BUFFER_BYTES_FIRST = 64 * 1024;
+const BUFFER_BYTES_FIRST = limit('log.firstBufferBytes', 64 * 1024, [64, 512]);
 /** A buffer that has grown beyond this size is released after its batch is written. */
-const BUFFER_BYTES_KEPT = 4 * 1024 * 1024;
+const BUFFER_BYTES_KEPT = limit('log.keptBufferBytes', 4 * 1024 * 1024, [64, 1024]);
 
 /**
  * Collects the records of one batch in a reusable buffer, leaving space for the header and trailer
@@ -23,7 +24,7 @@ export class PendingBatch {
   recordCount = 0;
   /** The token of the batch's last record. */
   upTo = 0;
-  #buffer = new Uint8Array(BUFFER_BYTES_FIRST);
+  #buffer = new Uint8Array(BUFFER_BYTES_FIRST());
   #view = new DataView(this.#buffer.buffer);
   /** The offset of the next record. */
   #at = BATCH_HEADER_BYTES;
@@ -58,7 +59,7 @@ export class PendingBatch {
     this.#at = BATCH_HEADER_BYTES;
     this.firstSequence += this.recordCount;
     this.recordCount = 0;
-    if (this.#buffer.length > BUFFER_BYTES_KEPT) this.#resize(BUFFER_BYTES_FIRST);
+    if (this.#buffer.length > BUFFER_BYTES_KEPT()) this.#resize(BUFFER_BYTES_FIRST());
   }
 
   #put(part: Uint8Array): void {

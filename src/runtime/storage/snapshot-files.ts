@@ -12,12 +12,14 @@
  * another file or position fails the check. The snapshot's total size is stored in the log record
  * that refers to the file.
  */
+
 import type {
   SnapshotFile,
   SnapshotFiles,
   SnapshotSource,
   SnapshotWriter,
 } from '../../../actors/raft/snapshot-store.js';
+import { limit } from '../../../machines/limits.js';
 import { ConclaveError, storageError } from '../support/errors.js';
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
@@ -28,7 +30,7 @@ const HEADER_BYTES = 32;
 const BLOCK_HEADER_BYTES = 8;
 /** A block is read as a whole, so this is also how much one turn restores. */
 const BLOCK_BYTES = 128 * 1024;
-const SYNC_BYTES = 512 * 1024;
+const SYNC_BYTES = limit('snapshot.syncBytes', 512 * 1024, [64, 1024]);
 /** "CONCSNP" and a non-ASCII byte, which a transfer in text mode would alter. */
 const MAGIC = Uint8Array.of(0x43, 0x4f, 0x4e, 0x43, 0x53, 0x4e, 0x50, 0x8a);
 
@@ -130,7 +132,7 @@ export class StoredSnapshots implements SnapshotFiles {
 
   /** A synchronous writer. It syncs every `syncBytes`, so that no single sync takes long. */
   #synchronousWriter(file: SegmentFile): BlockDisk {
-    const { syncBytes = SYNC_BYTES } = this.#options;
+    const { syncBytes = SYNC_BYTES() } = this.#options;
     let unsynced = 0;
     return {
       write: (offset, block) => {

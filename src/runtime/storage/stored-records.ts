@@ -2,7 +2,9 @@
  * Reads the durable records of an open log back from disk, so that an actor need not keep them in
  * memory. A sparse index of batch offsets finds a record without scanning the whole log.
  */
+
 import type { RecordArchive } from '../../../actors/ports.js';
+import { limit } from '../../../machines/limits.js';
 import { SEGMENT_HEADER_BYTES } from './log-format.js';
 import { type Disk, type OpenSegment, SegmentReader } from './log-recovery.js';
 import type { PendingBatch } from './pending-batches.js';
@@ -16,7 +18,7 @@ interface BatchMark {
 }
 
 /** The minimum distance between two index entries in one segment. */
-const APART_BYTES = 256 * 1024;
+const APART_BYTES = limit('log.indexSpacingBytes', 256 * 1024, [1, 1024]);
 
 export class StoredRecords implements RecordArchive {
   readonly #disk: Disk;
@@ -133,5 +135,5 @@ export class StoredRecords implements RecordArchive {
 }
 
 function isApart(a: BatchMark | undefined, b: BatchMark): boolean {
-  return a?.segment !== b.segment || Math.abs(a.offset - b.offset) >= APART_BYTES;
+  return a?.segment !== b.segment || Math.abs(a.offset - b.offset) >= APART_BYTES();
 }

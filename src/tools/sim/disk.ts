@@ -15,6 +15,7 @@ import {
   type Crash,
   type Failure,
   HEALTHY_DISK,
+  type SharedIo,
   SimulatedDisk,
   type SimulatedLog,
   type DiskFaults as StorageFaults,
@@ -57,7 +58,34 @@ export interface DiskOwner {
   failed(reason: string): void;
 }
 
+/** A thread whose actors share a journal. `shared-thread.ts` implements it. */
+export interface DiskThread {
+  /** Call before the log is opened. Throws `DATA_CORRUPT` or `STORAGE`. */
+  join(disk: TenantDisk): Tenant;
+  crash(kind: Crash): void;
+}
+
+/** A shared thread's access to the disk of one actor. */
+export interface TenantDisk {
+  readonly name: string;
+  current(): SimulatedDisk;
+  /** Ends the actor's incarnation, if there is one. */
+  kill(reason: string): void;
+  /** See `SyncedRecords.firstMissing`. */
+  firstMissing(first: number, found: readonly Uint8Array[]): number | undefined;
+}
+
+/** One incarnation's access to its shared thread. */
+export interface Tenant extends SharedIo {
+  /** Runs background work ahead of its time, because a simulated stop or start cannot wait. */
+  workUntil(isDone: () => boolean): void;
+  /** Call once the log has ended, and its last sync has finished. */
+  leave(): void;
+}
+
 export interface SimDiskOptions {
+  /** By default, the actor has its own thread and no journal. */
+  readonly thread?: DiskThread | undefined;
   readonly crc?: Crc32 | undefined;
   /** Wraps the log's file operations. Scenarios use it to inject storage bugs. */
   readonly files?: ((right: LogFiles) => LogFiles) | undefined;
@@ -101,6 +129,11 @@ export class SimDisk {
   /** The token of the last batch. */
   #writtenUpTo = 0;
   #isRotten = false;
+  #tenant: Tenant | undefined;
+  /** A background sync is in flight. It has no completion event until it finishes. */
+  #isSyncing = false;
+  /** The sequence number at which the running background truncation ends, or 0. */
+  #obsoleteBefore = 0;
 
   constructor(name: string, kernel: Kernel, options: SimDiskOptions = {}) {
     this.#name = name;
@@ -165,7 +198,24 @@ export class SimDisk {
   truncateBefore(sequence: number): void {
     const { log } = this.#openLog();
     this.#synced.forget(sequence);
-    log.truncateBefore(sequence);
+    if (this.#tenant === undefined) {
+      log.truncateBefore(sequence);
+      this.#synced.truncated(log.firstSequence());
+      return;
+    }
+    const isDeleting = this.#obsoleteBefore > 0;
+    this.#obsoleteBefore = Math.max(this.#obsoleteBefore, sequence);
+    if (!isDeleting) this.#removeSegment();
+  }
+
+  /** Deletes one segment at a time in the background, as an actor on a shared thread does. */
+  #removeSegment(): void {
+    const { log } = this.#openLog();
+    const next = (): void => {
+      if (this.#log?.log === log) this.#guard(() => this.#removeSegment());
+    };
+    if (log.truncateSoon(this.#obsoleteBefore, () => this.#kernel.after(0, next))) return;
+    this.#obsoleteBefore = 0;
     this.#synced.truncated(log.firstSequence());
   }
 
@@ -210,6 +260,7 @@ export class SimDisk {
   /** Closes the log on a clean stop. Syncs all pending writes, unless the disk fails. */
   close(): void {
     const log = this.#openLog();
+    this.#tenant?.workUntil(() => !this.#isSyncing);
     try {
       if (this.#completion !== undefined || this.#isDue) this.#complete();
       if (this.#waiting.length > 0) {
@@ -232,7 +283,12 @@ export class SimDisk {
     this.#writtenUpTo = 0;
     this.#owner = undefined;
     this.#log = undefined;
+    if (!this.#isSyncing) this.#tenant?.leave();
+    this.#tenant = undefined;
+    this.#isSyncing = false;
+    this.#obsoleteBefore = 0;
     this.#disk.crash(kind);
+    if (kind === 'power') this.#options.thread?.crash(kind);
   }
 
   /**
@@ -290,7 +346,13 @@ export class SimDisk {
 
   #recover(): Uint8Array[] {
     try {
-      const log = this.#disk.open();
+      this.#tenant = this.#options.thread?.join({
+        name: this.#name,
+        current: () => this.#disk,
+        kill: (reason) => this.#owner?.failed(reason),
+        firstMissing: (first, found) => this.#synced.firstMissing(first, found),
+      });
+      const log = this.#disk.open(this.#tenant);
       const found = [...log.records()];
       this.#log = log;
       if (log.log.tornBytes() > 0) this.#kernel.sometimes('disk: torn tail');
@@ -302,7 +364,7 @@ export class SimDisk {
       }
       return found;
     } catch (error) {
-      this.#disk.crash('process');
+      this.crash('process');
       this.#count(error);
       throw error;
     }
@@ -314,15 +376,28 @@ export class SimDisk {
   }
 
   #begin(): void {
-    if (this.#completion !== undefined || this.#isDue || this.#waiting.length === 0) return;
+    const isBusy = this.#completion !== undefined || this.#isDue || this.#isSyncing;
+    if (isBusy || this.#waiting.length === 0) return;
     try {
       const micros = this.#flush();
       this.#timer.begin(this.#kernel.now);
-      this.#completion = this.#kernel.after(micros, () => this.#end());
+      // The only busy actor of a shared thread blocks on its sync, as on a thread of its own.
+      if (this.#tenant !== undefined && this.#random.bernoulli(15, 16))
+        this.#syncSoon(this.#tenant);
+      else this.#completion = this.#kernel.after(micros, () => this.#end());
     } catch (error) {
       this.#count(error);
       throw error;
     }
+  }
+
+  #syncSoon(tenant: Tenant): void {
+    this.#isSyncing = true;
+    this.#openLog().log.settleSoon(() => {
+      if (this.#tenant !== tenant) return tenant.background(0, () => tenant.leave());
+      this.#isSyncing = false;
+      this.#completion = this.#kernel.after(0, () => this.#end());
+    });
   }
 
   #flush(): number {
@@ -342,11 +417,18 @@ export class SimDisk {
       this.#isDue = true;
       return;
     }
-    const owner = this.#owner;
-    try {
+    this.#guard(() => {
       const upTo = this.#complete();
       this.#begin();
-      owner?.synced(upTo);
+      this.#owner?.synced(upTo);
+    });
+  }
+
+  /** Runs work between the actor's turns. A disk error ends the incarnation. */
+  #guard(work: () => void): void {
+    const owner = this.#owner;
+    try {
+      work();
     } catch (error) {
       if (!(error instanceof ConclaveError)) throw error;
       if (error.code !== 'STORAGE') throw error;

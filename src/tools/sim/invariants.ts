@@ -185,6 +185,10 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'recovery',
     'A log recovers every synced record, and only records that were written.',
   ],
+  'disk.durability': [
+    'durable when reported',
+    'A record that was reported durable would survive a power failure at any later moment.',
+  ],
   'disk.latency': ['pauses excluded', 'A pause of the process does not count as disk latency.'],
   'watchdog.events': ['event limit', 'A run stays within its limit on events.'],
   'watchdog.eventsAtOnce': [

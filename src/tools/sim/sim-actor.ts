@@ -23,7 +23,7 @@ import type { Receiver, Wire } from './wire.js';
  * const options: SpawnOptions = { mailboxCapacity: 16, restartMicros: 100_000 };
  * new Simulation({ seed: 1 }).spawn('a', binding, options);
  */
-export interface SpawnOptions extends IncarnationOptions, Pick<SimDiskOptions, 'meter'> {
+export interface SpawnOptions extends IncarnationOptions, Pick<SimDiskOptions, 'meter' | 'thread'> {
   /** Restarts the actor this long after an exception or a disk failure. Default: never. */
   readonly restartMicros?: Micros;
   /** If set, an exception in the actor is not a violation. A disk failure is never a violation. */
@@ -68,7 +68,8 @@ export class SimActor implements Receiver, DiskOwner {
     const { kernel, wire, crc } = host;
     this.name = name;
     this.clock = new SimClock(() => kernel.now);
-    this.disk = new SimDisk(name, kernel, { crc, files: options.files, meter: options.meter });
+    const { files, meter, thread } = options;
+    this.disk = new SimDisk(name, kernel, { crc, files, meter, thread });
     this.#kernel = kernel;
     this.#wire = wire;
     this.#binding = binding;

@@ -19,10 +19,14 @@ import { type Crc32, crc32 } from '../../runtime/storage/crc32.js';
 import type { LogFiles, SegmentFile } from '../../runtime/storage/log-files.js';
 import { LOG_ID_BYTES } from '../../runtime/storage/log-format.js';
 import { repairLog } from '../../runtime/storage/log-repair.js';
-import { SegmentedLog, type SegmentSizes } from '../../runtime/storage/segmented-log.js';
+import {
+  type LogJournal,
+  SegmentedLog,
+  type SegmentSizes,
+} from '../../runtime/storage/segmented-log.js';
 import { StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
 import { type SyncMark, UnsyncedFiles } from '../../runtime/storage/unsynced-files.js';
-import { Directory, Image } from './simulated-files.js';
+import { Directory, DiskError, Image } from './simulated-files.js';
 
 /**
  * The disk's latency and random faults. Probabilities are in millionths. May change at any time.
@@ -77,14 +81,13 @@ export interface SimulatedDiskOptions {
   readonly misused?: (what: string) => void;
 }
 
-/** A simulated I/O error. The log converts it to a `ConclaveError`. */
-class DiskError extends Error {
-  readonly code: 'EIO' | 'ENOSPC';
+/** Runs I/O after a delay, unless the thread that started it has crashed by then. */
+type Background = (micros: Micros, run: () => void) => void;
 
-  constructor(code: 'EIO' | 'ENOSPC', message: string) {
-    super(`${code}: ${message}`);
-    this.code = code;
-  }
+/** The services of a thread that hosts several logs. */
+export interface SharedIo {
+  readonly background: Background;
+  readonly journal?: LogJournal;
 }
 
 export class SimulatedDisk {
@@ -108,18 +111,36 @@ export class SimulatedDisk {
     this.faults = { ...HEALTHY_DISK, ...options.faults };
   }
 
+  get crc(): Crc32 {
+    return this.#options.crc ?? crc32;
+  }
+
+  /** Gives access to the log's files that does not end with the actor's incarnation. */
+  files(background?: Background): LogFiles {
+    if (background === undefined) return new IncarnationFiles(this, this.#directory);
+    return new BackgroundFiles(this, this.#directory, (run) => {
+      // The kernel syncs at some moment between the call and its callback.
+      const micros = this.#sampleSyncMicros();
+      const syncAt = this.#random.pick([0, micros >> 1, micros]);
+      background(syncAt, () => background(micros - syncAt, run()));
+    });
+  }
+
   /** Opens the log for a new incarnation. The previous one must have crashed or been closed. */
-  open(): SimulatedLog {
+  open(shared?: SharedIo): SimulatedLog {
     if (this.#logFiles?.isOver === false) throw new Error(`disk ${this.name} has a writer already`);
     const incarnation = new IncarnationFiles(this, this.#directory);
     this.#logFiles = incarnation;
     const { fsync = 'always', crc = crc32 } = this.#options;
-    const inner = this.#options.files?.(incarnation) ?? incarnation;
+    // On a shared thread, a sync in flight continues after its actor has crashed.
+    const right = shared === undefined ? incarnation : this.files(shared.background);
+    const inner = this.#options.files?.(right) ?? right;
     const files = fsync === 'always' ? inner : new UnsyncedFiles(inner, this.#mark());
     const segmentSizes = this.#options.segmentSizes ?? { firstBytes: 16_384, maxBytes: 65_536 };
     const logId = this.#randomBytes(LOG_ID_BYTES);
     try {
-      const log = new SegmentedLog({ files, crc, logId, fsync, segmentSizes });
+      const journal = shared?.journal;
+      const log = new SegmentedLog({ files, crc, logId, fsync, segmentSizes, journal });
       return new SimulatedLog(log, () => this.#sampleSyncMicros());
     } catch (error) {
       incarnation.isOver = true;
@@ -134,8 +155,8 @@ export class SimulatedDisk {
   mend(): string | undefined {
     if (this.#isSynced !== false) return undefined;
     const { log, cutAt } = repairLog({
-      files: () => new IncarnationFiles(this, this.#directory),
-      crc: this.#options.crc ?? crc32,
+      files: () => this.files(),
+      crc: this.crc,
       logId: this.#randomBytes(LOG_ID_BYTES),
     });
     log.close();
@@ -150,7 +171,7 @@ export class SimulatedDisk {
     const randomId = () => this.#randomBytes(8);
     return new StoredSnapshots({
       files: incarnation,
-      crc: this.#options.crc ?? crc32,
+      crc: this.crc,
       randomId,
       blockBytes,
     });
@@ -353,6 +374,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
       return;
     }
     this.#directory.loseChanges(this.#disk.random);
+    this.#directory.failedSyncCount++;
     throw new DiskError('EIO', 'input/output error in a sync of the directory');
   }
 
@@ -383,8 +405,8 @@ class IncarnationFiles implements LogFiles, HandleOwner {
       image.sync();
       return;
     }
-    image.loseChanges(this.#disk.random);
     image.failedSyncCount++;
+    image.loseChanges(this.#disk.random);
     throw new DiskError('EIO', 'input/output error in a sync');
   }
 
@@ -399,6 +421,68 @@ class IncarnationFiles implements LogFiles, HandleOwner {
 
   #assertAlive(): void {
     if (this.isOver) throw new Error(`a stopped incarnation used the disk ${this.path}`);
+  }
+}
+
+type Done = (error: Error | null) => void;
+
+/** Runs `sync` in the background, and later the callback that `sync` returns. */
+type SyncScheduler = (sync: () => () => void) => void;
+
+/** Adds the operations that `node-files.ts` runs on I/O threads. */
+class BackgroundFiles extends IncarnationFiles {
+  readonly #directory: Directory;
+  readonly #schedule: SyncScheduler;
+
+  constructor(disk: SimulatedDisk, directory: Directory, schedule: SyncScheduler) {
+    super(disk, directory);
+    this.#directory = directory;
+    this.#schedule = schedule;
+  }
+
+  override open(name: string): SegmentFile {
+    return this.#withSyncSoon(super.open(name));
+  }
+
+  override create(): SegmentFile {
+    return this.#withSyncSoon(super.create());
+  }
+
+  publishSoon(file: SegmentFile, name: string, done: Done): void {
+    this.#directory.change({ name, image: (file as Handle).image });
+    this.#syncDirectorySoon(done);
+  }
+
+  removeThen(name: string, done: Done): void {
+    this.removeSoon(name);
+    this.#syncDirectorySoon(done);
+  }
+
+  /** The directory is open from now on, so this sync also reports the failure of another one. */
+  #syncDirectorySoon(done: Done): void {
+    const knownFailures = this.#directory.failedSyncCount;
+    this.#soon(() => {
+      this.syncDirectory();
+      if (this.#directory.failedSyncCount === knownFailures) return;
+      throw new DiskError('EIO', 'input/output error in another sync of the directory');
+    }, done);
+  }
+
+  #withSyncSoon(file: SegmentFile): SegmentFile {
+    const sync = file.sync.bind(file);
+    file.syncSoon = (done) => this.#soon(sync, done);
+    return file;
+  }
+
+  #soon(sync: () => void, done: Done): void {
+    this.#schedule(() => {
+      try {
+        sync();
+        return () => done(null);
+      } catch (error) {
+        return () => done(error as Error);
+      }
+    });
   }
 }
 

@@ -5,8 +5,20 @@
 import type { Prng } from '../../runtime/random/prng.js';
 import { SECTOR_BYTES } from '../../runtime/storage/log-format.js';
 
+/** A simulated I/O error. The log converts it to a `ConclaveError`. */
+export class DiskError extends Error {
+  readonly code: string;
+
+  constructor(code: 'EIO' | 'ENOSPC' | 'ENOENT', message: string) {
+    super(`${code}: ${message}`);
+    this.code = code;
+  }
+}
+
 /** A directory's entries, in the cache and on the platter. */
 export class Directory {
+  /** The number of syncs of this directory that have failed. */
+  failedSyncCount = 0;
   #cache = new Map<string, Image>();
   #platter = new Map<string, Image>();
   /** Unsynced changes, in order. An undefined image is a deletion. */
@@ -18,7 +30,7 @@ export class Directory {
 
   find(name: string): Image {
     const image = this.#cache.get(name);
-    if (image === undefined) throw new Error(`no file ${name}`);
+    if (image === undefined) throw new DiskError('ENOENT', `no file ${name}`);
     return image;
   }
 
@@ -103,7 +115,7 @@ export class Image {
     for (const { bytes } of this.#writes) left += bytes.length;
     if (kind === 1) left = random.below(left + 1);
     for (const { offset, bytes } of this.#writes) {
-      if (kind === 1) this.#carry(offset, bytes.subarray(0, Math.max(0, left)));
+      if (kind === 1) this.#carryPrefix(offset, bytes, left);
       left -= bytes.length;
     }
     if (kind === 2) this.#carrySectors(random);
@@ -147,6 +159,16 @@ export class Image {
 
   #carry(offset: number, bytes: Uint8Array): void {
     this.#platter = written(this.#platter, offset, bytes);
+  }
+
+  /**
+   * A write may stop at any byte, unless a sync has failed. Recovery then writes the same batch
+   * again, and the two attempts must not add up to a hole within a sector, which no disk leaves.
+   */
+  #carryPrefix(offset: number, bytes: Uint8Array, length: number): void {
+    const isBySector = this.failedSyncCount > 0 && length < bytes.length;
+    const end = isBySector ? length - ((offset + length) % SECTOR_BYTES) : length;
+    this.#carry(offset, bytes.subarray(0, length > 0 ? Math.max(0, end) : 0));
   }
 
   /**

@@ -90,6 +90,17 @@ export class SyncedRecords {
     this.uncertain = [];
   }
 
+  /** Returns the sequence number of the first durable record that a log lacks but still needs. */
+  firstMissing(first: number, found: readonly Uint8Array[]): number | undefined {
+    for (const [at, record] of this.#durable.entries()) {
+      const sequence = this.#firstSequence + at;
+      if (sequence < this.#forgotten) continue;
+      const other = found[sequence - first];
+      if (other === undefined || !isEqual(record, other)) return sequence;
+    }
+    return undefined;
+  }
+
   copy(): SyncedCopy {
     return {
       durable: [...this.#durable],

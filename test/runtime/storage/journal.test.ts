@@ -122,10 +122,12 @@ class Volume {
 
 /** Opens segments by their path `ACTOR/SEGMENT`. `files` is in the order of `ACTORS`. */
 function segmentsIn(files: readonly LogFiles[]): Segments {
+  const filesOf = (actor: string) => files[ACTORS.indexOf(actor)] as LogFiles;
   return {
+    filesOf,
     open: (path) => {
       const [actor = '', name = ''] = path.split('/');
-      return (files[ACTORS.indexOf(actor)] as LogFiles).open(name);
+      return filesOf(actor).open(name);
     },
   };
 }
@@ -185,11 +187,15 @@ class SharedThread {
 
   /** Crashes, replays the journal, and recovers and checks each log. */
   restart(crash: Crash): void {
+    this.replayAfter(crash);
+    this.#start();
+  }
+
+  replayAfter(crash: Crash): void {
     this.work.jobs = [];
     for (const volume of [this.#journalVolume, ...this.#volumes]) volume.crash(crash);
     const segments = segmentsIn(this.#volumes.map(({ files }) => files));
     replayJournal({ files: this.#journalVolume.files, crc: crc32 }, segments);
-    this.#start();
   }
 
   /** Checks that the synced data alone holds every acknowledged record. Changes nothing. */
@@ -199,6 +205,10 @@ class SharedThread {
     for (const [at, files] of copies.entries()) {
       this.#volumes[at]?.checkRecords(new SegmentedLog({ ...LOG, files }));
     }
+  }
+
+  checkpoint(): Promise<void> {
+    return new Promise((resolve) => this.journal.checkpoint(resolve));
   }
 
   get journalSegments(): readonly string[] {
@@ -221,7 +231,7 @@ test('journal: a checkpoint keeps the copies that are made while it syncs', asyn
   const [a, b, c] = thread.writers;
   a.write('before the checkpoint');
   await thread.work.finish();
-  const checkpoint = thread.journal.checkpoint();
+  const checkpoint = thread.checkpoint();
   // The checkpoint waits for the sync of `a`. The other logs fill the journal's first segment.
   for (const writer of [b, c, b, c]) {
     writer.write('during the checkpoint'.padEnd(600));
@@ -233,7 +243,7 @@ test('journal: a checkpoint keeps the copies that are made while it syncs', asyn
   t.strictSame([b.volume.durableCount, c.volume.durableCount], [2, 2]);
   t.doesNotThrow(() => thread.checkSyncedData());
 
-  await Promise.all([thread.journal.checkpoint(), thread.work.finish()]);
+  await Promise.all([thread.checkpoint(), thread.work.finish()]);
   t.strictSame(thread.journalSegments, ['00000002.log'], 'the next checkpoint deletes the copies');
   t.doesNotThrow(() => thread.checkSyncedData());
 });
@@ -246,7 +256,7 @@ test("journal: a checkpoint's failed sync also fails a batch that has no copy", 
   a.write('has a copy');
   await thread.work.finish();
   thread.work.nextSyncOutcome = () => 'fails';
-  const checkpoint = thread.journal.checkpoint();
+  const checkpoint = thread.checkpoint();
   thread.work.nextSyncOutcome = () => 'late';
   a.bypassesJournal = true;
   a.write('has no copy');
@@ -269,6 +279,20 @@ test("journal: a log's failed sync keeps the journal, which may have the only co
   t.doesNotThrow(() => thread.checkSyncedData());
 });
 
+test('journal: a deleted segment does not come back after its copies are gone', async (t) => {
+  const thread = new SharedThread();
+  const [a] = thread.writers;
+  for (const record of ['only in the journal', 'in the second segment'.padEnd(2000)]) {
+    a.write(record);
+    await thread.work.finish();
+  }
+  // The process dies between a deletion and its directory sync.
+  a.volume.files.removeSoon('00000001.log');
+  thread.replayAfter('process');
+  const files = a.volume.syncedFiles();
+  t.equal(a.volume.checkRecords(new SegmentedLog({ ...LOG, files })), 2);
+});
+
 /** Runs one incarnation with random writes, checkpoints and orders of background work. */
 async function runRandomly(thread: SharedThread, random: Prng): Promise<void> {
   const { work, journal, writers } = thread;
@@ -280,11 +304,11 @@ async function runRandomly(thread: SharedThread, random: Prng): Promise<void> {
     const choice = random.below(30);
     if (choice < 2 && !isCheckpointing) {
       isCheckpointing = true;
-      void journal.checkpoint().then(() => {
+      journal.checkpoint(() => {
         isCheckpointing = false;
         isCheckDue = true;
       });
-    } else if (choice === 2) void journal.release(random.pick(ACTORS));
+    } else if (choice === 2) journal.release(random.pick(ACTORS), () => {});
     else if (choice < 12 || work.jobs.length === 0) writeRandomly(random.pick(writers), random);
     else {
       const at = random.below(work.jobs.length);

@@ -3,7 +3,8 @@
  * topology two operators keep changing (`topology/`). The others, in this file, run one group on
  * three servers that lose power, pause and die as a whole. Messages in different gateway lanes
  * overtake each other, and a disk may come back empty or as an old copy, which the other servers
- * must refuse. Those seeds also bootstrap a cluster (`bootstrap.ts`).
+ * must refuse. Those seeds also bootstrap a cluster (`bootstrap.ts`). Seeds of both kinds load
+ * the journal of one more thread (`journal/`).
  */
 
 import type { Address, Micros } from '../../../../actors/ports.js';
@@ -21,6 +22,9 @@ import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import type { Simulation } from '../simulation.js';
 import { type BootstrapRule, BootstrapServers, byMajority, withoutConsent } from './bootstrap.js';
 import { injectedBugs } from './injected-bugs.js';
+import { JOURNAL_BUGS } from './journal/bugs.js';
+import { withBusyThread } from './journal/busy-thread.js';
+import { JOURNAL_RARE_STATES } from './journal/thread-faults.js';
 import { kvScenarioWith } from './kv/kv.js';
 import { drawPlan } from './kv/plan.js';
 import { withSleepingStore } from './raft/sleep.js';
@@ -71,10 +75,11 @@ export const serversScenario: Scenario = {
   description:
     'Stores on several servers that fail, lose disks, and get conflicting admin commands.',
   defaultNodes: 5,
-  ...injectedBugs({ ...SERVERS_BUGS, ...TOPOLOGY_BUGS }),
+  ...injectedBugs({ ...SERVERS_BUGS, ...TOPOLOGY_BUGS, ...JOURNAL_BUGS }),
   namesMax: 160,
   rareStates: [
     ...TOPOLOGY_RARE_STATES,
+    ...JOURNAL_RARE_STATES,
     'servers: a gateway died',
     'servers: a disk came back empty',
     'servers: a disk came back old',
@@ -83,10 +88,14 @@ export const serversScenario: Scenario = {
   ],
   start: (world) => {
     const bug = (Object.keys(TOPOLOGY_BUGS) as TopologyBug[]).find((name) => world.hasBug(name));
-    const isOneGroup =
-      Object.keys(SERVERS_BUGS).some((name) => world.hasBug(name)) ||
-      (bug === undefined && world.sim.stream('servers.kind').bernoulli(1, 4));
-    return isOneGroup ? new ServersRun(world).run() : new TopologyRun(world, bug).run();
+    if (bug !== undefined) return new TopologyRun(world, bug).run();
+    if (Object.keys(SERVERS_BUGS).some((name) => world.hasBug(name))) {
+      return new ServersRun(world).run();
+    }
+    const isOneGroup = world.sim.stream('servers.kind').bernoulli(1, 4);
+    const run = isOneGroup ? new ServersRun(world).run() : new TopologyRun(world, undefined).run();
+    const [, hooks] = Object.entries(JOURNAL_BUGS).find(([name]) => world.hasBug(name)) ?? [];
+    return world.isCalm ? run : withBusyThread(run, world.sim, hooks);
   },
 };
 

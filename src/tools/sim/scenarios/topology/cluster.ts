@@ -43,6 +43,8 @@ interface ServerRecord {
 export interface Cluster<Server = ServerRecord> {
   readonly sim: Simulation;
   readonly random: Prng;
+  /** The replicas of each server share a thread, and therefore a journal. */
+  readonly sharesThreads: boolean;
   readonly shards: number;
   readonly options: RaftOptions;
   readonly rsm: RsmOptions;

@@ -5,7 +5,11 @@
  */
 
 import { setup } from 'xstate';
-import { CLUSTER_VERSION, mustPoll } from '../../../../../actors/cluster-version.js';
+import {
+  CLUSTER_VERSION,
+  CLUSTER_VERSION_2,
+  mustPoll,
+} from '../../../../../actors/cluster-version.js';
 import { defineActor } from '../../../../../actors/define-actor.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { Mover } from '../../../../../actors/mover/mover.js';
@@ -32,6 +36,7 @@ import { processOffset, RequestNumbers } from '../../../../runtime/router/reques
 import { ShardEndpoint } from '../../../../store/clients/shard-endpoint.js';
 import { ShortageReporter } from '../../../../store/replicas/shortage-reporter.js';
 import { Reconciler, type ReconcilerHost } from '../../../../store/topology/reconciler.js';
+import { SharedThread } from '../../shared-thread.js';
 import type { SimActor } from '../../sim-actor.js';
 import type { SimPorts } from '../../sim-ports.js';
 import { inMemorySnapshots } from '../memory-snapshots.js';
@@ -87,6 +92,8 @@ export interface Process {
 export class SimServer {
   readonly name: string;
   readonly main: SimActor;
+  /** The thread of all its replicas. Undefined: each replica has its own. */
+  readonly thread: SharedThread | undefined;
   /** Its actors that faults may hit together. */
   readonly actors: Address[];
   /** Its names on the network. The first is the endpoint of its main thread. */
@@ -106,6 +113,12 @@ export class SimServer {
     this.#cluster = cluster;
     this.isUpgraded = cluster.version === CLUSTER_VERSION;
     this.main = cluster.sim.spawn(`main@${name}`, { definition: mainThread });
+    if (cluster.sharesThreads) {
+      this.thread = new SharedThread(name, cluster.sim.kernel, {
+        checkpointMicros: 2000 * MILLI,
+        isAllowed: () => cluster.version > CLUSTER_VERSION_2,
+      });
+    }
     this.actors = [this.main.name];
     this.names = [`client@${name}`];
     // The name must exist before a fault can cut its links.
@@ -173,6 +186,7 @@ export class SimServer {
   /** Kills the whole process, with its replicas, and starts it again. */
   restartProcess(): void {
     for (const name of this.actors) this.#cluster.sim.kill(name, 'process');
+    this.thread?.crash('process');
     this.boot();
   }
 
@@ -306,6 +320,7 @@ export class SimServer {
       { definition: rsmActor },
       {
         input,
+        thread: this.thread,
         ports: this.#ports(replica),
         requestNumbers: () => this.#nextNumbers(name),
         observe: ({ after }) => {

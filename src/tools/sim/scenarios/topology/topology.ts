@@ -24,7 +24,9 @@ import type { TopologyRequest } from '../../../../../machines/topology/requests.
 import type { Prng } from '../../../../runtime/random/prng.js';
 import { PendingRequest } from '../../../../store/topology/pending-request.js';
 import type { ScenarioRun, World } from '../../scenario.js';
+import { HEALTHY_DISK } from '../../simulated-disk.js';
 import type { Flight } from '../../wire.js';
+import { crashThread } from '../journal/thread-faults.js';
 import { EPOCH_MICROS } from '../kv/options.js';
 import { Backups } from './backups.js';
 import { needs, type TopologyBug } from './bugs.js';
@@ -101,6 +103,7 @@ export class TopologyRun {
       this.#every(paceSeconds * SECOND, () => this.#upgrade());
     }
     this.#planFaults(world);
+    if (cluster.sharesThreads && !world.isCalm) this.#planThreadCrashes();
     const shortages = world.sim.stream('plan.shortages');
     if (bug === undefined && !world.isCalm && shortages.bernoulli(1, 3)) this.#runShort(shortages);
   }
@@ -121,6 +124,7 @@ export class TopologyRun {
       heal: () => {
         this.#isHealed = true;
         this.#backups?.heal();
+        for (const { thread } of this.#servers) thread?.setJournalFaults(HEALTHY_DISK);
         for (const operator of this.#operators) operator.stop();
         this.#check();
       },
@@ -277,6 +281,19 @@ export class TopologyRun {
     });
   }
 
+  #planThreadCrashes(): void {
+    const { sim, random } = this.#cluster;
+    for (const server of this.#servers) {
+      this.#every(20 * SECOND, () => {
+        if (server.thread && !this.#isHealed) crashThread(sim, server.thread, random);
+      });
+      // The supervisor restarts the replicas that have died with their thread.
+      this.#every(SECOND, () => {
+        for (const name of server.actors) server.restartReplica(name);
+      });
+    }
+  }
+
   /** A server is short of space for a while, again and again. Its process may die meanwhile. */
   #runShort(random: Prng): void {
     const { sim } = this.#cluster;
@@ -325,6 +342,7 @@ function clusterOf({ sim }: World, bug: TopologyBug | undefined): Cluster<SimSer
     random,
     bug,
     version: isOld ? CLUSTER_VERSION_2 : CLUSTER_VERSION,
+    sharesThreads: bug === undefined && sim.stream('plan.threads').bernoulli(1, 2),
     shards: random.pick([3, 6] as const),
     options: {
       ...DEFAULT_OPTIONS,
