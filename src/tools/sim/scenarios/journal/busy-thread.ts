@@ -1,7 +1,7 @@
 /**
  * A shared thread under heavy load. The replicas of a simulated store write a few times per second,
  * so their syncs, checkpoints and crashes rarely overlap. The logs of this thread get a random
- * record every millisecond, and a fault every few dozen. `SimDisk` and `SharedThread` check them.
+ * record every millisecond, and crash many times per second. `SharedThread` checks them.
  */
 import type { Prng } from '../../../../runtime/random/prng.js';
 import { codeOf } from '../../../../runtime/support/errors.js';
@@ -47,7 +47,9 @@ class BusyThread {
   constructor(sim: Simulation, hooks: JournalHooks | undefined) {
     this.#sim = sim;
     this.#random = sim.stream('busy-thread');
-    const options = { checkpointMicros: 8000, isAllowed: () => true, hooks };
+    // Some batches bypass the journal even in the seeds that keep its limits large.
+    const isAllowed = (): boolean => this.#random.bernoulli(15, 16);
+    const options = { checkpointMicros: 8000, isAllowed, hooks };
     const thread = new SharedThread(NAME, sim.kernel, options);
     this.#thread = thread;
     this.#writers = Array.from({ length: this.#random.uniform(2, 4) }, (_, at) => {

@@ -1,0 +1,19 @@
+/** The simulated page cache never evicts data, so the simulator would not notice this omission. */
+import { test } from 'tap';
+import { ThreadJournal } from '../../../src/runtime/storage/thread-journal.js';
+
+test("thread journal: a dead thread's journal is replayed for each log, and kept", async (t) => {
+  const calls: string[] = [];
+  const journal = new ThreadJournal({
+    path: 'journal.0',
+    isAllowed: () => true,
+    exists: () => true,
+    create: () => void calls.push('create'),
+    replay: (actor) => calls.push(`replay ${actor}`),
+    remove: () => calls.push('remove'),
+    setCheckpointTimer: () => () => {},
+  });
+  for (const actor of ['a', 'b']) journal.join(actor, true, () => {});
+  for (const actor of ['a', 'b']) journal.leave(actor, () => calls.push(`${actor} left`));
+  t.strictSame(calls, ['replay a', 'replay b', 'a left', 'b left']);
+});
