@@ -1,7 +1,8 @@
 /** Workloads that run whole stores, with their threads. */
-import { rmSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type KvStore, recover, restore, startStore } from '../../../../src/index.js';
+import { openDiskLog } from '../../../../src/runtime/storage/disk-log.js';
 import { syncMarkOf } from '../../../../src/runtime/storage/sync-mark.js';
 import { agreeAfterPowerFailure } from '../../../../src/store/replicas/power-failure-recovery.js';
 import { rebuildReplicas } from '../../../../src/store/replicas/rebuild-replicas.js';
@@ -43,10 +44,15 @@ export async function replicatedStore(dataDir: string): Promise<void> {
   rmSync(directory, { recursive: true });
   rebuildReplicas(dataDir, [{ nodes, founders: nodes }], () => {});
   durable(dataDir);
-  syncMarkOf(directory).write(false);
-  writeFileSync(join(directory, '00000001.log'), 'a lost header', { flag: 'r+' });
-  agreeAfterPowerFailure({ dataDir, nodes, fsync: false, warn: () => {} });
-  durable(dataDir);
+  // An unusable log is replaced by a copy, or set aside if its group has no other log.
+  for (const group of [nodes, ['n1']]) {
+    const log = openDiskLog({ directory });
+    log.append(Buffer.from('not a Raft record'), 1);
+    log.close();
+    syncMarkOf(directory).write(false);
+    agreeAfterPowerFailure({ dataDir, nodes: group, fsync: false, warn: () => {} });
+    durable(dataDir);
+  }
 }
 
 /** Takes a backup, restores it, starts the restored store, and recovers that store. */

@@ -33,7 +33,7 @@ export interface DiskObserver {
   printed(line: string): void;
 }
 
-export function isWithin(path: string, directory: string): boolean {
+function isWithin(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory}/`);
 }
 
