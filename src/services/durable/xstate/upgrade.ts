@@ -389,7 +389,8 @@ function predecessorOf(
     !(isPositional(it.id) && invokes.some(([, other]) => other === it.src));
   const sameId = unused.find((it) => it.id === id && followsId(it));
   const sameLogic = unused.filter((it) => it.src === src && !followsId(it));
-  if (sameId !== undefined || sameLogic.length <= 1) return sameId ?? sameLogic[0];
+  if (sameId !== undefined && !isPositional(id)) return sameId;
+  if (sameLogic.length <= 1) return sameLogic[0] ?? sameId;
   throw new Error(`it is ambiguous which '${src}' becomes '${id}'; keep the ids of the invokes`);
 }
 
