@@ -1,0 +1,303 @@
+/** For each kind of edit, the calls that a process of the earlier deploy must refuse. */
+import { test } from 'tap';
+import { instanceRef } from '../../../../src/entry/durable.js';
+import { isOutdated } from '../../../../src/services/durable/own-deploys.js';
+import { essenceOfSource } from '../../../../src/services/durable/xstate/source-digest.js';
+import {
+  deploy,
+  GO,
+  Jobs,
+  KEEP,
+  outcomeOf,
+  ROLLBACK_MS,
+  type Untyped,
+  untyped,
+} from '../fixtures.js';
+import { TestCluster } from '../test-cluster.js';
+
+const { and, assign, cancel, createMachine, enqueueActions, fromTransition, log, not } = untyped;
+const { or, raise, sendTo, spawnChild, stateIn, stopChild } = untyped;
+
+/** Parts of a machine that moves from the state `a` to `b` on the event `go`. */
+interface Parts {
+  readonly a?: object;
+  readonly b?: object;
+  readonly c?: object;
+  readonly go?: object;
+  readonly root?: object;
+  readonly setup?: object;
+  readonly options?: object;
+}
+/** `edit` returns its first argument for the earlier deploy, and its second for the later one. */
+type Edits = Record<string, (edit: (before: unknown, after: unknown) => Untyped) => Parts>;
+
+const job = new Jobs().callback;
+const yes = () => true;
+const no = () => false;
+const X = { type: 'x' };
+const XY = { initial: 'x', states: { x: {}, y: {} } };
+const nested = (x: object, y = {}) => ({ initial: 'x', states: { x, y } });
+const parallel = (x: object, y: object) => ({ type: 'parallel', states: { x, y } });
+const child = (config: object) => ({ invoke: { id: 'child', src: createMachine(config) } });
+const doing = (actions: unknown, setup = {}) => ({ go: { actions }, setup });
+const compiled = (source: string) => new Function(`return ${source}`)();
+
+function machineOf({ a, b = {}, c = {}, go, root, setup }: Parts) {
+  const states = { a: { on: { go: { target: 'b', ...go } }, ...a }, b, c };
+  return createMachine({ id: 'm', initial: 'a', states, ...root }, setup);
+}
+
+/** `refused` is undefined if the earlier process must not even count as outdated. */
+function testEdits(claim: string, refused: readonly string[] | undefined, edits: Edits): void {
+  test(claim, async (t) => {
+    for (const [name, partsOf] of Object.entries(edits)) {
+      const cluster = new TestCluster();
+      const start = (parts: Parts) => deploy(cluster, machineOf(parts), parts.options);
+      const old = await start(partsOf((before) => before));
+      const ref = await old.create('1');
+      await start(partsOf((_, after) => after));
+      const outcomes = {
+        read: await outcomeOf(ref.getSnapshot()),
+        send: await outcomeOf(ref.send(GO)),
+        create: await outcomeOf(old.create('2')),
+      };
+      const errors = Object.entries(outcomes).filter(([, it]) => it !== 'ok');
+      const expected = (refused ?? []).map((call) => [call, 'INCOMPATIBLE']);
+      const standing = old.backend.host.standingOf('m/1');
+      t.strictSame([isOutdated(standing), errors], [refused !== undefined, expected], name);
+    }
+  });
+}
+
+testEdits('an edit of an active state refuses every call', ['read', 'send', 'create'], {
+  version: (edit) => ({ root: { version: edit('1', '2') } }),
+  'new child states': (edit) => ({ a: edit({}, XY) }),
+  'renamed state': (edit) => ({ a: edit(XY, { initial: 'z', states: { z: {}, y: {} } }) }),
+  'new region': (edit) => ({ a: { type: 'parallel', states: edit({ x: {} }, XY.states) } }),
+  delay: (edit) => ({ a: { after: { [edit(100, 200)]: 'c' } } }),
+  always: (edit) => ({ a: { always: { guard: no, target: edit('b', 'c') } } }),
+  'invoke id': (edit) => ({ a: { invoke: { src: job, id: edit('p', 'q') } } }),
+  'invoke src': (edit) => ({
+    a: { invoke: { src: edit('p', 'q') } },
+    setup: { actors: { p: job, q: job } },
+  }),
+  systemId: (edit) => ({ a: { invoke: { src: job, systemId: edit('p', 'q') } } }),
+  'input field': (edit) => ({ a: { invoke: { src: job, input: { [edit('p', 'q')]: 1 } } } }),
+  'input function': (edit) => ({ a: { invoke: { src: job, input: edit(yes, no) } } }),
+  reducer: (edit) => ({ a: { invoke: { src: fromTransition(edit(yes, no), true) } } }),
+  child: (edit) => ({ a: child({ version: edit('1', '2') }) }),
+  grandchild: (edit) => ({ a: child(child(edit({}, XY))) }),
+  'logic in the option actors': (edit) => {
+    const spawned = createMachine({ version: edit('1', '2') });
+    const entry = assign({ ref: ({ spawn }: Untyped) => spawn(spawned) });
+    return { a: { entry }, options: { actors: { spawned } } };
+  },
+  'shape that is too large to store': (edit) => ({
+    c: { on: { ['x'.repeat(edit(1, 300_000))]: {} } },
+  }),
+});
+
+testEdits('an edit of the start refuses only a creation', ['create'], {
+  initial: (edit) => ({ root: { initial: edit('a', 'c') } }),
+  'context field': (edit) => ({ root: { context: { [edit('p', 'q')]: 1 } } }),
+  'context function': (edit) => ({
+    root: {
+      context: edit(
+        () => ({ n: 1 }),
+        () => ({ n: 2 }),
+      ),
+    },
+  }),
+  'root entry': (edit) => ({ root: { entry: edit('p', 'q') } }),
+  'nested entry': (edit) => ({ a: nested({ entry: edit('p', 'q') }) }),
+  'entry of a region': (edit) => ({ a: parallel({}, { entry: edit('p', 'q') }) }),
+  'entry without a target': (edit) => ({ a: { entry: edit('p', 'q') }, go: { target: undefined } }),
+  'entry without reenter': (edit) => ({ a: { entry: edit('p', 'q') }, go: { target: 'a' } }),
+});
+
+testEdits('a reentered state counts as entered', ['send', 'create'], {
+  state: (edit) => ({ a: { entry: edit('p', 'q') }, go: { target: 'a', reenter: true } }),
+  parent: (edit) => ({ a: { entry: edit('p', 'q'), ...nested({ on: { go: '#m.a' } }) } }),
+  root: (edit) => ({
+    a: { on: {} },
+    root: { entry: edit('p', 'q'), on: { go: { target: '.b', reenter: true } } },
+  }),
+});
+
+testEdits('an edit of a transition refuses its event', ['send'], {
+  target: (edit) => ({ go: { target: edit('b', 'c') } }),
+  reenter: (edit) => ({ go: { reenter: edit(false, true) } }),
+  'removed handler': (edit) => ({ a: edit({}, { on: {} }) }),
+  'renamed event': (edit) => ({ a: { on: { [edit('og', 'go')]: 'b' } } }),
+  wildcard: (edit) => ({ root: { on: edit({}, { '*': {} }) } }),
+  'partial wildcard': (edit) => ({ root: { on: edit({}, { 'go.*': {} }) } }),
+  'new guard': (edit) => ({ go: { guard: edit(undefined, yes) } }),
+  'inline guard': (edit) => ({ go: { guard: edit(yes, no) } }),
+  'named guard': (edit) => ({ go: { guard: 'g' }, setup: { guards: { g: edit(yes, no) } } }),
+  'guard name': (edit) => ({
+    go: { guard: edit('p', 'q') },
+    setup: { guards: { p: yes, q: yes } },
+  }),
+  'guard params': (edit) => ({
+    go: { guard: { type: 'g', params: edit(1, 2) } },
+    setup: { guards: { g: yes } },
+  }),
+  'and, or': (edit) => ({ go: { guard: edit(and, or)([yes, no]) } }),
+  operand: (edit) => ({ go: { guard: and([not(edit(no, yes))]) } }),
+  stateIn: (edit) => ({ go: { guard: stateIn(edit('a', 'b')) } }),
+  'action name': (edit) => doing(edit('p', 'q')),
+  'action params': (edit) => doing({ type: 'p', params: edit(1, 2) }),
+  'new plain action': (edit) => doing(edit([], yes)),
+  'named assign': (edit) => doing({ type: 'p' }, { actions: { p: assign({ n: edit(1, 2) }) } }),
+  string: (edit) => doing(assign({ n: edit('p', 'q') })),
+  boolean: (edit) => doing(assign({ n: edit(true, false) })),
+  null: (edit) => doing(assign({ n: edit(null, new Map()) })),
+  'nested data': (edit) => doing(assign({ n: [{ list: [edit(1, 2)] }] })),
+  'event type with digits': (edit) => doing(raise({ type: edit('v1', 'v2') })),
+  'timer id': (edit) => doing(raise(X, { delay: 1, id: edit('p', 'q') })),
+  delay: (edit) => doing(raise(X, { delay: edit(1, 2) })),
+  cancel: (edit) => doing(cancel(edit('p', 'q'))),
+  stopChild: (edit) => doing(stopChild(edit('p', 'q'))),
+  spawnChild: (edit) => doing(spawnChild(edit('p', 'q')), { actors: { p: job, q: job } }),
+  systemId: (edit) => doing(spawnChild(job, { systemId: edit('p', 'q') })),
+  recipient: (edit) => doing(sendTo(instanceRef('m', edit('p', 'q')), X)),
+  enqueueActions: (edit) => doing(enqueueActions(edit(yes, no))),
+  'minified, with another target': (edit) => ({
+    go: { guard: compiled('()=>!0'), target: edit('b', 'c') },
+  }),
+});
+
+testEdits('an edit of a state refuses the events that cross it', ['send'], {
+  exit: (edit) => ({ a: { exit: edit('p', 'q') } }),
+  'exit of a child state': (edit) => ({ a: nested({ exit: edit('p', 'q') }) }),
+  'exit of a parent': (edit) => ({
+    a: { exit: edit('p', 'q'), ...nested({ on: { go: '#m.b' } }) },
+  }),
+  'new history': (edit) => ({ a: nested({}, edit({}, { type: 'history' })) }),
+  'history depth': (edit) => ({
+    go: { target: 'b.y' },
+    b: nested({}, { type: 'history', history: edit('shallow', 'deep') }),
+  }),
+  'history target': (edit) => ({
+    go: { target: 'b.y' },
+    b: nested({}, { type: 'history', target: edit(undefined, 'x') }),
+  }),
+  entry: (edit) => ({ b: { entry: edit('p', 'q') } }),
+  initial: (edit) => ({ b: { ...XY, initial: edit('x', 'y') } }),
+  delay: (edit) => ({ b: { after: { [edit(1, 2)]: 'c' } } }),
+  'named delay': (edit) => ({ b: { after: { d: 'c' } }, setup: { delays: { d: edit(1, 2) } } }),
+  output: (edit) => ({ b: { type: 'final', output: edit(1, 2) } }),
+  'root output': (edit) => ({ b: { type: 'final' }, root: { output: edit(1, 2) } }),
+  'exit of a final state': (edit) => ({ b: { type: 'final', exit: edit('p', 'q') } }),
+  'raised event': (edit) => ({ b: { entry: raise(X), on: { x: edit('a', 'c') } } }),
+  'new child': (edit) => ({ b: child({ entry: edit('p', 'q') }) }),
+  'first event of a child': (edit) => ({ b: child({ entry: raise(X), on: edit({}, { x: {} }) }) }),
+  'one of two regions': (edit) => ({
+    a: parallel(nested({ on: { go: 'y' } }), nested({ on: { go: 'y' }, exit: edit('p', 'q') })),
+  }),
+});
+
+testEdits('an edit that a step does not touch refuses nothing', [], {
+  'other state': (edit) => ({ c: { entry: edit('p', 'q') } }),
+  'new sibling': (edit) => ({ a: edit({ initial: 'x', states: { x: {} } }, XY) }),
+  'removed sibling': (edit) => ({ a: edit(XY, { initial: 'x', states: { x: {} } }) }),
+  'inactive child state': (edit) => ({ a: nested({}, { entry: edit('p', 'q') }) }),
+  'other events': (edit) => ({ root: { on: edit({}, { gone: {}, gx: {}, 'g.*': {} }) } }),
+  'exit of the target': (edit) => ({ b: { exit: edit('p', 'q') } }),
+  'handler of the target': (edit) => ({ b: { on: { go: edit('a', 'c') } } }),
+  'root output': (edit) => ({ root: { output: edit(1, 2) } }),
+  'child of a targetless transition': (edit) => ({
+    a: nested({ exit: edit('p', 'q') }),
+    go: { target: undefined },
+  }),
+  'other region': (edit) => ({
+    a: parallel(nested({ on: { go: 'y' } }), { exit: edit('p', 'q') }),
+  }),
+  'new logic': (edit) => ({ setup: { actors: edit({}, { job }) } }),
+  'unused migrate': (edit) => ({ c: edit({}, XY), options: edit({}, KEEP) }),
+});
+
+testEdits('differences between the processes of one deploy are no edits', undefined, {
+  'context value': (edit) => ({ root: { context: edit({ p: 1, q: 1 }, { q: 2, p: 2 }) } }),
+  'input value': (edit) => ({ a: { invoke: { id: 'job', src: job, input: { n: edit(1, 2) } } } }),
+  'field order': (edit) => doing(assign(edit({ p: 1, q: 2, r: 3 }, { r: 3, p: 1, q: 2 }))),
+  'host name': (edit) => doing(assign({ host: edit('web1', 'web2') })),
+  'start time': (edit) => doing(assign({ time: edit(1.7e12, 1.8e12) })),
+  'class instance': (edit) => doing(assign({ id: Buffer.from(edit('p', 'q')) })),
+  'deep data': (edit) => doing(assign({ n: [[[[edit(1, 2)]]]] })),
+  log: (edit) => ({ c: { entry: edit([], log('entered')) } }),
+  'plain action': (edit) => doing(edit(yes, no)),
+  'job code': (edit) => ({ c: { entry: spawnChild(edit(job, new Jobs().promise)) } }),
+  'unused action': (edit) => doing(raise(X), { actions: { p: assign({ n: edit(1, 2) }) } }),
+  'fewer actors': (edit) => ({ options: { actors: edit({ job }, {}) } }),
+  'minified later': (edit) => ({ go: { guard: edit(yes, compiled('()=>!0')) } }),
+  'minified earlier': (edit) => ({ go: { guard: edit(compiled('()=>!0'), yes) } }),
+  'recursive action': () => ({
+    c: { entry: 'p' },
+    setup: { actions: { p: enqueueActions(({ enqueue }: Untyped) => enqueue('p')) } },
+  }),
+});
+
+test('the essence of a function has its literals, properties and operators', async (t) => {
+  for (const [source, essence] of [
+    ['(a) => a.total * 1_000 + 0x10 - .50', '.total * 1000 + 16 - 0.5'],
+    ['(a) => [...a, true, false, null, undefined]', 'true false null'],
+    ['(a) => a === "p=>q" // x=>y', "=== 'pq"],
+    ['(_a, _b) => ({ paid: 1 })', "'paid 1"],
+    ['(_a) => _a', undefined],
+    ['(_a) => _helper(1)', undefined],
+    ['() => (0, lib.f)()', undefined],
+  ] as const) {
+    t.equal(essenceOfSource(source), essence, source);
+  }
+});
+
+test('a rollback keeps a stored event only if the later deploy would have handled it', async (t) => {
+  const on = { x: {} };
+  const cases: [string, Parts, Parts, string][] = [
+    ['new event', {}, { c: { on } }, 'STEP_FAILED'],
+    ['new event of a child', {}, { c: child({ on }) }, 'STEP_FAILED'],
+    ['new in this state', { c: { on } }, { b: { on } }, 'STEP_FAILED'],
+    ['new in another state', { c: { on } }, { c: nested({ on }) }, 'ok'],
+    ['handled by both', { b: { on } }, { b: { on }, c: XY }, 'ok'],
+    ['handled by neither', {}, { c: XY }, 'ok'],
+    ['new wildcard', {}, { b: { on: { '*': {} } } }, 'ok'],
+  ];
+  for (const [name, before, after, outcome] of cases) {
+    const cluster = new TestCluster();
+    const go = { actions: raise(X, { delay: ROLLBACK_MS }) };
+    const old = await deploy(cluster, machineOf({ ...before, go }));
+    const next = await deploy(cluster, machineOf({ ...after, go }));
+    await (await next.create('1')).send(GO);
+    next.kill();
+    await cluster.advance(ROLLBACK_MS + 1);
+    t.equal(await outcomeOf(old.get('1').send(GO)), outcome, name);
+  }
+});
+
+test('a rollback refuses only the versions that a migration may have written', async (t) => {
+  const cases: [string, [version: string, options: object][], string][] = [
+    ['no migrate', [['2', {}]], 'ok'],
+    ['migrate', [['2', KEEP]], 'INCOMPATIBLE'],
+    ['migrate within a version', [['1', KEEP]], 'ok'],
+    [
+      'migrate to a later version',
+      [
+        ['2', {}],
+        ['3', KEEP],
+      ],
+      'ok',
+    ],
+  ];
+  for (const [name, deploys, outcome] of cases) {
+    const cluster = new TestCluster();
+    const old = await deploy(cluster, machineOf({ root: { version: '1' } }));
+    for (const [at, [version, options]] of deploys.entries()) {
+      const next = await deploy(cluster, machineOf({ root: { version }, c: XY }), options);
+      await next.create(`${at}`);
+      next.kill();
+    }
+    await cluster.advance(ROLLBACK_MS);
+    t.equal(await outcomeOf(old.get('0').send(GO)), outcome, name);
+  }
+});
