@@ -13,9 +13,9 @@ import {
   WATCH,
 } from '../../../actors/durable/protocol.js';
 import type { Prng } from '../../runtime/random/prng.js';
-import { messageOf, usage } from '../../runtime/support/errors.js';
+import { usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
-import { type Definition, leavesOf } from '../../services/durable/definition.js';
+import type { Definition } from '../../services/durable/definition.js';
 import {
   ATTEMPTS_MAX,
   MACHINE_OPTIONS,
@@ -35,14 +35,9 @@ import { hasBackpressure } from './backpressure.js';
 import { type ClientWorld, SimClient } from './sim-client.js';
 import { SimProcess } from './sim-process.js';
 import { SimStore } from './sim-store.js';
+import { commitFingerprint, type Fingerprint, finalFingerprint, problemOf } from './user-checks.js';
 import { VirtualClock } from './virtual-clock.js';
-import {
-  type Check,
-  defaultWorkload,
-  type SimulatedInstance,
-  type Stub,
-  type Workflow,
-} from './workflow.js';
+import { defaultWorkload, type Stub, type Workflow } from './workflow.js';
 
 const SECOND = 1_000_000;
 const SHARDS = 3;
@@ -61,8 +56,6 @@ const RECOVERY_COMMITS = 10_000;
 const SKIPPED_MICROS_MAX = 100 * 365 * 86_400 * SECOND;
 /** A failure shows this many of the last commits. */
 const HISTORY_LENGTH = 5;
-/** A failed check shows the states of this many instances. */
-const INSTANCES_SHOWN_MAX = 10;
 const DEFAULT_WORKLOAD_HINT =
   " (the default workload sends inputs and events without data; define 'workload' to add data)";
 
@@ -230,7 +223,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
         return `a subscriber has missed the last state of ${key}`;
       }
     }
-    return this.clock.enter(() => this.#problemOf('finalCheck', this.#workflow.finalCheck));
+    return this.clock.enter(() => this.#runCheck('finalCheck', finalFingerprint));
   }
 
   counters(): Readonly<Record<string, number>> {
@@ -248,12 +241,13 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     this.sim.kernel.hash.foldString(text);
     if (this.#history.push(text) > HISTORY_LENGTH) this.#history.shift();
     const definition = this.settings.definitions.get(machineOf(key)) as Definition;
+    const before = this.#instances.get(key)?.snapshot;
     this.#instances.set(key, loadTree({ key, definition, post: () => {} }, record, 0));
     this.sim.kernel.narrator?.say(
       'store',
       `commits ${text}, context ${show(this.#instances.get(key)?.snapshot.context)}`,
     );
-    const problem = this.#problemOf('invariant', this.#workflow.invariant);
+    const problem = this.#runCheck('invariant', commitFingerprint(key, before));
     if (problem !== undefined) this.fail('durable.invariant', problem);
   }
 
@@ -264,20 +258,16 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     this.#clients.push(operator.sleep(this.random.exponential(OPERATOR_MS)).resume(key, record));
   }
 
-  #problemOf(name: string, check: Check | undefined): string | undefined {
+  #runCheck(name: 'invariant' | 'finalCheck', fingerprint: Fingerprint): string | undefined {
+    const check = this.#workflow[name];
     if (check === undefined) return undefined;
     const instances = [...this.#instances].map(([key, { snapshot }]) => {
       return { machine: machineOf(key), id: idOf(key), snapshot };
     });
-    try {
-      const result = check(instances);
-      if (result instanceof Promise) return `${name} returned a promise; remove its 'async'`;
-      if (result instanceof Error) return `${name} returned ${result}`;
-      if (result === false) return `${name} returned false for ${summaryOf(instances)}`;
-      return typeof result === 'string' && result !== '' ? result : undefined;
-    } catch (error) {
-      return messageOf(error);
-    }
+    const problem = problemOf(name, check, instances);
+    if (problem === undefined) return undefined;
+    this.sim.kernel.fingerprint ??= () => this.clock.enter(() => fingerprint(check, instances));
+    return problem;
   }
 
   #scheduleFault(): void {
@@ -401,15 +391,6 @@ export class DurableRun implements ScenarioRun, ClientWorld {
       if (record === '') this.#instances.delete(key);
     }
   }
-}
-
-function summaryOf(instances: readonly SimulatedInstance[]): string {
-  const shown = instances.slice(0, INSTANCES_SHOWN_MAX).map(({ machine, id, snapshot }) => {
-    const state = leavesOf(snapshot.value).join('+') || '(root)';
-    return `${machine}/${id} (${snapshot.status} in ${state})`;
-  });
-  const more = instances.length - shown.length;
-  return (shown.join(', ') || 'no instances') + (more > 0 ? ` and ${more} more` : '');
 }
 
 function digestOf(state: AnyMachineSnapshot, { constants }: ActorTree): string {

@@ -12,6 +12,8 @@ import { PlainMachine, type UserStateMachine } from '../../services/replicated/p
 import { decodeStructured } from '../../services/replicated/structured.js';
 import type { Simulation } from '../sim/simulation.js';
 import { fakeGlobals } from './fake-globals.js';
+import { changesOf, failedCondition } from './fingerprint.js';
+import type { TimeZone } from './time-zone.js';
 import { difference, show } from './values.js';
 
 /** Every run starts on 1 January 2030. */
@@ -47,6 +49,7 @@ export interface ModuleCopy {
 export interface SharedRun {
   readonly sim: Simulation;
   readonly load: () => ModuleCopy;
+  readonly zoneOf: (node: string) => TimeZone;
   readonly calls: readonly Call[];
   /** The outcome of each operation, in log order, on the replica that applied it first. */
   readonly outcomes: (Outcome & { readonly node: string })[];
@@ -60,7 +63,7 @@ export class CheckedMachine implements StateMachine {
   readonly #random = new Prng([1, 0, 0, 0]);
   readonly #randomKey: number;
   readonly #machine: PlainMachine;
-  readonly #invariant: Invariant | undefined;
+  readonly #invariant: Invariant;
   #applied = 0;
 
   constructor(run: SharedRun, node: string, random: Prng) {
@@ -72,18 +75,15 @@ export class CheckedMachine implements StateMachine {
     this.#enter = fakeGlobals(
       () => startMs + Math.floor(run.sim.now / 1000),
       () => this.#random.uint32() / 2 ** 32,
+      run.zoneOf(node),
     );
-    // The invariant may read module variables or fields, so it must come from this replica's copy.
-    const { create, invariant } = this.#enter(run.load);
-    const machine = this.#enter(create);
-    const method = machine.invariant;
-    this.#machine = new PlainMachine(machine);
-    this.#invariant =
-      invariant ?? (typeof method === 'function' ? method.bind(machine) : undefined);
+    const { machine, invariant } = this.#enter(() => instantiate(run.load()));
+    this.#machine = machine;
+    this.#invariant = invariant;
   }
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
-    const { calls, outcomes } = this.#run;
+    const { calls, outcomes, zoneOf } = this.#run;
     const call = calls[decode(command) as number] as Call;
     const first = outcomes[this.#applied++];
     this.#guard(() => {
@@ -94,13 +94,16 @@ export class CheckedMachine implements StateMachine {
         this.#checkCopy(before, call, context, outcome);
         // A lagging follower restores a snapshot over an older state.
         this.#checkRestore(this.#copyOf(before), snapshotOf(this.#machine));
-        this.#checkInvariant(call, outcome.state);
+        this.#checkInvariant(call, before, outcome.state);
         return;
       }
       const problem = outcomeDifference(outcome, first);
       if (problem === undefined) return;
       const nodes = `${this.#node} disagrees with ${first.node} after ${call.text}`;
-      const hint = 'apply() must not depend on clocks, random numbers or data outside the snapshot';
+      const zones = [this.#node, first.node].map((it) => `${it}: ${zoneOf(it).name}`);
+      const hint =
+        'apply() must not depend on clocks, random numbers, data outside the snapshot ' +
+        `or the time zone (${[...new Set(zones)].join(', ')})`;
       this.#fail('replicated.divergence', `${nodes}: ${problem}; ${hint}`);
     });
     return NO_BYTES;
@@ -183,20 +186,19 @@ export class CheckedMachine implements StateMachine {
     );
   }
 
-  #checkInvariant(call: Call, state: unknown): void {
-    let problem: unknown;
-    try {
-      problem = this.#invariant?.(stateOf(this.#machine));
-    } catch (error) {
-      problem = messageOf(error) || 'invariant() threw an exception';
-    }
-    if (problem instanceof Promise) {
-      problem.catch(() => {});
-      problem = "invariant() returned a promise; remove its 'async'";
-    }
-    if (problem instanceof Error) problem = String(problem);
-    if (problem === false) problem = 'invariant() returned false';
-    if (typeof problem !== 'string' || problem === '') return;
+  #checkInvariant(call: Call, before: Uint8Array, state: unknown): void {
+    const problem = problemOf(this.#invariant, stateOf(this.#machine));
+    if (problem === undefined) return;
+    const isFirst = this.#applied === 1;
+    this.#run.sim.kernel.fingerprint ??= () =>
+      this.#enter(() => {
+        // Without the operations that set up the state, any operation may appear to break it.
+        const initial = instantiate(this.#run.load());
+        const previous = decodeStructured(before);
+        const changes = changesOf(previous, state);
+        const wasValid = !isFirst || problemOf(initial.invariant, previous) === undefined;
+        return [call.text, wasValid, changes, failedCondition(this.#invariant, state)].join();
+      });
     this.#fail(
       'replicated.invariant',
       `after ${call.text}, ${this.#node} has the state ${show(state)}: ${problem}`,
@@ -218,6 +220,30 @@ export class CheckedMachine implements StateMachine {
   #fail(invariant: string, detail: string): void {
     if (this.#run.sim.violations.length === 0) this.#run.sim.violate(invariant, detail);
   }
+}
+
+/** The invariant may read module variables or fields, so it must come from the machine's copy. */
+function instantiate({ create, invariant }: ModuleCopy) {
+  const machine = create();
+  const method = machine.invariant;
+  const own: Invariant = typeof method === 'function' ? method.bind(machine) : () => {};
+  return { machine: new PlainMachine(machine), invariant: invariant ?? own };
+}
+
+function problemOf(invariant: Invariant, state: unknown): string | undefined {
+  let result: unknown;
+  try {
+    result = invariant(state);
+  } catch (error) {
+    return messageOf(error) || 'invariant() threw an exception';
+  }
+  if (result instanceof Promise) {
+    result.catch(() => {});
+    return "invariant() returned a promise; remove its 'async'";
+  }
+  if (result instanceof Error) return String(result);
+  if (result === false) return 'invariant() returned false';
+  return typeof result === 'string' && result !== '' ? result : undefined;
 }
 
 /** Decoded byte arrays are views, so each machine and each check gets its own copy of the bytes. */

@@ -1,12 +1,24 @@
-/** Replaces `Date` and `Math.random` while a user's code runs in the simulator. */
+/** Replaces the clock, the time zone and `Math.random` while a user's code runs in a simulation. */
+import type { TimeZone } from './time-zone.js';
 
-/** Returns a function that calls `run` with the replacements in place. */
-export function fakeGlobals(unixMs: () => number, random: () => number): <T>(run: () => T) => T {
+/**
+ * Returns a function that calls `run` with the replacements in place. Without `zone`, the host's
+ * time zone applies.
+ */
+export function fakeGlobals(
+  unixMs: () => number,
+  random: () => number,
+  zone?: TimeZone,
+): <T>(run: () => T) => T {
   const fakeDate = new Proxy(Date, {
-    get: (real, name) => (name === 'now' ? unixMs : Reflect.get(real, name)),
+    get: (real, name) => {
+      if (name === 'now') return unixMs;
+      return name === 'parse' && zone ? zone.parse : Reflect.get(real, name);
+    },
     apply: (real) => new real(unixMs()).toString(),
     construct: (real, given, target) => {
-      return Reflect.construct(real, given.length === 0 ? [unixMs()] : given, target);
+      if (given.length === 0) return Reflect.construct(real, [unixMs()], target);
+      return Reflect.construct(real, zone ? [zone.resolve(given)] : given, target);
     },
   });
   return (run) => {
@@ -14,10 +26,25 @@ export function fakeGlobals(unixMs: () => number, random: () => number): <T>(run
     globalThis.Date = fakeDate;
     Math.random = random;
     try {
-      return run();
+      return zone ? inZone(zone, run) : run();
     } finally {
       globalThis.Date = real.Date;
       Math.random = real.random;
     }
   };
+}
+
+/** Changes the real prototype, because dates in operations and snapshots inherit from it too. */
+function inZone<T>({ dateMethods, DateTimeFormat }: TimeZone, run: () => T): T {
+  const { prototype } = Date;
+  const realMethods = Object.keys(dateMethods).map((it) => [it, Reflect.get(prototype, it)]);
+  const realFormat = Intl.DateTimeFormat;
+  Object.assign(prototype, dateMethods);
+  Intl.DateTimeFormat = DateTimeFormat;
+  try {
+    return run();
+  } finally {
+    Object.assign(prototype, Object.fromEntries(realMethods));
+    Intl.DateTimeFormat = realFormat;
+  }
 }

@@ -21,6 +21,7 @@ import {
   START_MS,
 } from './checked-machine.js';
 import { fakeGlobals } from './fake-globals.js';
+import { TimeZone } from './time-zone.js';
 import { show } from './values.js';
 
 const SECOND = 1_000_000;
@@ -29,6 +30,14 @@ const VALUES_MAX = 200;
 /** Among this many generated workloads, at least one operation must succeed. */
 const TRIAL_SEEDS = 20;
 const CLIENT = 'client';
+/**
+ * The replicas' zones, in order. At the start of a run, the first two differ in every field from
+ * the year to the minute. They also change their clocks on different days.
+ */
+const ZONES = ['America/Los_Angeles', 'Pacific/Chatham', 'Europe/Berlin', 'Asia/Tokyo', 'UTC'].map(
+  (name) => new TimeZone(name),
+);
+const WORKLOAD_ZONE = new TimeZone('UTC');
 const EXAMPLE =
   'export function* operations({ integer }) { for (;;) yield { add: integer(1, 9) }; }';
 
@@ -68,7 +77,7 @@ function assertSomeOperationSucceeds(load: () => MachineModule): void {
   let example: string | undefined;
   for (let seed = 0; seed < TRIAL_SEEDS; seed++) {
     const machine = new PlainMachine(load().create());
-    const calls = callsOf(load(), stream(seed, 'calls'));
+    const calls = callsOf(load, stream(seed, 'calls'));
     for (const [at, { method, argument, text }] of calls.entries()) {
       if (method !== 'apply') continue;
       const context = { index: at + 1, timeMicros: 1000 * START_MS + at * SECOND, offsetMicros: 0 };
@@ -84,9 +93,10 @@ function start(
   { sim, nodes: count, random, durationMicros }: World,
   load: () => MachineModule,
 ): ScenarioRun {
-  const calls = callsOf(load(), sim.stream('calls'));
-  const run: SharedRun = { sim, calls, load, outcomes: [], snapshots: [] };
+  const calls = callsOf(load, sim.stream('calls'));
   const nodes = Array.from({ length: count }, (_, at) => `n${at + 1}`);
+  const zoneOf = (node: string) => ZONES[nodes.indexOf(node) % ZONES.length] as TimeZone;
+  const run: SharedRun = { sim, calls, load, zoneOf, outcomes: [], snapshots: [] };
   const maxRaftState = random.pick([-1, 500, 5000]);
   const rsm = { ...DEFAULT_RSM_OPTIONS, epochMicros: 1000 * START_MS, maxRaftState };
   const configuration = simpleConfiguration({ voters: nodes, learners: [] });
@@ -124,10 +134,16 @@ function start(
 }
 
 /** Returns the operations, each followed by a read if the machine has that method. */
-function callsOf({ create, operations, questions }: MachineModule, random: Prng): Call[] {
+function callsOf(load: () => MachineModule, random: Prng): Call[] {
+  const enter = fakeGlobals(
+    () => START_MS,
+    () => random.uint32() / 2 ** 32,
+    WORKLOAD_ZONE,
+  );
+  const { create, operations, questions } = enter(load);
   const canRead = create().read !== undefined;
-  const asked = questions && generate('questions', questions, random);
-  return generate('operations', operations, random).flatMap((operation) => {
+  const asked = questions && enter(() => generate('questions', questions, random));
+  return enter(() => generate('operations', operations, random)).flatMap((operation) => {
     // Questions often name the same keys as operations do.
     const guesses = [
       undefined,
@@ -148,17 +164,12 @@ function generate(name: string, generator: Generate, prng: Prng): unknown[] {
   const random = (): number => prng.uint32() / 2 ** 32;
   const tools = { random, integer: prng.uniform.bind(prng), pick: prng.pick.bind(prng) };
   const values: unknown[] = [];
-  const enter = fakeGlobals(() => START_MS, random);
-  enter(() => {
-    const iterable = generator(tools);
-    if (typeof iterable !== 'object' || iterable?.[Symbol.iterator] === undefined) {
-      throw usage(
-        `'${name}' must be a synchronous generator or return an array, as in: ${EXAMPLE}`,
-      );
-    }
-    // The generator may change an object after yielding it.
-    for (const value of iterable) if (values.push(structuredClone(value)) === VALUES_MAX) break;
-  });
+  const iterable = generator(tools);
+  if (typeof iterable !== 'object' || iterable?.[Symbol.iterator] === undefined) {
+    throw usage(`'${name}' must be a synchronous generator or return an array, as in: ${EXAMPLE}`);
+  }
+  // The generator may change an object after yielding it.
+  for (const value of iterable) if (values.push(structuredClone(value)) === VALUES_MAX) break;
   if (values.length === 0) throw usage(`'${name}' must yield at least one value`);
   return values;
 }

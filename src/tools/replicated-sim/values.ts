@@ -2,7 +2,7 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
 
 const VALUE_CHARS = 100;
-const DEPTH_MAX = 8;
+export const DEPTH_MAX = 8;
 
 export function show(value: unknown): string {
   const text = inspect(value, { depth: 4, breakLength: Infinity, compact: true });
@@ -27,7 +27,7 @@ export function difference(
   return `${path} is ${show(actual)} instead of ${show(expected)}`;
 }
 
-function partsOf(value: unknown): ReadonlyMap<string, unknown> | undefined {
+export function partsOf(value: unknown): ReadonlyMap<string, unknown> | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   if (value instanceof Map)
     return new Map([...value].map(([key, it]) => [`.get(${show(key)})`, it]));

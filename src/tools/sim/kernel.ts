@@ -100,6 +100,11 @@ export class Kernel {
   /** It receives steps only if the run also has a recorder. */
   narrator: Narrator | undefined;
   /**
+   * An invariant with several causes sets this when it fails. The shrinker accepts a smaller run
+   * only if the function returns the same text there.
+   */
+  fingerprint: (() => string) | undefined;
+  /**
    * The events that are due soon. They have their own small heap, separate from the many long
    * timeouts.
    */

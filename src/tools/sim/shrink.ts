@@ -1,5 +1,5 @@
 /**
- * Reduces a failing run to few faults, operations and nodes that violate the same invariant.
+ * Reduces a failing run to few faults, operations and nodes that cause the same failure.
  *
  * Delta debugging alone gets stuck, because removing an early fault changes the timing of all later
  * events. The shrinker therefore also searches other schedules of the same seed, with the kinds of
@@ -49,6 +49,8 @@ interface FailedRun {
   /** The faults and operations that happened before the violation, in order. */
   readonly choices: readonly Choice[];
   readonly violation: Violation;
+  /** Equal for two runs that fail in the same way. */
+  readonly signature: string;
 }
 
 /** Returns undefined if the run does not fail. */
@@ -76,7 +78,10 @@ function attempt(options: RunOptions, filter: ChoiceFilter | undefined, untilMic
   const violation = prepared.runToViolation(untilMicros);
   const { nodes, durationMicros, sim } = prepared;
   const shape = { nodes, durationMicros, variant: options.variant ?? 0 };
-  return { events: sim.kernel.steps, failed: violation && { shape, choices, violation } };
+  const { steps: events, fingerprint } = sim.kernel;
+  if (violation === undefined) return { events, failed: undefined };
+  const signature = signatureOf(violation) + (fingerprint?.() ?? '');
+  return { events, failed: { shape, choices, violation, signature } };
 }
 
 /** A fault or a node makes a story harder to follow than an operation does. */
@@ -245,7 +250,7 @@ class Shrinker {
     };
   }
 
-  /** Returns the changed run if it violates the same invariant, and not much later than `base`. */
+  /** Returns the changed run if it fails in the same way, and not much later than `base`. */
   #try(base: FailedRun, filter: ChoiceFilter, change: Partial<Shape> = {}): FailedRun | undefined {
     if (this.#events >= this.#eventsLimit) return undefined;
     const options = { ...this.#options, ...base.shape, ...change };
@@ -266,7 +271,7 @@ class Shrinker {
     const { events, failed } = outcome;
     this.#events += events;
     if (failed === undefined) return undefined;
-    if (signatureOf(failed.violation) !== signatureOf(this.#original.violation)) return undefined;
+    if (failed.signature !== this.#original.signature) return undefined;
     const gain = costOf(this.#best) - costOf(failed);
     if ((gain || this.#best.violation.step - failed.violation.step) > 0) this.#best = failed;
     return failed;

@@ -17,6 +17,7 @@ const machine = (methods: string, top = ''): string => `${top}
     for (let left = 40; left > 0; left--) yield { key: pick(['a', 'b']), n: integer(1, 9) };
   }`;
 const adding = (value: string): string => `apply({ key }, context) { this.add(key, ${value}); }`;
+const LOG_DATE = 'new Date(context.timeMicros / 1000)';
 const counter = (initial: string): string => `const state = ${initial};
   module.exports = {
     apply: (n) => (state.sum += n),
@@ -36,6 +37,18 @@ const CASES: Readonly<Record<string, readonly [source: string, invariant?: strin
     module.exports.operations = () => [1, 2, 3];`,
   ],
   'date.mjs': [machine(adding('new Date().toDateString()')), 'divergence'],
+  'local-day.mjs': [machine(adding(`${LOG_DATE}.getDate()`)), 'divergence'],
+  'local-parse.mjs': [machine(adding("Date.parse('2030-05-01T10:00')")), 'divergence'],
+  'local-format.mjs': [
+    machine(adding(`days.format(${LOG_DATE})`), 'const days = new Intl.DateTimeFormat();'),
+    'divergence',
+  ],
+  'explicit-zone.mjs': [
+    machine(
+      adding(`days.format(${LOG_DATE}) + new Date('2030-05-01').getUTCHours()`),
+      "const days = new Intl.DateTimeFormat('en', { timeZone: 'Asia/Tokyo' });",
+    ),
+  ],
   'random.mjs': [machine(adding('Math.random()')), 'divergence'],
   'uuid.mjs': [
     machine(adding('randomUUID()'), "import { randomUUID } from 'node:crypto';"),

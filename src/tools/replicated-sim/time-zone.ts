@@ -1,0 +1,134 @@
+/**
+ * Emulates a local time zone for `Date` and `Intl.DateTimeFormat`. Setting `process.env.TZ` cannot
+ * do that, because it affects the whole process and has no effect from a worker thread.
+ *
+ * A "wall time" is a local date and time, encoded in milliseconds as if it were UTC.
+ */
+
+const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
+const FIELDS = ['FullYear', 'Month', 'Date', 'Hours', 'Minutes', 'Seconds'] as const;
+const LOCALE_METHODS = ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString'] as const;
+/** ECMAScript reads an ISO date without a time as UTC. */
+const ISO_DATE = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$/;
+const EXPLICIT_ZONE = /(?<![a-z])(Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:[\d.]+([+-]|.*[\sm][+-])\d/i;
+
+const RealDate = Date;
+const RealFormat = Intl.DateTimeFormat;
+
+type Options = Intl.DateTimeFormatOptions | undefined;
+type DateMethod = (date: Date, ...given: never[]) => unknown;
+
+export class TimeZone {
+  /** An IANA name, such as `Europe/Berlin`. */
+  readonly name: string;
+  /** Replacements for the methods of `Date.prototype` that use the local zone. */
+  readonly dateMethods: Record<string, unknown> = {};
+  readonly DateTimeFormat = new Proxy(RealFormat, {
+    apply: (real, _, [locales, options]) => real(locales, this.#withZone(options)),
+    construct: (real, [locales, options], target) => {
+      return Reflect.construct(real, [locales, this.#withZone(options)], target);
+    },
+  });
+  readonly #formats: { long?: Intl.DateTimeFormat; longOffset?: Intl.DateTimeFormat } = {};
+
+  constructor(name: string) {
+    this.name = name;
+    this.#defineFields();
+    this.#defineTexts();
+  }
+
+  /** Replaces `Date.parse`. */
+  readonly parse = (given: unknown): number => {
+    const text = `${given}`;
+    const bare = text.replace(/\(.*?(\)|$)/g, ' ');
+    const hostMs = RealDate.parse(text);
+    if (Number.isNaN(hostMs) || ISO_DATE.test(text) || EXPLICIT_ZONE.test(bare)) return hostMs;
+    return this.#fromWall(RealDate.parse(bare + (/\dT\d/i.test(bare) ? 'Z' : ' UTC')));
+  };
+
+  /** Converts one or more arguments of `new Date()` to one that does not depend on the zone. */
+  resolve(given: readonly unknown[]): unknown {
+    if (given.length > 1) return this.#fromWall(RealDate.UTC(...(given as [number])));
+    return typeof given[0] === 'string' ? this.parse(given[0]) : given[0];
+  }
+
+  #define(name: string, method: DateMethod): void {
+    this.dateMethods[name] = function (this: Date, ...given: never[]): unknown {
+      return method(this, ...given);
+    };
+  }
+
+  #defineFields(): void {
+    for (const field of FIELDS) {
+      this.#define(`get${field}`, (date) => this.#wall(date)[`getUTC${field}`]());
+    }
+    for (const field of [...FIELDS, 'Milliseconds'] as const) {
+      this.#define(`set${field}`, (date, ...given: number[]) => {
+        const wallMs = this.#wall(date)[`setUTC${field}`](...(given as [number]));
+        return date.setTime(this.#fromWall(wallMs));
+      });
+    }
+    this.#define('getDay', (date) => this.#wall(date).getUTCDay());
+    this.#define('getYear', (date) => date.getFullYear() - 1900);
+    this.#define('setYear', (date, year: number) => {
+      return date.setFullYear(year >= 0 && year < 100 ? 1900 + Number(year) : year);
+    });
+    this.#define('getTimezoneOffset', (date) => {
+      return Math.trunc((date.getTime() - this.#wall(date).getTime()) / MINUTE_MS);
+    });
+  }
+
+  #defineTexts(): void {
+    const partsOf = (date: Date): string[] => {
+      const [weekday, day, month, year, time] = this.#wall(date).toUTCString().split(/,? /);
+      if (time === undefined) return ['Invalid Date'];
+      const [sign, hours, minutes] = this.#offsetParts(date.getTime());
+      const zone = `GMT${sign}${hours}${minutes} (${this.#label('long', date.getTime())})`;
+      return [`${weekday} ${month} ${day} ${year}`, `${time} ${zone}`];
+    };
+    this.#define('toString', (date) => partsOf(date).join(' '));
+    this.#define('toDateString', (date) => partsOf(date)[0]);
+    this.#define('toTimeString', (date) => partsOf(date).at(-1));
+    for (const name of LOCALE_METHODS) {
+      const real = RealDate.prototype[name];
+      this.#define(name, (date, locales: string, options: Options) => {
+        return real.call(date, locales, this.#withZone(options));
+      });
+    }
+  }
+
+  #withZone(options: Options): Options {
+    if (options?.timeZone !== undefined) return options;
+    return Object.create(Object(options), { timeZone: { value: this.name } });
+  }
+
+  #label(timeZoneName: 'long' | 'longOffset', unixMs: number): string {
+    this.#formats[timeZoneName] ??= new RealFormat('en-US', { timeZone: this.name, timeZoneName });
+    return this.#formats[timeZoneName].format(unixMs).replace(/^.*?, /, '');
+  }
+
+  #offsetParts(unixMs: number): [sign: string, hours: string, minutes: string, seconds: string] {
+    const label = this.#label('longOffset', unixMs);
+    const [hours = '00', minutes = '00', seconds = '00'] = label.match(/\d\d/g) ?? [];
+    return [/[-−]/.test(label) ? '-' : '+', hours, minutes, seconds];
+  }
+
+  #offsetMs(unixMs: number): number {
+    if (Number.isNaN(new RealDate(unixMs).getTime())) return 0;
+    const [sign, hours, minutes, seconds] = this.#offsetParts(unixMs);
+    const total = 3600 * Number(hours) + 60 * Number(minutes) + Number(seconds);
+    return (sign === '-' ? -1000 : 1000) * total;
+  }
+
+  #wall(date: Date): Date {
+    return new RealDate(date.getTime() + this.#offsetMs(date.getTime()));
+  }
+
+  /** A time that a clock change skips or repeats uses the offset from before the change. */
+  #fromWall(wallMs: number): number {
+    const before = this.#offsetMs(wallMs - DAY_MS);
+    const after = this.#offsetMs(wallMs + DAY_MS);
+    return wallMs - ([before, after].find((it) => this.#offsetMs(wallMs - it) === it) ?? before);
+  }
+}
