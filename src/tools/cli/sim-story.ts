@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { PAGE, pageWithTrace } from '../live/page-file.js';
 import type { RunSize } from '../sim/shrink.js';
+import { fitted } from '../sim/story/diagram.js';
 import { toHash } from '../viz/model/share.js';
 import type { Output } from './output.js';
 import { formatDuration, plural } from './quantities.js';
@@ -45,7 +46,8 @@ export function printStory(explanation: Explanation, spelling: Spelling, output:
   const { task, shrunk, story, threadMs } = explanation;
   if (shrunk !== undefined) {
     const effort = `${plural(shrunk.runs, 'run')}, ${formatDuration(threadMs)}`;
-    output.print(`Shrunk from ${sizeText(shrunk.from)} to ${sizeText(shrunk.to)} (${effort}).`);
+    const summary = `Shrunk from ${sizeText(shrunk.from)} to ${sizeText(shrunk.to)} (${effort}).`;
+    output.print(fitted(summary).join('\n'));
   }
   const replay = replayCommand(task, spelling);
   output.print(`\n${story.lines.join('\n')}\n\nReplay: ${replay}`);

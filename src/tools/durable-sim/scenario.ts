@@ -28,7 +28,7 @@ import { HEARTBEATS_PER_LEASE } from '../../services/durable/shard-link.js';
 import { encode, flattener } from '../../services/durable/values.js';
 import type { ActorTree } from '../../services/durable/xstate/actor-tree.js';
 import { loadTree } from '../../services/durable/xstate/record.js';
-import { show } from '../replicated-sim/values.js';
+import { showState } from '../replicated-sim/values.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { Simulation } from '../sim/simulation.js';
 import { hasBackpressure } from './backpressure.js';
@@ -243,9 +243,10 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     const definition = this.settings.definitions.get(machineOf(key)) as Definition;
     const before = this.#instances.get(key)?.snapshot;
     this.#instances.set(key, loadTree({ key, definition, post: () => {} }, record, 0));
+    const after = this.#instances.get(key)?.snapshot.context;
     this.sim.kernel.narrator?.say(
       'store',
-      `commits ${text}, context ${show(this.#instances.get(key)?.snapshot.context)}`,
+      `commits ${text}, ${showState('context', after, before?.context)}`,
     );
     const problem = this.#runCheck('invariant', commitFingerprint(key, before));
     if (problem !== undefined) this.fail('durable.invariant', problem);

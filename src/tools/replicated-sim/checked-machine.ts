@@ -14,7 +14,7 @@ import type { Simulation } from '../sim/simulation.js';
 import { fakeGlobals } from './fake-globals.js';
 import { changesOf, failedCondition } from './fingerprint.js';
 import type { TimeZone } from './time-zone.js';
-import { difference, show } from './values.js';
+import { difference, show, showState } from './values.js';
 
 /** Every run starts on 1 January 2030. */
 export const START_MS = 1_893_456_000_000;
@@ -88,7 +88,7 @@ export class CheckedMachine implements StateMachine {
     const first = outcomes[this.#applied++];
     this.#guard(() => {
       const before = snapshotOf(this.#machine);
-      const outcome = this.#execute(call, context);
+      const outcome = this.#execute(call, context, before);
       if (first === undefined) {
         outcomes.push({ ...outcome, node: this.#node });
         this.#checkCopy(before, call, context, outcome);
@@ -113,7 +113,7 @@ export class CheckedMachine implements StateMachine {
     const call = this.#run.calls[decode(query) as number] as Call;
     this.#guard(() => {
       const before = snapshotOf(this.#machine);
-      const outcome = this.#execute(call, context);
+      const outcome = this.#execute(call, context, before);
       const problem = difference('state', outcome.state, decodeStructured(before));
       if (problem === undefined) this.#checkCopy(before, call, context, outcome);
       else
@@ -140,13 +140,13 @@ export class CheckedMachine implements StateMachine {
     this.#guard(() => this.#checkRestore(this.#machine, bytes));
   }
 
-  #execute(call: Call, context: ApplyContext): Outcome {
+  #execute(call: Call, context: ApplyContext, before: Uint8Array): Outcome {
     const outcome = this.#outcomeOf(this.#machine, call, context);
     call.reply = show(outcome.result);
-    this.#run.sim.narrate(
-      this.#node,
-      `runs ${call.text}: result ${call.reply}, state ${show(outcome.state)}`,
-    );
+    const { narrator } = this.#run.sim.kernel;
+    if (narrator === undefined) return outcome;
+    const state = showState('state', outcome.state, decodeStructured(before));
+    narrator.say(this.#node, `runs ${call.text}: result ${call.reply}, ${state}`);
     return outcome;
   }
 

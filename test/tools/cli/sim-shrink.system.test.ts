@@ -36,7 +36,7 @@ async function explain(t: Test, words: string, files: Record<string, string>, ba
 test('sim --shrink: explains a Raft bug', inChromium, async (t) => {
   const shrunk = await explain(t, '--bug A4-vote-forgotten', {}, /vote/);
   t.match(shrunk, { faults: 0, operations: 0, nodes: 2 });
-  t.match(shrunk.text, /votes for n\d.*becomes leader.*changes votedFor from n\d to none/s);
+  t.match(shrunk.text, /votes for n\d.*becomes leader.*changes votedFor from n\d to[\s|]+none/s);
 });
 
 test("sim --shrink: explains the guide's state machine", inChromium, async (t) => {
@@ -70,7 +70,7 @@ test(
       { 'order.mjs': workflow },
       /npaid <\/script><b>/,
     );
-    t.match(shrunk, { faults: 0, operations: 2, nodes: 1, text: /cents: 3/ });
+    t.match(shrunk, { faults: 0, operations: 2, nodes: 1, text: /cents:[\s|]+3/ });
   },
 );
 

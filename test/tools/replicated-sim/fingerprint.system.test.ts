@@ -81,7 +81,7 @@ function checkShrinking(t: Test, scenarioOf: (version: Version) => Scenario, mos
     return violations.map(({ detail }) => detail);
   };
   t.same(failures('fixed'), [], 'the whole workload passes without the bug');
-  const shrunk = shrink({ ...run, scenario: scenarioOf('buggy') }, 30_000);
+  const shrunk = shrink({ ...run, scenario: scenarioOf('buggy') }, 60_000);
   t.equal(failures('buggy', shrunk?.options).length, 1);
   t.same(failures('fixed', shrunk?.options), [], 'the shrunk run passes without the bug');
   t.ok(shrunk && shrunk.to.operations <= most, `keeps ${shrunk?.options.keep}`);

@@ -1,7 +1,6 @@
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { SCENARIOS, type Simulation, simulate } from '../../../src/tools/sim/index.js';
-import { storyOf } from '../../../src/tools/sim/story/story.js';
 
 const durationMicros = 2_000_000;
 
@@ -30,20 +29,3 @@ for (const scenario of SCENARIOS) {
     t.end();
   });
 }
-
-test('story: defines the terms that it uses, and reports only what happened', (t) => {
-  const told = (bug: string, seed: number, nodes = 2): string => {
-    const run = { scenario: 'raft', bug, seed, nodes, keep: 'none', durationMicros };
-    const lines = storyOf(run)?.lines ?? [];
-    t.ok(lines.length <= 40);
-    return lines.join('\n');
-  };
-  const vote = told('A1-vote-not-written', 1);
-  t.match(vote, /writes nothing, votes for n\d \(/);
-  t.notMatch(vote, /^(Round|Read lease|Sleep):/m);
-  t.match(told('A2-term-before-vote', 2, 1), 'votes persisted by []');
-  const lease = told('lease-outlasts-sleep', 1);
-  t.match(lease, /^Round: .*\nRead lease: .*\nPre-vote: .*\nSleep: /m);
-  t.match(lease, /round \d+ first sent at \d+ ms/);
-  t.end();
-});

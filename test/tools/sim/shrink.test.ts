@@ -62,6 +62,20 @@ test('story: a long run has 40 lines, and ends with the violation', (t) => {
   t.end();
 });
 
+test('story: wraps long texts within 100 columns, and keeps their ends', (t) => {
+  const start: Scenario['start'] = (world) => {
+    world.sim.after(1, () => {
+      world.sim.narrate('a', `stores ${'x'.repeat(5000)} twice`);
+      world.sim.violate('long', `a has ${'many '.repeat(5000)}duplicates`);
+    });
+    return needle.start(world);
+  };
+  const lines = storyOf({ ...run, scenario: { ...needle, start } })?.lines ?? [];
+  t.ok(lines.length <= 40 && lines.every((it) => it.length <= 100));
+  t.match(lines.join(' '), /a stores.*twice.*a has.*duplicates\.$/);
+  t.end();
+});
+
 test('story: arrows point from the sender to the receiver', (t) => {
   const row = { atMicros: 5000, symbol: 'F1', text: 'text', weight: 0 };
   const rows = [
@@ -69,9 +83,9 @@ test('story: arrows point from the sender to the receiver', (t) => {
     { ...row, from: 'n2', actor: 'n1' },
   ];
   t.same(drawDiagram(rows, ['n1', 'n2', 'n3']), [
-    '     ms  n1   n2   n3',
-    '      5  +-------->F1   text',
-    '      5  F1<--+    |    text',
+    'ms  n1   n2   n3',
+    ' 5  +-------->F1   text',
+    ' 5  F1<--+    |    text',
   ]);
   t.end();
 });

@@ -137,7 +137,7 @@ class Run {
   #reportLate(): void {
     const late: readonly WithoutAttempt<AttemptEvent>[] = [
       { type: 'attemptProgress', progress: this.#at(STEPS) },
-      { type: 'attemptFailed', failure: { kind: 'exit', message: 'it was ended' } },
+      { type: 'attemptFailed', failure: { kind: 'exit', message: 'aborted' } },
       { type: 'attemptFinished', files: [], counters: this.#counters([]) },
     ];
     const event = this.#late.pick(late);
@@ -204,6 +204,9 @@ class Run {
     if (isEarly) for (const { path } of results) files.damage(path);
     this.#after(this.#random.uniform(0, this.#world.meanMicros), () => {
       unreported.delete(id);
+      for (const file of this.#context.kernel.narrator ? results : []) {
+        if (files.read(file) === undefined) this.#narrate(`has written only part of ${file.path}`);
+      }
       this.#report({ type: 'attemptFinished', files: results, counters });
     });
   }
@@ -263,6 +266,8 @@ class Run {
     const groups = new Map<string, string[]>();
     for (const { file, attempt: lostMap } of attempt.inputs) {
       const contents = files.read(file);
+      if (contents === undefined)
+        this.#narrate(`reads the lost file ${file.path} in ${attempt.id}`);
       if (contents === undefined && !readsUnchecked) {
         const message = `${file.path} is missing or damaged`;
         return { type: 'failed', failure: { kind: 'inputLost', message, lostMap } };
@@ -273,6 +278,10 @@ class Run {
       }
     }
     return { type: 'finished', outputs: [outputOf([...groups])] };
+  }
+
+  #narrate(text: string): void {
+    this.#context.kernel.narrator?.say(this.#context.name, text);
   }
 
   #after(micros: number, run: () => void): void {

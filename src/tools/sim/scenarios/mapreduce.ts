@@ -25,8 +25,10 @@ import type {
 } from '../../../../machines/mapreduce/messages.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../runtime/random/prng.js';
+import { millis } from '../choices.js';
 import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
 import type { Endpoint } from '../simulation.js';
+import { jobFacts } from '../story/mapreduce-step.js';
 import { injectedBugs } from './injected-bugs.js';
 import { drawJob, plainJob, type SimJob } from './mapreduce-app.js';
 import { coordinatorIn, MAPREDUCE_BUGS, workerIn } from './mapreduce-bugs.js';
@@ -108,6 +110,7 @@ class MapReduceRun {
   /** The contents of the committed output files. */
   #committed: readonly string[] | undefined;
   #last: JobSnapshot | undefined;
+  #narrated: JobSnapshot | undefined;
   #isHealed = false;
   /** The permanently paused or unreachable workers, which the coordinator cannot dismiss. */
   #lost: ReadonlySet<string> = new Set();
@@ -153,6 +156,7 @@ class MapReduceRun {
     const input = { spec: this.#spec, plan: this.#job.plan };
     if (this.#replicas.length > 0) {
       spawnReplicas(this.#world, COORDINATOR, input, (before, after) => {
+        this.#narrateReplicas(after);
         this.#checkStep(before, after);
       });
     } else {
@@ -167,7 +171,9 @@ class MapReduceRun {
     const workers = Array.from({ length: Math.max(2, nodes - 1) }, (_, i) => `mr-worker-${i + 1}`);
     const endOutages = this.#isLab ? undefined : startOutages(this.#world, COORDINATOR, workers);
     for (const name of workers) this.#spawnWorker(name);
-    sim.kernel.choices.require('operation', 'client', 'submits the job');
+    const size = `maps: ${input.plan.length}, reduces: ${input.spec.reduces}`;
+    const timeout = `task timeout: ${millis(input.spec.taskTimeoutMicros)}`;
+    sim.kernel.choices.require('operation', CLIENT, `submits a job (${size}, ${timeout})`);
     sim.invariant('mapreduce.early-exit', () => this.#checkExits());
     if (this.#isLab) {
       this.#poll();
@@ -304,6 +310,8 @@ class MapReduceRun {
       return;
     }
     const { sim } = this.#world;
+    const paths = results.map(({ path }) => path).join(', ');
+    sim.narrate(CLIENT, `commits the output files [${paths}] in the ${this.#status?.phase} phase`);
     const contents = results.map((file) => this.#files.read(file));
     const missing = contents.indexOf(undefined);
     if (missing >= 0) {
@@ -326,8 +334,8 @@ class MapReduceRun {
       if (this.#isHealed) return;
       const maps = this.#last?.context.maps ?? [];
       const files = maps.flatMap((task) => task.context.winner?.files ?? []);
-      if (files.length > 0 && sim.allowsFault('lost-output', '', 'the output of a map is lost')) {
-        const { path } = this.#random.pick(files);
+      const path = files.length > 0 ? this.#random.pick(files).path : undefined;
+      if (path && sim.allowsFault('lost-output', '', `the map output ${path} is lost`)) {
         if (this.#random.bernoulli(1, 2)) this.#files.remove(path);
         else this.#files.damage(path);
         sim.mark(`lost: ${path}`);
@@ -361,6 +369,17 @@ class MapReduceRun {
 
   #hasGivenUp(name: string): boolean {
     return this.#worker(name)?.value === 'orphaned';
+  }
+
+  /** The replicas repeat each other's steps, so a story follows the most advanced one. */
+  #narrateReplicas(state: JobSnapshot): void {
+    const { narrator } = this.#world.sim.kernel;
+    const rank = (it: JobSnapshot) => progressOf(it) + it.context.mapsDone + it.context.reducesDone;
+    this.#narrated ??= state;
+    if (narrator === undefined || rank(state) <= rank(this.#narrated)) return;
+    const facts = [...jobFacts(this.#narrated.context, state.context)];
+    this.#narrated = state;
+    if (facts.length > 0) narrator.say(COORDINATOR, facts.map(([, text]) => text).join(', '));
   }
 
   /** Runs after every step, because the next step of the same turn could hide a violation. */

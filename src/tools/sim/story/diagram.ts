@@ -1,80 +1,136 @@
 /** Selects the most important rows of a story, and draws them as a sequence diagram. */
 import type { Address, Micros } from '../../../../actors/ports.js';
+import { wrap } from '../../../runtime/chart-model/labels.js';
+import { subjectsOf } from './focus.js';
 
 /** How much a row matters, as a power of two. A long story leaves out the lightest rows. */
 export const WEIGHT = { routine: 0, minor: 2, normal: 4, major: 6, fault: 8 } as const;
 
-export interface Row {
-  readonly atMicros: Micros;
-  readonly actor: Address;
-  /** The sender, if the row shows the arrival of a message. */
-  readonly from?: Address | undefined;
-  /** The symbol in the actor's column. */
-  readonly symbol: string;
+/** A consequence of a step. */
+export type Fact = readonly [weight: number, text: string];
+export type Facts = Generator<Fact>;
+
+export interface Description {
   readonly text: string;
   readonly weight: number;
+  /** The sender, if the step is the arrival of a message. */
+  readonly from?: Address | undefined;
+}
+
+export interface Row extends Description {
+  readonly atMicros: Micros;
+  readonly actor: Address;
+  /** The symbol in the actor's column. */
+  readonly symbol: string;
 }
 
 /** The last rows of the run, and of each suspect, are shown even if they are routine. */
-const LAST_ROWS = 4;
-const COLUMNS_MAX = 7;
+const LAST_ROWS = 3;
+const LINE_CHARS = 100;
 const COLUMN_CHARS = 5;
-const TIME_CHARS = 7;
+/** The width of all columns together. Less active nodes get no column. */
+const COLUMNS_CHARS = 26;
+/** A line does not break inside short brackets, or between a number and its unit. */
+const UNBREAKABLE = /\([^()]{1,24}\)|(log )?\[[^[\]]{1,24}\]|\d ms\b/g;
+const NO_BREAK_SPACE = '\u00a0';
+
+/** A step matters as much as its most important consequence. */
+export function described(input: string, facts: readonly Fact[]): Description {
+  const results = [...new Set(facts.map(([, text]) => text))].join(', ');
+  return {
+    text: results === '' ? input : `${input}: ${results}`,
+    weight: Math.max(WEIGHT.routine, ...facts.map(([weight]) => weight)),
+  };
+}
+
+/** Wraps a text so that it fits into a line after `margin` columns. Later lines are indented. */
+export function fitted(text: string, margin = 0): string[] {
+  if (margin + text.length <= LINE_CHARS) return [text];
+  const width = LINE_CHARS - margin - 2;
+  const breakable = text
+    .replace(UNBREAKABLE, (it) => it.replaceAll(' ', NO_BREAK_SPACE))
+    .replace(new RegExp(`[^ ]{${width}}(?=[^ ])`, 'gu'), '$& ');
+  return wrap(breakable, width).map((line, at) => {
+    return (at === 0 ? '' : '  ') + line.replaceAll(NO_BREAK_SPACE, ' ');
+  });
+}
 
 /**
- * Returns at most `count` rows, in order. It prefers heavy rows, recent rows and the rows of the
- * `suspects`, which are the actors that the violation names. Similar rows count less each time.
+ * Returns the rows that are worth showing, the most important first. It prefers heavy rows, recent
+ * rows, the rows of the `suspects`, which are the actors that the violation names, and rows that
+ * mention one of the `subjects`, such as a key. Similar rows count less each time.
  */
-export function selectRows(
+export function rankRows(
   rows: readonly Row[],
   suspects: readonly Address[],
-  count: number,
+  subjects: ReadonlySet<string>,
 ): Row[] {
   const repeats = new Map<string, number>();
   const laterRows = new Map<Address, number>();
-  const scored: { row: Row; age: number; score: number }[] = [];
-  let distance = 0;
+  const scored: { row: Row; score: number }[] = [];
   for (const [age, row] of rows.toReversed().entries()) {
     const isSuspect = suspects.includes(row.actor);
     const later = laterRows.get(row.actor) ?? 0;
     const isLast = age < LAST_ROWS || (isSuspect && later < LAST_ROWS);
     laterRows.set(row.actor, later + 1);
-    const pattern = `${row.actor} ${row.from} ${row.text.replace(/\d+|\[.*?\]|\w+ message/g, '')}`;
+    const subject = subjectsOf(row.text).find((it) => subjects.has(it));
+    const shape = row.text.replace(/ \(\d+ times\)|\d+|\[.*?\]|\w+ message/g, '');
+    // One kind of fault on many other nodes must not fill the story.
+    const actor = row.symbol === '!' && !isSuspect ? '' : row.actor;
+    const pattern = `${actor} ${row.from} ${subject} ${shape}`;
     const repeated = repeats.get(pattern) ?? 0;
     repeats.set(pattern, repeated + 1);
-    if (!isLast && row.weight <= WEIGHT.minor && repeated > row.weight) continue;
-    distance++;
-    const bonus = (isLast ? WEIGHT.fault : 0) + (isSuspect ? 1 : 0);
-    const score = (1 << (row.weight + bonus)) / distance / (1 + repeated);
-    scored.push({ row, age, score });
+    if (!isLast && row.weight <= WEIGHT.normal && repeated > row.weight) continue;
+    const bonus = (isLast ? WEIGHT.fault : 0) + (isSuspect ? 1 : 0) + (subject ? WEIGHT.major : 0);
+    const score = (1 << (row.weight + bonus)) / Math.sqrt(1 + scored.length) / (1 + repeated) ** 2;
+    scored.push({ row, score: age === 0 ? Infinity : score });
   }
-  const chosen = scored.sort((a, b) => b.score - a.score).slice(0, count);
-  return chosen.sort((a, b) => b.age - a.age).map(({ row }) => row);
+  return scored.sort((a, b) => b.score - a.score).map(({ row }) => row);
 }
 
-/** Returns a heading and one line for each row. The most active `nodes` get a column. */
-export function drawDiagram(rows: readonly Row[], nodes: readonly Address[]): string[] {
+/** Returns the padded heading of each node that gets a column. */
+function headingsOf(rows: readonly Row[], nodes: readonly Address[]): Map<Address, string> {
   const activity = (name: Address): number => {
     return rows.filter(({ actor, from }) => actor === name || from === name).length;
   };
-  const active = nodes.toSorted((a, b) => activity(b) - activity(a)).slice(0, COLUMNS_MAX);
-  const columns = nodes.filter((name) => active.includes(name));
-  const join = (time: string, cell: (name: Address, width: number, at: number) => string) => {
-    const cells = columns.map((name, at) =>
-      cell(name, Math.max(COLUMN_CHARS, name.length + 1), at),
-    );
-    return `${time.padStart(TIME_CHARS)}  ${cells.join('')}`;
+  const padded = (name: string): string => `${name} `.padEnd(COLUMN_CHARS);
+  const active = nodes.filter((name) => activity(name) > 0);
+  const isNarrow = active.map(padded).join('').length <= COLUMNS_CHARS;
+  const isAmbiguous = new Set(active.map(abbreviated)).size < active.length;
+  const headingOf = (name: Address) => padded(isNarrow || isAmbiguous ? name : abbreviated(name));
+  const kept = active.toSorted((a, b) => activity(b) - activity(a));
+  while (kept.map(headingOf).join('').length > COLUMNS_CHARS) kept.pop();
+  return new Map(active.filter((it) => kept.includes(it)).map((it) => [it, headingOf(it)]));
+}
+
+/** Shortens `mr-worker-1` to `w1`, and `coordinator` to `coord`. Each row has the full name. */
+function abbreviated(name: Address): string {
+  const word = name.replace(/^.*-(?=[a-z])/, '');
+  if (/\d/.test(word)) return word.replace(/([a-z])[a-z]*-?/g, '$1');
+  return word.length > COLUMN_CHARS + 1 ? word.slice(0, COLUMN_CHARS) : word;
+}
+
+/** Returns a heading and the lines of each row. The most active `nodes` get a column. */
+export function drawDiagram(rows: readonly Row[], nodes: readonly Address[]): string[] {
+  const headings = headingsOf(rows, nodes);
+  const columns = [...headings.keys()];
+  const timeOf = (micros: Micros): string => String(Math.floor(micros / 1000));
+  const timeChars = Math.max('ms'.length, timeOf(rows.at(-1)?.atMicros ?? 0).length);
+  const join = (time: string, cell: (heading: string, width: number, at: number) => string) => {
+    const cells = [...headings.values()].map((it, at) => cell(it, it.length, at));
+    return `${time.padStart(timeChars)}  ${cells.join('')}`;
   };
-  const lines = rows.map(({ atMicros, actor, from = '', symbol, text }) => {
+  const idle = join('', (_, width) => '|'.padEnd(width));
+  const lines = rows.flatMap(({ atMicros, actor, from = '', symbol, text }) => {
     const [source, target] = [columns.indexOf(from), columns.indexOf(actor)];
     const [left, right] = [Math.min(source, target), Math.max(source, target)];
-    const lifelines = join(String(Math.floor(atMicros / 1000)), (_, width, at) => {
+    const lifelines = join(timeOf(atMicros), (_, width, at) => {
       const own = at === target ? symbol : at === source && target >= 0 ? '+' : '|';
       if (left < 0 || at < left || at >= right) return own.padEnd(width);
       if (at === target) return `${own}<`.padEnd(width, '-');
       return (at === source ? own : '').padEnd(width - 1, '-') + (at + 1 === target ? '>' : '-');
     });
-    return lifelines + text;
+    return fitted(text, lifelines.length).map((it, at) => (at === 0 ? lifelines : idle) + it);
   });
-  return [join('ms', (name, width) => name.padEnd(width)).trimEnd(), ...lines];
+  return [join('ms', (heading) => heading).trimEnd(), ...lines];
 }

@@ -8,6 +8,7 @@ import {
 } from '../../../../machines/raft/log-metadata.js';
 import { configurationOf, type RaftOptions } from '../../../../machines/raft/state.js';
 import { millis } from '../choices.js';
+import type { Focus } from './focus.js';
 
 /** A log shows the entries of this many of its latest terms. */
 const TERMS_SHOWN = 4;
@@ -36,12 +37,12 @@ export function isRaftState(state: unknown): state is RaftSnapshot {
   return context?.currentTerm !== undefined && context.log?.runs !== undefined;
 }
 
-export function raftLegend(options: RaftOptions): string {
+export function raftLegend(options: RaftOptions, focus: Focus): string[] {
   const { electionMinMicros, electionMaxMicros, heartbeatMicros } = options;
   const timeout = `${electionMinMicros / 1000}-${millis(electionMaxMicros)}`;
   const roles = 'F2, C2, L2: follower, candidate, leader in term 2';
   const timing = `Election timeout: ${timeout}. Heartbeat: every ${millis(heartbeatMicros)}`;
-  return `${roles}. 4@2: entry 4 of term 2. ${timing}.`;
+  return [`${roles}. 4@2: entry 4 of term 2.`, ...(focus.heartbeats ? [`${timing}.`] : [])];
 }
 
 /** The paper has only these three roles. A node that asks for pre-votes is still a follower. */

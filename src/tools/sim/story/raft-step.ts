@@ -10,7 +10,8 @@ import { leaseEnd } from '../../../../machines/raft/reads.js';
 import { configurationOf } from '../../../../machines/raft/state.js';
 import { shortestTimeout } from '../../../../machines/raft/timing.js';
 import { millis } from '../choices.js';
-import { WEIGHT } from './diagram.js';
+import { type Description, described, type Facts, WEIGHT } from './diagram.js';
+import type { Focus } from './focus.js';
 import { entriesText, logText, membersText, paperRole, rangeText } from './raft-state.js';
 
 export interface RaftStep {
@@ -20,12 +21,20 @@ export interface RaftStep {
   readonly effects: readonly RaftEffect[];
 }
 
-type Facts = Generator<readonly [weight: number, text: string]>;
+interface Circumstances {
+  readonly focus: Focus;
+  /** The violation happened in the same event, so even a routine step is described. */
+  readonly isFinal: boolean;
+  /** Describes the age of a late message. */
+  readonly delay: string;
+  /** When the leader began the heartbeat round that a reply echoes. */
+  readonly roundSentAt: number | undefined;
+}
 
 const { routine, minor, normal, major } = WEIGHT;
 
 const INPUTS: {
-  readonly [T in RaftEvent['type']]: (event: EventOf<T>, roundSentAt?: number) => string;
+  readonly [T in RaftEvent['type']]: (event: EventOf<T>, circumstances: Circumstances) => string;
 } = {
   preVote: (e) => `gets PreVote(term ${e.term}, last ${e.lastIndex}@${e.lastTerm})`,
   requestVote: (e) => `gets RequestVote(term ${e.term}, last ${e.lastIndex}@${e.lastTerm})`,
@@ -35,10 +44,11 @@ const INPUTS: {
     const entries = `prev ${e.prevIndex}@${e.prevTerm}, [${entriesText(e.prevIndex + 1, e.runs)}]`;
     return `gets Append(term ${e.term}, ${entries}, commit ${e.commitIndex})`;
   },
-  appendResult: (e, roundSentAt) => {
+  appendResult: (e, { focus, roundSentAt }) => {
     const sent = roundSentAt === undefined ? '' : ` first sent at ${millis(roundSentAt)}`;
     const reply = e.isSuccess ? `ack of ${e.matchIndex}` : `rejection of prev ${e.rejectedIndex}`;
-    return `gets ${e.from}'s ${reply} (term ${e.term}, round ${e.round}${sent})`;
+    const round = focus.heartbeats ? `, round ${e.round}${sent}` : '';
+    return `gets ${e.from}'s ${reply} (term ${e.term}${round})`;
   },
   installSnapshot: (e) => {
     const end = e.isLast ? `, done, config ${membersText(e.configuration)}` : '';
@@ -66,13 +76,17 @@ const INPUTS: {
   persisted: () => 'finishes a disk sync',
 };
 
-/** `delay` describes the age of a late message. Returns undefined for a timer without an effect. */
-export function describeRaftStep(step: RaftStep, delay: string, roundSentAt?: number) {
+/** Returns undefined for a step that does not help to explain the violation. */
+export function describeRaftStep(
+  step: RaftStep,
+  circumstances: Circumstances,
+): Description | undefined {
+  const { focus, isFinal, delay } = circumstances;
   const { event, effects } = step;
   const facts = [
     ...electionFacts(step),
-    ...logFacts(step),
-    ...leaderFacts(step),
+    ...logFacts(step, focus),
+    ...leaderFacts(step, focus),
     ...timerFacts(step),
     ...effects.flatMap((effect) => [...effectFacts(effect, step)]),
   ];
@@ -81,13 +95,38 @@ export function describeRaftStep(step: RaftStep, delay: string, roundSentAt?: nu
   if (isRequest && !effects.some(({ type }) => type === 'send')) {
     facts.push([minor, 'does not reply']);
   }
-  const describe = INPUTS[event.type] as (event: RaftEvent, roundSentAt?: number) => string;
-  const input = describe(event, roundSentAt) + delay;
-  const results = [...new Set(facts.map(([, text]) => text))].join(', ');
-  return {
-    text: results === '' ? input : `${input}: ${results}`,
-    weight: Math.max(delay === '' ? routine : minor, ...facts.map(([weight]) => weight)),
-  };
+  const describe = INPUTS[event.type] as (event: RaftEvent, it: Circumstances) => string;
+  const { text, weight } = described(describe(event, circumstances) + delay, facts);
+  const isCause = isFinal && (focus.replication || focus.syncs || event.type !== 'persisted');
+  if (!isCause && weight < weightNeeded(step, focus)) return undefined;
+  return { text, weight: Math.max(delay === '' ? routine : minor, weight) };
+}
+
+/** The weight that a consequence of the step must have for the story to show it. */
+function weightNeeded(step: RaftStep, focus: Focus): number {
+  if (!focus.replication) {
+    const isRead = step.effects.some(({ type }) => type === 'answerReads');
+    return isRead && focus.heartbeats ? normal : major;
+  }
+  if (step.event.type === 'persisted') return focus.syncs ? routine : normal;
+  return isHeartbeat(step) && !focus.heartbeats ? normal : routine;
+}
+
+/** Whether the step sends, accepts or acknowledges an Append of this term without new entries. */
+function isHeartbeat({ before, event, after, effects }: RaftStep): boolean {
+  if (event.type === 'heartbeatTimer') return true;
+  if (!('from' in event) || event.term !== before.context.currentTerm) return false;
+  if (event.type === 'appendResult') {
+    const matchOf = ({ context }: RaftSnapshot) => {
+      return context.leader?.progress.find(([id]) => id === event.from)?.[1].matchIndex;
+    };
+    const match = matchOf(before);
+    return event.isSuccess && event.matchIndex <= (match ?? Infinity) && matchOf(after) === match;
+  }
+  const isRejected = effects.some((it) => {
+    return it.type === 'send' && it.message.type === 'appendResult' && !it.message.isSuccess;
+  });
+  return event.type === 'appendEntries' && event.runs.length === 0 && !isRejected;
 }
 
 function* electionFacts({ before, event, after, effects }: RaftStep): Facts {
@@ -143,7 +182,10 @@ function* timerFacts({
   }
 }
 
-function* logFacts({ before: { context: was }, after: { context: now }, event }: RaftStep): Facts {
+function* logFacts(
+  { before: { context: was }, after: { context: now }, event }: RaftStep,
+  focus: Focus,
+): Facts {
   const { log, commitIndex, durableIndex } = now;
   const floor = Math.max(log.snapshot.index, was.log.snapshot.index);
   let kept = was.log.lastIndex;
@@ -158,7 +200,7 @@ function* logFacts({ before: { context: was }, after: { context: now }, event }:
   const members = membersText(configurationOf(now));
   if (members !== membersText(configurationOf(was)))
     yield [major, `uses config ${members} of entry ${configurationIndex(log)}`];
-  if (durableIndex > was.durableIndex) {
+  if (durableIndex > was.durableIndex && (focus.syncs || event.type !== 'persisted')) {
     yield [event.type === 'persisted' ? routine : normal, `counts entry ${durableIndex} as synced`];
   }
   if (commitIndex < was.commitIndex) {
@@ -169,7 +211,7 @@ function* logFacts({ before: { context: was }, after: { context: now }, event }:
   }
 }
 
-function* leaderFacts({ before, after, event, effects }: RaftStep): Facts {
+function* leaderFacts({ before, after, event, effects }: RaftStep, focus: Focus): Facts {
   const [was, now] = [before.context.leader, after.context.leader];
   if (was === null || now === null) return;
   const previous = new Map(was.progress);
@@ -195,7 +237,7 @@ function* leaderFacts({ before, after, event, effects }: RaftStep): Facts {
     yield [normal, `waits for replies to heartbeat round ${now.reads.at(-1)?.round}`];
   }
   const end = leaseEnd(after.context);
-  if (end !== null && end !== leaseEnd(before.context) && end > event.now) {
+  if (focus.heartbeats && end !== null && end !== leaseEnd(before.context) && end > event.now) {
     yield [minor, `holds a read lease for the next ${millis(end - event.now)}`];
   }
 }

@@ -2,6 +2,7 @@
 import type { Observation } from '../../../../actors/actor.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
+import type { JobSnapshot } from '../../../../machines/mapreduce/invariants.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { Recorder, TraceBody } from '../../../runtime/trace/record.js';
 import { type Choice, millis } from '../choices.js';
@@ -9,7 +10,14 @@ import { invariantName } from '../invariants.js';
 import type { Narrator, Violation } from '../kernel.js';
 import { PreparedRun, type RunOptions } from '../prepared-run.js';
 import type { Simulation } from '../simulation.js';
-import { drawDiagram, type Row, selectRows, WEIGHT } from './diagram.js';
+import { type Description, drawDiagram, fitted, type Row, rankRows, WEIGHT } from './diagram.js';
+import { type Focus, focusOf, subjectsOf } from './focus.js';
+import {
+  ATTEMPTS_LEGEND,
+  describeCoordinatorStep,
+  describeWorkerStep,
+  jobText,
+} from './mapreduce-step.js';
 import { glossaryOf, isRaftState, paperRole, raftLegend, stateText } from './raft-state.js';
 import { describeRaftStep, type RaftStep } from './raft-step.js';
 
@@ -19,7 +27,9 @@ const STATES_MAX = 5;
 /** A message that took longer than this is shown with its age. */
 const LATE_MICROS = 20_000;
 const LINKS_SHOWN = 8;
-const TEXT_CHARS = 240;
+/** A longer row or violation loses its middle, because the outcome is usually at the end. */
+const ROW_CHARS = 400;
+const VIOLATION_CHARS = 1000;
 
 export interface Story {
   readonly lines: readonly string[];
@@ -28,7 +38,11 @@ export interface Story {
 
 /** Returns undefined if the run does not fail. */
 export function storyOf(options: RunOptions): Story | undefined {
-  const recorder = new StoryRecorder();
+  // The violation determines which steps matter, so a first run finds it.
+  const first = new PreparedRun({ ...options, recorder: undefined, isOpen: false });
+  const expected = first.runToViolation();
+  if (expected === undefined) return undefined;
+  const recorder = new StoryRecorder(focusOf(first.scenario.name, expected), expected.step);
   const watch = (sim: Simulation): void => recorder.watch(sim);
   const prepared = new PreparedRun({ ...options, recorder, isOpen: false, watch });
   const violation = prepared.runToViolation();
@@ -37,7 +51,18 @@ export function storyOf(options: RunOptions): Story | undefined {
 
 class StoryRecorder implements Recorder, Narrator {
   #sim!: Simulation;
+  readonly #focus: Focus;
+  /** The number of the event that causes the violation. */
+  readonly #finalStep: number;
   readonly #rows: Row[] = [];
+  /** The text of the last row, and how often it has occurred at that instant. */
+  #repeated = { text: '', count: 0 };
+  /** The number of steps that have no row. */
+  #omitted = 0;
+  #job: JobSnapshot | undefined;
+  #hasWorkers = false;
+  /** The descriptions of the workers' heartbeats. A heartbeat without news gets no row. */
+  readonly #heartbeats = new Set<string>();
   /** The last state of each Raft node, even if it is down. */
   readonly #states = new Map<Address, RaftSnapshot>();
   readonly #sentAt = new Map<number, Micros>();
@@ -48,6 +73,11 @@ class StoryRecorder implements Recorder, Narrator {
   #networkChanges = 0;
   #cutLinks = '';
   #isOver = false;
+
+  constructor(focus: Focus, finalStep: number) {
+    this.#focus = focus;
+    this.#finalStep = finalStep;
+  }
 
   watch(sim: Simulation): void {
     this.#sim = sim;
@@ -67,10 +97,17 @@ class StoryRecorder implements Recorder, Narrator {
       const how = body.reason === 'stopped' ? 'stops' : 'crashes';
       const why =
         body.error === undefined ? '' : ` (${body.error.replace(/^(the disk failed):.*/s, '$1')})`;
-      this.#add(actor, 'X', `${how}${why}${state ? ` as ${stateText(state)}` : ''}`, WEIGHT.fault);
-    } else if (body.type === 'restart') this.#add(actor, '*', 'reads its disk', WEIGHT.routine);
-    else if (body.type === 'resume') this.#add(actor, '*', 'resumes', WEIGHT.major);
+      this.#add(
+        actor,
+        'X',
+        `${how}${why}${state ? ` as ${this.#stateText(state)}` : ''}`,
+        WEIGHT.fault,
+      );
+    } else if (body.type === 'restart' && this.#isFinal) {
+      this.#add(actor, '*', 'reads its disk', WEIGHT.routine);
+    } else if (body.type === 'resume') this.#add(actor, '*', 'resumes', WEIGHT.major);
     else if (body.type === 'fault' && body.fault === 'healed') {
+      if (!this.#rows.some(({ symbol }) => symbol === '!')) return;
       this.#add('', '', 'fault injection ends, and the system must recover', WEIGHT.fault);
     } else if (body.type === 'violation') this.#isOver = true;
   }
@@ -88,15 +125,19 @@ class StoryRecorder implements Recorder, Narrator {
       : '*';
     if (state !== undefined) this.#states.set(actor, state);
     if (before === undefined) {
-      const text = state ? `restarts as ${stateText(state)}` : 'restarts';
-      if (this.#sim.actor(actor).incarnation > 1) this.#add(actor, symbol, text, WEIGHT.fault);
+      const { incarnation } = this.#sim.actor(actor);
+      const text = state
+        ? `restarts as ${this.#stateText(state)}`
+        : `restarts as incarnation ${incarnation}`;
+      if (incarnation > 1) this.#add(actor, symbol, text, WEIGHT.fault);
       return;
     }
     const { from } = event as { from?: Address };
     const row = state
       ? this.#describeRaft(actor, step as unknown as RaftStep, from)
-      : describeStep(step);
-    if (row !== undefined) this.#add(actor, symbol, row.text, row.weight, from);
+      : this.#describeOther(step);
+    if (row === undefined) this.#omitted++;
+    else this.#add(actor, symbol, row.text, row.weight, row.from ?? from);
   }
 
   lines({ invariant, detail, atMicros }: Violation): string[] {
@@ -104,30 +145,76 @@ class StoryRecorder implements Recorder, Narrator {
     const named = [...new Set(this.#rows.map(({ actor }) => actor))].filter(Boolean).sort();
     const words = detail.split(/[^\w@-]+/);
     const suspects = named.filter((name) => words.includes(name));
-    const states = [...this.#states]
+    const faults = this.#rows.filter(({ symbol }) => symbol === '!').map(({ text }) => text);
+    const subjects = new Set([detail, ...faults].flatMap(subjectsOf));
+    for (const name of [...named, ...this.#sim.names()]) subjects.delete(name);
+    const sentence = oneLine(detail, VIOLATION_CHARS)
+      .replace(/(?<=^|stopped: )[SL]\d+b?: |\.$/g, '')
+      .replace(/\b(\d{4,}) µs/g, (_, micros) => `${micros / 1000} ms`);
+    const end = [
+      ...this.#finalStates(suspects),
+      `Violation of "${invariantName(invariant)}" at ${millis(atMicros)}: ${sentence}.`,
+    ].flatMap((it) => fitted(it));
+    const ranked = rankRows(this.#rows, suspects, subjects);
+    // The columns, the legend and the line breaks all depend on which rows are shown.
+    for (let count = LINES_MAX; ; count--) {
+      const shown = new Set(ranked.slice(0, count));
+      const rows = this.#rows.filter((it) => shown.has(it));
+      const [heading, ...diagram] = drawDiagram(rows, actors.length > 0 ? actors : named);
+      const share = `(${rows.length} of ${this.#rows.length + this.#omitted} steps)`;
+      const legend = this.#legend([...rows.map(({ text }) => text), ...end]);
+      const lines = [...legend, `${heading}   ${share}`, ...diagram, ...end];
+      if (lines.length <= LINES_MAX || count === 0) return lines;
+    }
+  }
+
+  #legend(texts: readonly string[]): string[] {
+    const [raft] = this.#states.values();
+    return [
+      ...(this.#hasWorkers ? [ATTEMPTS_LEGEND] : []),
+      ...(raft ? [...raftLegend(raft.context.options, this.#focus), ...glossaryOf(texts)] : []),
+    ];
+  }
+
+  #finalStates(suspects: readonly Address[]): string[] {
+    if (this.#job !== undefined) return [`coordinator ends with ${jobText(this.#job.context)}`];
+    if (!this.#focus.replication) return [];
+    return [...this.#states]
       .sort(([a], [b]) => Number(suspects.includes(b)) - Number(suspects.includes(a)))
-      .slice(0, STATES_MAX);
-    const end = states.map(([name, state]) => {
-      const status = this.#sim.actor(name).isAlive ? 'ends as' : 'is down, and was';
-      return `${name} ${status} ${stateText(state)}`;
-    });
-    const sentence = oneLine(detail).replace(/\.$/, '');
-    end
-      .sort()
-      .push(`Violation of "${invariantName(invariant)}" at ${millis(atMicros)}: ${sentence}.`);
-    const legend = states.slice(0, 1).map(([, { context }]) => raftLegend(context.options));
-    // Elections and commits are enough context for a mistake in a user's state machine.
-    const lightest = invariant.startsWith('replicated.') ? WEIGHT.normal + 1 : WEIGHT.routine;
-    const candidates = this.#rows.filter(({ weight }) => weight >= lightest);
-    const count = LINES_MAX - legend.length - end.length - 1;
-    const glossary = (shown: readonly Row[]): string[] => {
-      return states.length === 0 ? [] : glossaryOf([...shown.map(({ text }) => text), ...end]);
-    };
-    const reserved = glossary(selectRows(candidates, suspects, count)).length;
-    const rows = selectRows(candidates, suspects, count - reserved);
-    const [heading, ...diagram] = drawDiagram(rows, actors.length > 0 ? actors : named);
-    const share = `(${rows.length} of ${this.#rows.length} steps)`;
-    return [...legend, ...glossary(rows), `${heading}   ${share}`, ...diagram, ...end];
+      .slice(0, STATES_MAX)
+      .map(([name, state]) => {
+        const status = this.#sim.actor(name).isAlive ? 'ends as' : 'is down, and was';
+        return `${name} ${status} ${stateText(state)}`;
+      })
+      .sort();
+  }
+
+  #stateText(state: RaftSnapshot): string {
+    return this.#focus.replication ? stateText(state) : paperRole(state);
+  }
+
+  get #isFinal(): boolean {
+    return this.#sim.kernel.steps === this.#finalStep;
+  }
+
+  #describeOther(step: Observation): Description | undefined {
+    const { context } = step.after as { context?: object };
+    const has = (...fields: string[]): boolean => fields.every((it) => it in Object(context));
+    if (has('mapsDone', 'tally')) {
+      this.#job = step.after as JobSnapshot;
+      const row = describeCoordinatorStep(step, this.#focus);
+      if (row === undefined || step.event.type !== 'progressReported') return row;
+      if (this.#heartbeats.has(row.text)) return undefined;
+      this.#heartbeats.add(row.text);
+      return row;
+    }
+    if (has('assignment', 'coordinator', 'isBeatOut')) {
+      this.#hasWorkers = true;
+      return describeWorkerStep(step);
+    }
+    const row = describeStep(step);
+    const isIdleSync = step.event.type === 'persisted' && row.weight === WEIGHT.routine;
+    return isIdleSync && !this.#focus.syncs && !this.#isFinal ? undefined : row;
   }
 
   #describeRaft(actor: Address, step: RaftStep, from: Address | undefined) {
@@ -137,7 +224,13 @@ class StoryRecorder implements Recorder, Narrator {
     for (const it of effects) {
       if (it.type === 'replicate') getOrAdd(this.#roundSentAt, keyOf(it), () => this.#sim.now);
     }
-    return describeRaftStep(step, this.#delayOf(`${from} ${actor}`), sentAt);
+    const delay = this.#delayOf(`${from} ${actor}`);
+    return describeRaftStep(step, {
+      focus: this.#focus,
+      isFinal: this.#isFinal,
+      delay,
+      roundSentAt: sentAt,
+    });
   }
 
   #chosen({ kind, actor, text }: Choice): void {
@@ -147,8 +240,13 @@ class StoryRecorder implements Recorder, Narrator {
 
   #add(actor: Address, symbol: string, what: string, weight: number, from?: Address): void {
     if (this.#isOver) return;
-    const whole = (symbol === '!' ? 'FAULT: ' : '') + oneLine(`${actor} ${what}`);
-    const text = whole.length > TEXT_CHARS ? `${whole.slice(0, TEXT_CHARS)}…` : whole;
+    const once = (symbol === '!' ? 'FAULT: ' : '') + oneLine(`${actor} ${what}`, ROW_CHARS);
+    const last = this.#rows.at(-1);
+    const isRepeat =
+      once === this.#repeated.text && last?.atMicros === this.#sim.now && last.from === from;
+    this.#repeated = { text: once, count: isRepeat ? this.#repeated.count + 1 : 1 };
+    if (isRepeat) this.#rows.pop();
+    const text = isRepeat ? `${once} (${this.#repeated.count} times)` : once;
     this.#rows.push({ atMicros: this.#sim.now, actor, from, symbol, text, weight });
   }
 
@@ -192,12 +290,17 @@ function describeStep({ before, event, after, effects }: Observation) {
     .map(([name, it]) => `${name} ${String(it)}`);
   const results = new Set(effects.map(({ type }) => type).filter((it) => !it.endsWith('Timer')));
   if (now !== was) results.add(`enters ${now}`);
-  const input = `gets ${event.type}(${fields.join(', ')})`;
+  const input =
+    event.type === 'persisted'
+      ? 'finishes a disk sync'
+      : `gets ${event.type}(${fields.join(', ')})`;
   if (results.size === 0) return { text: input, weight: WEIGHT.routine };
   const text = `${input}: ${[...results].join(', ')}`;
   return { text, weight: now === was ? WEIGHT.minor : WEIGHT.normal };
 }
 
-function oneLine(text: string): string {
-  return text.replace(/[\s\p{Cc}]+/gu, ' ').trim();
+function oneLine(text: string, charsMax: number): string {
+  const line = text.replace(/[\s\p{Cc}]+/gu, ' ').trim();
+  if (line.length <= charsMax) return line;
+  return `${line.slice(0, charsMax / 2)} … ${line.slice(-charsMax / 2)}`;
 }

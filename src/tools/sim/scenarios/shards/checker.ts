@@ -147,6 +147,7 @@ export class ShardsChecker extends StoreChecker {
     if (!isSettled)
       this.fail('S21', `${at.name} began configuration ${number} while shards were still moving`);
     group.configuration = number;
+    this.#sim.narrate(at.name, `starts configuration ${number} in group ${at.gid}`);
     this.#overview?.configured(at.gid, number);
   }
 
@@ -161,6 +162,7 @@ export class ShardsChecker extends StoreChecker {
     }
     if (before?.value === state.value) return;
     this.#follower?.moved(at.gid, shard);
+    this.#sim.narrate(at.name, `marks shard ${shard} as ${state.value} in group ${at.gid}`);
     this.#sim.sometimes(`shards: ${state.value}`);
     const of = { shard, number: state.context.number };
     if (state.value === 'frozen' && !this.#copied.has(keyOf(of))) {
