@@ -28,7 +28,7 @@ export function focusOf(scenario: string, { invariant, detail }: Violation): Foc
   };
 }
 
-/** Returns the names in a text that end in a number, such as `n2`, `k7`, `m3.1` and `shard 9`. */
+/** Returns the names that end in a number, such as `k7`, `m3.1`, `order/8` and `shard 9`. */
 export function subjectsOf(text: string): string[] {
-  return text.match(/\b(shard |[a-z][\w-]*)\d+(\.\d+)?/g) ?? [];
+  return text.match(/\b(shard |[a-z][\w-]*\/?)\d+(\.\d+)?/g) ?? [];
 }

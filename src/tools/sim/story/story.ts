@@ -146,7 +146,8 @@ class StoryRecorder implements Recorder, Narrator {
     const words = detail.split(/[^\w@-]+/);
     const suspects = named.filter((name) => words.includes(name));
     const faults = this.#rows.filter(({ symbol }) => symbol === '!').map(({ text }) => text);
-    const subjects = new Set([detail, ...faults].flatMap(subjectsOf));
+    const problem = detail.replace(/; last commits: .*/s, '');
+    const subjects = new Set([problem, ...faults].flatMap(subjectsOf));
     for (const name of [...named, ...this.#sim.names()]) subjects.delete(name);
     const sentence = oneLine(detail, VIOLATION_CHARS)
       .replace(/(?<=^|stopped: )[SL]\d+b?: |\.$/g, '')
