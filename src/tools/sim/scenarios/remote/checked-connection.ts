@@ -51,6 +51,7 @@ export class CheckedConnection {
   readonly #provenAliveAt: Record<Side, Micros>;
   /** The calls that the relay has received and not yet answered, by id. */
   readonly #calls = new Map<number, { readonly to: string; readonly dueAt: Micros }>();
+  #isAccepted = false;
   #isServerReading = false;
 
   constructor(sim: Simulation, options: DialOptions) {
@@ -123,6 +124,8 @@ export class CheckedConnection {
     const hasFault = this.client.hasStalled || this.server.hasStalled;
     sim.narrate(process.name, `closes its connection to ${peer.process.name}`);
     if (process.mayDisconnect || this.handshake === 'refused') return;
+    // A cut-off relay keeps only the clients that it has accepted, because those route by group.
+    if (side === 'server' && !this.#isAccepted && this.#options.relay.isCutOff) return;
     if (hasFault && silentMicros >= TIMEOUT_MICROS[side]) {
       sim.sometimes(`remote: a ${side} ended a silent ${this.stage}`);
     } else if (side === 'client' && this.#options.isSurplus()) {
@@ -150,6 +153,7 @@ export class CheckedConnection {
 
   #serverWrites(body: Uint8Array): void {
     const reply = messageIn(TO_CLIENT, body);
+    this.#isAccepted ||= reply.type === 'welcome';
     if (reply.type !== 'reply') return;
     const call = this.#calls.get(reply.id);
     this.#calls.delete(reply.id);

@@ -67,6 +67,10 @@ export class RelayHost {
     return this.#running.process;
   }
 
+  get isCutOff(): boolean {
+    return this.#peers().availability.whyCutOff !== undefined;
+  }
+
   get isServing(): boolean {
     return !this.process.isOver && !this.#running.lifecycle.isStopping;
   }
