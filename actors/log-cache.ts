@@ -290,7 +290,7 @@ export class LogCache {
         const index = first + offset;
         if (index < from || index >= end) return;
         bytes.set(withLength(entry), startOf(chunk, index));
-        next = index + 1;
+        next = Math.max(next, index + 1);
       });
     }
     if (next !== end) throw new Error(`entry ${next} is no longer on disk`);

@@ -37,6 +37,11 @@ export function limit(name: string, value: number, small: LimitDefinition['small
   return () => (scope.overrides === undefined ? value : scope.overrides(definition));
 }
 
+/** Whether a limit has a smaller value now than in production. It is meant for checkers. */
+export function isSmall(read: () => number): boolean {
+  return read() < withLimits(undefined, read);
+}
+
 /** Calls `run` with other values for the limits, or with the production values if undefined. */
 export function withLimits<T>(overrides: LimitOverrides | undefined, run: () => T): T {
   const outer = scope.overrides;

@@ -18,6 +18,7 @@ import {
   runsOf,
   type SnapshotMetadata,
   type TermCount,
+  termAt,
 } from '../../machines/raft/log-metadata.js';
 import type { SnapshotBytes } from '../../machines/raft/messages.js';
 import { concatenate } from '../codec/bytes.js';
@@ -54,8 +55,9 @@ export function entriesHeader(first: number, runs: readonly TermCount[]): Uint8A
 }
 
 /**
- * Writes a snapshot and, if `writesTail` is set, rewrites the entries after it. All records are
- * written in one turn, so they share one sync.
+ * Writes a snapshot and, if `writesTail` is set, rewrites the entries after it. The records usually
+ * share one sync, but the log may split them into several batches and segments. A crash can then
+ * lose the last of them, and a later snapshot can delete the first.
  */
 export function writeSnapshot(
   effect: PersistSnapshot,
@@ -170,6 +172,13 @@ export function recover(
   return recovery.finish();
 }
 
+interface FoundSnapshot {
+  readonly metadata: SnapshotMetadata;
+  /** Incomplete if the snapshot's first records were deleted. */
+  readonly bytes: SnapshotBytes;
+  readonly sizeBytes: number;
+}
+
 class Recovery {
   readonly #cache: LogCache;
   readonly #snapshots: SnapshotStore;
@@ -185,7 +194,9 @@ class Recovery {
    * The latest snapshot found so far. Recovery opens only the final one, because the files of older
    * snapshots may have been deleted.
    */
-  #snapshot: { readonly metadata: SnapshotMetadata; readonly bytes: SnapshotBytes } | undefined;
+  #snapshot: FoundSnapshot | undefined;
+  /** True from a marker until the end of the entries that were rewritten after it. */
+  #isInTail = false;
   #pieces: Uint8Array[] = [];
 
   constructor(initial: Configuration, cache: LogCache, snapshots: SnapshotStore) {
@@ -210,7 +221,11 @@ class Recovery {
         'entries are missing between the last snapshot and the start of the log',
       );
     if (this.#snapshot !== undefined) {
-      this.#snapshots.put(this.#snapshot.metadata, this.#snapshot.bytes);
+      const { metadata, bytes, sizeBytes } = this.#snapshot;
+      if (bytes instanceof Uint8Array && bytes.length !== sizeBytes) {
+        throw new MalformedMessage(`a snapshot of ${bytes.length} bytes instead of ${sizeBytes}`);
+      }
+      this.#snapshots.put(metadata, bytes);
     }
     // Delete old snapshot files, and any whose marker was not written before a crash.
     this.#snapshots.forgetOlder();
@@ -229,11 +244,16 @@ class Recovery {
       this.#restart({ ...this.#log.snapshot, index: from - 1 });
     }
     const { count: entryCount, configurations } = readEntries(packed, from);
+    const terms = toRuns(runs, Number.MAX_SAFE_INTEGER);
+    const last = from + entryCount - 1;
+    // A part of a rewritten tail must not truncate the log: a crash may have lost the next part.
+    this.#isInTail &&= last < this.#log.lastIndex && termAt(this.#log, last) === terms.at(-1)?.[0];
+    if (this.#isInTail) return;
     this.#cache.cutAfter(from - 1);
     this.#cache.append(from, entryCount, packed);
     this.#log = appendTo(this.#log, {
       first: from,
-      runs: toRuns(runs, Number.MAX_SAFE_INTEGER),
+      runs: terms,
       configurations,
       sizeBytes: packed.byteLength,
     });
@@ -243,7 +263,9 @@ class Recovery {
     const [index, term, members, sizeBytes, isReset, currentTerm, vote, file] = fields;
     const configuration = toConfiguration(members);
     const metadata = { index: count(index), term: count(term), configuration };
-    this.#snapshot = { metadata, bytes: this.#bytesOf(count(sizeBytes), file) };
+    const size = count(sizeBytes);
+    this.#snapshot = { metadata, bytes: this.#bytesOf(size, file), sizeBytes: size };
+    this.#isInTail = kind === MARKER;
     this.#takeHardState(currentTerm, vote);
     const { firstIndex, lastIndex } = this.#log;
     const isWhole = !this.#lacksStart || kind === LATE_MARKER;
@@ -261,9 +283,7 @@ class Recovery {
   #bytesOf(sizeBytes: number, file: unknown): SnapshotBytes {
     const bytes = concatenate(this.#pieces);
     this.#pieces = [];
-    if (file !== undefined) return { file: text(file), sizeBytes };
-    if (bytes.byteLength === sizeBytes) return bytes;
-    throw new MalformedMessage(`a snapshot of ${bytes.byteLength} bytes instead of ${sizeBytes}`);
+    return file === undefined ? bytes : { file: text(file), sizeBytes };
   }
 
   #takePiece(offset: number, bytes: Uint8Array): void {

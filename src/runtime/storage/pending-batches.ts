@@ -11,6 +11,8 @@ import {
   RECORD_HEADER_BYTES,
 } from './log-format.js';
 
+/** A record that would take a batch beyond this size starts the next batch. */
+export const FULL_BATCH_BYTES = limit('log.batchBytes', BODY_BYTES_MAX, [64, 2048]);
 const BUFFER_BYTES_FIRST = limit('log.firstBufferBytes', 64 * 1024, [64, 512]);
 /** A buffer that has grown beyond this size is released after its batch is written. */
 const BUFFER_BYTES_KEPT = limit('log.keptBufferBytes', 4 * 1024 * 1024, [64, 1024]);
@@ -36,7 +38,8 @@ export class PendingBatch {
 
   /** Whether one more record of this length fits in the batch. */
   hasRoomFor(length: number): boolean {
-    return this.recordsBytes + RECORD_HEADER_BYTES + length <= BODY_BYTES_MAX;
+    const sizeBytes = this.recordsBytes + RECORD_HEADER_BYTES + length;
+    return this.recordCount === 0 || sizeBytes <= FULL_BATCH_BYTES();
   }
 
   /** See `ActorLog.append`. `length` is the total of all parts, and the record must fit. */

@@ -6,7 +6,7 @@ import {
 import { STALLED_INBOX_BYTES_MAX } from '../../../actors/durable/instance-table.js';
 import { HELD_BYTES_MAX } from '../../../actors/durable/leases.js';
 import { OUTBOX_BYTES_MAX } from '../../../actors/durable/outbox.js';
-import { withLimits } from '../../../machines/limits.js';
+import { isSmall } from '../../../machines/limits.js';
 
 const QUEUE_LIMITS = [
   OUTBOX_BYTES_MAX,
@@ -17,5 +17,5 @@ const QUEUE_LIMITS = [
 ];
 
 export function hasBackpressure(): boolean {
-  return QUEUE_LIMITS.some((read) => read() < withLimits(undefined, read));
+  return QUEUE_LIMITS.some(isSmall);
 }

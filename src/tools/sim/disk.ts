@@ -3,10 +3,13 @@
  * simulated disk with faults, so every simulated crash tests the real recovery code. This file
  * schedules the syncs, and `synced-records.ts` checks the result of each recovery.
  */
+
 import type { RecordArchive } from '../../../actors/ports.js';
+import { isSmall } from '../../../machines/limits.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import type { Crc32 } from '../../runtime/storage/crc32.js';
 import type { LogFiles } from '../../runtime/storage/log-files.js';
+import { FULL_BATCH_BYTES } from '../../runtime/storage/pending-batches.js';
 import type { StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
 import type { SyncMeter } from '../../runtime/storage/sync-meter.js';
 import { ConclaveError, isDiskFull, messageOf } from '../../runtime/support/errors.js';
@@ -124,7 +127,11 @@ export class SimDisk {
   /** True if a sync should have completed, but the disk is hung. */
   #isDue = false;
   readonly #synced: SyncedRecords;
-  /** Records that wait for the next sync, with their tokens. */
+  /** The number of leading records of `#waiting` whose sync has started. */
+  #flushedCount = 0;
+  /** The log has a small limit on its batches, so one sync may cover only some waiting records. */
+  readonly #splitsBatches = isSmall(FULL_BATCH_BYTES);
+  /** The records that are not durable yet, with their tokens. */
   #waiting: (readonly [record: Uint8Array, token: number])[] = [];
   /** The token of the last batch. */
   #writtenUpTo = 0;
@@ -253,6 +260,8 @@ export class SimDisk {
       log.append(record, token);
       this.#waiting.push([record, upTo]);
     }
+    // A log with a full batch has synced it already.
+    this.#keepDurable(-1);
     this.#writtenUpTo = upTo;
     this.#begin();
   }
@@ -263,7 +272,7 @@ export class SimDisk {
     this.#tenant?.workUntil(() => !this.#isSyncing);
     try {
       if (this.#completion !== undefined || this.#isDue) this.#complete();
-      if (this.#waiting.length > 0) {
+      while (this.#waiting.length > 0) {
         this.#flush();
         this.#complete();
       }
@@ -279,7 +288,13 @@ export class SimDisk {
     if (this.#completion !== undefined) this.#completion.run = undefined;
     this.#completion = undefined;
     this.#isDue = false;
+    if (this.#waiting.length > 0) {
+      const written = this.#waiting.slice(0, this.#splitsBatches ? undefined : this.#flushedCount);
+      this.#synced.uncertain = written.map(([record]) => record);
+      this.#synced.isSplit = this.#splitsBatches;
+    }
     this.#waiting = [];
+    this.#flushedCount = 0;
     this.#writtenUpTo = 0;
     this.#owner = undefined;
     this.#log = undefined;
@@ -401,8 +416,7 @@ export class SimDisk {
   }
 
   #flush(): number {
-    this.#synced.uncertain = this.#waiting.map((it) => it[0]);
-    this.#waiting = [];
+    this.#flushedCount = this.#waiting.length;
     const micros = this.#openLog().begin() ?? 0;
     const { stallMicros } = this.#disk.faults;
     if (stallMicros > 0 && micros >= stallMicros) this.#kernel.sometimes('disk: stall');
@@ -444,18 +458,21 @@ export class SimDisk {
     hash.fold(0xd15c);
     hash.foldInteger(now);
     hash.foldInteger(upTo);
-    for (const record of this.#synced.uncertain) this.#keep(record);
-    this.#synced.uncertain = [];
-    // If the log's buffer filled up, it has already synced some of the waiting batches.
-    const early = this.#waiting.filter((it) => it[1] <= upTo);
-    if (early.length > 0) this.#waiting = this.#waiting.slice(early.length);
-    for (const it of early) this.#keep(it[0]);
+    this.#keepDurable(upTo);
     return upTo;
   }
 
-  #keep(record: Uint8Array): void {
-    this.#kernel.hash.foldBytes(record);
-    this.#synced.keep(record);
+  /** Notes the records that the log reports as durable, by their token or by their position. */
+  #keepDurable(upTo: number): void {
+    const { archive } = this;
+    const first = this.#synced.nextSequence;
+    const count =
+      1 + this.#waiting.findLastIndex(([, token], at) => token <= upTo || archive.has(first + at));
+    if (count > 0) this.#flushedCount = 0;
+    for (const [record] of this.#waiting.splice(0, count)) {
+      this.#kernel.hash.foldBytes(record);
+      this.#synced.keep(record);
+    }
   }
 
   #count(error: unknown): void {

@@ -20,8 +20,10 @@ export const NOTHING_SYNCED: SyncedCopy = {
 };
 
 export class SyncedRecords {
-  /** The batch whose sync is in flight. After a crash the log may have all of it or none. */
+  /** The records whose sync a crash has interrupted. The log may have all of them or none. */
   uncertain: readonly Uint8Array[] = [];
+  /** The log may have split the uncertain records into batches, so any prefix can survive. */
+  isSplit = false;
   readonly #name: string;
   readonly #kernel: Kernel;
   #durable: Uint8Array[] = [];
@@ -75,7 +77,8 @@ export class SyncedRecords {
     this.#restoreDropped(first);
     const all = [...this.#durable, ...this.uncertain];
     const isKept = found.length > this.#durable.length;
-    if (!isSame(found, isKept ? all : this.#durable)) {
+    const kept = this.isSplit ? all.slice(0, found.length) : all;
+    if (!isSame(found, isKept ? kept : this.#durable)) {
       const wanted = `${this.#durable.length} or ${all.length}`;
       this.#kernel.violate(
         'disk.recovery',
@@ -86,7 +89,7 @@ export class SyncedRecords {
       const what = isKept ? 'survived a crash' : 'lost';
       this.#kernel.sometimes(`disk: un-synced write ${what}`);
     }
-    if (isKept) for (const record of this.uncertain) this.keep(record);
+    if (isKept) for (const record of kept.slice(this.#durable.length)) this.keep(record);
     this.uncertain = [];
   }
 

@@ -18,6 +18,7 @@ import { appendHeader, decodeMessage, encodeMessage, KIND_OF } from '../../../ac
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import { appendTo, logAfter } from '../../../machines/raft/log-metadata.js';
 import type { RaftMessage } from '../../../machines/raft/messages.js';
+import { withLimitValues } from '../../limit-values.js';
 
 const ABC = simpleConfiguration({ voters: ['c', 'a', 'b'], learners: ['d'] });
 
@@ -245,6 +246,46 @@ test('raft recovery: entries after a snapshot need not be rewritten', (t) => {
   }
   t.throws(() => reopened(records.slice(2, -3)), /entries are missing/, 'the older one alone');
   t.end();
+});
+
+/** A log of six entries with snapshots at these indexes. A record has one entry or four bytes. */
+function logInSmallRecords(...indexes: number[]) {
+  const { records, storage } = disk();
+  const cache = new LogCache();
+  cache.append(1, 6, text('aa bb cc dd ee ff'));
+  storage.write([entriesHeader(1, [[1, 6]]), ...cache.slice(1, 6)]);
+  const initial = logAfter({ index: 0, term: 0, configuration: ABC });
+  const log = appendTo(initial, { first: 1, runs: [[1, 6]], configurations: [], sizeBytes: 60 });
+  const bytes = new Uint8Array(10);
+  const common = { type: 'persistSnapshot', bytes, isReset: false, log, writesTail: true } as const;
+  const more = { heldUpTo: 6, currentTerm: 1, votedFor: 'a', firstToken: 2, token: 99 };
+  let beforeLast = 0;
+  for (const index of indexes) {
+    beforeLast = records.length;
+    const effect = { ...common, ...more, snapshot: { index, term: 1, configuration: ABC } };
+    withLimitValues({ 'raft.recordBytes': 4 }, () => writeSnapshot(effect, bytes, cache, storage));
+  }
+  return { records, beforeLast };
+}
+
+test('raft recovery: a crash after any record of a snapshot loses no entry', async (t) => {
+  const { records } = logInSmallRecords(1, 3);
+  for (let count = 1; count <= records.length; count++) {
+    const kept = records.slice(0, count);
+    t.same(commands(reopened(kept).cache).slice(-3), ['4dd', '5ee', '6ff'], `${count} records`);
+    const conflict = concatenate([entriesHeader(5, [[2, 1]]), text('x')]);
+    const { cache } = reopened([...kept, conflict]);
+    t.same(commands(cache).slice(-2), ['4dd', '5x'], 'a later leader can still truncate the log');
+  }
+});
+
+test('raft recovery: the log may start at any record before its last snapshot', async (t) => {
+  const { records, beforeLast } = logInSmallRecords(1, 3);
+  for (let deleted = 0; deleted <= beforeLast; deleted++) {
+    const { cache, snapshots } = reopened(records.slice(deleted));
+    t.same(commands(cache), ['4dd', '5ee', '6ff'], `without ${deleted} records`);
+    t.equal(snapshots.latest?.source.sizeBytes, 10);
+  }
 });
 
 test('raft recovery: a log without its start, and a snapshot without a piece, are refused', (t) => {

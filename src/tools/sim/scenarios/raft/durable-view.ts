@@ -63,6 +63,8 @@ export class DurableView {
   readonly #entries: (DurableEntry | undefined)[] = [];
   #lastIndex = 0;
   #pieces: Uint8Array[] = [];
+  /** The records since the last marker have only repeated entries that the disk already had. */
+  #isInTail = false;
 
   constructor(node: string) {
     this.node = node;
@@ -106,6 +108,7 @@ export class DurableView {
     const [members, , isReset, term, vote, file] = list.slice(3) as Marker;
     const bytes = file === undefined ? concatenate(this.#pieces) : undefined;
     this.#pieces = [];
+    this.#isInTail = kind === MARKER;
     this.#install(a, b as number, isReset, watcher);
     const stored = { index: a, term: b as number, members: JSON.stringify(members), bytes };
     watcher.snapshot(this.node, stored);
@@ -125,6 +128,7 @@ export class DurableView {
 
   #append(first: number, runs: Runs, packed: Uint8Array, watcher: DurableWatcher): void {
     const end = first + runs.reduce((sum, it) => sum + it[1], 0);
+    this.#isInTail &&= end <= this.#lastIndex && this.termAt(end - 1) === runs.at(-1)?.[0];
     let run = 0;
     let { 0: term, 1: left } = runs[0] ?? [0, 0];
     forEachPacked(packed, (bytes, offset) => {
@@ -132,6 +136,7 @@ export class DurableView {
       left--;
       this.#store(first + offset, { term, hash: hashBytes(bytes) }, watcher);
     });
+    if (this.#isInTail) return;
     this.#dropFrom(end, watcher);
     this.#lastIndex = end - 1;
   }
