@@ -25,8 +25,11 @@ export const INLINE_BYTES_MAX = 64 * 1024;
 
 /** The server stops reading a socket while its unparsed input exceeds this. */
 export const INPUT_BYTES_HIGH = limit('redis.inputBytes', 64 * 1024, [16, 1024]);
-/** The server stops executing a client's commands while its unread replies exceed this. */
-export const OUTPUT_BYTES_HIGH = limit('redis.outputBytes', 1024 * 1024, [64, 4096]);
+/**
+ * The server stops executing a client's commands while its unread replies exceed this. It must be
+ * at least the socket's high-water mark, because only the event `drain` resumes the client.
+ */
+export const OUTPUT_BYTES_HIGH = limit('redis.outputBytes', 1024 * 1024, [16_384, 32_768]);
 /** The maximum number and total size of the commands in one run. */
 export const RUN_COMMANDS_MAX = limit('redis.runCommands', 128, [1, 8]);
 export const RUN_BYTES_MAX = limit('redis.runBytes', 1024 * 1024, [16, 512]);
