@@ -1,0 +1,162 @@
+/**
+ * The numbers in simulated code that look like size limits, but are not declared with `limit()`.
+ * They are grouped by the reason. Each line has a file and the names in it.
+ */
+
+/** Each is an option, which some scenario sets to a small value. The test checks that. */
+export const SCENARIO_OPTIONS = `
+  actors/rsm/rsm.ts maxRaftState
+  machines/raft/state.ts appendBytesMax rewrittenBytesMax uncommittedBytesMax windowBytes
+  machines/raft/state.ts windowEntries
+`;
+
+/** The simulator uses smaller values instead, through a parameter or a derived `limit()`. */
+const DEFAULTS = `
+  src/runtime/gateway/frames.ts UNSENT_BYTES_MAX
+  src/runtime/storage/log-format.ts BATCH_BYTES_MAX BODY_BYTES_MAX
+  src/runtime/storage/segmented-log.ts firstBytes maxBytes
+  src/runtime/storage/snapshot-files.ts BLOCK_BYTES
+  src/store/remote/client-protocol.ts CALL_BYTES_MAX
+`;
+
+/** Input beyond them is refused. A small value would only refuse the simulator's workload. */
+const INPUT_LIMITS = `
+  actors/durable/protocol.ts HISTORY_BYTES_MAX HISTORY_STEPS_MAX
+  actors/kv/commands.ts VALUE_BYTES_MAX
+  actors/rsm/replicated.ts SESSION_WINDOW
+  actors/rsm/reply-limit.ts REPLY_BYTES_MAX
+  actors/rsm/wire.ts COMMAND_BYTES_MAX RESULT_BYTES_MAX
+  machines/raft/configuration.ts MEMBERS_MAX
+  machines/shards/configuration.ts GROUPS_MAX SHARDS_MAX WEIGHT_MAX
+  src/runtime/gateway/frames.ts FRAME_BYTES_MAX HELLO_BYTES_MAX
+  src/runtime/storage/actor-log.ts RECORD_BYTES_MAX
+  src/services/durable/options.ts ATTEMPTS_MAX NAME_LENGTH_MAX
+  src/services/kv/operation-check.ts TICKET_BYTES_MAX
+  src/services/redis/protocol/limits.ts ARGUMENTS_MAX INLINE_BYTES_MAX LENGTH_LINE_BYTES_MAX
+  src/services/redis/protocol/limits.ts PASSWORD_FAILURES_MAX SKIPPED_BYTES_MAX
+  src/services/redis/protocol/limits.ts UNAUTHENTICATED_ARGUMENTS_MAX
+  src/services/redis/protocol/limits.ts UNAUTHENTICATED_ARGUMENT_BYTES_MAX
+  src/services/redis/protocol/limits.ts COMMAND_BYTES_MAX TRANSACTION_BYTES_MAX VALUE_BYTES_MAX
+  src/services/redis/protocol/request-parser.ts DIGITS_MAX
+  src/services/redis/store/errors.ts BATCH_BYTES_MAX KEY_BYTES_MAX REPLY_BYTES_MAX
+  src/services/redis/store/errors.ts SESSION_ID_BYTES_MAX commandBytes valueBytes
+  src/services/redis/store/keys/dump-format.ts REDIS_BYTES_MAX
+  src/services/redis/store/keyspace/session-table.ts REPLY_BYTES_MAX SESSIONS_MAX
+  src/services/redis/store/parts.ts PARTS_BYTES_MAX WHOLE_BYTES_MAX
+  src/services/redis/store/reply.ts DEPTH_MAX
+  src/services/replicated/structured.ts LIST_LENGTH_MAX SET_SIZE_MAX
+  src/store/remote/client-protocol.ts REQUEST_BYTES_MAX
+`;
+
+/** A guarantee ends at the limit, so a checker could assert nothing beyond it. */
+const ENDS_OF_GUARANTEES = `
+  actors/durable/deploy-order.ts DEPLOYS_MAX
+  actors/durable/protocol.ts IDEMPOTENCY_KEYS_MAX
+  src/runtime/router/server-identity.ts MARKS_MAX
+  src/services/durable/job-runner.ts WAITING_EVENTS_MAX
+`;
+
+/** They bound waits, retries or endless loops, and not a size. */
+const LOOP_BOUNDS = `
+  machines/mapreduce/mr-worker.ts TRIES_MAX
+  machines/reducer.ts maxIterations
+  src/services/durable/progress.ts DOUBLINGS_MAX
+  src/services/durable/xstate/actor-tree.ts MICROSTEPS_MAX
+  src/services/durable/xstate/invoke-usage.ts DEPTH_MAX
+  src/services/durable/xstate/origins.ts CLOCK_READS_MAX
+  src/services/redis/requests/long-read.ts TRIES_MAX
+  src/store/remote/client-connection.ts SILENT_TICKS_MAX
+  src/store/remote/server-connection.ts SILENT_TICKS_MAX
+`;
+
+/** They decide how memory is allocated or copied, and no message or record depends on them. */
+const ALLOCATION = `
+  actors/codec/byte-strings.ts PIECE
+  actors/codec/bytes.ts BRIEF_BYTES_MAX SLAB_BYTES
+  src/runtime/router/server-address.ts CACHED_MAX
+  src/services/redis/protocol/fresh-bytes.ts SHORT_BYTES_MAX
+  src/services/redis/protocol/reply-writer.ts SCRATCH_BYTES_MAX SCRATCH_BYTES_MIN
+  src/services/redis/store/keyspace/key-index.ts SLOTS_MIN USED_MAX
+  src/services/redis/store/keyspace/slabs.ts UNITS_PER_SLAB
+  src/services/redis/store/keyspace/warm-memory.ts PAGE_BYTES
+`;
+
+/** They limit warnings, statistics, traces and the checkers themselves. */
+const DIAGNOSTICS = `
+  machines/mapreduce/job-state.ts NOTES_MAX
+  machines/raft/invariants.ts ROUNDS_MAX RUNS_MAX SIZES_MAX
+  src/runtime/chart-model/labels.ts PARAMS_LENGTH_MAX
+  src/runtime/support/long-task.ts STEPS_PER_REPORT
+  src/runtime/support/misspelt.ts LENGTH_MIN WARNINGS_MAX
+  src/runtime/trace/record.ts limit
+  src/services/durable/options.ts maxBytes maxSteps
+  src/services/durable/progress.ts ERROR_CHARS_MAX
+  src/services/durable/values.ts WARNINGS_MAX
+  src/services/redis/protocol/error-counts.ts CODES_MAX CODE_BYTES_MAX
+  src/services/redis/store/errors.ts QUOTED_BYTES_MAX
+`;
+
+/** They belong to preallocation, Lua, tracking and slow subscribers, which `conclave sim` omits. */
+const NOT_SIMULATED = `
+  src/runtime/storage/segmented-log.ts PREPARE_BELOW_BYTES PREPARE_FROM_BYTES
+  src/services/redis/clients/output-limit.ts hardBytes softBytes
+  src/services/redis/dispatch/slow-scripts.ts STEPS_FIRST STEPS_LAST
+  src/services/redis/lua/lua.ts MEMORY_BYTES NAMES_BYTES PAGE_BYTES PROGRESS_STEPS SCRATCH_BYTES
+  src/services/redis/lua/lua.ts STATIC_START STEPS_UNBOUNDED TEXT_BYTES_MAX WORDS_MAX
+  src/services/redis/pubsub/tracking.ts TABLE_BYTES_MAX
+  src/services/redis/requests/script-texts.ts TEXT_BYTES_MAX
+  src/services/redis/store/glob.ts UNCHARGED_MAX
+  src/services/redis/store/scripts/evaluate.ts COPIED_BYTES_MIN
+  src/services/redis/store/scripts/libraries.ts LIBRARY_BYTES_MAX
+  src/services/redis/store/work.ts STEPS_OF_FLUSH STEPS_OF_PART
+`;
+
+/** Units, ranges of identifiers, and constants of formats and of arithmetic. */
+const NOT_LIMITS = `
+  actors/cluster-version.ts CLUSTER_VERSION_MIN
+  actors/codec/small-lists.ts ITEMS_MAX
+  actors/rsm/sessions.ts SECRET_SESSIONS
+  actors/rsm/wire.ts HEADS_BYTES_MAX
+  actors/shards/shard-slot.ts COPIES_PER_ENTRY
+  actors/shards/slots.ts SLOTS
+  machines/raft/persistence.ts SNAPSHOT_TOKENS
+  machines/raft/reads.ts MILLION
+  src/runtime/gateway/place.ts PEER_PORT
+  src/runtime/random/prng.ts LN_2 ONE_MILLION TWO_32
+  src/runtime/router/address-id.ts SLOTS_MAX
+  src/runtime/router/link-table.ts DELAY_MAX limit
+  src/runtime/router/request-numbers.ts RANGE
+  src/services/durable/options.ts MIB
+  src/services/durable/xstate/shape.ts STABLE_NUMBER_MAX
+  src/services/redis/clients/output-limit.ts MIB g gb k kb m mb
+  src/services/redis/clients/settings.ts OWN_BYTES
+  src/services/redis/dispatch/missing-types.ts NAME_BYTES_MAX
+  src/services/redis/store/call.ts INT32_MAX INT32_MIN
+  src/services/redis/store/commands.ts NAME_LENGTH_MAX SHORT_NAME_MAX
+  src/services/redis/store/errors.ts MIB
+  src/services/redis/store/integers.ts DIGITS_MAX INT64_MAX INT64_MIN
+  src/services/redis/store/key-events.ts flushed missed numbered
+  src/services/redis/store/keyspace/item.ts WORD
+  src/services/redis/store/strings/long-double.ts DECIMAL_EXPONENT_MAX EXPONENT_MAX TEXT_LENGTH_MAX
+  src/services/redis/store/strings/long-double.ts EXPONENT_MIN
+`;
+
+/** Returns one item for each name, with its file. */
+export function entriesOf(table: string): string[] {
+  return table.split('\n').flatMap((line) => {
+    const [file, ...names] = line.trim().split(' ');
+    return names.map((name) => `${file} ${name}`);
+  });
+}
+
+export const FIXED_LIMITS = [
+  SCENARIO_OPTIONS,
+  DEFAULTS,
+  INPUT_LIMITS,
+  ENDS_OF_GUARANTEES,
+  LOOP_BOUNDS,
+  ALLOCATION,
+  DIAGNOSTICS,
+  NOT_SIMULATED,
+  NOT_LIMITS,
+].flatMap(entriesOf);
