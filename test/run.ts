@@ -3,14 +3,14 @@
  * selects the suite: `x.test.ts` for `npm test`, `x.system.test.ts` for `npm run test:system`, and
  * likewise for `extended` and `long`.
  *
- *     node dist/test/run.js [system | extended | long] [FILE…]
+ *     node dist/test/run.js [system | extended | long] [FILE | FOLDER…]
  *
  * Each file runs in its own process, so a leak, crash or hang cannot affect other files. The counts
  * are saved in `dist/test/results.json`, and tap's output in `dist/test/results.tap`.
  */
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join, relative, resolve } from 'node:path';
+import { join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { inspect } from 'node:util';
 import { endAll, type FileRun, runFile } from './run-file.js';
@@ -36,13 +36,24 @@ function suiteOf(name: string): Suite {
   );
 }
 
+/** Whether the file is a system test that imports `repeats.ts`. */
+function hasRepeats(path: string): boolean {
+  return suiteOf(path) === 'system' && readFileSync(path, 'utf8').includes("/repeats.js';");
+}
+
 /** By the sources: what was compiled of a file that is gone may still be there. */
 function filesOf(suite: Suite): string[] {
   return (readdirSync(join(ROOT, 'test'), { recursive: true }) as string[])
     .filter((name) => name.endsWith('.test.ts'))
     .map((name) => join(COMPILED, name.replace(/ts$/, 'js')))
-    .filter((path) => suiteOf(path) === suite)
+    .filter((path) => suiteOf(path) === suite || (suite === 'extended' && hasRepeats(path)))
     .sort();
+}
+
+/** Returns the file itself, or the suite's files below a folder. */
+function filesAt(path: string, suite: Suite): string[] {
+  const below = filesOf(suite).filter((file) => file.startsWith(path + sep));
+  return below.length > 0 ? below : [path];
 }
 
 function tell(name: string, { passed, failed, failures, skipped, seconds }: FileRun): void {
@@ -61,19 +72,25 @@ function tell(name: string, { passed, failed, failures, skipped, seconds }: File
   }
 }
 
-async function runAll(paths: readonly string[]): Promise<FileRun[]> {
+async function runAll(paths: readonly string[], suite: Suite): Promise<FileRun[]> {
+  const env = {
+    ...(suite === 'extended' && { REPEATS: 'all' }),
+    // Loading the source maps takes a quarter of a small file's time.
+    ...(paths.length === 1 && { CONCLAVE_TEST_SOURCE_MAPS: '1' }),
+  };
   const waiting = [...paths];
   const runs: FileRun[] = [];
   const worker = async (): Promise<void> => {
     for (let path = waiting.shift(); path !== undefined; path = waiting.shift()) {
       const name = relative(COMPILED, path);
-      const run = await runFile(path, name, SILENT_MS[suiteOf(path)]);
+      const run = await runFile(path, name, SILENT_MS[suiteOf(path)], { env });
       tell(name, run);
       runs.push(run);
     }
   };
-  // Two at least: many a test waits for a timer, a disk or another process.
-  await Promise.all(Array.from({ length: Math.max(2, availableParallelism()) }, worker));
+  // Many tests wait for a timer, a disk or another process, and system tests most of all.
+  const length = Math.max(2, availableParallelism() + (suite === 'system' ? 1 : 0));
+  await Promise.all(Array.from({ length }, worker));
   return runs;
 }
 
@@ -87,7 +104,9 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 const [first, ...more] = process.argv.slice(2);
 const suite = first === 'system' || first === 'extended' || first === 'long' ? first : 'quick';
 const named = suite === 'quick' && first !== undefined ? [first, ...more] : more;
-const runs = await runAll(named.length > 0 ? named.map((it) => resolve(it)) : filesOf(suite));
+const paths =
+  named.length > 0 ? named.flatMap((it) => filesAt(resolve(it), suite)) : filesOf(suite);
+const runs = await runAll(paths, suite);
 
 const sum = (of: (run: FileRun) => number) => runs.reduce((total, run) => total + of(run), 0);
 const passed = sum((run) => run.passed);

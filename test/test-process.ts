@@ -13,7 +13,7 @@ const IDLE_MS = Number(process.env['CONCLAVE_TEST_IDLE_MS'] ?? 60_000);
 if (isMainThread && /\.test\.m?js$/.test(process.argv[1] ?? '')) {
   const { t: file } = await import('tap');
   // After the import, because loading tap's own source maps would slow down every test file.
-  process.setSourceMapsEnabled(true);
+  process.setSourceMapsEnabled(process.env['CONCLAVE_TEST_SOURCE_MAPS'] === '1');
   // A file's own timeout applies when it runs alone. Here the runner sets the limit.
   Object.assign(file, { setTimeout: () => {} });
   // Tap removes a test's directory before its teardowns, unless one of them was there first.

@@ -13,8 +13,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import ts from 'typescript';
+import { firstOrAll, HAS_REPEATS } from '../repeats.js';
 import {
   commitWorkingTree,
+  copyBuild,
   type Installation,
   installClone,
   installGitUrl,
@@ -47,18 +49,21 @@ async function useEverything(t: Test, { project, entry }: Installation): Promise
   t.equal(await run(cwd, process.execPath, 'main.js'), `${names}\n`, 'the library');
 }
 
-test('a clone works after npm ci', { timeout: 0 }, async (t) => {
-  await useEverything(t, await installClone(clone));
-});
+// Each of these two forms builds the project again. Without them, the tarball has the tested build.
+if (HAS_REPEATS) {
+  test('a clone works after npm ci', { timeout: 0 }, async (t) => {
+    await useEverything(t, await installClone(clone));
+  });
+
+  test('a git URL works', { timeout: 0 }, async (t) => {
+    await useEverything(t, await installGitUrl(clone, git));
+  });
+} else copyBuild(clone);
 
 test('a tarball works', { timeout: 0 }, async (t) => {
   const installation = await installTarball(clone, tarball);
   await useEverything(t, installation);
-  await t.resolves(run(tarball, installation.entry, 'demo'));
-});
-
-test('a git URL works', { timeout: 0 }, async (t) => {
-  await useEverything(t, await installGitUrl(clone, git));
+  if (HAS_REPEATS) await t.resolves(run(tarball, installation.entry, 'demo'));
 });
 
 test('every form has the bundles of the tested build, and the package has no sources', async (t) => {
@@ -74,7 +79,7 @@ test('every form has the bundles of the tested build, and the package has no sou
   );
   const bundles = (folder: string): string[] =>
     readdirSync(join(folder, 'dist/bundles')).filter((name) => !name.endsWith('.map'));
-  for (const other of [clone, installed, join(git, 'node_modules/conclave')]) {
+  for (const other of firstOrAll([installed, clone, join(git, 'node_modules/conclave')])) {
     t.same(bundles(other), bundles(ROOT), other);
   }
 });

@@ -1,13 +1,14 @@
 import { t as file, test } from 'tap';
 import * as xstate from 'xstate';
 import * as newest from 'xstate-newest';
+import { seedCount } from '../../repeats.js';
 import { compare } from './differential.js';
 import type { XState } from './generated-machine.js';
 import { TestCluster } from './test-cluster.js';
 
 file.setTimeout(0);
 
-const MACHINES = 60;
+const MACHINES = seedCount({ system: 30, extended: 60 });
 const STEPS = 50;
 const COPIES: readonly [name: string, copy: XState, firstSeed: number][] = [
   ["Conclave's XState", xstate, 1],

@@ -12,6 +12,7 @@ import {
   startRotation,
 } from '../../../src/runtime/gateway/rotate-authority.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
+import { firstOrAll } from '../../repeats.js';
 import { conclave, MAIN } from '../../tools/cli/child.js';
 import { previousRelease, skip } from '../../upgrade/previous-release.js';
 import { Fleet } from '../bootstrap/fleet.js';
@@ -50,7 +51,7 @@ test('app certificates: a server accepts only a valid one, also after a rotation
   }
 });
 
-for (const release of ['0.1.1', '0.2.0', 'current'] as const) {
+for (const release of firstOrAll(['current', '0.1.1', '0.2.0'] as const)) {
   test(`app certificates: release ${release} grants no server or admin rights`, {
     skip,
   }, async (t) => {

@@ -14,6 +14,7 @@ import {
   toSvg,
 } from '../../../src/tools/charts/index.js';
 import { arrowsDrawn } from '../../../src/tools/charts/overview-layout.js';
+import { seedCount } from '../../repeats.js';
 import { machineOf, SHAPES, trip } from './large-machines.js';
 import { hiddenIn, hiddenInFullView } from './layout-defects.js';
 
@@ -102,7 +103,12 @@ test('charts: a generated machine has all its arrows, and no states or labels ov
     const defects = await defectsOf(machineOf('generated', config));
     if (defects.length > 0) throw new Error(defects.join('\n'));
   });
-  await t.resolves(fc.assert(property, { numRuns: 15, includeErrorInReport: true }));
+  await t.resolves(
+    fc.assert(property, {
+      numRuns: seedCount({ system: 5, extended: 15 }),
+      includeErrorInReport: true,
+    }),
+  );
 });
 
 for (const [name, shape] of Object.entries(SHAPES)) {
