@@ -3,6 +3,7 @@ import { CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
 import { decodeHolder, encodeAcquire, encodeHolder } from '../../../../../actors/kv/commands.js';
 import type { Micros } from '../../../../../actors/ports.js';
 import type { Replicated } from '../../../../../actors/rsm/replicated.js';
+import { decodeShortageResult } from '../../../../../actors/kv/commands.js';
 import { TimeKeeper } from '../../../../../actors/rsm/time-keeper.js';
 import { encodeTime, stamp } from '../../../../../actors/rsm/wire.js';
 import type { GroupMachine } from '../../../../../actors/shards/group-machine.js';
@@ -43,8 +44,9 @@ export class RestoredTtls {
     const [name, sentAt] = [`lock-${sim.now}`, sim.now];
     if (!sim.allowsOperation('lock', 'client', `acquires ${name} in shard ${shard}`)) return;
     const command = encodeAcquire(name, '', TTL_MICROS);
-    client.shard(shard).requestWithin('once', command, TIMEOUT_MS, ({ ok }) => {
-      if (ok) this.#grants.push({ name, shard, sentAt, grantedAt: sim.now });
+    client.shard(shard).requestWithin('once', command, TIMEOUT_MS, (outcome) => {
+      if (!outcome.ok || decodeShortageResult(outcome.result) !== undefined) return;
+      this.#grants.push({ name, shard, sentAt, grantedAt: sim.now });
     });
   }
 
