@@ -381,3 +381,24 @@ test('rsm client: a result that was too large to send fails only its own request
   ]);
   t.end();
 });
+
+test('rsm client: probes find the successor of a silent leader, in every failover', async (t) => {
+  const table = new Table();
+  let silent = 'a';
+  for (const leader of 'bcabacb') {
+    table.ask('plain', leader);
+    table.client.flush();
+    const unanswered: Call[] = [];
+    for (let left = 10; left > 0 && table.outcomes.length === 0; left--) {
+      for (const fire of [...table.timers.keys()]) if (table.timers.delete(fire)) fire();
+      table.client.flush();
+      for (let call = table.sent[0]; call !== undefined; call = table.sent[0]) {
+        if (call.to === silent) unanswered.push(table.take());
+        else table.answer(call.to === leader ? ok('r') : encodeRefused('notLeader', null));
+      }
+    }
+    t.match(table.outcomes.splice(0), [[leader, { ok: true }]], 'without waiting for a timeout');
+    for (const call of unanswered) call.noReply();
+    silent = leader;
+  }
+});

@@ -126,6 +126,17 @@ test('changes: a newer epoch replaces the pending change, and fences older epoch
   t.strictSame(answers, ['busy', 'pending', 'invalid']);
 });
 
+test('changes: a request can be retried with its epoch at every stage', async (t) => {
+  for (let commits = 0; commits <= 2; commits++) {
+    const a = leader();
+    requestChange(a, ['a', 'b'], 'first', 3);
+    for (let left = commits; left > 0; left--) acknowledge(a, 'b');
+    requestChange(a, ['a', 'b'], 'retry', 3);
+    for (let left = 2 - commits; left > 0; left--) acknowledge(a, 'b');
+    t.strictSame([a.answerTo('retry'), a.configuration.voters], ['ok', ['a', 'b']]);
+  }
+});
+
 test('changes: a group cannot lose all its voters', async (t) => {
   const a = leader();
   requestChange(a, []);

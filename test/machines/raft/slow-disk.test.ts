@@ -136,6 +136,18 @@ test('raft: a candidate waits as long as the disks of its voters take', async (t
   t.equal(deliver(told).context.electionDeadline, 4300 * MILLI);
 });
 
+test('raft: the slowest disk among the voters counts, in any order of their replies', async (t) => {
+  for (const latencies of [[100], [100, 60], [60, 100], [900, 500], [500, 900]]) {
+    const deliver = node();
+    deliver({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
+    deliver(grant('preVoteResult', 300 * MILLI, 2));
+    const states = latencies.map((millis) => {
+      return deliver({ ...grant('voteResult', 300 * MILLI, 2), syncMicros: millis * MILLI });
+    });
+    t.equal(states.at(-1)?.context.votersSyncMicros, Math.max(...latencies) * MILLI);
+  }
+});
+
 test('raft: a former leader no longer waits for the slow disks of its election', async (t) => {
   const deliver = node();
   deliver({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });

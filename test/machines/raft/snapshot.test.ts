@@ -4,7 +4,14 @@
  */
 import { test } from 'tap';
 import { simpleConfiguration } from '../../../machines/raft/configuration.js';
-import { follower, HEARTBEAT_MS, messageTo, newLeader, TIMEOUT_MS } from './harness.js';
+import {
+  follower,
+  HEARTBEAT_MS,
+  messageTo,
+  newLeader,
+  type TestNode,
+  TIMEOUT_MS,
+} from './harness.js';
 
 const bytes = new Uint8Array(4);
 /** A snapshot of the entries up to index 5, which has term 2. */
@@ -183,4 +190,21 @@ test('leaders: replication continues after the installed snapshot', async (t) =>
   const sent = a.from('c').snapshotResult({ lastIndex: 4, isDone: true });
   t.hasStrict(messageTo('c', sent), { prevIndex: 4, prevTerm: 2, entries: '2' });
   t.equal(a.commitIndex, 4, 'the reply does not acknowledge the later entry');
+});
+
+test('leaders: however a transfer ends, its snapshot is released', async (t) => {
+  const endings: Record<string, (a: TestNode) => unknown> = {
+    'the follower installs it': (a) => a.from('c').snapshotResult({ lastIndex: 4, isDone: true }),
+    'the leader steps down': (a) => a.from('b').appendEntries({ term: 3 }),
+    'the follower is removed': (a) => {
+      const membership = { voters: ['a', 'b'], learners: [] };
+      a.handle({ type: 'changeRequested', membership, waiter: 'admin' });
+      for (let round = 0; round < 3; round++) a.from('b').acknowledge();
+    },
+  };
+  for (const [ending, end] of Object.entries(endings)) {
+    const { a } = leaderWithEmptyFollower();
+    end(a);
+    t.strictSame(a.effectsOf('releaseSnapshot'), [{ type: 'releaseSnapshot', to: 'c' }], ending);
+  }
 });
