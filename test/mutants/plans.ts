@@ -18,10 +18,12 @@ const SHARDS = ['shards', 'shards', 'shards', 'redis'];
 /** The first matching pattern applies. A scenario that is listed twice runs twice as many seeds. */
 const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] = [
   // The durable scenario needs a workflow. The system tests run it with their own workflows.
-  [/\/durable\//, []],
+  [/^src\/services\/durable\//, []],
+  [/^actors\/durable\//, SHARDS],
   [/^(machines|actors)\/raft\/|\/log-cache/, RAFT],
   [/^src\/runtime\/storage\//, ['raft', 'kv', 'raft', 'servers']],
-  [/^src\/store\//, ['servers']],
+  [/^src\/store\/remote\//, ['remote']],
+  [/^src\/store\/clients\//, ['remote', 'remote', 'servers']],
   [/\/mr-worker|^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],
   [/^machines\/(topology|store)\//, ['servers']],

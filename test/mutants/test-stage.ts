@@ -50,6 +50,7 @@ export async function runTestStage(
         {
           firstLimitMs: SUITES[suite].firstLimitMs,
           run: (active, limitMs) => build.run(file, active, limitMs),
+          isCaught: (mutant) => isCaught(resultOf(mutant)),
           onVerdict: (mutant, run) => {
             // Another job may have caught the mutant in the meantime.
             if (!isCaught(resultOf(mutant))) options.onResult(withRun(resultOf(mutant), file, run));

@@ -21,6 +21,8 @@ export interface TestFile {
   /** The time limit until the file's usual duration is known. */
   readonly firstLimitMs: number;
   run(active: readonly Mutant[], limitMs: number): Promise<TestRun>;
+  /** Whether a file that runs in parallel has caught the mutant in the meantime. */
+  isCaught?(mutant: Mutant): boolean;
   /** Receives the run that decided about a mutant. */
   onVerdict(mutant: Mutant, run: TestRun): void;
 }
@@ -38,7 +40,8 @@ export async function testMutants(
 ): Promise<string | undefined> {
   const pending = [mutants];
   let limitMs: number | undefined;
-  for (let active = pending.pop(); active !== undefined; active = pending.pop()) {
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
+    const active = next.filter((it) => !file.isCaught?.(it));
     if (active.length === 0) continue;
     let run = await file.run(active, limitMs ?? file.firstLimitMs);
     if (run.failure !== undefined && (active.length === 1 || limitMs === undefined)) {

@@ -25,7 +25,7 @@ test('mutants: no checker constructs the system, which would then lack the mutan
       IMPORTS,
     )) {
       const imported = `${posix.join(file, '..', from)}.ts`;
-      if (!/^actors\/(mover|raft|rsm|shards)\//.test(imported)) continue;
+      if (!/^actors\/(client|durable|kv|mover|raft|rsm|shards)\//.test(imported)) continue;
       const parts = names.split(',').map((name) => name.trim());
       if (!parts.some((name) => IS_PART.test(name))) continue;
       count++;

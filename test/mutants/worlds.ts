@@ -14,7 +14,9 @@ const BUILDERS = [
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^raft\/failover\.ts$/,
   /^(kv|shards)\/(replica|checked-rsm|operations|schedules|move-replayer|members|operator)\.ts$/,
-  /^(fuzzers|raft\/fuzzers|topology)\//,
+  /^(journal|remote|topology)\//,
+  // This checker compares the system with a restored copy of the same system.
+  /^restore\//,
   /^raft\/shell\/(checked-pace|replies)\.ts$/,
   /^redis\/(misc-commands\.ts$|port\/)/,
 ];
