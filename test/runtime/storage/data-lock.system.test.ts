@@ -171,3 +171,25 @@ test('data lock: a process keeps it after its main thread exits, while other thr
     await assertFree(t, directory, `${kind}: until all have ended`);
   }
 });
+
+/** The owner exits, but its parent does not reap it, as in a container without an init process. */
+const UNREAPED = `
+import os, subprocess, sys
+owner = subprocess.Popen([sys.executable, '-c'] + sys.argv[1:],
+    stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+assert os.waitid(os.P_PID, owner.pid, os.WEXITED | os.WNOWAIT).si_status == 0
+print('unreaped', flush=True)
+sys.stdin.read()
+`;
+
+test('data lock: a process that has exited releases it before it is reaped', {
+  skip: spawnSync('python3', ['--version']).status !== 0 && 'needs python3, of the package python3',
+}, async (t) => {
+  for (const kind of ['file', 'socket']) {
+    const directory = t.testdir();
+    mkdirSync(directory, { recursive: true });
+    (await DataDirectory.open(directory)).close();
+    await opener(t, ['python3', '-c', UNREAPED, ZOMBIE, directory, kind]);
+    await assertFree(t, directory, kind);
+  }
+});

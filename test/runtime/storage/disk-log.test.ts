@@ -16,7 +16,7 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'tap';
-import type { FsyncPolicy } from '../../../src/runtime/storage/actor-log.js';
+import { type FsyncPolicy, RECORD_BYTES_MAX } from '../../../src/runtime/storage/actor-log.js';
 import { openDiskLog } from '../../../src/runtime/storage/disk-log.js';
 import { LOG_ID_BYTES } from '../../../src/runtime/storage/log-format.js';
 import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
@@ -262,4 +262,22 @@ test('disk log: synced records survive repeated kills, in order', async (t) => {
     t.equal(count % 20, 0, 'batches are whole or not there');
   }
   t.ok(readdirSync(directory).length > 3, 'it went through several segments');
+});
+
+test('disk log: appends of any size during a background sync wait for the next one', async (t) => {
+  const root = t.testdir();
+  for (const sizeBytes of [1, RECORD_BYTES_MAX]) {
+    const directory = join(root, `${sizeBytes}`);
+    mkdirSync(directory);
+    const log = open(directory);
+    t.teardown(() => log.close());
+    t.same(texts(log.records()), []);
+    log.append(Uint8Array.of(1), 1);
+    log.flush();
+    const synced = new Promise<void>((resolve) => log.settleSoon(resolve));
+    for (const token of [2, 3, 4]) log.append(new Uint8Array(sizeBytes), token);
+    t.throws(() => log.settle(), /during a background sync/);
+    await synced;
+    t.equal(log.settle(), 1);
+  }
 });

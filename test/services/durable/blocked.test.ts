@@ -256,3 +256,19 @@ test('a result with a plain action is stepped once before its lock, and once aft
   await cluster.advance();
   t.equal(steps, 2);
 });
+
+test('skip() fails a job, whether or not its stored result can still be decoded', async (t) => {
+  const format = (): string => 'text';
+  for (const constants of [{ format }, {}]) {
+    const cluster = new TestCluster();
+    const src = fromPromise(async () => ({ format }));
+    const invoke = { src, onDone: { target: 'paid', actions: bug().actions }, onError: 'unpaid' };
+    const machine = machineOf({ initial: 'a', states: { a: { invoke }, paid: {}, unpaid: {} } });
+    const first = cluster.start(machine, { maxAttempts: 1, constants: { format } });
+    await first.create('1');
+    await cluster.advance();
+    await first.close();
+    const ref = cluster.start(machine, { maxAttempts: 1, constants }).get('1');
+    t.equal((await ref.skip()).value, 'unpaid');
+  }
+});

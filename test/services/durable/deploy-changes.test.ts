@@ -153,3 +153,33 @@ test('invokes that differ in their inputs may all get other transitions', async 
   await t.resolves(redeploy(invokes({}), invokes(edit)));
   await t.rejects(redeploy(invokes({}), invokes(edit).reverse()), { message: /ambiguous/ });
 });
+
+test('twin invokes are refused only if nothing tells them apart', async (t) => {
+  const logic = () => fromPromise(() => new Promise(() => {}));
+  const start = (one: object, other: object) => () => {
+    const invoke = [one, other].map((it) => ({ src: logic(), ...it }));
+    new TestCluster().start(createMachine({ invoke }));
+  };
+  const src = logic();
+  t.throws(start({}, {}), { code: 'USAGE', message: /told apart/ });
+  t.doesNotThrow(start({ id: 'a' }, { id: 'b' }), 'ids');
+  t.doesNotThrow(start({ id: 'a' }, {}), 'one id');
+  t.doesNotThrow(start({ input: 1 }, { input: 2 }), 'inputs');
+  t.doesNotThrow(start({ onDone: { actions: () => {} } }, {}), 'transitions');
+  t.doesNotThrow(start({ src }, { src }), 'the same logic');
+});
+
+test('a rollback keeps the instances that no later deploy has touched', async (t) => {
+  const parent = (version: string, childVersion: string) => {
+    const actors = { child: account(childVersion, 1) };
+    return createMachine({ version, invoke: { id: 'child', src: 'child' } }, { actors });
+  };
+  for (const lastChildVersion of ['1', '2', '3']) {
+    const cluster = new TestCluster();
+    await (await deploy(cluster, parent('1', '1'))).create('1');
+    (await deploy(cluster, parent('2', '2'), CENTS)).kill();
+    (await deploy(cluster, parent('3', lastChildVersion))).kill();
+    await cluster.advance(ROLLBACK_MS);
+    await t.resolves((await deploy(cluster, parent('1', '1'))).get('1').send(DEPOSIT));
+  }
+});

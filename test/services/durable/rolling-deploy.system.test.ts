@@ -1,4 +1,5 @@
 /** Rolling deploys and rollbacks with real stores and remote clients. */
+import { EventEmitter, once } from 'node:events';
 import { test } from 'tap';
 import { assign, createMachine } from 'xstate';
 import { connectDurable, type Migrate, startDurable } from '../../../src/entry/durable.js';
@@ -86,4 +87,22 @@ test('with attach, the only process of a directory rolls back at once', async (t
   await owner.close();
   await using restarted = await start('1');
   await t.rejects(restarted.get('account', 'ann').send(DEPOSIT), OUTDATED);
+});
+
+test('a hot reload of a remote client moves the timers to the newest handle', async (t) => {
+  const [peerPort = 0] = await freePorts(1);
+  const servers = [`127.0.0.1:${peerPort}`];
+  const other = { other: createMachine({}) };
+  const server = { peerPort, join: servers };
+  await using _server = await startDurable({ machines: other, dataDir: t.testdir(), ...server });
+  const timers = new EventEmitter();
+  const connect = (handle: string) => {
+    const after = { 50: { actions: () => void timers.emit('fired', handle) } };
+    return connectDurable({ servers, machines: { timer: createMachine({ after }) } });
+  };
+  await using old = await connect('old');
+  await using _reloaded = await connect('new');
+  const fired = once(timers, 'fired');
+  await old.create('timer', '1');
+  t.strictSame(await fired, ['new']);
 });

@@ -1,10 +1,11 @@
 import { once } from 'node:events';
-import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { createMachine } from 'xstate';
 import { connectDurable, startDurable, startStore } from '../../../src/index.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
+import { VERSION_FILE } from '../../../src/runtime/storage/data-directory.js';
 import { readAttachPort } from '../../../src/store/remote/attach-port.js';
 import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { RemoteStore } from '../../../src/store/remote/remote-store.js';
@@ -113,17 +114,27 @@ test('attach: both ends must know the private file of this very directory', asyn
   await t.rejects(startStore({ attach: true }), { code: 'USAGE' });
 });
 
-test('attach: a client closes instead of taking over a deleted directory', async (t) => {
-  const options = { dataDir: join(t.testdir(), 'data'), attach: true, replicas: 1 };
-  const owner = startProcess(t, 'owner', options);
-  await once(owner, 'message');
-  const durable = await startDurable({ ...options, machines });
-  t.teardown(() => durable.close());
-  await durable.create('ledger', '0');
-  rmSync(options.dataDir, { recursive: true });
-  await kill(owner);
-  await t.rejects(durable.create('ledger', '1'), { code: 'CLOSED' });
-});
+const LOSSES: Record<string, (dataDir: string) => void> = {
+  deleted: (dataDir) => rmSync(dataDir, { recursive: true }),
+  replaced: (dataDir) => {
+    renameSync(dataDir, `${dataDir}.old`);
+    cpSync(join(`${dataDir}.old`, VERSION_FILE), join(dataDir, VERSION_FILE));
+  },
+};
+
+for (const [loss, lose] of Object.entries(LOSSES)) {
+  test(`attach: a client closes instead of taking over a ${loss} directory`, async (t) => {
+    const options = { dataDir: join(t.testdir(), 'data'), attach: true, replicas: 1 };
+    const owner = startProcess(t, 'owner', options);
+    await once(owner, 'message');
+    const durable = await startDurable({ ...options, machines });
+    t.teardown(() => durable.close());
+    await durable.create('ledger', '0');
+    lose(options.dataDir);
+    await kill(owner);
+    await t.rejects(durable.create('ledger', '1'), { code: 'CLOSED' });
+  });
+}
 
 test('attach: a process that would replay the log with another session TTL is refused', async (t) => {
   const options = { dataDir: t.testdir(), attach: true, replicas: 1 };
