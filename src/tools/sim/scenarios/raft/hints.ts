@@ -77,6 +77,7 @@ export class HintSource {
     const hint = { term: tenure.term, isCertain: isDead && random.bernoulli(2, 3) };
     const withinMicros = random.pick([0, spreadMicros] as const);
     const text = `{${nodes}} get a ${isDead ? 'true' : 'false'} hint that ${tenure.name} is down`;
+    if (nodes.length === 0) return;
     if (this.#sim.allowsFault('hint', '', text)) this.send(nodes, hint, withinMicros);
   }
 
