@@ -1,9 +1,13 @@
 /** Locks with a long TTL. In a restored store, they must end neither early (S95) nor late (S46). */
 import { CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
-import { decodeHolder, encodeAcquire, encodeHolder } from '../../../../../actors/kv/commands.js';
+import {
+  decodeHolder,
+  decodeShortageResult,
+  encodeAcquire,
+  encodeHolder,
+} from '../../../../../actors/kv/commands.js';
 import type { Micros } from '../../../../../actors/ports.js';
 import type { Replicated } from '../../../../../actors/rsm/replicated.js';
-import { decodeShortageResult } from '../../../../../actors/kv/commands.js';
 import { TimeKeeper } from '../../../../../actors/rsm/time-keeper.js';
 import { encodeTime, stamp } from '../../../../../actors/rsm/wire.js';
 import type { GroupMachine } from '../../../../../actors/shards/group-machine.js';
