@@ -16,6 +16,7 @@ import type { LogFiles, SegmentFile } from './log-files.js';
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentSeed } from './log-format.js';
 import {
   type Disk,
+  isPlaceholder,
   type OpenSegment,
   openSegments,
   recoverRecords,
@@ -229,7 +230,8 @@ export function replayJournal(journal: Disk, segments: Segments, actor?: string)
     targets.set(path, file && { file });
     if (file === undefined) return;
     const header = decodeSegmentHeader(file.read(0, SEGMENT_HEADER_BYTES), journal.crc);
-    if (typeof header === 'string') return;
+    // A placeholder has the seed of the deleted segment, but its name may not be durable.
+    if (typeof header === 'string' || isPlaceholder(header)) return;
     targets.set(path, { file, seed: segmentSeed(header, journal.crc) });
   };
   const actorsWithDeletions = new Set<string>();

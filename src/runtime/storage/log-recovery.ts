@@ -253,7 +253,8 @@ export function redoLastDeletion({ files, crc }: Disk, { header }: OpenSegment):
   return true;
 }
 
-function isPlaceholder(header: SegmentHeader): boolean {
+/** Whether a segment is the empty file of an interrupted `redoLastDeletion`. */
+export function isPlaceholder(header: SegmentHeader): boolean {
   return header.capacityBytes === SEGMENT_HEADER_BYTES;
 }
 
@@ -270,9 +271,15 @@ export function secureDeletions(disk: Disk): boolean {
     if (!(error instanceof ConclaveError) && codeOf(error) !== 'ENOENT') throw error;
   }
   if (oldest === undefined) return true;
-  if (!isPlaceholder(oldest.header)) return redoLastDeletion(disk, oldest);
-  disk.files.remove(oldest.name);
-  return true;
+  try {
+    if (!isPlaceholder(oldest.header)) return redoLastDeletion(disk, oldest);
+    disk.files.remove(oldest.name);
+    return true;
+  } catch (error) {
+    // A rename can need space too, and some file systems report a full disk only in a sync.
+    if (isDiskFull(error)) return false;
+    throw error;
+  }
 }
 
 /** Reads a segment's batches, starting at the first one or at the position given to `beginAt`. */
