@@ -1,0 +1,213 @@
+/** The cases that the simulator's clients never cause: invalid frames, floods and wrong tokens. */
+import { EventEmitter } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'tap';
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { encodeQueries } from '../../../actors/rsm/wire.js';
+import { encodeAsk } from '../../../actors/shards/group-commands.js';
+import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
+import { openAttachPort, readAttachPort } from '../../../src/store/remote/attach-port.js';
+import {
+  CALLS_MAX,
+  CLIENT_PROTOCOL,
+  clientFrame,
+  messageIn,
+  TO_CLIENT,
+  TO_SERVER,
+  type ToClient,
+  type ToServer,
+} from '../../../src/store/remote/client-protocol.js';
+import { ClientRelay } from '../../../src/store/remote/client-relay.js';
+import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
+import { RemoteStore } from '../../../src/store/remote/remote-store.js';
+import { checkedPayload, ensure } from '../../../src/store/remote/request-check.js';
+import type { Candidate } from '../../../src/store/remote/server-connector.js';
+import type { Store } from '../../../src/store/store.js';
+import { ManualLoop } from '../clients/manual-loop.js';
+
+const HELLO = {
+  type: 'hello',
+  protocol: CLIENT_PROTOCOL,
+  role: 'caller',
+  secret: 's',
+  token: '',
+  routesByGroup: true,
+} as const;
+const VALID = encodeQueries([Uint8Array.of(1)]).slice();
+const INVALID = encodeQueries([Uint8Array.of(1), Uint8Array.of(2)]).slice();
+const CALL = {
+  type: 'call',
+  id: 1,
+  to: 'n1',
+  kind: 'rsmRead',
+  timeoutMs: 1e9,
+  payload: VALID,
+} as const;
+
+function check(bytes: Uint8Array): boolean {
+  ensure(bytes[0] === 1, 'a bad query');
+  return false;
+}
+
+/** A relay whose replicas never reply. */
+function startRelay() {
+  const loop = new ManualLoop();
+  const events = new EventEmitter();
+  const calls: object[] = [];
+  const replicas = {
+    events,
+    rsm: { sessionTtlMicros: 1 },
+    layout: { nodes: ['n1', 'dead'], addressOf: String },
+    health: { collectors: [] },
+    lifecycle: { onStateChange: (listener: () => void) => events.on('state', listener) },
+    capacity: {},
+    system: { clusterVersion: 4, endpoint: () => ({ call: (it: object) => calls.push(it) }) },
+    addDeathListener: () => {},
+    isDead: (node: string) => node === 'dead',
+  };
+  const description = { content: 'kv', shards: 1, isSharded: false };
+  const store = { shards: 1, replicas, topology: { description } } as unknown as Store;
+  const relay = new ClientRelay(store, check, { ...NODE_PORTS, loop });
+  const setLifecycle = (fields: object): void => {
+    Object.assign(replicas.lifecycle, fields);
+    events.emit('state');
+  };
+  const stop = (): void => setLifecycle({ state: 'draining', isStopping: true });
+  /** Sends the messages on a new connection, and returns the list of the relay's messages. */
+  const send = (...messages: (ToServer | Uint8Array)[]): ToClient[] => {
+    const received: ToClient[] = [];
+    const write = (parts: readonly Uint8Array[]): void => {
+      received.push(messageIn(TO_CLIENT, Buffer.concat(parts).subarray(4)));
+    };
+    const destroy = (): void => loop.soon(() => handler.closed(undefined));
+    const end = (last: Uint8Array): void => {
+      write([last]);
+      destroy();
+    };
+    const handler = relay.accept({ write, end, destroy, waitingBytes: 0 });
+    const frames = messages.map((it) => ('type' in it ? clientFrame(TO_SERVER, it) : it));
+    handler.received(Buffer.concat(frames));
+    loop.advance();
+    return received;
+  };
+  return { relay, store, replicas, loop, calls, send, setLifecycle, stop };
+}
+
+test('relay: an invalid message ends the connection for good, and reaches no replica', async (t) => {
+  for (const messages of [
+    [CALL],
+    [{ ...HELLO, protocol: 99 }],
+    [{ ...HELLO, secret: 's'.repeat(5000) }],
+    [HELLO, Uint8Array.of(0, 0, 0, 2)],
+    [HELLO, { ...CALL, payload: INVALID }],
+  ]) {
+    const { send, calls, relay, loop } = startRelay();
+    t.match(send(...messages, HELLO, CALL).at(-1), { type: 'refused', isFinal: true });
+    t.same([calls, relay.hasClients, loop.timers], [[], false, []]);
+  }
+});
+
+test('relay: the queries for a shard are checked too', async (t) => {
+  const sender = { ...NODE_PORTS, address: 'me', shards: 1 };
+  const ask = (shard: number, queries: Uint8Array) => () => {
+    const payload = encodeQueries([encodeAsk(shard, queries)]);
+    checkedPayload({ ...CALL, payload }, 'group', sender, check);
+  };
+  t.doesNotThrow(ask(0, VALID));
+  t.throws(ask(0, INVALID), /bad query/);
+  t.throws(ask(1, VALID), /no shard 1/);
+});
+
+test('relay: calls go only to live replicas, with a bounded number and timeout', async (t) => {
+  const { send, calls, loop, relay } = startRelay();
+  const flood = Array.from({ length: CALLS_MAX() + 1 }, () => CALL);
+  const received = send(HELLO, { ...CALL, to: 'other' }, { ...CALL, to: 'dead' }, ...flood);
+  t.same(
+    received.map((it) => it.type),
+    ['welcome', 'reply', 'reply', 'reply'],
+  );
+  t.equal(calls.length, CALLS_MAX());
+  t.match(calls[0], { to: 'n1', timeoutMs: 120_000 });
+  loop.advance(11_000);
+  t.ok(relay.hasClients);
+  loop.advance(2000);
+  t.notOk(relay.hasClients, 'a silent client is disconnected');
+});
+
+test('relay: a server that cannot serve sends its clients to another one', async (t) => {
+  const refused = [{ type: 'refused', isFinal: false }];
+  for (const fields of [{ isStopping: true }, { conflict: 'a conflict' }]) {
+    const { send, setLifecycle, loop, relay, calls } = startRelay();
+    send(HELLO);
+    setLifecycle(fields);
+    loop.advance(500);
+    t.notOk(relay.hasClients);
+    t.match(send(HELLO, CALL), refused);
+    t.same(calls, []);
+  }
+  const { send, replicas } = startRelay();
+  replicas.system.clusterVersion = CLUSTER_VERSION_2;
+  t.match(send(HELLO), refused);
+});
+
+test('relay: clients learn at once when a shortage starts and ends', async (t) => {
+  const { send, replicas, loop } = startRelay();
+  const received = send(HELLO);
+  const shortage = { code: 'DISK_FULL', message: 'full' };
+  for (const [event, capacity] of [
+    ['disk', { shortage }],
+    ['disk', { shortage }],
+    ['memory', {}],
+  ] as const) {
+    replicas.events.emit(event);
+    replicas.capacity = capacity;
+    loop.advance();
+  }
+  t.same(
+    received.map((it) => 'status' in it && it.status.shortages),
+    [[], [shortage], []],
+  );
+});
+
+test('attach port: it needs the token, and the next owner learns of its clients', async (t) => {
+  const dataDir = t.testdir();
+  const own = async () => {
+    const { store, relay, stop, setLifecycle } = startRelay();
+    const isShared = await openAttachPort(store, relay, dataDir);
+    setLifecycle({ state: 'ready' });
+    return { isShared, stop };
+  };
+  const attach = async (changes: Partial<Candidate>): Promise<string | undefined> => {
+    const candidates = () => [{ ...(readAttachPort(dataDir) as Candidate), ...changes }];
+    const transport = new SocketTransport(undefined);
+    const client = new RemoteStore(
+      { content: 'kv', role: 'caller', transport, candidates },
+      NODE_PORTS,
+    );
+    return (await client.connect(undefined).finally(() => client.close()))?.message;
+  };
+  (await own()).stop();
+  t.equal(readAttachPort(dataDir), undefined, 'an owner without clients deletes its file');
+  const former = await own();
+  const owner = await own();
+  former.stop();
+  t.match(await attach({ token: 'other' }), /wrong token/);
+  t.equal(owner.isShared(), false);
+  t.equal(await attach({}), undefined);
+  t.equal(owner.isShared(), true);
+  owner.stop();
+  const next = await own();
+  next.stop();
+  t.equal(next.isShared(), true);
+  for (const [content, isShared] of [
+    ['{', true],
+    ['{"port":1,"directory":"a copy"}', false],
+  ] as const) {
+    writeFileSync(join(dataDir, 'attach.json'), content);
+    t.equal(readAttachPort(dataDir), undefined);
+    const later = await own();
+    later.stop();
+    t.equal(later.isShared(), isShared, content);
+  }
+});
