@@ -382,14 +382,16 @@ function predecessorOf(
   unused: readonly Actor[],
 ): Actor | undefined {
   const { invokes } = declarationsOf(machineSnapshotOf(parent)._nodes);
-  const isPositional = (name: string): boolean => /^\d+\./.test(name);
-  // An id that XState derives from a position is weaker evidence than the name of the logic.
+  // An id that XState derives from a position is weaker evidence than the name of the logic. The
+  // name of inline logic is itself a position, so its id counts even if it looks like `1.paying`.
+  const isWeakId = (it: { readonly id: string; readonly src: unknown }): boolean =>
+    /^\d+\./.test(it.id) && !String(it.src).startsWith('xstate.invoke.');
   const followsId = (it: Actor): boolean =>
     invokes.some(([other]) => other === it.id) &&
-    !(isPositional(it.id) && invokes.some(([, other]) => other === it.src));
+    !(isWeakId(it) && invokes.some(([, other]) => other === it.src));
   const sameId = unused.find((it) => it.id === id && followsId(it));
   const sameLogic = unused.filter((it) => it.src === src && !followsId(it));
-  if (sameId !== undefined && !isPositional(id)) return sameId;
+  if (sameId !== undefined && !isWeakId({ id, src })) return sameId;
   if (sameLogic.length <= 1) return sameLogic[0] ?? sameId;
   throw new Error(`it is ambiguous which '${src}' becomes '${id}'; keep the ids of the invokes`);
 }

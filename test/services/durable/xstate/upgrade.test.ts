@@ -278,6 +278,22 @@ test('a migration continues, starts and stops the invoked jobs', async (t) => {
   }
 });
 
+test('inline jobs keep their inputs if their default ids are written out', async (t) => {
+  for (const ids of [['1.m'], ['1.m', '2.m']]) {
+    const cluster = new TestCluster();
+    const jobs = new Jobs();
+    const machineOf = (all: string[]) =>
+      createMachine({ id: 'm', invoke: all.map((id) => ({ id, src: jobs.promise, input: id })) });
+    const old = cluster.start(machineOf(['0.m', ...ids]));
+    await old.create('1');
+    await old.close();
+    const [, ...expected] = jobs.runs.splice(0);
+    cluster.start(machineOf(ids), { migrate: { m: keep } });
+    await cluster.advance();
+    t.strictSame(jobs.runs, expected);
+  }
+});
+
 test('a job that becomes a reducer starts again, with its systemId and onSnapshot', async (t) => {
   const rest = {
     systemId: 'counter',
