@@ -14,6 +14,7 @@ import type { HostPorts } from '../../../src/services/durable/ports.js';
 import { countsOf, type InstanceCounts } from '../../../src/services/durable/queries.js';
 import { Sweeper } from '../../../src/services/durable/sweeper.js';
 import { SimStore } from '../../../src/tools/durable-sim/sim-store.js';
+import { withLimitValues } from '../../limit-values.js';
 
 interface Timer {
   readonly owner: object;
@@ -53,6 +54,8 @@ export class TestCluster {
   clusterVersion = CLUSTER_VERSION;
   /** The time that passes between the execution of a request and its reply. */
   replyDelayMs = 0;
+  /** Other values for the size limits that shards and batches read, by name. */
+  limits: Readonly<Record<string, number>> = {};
   readonly store: SimStore;
   readonly #hosts = new Map<string, Host>();
   readonly #timers = new Set<Timer>();
@@ -93,14 +96,14 @@ export class TestCluster {
           // Any host may be a remote client, whose requests a server validates.
           DURABLE_CONTENT.check(bytes, { address, shard, shards: this.store.shards });
           this.requests[kind]++;
-          const result = this.store.execute(shard, kind, bytes);
+          const result = withLimitValues(this.limits, () => this.store.execute(shard, kind, bytes));
           this.stall(this.replyDelayMs);
           const isLost = bytes[0] === this.loseReplyOf;
           if (isLost) {
             this.loseReplyOf = undefined;
             this.onLostReply();
           }
-          queueMicrotask(() => {
+          this.#soon(() => {
             if (!incarnation.isOver) done(isLost ? LOST : { ok: true, result, isRepeated: false });
           });
         },
@@ -165,6 +168,10 @@ export class TestCluster {
     this.#nowMs += ms;
   }
 
+  readonly #soon = (run: () => void): void => {
+    queueMicrotask(() => withLimitValues(this.limits, run));
+  };
+
   #loop(owner: object): EventLoop {
     const add = (timer: Timer): Timer => {
       this.#timers.add(timer);
@@ -177,8 +184,8 @@ export class TestCluster {
       after: (delayMs, run) => add({ owner, run, atMs: this.#nowMs + delayMs }),
       every: (periodMs, run) => add({ owner, run, periodMs, atMs: this.#nowMs + periodMs }),
       cancel: (timer) => void this.#timers.delete(timer as Timer),
-      soon: queueMicrotask,
-      gather: queueMicrotask,
+      soon: this.#soon,
+      gather: this.#soon,
     };
   }
 }

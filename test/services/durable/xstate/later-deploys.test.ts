@@ -5,6 +5,7 @@ import { isOutdated } from '../../../../src/services/durable/own-deploys.js';
 import { essenceOfSource } from '../../../../src/services/durable/xstate/source-digest.js';
 import {
   deploy,
+  fail,
   GO,
   Jobs,
   KEEP,
@@ -300,4 +301,22 @@ test('a rollback refuses only the versions that a migration may have written', a
     await cluster.advance(ROLLBACK_MS);
     t.equal(await outcomeOf(old.get('0').send(GO)), outcome, name);
   }
+});
+
+test('a rollback from an unknown shape does not block the stored result of a job', async (t) => {
+  const cluster = new TestCluster();
+  let isBroken = true;
+  const invoke = {
+    src: untyped.fromPromise(async () => 7),
+    onDone: {
+      actions: assign(({ event }: Untyped) => (isBroken ? fail() : { sum: event.output })),
+    },
+  };
+  const old = await deploy(cluster, createMachine({ invoke }));
+  (await deploy(cluster, createMachine({ invoke, on: { ['e'.repeat(300_000)]: {} } }))).kill();
+  await cluster.advance(ROLLBACK_MS);
+  const ref = await old.create('1');
+  await cluster.advance();
+  isBroken = false;
+  t.equal((await ref.getSnapshot()).context.sum, 7);
 });
