@@ -37,9 +37,11 @@ export function fakeGlobals(
 /** Changes the real prototype, because dates in operations and snapshots inherit from it too. */
 function inZone<T>({ dateMethods, DateTimeFormat }: TimeZone, run: () => T): T {
   const { prototype } = Date;
-  const realMethods = Object.keys(dateMethods).map((it) => [it, Reflect.get(prototype, it)]);
+  // Libraries copy a date with `new date.constructor(…)`.
+  const methods = { ...dateMethods, constructor: Date };
+  const realMethods = Object.keys(methods).map((it) => [it, Reflect.get(prototype, it)]);
   const realFormat = Intl.DateTimeFormat;
-  Object.assign(prototype, dateMethods);
+  Object.assign(prototype, methods);
   Intl.DateTimeFormat = DateTimeFormat;
   try {
     return run();

@@ -34,8 +34,14 @@ export function failedCondition<T>(check: (input: T) => unknown, input: T): stri
 }
 
 /** Lists the changed fields, each with the kind of its new value, as in `.stock fell negative`. */
-export function changesOf(before: unknown, after: unknown, depth = 0): string[] {
-  if (isDeepStrictEqual(before, after)) return [];
+export function changesOf(
+  before: unknown,
+  after: unknown,
+  depth = 0,
+  visited = new Set<unknown>(),
+): string[] {
+  if (visited.has(after) || isDeepStrictEqual(before, after)) return [];
+  if (isData(after)) visited.add(after);
   const old = partsOf(before);
   const parts = depth < DEPTH_MAX && isData(after) ? partsOf(after) : undefined;
   if (parts === undefined) {
@@ -48,7 +54,7 @@ export function changesOf(before: unknown, after: unknown, depth = 0): string[] 
     return [parts.size > before.length ? ' grew' : ' shrank'];
   }
   const changes = [...new Set([...parts.keys(), ...(old?.keys() ?? [])])].flatMap((key) => {
-    return changesOf(old?.get(key), parts.get(key), depth + 1).map(
+    return changesOf(old?.get(key), parts.get(key), depth + 1, visited).map(
       (it) => withoutNumbers(key) + it,
     );
   });

@@ -4,14 +4,27 @@
  *
  * A "wall time" is a local date and time, encoded in milliseconds as if it were UTC.
  */
+import { getOrAdd } from '../../../actors/get-or-add.js';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 const FIELDS = ['FullYear', 'Month', 'Date', 'Hours', 'Minutes', 'Seconds'] as const;
 const LOCALE_METHODS = ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString'] as const;
-/** ECMAScript reads an ISO date without a time as UTC. */
+/** JavaScript reads an ISO date without a time as UTC. */
 const ISO_DATE = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$/;
 const EXPLICIT_ZONE = /(?<![a-z])(Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:[\d.]+([+-]|.*[\sm][+-])\d/i;
+
+const FORMAT_METHODS = [
+  'format',
+  'formatToParts',
+  'formatRange',
+  'formatRangeToParts',
+  'resolvedOptions',
+] as const;
+/** The property of an emulated `Intl.DateTimeFormat` that names its zone. */
+const ZONE_NAME = Symbol('zone');
+/** The range of a `Date`, whose end programs use for "never". */
+const DATE_MS_MAX = 8.64e15;
 
 const RealDate = Date;
 const RealFormat = Intl.DateTimeFormat;
@@ -25,9 +38,10 @@ export class TimeZone {
   /** Replacements for the methods of `Date.prototype` that use the local zone. */
   readonly dateMethods: Record<string, unknown> = {};
   readonly DateTimeFormat = new Proxy(RealFormat, {
-    apply: (real, _, [locales, options]) => real(locales, this.#withZone(options)),
+    get: (real, name) => (name === ZONE_NAME ? this.name : Reflect.get(real, name)),
+    apply: (real, _, [locales, options]) => localFormat(real(locales, options), locales, options),
     construct: (real, [locales, options], target) => {
-      return Reflect.construct(real, [locales, this.#withZone(options)], target);
+      return localFormat(Reflect.construct(real, [locales, options], target), locales, options);
     },
   });
   readonly #formats: { long?: Intl.DateTimeFormat; longOffset?: Intl.DateTimeFormat } = {};
@@ -93,14 +107,9 @@ export class TimeZone {
     for (const name of LOCALE_METHODS) {
       const real = RealDate.prototype[name];
       this.#define(name, (date, locales: string, options: Options) => {
-        return real.call(date, locales, this.#withZone(options));
+        return real.call(date, locales, withZone(options, this.name));
       });
     }
-  }
-
-  #withZone(options: Options): Options {
-    if (options?.timeZone !== undefined) return options;
-    return Object.create(Object(options), { timeZone: { value: this.name } });
   }
 
   #label(timeZoneName: 'long' | 'longOffset', unixMs: number): string {
@@ -122,7 +131,8 @@ export class TimeZone {
   }
 
   #wall(date: Date): Date {
-    return new RealDate(date.getTime() + this.#offsetMs(date.getTime()));
+    const wallMs = date.getTime() + this.#offsetMs(date.getTime());
+    return new RealDate(Math.max(-DATE_MS_MAX, Math.min(DATE_MS_MAX, wallMs)));
   }
 
   /** A time that a clock change skips or repeats uses the offset from before the change. */
@@ -131,4 +141,31 @@ export class TimeZone {
     const after = this.#offsetMs(wallMs + DAY_MS);
     return wallMs - ([before, after].find((it) => this.#offsetMs(wallMs - it) === it) ?? before);
   }
+}
+
+function withZone(options: Options, name: string | undefined): Options {
+  if (options?.timeZone !== undefined) return options;
+  return Object.create(Object(options), { timeZone: { value: name } });
+}
+
+/**
+ * Makes a formatter without a `timeZone` use the zone of each call. The replicas share packages, so
+ * one replica may use a formatter that a package has cached for another.
+ */
+function localFormat(
+  format: Intl.DateTimeFormat,
+  locales: string,
+  options: Options,
+): Intl.DateTimeFormat {
+  if (options?.timeZone !== undefined) return format;
+  const byZone = new Map<string | undefined, Intl.DateTimeFormat>();
+  for (const method of FORMAT_METHODS) {
+    const value = (...given: unknown[]): unknown => {
+      const name: string | undefined = Reflect.get(Intl.DateTimeFormat, ZONE_NAME);
+      const zoned = getOrAdd(byZone, name, () => new RealFormat(locales, withZone(options, name)));
+      return Reflect.apply(zoned[method], zoned, given);
+    };
+    Object.defineProperty(format, method, { value });
+  }
+  return format;
 }

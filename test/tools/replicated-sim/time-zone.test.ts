@@ -15,6 +15,8 @@ const METHODS = Object.getOwnPropertyNames(Date.prototype).filter((it) => {
 function observe(): Record<string, unknown> {
   const seen: Record<string, unknown> = {
     fields: [new Date(2030, 0), new Date(99, 14, 40, 2, 30), new Date(2030, NaN)].map(Number),
+    copy: new (new Date(0).constructor as DateConstructor)(2030, 0, 1).getHours(),
+    never: [8.64e15, -8.64e15].map((it) => new Date(it).getFullYear()),
     zone: Intl.DateTimeFormat().resolvedOptions().timeZone,
     local: new Intl.DateTimeFormat('en', { timeStyle: 'full' }).format(1e12),
     explicit: new Date(0).toLocaleString('en', { timeZone: 'Asia/Tokyo' }),
@@ -43,3 +45,14 @@ for (const name of ['America/Los_Angeles', 'Pacific/Chatham', 'UTC']) {
     t.end();
   });
 }
+
+test('time zone: a formatter that a package has cached uses the zone of each replica', async (t) => {
+  let cached: Intl.DateTimeFormat | undefined;
+  const weekday = (): string => {
+    cached ??= new Intl.DateTimeFormat('en-US', { weekday: 'long' });
+    return cached.format(new Date(2030, 0, 4));
+  };
+  for (const name of ['America/Los_Angeles', 'Pacific/Chatham']) {
+    t.equal(fakeGlobals(Date.now, Math.random, new TimeZone(name))(weekday), 'Friday', name);
+  }
+});
