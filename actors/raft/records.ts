@@ -281,7 +281,8 @@ class Recovery {
 
   /** The snapshot's file, or the bytes of the chunk records that preceded the marker. */
   #bytesOf(sizeBytes: number, file: unknown): SnapshotBytes {
-    const bytes = concatenate(this.#pieces);
+    // An empty snapshot has no chunks, so any chunks are left from one that a crash interrupted.
+    const bytes = concatenate(sizeBytes === 0 ? [] : this.#pieces);
     this.#pieces = [];
     return file === undefined ? bytes : { file: text(file), sizeBytes };
   }

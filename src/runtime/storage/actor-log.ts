@@ -5,7 +5,8 @@
  *
  * In one turn an actor appends any number of records and then syncs once. Those records form a
  * batch, which takes one write and one sync. After a crash the log holds a prefix of the batches
- * that includes every batch whose sync returned.
+ * that includes every batch whose sync returned. A full batch can end in the middle of a turn, so
+ * only a single record is atomic.
  */
 
 /** The maximum size of a record. Appending a larger one is a programmer error. */

@@ -3,8 +3,8 @@
  * code is pure, and shared by the real disk and the simulator.
  *
  * A log is a sequence of segment files. A segment is preallocated with zeros, starts with a header
- * of one sector, and holds batches. A batch is the records of one turn, written with one write and
- * one sync. All integers are little-endian.
+ * of one sector, and holds batches. A batch is usually the records of one turn, and takes one write
+ * and one sync. All integers are little-endian.
  *
  *     segment  magic 8 · version 4 · number 4 · first sequence 8 · log id 8 · capacity 4 · 0… ·
  *              crc 4

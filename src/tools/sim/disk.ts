@@ -249,14 +249,14 @@ export class SimDisk {
   }
 
   /**
-   * Writes a batch and syncs it after the previous sync. Only the last record carries the token
-   * `upTo`, because a log with a full buffer may sync in the middle of a batch. Throws `STORAGE` on
-   * failure.
+   * Writes a batch and syncs it after the previous sync. A log with a full buffer may sync in the
+   * middle of a batch, so `tokens` gives each record its own token. By default, only the last
+   * record has a new one, `upTo`. Throws `STORAGE` on failure.
    */
-  write(records: readonly Uint8Array[], upTo: number): void {
+  write(records: readonly Uint8Array[], upTo: number, tokens: readonly number[] = []): void {
     const log = this.#openLog();
     for (const [at, record] of records.entries()) {
-      const token = at === records.length - 1 ? upTo : this.#writtenUpTo;
+      const token = at === records.length - 1 ? upTo : (tokens[at] ?? this.#writtenUpTo);
       log.append(record, token);
       this.#waiting.push([record, upTo]);
     }

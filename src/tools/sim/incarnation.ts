@@ -94,6 +94,7 @@ export class Incarnation {
   readonly #numbers: RequestNumbers;
   readonly #cleanups: (() => void)[] = [];
   #writes: Uint8Array[] = [];
+  readonly #writeTokens: number[] = [];
   readonly #tokens = new TokenSequences();
   /** Its `position` is the sequence number of the next record, counted across restarts. */
   readonly #archive: IncarnationArchive;
@@ -361,6 +362,7 @@ export class Incarnation {
     const { kernel, name, wire } = this.#context;
     const bytes = wire.slab.copy(record);
     this.#writes.push(bytes);
+    this.#writeTokens.push(token);
     this.#processor.bytes(bytes);
     this.#tokens.note(token, this.#archive.position++);
     kernel.record(name, { type: 'write', token, sizeBytes: bytes.length });
@@ -368,7 +370,7 @@ export class Incarnation {
 
   #commit(upTo: number): boolean {
     if (this.#writes.length === 0) return true;
-    this.#context.disk.write(this.#writes, upTo);
+    this.#context.disk.write(this.#writes, upTo, this.#writeTokens.splice(0));
     this.#writes = [];
     return false;
   }

@@ -276,6 +276,8 @@ test('raft recovery: a crash after any record of a snapshot loses no entry', asy
     const conflict = concatenate([entriesHeader(5, [[2, 1]]), text('x')]);
     const { cache } = reopened([...kept, conflict]);
     t.same(commands(cache).slice(-2), ['4dd', '5x'], 'a later leader can still truncate the log');
+    const empty = headerOf([3, 6, 1, [['a'], [], [], []], 0, false, 1, null]);
+    t.equal(reopened([...kept, empty]).snapshots.latest?.source.sizeBytes, 0, 'an empty snapshot');
   }
 });
 
