@@ -269,8 +269,9 @@ class SimRun {
         `the injected bug was not caught; that can take up to ${BUG_SEEDS.last} seeds`,
       );
     }
+    const label = this.#values.shrink && this.#shrunk ? 'Before shrinking: ' : '';
     this.#output.print(
-      `${plural(seeds, 'seed')}, ${plural(failures.length, 'failure')}; ` +
+      `${label}${plural(seeds, 'seed')}, ${plural(failures.length, 'failure')}; ` +
         `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
         `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time); ` +
         `trace hash ${traceHash}`,

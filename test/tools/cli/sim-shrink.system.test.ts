@@ -78,3 +78,8 @@ test('sim --keep: refuses a misspelt source', async (t) => {
   const line = 'sim --scenario exactly-once --seed 1 --duration 1 --keep crahs:1';
   t.match(await conclave(line.split(' ')), { code: 2, stderr: /keep names 'crahs'/ });
 });
+
+test('sim --shrink: says that its summary describes the original run', async (t) => {
+  const words = 'sim --bug A4-vote-forgotten --seeds 1..50 --jobs 1 --shrink'.split(' ');
+  t.match((await conclave(words)).stdout, /^Before shrinking: \d+ seeds?, .*trace hash/m);
+});

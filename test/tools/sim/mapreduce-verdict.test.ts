@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import type { ClientNews, JobStatusResult } from '../../../machines/mapreduce/messages.js';
-import type { SimJob } from '../../../src/tools/sim/scenarios/mapreduce-app.js';
+import { type SimJob, sequentialRun } from '../../../src/tools/sim/scenarios/mapreduce-app.js';
 import { checkJob } from '../../../src/tools/sim/scenarios/mapreduce-verdict.js';
 
 const FULL: ClientNews = { type: 'commitFailed', message: 'the disk is full' };
@@ -35,5 +35,23 @@ test('mapreduce: the outcome of a job must match its input and its user’s acti
     verdictOf('succeeded', { type: 'committed' }, { variant: 'poison' }),
     /in spite of a poisoned/,
   );
+  t.end();
+});
+
+test('mapreduce: a wrong output is reported by its first differing line', (t) => {
+  const job: SimJob = { variant: 'none', inputs: ['a be be\n'], plan: [], reduces: 1 };
+  const status = { phase: 'succeeded', report: { skipped: [] } } as unknown as JobStatusResult;
+  const check = (...committed: string[]) => {
+    return checkJob(status, { job, news: { type: 'committed' }, committed, sometimes: () => {} });
+  };
+  t.equal(check(...sequentialRun(job)), undefined);
+  t.equal(
+    check('a 1\nbe 1\n'),
+    'S24: mr-out-0 has "be 1" in line 2, but a sequential run produces "be 2"',
+  );
+  t.match(check(''), 'has nothing in line 1');
+  t.match(check('a 1\nbe 2'), '"be 2" without a newline in line 2');
+  t.match(check('a 1\nbe 2\nsea 1\n'), /"sea 1" in line 3, .* nothing$/);
+  t.match(check(), 'the number of output files is 0');
   t.end();
 });

@@ -266,8 +266,10 @@ class Run {
     const groups = new Map<string, string[]>();
     for (const { file, attempt: lostMap } of attempt.inputs) {
       const contents = files.read(file);
-      if (contents === undefined)
-        this.#narrate(`reads the lost file ${file.path} in ${attempt.id}`);
+      if (contents === undefined) {
+        const result = readsUnchecked ? 'treats it as empty' : 'fails the attempt';
+        this.#narrate(`reads the lost file ${file.path} in ${attempt.id}: ${result}`);
+      }
       if (contents === undefined && !readsUnchecked) {
         const message = `${file.path} is missing or damaged`;
         return { type: 'failed', failure: { kind: 'inputLost', message, lostMap } };

@@ -54,10 +54,24 @@ function checkOutput({ job, committed }: Ending): string | undefined {
     return `S24: the output mixes two attempts of the same map task: ${mixed}`;
   }
   const expected = sequentialRun(job);
-  const words = (texts: readonly string[]) =>
-    texts.map((text) => text.replaceAll(/^\S+ 0\n/gm, ''));
-  const wrong = expected.findIndex((text, i) => text !== words(plain)[i]);
-  if (wrong < 0 && committed.length === expected.length) return undefined;
-  const [actual, wanted] = [plain[wrong], expected[wrong]].map((it) => JSON.stringify(it ?? ''));
-  return `S24: mr-out-${wrong} contains ${actual}, but a sequential run produces ${wanted}`;
+  if (committed.length !== expected.length) {
+    const counts = `${committed.length}, but a sequential run produces ${expected.length}`;
+    return `S24: the number of output files is ${counts}`;
+  }
+  const actual = plain.map((text) => text.replaceAll(/^\S+ 0\n/gm, ''));
+  const wrong = expected.findIndex((text, i) => text !== actual[i]);
+  if (wrong < 0) return undefined;
+  return `S24: mr-out-${wrong} ${firstDifference(actual[wrong] ?? '', expected[wrong] ?? '')}`;
+}
+
+/** Describes the first line in which two different files differ. */
+function firstDifference(actual: string, expected: string): string {
+  const [found = [], wanted = []] = [actual, expected].map((it) => it.match(/.*\n|.+/g) ?? []);
+  let at = 0;
+  while (at < found.length && found[at] === wanted[at]) at++;
+  const [has, lacks] = [found[at], wanted[at]].map((line) => {
+    if (line === undefined) return 'nothing';
+    return line.endsWith('\n') ? `"${line.slice(0, -1)}"` : `"${line}" without a newline`;
+  });
+  return `has ${has} in line ${at + 1}, but a sequential run produces ${lacks}`;
 }

@@ -33,6 +33,7 @@ const COLUMNS_CHARS = 26;
 /** A line does not break inside short brackets, or between a number and its unit. */
 const UNBREAKABLE = /\([^()]{1,24}\)|(log )?\[[^[\]]{1,24}\]|\d ms\b/g;
 const NO_BREAK_SPACE = '\u00a0';
+const SYMBOLS = { '*': 'a step of a node', '!': 'a fault', X: 'a crash or stop' };
 
 /** A step matters as much as its most important consequence. */
 export function described(input: string, facts: readonly Fact[]): Description {
@@ -110,6 +111,12 @@ function abbreviated(name: Address): string {
   return word.length > COLUMN_CHARS + 1 ? word.slice(0, COLUMN_CHARS) : word;
 }
 
+/** Returns a line that explains the symbols of the rows, unless they need no explanation. */
+export function symbolLegend(rows: readonly Row[]): string[] {
+  const used = Object.entries(SYMBOLS).filter(([it]) => rows.some(({ symbol }) => symbol === it));
+  return used.length === 0 ? [] : [used.map(([it, meaning]) => `${it}: ${meaning}.`).join(' ')];
+}
+
 /** Returns a heading and the lines of each row. The most active `nodes` get a column. */
 export function drawDiagram(rows: readonly Row[], nodes: readonly Address[]): string[] {
   const headings = headingsOf(rows, nodes);
@@ -130,7 +137,10 @@ export function drawDiagram(rows: readonly Row[], nodes: readonly Address[]): st
       if (at === target) return `${own}<`.padEnd(width, '-');
       return (at === source ? own : '').padEnd(width - 1, '-') + (at + 1 === target ? '>' : '-');
     });
-    return fitted(text, lifelines.length).map((it, at) => (at === 0 ? lifelines : idle) + it);
+    // A fault or a crash that has no column is marked between the time and the first column.
+    const mark = target < 0 && (symbol === '!' || symbol === 'X') ? symbol : ' ';
+    const marked = lifelines.slice(0, timeChars + 1) + mark + lifelines.slice(timeChars + 2);
+    return fitted(text, marked.length).map((it, at) => (at === 0 ? marked : idle) + it);
   });
   return [join('ms', (heading) => heading).trimEnd(), ...lines];
 }

@@ -10,8 +10,17 @@ import { invariantName } from '../invariants.js';
 import type { Narrator, Violation } from '../kernel.js';
 import { PreparedRun, type RunOptions } from '../prepared-run.js';
 import type { Simulation } from '../simulation.js';
-import { type Description, drawDiagram, fitted, type Row, rankRows, WEIGHT } from './diagram.js';
+import {
+  type Description,
+  drawDiagram,
+  fitted,
+  type Row,
+  rankRows,
+  symbolLegend,
+  WEIGHT,
+} from './diagram.js';
 import { type Focus, focusOf, subjectsOf } from './focus.js';
+import { relevantJobRows } from './mapreduce-rows.js';
 import {
   ATTEMPTS_LEGEND,
   describeCoordinatorStep,
@@ -156,15 +165,18 @@ class StoryRecorder implements Recorder, Narrator {
       ...this.#finalStates(suspects),
       `Violation of "${invariantName(invariant)}" at ${millis(atMicros)}: ${sentence}.`,
     ].flatMap((it) => fitted(it));
-    const ranked = rankRows(this.#rows, suspects, subjects);
+    const relevant = this.#hasWorkers
+      ? relevantJobRows(this.#rows, problem, this.#focus)
+      : this.#rows;
+    const ranked = rankRows(relevant, suspects, subjects);
     // The columns, the legend and the line breaks all depend on which rows are shown.
     for (let count = LINES_MAX; ; count--) {
       const shown = new Set(ranked.slice(0, count));
-      const rows = this.#rows.filter((it) => shown.has(it));
+      const rows = relevant.filter((it) => shown.has(it));
       const [heading, ...diagram] = drawDiagram(rows, actors.length > 0 ? actors : named);
       const share = `(${rows.length} of ${this.#rows.length + this.#omitted} steps)`;
       const legend = this.#legend([...rows.map(({ text }) => text), ...end]);
-      const lines = [...legend, `${heading}   ${share}`, ...diagram, ...end];
+      const lines = [...legend, ...symbolLegend(rows), `${heading}   ${share}`, ...diagram, ...end];
       if (lines.length <= LINES_MAX || count === 0) return lines;
     }
   }

@@ -47,3 +47,18 @@ test('story: follows a MapReduce attempt from its assignment to the violation', 
   }
   t.end();
 });
+
+test('story: explains a lost file, and marks a fault that has no column', (t) => {
+  const story = told(t, 'mapreduce', 'reads-unchecked', { nodes: 3, keep: 'lost-output:1' });
+  t.match(story, /assigns (m\d+\.\d).*lost file job\/\1\S+ in \S+ treats it as empty/s);
+  t.match(story, /^\*: a step of a node\. !: a fault\./m);
+  t.match(story, /\d ![| ]+FAULT: the map output/);
+  t.notMatch(story, 'the job has ended: exits');
+  t.end();
+});
+
+test('story: states the task timeout only if it matters', (t) => {
+  t.match(told(t, 'mapreduce', 'progress-unnoted'), 'task timeout: ');
+  t.notMatch(told(t, 'mapreduce', 'reports-before-rename'), 'task timeout');
+  t.end();
+});
