@@ -402,3 +402,16 @@ test('rsm client: probes find the successor of a silent leader, in every failove
     silent = leader;
   }
 });
+
+test('rsm client: a reply postpones the probes by one interval', async (t) => {
+  const table = new Table();
+  table.ask('read', 'x');
+  table.ask('plain', 'y');
+  table.client.flush();
+  table.answer(ok('rx'));
+  table.take();
+  for (const probes of [0, 0, 2]) {
+    for (const fire of [...table.timers.keys()]) if (table.timers.delete(fire)) fire();
+    t.equal(table.sent.length, probes);
+  }
+});

@@ -222,3 +222,9 @@ test('backlog: entries keep their terms, and a newer snapshot ends a restore', a
   );
   t.strictSame([seen.join(' '), backlog.isEmpty], ['1,2 3,4 end 3/1 4/4 5/4', true]);
 });
+
+test('raft entries: a command of more than 16 MiB keeps its length', async (t) => {
+  const sizeBytes = 0x01_02_03_04;
+  const packed = packCommands([new Uint8Array(sizeBytes)]);
+  t.equal(new DataView(packed.buffer).getUint32(0, true), 1 + sizeBytes);
+});

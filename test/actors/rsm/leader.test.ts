@@ -4,6 +4,7 @@ import { encodeAcquire, encodeHolder, encodePut } from '../../../actors/kv/comma
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { LogCache, unpackEntries } from '../../../actors/log-cache.js';
 import type { Envelope, Input } from '../../../actors/ports.js';
+import type { LeaderWork } from '../../../actors/rsm/leader-work.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { DEFAULT_RSM_OPTIONS, Rsm } from '../../../actors/rsm/rsm.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
@@ -23,14 +24,16 @@ class Leader {
   readonly proposals: EventOf<'propose'>[] = [];
   readonly #answers: string[] = [];
   readonly #completed: Input[] = [];
-  readonly rsm = new Rsm(new Replicated(new KvMachine(), new Sessions(HOUR)), DEFAULT_RSM_OPTIONS, {
-    log: new LogCache(),
-    complete: (port, event) => this.#completed.push({ type: 'completed', port, event }),
-    snapshot: () => false,
-    readClock: () => this.clock,
-  });
+  readonly rsm: Rsm;
 
-  constructor() {
+  constructor(host: { work?: LeaderWork } = {}) {
+    this.rsm = new Rsm(new Replicated(new KvMachine(), new Sessions(HOUR)), DEFAULT_RSM_OPTIONS, {
+      log: new LogCache(),
+      complete: (port, event) => this.#completed.push({ type: 'completed', port, event }),
+      snapshot: () => false,
+      readClock: () => this.clock,
+      ...host,
+    });
     this.rsm.begin({
       send: ({ payload }) => this.#answers.push(decodeAnswer(payload as Uint8Array).status),
     });
@@ -176,4 +179,19 @@ test('rsm leader: an idle leader records a clock change that could shorten a loc
   t.equal(entriesAfter(locked(), HOUR, Infinity), 0, 'no majority confirms the step');
   t.equal(entriesAfter(unlocked(), SECOND / 5, 0), 0, 'a small step without a lock');
   t.equal(entriesAfter(unlocked(), HOUR, 0), 1, 'a large step without a lock');
+});
+
+test('rsm leader: background work runs only while the node leads', async (t) => {
+  const work: LeaderWork = {
+    begin() {},
+    elected() {},
+    resigned() {},
+    take: () => false,
+    needsDrive: () => false,
+    drive: () => [encodeCommand([PUT])],
+  };
+  const leader = new Leader({ work }).catchUp().turn();
+  t.not(leader.admit().length, 0);
+  leader.rsm.resigned();
+  t.equal(leader.turn().proposals.length, 0);
 });

@@ -234,3 +234,19 @@ test('announcer: a change is repeated with backoff until every receiver has it',
     [true, false],
   );
 });
+
+test('controller: a snapshot keeps the new address of a group that has left', async (t) => {
+  const { machine, change } = controller();
+  change(join(1, 2));
+  change({ type: 'leave', gids: [1], isEmptyAllowed: false });
+  change({ type: 'readdress', gid: 1, servers: ['new'] });
+  t.strictSame(decodeServers(restored(machine.snapshot()).read(encodeServersQuery(1))), ['new']);
+});
+
+test('controller: one command makes all the configurations that it needs', async (t) => {
+  const { machine, topology } = controller();
+  const groups = [1, 2].map((gid) => newGroup(gid, [undefined]));
+  topology({ type: 'adopt', layout: { ...LAYOUT, groups } });
+  topology({ type: 'formCluster', server: { name: 'a', place: 'a', disk: 'a' } });
+  t.strictSame(machine.newest.groups, [spec(1), spec(2)]);
+});

@@ -310,6 +310,14 @@ test('mover: moves are limited per source, and a slow source is looked up', asyn
   t.strictSame(queriesTo('c'), [2, 3].map(encodeServersQuery));
 });
 
+test('mover: a move counts toward the limit for as long as it runs', async (t) => {
+  const { drive, queriesTo } = moverOf(groupAfter(1, ['22', '11']), { movesMax: 1 });
+  for (const seconds of [1, 2, 3]) {
+    drive(seconds * SECOND);
+    t.strictSame(queriesTo('g2', encodeStepResult('notYet')), [encodePull(MOVE, FIRST)]);
+  }
+});
+
 test('mover: a source with new replicas is asked at its new address', async (t) => {
   const { drive, queriesTo, mover, sent } = moverOf(groupAfter(1, ['2', '1']));
   drive();

@@ -398,3 +398,56 @@ test('job: cancelling aborts running attempts and tells all workers to exit', (t
   t.equal(table.phase, 'cancelled');
   t.end();
 });
+
+/** Worker a runs the last reduce. Worker b runs the map again after its output was lost. */
+function tableWithLostMap(): Table {
+  const table = new Table({}, 1);
+  table.ask('a');
+  table.ask('a', finished('m0.1'));
+  table.ask('a', finished('r0.1'));
+  table.pass(10 * SECOND);
+  table.ask('b');
+  table.ask('b', failed('r1.2', { kind: 'inputLost', message: 'gone', lostMap: 'm0.1' }));
+  return table;
+}
+
+test('job: it commits if the last reduce finishes before a repeated map', async (t) => {
+  const table = tableWithLostMap();
+  table.ask('a', finished('r1.1'));
+  table.pass(SECOND);
+  table.ask('b', finished('m0.2'));
+  table.step({ type: 'outputCommitted', now: table.now });
+  t.equal(table.phase, 'succeeded');
+  t.strictSame(table.context.wallMicros, { map: SECOND, reduce: 10 * SECOND, commit: 0 });
+});
+
+test('job: a repeated call gets its reduce again only while the input exists', async (t) => {
+  const table = tableWithLostMap();
+  t.equal(table.ask('a', finished('r0.1'), 1, 3), 'parked');
+  t.equal(short(table.call('b', finished('m0.2'))['a']), 'accepted, r1.3');
+  t.equal(table.ask('a', finished('r0.1'), 1, 3), 'accepted, r1.3');
+  table.pass(20 * SECOND);
+  t.equal(table.progress('a', 'r1.3'), 'abort', 'a stalled reduce ends too');
+});
+
+test('job: a late message of an earlier incarnation does not affect the worker', async (t) => {
+  const table = new Table();
+  const call = { worker: 'a', incarnation: 1 };
+  const replyTo = { address: 'a', correlation: 1 };
+  table.ask('a', null, 2);
+  t.strictSame(table.step({ type: 'configAsked', now: 0, replyTo, call }), []);
+  table.step({ type: 'workerLost', now: 0, worker: call });
+  t.equal(table.ask('a', finished('m0.1'), 2), 'accepted, m1.1');
+  for (const incarnation of [2, 3]) {
+    table.step({ type: 'workerLost', now: 0, worker: { ...call, incarnation } });
+  }
+  t.equal(table.ask('a', null, 3), 'parked', 'a dead incarnation gets no task');
+});
+
+test('job: the sweep timer runs from the start of the job to its end', async (t) => {
+  const [, first] = createStepper(jobMachine).initial({ spec: SPEC, plan: [], now: 0 });
+  t.strictSame(first, [{ type: 'setTimer', timer: 'sweep', delayMicros: SECOND / 2 }]);
+  const table = new Table();
+  t.strictSame(table.step({ type: 'sweepDue', now: 1 }), first);
+  t.hasStrict(table.step({ type: 'jobCancelled', now: 1 }), [{ type: 'cancelTimer' }]);
+});

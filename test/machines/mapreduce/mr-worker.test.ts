@@ -125,3 +125,26 @@ test('mr-worker: exits on request, or after too many unanswered calls', (t) => {
   }
   t.end();
 });
+
+test('mr-worker: a report is dropped only after its own reply', async (t) => {
+  const worker = new Worker().configure().give('m0.1', 1);
+  worker.step({ type: 'attemptFailed', attempt: 'm0.1', failure: { kind: 'app', message: '' } });
+  t.hasStrict(worker.calls[0]?.call.body, { previous: { type: 'failed' } });
+  const reply = { sequence: 1, previous: 'accepted', micros: 1 } as const;
+  for (const type of ['waitTold', 'terminateTold'] as const) {
+    t.strictSame(worker.step({ type, ...reply }).types(), [], type);
+  }
+  worker.step({ type: 'waitTold', ...reply, sequence: 2 });
+  t.strictSame(worker.types(), ['cancelTimer', 'setTimer'], 'the files are kept');
+  t.hasStrict(worker.step({ type: 'askDue' }).calls[0]?.call.body, { sequence: 3, previous: null });
+});
+
+test('mr-worker: late events of an earlier attempt do not affect the heartbeat', async (t) => {
+  const worker = new Worker().configure().give('m0.2', 1);
+  const progress = { bytes: 7, records: 1, pairs: 2 };
+  worker.step({ type: 'attemptProgress', attempt: 'm0.1', progress }).step({ type: 'beatDue' });
+  t.hasStrict(worker.calls[0]?.call.body, { progress: { bytes: 0 } });
+  worker.step({ type: 'attemptContinued', attempt: 'm0.1' });
+  worker.step({ type: 'callUnanswered', correlation: 1 });
+  t.strictSame(worker.step({ type: 'beatDue' }).calls, []);
+});

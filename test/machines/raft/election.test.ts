@@ -10,6 +10,7 @@ import {
   follower,
   leader,
   messageTo,
+  type NodeSetup,
   routesOf,
   type TestNode,
   TIMEOUT_MS,
@@ -271,4 +272,80 @@ test('pre-vote: a pre-candidate follows the leader again when it gets a heartbea
   a.from('b').appendEntries({ term: 2 });
   a.from('c').preVoteResult();
   t.strictSame([a.role, a.term], ['follower', 2], 'a late pre-vote starts no election');
+});
+
+// Fast failover. After a failure hint, the followers campaign 5 ms apart.
+
+function millisUntilCampaign(a: TestNode): number {
+  let millis = 1;
+  while (a.advance(1).length === 0 && millis < 1000) millis++;
+  return millis;
+}
+
+/** The last heartbeat was 20 ms ago. The node is first in line after c, and second after b. */
+function followerOf(peer: string, options: NodeSetup['options'] = {}): TestNode {
+  const a = follower({ options: { ...preVoting.options, ...options } });
+  a.from(peer).appendEntries();
+  a.advance(20);
+  return a;
+}
+
+const HINT = { type: 'leaderDown', term: 2, isCertain: false } as const;
+const CERTAIN_HINT = { ...HINT, isCertain: true };
+
+test('failure hints: a safe hint shortens the timeout, but not a live lease', async (t) => {
+  for (const [hint, options, expected] of [
+    [CERTAIN_HINT, { leaseReads: true }, [1, 5]],
+    [CERTAIN_HINT, { preVote: false }, [1, 5]],
+    [HINT, {}, [3, 8]],
+    [HINT, { leaseReads: true }, [130, 135]],
+    [HINT, { preVote: false }, [131, 131]],
+    [HINT, { checkQuorum: false }, [131, 131]],
+    [CERTAIN_HINT, { failureHints: false }, [131, 131]],
+    [{ ...CERTAIN_HINT, term: 1 }, {}, [131, 131]],
+  ] as const) {
+    const nodes = [followerOf('c', options), followerOf('b', options)];
+    for (const a of nodes) a.handle(hint);
+    t.strictSame(nodes.map(millisUntilCampaign), expected, JSON.stringify([hint, options]));
+  }
+  const a = follower(preVoting);
+  a.handle(CERTAIN_HINT);
+  t.equal(millisUntilCampaign(a), TIMEOUT_MS, 'the node knows no leader');
+});
+
+test("failure hints: only the leader's refusal of the probe cancels the campaign", async (t) => {
+  for (const [peer, term, isGranted, expected] of [
+    ['b', 2, false, TIMEOUT_MS + 1],
+    ['c', 2, false, 8],
+    ['b', 1, false, 8],
+    ['b', 2, true, 8],
+  ] as const) {
+    const a = followerOf('b');
+    t.hasStrict(messageTo('b', a.handle(HINT)), { type: 'preVote', term: 3 });
+    t.strictSame(a.handle(HINT), [], 'a repeated hint');
+    a.from(peer).preVoteResult({ term, isGranted });
+    t.equal(millisUntilCampaign(a), expected);
+  }
+});
+
+test('failure hints: a late heartbeat of a dead leader does not cancel the campaign', async (t) => {
+  const a = followerOf('b');
+  a.handle(CERTAIN_HINT);
+  a.from('b').appendEntries();
+  t.equal(millisUntilCampaign(a), 5);
+});
+
+test('split votes: only a candidate that outranks all its rivals retries early', async (t) => {
+  const retryAfter = (...rivals: [name: string, lastTerm: number, lastIndex: number][]) => {
+    const options = { staggeredElections: true };
+    const a = candidate({ term: 4, log: '1 2', voters: ['A', 'a', 'b'], options });
+    for (const [name, lastTerm, lastIndex] of rivals) {
+      a.from(name).requestVote({ lastTerm, lastIndex });
+      a.advance(10);
+    }
+    return 10 * rivals.length + millisUntilCampaign(a);
+  };
+  t.equal(retryAfter(['b', 2, 2], ['A', 1, 2]), TIMEOUT_MS / 3);
+  t.equal(retryAfter(['A', 2, 2], ['b', 2, 2]), TIMEOUT_MS + 1, 'a name that sorts first');
+  t.equal(retryAfter(['b', 2, 3]), TIMEOUT_MS + 1, 'a longer log');
 });

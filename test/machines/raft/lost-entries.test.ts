@@ -4,7 +4,17 @@
  * has them again, it votes as if it still had them.
  */
 import { test } from 'tap';
-import { FIVE_VOTERS, follower, HEARTBEAT_MS, leader, messageTo, newLeader } from './harness.js';
+import type { RaftStatus } from '../../../machines/raft/effects.js';
+import { adoptSurvey, surveyOf } from '../../../machines/raft/lost-entries.js';
+import {
+  FIVE_VOTERS,
+  follower,
+  HEARTBEAT_MS,
+  leader,
+  messageTo,
+  newLeader,
+  type TestNode,
+} from './harness.js';
 
 /** The reply to a heartbeat after entry 2, from a follower that has only entry 1. */
 const lacksEntry2 = { rejectedIndex: 2, conflictIndex: 1, conflictTerm: 1 };
@@ -28,6 +38,14 @@ test('detection: the conflict hint reveals a loss while entries are in flight', 
   a.advance(HEARTBEAT_MS);
   a.from('b').reject({ ...lacksEntry2, rejectedIndex: 3 });
   t.hasStrict(a.effectsOf('reportLostEntries'), [{ node: 'b', index: 2 }]);
+});
+
+test('detection: a lost message is not a lost entry', async (t) => {
+  const a = leader();
+  a.propose('x');
+  a.advance(HEARTBEAT_MS);
+  a.from('b').reject({ rejectedIndex: 3, conflictIndex: 2, conflictTerm: 2 });
+  t.strictSame(a.effectsOf('reportLostEntries'), []);
 });
 
 test('repair: the leader resends, and names the lost index until it is recovered', async (t) => {
@@ -127,4 +145,62 @@ test('survey: the most up-to-date log of the survey becomes the vote floor', asy
   t.hasStrict(b.requestVote({ term: 6, lastTerm: 4, lastIndex: 6 }), { isGranted: false });
   t.hasStrict(b.requestVote({ term: 6, lastTerm: 4, lastIndex: 7 }), { isGranted: true });
   t.hasStrict(b.appendEntries(), { isSuccess: true });
+});
+
+test('survey: the last term of a log outweighs its length', async (t) => {
+  const a = follower({ mayBeOutdated: true });
+  a.handle(survey);
+  // A second survey changes nothing.
+  a.handle({ ...survey, lastTerm: 1 });
+  const b = a.from('b');
+  t.hasStrict(b.requestVote({ term: 6, lastTerm: 3, lastIndex: 9 }), { isGranted: false });
+  t.hasStrict(b.requestVote({ term: 6, lastTerm: 5, lastIndex: 2 }), { isGranted: true });
+});
+
+test('survey: a node keeps a higher term of its own, and does not vote in it', async (t) => {
+  const a = follower({ mayBeOutdated: true, term: 8 });
+  a.handle(survey);
+  const reply = a.from('b').requestVote({ term: 8, lastTerm: 4, lastIndex: 7 });
+  t.hasStrict(reply, { isGranted: false, term: 8 });
+});
+
+test('survey: a vote from an earlier term is not repeated in the surveyed term', async (t) => {
+  const a = follower({ mayBeOutdated: true });
+  const voteAfter = (term: number) => {
+    return adoptSurvey({ ...a.context, votedFor: 'b' }, { ...survey, term, now: 0 })[0].votedFor;
+  };
+  t.strictSame([1, 2, 3].map(voteAfter), ['b', 'b', 'a']);
+});
+
+function statusOf(a: TestNode): RaftStatus {
+  a.handle({ type: 'statusRequested', waiter: 'admin' });
+  return a.effectsOf('answerStatus').at(-1)?.status as RaftStatus;
+}
+
+test('survey: a node is outdated until the term and the entries are on its disk', async (t) => {
+  const surveyed = follower({ mayBeOutdated: true });
+  const recovering = followerWithLoss();
+  const intact = follower();
+  const nodes = [surveyed, recovering, intact];
+  const outdated = () => nodes.map((a) => statusOf(a).isOutdated);
+  for (const a of nodes) a.pauseDisk();
+  surveyed.handle({ ...survey, lastTerm: 1, lastIndex: 1 });
+  recovering.from('b').appendEntries({ entries: '2 2' });
+  intact.from('b').appendEntries({ term: 3 });
+  t.strictSame(outdated(), [true, true, false]);
+  for (const a of nodes) a.resumeDisk();
+  t.strictSame(outdated(), [false, false, false]);
+});
+
+test('survey: the result has the highest term and the best log of all voters', async (t) => {
+  const a = statusOf(follower({ term: 5, log: '1 2 2' }));
+  const b = { ...a, id: 'b', lastIndex: 2 };
+  const c = { ...a, id: 'c', currentTerm: 7, lastTerm: 1, lastIndex: 9 };
+  const best = { term: 7, lastTerm: 2, lastIndex: 3 };
+  t.strictSame([surveyOf([a, b, c], []), surveyOf([c, b, a], [])], [best, best]);
+  const { lastTerm: _, ...oldRelease } = c;
+  t.strictSame(surveyOf([a, b, oldRelease], []), { term: 7, lastTerm: 7, lastIndex: 9 });
+  t.strictSame(surveyOf([a, b], ['x']), { missing: ['c'] });
+  t.strictSame(surveyOf([], ['x']), { missing: ['x'] });
+  t.strictSame(surveyOf([], []), { missing: [] });
 });

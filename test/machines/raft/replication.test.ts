@@ -5,12 +5,15 @@
 import { test } from 'tap';
 import {
   candidate,
+  FIVE_VOTERS,
   follower,
   HEARTBEAT_MS,
   leader,
   messageTo,
   newLeader,
   routesOf,
+  type SentMessage,
+  type TestNode,
 } from './harness.js';
 
 test('leaders: a new leader assumes that each follower has its whole log', async (t) => {
@@ -99,4 +102,62 @@ test('backpressure: the leader refuses commands while too much is uncommitted', 
   a.from('b').acknowledge();
   a.propose('accepted');
   t.strictSame([a.answerTo('refused'), a.answerTo('accepted')], ['busy', 'index 5']);
+});
+
+// Thrifty replication. The leader sends immediately only to the quorum that replied first.
+
+const DEFER_MS = 5;
+const receiversOf = (sent: readonly SentMessage[]) => sent.map(({ to }) => to).join('');
+
+/** A leader that is selecting a quorum. It has two followers and the learner d. */
+function thriftyLeader(): TestNode {
+  const a = leader({ learners: ['d'], options: { reserveMicros: DEFER_MS * 1000 } });
+  a.advance(HEARTBEAT_MS);
+  for (const peer of 'bcd') a.from(peer).acknowledge();
+  return a;
+}
+
+/** Sends a request, lets `peers` acknowledge it in order, and returns its receivers. */
+function exchange(a: TestNode, request: 'propose' | 'read', peers = ''): string {
+  const sent = a[request]('x');
+  for (const peer of peers) a.from(peer).acknowledge();
+  return receiversOf(sent);
+}
+
+test('thrifty: the fastest voter serves writes and reads until it stops replying', async (t) => {
+  for (const request of ['propose', 'read'] as const) {
+    const a = thriftyLeader();
+    t.equal(exchange(a, request, 'dcb'), 'bcd');
+    t.equal(exchange(a, request, 'c'), 'c');
+    a.advance(DEFER_MS);
+    t.equal(exchange(a, request, 'c'), 'c');
+    exchange(a, request);
+    a.advance(DEFER_MS);
+    t.equal(receiversOf(a.advance(DEFER_MS)), 'bcd', 'the last request got no reply');
+    a.from('b').acknowledge();
+    t.equal(exchange(a, request), 'b');
+  }
+});
+
+test('thrifty: a leader with a stalled disk defers no follower', async (t) => {
+  const a = thriftyLeader();
+  exchange(a, 'propose', 'bcd');
+  a.pauseDisk();
+  t.equal(exchange(a, 'propose', 'b'), 'b');
+  a.advance(DEFER_MS);
+  t.equal(exchange(a, 'propose', 'bc'), 'bcd');
+  t.equal(exchange(a, 'propose'), 'bcd');
+});
+
+test('thrifty: a transfer target and a new voter are not deferred', async (t) => {
+  const membership = { voters: FIVE_VOTERS, learners: [] };
+  for (const event of [
+    { type: 'transferRequested', target: 'c', waiter: 'admin' },
+    { type: 'changeRequested', membership, waiter: 'admin' },
+  ] as const) {
+    const a = thriftyLeader();
+    a.handle(event);
+    exchange(a, 'read', 'b');
+    t.match(exchange(a, 'read'), /^bcd/, event.type);
+  }
 });

@@ -1,5 +1,6 @@
 /** The precondition and the effect of each topology command, without the work that follows it. */
 import { test } from 'tap';
+import { GROUPS_MAX } from '../../../machines/shards/configuration.js';
 import { execute, requireGroup } from '../../../machines/topology/commands.js';
 import {
   isLost,
@@ -27,7 +28,8 @@ const START: StoreLayout = {
 const [A, B, C, D] = newGroup(1, [...'abcd']).nodes as [string, string, string, string];
 
 const UP = { unreachable: [] };
-const add = { type: 'addReplica', gid: 1, count: 4, server: 'd', ...UP } as const;
+const addLocally = { type: 'addReplica', gid: 1, count: 4, ...UP } as const;
+const add = { ...addLocally, server: 'd' };
 const move = { type: 'moveReplica', number: 5, gid: 1, from: A, server: 'd' } as const;
 const replace = { type: 'replace', server: 'a', by: 'd', ...UP } as const;
 const committed = { type: 'membersCommitted', gid: 1, generation: A, epoch: 0 } as const;
@@ -61,6 +63,8 @@ const REFUSED: Record<string, readonly [message: RegExp, ...Command[]]> = {
   'adding a replica needs a majority': [/no majority/, { ...add, unreachable: ['a', 'b'] }],
   'a new replica must not block a drain': [/no other server/, drain('a'), add],
   'an unknown replica cannot be removed': [/has no replica/, drop(D)],
+  'a replica on another server is not retired': [/has no replica/, drop('g1n1@d')],
+  'a replica in a cluster needs a server': [/just changed/, addLocally],
   'the last replica stays': [/last replica/, drop(A), drop(B), drop(C)],
   'the remaining replicas need a majority': [/no majority/, { ...drop(A), unreachable: ['b'] }],
   'a lost replica counts as down': [/no majority/, loseDisk('a'), loseDisk('b')],
@@ -95,6 +99,11 @@ const IGNORED: Record<string, readonly Command[]> = {
   'a claim to a server that has a disk': [{ type: 'claimDisk', server: 'a', disk: 'new' }],
   'the return of a known server': [admit('a', 'disk a')],
   'a second attempt to form the cluster': [{ type: 'formCluster', server: server('x') }],
+  'the removal of the newest retired replica': [drop(C), committed, drop(C)],
+  'a repeated removal without a majority': [drop(A), { ...drop(A), unreachable: ['b'] }],
+  'the repeated loss of a disk': [loseDisk('a'), { ...loseDisk('a'), disk: null }],
+  'an unchanged address': [{ type: 'moveServer', server: 'a', disk: 'disk a', place: 'a:1' }],
+  'a request that the controller leave': [{ type: 'leave', gids: [0], ...UP }],
   'the drain of a removed server': [remove('d'), drain('d')],
 };
 
@@ -138,4 +147,44 @@ test('topology commands: undrain cancels a replacement', async (t) => {
   t.hasStrict(serverIn(after(replace), 'a'), { isLeaving: true, isReplaced: true });
   const layout = after(replace, { type: 'undrain', server: 'a', ...UP });
   t.hasStrict(serverIn(layout, 'a'), { isLeaving: false, isReplaced: false });
+});
+
+test('topology commands: a server that reuses a removed name can leave again', async (t) => {
+  const back = [remove('d'), admit('d', 'new')];
+  t.equal(serverIn(after(...back, remove('d')), 'd'), undefined);
+  t.hasStrict(serverIn(after(...back, drain('d')), 'd'), { isLeaving: true });
+  const replaced = after(...back, { ...replace, server: 'd', by: 'a' });
+  t.hasStrict(serverIn(replaced, 'd'), { isReplaced: true });
+});
+
+test('topology commands: removing either replica of a move ends the move', async (t) => {
+  t.equal(statesOf(after(move, drop(A), committed)), 'retired voting voting voting');
+  t.equal(statesOf(after(move, drop(D), committed)), 'voting voting voting retired');
+});
+
+test('topology commands: a new group is retired when it fails to start or leaves', async (t) => {
+  const from = 'g2n1@d';
+  for (const end of [
+    { type: 'startFailed', gid: 2, node: from },
+    { type: 'leave', gids: [2], ...UP },
+  ] as const) {
+    const { groups, moving } = after(join('d'), { ...move, gid: 2, from, server: 'a' }, end);
+    t.strictSame([groups[1]?.nodes, moving], [[], undefined], end.type);
+  }
+});
+
+test('topology commands: a group without a majority blocks only its own servers', async (t) => {
+  const layout = after({ ...drain('d'), unreachable: ['a', 'b'] });
+  t.hasStrict(serverIn(layout, 'd'), { isLeaving: true });
+});
+
+test('topology commands: a store on one server adds replicas without a server', async (t) => {
+  const { servers: _, ...single } = START;
+  t.equal(requireGroup(execute(single, addLocally), 1).nodes.at(-1), 'g1n4');
+  t.throws(() => execute(single, add), /just changed/);
+});
+
+test('topology commands: the number of groups is limited', async (t) => {
+  const groups = Array.from({ length: GROUPS_MAX }, (_, at) => newGroup(at + 3, ['a']));
+  t.throws(() => execute({ ...START, groups }, join('d')), /at most/);
 });

@@ -294,6 +294,11 @@ test('placement: the next move depends on lost disks, drains and reachable serve
   t.equal(next(lost, 'd'), `${B} to b`);
   t.equal(next(lost, 'bd'), undefined);
   t.equal(next(store([group(1, 'abcda')], { lost: [A] })), `${A} to d`);
+  t.equal(next(draining(lost), 'b'), `${B} to d`);
+  t.equal(next(store([group(1, 'abb')], { lost: [B] }), 'c'), `${B} to d`);
+  const unnamed = store([group(1, 'abc', { nodes: [A, 'g1n2', C] })], { origin: 'b' });
+  t.equal(next(unnamed), 'g1n2 to b');
+  t.equal(next({ ...unnamed, servers: serversOf('b') }), undefined);
   t.equal(next(draining(store())), 'c1@a to d');
   t.equal(next(draining(store()), 'd'), undefined);
   t.equal(next(store([group(1, 'aab')])), 'g1n2@a to d');
