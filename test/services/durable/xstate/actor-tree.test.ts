@@ -2,7 +2,11 @@
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { decode, encode } from '../../../../src/services/durable/values.js';
+import { catalogOf } from '../../../../src/services/durable/xstate/internals.js';
 import { usageDigestsOf } from '../../../../src/services/durable/xstate/invoke-usage.js';
+import { isRejection } from '../../../../src/services/durable/xstate/jobs.js';
+import { Observers } from '../../../../src/services/durable/xstate/observers.js';
+import { digestOf as logicDigestOf } from '../../../../src/services/durable/xstate/origins.js';
 import {
   contentsOf,
   outlineOf,
@@ -22,6 +26,7 @@ import {
   untyped,
 } from '../fixtures.js';
 import { TestCluster } from '../test-cluster.js';
+import { definitionOf, restored, started } from './trees.js';
 
 const {
   assign,
@@ -48,6 +53,8 @@ test('timers fire and are cancelled as in XState', async (t) => {
   const report = sendParent({ type: 'child' }, { delay: 30, id: 'x' });
   const child = spawnChild(createMachine({ entry: report }), { id: 'child' });
   const twice = spawnChild(createMachine({ entry: [report, report] }), { id: 'child' });
+  const late = sendParent(GO, { delay: 30 });
+  const anonymous = spawnChild(createMachine({ entry: [late, late] }), { id: 'child' });
   // The first actions run at the start, and the second ones after 10 ms.
   const cases: [string, unknown[], unknown[], string][] = [
     ['by id', [timer('a', 20, 'x'), timer('b', 20, 'y')], [cancel('x')], 'b'],
@@ -57,6 +64,7 @@ test('timers fire and are cancelled as in XState', async (t) => {
     ["a child's id", [child, timer('a', 20, 'x')], [cancel('x')], 'child'],
     ['a stopped child', [child, timer('a', 20, 'x')], [stopChild('child')], 'a'],
     ['a reused id of a stopped child', [twice], [stopChild('child')], 'child'],
+    ['no ids in a stopped child', [anonymous], [stopChild('child')], ''],
     ['invalid delays', [timer('a', 0), timer('b', -5), timer('c', Number.NaN)], [], 'a,b,c'],
     ['data', [raise({ type: 'x', output: 'data' }, { delay: 20, id: 'x' })], [], 'data'],
   ];
@@ -348,4 +356,262 @@ test('a record in a later format is refused', async (t) => {
     code: 'INCOMPATIBLE',
     message: /format 2/,
   });
+});
+
+const constant = (value: unknown) => fromTransition(() => value, undefined);
+const spawning = (systemId: string, logicOf: (args: Untyped) => unknown) =>
+  assign({ [systemId]: (args: Untyped) => args.spawn(logicOf(args), { id: systemId, systemId }) });
+
+test('each unnamed child is restored with its own logic', async (t) => {
+  const [one, two] = [constant(1), constant(2)];
+  const [a, b] = [spawning('a', () => one), spawning('b', () => two)];
+  const parent = createMachine({ entry: b });
+  const fromInput = ({ input, spawn }: Untyped) => ({
+    a: spawn(constant(input), { systemId: 'a' }),
+  });
+  const fromStopped = spawning('b', ({ context }) => constant(context.a.getSnapshot().context));
+  const finished = createMachine({ context: { n: 3 }, type: 'final' });
+  const cases: [string, object, unknown[], object][] = [
+    ['one step', {}, [a, b], { a: 1, b: 2 }],
+    ['two steps', { entry: a }, [b], { a: 1, b: 2 }],
+    ['two parents', { invoke: { src: parent } }, [spawning('a', () => two)], { a: 2, b: 2 }],
+    ['grandchild', {}, [spawning('parent', () => parent), a], { parent: true, a: 1, b: 2 }],
+    ['input', { context: fromInput }, [], { a: 7 }],
+    [
+      'removed sibling',
+      { entry: spawning('a', () => finished) },
+      [fromStopped, stopChild('a'), assign({ a: null })],
+      { b: { n: 3 } },
+    ],
+  ];
+  for (const [name, config, actions, expected] of cases) {
+    const first = started(definitionOf({ ...config, on: { go: { actions } } }));
+    first.send(GO);
+    const tree = restored(restored(first));
+    const answers = Object.entries<Untyped>(tree.root.system.getAll()).map(([id, actor]) => {
+      tree.step(() => actor.send(GO));
+      return [id, actor.logic === parent || actor.getSnapshot().context];
+    });
+    t.strictSame(Object.fromEntries(answers), expected, name);
+  }
+});
+
+test('a spawn may loop over the clock or random values, but not choose its logic by them', async (t) => {
+  t.capture(Math, 'random', () => 0.5);
+  let nowMs = 1e12;
+  t.capture(Date, 'now', () => nowMs++);
+  const machine = createMachine({});
+  const restore = (logicOf: () => unknown) => () =>
+    restored(started(definitionOf({ entry: spawning('a', logicOf) })));
+  for (const read of [() => Math.random(), () => Date.now()]) {
+    const waiting = () => {
+      const first = read();
+      for (let left = 2_000; read() === first && first !== 0.5; left--) if (left === 0) fail();
+      return createMachine({});
+    };
+    t.doesNotThrow(restore(waiting));
+  }
+  t.throws(
+    restore(() => (Math.random() > 0.9 ? machine.provide({}) : machine)),
+    /cannot repeat/,
+  );
+  t.throws(
+    restore(() => (Math.random() < 0.1 ? machine.provide({}) : machine)),
+    /cannot repeat/,
+  );
+});
+
+test('the names and hashes that records store for inline logic do not change', async (t) => {
+  const spawn = spawnChild(constant(1));
+  const config = { id: 'm', entry: [note, spawn], always: { guard: fail, actions: spawn } };
+  const machine = createMachine(config, { actions: { named: spawn } });
+  t.same(
+    [...catalogOf(machine).keys()],
+    ['0.named', '0.m', '1.m'].map((it) => `xstate.spawn.${it}`),
+  );
+  t.equal(logicDigestOf(createMachine({ id: 'a' })), 0xe40c292c, "FNV-1a of 'a'");
+});
+
+test("a restore runs no context function, and keeps a recursive child's functions", async (t) => {
+  const context = t.captureFn(() => ({}));
+  const src = createMachine({ context: { fail } });
+  src.implementations.actors.self = src;
+  const tree = restored(started(definitionOf({ context, invoke: { id: 'child', src } })));
+  t.equal(tree.snapshot.children['child'].getSnapshot().context.fail, fail);
+  t.same([context.calls.length, tree.root.sessionId], [1, 'x:0']);
+});
+
+test('a running reducer whose state cannot be stored is refused', async (t) => {
+  const src = fromTransition(fail, new WeakMap());
+  t.throws(() => restored(started(definitionOf({ invoke: { src } }))), /WeakMap/);
+});
+
+test('a stopped grandchild stays readable, and a held snapshot keeps its own machine', async (t) => {
+  const src = createMachine({
+    invoke: { systemId: 'job', src: new Jobs().callback },
+    on: { own: { actions: note } },
+  });
+  const hold = assign(({ system }: Untyped) => ({ job: system.get('job') }));
+  const held = assign(({ system }: Untyped) => ({
+    held: system.get('child').getSnapshot(),
+    other: untyped.createActor(createMachine({})).getSnapshot(),
+  }));
+  const contextAfter = (action: unknown) => {
+    const entry = spawnChild(src, { id: 'child', systemId: 'child' });
+    const tree = started(
+      definitionOf({ entry, on: { go: { actions: [action, stopChild('child')] } } }),
+    );
+    tree.send(GO);
+    return restored(tree).snapshot.context;
+  };
+  const { job } = contextAfter(hold);
+  t.same([job.getSnapshot().status, job._parent.id], ['stopped', 'child']);
+  const context = contextAfter(held);
+  t.same([context.held.can({ type: 'own' }), context.other.hasTag('tag')], [true, false]);
+});
+
+test('the limit on events applies to each step, and log needs no lock', async (t) => {
+  const tree = started(
+    definitionOf({ entry: untyped.log(), invoke: { id: 'child', src: constant(1) } }),
+  );
+  const flood = () => {
+    for (let left = 50_001; left > 0; left--) tree.snapshot.children['child'].send(GO);
+  };
+  tree.step(flood);
+  t.doesNotThrow(() => tree.step(flood));
+  t.equal(tree.plainActions, 0);
+});
+
+test('an observable keeps its input, and reports nothing once its lease has ended', async (t) => {
+  let observer: Untyped;
+  const subscribe = (given: Untyped) => {
+    observer = given;
+    return { unsubscribe: () => {} };
+  };
+  const definition = definitionOf({
+    invoke: { src: untyped.fromObservable(() => ({ subscribe })), input: 5 },
+  });
+  for (const end of ['complete', 'error']) {
+    for (const hasLease of [true, false]) {
+      const signals: Untyped[] = [];
+      const tree = started(definition, { post: (_, signal) => signals.push(signal) });
+      const running: Untyped = tree.jobs[0]?.start(() => {
+        if (!hasLease && signals.length > 0) running.stop();
+      });
+      observer.next(1);
+      tree.signal(signals[0]);
+      t.equal(restored(tree).jobs[0]?.input, 5);
+      observer[end](new Error('a bug'));
+      const result = hasLease ? [`true ${end === 'error'}`] : [];
+      t.same(
+        signals.map((it) => `${it.isResult} ${isRejection(it)}`),
+        ['false false', ...result],
+      );
+    }
+  }
+});
+
+test('a callback finds later actors, and can give its own reference to its parent', async (t) => {
+  let job: Untyped;
+  const received: unknown[] = [];
+  const src = untyped.fromCallback((given: Untyped) => {
+    job = given;
+    job.receive((event: unknown) => received.push(event));
+  });
+  const keep = assign({ job: ({ event }: Untyped) => event.self });
+  const { cluster, ref } = await start({
+    invoke: { id: 'job', src },
+    on: {
+      bad: { actions: assign(fail) },
+      hello: { actions: [keep, spawning('later', () => constant(1))] },
+      go: { actions: sendTo(({ context }: Untyped) => context.job, GO) },
+    },
+  });
+  await t.rejects(ref.send({ type: 'bad' }), /a bug/);
+  job.sendBack({ type: 'hello', self: job.self });
+  const { children } = await ref.send(GO);
+  await cluster.advance();
+  t.same([received, Object.keys(job.system.getAll()), cluster.errors], [[GO], ['later'], []]);
+  t.equal(job.self.sessionId, children['job'].sessionId);
+});
+
+test('an instance is in use until its last listener and its last async action end', async (t) => {
+  for (const order of [
+    ['listener', 'action'],
+    ['action', 'listener'],
+  ]) {
+    const seen: string[] = [];
+    const observers = Object.assign(new Observers(), { onUnused: () => seen.push('unused') });
+    const ends: Untyped = {
+      listener: started(definitionOf({}), { observers }).root.subscribe({}).unsubscribe,
+    };
+    observers.trackAction(new Promise((_, action) => Object.assign(ends, { action })));
+    for (const name of order) {
+      seen.push(name);
+      await ends[name]();
+    }
+    t.same(seen, [...order, 'unused']);
+  }
+});
+
+test('a listener completes if its actor has finished, is gone, or has a new incarnation', async (t) => {
+  const [observers, seen] = [new Observers(), [] as string[]];
+  const src = createMachine({ initial: 'a', states: { a: { type: 'final' } } });
+  const entry = [spawnChild(src, { id: 'done' }), spawnChild(constant(1), { id: 'gone' })];
+  const listen = (actor: Untyped) =>
+    actor.subscribe({ next: fail, complete: () => seen.push(actor.id) });
+  const on = {
+    go: { actions: stopChild('gone') },
+    listen: {
+      actions: ({ self }: Untyped) => Object.values(self.getSnapshot().children).map(listen),
+    },
+  };
+  const tree = started(definitionOf({ entry, on }), { observers });
+  tree.runsActions = true;
+  tree.send({ type: 'listen' });
+  t.same(seen, ['done']);
+  const remote = restored(tree, { observers: new Observers() });
+  remote.send(GO);
+  const latest = restored(remote, { observers });
+  latest.send(GO);
+  listen(latest.root);
+  for (const report of observers.changesIn(latest)) report();
+  t.same(seen, ['done', 'gone']);
+  for (const report of observers.changesIn(Object.assign(remote, { incarnation: 'next' })))
+    report();
+  t.same(seen, ['done', 'gone', '1']);
+});
+
+test('the history has the snapshots and errors of jobs, and events that are not plain data', async (t) => {
+  const jobs = new Jobs();
+  const invoke = [
+    { id: 'p', src: jobs.promise, onError: {} },
+    { id: 'o', src: { ...constant(1), start: () => {} } },
+  ];
+  const { cluster, ref } = await start(
+    { invoke, on: { ask: { actions: sendTo('o', GO) } } },
+    { history: true },
+  );
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  class Inheriting {
+    amount = 1;
+    get type() {
+      return 'inherited';
+    }
+  }
+  for (const event of [{ ...GO, cycle }, new Inheriting(), { type: 'ask' }]) await ref.send(event);
+  await cluster.advance();
+  jobs.reject(new Error('declined'));
+  await cluster.advance();
+  t.strictSame(
+    (await ref.history()).slice(1).map((it) => [it.event.type, it.error ?? it.truncated]),
+    [
+      ['go', true],
+      ['inherited', undefined],
+      ['ask', undefined],
+      ['xstate.snapshot.o', undefined],
+      ['xstate.error.actor.p', 'declined'],
+    ],
+  );
 });

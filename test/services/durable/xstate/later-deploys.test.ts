@@ -2,6 +2,12 @@
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { isOutdated } from '../../../../src/services/durable/own-deploys.js';
+import {
+  differsFrom,
+  RolledBackDeploys,
+  StepComparison,
+} from '../../../../src/services/durable/xstate/later-deploys.js';
+import { decodeShape, shapeOf } from '../../../../src/services/durable/xstate/shape.js';
 import { essenceOfSource } from '../../../../src/services/durable/xstate/source-digest.js';
 import {
   deploy,
@@ -15,6 +21,7 @@ import {
   untyped,
 } from '../fixtures.js';
 import { TestCluster } from '../test-cluster.js';
+import { definitionOf, restored, started } from './trees.js';
 
 const { and, assign, cancel, createMachine, enqueueActions, fromTransition, log, not } = untyped;
 const { or, raise, sendTo, spawnChild, stateIn, stopChild } = untyped;
@@ -162,6 +169,9 @@ testEdits('an edit of a transition refuses its event', ['send'], {
   spawnChild: (edit) => doing(spawnChild(edit('p', 'q')), { actors: { p: job, q: job } }),
   systemId: (edit) => doing(spawnChild(job, { systemId: edit('p', 'q') })),
   recipient: (edit) => doing(sendTo(instanceRef('m', edit('p', 'q')), X)),
+  'machine of a recipient': (edit) => doing(assign({ peer: instanceRef(edit('p', 'q'), 'x') })),
+  'named delay': (edit) => doing(raise(X, { delay: 'd' }), { delays: { d: edit(1, 2) } }),
+  'function in a field named type': (edit) => doing(assign({ type: edit(yes, no) })),
   enqueueActions: (edit) => doing(enqueueActions(edit(yes, no))),
   'minified, with another target': (edit) => ({
     go: { guard: compiled('()=>!0'), target: edit('b', 'c') },
@@ -215,6 +225,15 @@ testEdits('an edit that a step does not touch refuses nothing', [], {
     a: parallel(nested({ on: { go: 'y' } }), { exit: edit('p', 'q') }),
   }),
   'new logic': (edit) => ({ setup: { actors: edit({}, { job }) } }),
+  'unchanged reducer': (edit) => ({
+    c: edit({}, XY),
+    a: { invoke: { src: fromTransition(yes, 1) } },
+  }),
+  'logic that only the earlier deploy names': (edit) => {
+    const spawned = createMachine({});
+    const entry = assign({ ref: ({ spawn }: Untyped) => spawn(spawned) });
+    return { a: { entry }, c: edit({}, XY), options: { actors: edit({ spawned }, {}) } };
+  },
   'unused migrate': (edit) => ({ c: edit({}, XY), options: edit({}, KEEP) }),
 });
 
@@ -233,6 +252,8 @@ testEdits('differences between the processes of one deploy are no edits', undefi
   'fewer actors': (edit) => ({ options: { actors: edit({ job }, {}) } }),
   'minified later': (edit) => ({ go: { guard: edit(yes, compiled('()=>!0')) } }),
   'minified earlier': (edit) => ({ go: { guard: edit(compiled('()=>!0'), yes) } }),
+  'recursive guard': () => ({ c: { always: { guard: 'g' } }, setup: { guards: { g: not('g') } } }),
+  'event order': (edit) => ({ c: { on: edit({ p: {}, q: {} }, { q: {}, p: {} }) } }),
   'recursive action': () => ({
     c: { entry: 'p' },
     setup: { actions: { p: enqueueActions(({ enqueue }: Untyped) => enqueue('p')) } },
@@ -319,4 +340,65 @@ test('a rollback from an unknown shape does not block the stored result of a job
   await cluster.advance();
   isBroken = false;
   t.equal((await ref.getSnapshot()).context.sum, 7);
+});
+
+/** A deploy that ran from the time 10 to the time 20. Without a machine, its shape is unknown. */
+function laterDeploy(config?: object, hasMigrate = false) {
+  const shape = config ? shapeOf(definitionOf(config)) : decodeShape('');
+  return { ...shape, hasMigrate, addedMicros: 10, rolledBackMicros: 20 };
+}
+
+test('an event that both deploys know is kept only if the later deploy may have stored it', async (t) => {
+  const on = { x: {} };
+  const own = definitionOf(nested({}, { on }));
+  const keptOf = (type: string, later?: object) => {
+    const deploys = new RolledBackDeploys(shapeOf(own), [laterDeploy(later)]);
+    return [undefined, 9, 10, 19, 20].filter((it) =>
+      deploys.isOnlyHandler(type, it, [own.machine.root]),
+    );
+  };
+  t.strictSame(keptOf('x', { on }), [undefined, 10, 19]);
+  t.strictSame(keptOf('x'), [10, 19]);
+  t.strictSame(keptOf('new'), [undefined, 10, 19]);
+  t.strictSame(keptOf('new', {}), []);
+});
+
+test('a version counts as migrated only from the first migration to another version', async (t) => {
+  const migratedOf = (version: string | undefined, ...later: Untyped[]) => {
+    const own = definitionOf({ version });
+    const deploys = new RolledBackDeploys(shapeOf(own), later);
+    t.notOk(deploys.hasMigratedTo(createMachine({}), '2'), 'a machine without a name');
+    return [undefined, '1', '2'].filter((it) => deploys.hasMigratedTo(own.machine, it));
+  };
+  t.strictSame(
+    migratedOf('1', laterDeploy({ version: '1' }, true), laterDeploy({ version: '2' })),
+    [],
+  );
+  t.strictSame(migratedOf('1', laterDeploy(undefined, true)), ['2']);
+  t.strictSame(migratedOf(undefined, laterDeploy(undefined, true)), ['1', '2']);
+});
+
+test('a load compares only the running actors and the version of the instance', async (t) => {
+  const done = nested({ type: 'final' });
+  const v2 = { version: '2' };
+  const changeOf = (stored: object, own: object, later: object, hasMigrate = false) => {
+    const definition = definitionOf(own);
+    const comparison = new StepComparison(shapeOf(definition), [laterDeploy(later, hasMigrate)]);
+    restored(started(definitionOf(stored)), { definition, comparison });
+    return comparison.change;
+  };
+  t.equal(changeOf(done, done, { ...done, ...v2 }), "its 'version'");
+  t.equal(changeOf(done, done, XY), undefined);
+  t.equal(changeOf(child(done), child(done), child(v2)), undefined);
+  t.equal(changeOf({}, v2, v2, true), "'migrate'");
+  t.equal(changeOf({}, v2, v2), undefined);
+});
+
+test('other machines and other minified builds do not make a new deploy', async (t) => {
+  const shape = (source: string, machines = {}) =>
+    shapeOf(
+      definitionOf({ entry: assign({ a: compiled('()=>1'), b: compiled(source) }) }, { machines }),
+    );
+  t.equal(shape('() => true').id, shape('() => !0').id);
+  t.notOk(differsFrom(shape('1'), shape('1', { other: createMachine({}) })));
 });

@@ -15,6 +15,7 @@ import {
   untyped,
 } from '../fixtures.js';
 import { TestCluster } from '../test-cluster.js';
+import { definitionOf, restored, started } from './trees.js';
 
 const { assign, createMachine, fromCallback, fromTransition, raise, sendTo, spawnChild } = untyped;
 
@@ -129,6 +130,7 @@ test('an instance that would wait forever or continue wrongly is refused', async
     a: after(500),
     b: chart({ x: { on: { go: 'y' } }, y: after(500) }),
   });
+  const lateTimer = child({ entry: raise(GO, { delay: 500, id: 'xstate.after.10.m' }) });
   const twice = { invoke: ['x', 'y'].map((id) => ({ id, src: 'p' })) };
   const cases: Case<RegExp>[] = [
     ['final', a, chart({ a: FINAL }), /now final/],
@@ -140,6 +142,18 @@ test('an instance that would wait forever or continue wrongly is refused', async
     ['other logic', invoking('p', 'x'), invoking('q', 'x'), /'p' was removed/],
     ['other kind', invoking('swapped'), invoking('swapped'), /'swapped'/],
     ['spawned logic', { entry: spawnChild('gone') }, {}, /'gone' .* no longer exists/],
+    [
+      'fired timer that a child shares',
+      { ...after(10), ...lateTimer },
+      { ...after(20), ...lateTimer },
+      /has fired/,
+    ],
+    [
+      'lost logic after an action',
+      { ...a, entry: spawnChild('gone', { id: 'x' }) },
+      chart({ a: { always: 'b' }, b: { entry: [() => {}, untyped.stopChild('x')] } }),
+      /'gone' .* no longer exists/,
+    ],
     ['fired timer', after(10, 500), after(20, 500), /has fired/],
     ['no result', { version: '1' }, { version: '2' }, /has the version 1/, () => undefined],
     ['unknown state', a, b, /unusable state "c"/, to('c')],
@@ -228,6 +242,27 @@ test('an upgrade takes the transitions that the new state needs, once', async (t
       [{}],
       fail,
     ],
+    [
+      'final region',
+      a,
+      completing(parallel({ p: { ...FINAL, output: 1 } })),
+      ['c', 'xstate.done.state.m.b'],
+      to('b'),
+    ],
+    [
+      'new region',
+      parallel({ p: {}, q: {} }),
+      parallel({ p: {}, q: {}, r: open }, { version: '2' }),
+      [{ p: {}, q: {}, r: 'x' }],
+      keep,
+    ],
+    [
+      'new child state in a region',
+      parallel({ p: a, q: {} }),
+      parallel({ p: chart({ a: open }), q: {} }, { version: '2' }),
+      [{ p: { a: 'x' }, q: {} }],
+      keep,
+    ],
     ['version without migrate', a, { ...a, version: '2' }, ['a']],
     ['migrate without a change', a, a, ['a'], fail],
     ['finished', chart({ a: FINAL }), chart({ b: FINAL }, invoking('gone')), ['b'], to('b')],
@@ -258,6 +293,12 @@ test('a migration continues, starts and stops the invoked jobs', async (t) => {
     ],
     ['first of two removed', inOrder('p', 'q'), inOrder('q'), ['0.m q true']],
     ['first of two removed with its logic', inOrder('gone', 'q'), inOrder('q'), ['0.m q true']],
+    [
+      'one becomes two',
+      old,
+      { invoke: [fresh('p', 'y').invoke, fresh('p', 'z').invoke] },
+      ['y old true', 'z new false'],
+    ],
     ['removed child machine', invoking('parent'), {}, []],
     ['positional id', inOrder('p'), inOrder('q'), ['0.m p true']],
     [
@@ -347,6 +388,11 @@ test('invokes without ids may be edited, but not moved', async (t) => {
     ['f1a f1b', 'f1c f1b', false],
     ['f1a f1b', 'f1b f1a', true],
     ['f1a f2a g1a', 'f1b f2b g1a', false],
+    ['f1a f1b', 'f1c f2d', true],
+    ['f1a f2a', 'f1b f1c', true],
+    ['f1a f2a', 'f2a f1a', true],
+    ['f1a f1b f2a f3a', 'f1a f1b f2b f3b', false],
+    ['p1a p2a', 'p3a p4a', false],
     ['p1a p1b', 'p1b p1a', true],
     ['p1a p2a', 'p2b p1b', true],
     ['p1a p1a', 'p2a p1a', false],
@@ -427,4 +473,95 @@ test('the fingerprint changes with each edit that needs a sweep', async (t) => {
       name,
     );
   }
+});
+
+test('the deferred steps of an upgrade run once, although another deploy precedes them', async (t) => {
+  const always = { always: { target: 'b', actions: note } };
+  const first = chart({ a: always, b: {} });
+  const pending = restored(started(definitionOf(chart({ a: {} }))), {
+    definition: definitionOf(first),
+  });
+  const cases: [object, boolean, number, string[]][] = [
+    [{}, false, 0, []],
+    [after(5), true, 1, []],
+    [child({}), true, 0, ['child']],
+  ];
+  for (const [edit, ...expected] of cases) {
+    const tree = restored(pending, { definition: definitionOf({ ...first, ...edit }, KEEP) });
+    t.equal(tree.timers.filter(({ event }) => event.type === 'xstate.init').length, 1);
+    (tree.completeUpgrade ?? (() => tree.fire(0)))();
+    t.same([tree.snapshot.value, tree.isOutdated], ['b', true]);
+    t.same([tree.isUpgraded, tree.timers.length, Object.keys(tree.snapshot.children)], expected);
+    tree.committed(0);
+    t.same([tree.isOutdated, tree.completeUpgrade], [false, undefined]);
+  }
+});
+
+test('a new always is taken in each machine, although another timer is pending', async (t) => {
+  const machineOf = (a: object) =>
+    definitionOf(chart({ a, b: {} }, { ...after(5), ...child(chart({ a, b: {} })) }));
+  const tree = restored(started(machineOf({})), { definition: machineOf({ always: 'b' }) });
+  tree.completeUpgrade?.();
+  const { value, children } = tree.snapshot;
+  t.same([value, children['child'].getSnapshot().value, tree.timers.length], ['b', 'b', 1]);
+});
+
+test('a deferred child starts once, and only if the latest deploy still invokes it', async (t) => {
+  const src = createMachine({ entry: fail });
+  const deployOf = (...ids: string[]) => ({
+    definition: definitionOf(
+      { invoke: ids.map((id) => ({ id, src: 'src' })) },
+      { ...KEEP, setup: { actors: { src } } },
+    ),
+  });
+  let tree = started(definitionOf({}));
+  for (const ids of [['x', 'y'], [], ['z', 'x']]) tree = restored(tree, deployOf(...ids));
+  tree.completeUpgrade?.();
+  t.same([Object.keys(tree.snapshot.children), tree.plainActions], [['x', 'z'], 2]);
+});
+
+test('loading an unchanged machine needs no commit', async (t) => {
+  for (const config of [
+    chart({ a: { always: { guard: () => false, target: 'b' } }, b: {} }),
+    chart({ a: { always: { actions: [] } } }),
+    chart({ a: chart({ x: { always: { actions: [] } } }, { always: 'b' }), b: {} }),
+    chart({ a: child(chart({ x: {} })) }),
+  ]) {
+    t.notOk(restored(started(definitionOf(config))).isOutdated);
+  }
+});
+
+test('a migration keeps the state of a renamed child, and ends the work of stopped ones', async (t) => {
+  const migrated = (before: object, next: object, m = keep, actors = {}) => {
+    const on = { go: { actions: sendTo('x', GO) } };
+    const timed = createMachine({});
+    const tree = started(
+      definitionOf({ ...before, on }, { setup: { actors: { reducer, timed, gone: reducer } } }),
+    );
+    tree.send(GO);
+    return restored(tree, {
+      definition: definitionOf(next, { migrate: { m }, setup: { actors: { reducer, ...actors } } }),
+    });
+  };
+  const renamed = migrated(invoking('reducer', 'x'), invoking('reducer', 'y'));
+  t.equal(renamed.snapshot.children['y'].getSnapshot().context, 1);
+  const timed = createMachine(after(5));
+  t.same(migrated(invoking('timed', 'x'), {}, keep, { timed }).timers, []);
+  const job = invoking(new Jobs().callback, 'x', { input: 'new' });
+  t.match(migrated(invoking('gone', 'x'), job).jobs, [{ input: 'new' }]);
+  const finished = migrated(chart({ a: invoking('gone', 'x') }), chart({ b: FINAL }), to('b'));
+  t.equal(restored(finished).snapshot.status, 'done');
+});
+
+test('invokes with ids may swap inputs, and those of a finished instance may move', async (t) => {
+  const named = (...inputs: number[]) => ({
+    invoke: inputs.map((input, at) => ({ id: 'xy'[at], src: 'p', input })),
+  });
+  const logics = [reducer, fromTransition(() => 1, 0)];
+  const finished = (all: unknown[]) =>
+    chart({ a: { on: { go: 'b' } }, b: FINAL }, { invoke: all.map((src) => ({ src })) });
+  await t.resolves((await upgrade(named(1, 2), named(2, 1))).ref.getSnapshot());
+  await t.resolves(
+    (await upgrade(finished(logics), finished(logics.toReversed()))).ref.getSnapshot(),
+  );
 });
