@@ -3,15 +3,27 @@ import { test } from 'tap';
 import {
   ANNOUNCE,
   COMMIT,
+  CREATING,
+  PLACEHOLDER,
   PLAIN_COMMIT,
+  READ,
   TRACKED_COMMIT,
   WATCH,
 } from '../../../actors/durable/protocol.js';
 import { instanceRef } from '../../../src/entry/durable.js';
+import { ConclaveError } from '../../../src/runtime/support/errors.js';
+import { SUSPENDED } from '../../../src/services/durable/definition.js';
+import { readerOf } from '../../../src/services/durable/durable-ref.js';
 import { settingsOf } from '../../../src/services/durable/options.js';
 import { recordOf } from '../../../src/services/durable/progress.js';
 import { viewsOf } from '../../../src/services/durable/queries.js';
-import { inListOrder, type ListedView } from '../../../src/services/durable/stored-instances.js';
+import {
+  inListOrder,
+  type ListedView,
+  listInstances,
+  readHistory,
+  type ShardReader,
+} from '../../../src/services/durable/stored-instances.js';
 import {
   deploy,
   errorCodes,
@@ -302,10 +314,13 @@ test('each invalid option is refused by its name', async (t) => {
     machines: { m },
     actors: { job: new Jobs().promise },
     migrate: { m: undefined },
+    expireAfterMs: 0,
+    concurrency: { job: 1 },
     leaseMs: 100,
     maxAttempts: 100,
   };
   t.doesNotThrow(() => settingsOf(valid));
+  t.throws(() => settingsOf({ machines: { 'a/b': m } }), USAGE);
   for (const [name, values] of Object.entries(invalid)) {
     for (const value of values)
       t.throws(() => settingsOf({ ...valid, [name]: value }), { ...USAGE, message: name });
@@ -386,4 +401,129 @@ test('a failed instance is counted as failed, and cannot skip its failure', asyn
     states: {},
   });
   await t.rejects(ref.skip(), { code: 'FINISHED', message: /call retry/ });
+});
+
+test('a timer that a deploy adds counts only from the commit of its upgrade', async (t) => {
+  for (const isUndone of [false, true]) {
+    const { cluster } = await start();
+    const { key, record } = storedView(cluster);
+    const next = await deploy(cluster, createMachine({ ...m.config, after: { 500: {} } }));
+    loseRequests(next, 'request', (code) => {
+      if (code !== READ.code) return false;
+      // A process of an earlier release may store the instance without the timer again.
+      const commit = { ...PLAIN_COMMIT, host: 'old', key, record };
+      if (isUndone)
+        cluster.store.ask(0, COMMIT, { ...commit, expected: storedView(cluster).version });
+      cluster.stall(100);
+      return false;
+    });
+    t.match(await next.get('1').timers(), [{ delayMs: 500, remainingMs: isUndone ? 500 : 400 }]);
+  }
+});
+
+test('every method warns of an unknown option', async (t) => {
+  const ref: Untyped = (await start()).ref;
+  const warnings = t.capture(process, 'emitWarning');
+  const methods = 'getSnapshot suspension retry skip history times timers delete'.split(' ');
+  await ref.send(GO, { other: 1 });
+  await ref.waitFor(Boolean, { other: 1 });
+  for (const it of methods) await ref[it]({ other: 1 });
+  t.same(
+    warnings.args().map(([it]) => String(it).split(' ')[0]),
+    ['send', 'waitFor', ...methods],
+  );
+});
+
+test('a call that has finished or was aborted does not count as a timeout', async (t) => {
+  const { process, ref } = await start();
+  const [onTimeout, controller] = [t.captureFn(() => {}), new AbortController()];
+  const options = { signal: controller.signal, timeoutMs: 1 };
+  Object.assign(process.backend, { onTimeout });
+  await ref.send(GO, options);
+  const reasons = t.intercept(controller.signal, 'reason', { value: 'why' });
+  const calls = [ref.send(GO, options), ref.times(options)].map(outcomeOf);
+  controller.abort();
+  calls.push(outcomeOf(ref.result({ timeoutMs: 1 })));
+  t.same(await Promise.all(calls), ['INTERRUPTED', 'INTERRUPTED', 'TIMEOUT']);
+  t.equal(onTimeout.calls.length, 0);
+  t.equal(reasons().length, 2, 'the finished call no longer listens to the signal');
+});
+
+test('a wait or a subscription that a failure ends gets its cause', async (t) => {
+  const { cluster, process, ref } = await start();
+  const failed = await process.create('2');
+  await failed.send({ type: 'crash' });
+  await t.rejects(
+    failed.waitFor(() => false),
+    { message: /failed in/, cause: { message: 'a bug' } },
+  );
+  let reason: ConclaveError | undefined;
+  Object.assign(process.backend, { closeReason: () => reason });
+  const causes: unknown[] = [];
+  const error = (it: Untyped) => causes.push(it.cause);
+  ref.subscribe({ error });
+  ref.result().catch(error);
+  await cluster.advance();
+  reason = new ConclaveError('REFUSED', 'another cluster');
+  await process.close();
+  await cluster.advance();
+  t.same(causes, [reason, reason]);
+});
+
+async function listAll(reader: ShardReader): Promise<ListedView[]> {
+  const items: ListedView[] = [];
+  for await (const it of listInstances(reader, { machine: 'm', states: [] })) items.push(it);
+  return items;
+}
+
+test('queries hide an unfinished creation, unless it is suspended', async (t) => {
+  const { cluster, process } = await start();
+  const held = (hold: Untyped) => recordOf({ attempts: 0, pending: [], hold }, '');
+  for (const [key, record, state] of [
+    ['m/2', PLACEHOLDER, CREATING],
+    ['m/3', held({ type: 'locked', forMicros: 1 }), CREATING],
+    ['m/4', held({ type: 'suspended', error: 'a bug' }), SUSPENDED],
+  ] as const) {
+    cluster.store.ask(0, COMMIT, {
+      ...PLAIN_COMMIT,
+      host: 'test',
+      key,
+      expected: 0,
+      record,
+      state,
+    });
+  }
+  for (const isStale of [false, true])
+    t.match(await process.count(isStale), { total: 2, suspended: 1 });
+  for (const showsPlaceholders of [false, true]) {
+    const reader = { ...readerOf(process.backend, {}), showsPlaceholders };
+    const keys = (await listAll(reader)).map(({ view }) => view.key);
+    t.same(
+      [`${keys}`, await outcomeOf(readHistory(reader, 'm/2'))],
+      showsPlaceholders ? ['m/1,m/2,m/4', 'ok'] : ['m/1,m/4', 'NOT_FOUND'],
+    );
+  }
+});
+
+test('a list reads every page, and reports the times in old clusters too', async (t) => {
+  const cluster = new TestCluster();
+  const process = cluster.start(createMachine({ context: { text: 'x'.repeat(600_000) } }));
+  for (const id of '123') await process.create(id);
+  cluster.stall(1);
+  await process.get('1').send(GO);
+  const reader = readerOf(process.backend, {});
+  const times = (await listAll(reader)).map((it) =>
+    [it.createdAt, it.updatedAt].map(Number).join(),
+  );
+  t.same(times, ['1,2', '1,1', '1,1']);
+  const dayMs = 86_400_000;
+  cluster.stall(dayMs);
+  const [first] = await listAll({ ...reader, isOldCluster: true });
+  t.equal(Math.round((Date.now() - Number(first?.updatedAt)) / dayMs), 1);
+});
+
+test('migrate may take half a lease, and at least a second', async (t) => {
+  const timeoutOf = (leaseMs: number) =>
+    settingsOf({ machines: { m }, leaseMs }).definitions.get('m')?.migrateTimeoutMs;
+  t.same([100, 60_000].map(timeoutOf), [1_000, 30_000]);
 });

@@ -1,7 +1,15 @@
 /** The calls, jobs and failures of a process whose machine has a later deploy. */
 import { test } from 'tap';
-import { HAND_OVER } from '../../../actors/durable/protocol.js';
-import { progressOf } from '../../../src/services/durable/progress.js';
+import { COMMIT, HAND_OVER, PLAIN_COMMIT } from '../../../actors/durable/protocol.js';
+import type { Request } from '../../../src/services/durable/batch.js';
+import { call } from '../../../src/services/durable/durable-ref.js';
+import {
+  NO_PROGRESS,
+  type Progress,
+  progressOf,
+  recordOf,
+  stateOf,
+} from '../../../src/services/durable/progress.js';
 import { registerStart } from '../../../src/services/durable/reloads.js';
 import {
   deploy,
@@ -195,4 +203,58 @@ test('the last start of a machine supersedes the others, and may undo their edit
   starts.pop()?.end();
   t.same(roles(), ['running true', 'running false']);
   for (const it of [...starts, ...others]) it.end();
+});
+
+test('a full backlog refuses the hand-over of an event, but not of a result', async (t) => {
+  const { cluster, old, next } = await rollOut(NEW_EVENT, ['promise', 'callback']);
+  next.disconnect();
+  cluster.limits = { 'durable.pendingEvents': 1 };
+  for (const type of ['added', 'added']) old.jobs.sendBack({ type });
+  old.jobs.resolve(7);
+  await cluster.advance();
+  const { pending } = progressOf(storedView(cluster).record);
+  t.same(
+    pending.map((it) => 'job' in it && it.job !== undefined),
+    [false, true],
+  );
+  next.reconnect();
+  t.same([await notesOf(next), errorCodes(cluster)], [['added', 7], ['INCOMPATIBLE']]);
+});
+
+/** Gives the instance the header that a process of the later deploy would leave behind. */
+function storeHeader(cluster: TestCluster, header: Partial<Progress>): string {
+  const { key, version: expected, record: state } = storedView(cluster);
+  const record = recordOf({ ...NO_PROGRESS, ...header }, stateOf(state));
+  cluster.store.ask(0, COMMIT, {
+    ...PLAIN_COMMIT,
+    host: 'next',
+    key,
+    expected,
+    record,
+    jobs: 'kept',
+  });
+  return record;
+}
+
+test('no event is handed over while the holder of an expired lock may commit', async (t) => {
+  const { cluster, old, next } = await rollOut(VERSION_2, ['promise']);
+  next.disconnect();
+  const record = storeHeader(cluster, {
+    hold: { type: 'locked', token: 'a', forMicros: 0, steps: 0 },
+  });
+  old.jobs.resolve(7);
+  await cluster.advance();
+  t.equal(storedView(cluster).record, record);
+});
+
+test('only the later deploy counts abandoned claims, and ends failed loads', async (t) => {
+  const { cluster, old, ref, next } = await rollOut(NEW_EVENT, [], { after: { 100: NOTED } });
+  next.disconnect();
+  cluster.stall(100);
+  const run = (request: Request) => outcomeOf(call(old.backend, 'm/1', {}, () => request));
+  t.equal(await run({ type: 'upgrade' }), 'INCOMPATIBLE');
+  await run({ type: 'abandoned', version: storedView(cluster).version });
+  t.equal(progressOf(storedView(cluster).record).attempts, 0);
+  storeHeader(cluster, { loading: { attempts: 1, migration: '' } });
+  t.equal(await outcomeOf(ref.send(GO)), 'INCOMPATIBLE');
 });

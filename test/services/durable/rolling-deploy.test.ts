@@ -4,9 +4,10 @@ import { test } from 'tap';
 import * as xstate from 'xstate';
 import { clientAddress } from '../../../actors/client-address.js';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
-import { READ, shardOf } from '../../../actors/durable/protocol.js';
+import { ANNOUNCE, READ, shardOf } from '../../../actors/durable/protocol.js';
 import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
 import { progressOf } from '../../../src/services/durable/progress.js';
+import { loseRequests } from './fixtures.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
 const { assign, createMachine, fromCallback, fromPromise, raise, sendTo } = xstate as any;
@@ -432,4 +433,70 @@ test('at cluster version 3, a shard keeps the snapshot format of release 0.3.0',
   cluster.clusterVersion++;
   await cluster.advance(2_000);
   t.equal(cluster.store.snapshotOf(0)[0], 3);
+});
+
+test('after a refused announcement, old processes still take the unchanged steps', async (t) => {
+  const cluster = new TestCluster();
+  const ref = await (await deploy(cluster, plain)).create('1');
+  const { ports } = cluster.start(refunding).backend.host;
+  const { request } = ports;
+  ports.request = (shard, kind, bytes, done) => {
+    if (bytes[0] !== ANNOUNCE.code) request(shard, kind, bytes, done);
+    else queueMicrotask(() => done({ ok: true, result: new Uint8Array(), isRepeated: false }));
+  };
+  await cluster.advance(LEASE_MS);
+  ports.request = request;
+  await cluster.advance(LEASE_MS);
+  await t.resolves(ref.send(DEPOSIT));
+  await t.rejects(ref.send({ type: 'refund' }), OUTDATED);
+});
+
+test('a call fails if its process cannot announce a deploy, or catch up with one', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, plain);
+  const ref = await old.create('1');
+  const next = cluster.start(refunding);
+  loseRequests(next, 'request', (code) => code === ANNOUNCE.code);
+  await t.rejects(next.get('1').send(DEPOSIT), { code: 'TIMEOUT' });
+  await deploy(cluster, refunding);
+  loseRequests(old, 'request', (code) => code === READ.code);
+  await t.rejects(ref.send(DEPOSIT), { code: 'TIMEOUT' });
+});
+
+test("a sender waits for its recipient's shard only during a rollout", async (t) => {
+  const cancel = { actions: sendTo(recipient, { type: 'refund' }) };
+  const machine = account(undefined, 1, { ...REFUNDS, cancel });
+  for (const before of [plain, machine]) {
+    const cluster = new TestCluster(2);
+    await deploy(cluster, before);
+    cluster.unavailableShard = shardOf('m/2', 2);
+    const ref = await cluster.start(machine).create('1');
+    await cluster.advance(2 * LEASE_MS);
+    const sent = ref.send({ type: 'cancel', to: '2' });
+    await cluster.advance();
+    t.equal((await Promise.race([sent, 'waits'])) === 'waits', before === plain);
+  }
+});
+
+test('a process that has started alone yields to a later deploy until its rollback', async (t) => {
+  const cluster = new TestCluster(2);
+  const old = await deploy(cluster, account('1'), {}, 'test', { deployRole: () => 'alone' });
+  (await deploy(cluster, account('2'))).kill();
+  await cluster.advance(LEASE_MS);
+  await t.rejects(old.create('1'), OUTDATED);
+  await cluster.advance(ROLLBACK_MS);
+  await deploy(cluster, account('1'));
+  t.match(cluster.errors, { length: 1, 0: { message: /was rolled back/ } }, 'once for all shards');
+});
+
+test('an old process does not upgrade the instances of an even older deploy', async (t) => {
+  for (const edit of [{ version: '2' }, { after: { 1000: {} } }]) {
+    const [cluster, m] = [new TestCluster(), t.captureFn(KEEP.migrate.m)];
+    await (await deploy(cluster, account('1'))).create('1');
+    const options = edit.version ? { migrate: { m } } : {};
+    const old = await deploy(cluster, account('1', 1, {}, edit), options);
+    await deploy(cluster, account('1', 1, REFUNDS, edit));
+    await t.rejects(old.get('1').getSnapshot(), OUTDATED);
+    t.equal(m.calls.length, 0);
+  }
 });

@@ -1,6 +1,12 @@
 /** The methods of `Durable` on a real store: their filters, their arguments and their errors. */
 import { test } from 'tap';
-import { startDurable } from '../../../src/entry/durable.js';
+import { clientAddress } from '../../../actors/client-address.js';
+import { connectDurable, startDurable } from '../../../src/entry/durable.js';
+import { DURABLE_CONTENT } from '../../../src/services/durable/durable-content.js';
+import { settingsOf } from '../../../src/services/durable/options.js';
+import { Durable, openDurable } from '../../../src/services/durable/start-durable.js';
+import { ownStore } from '../../../src/store/remote/shared-store.js';
+import type { StoreAccess } from '../../../src/store/store-access.js';
 import { fail, GO, Jobs, type Untyped, untyped } from './fixtures.js';
 
 const { assign, createMachine, fromPromise } = untyped;
@@ -89,4 +95,61 @@ test('a store with an instance of each status', async (t) => {
 
   await durable[Symbol.asyncDispose]();
   t.same(jobs.log, ['run', 'shutdown']);
+});
+
+test('a store without onError warns once of each error and unknown option', async (t) => {
+  const warnings = t.capture(process, 'emitWarning');
+  const jobs = new Jobs();
+  const machines = { m: createMachine({ invoke: { src: jobs.promise } }) };
+  const options = { machines, replicas: 1, defaultGroups: 2 };
+  const durable: Untyped = await startDurable(options);
+  t.teardown(() => durable.close());
+  t.not(await Promise.race([durable.announcement, 'pending']), 'pending');
+  t.equal(durable.machines, machines);
+  t.equal(durable.store.nodes.length, 1, 'an internal option of the store has no effect');
+  for (const id of '121') {
+    durable.get('m', id).subscribe(fail);
+    await t.rejects(durable.get('m', id).getSnapshot());
+  }
+  t.same((await durable.create('m', '1')).toJSON(), { machine: 'm', id: '1' });
+  await durable.close({ drainMs: 1, fifth: 1 });
+  t.same(jobs.log, ['run', 'shutdown'], 'a drain ends although a promise still runs');
+  t.same(
+    warnings.args().flatMap(([it]) => /defaultGroups|m\/\d|fifth/.exec(String(it)) ?? []),
+    ['defaultGroups', 'm/1', 'm/2', 'fifth'],
+  );
+});
+
+test('a start that fails names the option, and closes its visualizer', async (t) => {
+  const machines = { m: createMachine({}) };
+  for (const start of [startDurable, connectDurable] as Untyped[]) {
+    await t.rejects(start({ machines, lease: 1 }), /did you mean 'leaseMs'/);
+  }
+  const close = t.captureFn(async () => {});
+  const openVisualizer = async () => ({ address: '', show: fail, close });
+  await t.rejects(openDurable({ machines, attach: true }, openVisualizer), /set dataDir/);
+  t.equal(close.calls.length, 1);
+});
+
+test('neither a closed handle nor a call-only one takes the timers of a worker', async (t) => {
+  const store = await ownStore(DURABLE_CONTENT, { replicas: 1 });
+  t.teardown(() => store.close());
+  const states = { a: { after: { 1: 'b' } }, b: { type: 'final' } };
+  const options = { machines: { m: createMachine({ initial: 'a', states, output: 7 }) } };
+  const open = (ports: Partial<StoreAccess>) =>
+    new Durable({ ...store, cluster: 'id', ...ports }, settingsOf(options), options, undefined);
+  const worker = open({});
+  const steps: Untyped[] = [];
+  open({ listen: () => clientAddress('worker', 'test'), onClose: (it) => void steps.push(it) });
+  for (const it of steps) await it.beforeHandOver?.();
+  const caller = open({ listen: () => clientAddress('caller', 'test'), assertCapacity: fail });
+  await t.rejects(caller.create('m', '1'), /a bug/, 'a full store refuses a creation');
+  t.equal(await (await worker.create('m', '1')).result(), 7);
+});
+
+test('close() lets a step commit if its actions have run', async (t) => {
+  const m = createMachine({ on: { go: { actions: (): void => void durable.close() } } });
+  const durable: Untyped = await startDurable({ machines: { m }, replicas: 1 });
+  t.teardown(() => durable.close());
+  await t.resolves((await durable.create('m', '1')).send(GO));
 });

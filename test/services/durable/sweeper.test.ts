@@ -2,13 +2,22 @@
 import { test } from 'tap';
 import { clientAddress } from '../../../actors/client-address.js';
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
-import { LIST } from '../../../actors/durable/protocol.js';
+import {
+  COMMIT,
+  COUNT,
+  LIST,
+  PLAIN_COMMIT,
+  READ,
+  TRACKED_COMMIT,
+  type View,
+} from '../../../actors/durable/protocol.js';
 import type { Migrate } from '../../../src/entry/durable.js';
 import { type MachineOptions, settingsOf } from '../../../src/services/durable/options.js';
 import { progressOf } from '../../../src/services/durable/progress.js';
 import { dryRun } from '../../../src/services/durable/queries.js';
 import { Sweeper } from '../../../src/services/durable/sweeper.js';
 import {
+  deploy,
   errorCodes,
   fail,
   HEARTBEAT_MS,
@@ -19,7 +28,7 @@ import {
   storedView,
   untyped,
 } from './fixtures.js';
-import { TestCluster } from './test-cluster.js';
+import { TestCluster, type TestProcess } from './test-cluster.js';
 
 const only = (state: string, config = {}) => ({ initial: state, states: { [state]: config } });
 const toB: Migrate = ({ context }) => ({ value: 'b', context });
@@ -239,4 +248,122 @@ test('a sweep waits for a lock, and suspends the instance when the lock expires'
   await cluster.advance(2 * HEARTBEAT_MS);
   t.match(await next.get('1').suspension(), /a process stopped during the step/);
   t.equal(await next.isIndexStale(), false);
+});
+
+/** Makes one attempt to upgrade an instance. Resolves with the outcome, or with its error code. */
+function upgrade({ backend }: TestProcess, view: View, isAgreed = true): Promise<string> {
+  return new Promise((resolve) => {
+    backend.host.loads.upgrade(view, isAgreed, (it) =>
+      resolve(typeof it === 'string' ? it : it.code),
+    );
+  });
+}
+
+function overwrite(cluster: TestCluster, id: string, record = storedView(cluster, id).record) {
+  const { key, version: expected } = storedView(cluster, id);
+  cluster.store.ask(0, COMMIT, {
+    ...PLAIN_COMMIT,
+    host: 'test',
+    key,
+    expected,
+    record,
+    state: 'a',
+  });
+}
+
+const B = untyped.createMachine(only('b'));
+const DAY_MS = 86_400_000;
+const isCommit = (code: number) => code === TRACKED_COMMIT.code;
+
+test('migrate does not run unless the store has counted the attempt', async (t) => {
+  const faults: Record<string, (process: TestProcess, cluster: TestCluster) => unknown> = {
+    'a lost commit': (process) => loseRequests(process, 'request', isCommit),
+    'a conflict': (_, cluster) => overwrite(cluster, '1'),
+    'a closed host': (process) => process.close(),
+    'a later deploy': (_, cluster) => deploy(cluster, untyped.createMachine(only('c'))),
+  };
+  for (const [name, inject] of Object.entries(faults)) {
+    const [cluster, m] = [await stored(only('a')), t.captureFn(toB)];
+    const process = await deploy(cluster, B, { migrate: { m } });
+    const view = storedView(cluster);
+    await inject(process, cluster);
+    await cluster.advance(HEARTBEAT_MS);
+    t.same(
+      [await upgrade(process, view), m.calls.length, storedView(cluster).record],
+      ['busy', 0, view.record],
+      name,
+    );
+  }
+});
+
+test('a migration whose commit is lost is not suspended, and repeats after a lease', async (t) => {
+  const cluster = await stored(only('a'));
+  cluster.stall(DAY_MS);
+  const process = await deploy(cluster, B, TO_B);
+  let commits = 0;
+  loseRequests(process, 'request', (code) => isCommit(code) && ++commits === 2);
+  t.equal(await upgrade(process, storedView(cluster)), 'busy');
+  await cluster.advance(LEASE_MS - 1);
+  t.equal(await upgrade(process, storedView(cluster)), 'busy');
+  const { isOwner } = cluster.store.ask(0, READ, { host: process.backend.host.name, key: 'm/1' });
+  t.same([(await process.count()).states, isOwner], [{ a: 1 }, false]);
+  await cluster.advance(HEARTBEAT_MS);
+  t.same([(await process.count()).states, errorCodes(cluster)], [{ b: 1 }, []]);
+  t.equal(progressOf(storedView(cluster).record).hold, undefined);
+});
+
+test('a suspension needs agreement, and shows the error of the latest migrate', async (t) => {
+  const cluster = await stored(only('a'), 2);
+  const first = await deploy(cluster, B, { migrate: { m: fail } });
+  await upgrade(first, storedView(cluster, '2'), false);
+  await upgrade(first, storedView(cluster));
+  t.equal(await first.get('2').suspension(), undefined);
+  t.match(await first.get('1').suspension(), /a bug/);
+  t.equal(await upgrade(first, storedView(cluster)), 'done');
+  loseRequests(first, 'request', () => true);
+  t.equal(await upgrade(first, storedView(cluster)), 'busy');
+  const second = await deploy(cluster, B, { migrate: { m: () => JSON.parse('{') } });
+  await upgrade(second, storedView(cluster));
+  t.match(await second.get('1').suspension(), /JSON/);
+});
+
+test('a sweep copes with instances that change after it has listed them', async (t) => {
+  const cluster = await stored(only('a'), 6);
+  cluster.stall(DAY_MS);
+  const process = await start(cluster, only('b'), { ...TO_B, upgradesPerSecond: 1 });
+  await process.get('5').getSnapshot();
+  await cluster.advance(LEASE_MS);
+  t.same((await process.count()).states, { a: 4, b: 2 }, 'the sweep has waited for a lease');
+  overwrite(cluster, '2');
+  overwrite(cluster, '3', 'corrupt');
+  await process.get('4').delete();
+  await process.get('6').getSnapshot();
+  const versions = () => [...'56'].map((id) => storedView(cluster, id).version);
+  const before = versions();
+  await cluster.advance(2 * LEASE_MS);
+  t.same([(await process.count()).states, await process.isIndexStale()], [{ a: 1, b: 4 }, false]);
+  t.same([versions(), cluster.errors.map(({ id }) => id)], [before, ['3']]);
+  t.equal(await upgrade(process, storedView(cluster, '4')), 'done');
+});
+
+test('a process reports 100 broken instances, and does not keep loading them', async (t) => {
+  const cluster = await stored(only('a'), 101);
+  const process = await start(cluster, only('b'));
+  await cluster.advance(14 * LEASE_MS);
+  t.same([(await process.count()).suspended, cluster.errors.length], [101, 100]);
+  const calls = t.capture(process.backend.host, 'call');
+  const codes: number[] = [];
+  loseRequests(process, 'request', (code) => codes.push(code) === 0);
+  await cluster.advance(12 * LEASE_MS);
+  t.same([calls().length, codes.filter((it) => it === COUNT.code).length], [0, 1]);
+});
+
+test('the first process of a store needs no sweep until another deploy has run', async (t) => {
+  const cluster = new TestCluster();
+  const first = await start(cluster, only('a'));
+  t.equal(await first.isIndexStale(), false);
+  await cluster.advance(121 * LEASE_MS);
+  await (await start(cluster, only('b'))).stop();
+  await cluster.advance(HEARTBEAT_MS);
+  t.same([await first.isIndexStale(), errorCodes(cluster)], [true, []]);
 });

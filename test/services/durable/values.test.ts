@@ -7,9 +7,11 @@ import { Constants } from '../../../src/services/durable/constants.js';
 import {
   copyOf,
   decode,
+  displayed,
   encode,
   flattener,
   isEquivalent,
+  rebind,
   reviver,
 } from '../../../src/services/durable/values.js';
 import { contentsOf } from '../../../src/services/durable/xstate/record.js';
@@ -329,4 +331,45 @@ test('an ordinary XState actor can receive an event, but not a delayed one', asy
     /durable recipient/,
   );
   t.equal(outside.getSnapshot().context, 1);
+});
+
+test("an error's fields take no more space than those of a plain object", async (t) => {
+  const body = 'x'.repeat(50_000);
+  t.ok(encode(flat(Object.assign(new Error('no'), { body }))).length < 1.5 * body.length);
+});
+
+test('dates and class instances pass through displays, comparisons and events', async (t) => {
+  t.strictSame(displayed(flat([new Date(1)]), fail), [new Date(1)]);
+  t.notOk(isEquivalent(flat(new Date(1)), flat(new Date(2))));
+  t.strictSame(
+    rebind([new Money(), instanceRef('m', '1')], ({ key }) => key),
+    [new Money(), 'm/1'],
+  );
+});
+
+test('each loss causes one warning, and an exact value causes none', async (t) => {
+  const warnings = t.capture(process, 'emitWarning');
+  class Coded extends Error {
+    #code = 1;
+    get code() {
+      return this.#code;
+    }
+  }
+  const hiding = (it: object) => Object.defineProperty(it, 'id', { value: 1 });
+  const values = {
+    first: hiding({}),
+    exact: [new Declined(), new TypeError(), new Money(), new Uint8Array(1), Array(2), /a/],
+    many: Array.from({ length: 10 }, () => ({})),
+    late: hiding({}),
+    price: hiding(new Money()),
+    point: new (class Point {})(),
+    coded: new Coded(),
+    error: Object.assign(new Error(), { retry: () => {} }),
+  };
+  flat(values);
+  flat(values);
+  t.same(
+    warnings.args().map(([it]) => /(?:at '|a restored )(\w+)/.exec(String(it))?.[1]),
+    ['first', 'late', 'price', 'Point', 'coded', 'Coded', 'retry'],
+  );
 });
