@@ -3,7 +3,10 @@ import { test } from 'tap';
 import { instanceRef } from '../../../src/entry/durable.js';
 import {
   backoffFactor,
+  indexedStateOf,
+  isBlocked,
   isOnProbation,
+  NO_PROGRESS,
   progressOf,
 } from '../../../src/services/durable/progress.js';
 import {
@@ -236,6 +239,7 @@ test('a stored result ends a probation, and a stored event does not', async (t) 
   const event = { type: 'call', encoded: 'event' } as const;
   t.ok(isOnProbation({ attempts: 0, recovery, pending: [event] }));
   t.notOk(isOnProbation({ attempts: 0, recovery, pending: [event, { ...event, job: 1 }] }));
+  t.notOk(isOnProbation({ ...NO_PROGRESS, recovery: { ...recovery, phase: 'exhausted' } }));
 });
 
 test('repeatActions continues after a crash, and reports a call that was not storable', async (t) => {
@@ -252,4 +256,12 @@ test('repeatActions continues after a crash, and reports a call that was not sto
   await cluster.advance(2 * LEASE_MS);
   t.same(await notesOf(next), ['go', 'last', 'signal']);
   t.same(errorCodes(cluster), ['NOT_FOUND', 'STEP_FAILED']);
+});
+
+test('a hold or a waiting step blocks an upgrade, and a suspension hides a backoff', async (t) => {
+  const held: Untyped = { ...NO_PROGRESS, hold: { type: 'backoff' } };
+  t.ok(isBlocked(held));
+  t.ok(isBlocked({ attempts: 0, pending: [{ type: 'message' }] }));
+  const unloadable = { ...held, loading: { error: 'refused' } };
+  t.equal(indexedStateOf({ value: 'a', status: 'active' }, unloadable), '#suspended.a');
 });

@@ -1,7 +1,9 @@
 /** The start and end of jobs, and the events and snapshots that they receive. */
 import { test } from 'tap';
 import { clientAddress } from '../../../actors/client-address.js';
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { instanceRef } from '../../../src/entry/durable.js';
+import { JobRunner } from '../../../src/services/durable/job-runner.js';
 import {
   deploy,
   errorCodes,
@@ -221,3 +223,90 @@ test("a job's subscription to a sibling reports each change and the end", async 
     t.equal(`${seen}`, expected, `${end} ${where}`);
   }
 });
+
+/** Runs the steps of a script on one callback. Returns the job's events and the stored phases. */
+async function logOf(script: string): Promise<string> {
+  const cluster = new TestCluster();
+  const { ports, pool, probations } = cluster.start(createMachine({})).backend.host;
+  const host: Untyped = { ports, pool, probations, isClosed: false };
+  const log: string[] = [];
+  const start = () => {
+    log.push('start');
+    return {
+      send: () => log.push('event'),
+      stop: (why: Error) => log.push(why ? 'abort' : 'stop'),
+    };
+  };
+  const jobs: Untyped[] = [{ idempotencyKey: 'callback', number: 1, src: 'job', start }];
+  const progress: Untyped = { pending: [] };
+  const recovery = { restarts: 1, lengthMs: LEASE_MS };
+  const refresh = (...events: Untyped[]) => runner.reconcile(jobs, progress, events);
+  const steps: Untyped = {
+    create: () => [runner.setOwner(true, true), refresh()],
+    claim: () => [runner.setOwner(true, false), refresh()],
+    lose: () => [runner.setOwner(false, false), refresh()],
+    expire: () => [runner.disown(), refresh()],
+    close: () => [Object.assign(host, { isClosed: true }), runner.close(), refresh()],
+    outdate: () => runner.keepPromises(jobs.map((it) => it.idempotencyKey)),
+    event: () => refresh({ job: 'callback', event: GO }),
+    promise: () => jobs.fill({ ...jobs[0], idempotencyKey: 'promise', isPromise: true }),
+    finish: () => jobs.pop(),
+    result: () => progress.pending.push({ type: 'call', job: 1 }),
+    crashed: () => Object.assign(progress, { recovery }),
+    cleared: () => Object.assign(progress, { recovery: undefined }),
+    version2: () => Object.assign(cluster, { clusterVersion: CLUSTER_VERSION_2 }),
+    tick: () => cluster.advance(HEARTBEAT_MS / 2),
+    wait: () => cluster.advance(LEASE_MS),
+    status: () => log.push(runner.isActive ? 'active' : 'idle'),
+  };
+  const runner: JobRunner = new JobRunner(host, {
+    refresh,
+    checkLease: () => {},
+    recovery: () => progress.recovery,
+    record: (phase, done) => {
+      log.push(phase);
+      steps.commit = () => {
+        progress.recovery = { ...recovery, phase };
+        done(true);
+      };
+    },
+  });
+  for (const step of script.split(' ')) await steps[step]();
+  return log.join(' ');
+}
+
+for (const [rule, scripts] of Object.entries({
+  'a takeover counts a restart only if a job may start again': {
+    'promise create expire claim': 'start',
+    'promise create expire crashed claim wait': 'start',
+    'create promise claim': 'start stop start',
+    'finish claim status': 'active',
+    'version2 claim': 'start',
+    'crashed finish claim wait': 'running',
+    'crashed claim tick claim tick': 'running',
+    'crashed claim lose wait': '',
+  },
+  'a probation clears only the jobs that it has covered': {
+    'claim claim commit wait': 'running start survived',
+    'claim lose status commit wait': 'running active control',
+    'claim lose commit wait claim commit commit': 'running control running start',
+    'claim commit finish claim wait': 'running start stop survived',
+    'claim commit result claim wait': 'running start stop',
+    'claim commit cleared claim wait': 'running start',
+    'claim close commit wait': 'running survived',
+    'claim commit close wait': 'running start abort survived',
+    'crashed claim close wait': '',
+  },
+  'a host that gives up an instance keeps only its running promises': {
+    'create lose status event create': 'start stop idle start',
+    'create expire': 'start stop',
+    'promise create lose status': 'start active',
+    'promise create outdate': 'start',
+    'promise create finish outdate status': 'start stop idle',
+    'claim commit outdate status wait': 'running start abort idle',
+  },
+})) {
+  test(rule, async (t) => {
+    for (const [script, log] of Object.entries(scripts)) t.equal(await logOf(script), log, script);
+  });
+}

@@ -56,6 +56,7 @@ test('each phase updates the restarts and the length of the next probation', asy
 
 interface Takeover extends Partial<Recovery> {
   readonly fault?: 'commits fail' | 'loses its jobs' | 'ends at once' | 'ends later';
+  readonly commitMs?: number;
 }
 
 /** For each takeover, the phases that the host stores, each with its time in seconds. */
@@ -67,14 +68,14 @@ async function schedule(takeovers: readonly Takeover[]): Promise<string[]> {
     ports: { loop },
   } = process.backend.host;
   process.disconnect();
-  const logs = takeovers.map(({ fault, ...recovery }) => {
+  const logs = takeovers.map(({ fault, commitMs = 1, ...recovery }) => {
     const log: string[] = [];
     const add = (what: string) => log.push(`${what} ${Math.floor(loop.elapsedMs() / 1000)}`);
     const probation = probations.begin({
       recovery: () => ({ ...FIRST, ...recovery }),
       record: (phase, done) => {
         add(phase);
-        loop.after(1, () => done(fault !== 'commits fail'));
+        loop.after(commitMs, () => done(fault !== 'commits fail'));
       },
       refresh: () => {
         if (probation.status !== 'running') add(probation.status);
@@ -118,6 +119,16 @@ test('suspects restart after a control period, and never together with other job
       'jobs that never ran',
       [{ restarts: 0, fault: 'loses its jobs' }],
       ['running 0, control 3, ended 3'],
+    ],
+    [
+      'a suspect waits until the other jobs are cleared',
+      [{ restarts: 0, commitMs: 2_000 }, SUSPECT],
+      ['running 0, survived 3, ended 5', alone(5)],
+    ],
+    [
+      'an uncounted restart is not cleared',
+      [{ restarts: 0, fault: 'commits fail' }, SUSPECT],
+      ['running 0, ended 5', alone(3)],
     ],
     ['ended during a commit', [{ restarts: 0, fault: 'ends at once' }], ['running 0']],
     ['ended before its restart', [{ fault: 'ends at once' }], ['']],
