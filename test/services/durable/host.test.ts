@@ -11,11 +11,31 @@ import {
   sendTo,
 } from 'xstate';
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import {
+  COMMIT,
+  POLL,
+  READ,
+  SYNC,
+  TRACKED_COMMIT,
+  WATCH,
+} from '../../../actors/durable/protocol.js';
 import { idempotencyKeyOf, instanceRef, startDurable } from '../../../src/entry/durable.js';
+import { COMMANDS } from '../../../src/services/durable/definition.js';
+import { call } from '../../../src/services/durable/durable-ref.js';
+import {
+  deploy,
+  errorCodes,
+  HEARTBEAT_MS,
+  Jobs,
+  KEEP,
+  LEASE_MS,
+  loseRequests,
+  outcomeOf,
+  storedView,
+} from './fixtures.js';
 import { account, order } from './machines.js';
 import { TestCluster } from './test-cluster.js';
 
-const LEASE_MS = 5_000;
 const BOOM = new Error('boom');
 const boom = (): never => {
   throw BOOM;
@@ -324,4 +344,122 @@ test('bad input is refused with advice', async (t) => {
   await t.rejects(ref.send(add(1), { timeoutMs: -1 }), { code: 'USAGE' });
   t.throws(() => instanceRef('m', 42 as never), { code: 'USAGE' });
   t.same((await ref.getSnapshot()).context.items, []);
+});
+
+/** Stores an instance with a callback and a timer, which the machine `next` must migrate. */
+async function beforeTakeover(settings: Partial<TestCluster> = {}) {
+  const [cluster, jobs] = [Object.assign(new TestCluster(), settings), new Jobs()];
+  const config = { invoke: { src: jobs.callback }, after: { 500: {} } };
+  const old = cluster.start(createMachine({ ...config, version: '1' }));
+  await old.create('1');
+  await old.close();
+  jobs.log.length = 0;
+  return { cluster, log: jobs.log, next: createMachine({ ...config, version: '2' }) };
+}
+
+test('takeover: close() at any request ends the lease, and reports no error', async (t) => {
+  for (let closesAt = 0; closesAt < 10; closesAt++) {
+    const { cluster, log, next } = await beforeTakeover();
+    const process = cluster.start(next, KEEP);
+    let requests = 0;
+    loseRequests(process, 'request', () => {
+      if (requests++ === closesAt)
+        queueMicrotask(() => process.close().then(() => log.push('closed')));
+      return false;
+    });
+    await cluster.advance(LEASE_MS);
+    const { name: host, usage } = process.backend.host;
+    const { isOwner } = cluster.store.ask(0, READ, { host, key: 'm/1' });
+    t.match(log.join(), /^(start,stop,)?closed$/);
+    t.same([isOwner, usage.pendingCalls, cluster.errors], [false, 0, []], `request ${closesAt}`);
+  }
+});
+
+test('takeover: it continues after an outage, and uses the capacity of one instance', async (t) => {
+  const [cluster, jobs] = [new TestCluster(), new Jobs()];
+  const machineOf = (version: string) => createMachine({ version, invoke: { src: jobs.callback } });
+  const old = cluster.start(machineOf('1'));
+  await old.create('1');
+  await old.close();
+  const process = cluster.start(machineOf('2'), { ...KEEP, maxInstances: 3 });
+  const lost = new Set([TRACKED_COMMIT.code, READ.code]);
+  loseRequests(process, 'request', (code) => lost.has(code));
+  await cluster.advance(2 * LEASE_MS);
+  lost.clear();
+  await cluster.advance(2 * LEASE_MS);
+  t.same([jobs.runs.length, process.backend.host.freeCapacity], [2, 2]);
+});
+
+test('takeover: a failed migration is reported', async (t) => {
+  const { cluster, next } = await beforeTakeover();
+  await deploy(cluster, next, { migrate: { m: boom } });
+  t.match(cluster.errors, [{ message: /boom/ }]);
+});
+
+test('takeover: at cluster version 2, it uses only the operations of that version', async (t) => {
+  const { cluster, log, next } = await beforeTakeover({ clusterVersion: CLUSTER_VERSION_2 });
+  const codes = new Set<number>();
+  const process = cluster.start(next, KEEP);
+  loseRequests(process, 'request', (code) => !codes.add(code));
+  await cluster.advance(HEARTBEAT_MS);
+  await Promise.all([process.get('1').delete(), cluster.advance(HEARTBEAT_MS)]);
+  for (const { code } of [POLL, SYNC, COMMIT, READ, WATCH]) codes.delete(code);
+  t.same([[...codes], log], [[], ['start', 'stop']]);
+});
+
+test('preview: a new always may fail, and does not overtake a failed step', async (t) => {
+  const cluster = new TestCluster();
+  const after = { 10: { actions: assign(boom) } };
+  const machineOf = (a: object) => createMachine({ initial: 'a', states: { a, b: {} } });
+  const old = cluster.start(machineOf({ after }), { maxAttempts: 1 });
+  await Promise.all([old.create('blocked'), cluster.advance(10)]);
+  await old.create('healthy');
+  await old.close();
+  const preview = (id: string, always: unknown) => {
+    const { host } = cluster.start(machineOf({ after, always }), KEEP).backend;
+    return host.preview(storedView(cluster, id)).value;
+  };
+  t.same([preview('blocked', 'b'), preview('healthy', 'b')], ['a', 'b']);
+  t.throws(() => preview('healthy', { target: 'b', actions: assign(boom) }), /boom/);
+});
+
+test('commands: only a host of the latest deploy that can run them claims them', async (t) => {
+  const cluster = new TestCluster();
+  const { host } = (await deploy(cluster, createMachine({ version: '1' }))).backend;
+  const claims = () => host.claimedQueues(host.link(0)).includes(`${COMMANDS}m`);
+  t.notOk(claims());
+  host.onCommand = () => {};
+  t.ok(claims());
+  cluster.start(createMachine({ version: '2' }));
+  await cluster.advance(HEARTBEAT_MS);
+  t.notOk(claims());
+});
+
+test('limits: work that has started ignores maxPending, but not close()', async (t) => {
+  const cluster = new TestCluster();
+  const process = cluster.start(list, { maxPending: 1, maxInstances: 1 });
+  const ref = await process.create('1');
+  const requests = [
+    { type: 'read' },
+    { type: 'upgrade' },
+    { type: 'read', isFollowUp: true },
+  ] as const;
+  const outcomes = () =>
+    Promise.all(requests.map((it) => outcomeOf(call(process.backend, 'm/1', {}, () => it))));
+  t.same(await outcomes(), ['ok', 'ok', 'ok']);
+  ref.subscribe(() => {});
+  await cluster.advance(HEARTBEAT_MS);
+  t.same(errorCodes(cluster), [], 'a full host without due work reports nothing');
+  await process.close();
+  t.same(await outcomes(), ['CLOSED', 'CLOSED', 'CLOSED']);
+});
+
+test('concurrency: a result whose commit fails does not delay the next promise', async (t) => {
+  const [cluster, { runs, machine }] = [new TestCluster(), paying()];
+  const process = cluster.start(machine, { concurrency: { charge: 1 } });
+  for (const id of '12') await (await process.create(id, { cents: 1 })).send({ type: 'pay' });
+  loseRequests(process, 'request', (code) => code === TRACKED_COMMIT.code);
+  runs[0]?.resolve('paid');
+  await cluster.advance();
+  t.equal(runs.length, 2);
 });

@@ -1,7 +1,15 @@
 /** The calls of one instance under backpressure, conflicts, locks and lost requests. */
 import { test } from 'tap';
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
-import { READ, TRACKED_COMMIT, WATCH } from '../../../actors/durable/protocol.js';
+import {
+  PEEK,
+  READ,
+  RESERVE,
+  TRACKED_COMMIT,
+  TRACKED_SYNC,
+  VOTER_FULL,
+  WATCH,
+} from '../../../actors/durable/protocol.js';
 import { instanceRef } from '../../../src/entry/durable.js';
 import { durableMetrics } from '../../../src/services/durable/durable-metrics.js';
 import { progressOf } from '../../../src/services/durable/progress.js';
@@ -64,7 +72,7 @@ async function start(options = {}, settings: Partial<TestCluster> = {}) {
       '*': { guard: ({ event }: Untyped) => event.error === undefined, actions: note },
     },
   });
-  const another = () => deploy(cluster, machine, options);
+  const another = (more = {}) => deploy(cluster, machine, { ...options, ...more });
   const process = await another();
   const stored = () => (contentsOf(storedView(cluster)).context as Untyped).notes;
   return { cluster, process, ref: await process.create('1'), jobs, action, another, stored };
@@ -541,4 +549,223 @@ test('a promise that has outlived its lease is still aborted when its state ends
     [jobs.log.sort(), process.backend.host.usage.activeInstances],
     [['abort', 'abort', 'stop'], 0],
   );
+});
+
+/** Calls `run` once, just before the process next sends this operation. */
+function beforeNext(process: TestProcess, { code }: { code: number }, run: () => unknown): void {
+  let uses = 0;
+  loseRequests(process, 'request', (it) => {
+    if (it === code && uses++ === 0) run();
+    return false;
+  });
+}
+
+test('after a lost reply to an unlock, only idempotent calls are repeated', async (t) => {
+  const { cluster, process, ref, jobs, action, stored } = await start();
+  await ref.send(WORK);
+  let seen: unknown;
+  action.run = ({ self }) => {
+    cluster.loseReplyOf = TRACKED_COMMIT.code;
+    self.subscribe(({ context }: Untyped) => (seen = context.notes.at(-1)));
+  };
+  jobs.sendBack({ type: 'signal' });
+  const calls = [ref.send(ACT, { idempotencyKey: 'k' }), ref.getSnapshot(), ref.send(GO)];
+  t.same(await outcomes(...calls), ['ok', 'ok', 'TIMEOUT']);
+  await ref.send({ type: 'last' });
+  t.same([stored(), seen, action.runs], [['signal', 'act', 'go', 'last'], 'last', 1]);
+  const events = [ACT, WORK, { type: 'job.a' }, GO];
+  await Promise.all(events.map((it) => process.get('2').send(it, { create: true })));
+  t.same(await notesOf(process, '2'), ['act', 'go'], 'a creation recognizes its own commit');
+});
+
+test('an event of a callback is not repeated after a lost reply', async (t) => {
+  const { cluster, ref, jobs, stored } = await start();
+  await ref.send(WORK);
+  cluster.loseReplyOf = TRACKED_COMMIT.code;
+  jobs.sendBack({ type: 'signal' });
+  await outcomes(ref.send(GO), cluster.advance(2 * LEASE_MS));
+  t.same(stored(), ['signal', 'go']);
+});
+
+test('repeatActions repeats a call with a key whose lock was lost', async (t) => {
+  const options = { repeatActions: true, maxAttempts: 1 };
+  const { cluster, process, ref, action, another, stored } = await start(options);
+  action.run = () => action.runs === 1 && process.disconnect();
+  const sent = outcomeOf(ref.send(ACT, { idempotencyKey: 'k' }));
+  const next = await another();
+  await cluster.advance(2 * LEASE_MS);
+  await next.get('1').skip();
+  process.reconnect();
+  t.same([await sent, stored()], ['ok', ['act']]);
+});
+
+test('a refused lock runs no action, and a refused unlock has an unknown outcome', async (t) => {
+  const { cluster, process, ref, action } = await start();
+  action.run = () => refuse(process, TRACKED_COMMIT.code);
+  refuse(process, TRACKED_COMMIT.code);
+  t.equal(await outcomeOf(ref.send(ACT)), 'REFUSED');
+  cluster.limits = { 'durable.outboxBytes': 0 };
+  t.equal(await outcomeOf(ref.send(ACT)), 'LIMIT');
+  cluster.limits = {};
+  t.same([await outcomeOf(ref.send(ACT)), action.runs], ['TIMEOUT', 1]);
+});
+
+test('an abort withdraws neither a call that has started nor another call', async (t) => {
+  for (const operation of [TRACKED_COMMIT, WATCH]) {
+    const { cluster, process, ref, action, stored } = await start();
+    const stop = new AbortController();
+    action.run = () => (cluster.loseReplyOf = TRACKED_COMMIT.code);
+    beforeNext(process, operation, () => [ref.send(GO), stop.abort()]);
+    await t.rejects(ref.send(ACT, { idempotencyKey: 'k', signal: stop.signal }), /may have taken/);
+    await cluster.advance();
+    t.same([stored(), process.backend.host.usage.pendingCalls], [['act', 'go'], 0]);
+  }
+});
+
+test('a call that loses a conflict during close() has no effect', async (t) => {
+  const { process, ref, action, another } = await start();
+  await (await another()).get('1').send(GO);
+  beforeNext(process, TRACKED_COMMIT, process.close);
+  t.same([await outcomeOf(ref.send(ACT)), action.runs], ['CLOSED', 0]);
+});
+
+test('a restart waits until it is counted, and close() clears it without a flush', async (t) => {
+  const { cluster, process, ref, jobs, another } = await start();
+  await ref.send(WORK);
+  const next = await another();
+  refuse(next, TRACKED_COMMIT.code);
+  await Promise.all([process.close(), cluster.advance(HEARTBEAT_MS)]);
+  t.equal(jobs.runs.length, 2);
+  await cluster.advance(LEASE_MS);
+  await next.get('1').send(later(GO, 100));
+  cluster.stall(100);
+  beforeNext(next, PEEK, () => t.fail('close() must not wait for the outboxes'));
+  await next.close();
+  t.same([jobs.runs.length, progressOf(storedView(cluster).record).recovery?.restarts], [4, 0]);
+});
+
+test('a timer reports that its commit was refused, and fires later', async (t) => {
+  const { cluster, process, ref, stored } = await start();
+  await ref.send(later(GO, 10));
+  refuse(process, TRACKED_COMMIT.code);
+  await cluster.advance(2 * LEASE_MS);
+  t.same([errorCodes(cluster), stored()], [['REFUSED'], ['go']]);
+});
+
+test('only a send reserves a locked instance, and a short lock causes a short wait', async (t) => {
+  for (const isSend of [false, true]) {
+    const { cluster, process, ref, action, another } = await start();
+    action.run = () => process.disconnect();
+    void ref.send(ACT);
+    const [waiter, log] = [await another(), [] as string[]];
+    beforeNext(waiter, RESERVE, () => log.push('reserved'));
+    void (isSend ? waiter.get('1').send(GO) : notesOf(waiter)).then(() => log.push('done'));
+    await cluster.advance(5);
+    process.reconnect();
+    await cluster.advance(10);
+    t.same(log, isSend ? ['reserved', 'done'] : ['done']);
+  }
+});
+
+test('a slow process does not lose every conflict to a fast one', async (t) => {
+  const { ref, another, stored } = await start();
+  const slow = await another();
+  const { request } = slow.backend.host.ports;
+  slow.backend.host.ports.request = async (...given) => {
+    for (let turn = 0; turn < 10; turn++) await undefined;
+    request(...given);
+  };
+  void slow.get('1').send({ type: 'slow' });
+  for (let left = 30; left > 0; left--) await ref.send(GO);
+  t.ok(stored().includes('slow'));
+});
+
+test('a job keeps running through lost notices, and no later event overtakes', async (t) => {
+  const { cluster, process, ref, jobs, another } = await start({}, { dropsHints: true });
+  await ref.send(WORK);
+  const remote = (await another()).get('1');
+  await remote.send({ type: 'job.a' });
+  beforeNext(process, TRACKED_SYNC, process.disconnect);
+  void ref.send({ type: 'job.b' });
+  await cluster.advance();
+  await remote.send({ type: 'job.c' });
+  process.reconnect();
+  await cluster.advance(HEARTBEAT_MS);
+  cluster.limits = { 'durable.noticesBytes': 1 };
+  for (const event of [GO, GO]) await remote.send(event);
+  await cluster.advance(HEARTBEAT_MS);
+  t.same(jobs.log, ['run', 'start', 'job.a', 'job.b', 'job.c']);
+});
+
+test('a late claim repeats no message and no snapshot', async (t) => {
+  const { cluster, process, ref, stored } = await start();
+  const { host } = process.backend;
+  const update = t.capture(host, 'update', host.update);
+  const listener = t.captureFn(() => {});
+  ref.subscribe(listener);
+  await Promise.all([process.get('2').send(post('1'), { create: true }), cluster.advance()]);
+  host.update(update()[0]?.args[0] as Untyped);
+  await cluster.advance();
+  t.same([stored(), listener.calls.length], [['go'], 2]);
+});
+
+test('a reply from before the lease expired starts no job under the next lease', async (t) => {
+  const { cluster, process, ref, jobs, another } = await start();
+  (await process.create('2')).subscribe(() => {});
+  await another();
+  const { ports } = process.backend.host;
+  const { request } = ports;
+  let deliver: () => void = fail;
+  ports.request = (shard, kind, bytes, done) => {
+    ports.request = request;
+    request(shard, kind, bytes, (it) => (deliver = () => done(it)));
+    process.disconnect();
+  };
+  const sent = ref.send(WORK);
+  await cluster.advance(2 * LEASE_MS);
+  process.reconnect();
+  await cluster.advance(HEARTBEAT_MS);
+  deliver();
+  await sent;
+  t.same(jobs.log, ['run', 'start']);
+});
+
+test('a commit without jobs renews no lease, and its reply stops an expired callback', async (t) => {
+  const { cluster, process, ref, jobs } = await start();
+  await ref.send(WORK);
+  for (const id of '23') {
+    cluster.stall(LEASE_MS / 2);
+    await process.create(id);
+  }
+  t.equal(jobs.log[2], 'stop');
+});
+
+test('a commit that cannot be loaded fails subscribers, and the owner reports it', async (t) => {
+  const { cluster, ref, another } = await start();
+  await ref.send(WORK);
+  const result = outcomeOf((await another()).get('1').result());
+  await (await another({ constants: { fail } })).get('1').send({ ...GO, output: fail });
+  await cluster.advance();
+  t.equal(await result, 'INCOMPATIBLE');
+  t.match(cluster.errors[0], { code: 'INCOMPATIBLE', message: /constant 'fail'/ });
+});
+
+test('a listener may precede a queued creation, reject, or unsubscribe another', async (t) => {
+  const { cluster, process } = await start();
+  const [ref, listener] = [process.get('2'), t.captureFn(() => {})];
+  void ref.send(WORK, { create: true });
+  ref.subscribe(listener).unsubscribe();
+  ref.on('*', async () => [second.unsubscribe(), fail()]);
+  const second = ref.on('*', listener);
+  await Promise.all([ref.send({ type: 'job.a' }), cluster.advance()]);
+  t.same([listener.calls.length, errorCodes(cluster)], [0, ['APP']]);
+});
+
+test("a full inbox holds a callback's event back while another server is full", async (t) => {
+  const { cluster, process, ref, jobs, action } = await start();
+  await ref.send(WORK);
+  process.backend.host.link(0).full = [VOTER_FULL, 'm/2'];
+  jobs.sendBack(post('2'));
+  await cluster.advance();
+  t.same([action.runs, errorCodes(cluster)], [0, ['LIMIT']]);
 });

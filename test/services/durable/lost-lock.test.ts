@@ -4,6 +4,7 @@ import { test } from 'tap';
 import { assign, createMachine, sendTo } from 'xstate';
 import { TRACKED_COMMIT } from '../../../actors/durable/protocol.js';
 import { instanceRef } from '../../../src/entry/durable.js';
+import { errorCodes, fail, Jobs } from './fixtures.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
 test('an event that a lost lock has stored is applied once', async (t) => {
@@ -165,4 +166,16 @@ test('after a resent lock, a send still reports that its action threw', async (t
   const ref = await cluster.start(machine).create('1');
   cluster.loseReplyOf = TRACKED_COMMIT.code;
   await t.rejects(ref.send({ type: 'go' }), { message: /JSON/ });
+});
+
+test('a crash loses no unstorable result, because its promise runs again', async (t) => {
+  const [cluster, jobs] = [new TestCluster(), new Jobs()];
+  const onDone = { actions: () => first.kill() };
+  const machine = createMachine({ invoke: { src: jobs.promise, onDone } });
+  const first: TestProcess = cluster.start(machine);
+  await first.create('1');
+  jobs.resolve(fail);
+  cluster.start(machine, { repeatActions: true });
+  await cluster.advance(10_000);
+  t.same([jobs.runs.length, errorCodes(cluster)], [2, []]);
 });

@@ -1,6 +1,9 @@
 /** The requests that a host sends to its shards: polls, syncs, deliveries and flushes. */
 import { test } from 'tap';
+import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { payloadOf } from '../../../actors/durable/messages.js';
 import {
+  ALL_INBOXES,
   DELIVER,
   FLUSH,
   LEAVE,
@@ -88,6 +91,7 @@ test('a host renews its lease only while it has a subscriber', async (t) => {
 
 test('a link syncs at the earliest time that work is due', async (t) => {
   const { cluster, link, sent } = await start();
+  await cluster.advance(LEASE_MS);
   for (const round of [0, 1]) {
     for (const micros of [300_000, 99_001, 200_000]) link.syncIn(micros);
     await cluster.advance(99);
@@ -196,4 +200,26 @@ test('only one flush waits for an unavailable shard, for half a lease', async (t
   flush(30);
   await cluster.advance();
   t.equal(sent(PEEK) - before, SHARDS, 'the shard is read again once it has replied');
+});
+
+test('a host learns of full inboxes from polls and from syncs', async (t) => {
+  const { cluster, ref, link } = await start();
+  cluster.limits = { 'durable.flushedInboxesBytes': 0 };
+  await cluster.advance(HEARTBEAT_MS);
+  t.same(link.full, [ALL_INBOXES]);
+  ref.subscribe(() => {});
+  cluster.limits = {};
+  await cluster.advance(HEARTBEAT_MS);
+  t.same(link.full, []);
+});
+
+test('at cluster version 2, a message has no envelope, which older hosts cannot read', async (t) => {
+  const { cluster, lost, post, outbox } = await start();
+  cluster.clusterVersion = CLUSTER_VERSION_2;
+  lost.add(DELIVER.code);
+  await post();
+  t.same(
+    outbox().map(({ body }) => payloadOf(body) === body),
+    [true],
+  );
 });
