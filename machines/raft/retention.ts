@@ -27,7 +27,7 @@ import { shortestTimeout } from './timing.js';
  * snapshot's size, beyond which sending the snapshot is cheaper.
  */
 const CATCH_UP_SNAPSHOTS = 4;
-const CATCH_UP_BYTES_MIN = limit('raft.catchUpBytes', 64 * 1024 * 1024, [256, 8192]);
+export const CATCH_UP_BYTES_MIN = limit('raft.catchUpBytes', 64 * 1024 * 1024, [256, 8192]);
 
 /**
  * A follower counts as gone after this many election timeouts without a reply. The limit is higher

@@ -5,11 +5,11 @@
  */
 import { bytesOf } from '../../../../../machines/raft/log-metadata.js';
 import { progressOf } from '../../../../../machines/raft/replication.js';
+import { CATCH_UP_BYTES_MIN } from '../../../../../machines/raft/retention.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import type { Step } from './targeted-faults.js';
 
-/** A leader must retain this much for a follower that replied within so many election timeouts. */
-const PROMISED_BYTES = 64 * 1024 * 1024;
+/** A leader must retain entries for a follower that replied within so many election timeouts. */
 const PROMISED_TIMEOUTS = 20;
 
 export class RetentionCheck {
@@ -40,7 +40,7 @@ export class RetentionCheck {
       const first = transfer.lastIndex + 1;
       if (first < was.log.firstIndex || first >= is.log.firstIndex) continue;
       if (now - lastReplyAt >= PROMISED_TIMEOUTS * is.options.electionMinMicros) continue;
-      if (bytesOf(was.log, first, is.log.snapshot.index) > PROMISED_BYTES) continue;
+      if (bytesOf(was.log, first, is.log.snapshot.index) > CATCH_UP_BYTES_MIN()) continue;
       const receiver = `${to} was receiving the snapshot at index ${transfer.lastIndex}`;
       return `L5: ${is.id} compacted entry ${first} while ${receiver}`;
     }
