@@ -7,6 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { AnyActorLogic, AnyStateMachine, AnyStateNode, AnyTransitionDefinition } from 'xstate';
+import { idOf, machineOf } from '../../../../actors/durable/protocol.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { isPlain } from '../constants.js';
 import type { Definition } from '../definition.js';
@@ -232,7 +233,9 @@ class ShapeEncoder {
   }
 
   #arguments(builtIn: unknown): unknown {
-    return ARGUMENTS.map((name) => this.#value(Object(builtIn)[name]));
+    const { input } = Object(builtIn);
+    const values = ARGUMENTS.map((name) => this.#value(Object(builtIn)[name]));
+    return input === undefined ? values : [...values, this.#fields(input)];
   }
 
   /** Describes a function, or only the names of an object's fields. */
@@ -255,7 +258,10 @@ class ShapeEncoder {
     if (!isData || depth === DEPTH_MAX) return typeof value;
     // Actor logic and references consist of the functions of a library.
     if ('getInitialSnapshot' in value) return 'logic';
-    if (ADDRESS in value) return this.#value(addressOf(value)?.key);
+    if (ADDRESS in value) {
+      const key = addressOf(value)?.key ?? '';
+      return [machineOf(key), this.#value(idOf(key))];
+    }
     return sorted(Object.entries(value)).map(([key, it]) => {
       return [key, key === 'type' && typeof it === 'string' ? it : this.#value(it, depth + 1)];
     });

@@ -170,6 +170,8 @@ testEdits('an edit of a transition refuses its event', ['send'], {
   systemId: (edit) => doing(spawnChild(job, { systemId: edit('p', 'q') })),
   recipient: (edit) => doing(sendTo(instanceRef('m', edit('p', 'q')), X)),
   'machine of a recipient': (edit) => doing(assign({ peer: instanceRef(edit('p', 'q'), 'x') })),
+  'machine of a numbered recipient': (edit) => doing(sendTo(instanceRef(edit('p', 'q'), '1'), X)),
+  'input of a child': (edit) => doing(spawnChild(job, { input: edit(yes, no) })),
   'named delay': (edit) => doing(raise(X, { delay: 'd' }), { delays: { d: edit(1, 2) } }),
   'function in a field named type': (edit) => doing(assign({ type: edit(yes, no) })),
   enqueueActions: (edit) => doing(enqueueActions(edit(yes, no))),
