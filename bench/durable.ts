@@ -140,6 +140,11 @@ async function idlePercent(signal: AbortSignal): Promise<number> {
   return median(samples);
 }
 
+function cpuRow(name: string, percent: number): Row {
+  const cell = { case: name, column: 'CPU of the whole process' };
+  return { ...cellRow(name, 'CPU', '%', percent), cell };
+}
+
 async function measureIdle(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
   const { option, progress, signal } = context;
   const count = option('idle');
@@ -156,8 +161,8 @@ async function measureIdle(sandbox: Sandbox, context: RunContext): Promise<Row[]
     const percent = await idlePercent(signal);
     const bytes = ((await workerHeapBytes(signal)) - emptyBytes) / REPLICAS / count;
     return [
-      cellRow('no instances', 'CPU', '%', emptyPercent),
-      cellRow('idle instances', 'CPU', '%', percent),
+      cpuRow('no instances', emptyPercent),
+      cpuRow('idle instances', percent),
       cellRow('idle instances', 'memory each', 'bytes', bytes),
     ];
   } finally {
@@ -188,9 +193,7 @@ export const durableBenchmark: Benchmark = {
   ],
   notes: ({ option }) => [
     "Memory is one replica's heap and buffers after garbage collection, divided by the " +
-      `${option('idle').toLocaleString('en-US')} instances. CPU is the whole process's ` +
-      `share of one core, sampled ${Math.round((option('idle') * SETTLE_MS_PER_INSTANCE) / 1000)}` +
-      ' s after the load.',
+      `${option('idle').toLocaleString('en-US')} instances.`,
   ],
   run: (context) => {
     return Sandbox.run(context.signal, async (sandbox) => [

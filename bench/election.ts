@@ -60,6 +60,8 @@ const TRANSFER_SHARE = 0.1;
 const QUICK_RANGES = [24, 300, 155];
 /** The smallest sample that has a p99. */
 const TRIALS_MIN = 100;
+/** Without loss, the overview is about medians, which need fewer trials. */
+const MEDIAN_TRIALS_MIN = 30;
 const CDF_POINTS = 40;
 const PAPER_SERIES = 'Raft paper, as published';
 
@@ -179,7 +181,10 @@ interface Stage {
 function stagesOf(experiments: readonly Experiment[], context: RunContext): Stage[] {
   const systems = context.option('systems');
   // Starting a cluster takes CPU time, so a short run uses fewer clusters.
-  const clustersMax = Math.min(systems, Math.ceil(secondsOf(context) / 5));
+  const clustersMax = Math.min(
+    systems,
+    Math.ceil(secondsOf(context) / (context.isOverview ? 3 : 5)),
+  );
   const isAlone = ({ minMs, kills }: Experiment): boolean => kills || minMs < PARALLEL_MS_MIN;
   const stages: Stage[] = experiments.filter(isAlone).map((it) => {
     const clusters = it.kills && it.minMs >= PARALLEL_MS_MIN ? Math.min(3, clustersMax) : 1;
@@ -407,11 +412,14 @@ function comparisonsOf(context: RunContext): Comparison[] {
 }
 
 function plotsOf(context: RunContext): PlotSpec[] {
-  const axes = { xLabel: 'ms without a leader', yLabel: '% of trials', xScale: 'log' } as const;
+  const axes = {
+    kind: 'cdf',
+    xLabel: 'ms without a leader',
+    yLabel: '% of trials',
+    xScale: 'log',
+  } as const;
   const quoted = ['paper', PAPER_SERIES];
-  const caption =
-    'The share of trials with a new leader after a given time. Further left is better. The rings ' +
-    "are the paper's own results, from a slower network.";
+  const caption = "Nodes are threads here. Further left is better. The paper's network was slower.";
   return [
     { name: 'cdf', title: 'Election time (CDF)', ...axes, quoted, caption },
     ...experimentsOf(context).map(({ name }) => {
@@ -430,14 +438,16 @@ function plotsOf(context: RunContext): PlotSpec[] {
 function sampleSizeNotes(
   experiments: readonly Experiment[],
   rows: readonly Pick<Row, 'name' | 'samples'>[],
+  { isOverview, option }: RunContext,
 ): string[] {
+  const needed = isOverview && option('loss') === 0 ? MEDIAN_TRIALS_MIN : TRIALS_MIN;
   const small = experiments
     .map(({ name }) => rows.find((row) => row.name === `${name}, median`)?.samples?.length ?? 0)
-    .filter((count) => count < TRIALS_MIN);
+    .filter((count) => count < needed);
   if (small.length === 0) return [];
   return [
     `Too few trials for a conclusion in ${small.length} of ${experiments.length} cases ` +
-      `(as few as ${Math.min(...small)}). Each needs ${TRIALS_MIN}: raise --duration.`,
+      `(as few as ${Math.min(...small)}). Each needs ${needed}: raise --duration.`,
   ];
 }
 
@@ -455,7 +465,7 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name' | 'samples
   return [
     `${serve} A killed thread is detected at once.`,
     `paper setup: ${PAPER_NODES} nodes, ${variant}, on threads. The paper's broadcasts took 15 ms.`,
-    ...sampleSizeNotes(experiments, rows),
+    ...sampleSizeNotes(experiments, rows, context),
     ...(unfinished.length === 0
       ? []
       : [
@@ -497,7 +507,8 @@ export const election: Benchmark = {
       value: 0,
       // A majority must survive the leader.
       range: [3, 15],
-      description: "cluster size; 0 keeps 3 for serve and 5 for the paper's setup",
+      automatic: "3 for serve and 5 for the paper's setup",
+      description: 'cluster size',
     },
     ...TIMEOUT_OPTIONS,
     LOSS_OPTION,

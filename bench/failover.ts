@@ -12,7 +12,7 @@ import { ConclaveError, usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import { durationOption, TIMEOUT_OPTIONS } from './framework/options.js';
-import { summarise } from './framework/statistics.js';
+import { percentile, summarise } from './framework/statistics.js';
 import type { Connection } from './load/connection.js';
 import {
   type Deployment,
@@ -32,16 +32,25 @@ const CASES: Readonly<Record<Fault, string>> = {
   SIGSTOP: 'process frozen (SIGSTOP)',
 };
 
+/** The faults of the overview. They get a trial even in the shortest run. */
+const MAIN_FAULTS: readonly Fault[] = ['SIGKILL', 'SIGSTOP'];
+
 const WRITE_EVERY_MS = 5;
-/** The client writes for this long before the fault, and for this long after writes resume. */
-const MARGIN_MS = 400;
+/** The client writes for this long before the fault. */
+const BEFORE_MS = 400;
+/** The time before a freeze is longer, because followers learn the leader's timing from traffic. */
+const BEFORE_FREEZE_MS = 1200;
+/** A trial continues for this long after writes resume, in case they stop again. */
+const AFTER_MS = 200;
+/** A thawed leader gets this long to step down, because it would drop a write until then. */
+const THAW_MS = 100;
 /** The fault comes up to this much later, so that it has a random phase to the heartbeats. */
 const JITTER_MS = 100;
 /** A trial fails if writes have not resumed after this time plus ten election timeouts. */
 const GAP_MS_MAX = 30_000;
 /** Each pending write holds a connection. Above this number, the oldest write is abandoned. */
 const PENDING_MAX = 400;
-const TIMELINE = { fromMs: -400, toMs: 2000, binMs: 100 };
+const TIMELINE = { fromMs: -100, stepMs: 10 };
 const VALUE = Buffer.from('v');
 
 /** An acknowledged write. The times are milliseconds since the fault. */
@@ -86,8 +95,8 @@ interface Subject {
   readonly fault: Fault;
   readonly deployment: Deployment;
   readonly gapsMs: number[];
-  /** The writes of the first trial, if the timeline shows them. */
-  timeline?: readonly Acknowledged[];
+  /** The writes of each trial. */
+  readonly timelines: (readonly Acknowledged[])[];
 }
 
 async function command(child: ChildProcess, word: string, signal: AbortSignal): Promise<void> {
@@ -103,18 +112,18 @@ async function inject(fault: Fault, child: ChildProcess, signal: AbortSignal): P
   else await stop(child, fault);
 }
 
-/** Fails the leader and records the gap. Resolves with a function that restarts the leader. */
+/** Fails the leader and records the gap. Resolves with a function that brings the leader back. */
 async function runTrial(subject: Subject, context: RunContext): Promise<() => Promise<void>> {
   const { system, fault, deployment, gapsMs } = subject;
   const { signal, seed, run } = context;
   const leader = await deployment.ready();
   const child = deployment.processes[leader] as ChildProcess;
   const port = deployment.ports[(leader + 1) % deployment.ports.length] as number;
-  const isPlotted = gapsMs.length === 0 && (fault === 'SIGKILL' || fault === 'SIGSTOP');
+  const beforeMs = fault === 'SIGSTOP' ? BEFORE_FREEZE_MS : BEFORE_MS;
   const random = stream(seed, `failover ${run} ${fault} ${gapsMs.length}`);
   const writer = startWriter(() => deployment.connect(port));
   try {
-    await sleep(MARGIN_MS + random.below(JITTER_MS), undefined, { signal });
+    await sleep(beforeMs + random.below(JITTER_MS), undefined, { signal });
     // A restarted server can take over the leadership. The fault would then hit a follower.
     if ((await deployment.ready()) !== leader) return async () => {};
     const faultMs = performance.now();
@@ -131,7 +140,8 @@ async function runTrial(subject: Subject, context: RunContext): Promise<() => Pr
       ]);
       const resumedMs = writer.writes.find(({ sentMs }) => sentMs > downMs)?.doneMs ?? Infinity;
       const nowMs = performance.now();
-      if (nowMs > Math.max(resumedMs + MARGIN_MS, faultMs + (isPlotted ? TIMELINE.toMs : 0))) break;
+      // Only an acknowledgement ends the trial, so that a second gap is measured in full.
+      if ((writer.writes.at(-1)?.doneMs ?? 0) > resumedMs + AFTER_MS) break;
       if (nowMs - faultMs < limitMs) continue;
       const message = `${system} did not resume writes within ${limitMs / 1000} s: ${CASES[fault]}`;
       throw new ConclaveError('TIMEOUT', `${message}. Try again on an idle machine.`);
@@ -140,14 +150,18 @@ async function runTrial(subject: Subject, context: RunContext): Promise<() => Pr
       return { sentMs: sentMs - faultMs, doneMs: doneMs - faultMs };
     });
     gapsMs.push(longestGap(writes, performance.now() - faultMs));
-    if (isPlotted) subject.timeline = writes;
+    subject.timelines.push(writes);
   } finally {
     writer.close();
   }
   return async () => {
     if (fault === 'thread') return command(child, 'restart', signal);
-    await stop(child, 'SIGKILL');
-    deployment.restart(leader);
+    if (fault === 'SIGSTOP') {
+      child.kill('SIGCONT');
+      await sleep(THAW_MS, undefined, { signal });
+    } else {
+      deployment.restart(leader);
+    }
     await deployment.ready();
   };
 }
@@ -161,28 +175,26 @@ async function startSubjects(sandbox: Sandbox, context: RunContext): Promise<Sub
     against.includes('etcd') ? startEtcd(sandbox, settings) : undefined,
   ]);
   const subject = (system: Subject['system'], fault: Fault, deployment?: Deployment): Subject[] =>
-    deployment === undefined ? [] : [{ system, fault, deployment, gapsMs: [] }];
-  const signals: Fault[] =
-    isOverview || !SENDS_SIGNALS ? ['SIGKILL'] : ['SIGKILL', 'SIGTERM', 'SIGSTOP'];
+    deployment === undefined ? [] : [{ system, fault, deployment, gapsMs: [], timelines: [] }];
+  const possible: Fault[] = SENDS_SIGNALS ? ['SIGKILL', 'SIGTERM', 'SIGSTOP'] : ['SIGKILL'];
+  const signals = possible.filter((fault) => !isOverview || MAIN_FAULTS.includes(fault));
   return [
     ...subject('Conclave', 'thread', single),
     ...signals.flatMap((it) => [...subject('Conclave', it, cluster), ...subject('etcd', it, etcd)]),
   ];
 }
 
-/**
- * Gives the subjects trials in turn while they fit in the time budget. The SIGKILL subjects always
- * get one trial, so that even the shortest run compares the systems.
- */
-async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
+/** Gives the subjects trials in turn while they fit in the time budget. */
+async function runTrials(
+  subjects: readonly Subject[],
+  budget: Budget,
+  context: RunContext,
+): Promise<void> {
   const trials = context.option('trials');
-  const budget = new Budget(secondsOf(context));
-  context.progress('starting the servers');
-  const subjects = await startSubjects(sandbox, context);
   // The length of each subject's last trial, including the restart.
   const lastTrialMs = new Map<Subject, number>();
   const isDue = (subject: Subject): boolean =>
-    (subject.gapsMs.length === 0 && subject.fault === 'SIGKILL') ||
+    (subject.gapsMs.length === 0 && MAIN_FAULTS.includes(subject.fault)) ||
     (subject.gapsMs.length < trials && (lastTrialMs.get(subject) ?? 0) < budget.remainingMs);
   while (subjects.some(isDue)) {
     for (const subject of subjects) {
@@ -196,6 +208,17 @@ async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
       lastTrialMs.set(subject, performance.now() - startMs);
     }
   }
+}
+
+async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
+  const budget = new Budget(secondsOf(context));
+  context.progress('starting the servers');
+  const subjects = await startSubjects(sandbox, context);
+  // A trial is mostly idle waiting, so the overview saves time by running both systems at once.
+  const lanes = context.isOverview
+    ? ['Conclave', 'etcd'].map((name) => subjects.filter(({ system }) => system === name))
+    : [subjects];
+  await Promise.all(lanes.map((lane) => runTrials(lane, budget, context)));
   return subjects.flatMap((subject) => [...gapRows(subject, subjects), ...timelineRows(subject)]);
 }
 
@@ -217,40 +240,51 @@ function gapRows({ system, fault, gapsMs }: Subject, subjects: readonly Subject[
   if (gapsMs.length === 0) return [count];
   const { median, max } = summarise(gapsMs);
   const oursMs = (subjects.find((it) => it.fault === fault) as Subject).gapsMs;
+  const cell = { case: CASES[fault], column: system, ratio: 'times' } as const;
   const hasRatio = system === 'etcd' && oursMs.length > 0;
   return [
     count,
     { ...row('median', 'ms', median), samples: gapsMs },
     row('max', 'ms', max),
-    ...(hasRatio ? [row('ratio', '×', median / summarise(oursMs).median)] : []),
+    ...(hasRatio ? [{ ...row('ratio', '×', median / summarise(oursMs).median), cell }] : []),
   ];
 }
 
-/** Leaves out late acknowledgements, which would appear as a burst when writes resume. */
-function timelineRows({ system, fault, timeline }: Subject): Row[] {
-  if (timeline === undefined) return [];
-  const { fromMs, toMs, binMs } = TIMELINE;
-  const prompt = timeline.filter(({ sentMs, doneMs }) => doneMs - sentMs < binMs / 4);
-  return Array.from({ length: (toMs - fromMs) / binMs }, (_, bin) => {
-    const startMs = fromMs + bin * binMs;
-    const inBin = prompt.filter(({ doneMs }) => doneMs >= startMs && doneMs < startMs + binMs);
-    const plot = { plot: fault, series: titleOf(system), x: startMs + binMs / 2 };
-    const value = (1000 * inBin.length) / binMs;
-    const name = `${nameOf(system, fault)}, ${startMs} ms`;
-    return { name, unit: 'writes/s', value, plot, isOnlyPlotted: true };
+/**
+ * Returns the time since the last acknowledgement, at regular points. Unlike a rate, it needs no
+ * window, which would blur a short gap and move its start.
+ */
+export function gapOverTime(writes: readonly Acknowledged[]): { ms: number; gapMs: number }[] {
+  const { fromMs, stepMs } = TIMELINE;
+  const length = 1 + Math.floor(((writes.at(-1)?.doneMs ?? 0) - fromMs) / stepMs);
+  return Array.from({ length }, (_, index) => {
+    const ms = fromMs + index * stepMs;
+    return { ms, gapMs: ms - (writes.findLast(({ doneMs }) => doneMs <= ms)?.doneMs ?? fromMs) };
+  });
+}
+
+/** Plots the trial with the median gap. */
+function timelineRows({ system, fault, gapsMs, timelines }: Subject): Row[] {
+  if (!MAIN_FAULTS.includes(fault)) return [];
+  const medianMs = percentile(
+    [...gapsMs].sort((a, b) => a - b),
+    0.5,
+  );
+  return gapOverTime(timelines[gapsMs.indexOf(medianMs)] ?? []).map(({ ms, gapMs }) => {
+    const plot = { plot: fault, series: titleOf(system), x: ms };
+    const name = `${nameOf(system, fault)}, ${ms} ms`;
+    return { name, unit: 'ms', value: gapMs, plot, isOnlyPlotted: true };
   });
 }
 
 function timelinePlot(name: Fault, event: string): PlotSpec {
   return {
     name,
-    title: `Throughput when the ${event}`,
+    title: `Gap in writes when the ${event}`,
     xLabel: `ms since ${name}`,
-    yLabel: 'writes/s',
+    yLabel: 'ms since the last acknowledged write',
     marker: { x: 0, label: event },
-    caption:
-      'One trial. The client offers up to 200 writes/s, and a write counts if it is acknowledged ' +
-      'within 25 ms. A narrower dip is better.',
+    caption: 'The median trial, with a write every 5 ms. A smaller peak is better.',
   };
 }
 
@@ -259,11 +293,16 @@ function goal(fault: Fault, atMost: number): Comparison {
   return { of, to, atMost, isOptional: true };
 }
 
-function notesOf({ against }: RunContext, rows: readonly Pick<Row, 'name'>[]): string[] {
+function notesOf(
+  { against, isOverview }: RunContext,
+  rows: readonly Pick<Row, 'name'>[],
+): string[] {
   const count = (column: string): number => rows.filter(({ name }) => name.endsWith(column)).length;
   const isCut = count(', median') < count(', trials');
   return [
-    ...(against.includes('etcd') ? ["ratio = etcd's median gap ÷ Conclave's."] : []),
+    ...(isOverview && against.includes('etcd')
+      ? ["Both systems ran at once. 'bench failover' runs them in turn."]
+      : []),
     ...(isCut ? ['Time ran out before every case had a trial. Raise --duration.'] : []),
   ];
 }

@@ -11,8 +11,10 @@ import type { Benchmark } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import { comparisonText, readResults } from './framework/compare.js';
 import type { BenchmarkDocument } from './framework/document.js';
-import { checkNames, type Flags, flagOf, hasFlag, optionsFor } from './framework/flags.js';
+import { checkNames, type Flags, hasFlag, optionsFor } from './framework/flags.js';
+import { headlinesOf } from './framework/headlines.js';
 import { htmlReport } from './framework/html-report.js';
+import { listText } from './framework/list.js';
 import {
   describeCommit,
   describeMachine,
@@ -26,24 +28,23 @@ import {
   type RunSettings,
   runBenchmark,
 } from './framework/runner.js';
-import { textReport } from './framework/text-report.js';
+import { summaryText, textReport } from './framework/text-report.js';
 import { BENCHMARKS } from './registry.js';
 import { installedPeers, PEERS } from './systems/installed.js';
 
 /** The benchmarks of the overview, each with its share of the time. Unused time is passed on. */
 const OVERVIEW: Readonly<Record<string, number>> = {
-  throughput: 26,
-  election: 28,
-  failover: 13,
-  scaling: 9,
+  throughput: 37,
+  election: 18,
+  failover: 28,
 };
 /**
  * The overview plans to end `seconds` after the process started, which includes any build. It stops
  * a benchmark that is still running `graceSeconds` later.
  */
 const OVERVIEW_TIME = {
-  full: { seconds: 76, graceSeconds: 9 },
-  quick: { seconds: 23, graceSeconds: 4 },
+  full: { seconds: 83, graceSeconds: 5 },
+  quick: { seconds: 22, graceSeconds: 6 },
 };
 const OVERVIEW_REPORT = 'bench-report.html';
 const PROGRESS_MS = 500;
@@ -118,21 +119,28 @@ export async function bench(
   const document = { ...(await describeRun(output)), benchmarks };
   const print = (text: string): void => (json ? undefined : output.write(`${text}\n`));
   const versions = Object.entries(document.versions).filter(([name]) => verbose || name === 'node');
-  const header = [machineLine(document.machine), ...versions.map((pair) => pair.join(' '))];
+  const header = [
+    document.date?.slice(0, 10),
+    machineLine(document.machine),
+    ...versions.map((pair) => pair.join(' ')),
+  ];
   print(hanging('', header.join(', '), columns));
   try {
     for (const job of isOverview ? withinOverviewTime(jobs, request) : jobs) {
       const report = await runUntilDeadline(job, output);
       if (report === undefined) continue;
       benchmarks.push(report);
-      // The overview shows the scaling results only in the HTML report.
-      if (isOverview && report.name === 'scaling' && !verbose) continue;
-      print(`\n${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
+      // The overview fits on one screen, because its summary replaces the failover table.
+      const isSummarised = isOverview && report.name === 'failover' && !verbose && !check;
+      if (!isSummarised)
+        print(`\n${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
       if (earlier === undefined) continue;
       const changes = comparisonText(earlier, report, columns);
       if (json) output.warn?.(changes);
       else print(`\n${changes}`);
     }
+    if (isOverview && headlinesOf(benchmarks).length > 0)
+      print(`\n${summaryText(benchmarks, columns)}`);
   } finally {
     // After a failure, save the earlier results, which may have taken an hour.
     if (benchmarks.length > 0 && json) output.write(`${JSON.stringify(document, null, 2)}\n`);
@@ -150,20 +158,11 @@ function list(request: BenchRequest, output: BenchOutput): true {
     description,
     options,
   }));
-  if (request.json === true) {
-    output.write(`${JSON.stringify({ benchmarks: listed }, null, 2)}\n`);
-    return true;
-  }
-  const columns = columnsOf(output);
-  const width = Math.max(...listed.map(({ name }) => name.length));
-  for (const { name, description, options } of listed) {
-    output.write(`${hanging(`${name.padEnd(width)}  `, description, columns)}\n`);
-    for (const option of options) {
-      const flag = flagOf(option) === undefined ? '' : ` (--${flagOf(option)})`;
-      const text = `${option.name}=${option.value} ${option.unit}: ${option.description}${flag}`;
-      output.write(`${hanging(' '.repeat(width + 4), text, columns)}\n`);
-    }
-  }
+  const text =
+    request.json === true
+      ? JSON.stringify({ benchmarks: listed }, null, 2)
+      : listText(listed, columnsOf(output));
+  output.write(`${text}\n`);
   return true;
 }
 
@@ -255,7 +254,14 @@ async function describeRun(output: BenchOutput): Promise<Omit<BenchmarkDocument,
   }
   const commit = describeCommit();
   const versions = describeVersions();
-  return { machine: describeMachine(), versions, load, ...(commit !== undefined && { commit }) };
+  const date = new Date().toISOString();
+  return {
+    machine: describeMachine(),
+    versions,
+    load,
+    date,
+    ...(commit !== undefined && { commit }),
+  };
 }
 
 /** Gives each job its share of the overview's remaining time, just before the job starts. */

@@ -163,6 +163,7 @@ export const recovery: Benchmark = {
     {
       name: 'megabytes',
       unit: '(0: 10 and 100)',
+      automatic: '10 and 100',
       value: 0,
       choices: [0, ...SIZES_MB],
       description: `total size of the values; one of ${SIZES_MB.join(', ')}`,

@@ -1,4 +1,4 @@
-/** All benchmarks, in the order in which `conclave bench` lists and runs them. */
+/** All benchmarks, in the order in which `conclave bench` runs them. */
 import { amplification } from './amplification.js';
 import { backupBenchmark } from './backup.js';
 import { callsBenchmark } from './calls.js';

@@ -99,7 +99,13 @@ export const restart: Benchmark = {
   name: 'restart',
   description: 'time from server start to first reply, by number of keys, compared with Redis',
   options: [
-    { name: 'keys', unit: 'keys', value: -1, description: '-1 runs 0, 100,000 and 1,000,000 keys' },
+    {
+      name: 'keys',
+      unit: 'keys',
+      value: -1,
+      automatic: '0, 100,000 and, in a full run, 1,000,000',
+      description: 'keys in the store',
+    },
     VALUE_SIZE_OPTION,
   ],
   runs: { full: 3, quick: 1 },

@@ -22,6 +22,9 @@ const SWEEPS = [
 /** In a shorter run, the warm-up ends before V8 has compiled the code of all threads. */
 const WARM_SECONDS_MIN = 30;
 
+const SHARED_CORES =
+  "All groups share this machine's cores. 'bench capacity' estimates separate machines.";
+
 function plotsOf({ option }: RunContext): PlotSpec[] {
   const isShort = option('duration') < WARM_SECONDS_MIN;
   const warning = isShort ? ' This short run understates servers with many threads.' : '';
@@ -30,7 +33,7 @@ function plotsOf({ option }: RunContext): PlotSpec[] {
   };
   return [
     plot('replicas', 'replicas', 'replicas', `Every replica writes its own log.${warning}`),
-    plot('groups', 'groups', 'groups of 3 replicas', `More groups need spare cores.${warning}`),
+    plot('groups', 'groups', 'groups of 3 replicas', `${SHARED_CORES}${warning}`),
     {
       ...plot('size', 'value size', 'bytes per value', 'Every value is written three times.'),
       xScale: 'log',
@@ -39,10 +42,10 @@ function plotsOf({ option }: RunContext): PlotSpec[] {
 }
 
 async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
-  const { option, seed, quick, isOverview } = context;
+  const { option, seed, quick } = context;
   const budget = new Budget(option('duration'));
   const load = { isWrite: true, clients: option('clients') };
-  const rounds = quick || isOverview ? 2 : 5;
+  const rounds = quick ? 2 : 5;
   // Cases with the same replicas and groups share a server. The defaults are measured only once.
   const servers = new Map<string, Promise<Deployment>>();
   context.progress('starting the servers');
@@ -109,6 +112,7 @@ export const scaling: Benchmark = {
     'Each case changes one of the defaults: 3 replicas, 1 group, 256-byte values. ' +
       'All servers run at once and get a short warm-up, so ' +
       'compare these cases only with each other.',
+    SHARED_CORES,
   ],
   run: (context) => Sandbox.run(context.signal, (sandbox) => measure(sandbox, context)),
 };

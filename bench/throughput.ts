@@ -36,7 +36,10 @@ import { Sandbox } from './systems/sandbox.js';
 import { COMMITS_PLOT, layerComparisons, measureLayers } from './throughput-layers.js';
 
 const ONE_PROCESS = 'conclave, one process';
+const REDIS = 'redis alone';
 const CLIENTS = [1, 50, 256];
+/** A full run on a cluster also measures this many writers. */
+const MANY_WRITERS: Load = { isWrite: true, clients: 1000 };
 const RATE_CONNECTIONS = 50;
 /** The arrival rates of the latency plot, as shares of a system's best closed-loop write rate. */
 const RATE_SHARES = [0.1, 0.3, 0.5, 0.7];
@@ -45,7 +48,7 @@ const COLD_WRITES = 1500;
 /** The idle CPU use is the median of this many samples, which leaves out the end of the start. */
 const IDLE_SAMPLES = 3;
 /** Each phase's share of the time that remains when it begins. For `cold`, it is a limit. */
-const SHARE = { idle: 0.13, cold: 0.3, warmUp: 0.2, closedLoop: 0.65 };
+const SHARE = { idle: 0.09, cold: 0.25, warmUp: 0.22, closedLoop: 0.65 };
 
 interface Target {
   /** The prefix of the target's row names. */
@@ -78,13 +81,15 @@ function hasDetails({ option, isSet, isDetailed }: RunContext): boolean {
   return isSet('details') ? option('details') !== 0 : isDetailed;
 }
 
+const isShort = ({ quick, isOverview }: RunContext): boolean => quick || isOverview;
+
 const hasFaults = (context: RunContext): boolean =>
   describeFaults(linkFaultsOf(context)).length > 0;
 
 function titleOfTarget(name: string): string | undefined {
   if (name === 'conclave') return 'Conclave';
   if (name === 'etcd') return titleOfPeer('etcd');
-  return name === 'redis alone' ? titleOfPeer('Redis') : undefined;
+  return name === REDIS ? titleOfPeer('Redis') : undefined;
 }
 
 function labelOf({ isWrite, clients, pipeline = 1, isOneKey, rate }: Load): string {
@@ -95,7 +100,8 @@ function labelOf({ isWrite, clients, pipeline = 1, isOneKey, rate }: Load): stri
 }
 
 function caseOf({ isWrite, clients, rate }: Load): string {
-  const load = rate ? `fixed ${rate.toLocaleString('en-US')}/s` : counted(clients, 'client');
+  const number = (rate ?? clients).toLocaleString('en-US');
+  const load = rate ? `at ${number}/s` : `${number} ${clients === 1 ? 'client' : 'clients'}`;
   return `${isWrite ? 'write' : 'read'}, ${load}`;
 }
 
@@ -103,8 +109,10 @@ function caseOf({ isWrite, clients, rate }: Load): string {
 function loadsOf(context: RunContext): Load[] {
   const counts = context.option('clients') > 0 ? [context.option('clients')] : CLIENTS;
   const isPipelined = hasDetails(context) && serversOf(context) === 1;
+  const hasManyWriters = counts === CLIENTS && serversOf(context) > 1 && !isShort(context);
   return [true, false].flatMap((isWrite) => [
     ...counts.map((clients) => ({ isWrite, clients })),
+    ...(isWrite && hasManyWriters ? [MANY_WRITERS] : []),
     ...(isPipelined ? [false, true] : []).map((isOneKey) => {
       return { isWrite, clients: 50, pipeline: 16, isOneKey };
     }),
@@ -132,7 +140,7 @@ async function startTargets(sandbox: Sandbox, context: RunContext): Promise<Targ
   const cluster = serversOf(context) > 1 ? startCluster(sandbox, settings) : undefined;
   const targets = [target('conclave', cluster ?? single())];
   if (against.includes('etcd')) targets.push(target('etcd', startEtcd(sandbox, settings)));
-  if (against.includes('redis')) targets.push(target('redis alone', startRedis(sandbox, settings)));
+  if (against.includes('redis')) targets.push(target(REDIS, startRedis(sandbox, settings)));
   if (hasDetails(context) && cluster !== undefined) {
     targets.push(target('conclave, at a follower', cluster, 1), target(ONE_PROCESS, single()));
   } else if (hasDetails(context)) {
@@ -148,11 +156,15 @@ function caseFor(target: Target, load: Load, context: RunContext): TargetCase {
   // A single client's latency must be measured without a second client.
   const isCheckable = /^(conclave|redis)/.test(name) && load.clients > 1 && load.rate === undefined;
   const operations = Math.ceil(context.option('operations') * (load.clients === 1 ? 0.05 : 0.5));
+  // Snapshots and disk stalls make concurrent writes the noisiest loads, so they get the most time.
+  const isNoisy = load.isWrite && load.clients > 1 && load.rate === undefined;
   return {
     name: `${name}: ${labelOf(load)}`,
     label: caseOf(load),
     ...{ target, generator, load, isDetail },
-    rounds: isDetail ? 1 : context.quick || context.isOverview ? 3 : 5,
+    rounds: isDetail ? 1 : context.quick || (context.isOverview && !isNoisy) ? 3 : 5,
+    // Redis completes several times as many requests in a round, so its rounds can be shorter.
+    weight: (isNoisy ? 2.5 : 1) * (name === REDIS && context.isOverview ? 0.5 : 1),
     operations: operations > 0 && load.rate === undefined ? operations : undefined,
     checkedPort: isCheckable && context.option('check') !== 0 ? port : undefined,
   };
@@ -204,11 +216,12 @@ async function measureCold(targets: readonly Target[], ms: number, context: RunC
 async function warmUp(targets: readonly Target[], ms: number, context: RunContext): Promise<void> {
   const operations = context.isSet('warm-up') ? context.option('warm-up') : undefined;
   if (operations === 0) return;
-  const cases = targets.flatMap(({ name, generator }) =>
+  const cases = targets.flatMap((target) =>
     [true, false].map((isWrite) => {
       const weight = isWrite ? 2 : 1;
-      const load = { isWrite, clients: 50 };
-      return { name: `${name}: warm-up`, generator, load, rounds: 1, weight, operations };
+      // This includes the client that verifies replies, whose pipelines run other server code.
+      const measured = caseFor(target, { isWrite, clients: 50 }, context);
+      return { ...measured, name: `${target.name}: warm-up`, rounds: 1, weight, operations };
     }),
   );
   await interleave(cases, ms, context);
@@ -228,7 +241,7 @@ async function measureServers(sandbox: Sandbox, budget: Budget, context: RunCont
       ...shown.map((target) => caseFor(target, fixed, context)),
     ];
     // A short run has too few requests at each rate for a p99, so it has no latency plot.
-    const rateShares = context.isOverview || context.quick ? [] : RATE_SHARES;
+    const rateShares = isShort(context) || context.option('sweep') === 0 ? [] : RATE_SHARES;
     const casesMs = (rateShares.length > 0 ? SHARE.closedLoop : 1) * budget.remainingMs;
     const results = await interleave(cases, casesMs, context);
     const sweep = rateShares.flatMap((share) =>
@@ -240,7 +253,7 @@ async function measureServers(sandbox: Sandbox, budget: Budget, context: RunCont
     );
     const swept = await interleave(sweep, budget.remainingMs, context);
     const table = tableRows(new Map([...results, ...cold]), shown.length);
-    return [...table, ...idle, ...[...swept].flatMap(latencyPoint)];
+    return [...table, ...idle, ...barRows(results, context), ...[...swept].flatMap(latencyPoint)];
   } finally {
     for (const { generator } of targets) generator.close();
   }
@@ -261,6 +274,25 @@ function latencyPoint([{ name, target }, result]: [TargetCase, Measurement]): Ro
   return value === undefined ? [] : [{ name, unit: 'ms', value, plot, isOnlyPlotted: true }];
 }
 
+/** The bars compare like with like, so they leave out the unreplicated Redis if etcd ran. */
+function barRows(results: ReadonlyMap<TargetCase, Measurement>, { against }: RunContext): Row[] {
+  return [...results].flatMap(([{ name, target, load, isDetail }, result]) => {
+    const isRedis = target.name === REDIS;
+    if (isDetail || load.rate !== undefined || (isRedis && against.includes('etcd'))) return [];
+    const series = `${target.title}${isRedis ? ', not replicated' : ''}`;
+    const bar = (chart: string, unit: string, value: number): Row => {
+      const plot = { plot: chart, series, x: load.clients };
+      return { name: `${name}, ${chart}`, unit, value, plot, isOnlyPlotted: true };
+    };
+    const rate = summarise(result.rates).median;
+    if (!load.isWrite) return [bar('reads', 'reads/s', rate)];
+    return [
+      bar('writes', 'writes/s', rate),
+      bar('write latency', 'ms', result.latencyMs(0.5) as number),
+    ];
+  });
+}
+
 function tableRows(results: ReadonlyMap<TargetCase, Measurement>, systems: number): Row[] {
   return [...results].flatMap(([{ name, target, label, load, isDetail }, result]) => {
     if (isDetail) return rowsOf(name, result);
@@ -274,7 +306,8 @@ function tableRows(results: ReadonlyMap<TargetCase, Measurement>, systems: numbe
     const samples = ours.rates.map((rate, round) => rate / (result.rates[round] as number));
     const value = summarise(ours.rates).median / summarise(result.rates).median;
     const ratio = { name: `${name}, ratio`, unit: '×', value, samples };
-    return [...fitted, { ...ratio, cell: { ...cell, column: 'ratio' } }];
+    const column = target.name === REDIS ? 'Redis' : target.name;
+    return [...fitted, { ...ratio, cell: { case: label, column, ratio: 'rates' } }];
   });
 }
 
@@ -293,18 +326,42 @@ function goalOf(load: Load, other: string, isCluster: boolean): Partial<Comparis
 
 /** Compares latency for a single client, and otherwise throughput. */
 function serverComparisons(context: RunContext): Comparison[] {
-  return ['bare port', 'a Map', ONE_PROCESS, 'etcd', 'redis alone'].flatMap((other) =>
+  return ['bare port', 'a Map', ONE_PROCESS, 'etcd', REDIS].flatMap((other) =>
     loadsOf(context).flatMap((load) => {
       const compare = (suffix: string): Comparison => {
         const label = labelOf(load) + suffix;
         return { of: `conclave: ${label}`, to: `${other}: ${label}`, isOptional: true };
       };
       const goal = goalOf(load, other, serversOf(context) > 1);
-      const hasTail = other === 'redis alone' && labelOf(load) === 'SET, 50 clients, pipeline 1';
+      const hasTail = other === REDIS && labelOf(load) === 'SET, 50 clients, pipeline 1';
       const main = { ...compare(load.clients === 1 ? ', p50' : ''), ...goal };
       return hasTail ? [main, compare(', p99')] : [main];
     }),
   );
+}
+
+function barPlots(context: RunContext): PlotSpec[] {
+  const plots = [
+    {
+      name: 'writes',
+      title: 'Write throughput',
+      yLabel: 'writes/s',
+      caption: `${titleOf(context)}.`,
+    },
+    {
+      name: 'reads',
+      title: 'Read throughput',
+      yLabel: 'reads/s',
+      caption: 'Reads are linearizable. Clients and servers share the cores of one machine.',
+    },
+    {
+      name: 'write latency',
+      title: 'Median write latency',
+      yLabel: 'ms',
+      caption: 'Each client waits for a reply before its next write. Lower is better.',
+    },
+  ];
+  return plots.map((plot) => ({ ...plot, kind: 'bars', xLabel: 'clients' }));
 }
 
 const LATENCY_PLOT: PlotSpec = {
@@ -362,8 +419,7 @@ function notesOf(context: RunContext): string[] {
     ...(against.includes('etcd') ? [`etcd: ${members}${layout}, gRPC.`] : []),
     ...(against.includes('redis') ? ['Redis: one copy, no replication.'] : []),
   ];
-  const ratio = "ratio = Conclave's ops/s ÷ the other's, with the same fsync and warm-up.";
-  return [[cold, ratio, ...differences].join(' ')];
+  return [[cold, 'All systems have the same fsync and warm-up.', ...differences].join(' ')];
 }
 
 const toggle = (name: string, description: string) => {
@@ -375,7 +431,11 @@ export const throughput: Benchmark = {
   description: 'writes/s, reads/s and latency of the server, compared with etcd and Redis',
   options: [
     durationOption(90, 20),
-    { ...CLIENTS_OPTION, description: 'only this many clients, instead of 1, 50 and 256' },
+    {
+      ...CLIENTS_OPTION,
+      automatic: '1, 50 and 256',
+      description: 'concurrent clients; a full run on a cluster adds 1,000 writers',
+    },
     REPLICAS_OPTION,
     { name: 'groups', unit: 'groups', value: 1, range: [1, 16], description: 'replica groups' },
     { name: 'size', unit: 'bytes', value: 256, range: [2, 2 ** 20], description: 'value size' },
@@ -403,15 +463,18 @@ export const throughput: Benchmark = {
       name: 'operations',
       unit: 'operations',
       value: 0,
-      description: 'run each case for a share of this many operations; 0 runs by time',
+      automatic: 'by time',
+      description: 'run each case for a share of this many operations',
     },
     {
       name: 'warm-up',
       unit: 'operations',
       value: -1,
-      description: 'warm-up writes, and as many reads, for each server; -1 warms up by time',
+      automatic: 'by time',
+      description: 'warm-up writes, and as many reads, for each server',
     },
     toggle('details', 'with --verbose, --json or --check: add pipelining, baselines and layers'),
+    toggle('sweep', 'in a full run: plot write latency at several arrival rates'),
     toggle('port', 'measure the server'),
     toggle('raft', 'as a detail, or if set: measure a bare pipeline and Raft alone'),
     toggle('kv', 'as a detail, or if set: measure the store as a library'),
@@ -423,7 +486,13 @@ export const throughput: Benchmark = {
   title: titleOf,
   notes: notesOf,
   seconds: ({ option }) => option('duration'),
-  plots: [LATENCY_PLOT, COMMITS_PLOT],
+  configuration: (context) => {
+    const servers = serversOf(context);
+    if (servers === 1) return {};
+    const replicas = context.option('replicas') !== servers && { replicas: servers };
+    return { servers: `${servers} processes`, ...replicas };
+  },
+  plots: (context) => [...barPlots(context), LATENCY_PLOT, COMMITS_PLOT],
   comparisons: (context) => [...layerComparisons(context), ...serverComparisons(context)],
   async run(context) {
     const budget = new Budget(context.option('duration'));

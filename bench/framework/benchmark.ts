@@ -39,6 +39,8 @@ export interface BenchmarkOption {
   readonly unit: string;
   readonly description: string;
   readonly value: number;
+  /** If `value` only tells the benchmark to choose, this describes the choice: `by time`. */
+  readonly automatic?: string;
   /** The default under `--quick`. Defaults to `value`. */
   readonly quick?: number;
   /** The allowed values. If omitted, any number is accepted. */
@@ -73,6 +75,9 @@ export interface RunContext {
   readonly signal: AbortSignal;
 }
 
+/** A ratio of rates is written as `2.3× etcd`, and a ratio of times as `2.3× faster`. */
+export type RatioKind = 'rates' | 'times';
+
 /** The position of a value in the results table, which has a line per case. */
 export interface Cell {
   readonly case: string;
@@ -80,6 +85,8 @@ export interface Cell {
   readonly column: string;
   /** A header above several columns, such as `etcd`. */
   readonly group?: string;
+  /** Set if the value is Conclave's speed relative to the system that `column` names. */
+  readonly ratio?: RatioKind;
 }
 
 /** One measurement from one run. The report shows the median of the rows with the same name. */
@@ -108,6 +115,8 @@ export interface PlotSpec {
   readonly title: string;
   readonly xLabel: string;
   readonly yLabel: string;
+  /** Default: a line per series. `bars` has a group of bars per x. `cdf` has cumulative lines. */
+  readonly kind?: 'bars' | 'cdf';
   /** Default `linear`. */
   readonly xScale?: 'linear' | 'log';
   readonly yScale?: 'linear' | 'log';

@@ -7,6 +7,8 @@ export interface BenchmarkDocument {
   readonly versions: Versions;
   /** The load of the machine before the first benchmark. */
   readonly load?: MachineLoad;
+  /** When the first benchmark started, in ISO 8601 format. */
+  readonly date?: string;
   readonly commit?: string;
   readonly benchmarks: readonly BenchmarkReport[];
 }

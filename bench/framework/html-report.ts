@@ -1,29 +1,56 @@
-/** Renders the results as one HTML file without scripts: charts first, then collapsed tables. */
+/** Renders the results as one HTML file without scripts: headlines, charts, then tables. */
 import { escapeXml } from '../../src/tools/charts/xml.js';
 import type { BenchmarkDocument } from './document.js';
+import { type Headline, headlinesOf, type Quantity, weaknessOf } from './headlines.js';
 import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedPlot } from './runner.js';
-import { linePlot, PLOT_STYLE } from './svg-plot.js';
+import { PLOT_STYLE, svgPlot } from './svg-plot.js';
 import { spansOf, type Table, tablesOf } from './table.js';
 import { detailTables, factsOf } from './text-report.js';
 
 const STYLE = `
-:root { color-scheme: light dark; --ink: #1d2433; --faint: #566072; --grid: #dfe3ea;
-  --page: #f6f7f9; --warning: #9a4a00; }
-@media (prefers-color-scheme: dark) { :root { --ink: #e6e9ef; --faint: #a6b0c0; --grid: #313947;
-  --page: #0d1117; --warning: #f0b35e; } }
-body { margin: 1rem auto 3rem; max-width: 80rem; padding: 0 1rem; background: var(--page);
+:root { color-scheme: light dark; --page: #f6f7f9; --warning: #9a4a00; }
+@media (prefers-color-scheme: dark) { :root { --page: #0d1117; --warning: #f0b35e; } }
+body { margin: 1.4rem auto 3rem; max-width: 76rem; padding: 0 1rem; background: var(--page);
   color: var(--ink); font: 15px/1.45 system-ui, sans-serif; }
-h1 { font-size: 1.5rem; margin: 0; } h2 { font-size: 1.2rem; margin: 2rem 0 0.5rem; }
+header { display: flex; flex-wrap: wrap; align-items: baseline; justify-content: space-between;
+  column-gap: 1rem; }
+h1 { font-size: 1.5rem; margin: 0; letter-spacing: -0.02em; }
+h2 { font-size: 1.15rem; margin: 2rem 0 0.5rem; }
 p, figcaption { color: var(--faint); margin: 0.3rem 0; } .warning { color: var(--warning); }
-.charts { display: grid; gap: 1rem; margin-top: 1rem;
-  grid-template-columns: repeat(auto-fill, minmax(min(100%, 21rem), 1fr)); }
-figure { margin: 0; } figcaption { font-size: 0.85rem; padding: 0 0.3rem; }
+header p, section p, footer { font-size: 0.8rem; }
+.cards { display: grid; gap: 0.8rem; margin-top: 0.9rem;
+  grid-template-columns: repeat(auto-fit, minmax(14rem, 1fr)); }
+.card { background: var(--paper); border: 1px solid var(--grid); border-radius: 10px;
+  padding: 1rem 0.9rem; display: grid; grid-row: span 4; grid-template-rows: subgrid; gap: 0; }
+.card h2 { font-size: 0.92rem; margin: 0; } .card p { margin: 0; font-size: 0.78rem; }
+.result { display: flex; flex-wrap: wrap; align-items: baseline; column-gap: 0.3rem;
+  margin: 0.4rem 0 0.6rem; color: var(--faint); }
+.result b { font-size: 2.3rem; line-height: 1.2; letter-spacing: -0.04em; color: var(--ink); }
+.ratio { margin-left: auto; padding: 0.1rem 0.5rem; border-radius: 1rem; align-self: center;
+  font-size: 0.8rem; font-weight: 600; color: var(--paper); background: var(--c0); }
+.ratio.behind { background: var(--warning); }
+.bars { display: grid; grid-template-columns: auto 1fr auto; gap: 0.15rem 0.5rem;
+  align-items: center; font-size: 0.8rem; white-space: nowrap; }
+.bars span { color: var(--faint); } .bars data { text-align: right; }
+.bars i { height: 0.5rem; min-width: 2px; border-radius: 2px; background: var(--c0); }
+.bars i ~ i { background: var(--peer); }
+.weakness { margin: 1.1rem 0 2rem; padding: 0.1rem 0.8rem; border-left: 3px solid var(--warning);
+  color: var(--ink); font-size: 0.88rem; }
+@media (max-width: 68rem) { .cards { grid-template-columns: 1fr 1fr; } }
+@media (max-width: 36rem) { .cards { gap: 0.5rem; } .card { padding: 0.6rem; }
+  .card h2 { font-size: 0.8rem; } .result b { font-size: 1.8rem; }
+  .result span:first-child { width: 100%; } .ratio { margin: 0.1rem 0; }
+  .bars { grid-template-columns: 1fr auto; grid-auto-flow: dense; font-size: 0.72rem; }
+  .bars i { grid-column: 1 / -1; height: 0.3rem; } }
+.charts { display: grid; gap: 0.8rem; margin-top: 0.8rem;
+  grid-template-columns: repeat(auto-fill, minmax(min(100%, 19rem), 1fr)); }
+figure { margin: 0; } figcaption { font-size: 0.78rem; padding: 0 0.3rem; margin-bottom: 0; }
 svg { display: block; width: 100%; height: auto; }
-details { border-top: 1px solid var(--grid); padding: 0.6rem 0; } summary { cursor: pointer; }
-details details { border: 0; }
+section { border-top: 1px solid var(--grid); padding: 0.8rem 0; }
+h3 { font: inherit; margin: 0; } summary { cursor: pointer; font-size: 0.8rem; }
 .scroll { overflow-x: auto; margin: 0.8rem 0; }
-table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
+table { border-collapse: collapse; font-size: 0.88rem; font-variant-numeric: tabular-nums; }
 th, td { padding: 0.2rem 0.6rem; border-bottom: 1px solid var(--grid); text-align: right;
   white-space: nowrap; }
 th[colspan] { text-align: center; border-left: 0.6rem solid var(--page); }
@@ -32,7 +59,9 @@ tr > :first-child { text-align: left; padding-left: 0; white-space: normal; min-
 `;
 
 /** The charts of these benchmarks come first, in this order. */
-const LEADING = ['election', 'throughput', 'failover', 'scaling'];
+const LEADING = ['throughput', 'election', 'failover'];
+/** The charts that share the first screen with the headline figures. */
+const HEADLINE_PLOTS = ['writes', 'reads', 'cdf'];
 
 const tag = (name: string, text: string): string => `<${name}>${escapeXml(text)}</${name}>`;
 
@@ -52,45 +81,67 @@ function table({ columns, lines }: Table): string {
 function charts(plots: readonly ReportedPlot[]): string {
   const figures = plots.map((plot) => {
     const caption = plot.caption === undefined ? '' : tag('figcaption', plot.caption);
-    return `<figure>${linePlot(plot)}${caption}</figure>`;
+    return `<figure>${svgPlot(plot)}${caption}</figure>`;
   });
   return plots.length === 0 ? '' : `<div class="charts">${figures.join('')}</div>`;
 }
 
-function section(report: BenchmarkReport, isOpen: boolean): string {
+function barList(quantities: readonly Quantity[]): string {
+  const highest = Math.max(...quantities.map(({ value }) => value));
+  const lines = quantities.map(({ label, value, text }) => {
+    const bar = `<i style="width:${Math.round((100 * value) / highest)}%"></i>`;
+    return `${tag('span', label)}${bar}<data value="${value}">${escapeXml(text)}</data>`;
+  });
+  return `<div class="bars">${lines.join('')}</div>`;
+}
+
+/** A card compares a figure with etcd's. Without etcd, it shows the figure's details instead. */
+function card({ title, condition, ours, etcd, details }: Headline): string {
+  const figure = escapeXml(ours.text).replace(/^[\d.,]+/, '<b>$&</b>');
+  const ratio = etcd && `<span class="ratio${etcd.isFaster ? ' behind' : ''}">${etcd.ratio}</span>`;
   return [
-    `<details${isOpen ? ' open' : ''}>`,
-    `<summary>${tag('b', report.name)}: ${escapeXml(report.title)}</summary>`,
+    `<div class="card">${tag('h2', title)}${tag('p', condition)}`,
+    `<div class="result"><span>${figure}</span>${ratio ?? ''}</div>`,
+    `${barList(etcd === undefined ? details : [ours, etcd])}</div>`,
+  ].join('');
+}
+
+function section(report: BenchmarkReport): string {
+  return [
+    `<section><h3>${tag('b', report.name)}: ${escapeXml(report.title)}</h3>`,
     ...tablesOf(report).map(table),
     ...report.notes.map((note) => tag('p', note)),
-    charts(report.plots.filter(({ isDetail }) => isDetail)),
     '<details><summary>Settings and all values</summary>',
-    tag('p', factsOf(report).join(', ')),
+    tag('p', factsOf(report)),
+    charts(report.plots.filter(({ isDetail }) => isDetail)),
     ...detailTables(report).map(table),
-    '</details></details>',
+    '</details></section>',
   ].join('');
 }
 
 export function htmlReport(document: BenchmarkDocument): string {
-  const { machine, versions, benchmarks, load, commit } = document;
+  const { machine, versions, benchmarks, load, commit, date } = document;
   const software = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
+  const time = date && `${date.slice(0, 16).replace('T', ' ')} UTC`;
+  const origin = [time, machineLine(machine), commit && `commit ${commit}`].filter(Boolean);
   const rank = ({ name }: BenchmarkReport) => LEADING.indexOf(name) + 1 || LEADING.length + 1;
-  const plots = [...benchmarks]
-    .sort((a, b) => rank(a) - rank(b))
-    .flatMap((report) => report.plots.filter(({ isDetail }) => !isDetail));
+  const reports = [...benchmarks].sort((a, b) => rank(a) - rank(b));
+  const plots = reports.flatMap((report) => report.plots.filter(({ isDetail }) => !isDetail));
+  const weakness = weaknessOf(benchmarks);
   const busy = `The machine was busy (${load?.cpuPercent}% CPU), so these results are noisy.`;
   return [
     '<!doctype html><html lang="en"><head><meta charset="utf-8">',
     '<meta name="viewport" content="width=device-width, initial-scale=1">',
     `<title>Conclave benchmarks</title><style>${STYLE}${PLOT_STYLE}</style></head><body>`,
-    '<h1>Conclave benchmarks</h1>',
-    tag('p', machineLine(machine) + (commit === undefined ? '' : `, commit ${commit}`)),
+    `<header><h1>Conclave benchmarks</h1>${tag('p', origin.join(' · '))}</header>`,
     load?.isBusy ? `<p class="warning">${busy}</p>` : '',
-    charts(plots),
-    '<h2>Tables</h2>',
-    // A report without charts would look empty with all its tables collapsed.
-    ...benchmarks.map((report) => section(report, plots.length === 0)),
-    tag('p', software.join(', ')),
+    `<div class="cards">${headlinesOf(benchmarks).map(card).join('')}</div>`,
+    charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
+    weakness === undefined ? '' : `<p class="weakness">${escapeXml(weakness)}</p>`,
+    charts(plots.filter(({ name }) => !HEADLINE_PLOTS.includes(name))),
+    '<h2>All results</h2>',
+    ...reports.map(section),
+    `<footer>${tag('p', software.join(', '))}</footer>`,
     '</body></html>\n',
   ].join('\n');
 }

@@ -49,13 +49,28 @@ export const TIMEOUT_OPTIONS: readonly BenchmarkOption[] = ['from', 'to'].map((n
   range: [2, 60_000],
   isFractional: true,
   flag: 'timeout',
-  description: `${name === 'from' ? 'minimum' : 'maximum'} election timeout; 0 keeps the defaults`,
+  automatic: 'as shipped',
+  description: `${name === 'from' ? 'minimum' : 'maximum'} election timeout`,
 }));
 
 export function durationOption(value: number, quick: number): BenchmarkOption {
   const description = 'time budget of a run, including startup and warm-up';
   const range = [1, 86_400] as const;
   return { name: 'duration', unit: 's', value, quick, range, isFractional: true, description };
+}
+
+export function isToggle({ unit }: BenchmarkOption): boolean {
+  return unit === '(1: yes)';
+}
+
+/** Describes a value for a reader: `256 bytes`, `on`, `by time`. A plain count has no unit. */
+export function describeValue(option: BenchmarkOption, value: number): string {
+  if (option.automatic !== undefined && value === option.value) return option.automatic;
+  if (isToggle(option)) return value === 0 ? 'off' : 'on';
+  const number = value.toLocaleString('en-US');
+  if (option.unit === '%') return `${number}%`;
+  if (option.unit === '1/s') return `${number}/s`;
+  return /^(bytes|MB|[mµ]?s|.+\/s)$/.test(option.unit) ? `${number} ${option.unit}` : number;
 }
 
 /** The faults on the links between nodes. */

@@ -1,5 +1,6 @@
 /** Runs one benchmark several times and aggregates the runs into a report. */
 import type { Benchmark, Cell, Comparison, PlotSpec, Row, RunContext } from './benchmark.js';
+import { describeValue } from './options.js';
 import { type Summary, summarise } from './statistics.js';
 
 export interface RunSettings {
@@ -49,6 +50,8 @@ export interface BenchmarkReport {
   readonly seed: number;
   readonly runs: number;
   readonly configuration: Readonly<Record<string, string | number | boolean>>;
+  /** The configuration as phrases for a reader, such as `size: 256 bytes`. */
+  readonly settings: readonly string[];
   readonly rows: readonly ReportedRow[];
   readonly comparisons: readonly ReportedComparison[];
   readonly plots: readonly ReportedPlot[];
@@ -86,7 +89,7 @@ export async function runBenchmark(
     quick,
     seed,
     runs,
-    configuration: configurationOf(benchmark, settings),
+    ...configurationOf(benchmark, context),
     rows,
     comparisons: resolved(benchmark.comparisons).flatMap((each) => compare(each, measured)),
     plots: resolved(benchmark.plots).flatMap((plot) => gatherPlot(plot, measured)),
@@ -121,14 +124,16 @@ function optionValue(benchmark: Benchmark, settings: RunSettings, name: string):
 
 function configurationOf(
   benchmark: Benchmark,
-  settings: RunSettings,
-): Record<string, string | number | boolean> {
-  const options = benchmark.options.map((option) => [
-    option.name,
-    `${optionValue(benchmark, settings, option.name)} ${option.unit}`,
-  ]);
-  const own = benchmark.configuration?.(contextFor(benchmark, settings, 0)) ?? {};
-  return { ...Object.fromEntries(options), ...own };
+  context: RunContext,
+): Pick<BenchmarkReport, 'configuration' | 'settings'> {
+  const formatted = (format: typeof describeValue) => {
+    const options = benchmark.options.map((it) => [it.name, format(it, context.option(it.name))]);
+    return { ...Object.fromEntries(options), ...benchmark.configuration?.(context) };
+  };
+  return {
+    configuration: formatted(({ unit }, value) => `${value} ${unit}`),
+    settings: Object.entries(formatted(describeValue)).map((pair) => pair.join(': ')),
+  };
 }
 
 function gatherRows(measured: readonly (readonly Row[])[]): ReportedRow[] {
@@ -189,13 +194,23 @@ function gatherPlot(spec: PlotSpec, measured: readonly (readonly Row[])[]): Repo
     points.set(plot.x, [...(points.get(plot.x) ?? []), value]);
   }
   if (series.size === 0) return [];
+  // The runs of a CDF cover different ranges. Each is 0 before its range and constant after it.
+  const sharesAt = (name: string, x: number): number[] =>
+    measured.flatMap((rows) => {
+      const points = rows.filter(({ plot }) => plot?.plot === spec.name && plot.series === name);
+      const shares = points.map(({ plot, value }) => (plot && plot.x <= x ? value : 0));
+      return shares.length === 0 ? [] : Math.max(...shares);
+    });
   return {
     ...spec,
     series: [...series].map(([name, points]) => ({
       name,
       points: [...points]
         .sort(([a], [b]) => a - b)
-        .map(([x, values]) => ({ x, ...summarise(values) })),
+        .map(([x, values]) => ({
+          x,
+          ...summarise(spec.kind === 'cdf' ? sharesAt(name, x) : values),
+        })),
     })),
   };
 }

@@ -1,4 +1,5 @@
 /** Summary statistics, percentiles, a significance test and number formatting. */
+import type { RatioKind } from './benchmark.js';
 
 export interface Summary {
   readonly values: readonly number[];
@@ -70,6 +71,35 @@ export function differs(a: readonly number[], b: readonly number[]): boolean {
 export function formatNumber(value: number): string {
   const minimumSignificantDigits = Number.isInteger(value) ? 1 : 3;
   return value.toLocaleString('en-US', { minimumSignificantDigits, maximumSignificantDigits: 3 });
+}
+
+/**
+ * Formats a median with no more digits than the runs support. The last digit is no finer than the
+ * first digit of half their range, and a third digit needs runs that agree within 1%.
+ */
+export function formatMedian({ median, min, max }: Summary, digitsMax = 3): string {
+  if (median === 0) return '0';
+  const error = (max - min) / 2;
+  const magnitude = (value: number): number => Math.floor(Math.log10(Math.abs(value)));
+  const coarse = magnitude(median) > magnitude(error) ? 2 : 1;
+  const digits = Math.min(digitsMax, error < 0.01 * Math.abs(median) ? 3 : coarse);
+  return median.toLocaleString('en-US', {
+    minimumSignificantDigits: Number.isInteger(median) ? 1 : digits,
+    maximumSignificantDigits: digits,
+  });
+}
+
+/** Formats Conclave's speed relative to `peer`: `2.3× etcd`, `17× faster` or `1.5× slower`. */
+export function formatRatio(ratio: Summary, kind: RatioKind, peer: string): string {
+  if (kind === 'rates') return `${formatMedian(ratio, 2)}× ${peer}`;
+  const isFaster = ratio.median >= 1;
+  const factor = formatMedian(isFaster ? ratio : summarise(ratio.values.map((it) => 1 / it)), 2);
+  return Number(factor) === 1 ? 'about equal' : `${factor}× ${isFaster ? 'faster' : 'slower'}`;
+}
+
+/** Returns half the range of the runs, in whole percent of their median. */
+export function spreadPercent({ median, min, max }: Summary): number {
+  return median > 0 ? Math.round((50 * (max - min)) / median) : 0;
 }
 
 /** Formats a count with its noun: `1 client`, `50 clients`. */

@@ -1,32 +1,35 @@
 /**
- * Renders a line plot as SVG, for the HTML report and the documentation. The common plotting
- * libraries need a canvas or a DOM, and would add megabytes to the package.
+ * Renders line and bar charts as SVG, for the HTML report and the documentation. The common
+ * plotting libraries need a canvas or a DOM, and would add megabytes to the package.
  */
 import { escapeXml } from '../../src/tools/charts/xml.js';
 import type { ReportedPlot } from './runner.js';
-import { formatNumber } from './statistics.js';
+import { formatMedian, formatNumber } from './statistics.js';
 
-/** The styles of all plots. A plot paints its own background, so it is legible on any page. */
+/** The palette, and the styles of all plots. A plot has its own background, to suit any page. */
 export const PLOT_STYLE = `
-.plot { --ink: #1d2433; --faint: #566072; --grid: #e3e6ec; --paper: #fff; --c0: #1f6feb;
-  --c1: #c2510a; --c2: #1a7f37; --c3: #8250df; --c4: #bf3989; --c5: #0f7f8a;
-  font: 13px system-ui, sans-serif; fill: var(--faint); }
-@media (prefers-color-scheme: dark) { .plot { --ink: #e6e9ef; --faint: #a6b0c0; --grid: #2d3542;
-  --paper: #161b22; --c0: #58a6ff; --c1: #f0883e; --c2: #3fb950; --c3: #bc8cff; --c4: #f778ba;
-  --c5: #39c5cf; } }
+:root { --ink: #1d2433; --faint: #566072; --grid: #e3e6ec; --paper: #fff; --peer: #8b95a7;
+  --c0: #1f6feb; --c1: #c2510a; --c2: #1a7f37; --c3: #8250df; --c4: #bf3989; --c5: #0f7f8a; }
+@media (prefers-color-scheme: dark) { :root { --ink: #e6e9ef; --faint: #a6b0c0; --grid: #2d3542;
+  --paper: #161b22; --peer: #737e90; --c0: #58a6ff; --c1: #f0883e; --c2: #3fb950; --c3: #bc8cff;
+  --c4: #f778ba; --c5: #39c5cf; } }
+.plot { font: 13px system-ui, sans-serif; fill: var(--faint); }
+.plot .value { fill: var(--ink); font-size: 12px; }
 .plot .paper { fill: var(--paper); stroke: var(--grid); }
 .plot .title { fill: var(--ink); font-size: 15px; font-weight: 600; }
 .plot .grid { stroke: var(--grid); }
 .plot .marker { stroke: var(--ink); stroke-dasharray: 4 3; }
 .plot .line { stroke: var(--c); stroke-width: 2; stroke-linejoin: round; fill: none; }
-.plot .dot { fill: var(--c); }
+.plot .dot, .plot .bar { fill: var(--c); }
 .plot .ring { stroke: var(--ink); stroke-width: 1.5; fill: var(--paper); }
 `;
 
 const COLOURS = 6;
 const WIDTH = 420;
 const HEIGHT = 320;
-const [LEFT, RIGHT, BOTTOM] = [56, WIDTH - 24, HEIGHT - 46];
+const BOTTOM = HEIGHT - 46;
+const BAR_WIDTH_MAX = 64;
+const MIDDLE = 'text-anchor="middle"';
 const [PADDING, LINE_HEIGHT, CHARACTER_WIDTH] = [14, 18, 7];
 /** A series with more points is drawn as a line without dots. */
 const DOTS_MAX = 12;
@@ -44,11 +47,10 @@ function linearScale(values: readonly number[]): Scale {
   const rough = (high - low) / 6;
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = power * ([1, 2, 5].find((factor) => factor * power >= rough) ?? 10);
-  const [bottom, top] = [Math.floor(low / step) * step, Math.ceil(high / step) * step];
-  const count = Math.round((top - bottom) / step);
+  const [first, last] = [Math.ceil(low / step), Math.ceil(high / step)];
   return {
-    ticks: Array.from({ length: count + 1 }, (_, index) => bottom + index * step),
-    position: (value) => (value - bottom) / (top - bottom),
+    ticks: Array.from({ length: last - first + 1 }, (_, index) => (first + index) * step),
+    position: (value) => (value - low) / (last * step - low),
   };
 }
 
@@ -73,16 +75,12 @@ function text(content: string, x: number, y: number, attributes = ''): string {
   return `<text x="${x}" y="${y}"${attributes && ` ${attributes}`}>${escapeXml(content)}</text>`;
 }
 
-function tickLabel(value: number): string {
-  const notation = Math.abs(value) >= 10_000 ? 'compact' : 'standard';
-  return value.toLocaleString('en-US', { notation, maximumSignificantDigits: 3 });
-}
+const tickLabel = (value: number): string => value.toLocaleString('en-US');
 
-/** A system has the same colour in every plot. */
-const SYSTEMS = ['Conclave', 'etcd', 'Redis'];
-
+/** The other systems have the same colour in every plot. Conclave is always the first series. */
 function colour(name: string, index: number): string {
-  return `style="--c:var(--c${SYSTEMS.includes(name) ? SYSTEMS.indexOf(name) : index % COLOURS})"`;
+  const fixed = name.startsWith('etcd') ? 'peer' : name.startsWith('Redis') ? 'c1' : undefined;
+  return `style="--c:var(--${fixed ?? `c${index % COLOURS}`})"`;
 }
 
 const round = (value: number): number => Math.round(10 * value) / 10;
@@ -95,7 +93,7 @@ function legendOf({ series, quoted = [] }: ReportedPlot): { parts: string[]; bot
     if (x > PADDING && x + width > WIDTH) [x, y] = [PADDING, y + LINE_HEIGHT];
     const symbol = quoted.includes(name)
       ? `<circle class="ring" cx="${x + 7}" cy="${y - 4}" r="4"/>`
-      : `<path class="line" ${colour(name, index)} d="M${x} ${y - 4}h14"/>`;
+      : `<circle class="dot" ${colour(name, index)} cx="${x + 7}" cy="${y - 4}" r="5"/>`;
     const label = text(name, x + 19, y);
     x += width;
     return symbol + label;
@@ -103,55 +101,95 @@ function legendOf({ series, quoted = [] }: ReportedPlot): { parts: string[]; bot
   return { parts, bottom: y };
 }
 
-/** Returns an `<svg>` element with the title, the legend and a line per series. */
-export function linePlot(plot: ReportedPlot): string {
-  const points = plot.series.flatMap((series) => series.points);
-  const xs = [...new Set(points.map((point) => point.x))];
-  const ys = points.map((point) => point.median);
-  const [x, y] = [scaleOf(plot.xScale, xs), scaleOf(plot.yScale, ys)];
-  const legend = legendOf(plot);
-  const top = legend.bottom + 38;
-  const across = (value: number) => round(LEFT + x.position(value) * (RIGHT - LEFT));
-  const up = (value: number) => round(BOTTOM - y.position(value) * (BOTTOM - top));
-  const middle = 'text-anchor="middle"';
+function xValuesOf({ series }: ReportedPlot): number[] {
+  return [...new Set(series.flatMap(({ points }) => points.map(({ x }) => x)))];
+}
+
+function yValuesOf({ series }: ReportedPlot): number[] {
+  return series.flatMap(({ points }) => points.map(({ median }) => median));
+}
+
+/** Draws a group of bars per x value. Each bar shows its value, so there is no y axis. */
+function bars(plot: ReportedPlot, top: number): string[] {
+  const xs = xValuesOf(plot);
+  const highest = Math.max(...yValuesOf(plot)) || 1;
+  const groupWidth = (WIDTH - 2 * PADDING) / xs.length;
+  const width = Math.min(BAR_WIDTH_MAX, (0.84 * groupWidth) / plot.series.length);
+  const centreOf = (x: number): number => PADDING + (xs.indexOf(x) + 0.5) * groupWidth;
+  const shapes = plot.series.flatMap(({ name, points }, index) =>
+    points.flatMap((point) => {
+      const left = centreOf(point.x) + (index - plot.series.length / 2) * width;
+      const height = (point.median / highest) * (BOTTOM - top - PADDING);
+      const place = `x="${round(left + 2)}" y="${round(BOTTOM - height)}"`;
+      const size = `width="${round(width - 4)}" height="${round(height)}" rx="3"`;
+      const labelY = round(BOTTOM - height - 6);
+      return [
+        `<rect class="bar" ${colour(name, index)} ${place} ${size}/>`,
+        text(formatMedian(point), round(left + width / 2), labelY, `${MIDDLE} class="value"`),
+      ];
+    }),
+  );
+  return [
+    `<path class="grid" d="M${PADDING} ${BOTTOM}H${WIDTH - PADDING}"/>`,
+    ...xs.map((x) => text(tickLabel(x), round(centreOf(x)), BOTTOM + 17, MIDDLE)),
+    ...shapes,
+  ];
+}
+
+/** Draws the axes and a line per series. */
+function lines(plot: ReportedPlot, top: number): string[] {
+  const xs = xValuesOf(plot);
+  const [x, y] = [scaleOf(plot.xScale, xs), scaleOf(plot.yScale, yValuesOf(plot))];
   // If only a few x values were measured, such as 1, 3 and 5 replicas, they are the ticks.
   const isDiscrete = xs.length <= 5 && plot.series.every((it) => it.points.length === xs.length);
+  const xTicks = isDiscrete ? xs : x.ticks;
+  const widthOf = (ticks: readonly number[]): number =>
+    CHARACTER_WIDTH * Math.max(0, ...ticks.map((tick) => tickLabel(tick).length));
+  const left = PADDING + widthOf(y.ticks) + 10;
+  const right = WIDTH - PADDING - widthOf(xTicks) / 2;
+  const across = (value: number) => round(left + x.position(value) * (right - left));
+  const up = (value: number) => round(BOTTOM - y.position(value) * (BOTTOM - top));
   const parts = [
-    `<rect class="paper" x="0.5" y="0.5" width="${WIDTH - 1}" height="${HEIGHT - 1}" rx="8"/>`,
-    text(plot.title, PADDING, 24, 'class="title"'),
-    ...legend.parts,
-    text(plot.yLabel, PADDING, top - 14),
-    text(plot.xLabel, (LEFT + RIGHT) / 2, HEIGHT - 10, middle),
     ...y.ticks.flatMap((tick) => [
-      `<path class="grid" d="M${LEFT} ${up(tick)}H${RIGHT}"/>`,
-      text(tickLabel(tick), LEFT - 7, up(tick) + 4, 'text-anchor="end"'),
+      `<path class="grid" d="M${left} ${up(tick)}H${right}"/>`,
+      text(tickLabel(tick), left - 7, up(tick) + 4, 'text-anchor="end"'),
     ]),
-    ...(isDiscrete ? xs : x.ticks).flatMap((tick) => [
+    ...xTicks.flatMap((tick) => [
       `<path class="grid" d="M${across(tick)} ${top}V${BOTTOM}"/>`,
-      text(
-        isDiscrete ? tick.toLocaleString('en-US') : tickLabel(tick),
-        across(tick),
-        BOTTOM + 17,
-        middle,
-      ),
+      text(tickLabel(tick), across(tick), BOTTOM + 17, MIDDLE),
     ]),
   ];
   if (plot.marker !== undefined) {
     const at = across(plot.marker.x);
     parts.push(`<path class="marker" d="M${at} ${top}V${BOTTOM}"/>`);
-    parts.push(text(plot.marker.label, at + 5, top - 5));
+    parts.push(text(plot.marker.label, at + 5, top + 15));
   }
   for (const [index, { name, points }] of plot.series.entries()) {
     const isQuoted = plot.quoted?.includes(name) === true;
     const path = points.map((point) => `${across(point.x)} ${up(point.median)}`).join('L');
     const dots = (points.length > DOTS_MAX ? [] : points).map((point) => {
       const place = `cx="${across(point.x)}" cy="${up(point.median)}" r="${isQuoted ? 4 : 3.5}"`;
-      const title = `<title>${formatNumber(point.x)}: ${formatNumber(point.median)}</title>`;
+      const title = `<title>${formatNumber(point.x)}: ${formatMedian(point)}</title>`;
       return `<circle class="${isQuoted ? 'ring' : 'dot'}" ${place}>${title}</circle>`;
     });
     const line = isQuoted ? '' : `<path class="line" d="M${path}"/>`;
     parts.push(`<g ${colour(name, index)}>${line}${dots.join('')}</g>`);
   }
+  return parts;
+}
+
+/** Returns an `<svg>` element with the title, the legend and the series. */
+export function svgPlot(plot: ReportedPlot): string {
+  const legend = legendOf(plot);
+  const top = legend.bottom + 38;
+  const parts = [
+    `<rect class="paper" x="0.5" y="0.5" width="${WIDTH - 1}" height="${HEIGHT - 1}" rx="10"/>`,
+    text(plot.title, PADDING, 24, 'class="title"'),
+    ...legend.parts,
+    text(plot.yLabel, PADDING, top - 14),
+    text(plot.xLabel, WIDTH / 2, HEIGHT - 10, MIDDLE),
+    ...(plot.kind === 'bars' ? bars : lines)(plot, top),
+  ];
   const box = `viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="${escapeXml(plot.title)}"`;
   return `<svg class="plot" ${box}>${parts.join('')}</svg>`;
 }
@@ -159,6 +197,6 @@ export function linePlot(plot: ReportedPlot): string {
 /** Returns the plot as a complete SVG file. */
 export function plotFile(plot: ReportedPlot): string {
   const root = `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" `;
-  const styled = linePlot(plot).replace('<rect', `<style>${PLOT_STYLE}</style><rect`);
+  const styled = svgPlot(plot).replace('<rect', `<style>${PLOT_STYLE}</style><rect`);
   return `${styled.replace('<svg ', root)}\n`;
 }

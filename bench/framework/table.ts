@@ -1,7 +1,7 @@
 /** Arranges the rows of a report as tables of cases and statistics, and renders them as text. */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
-import { formatNumber } from './statistics.js';
+import { formatNumber, formatRatio, spreadPercent } from './statistics.js';
 
 export interface Column {
   /** The header above this column and its neighbours with the same group. It may be empty. */
@@ -15,21 +15,30 @@ export interface Table {
   readonly lines: readonly { readonly label: string; readonly cells: readonly string[] }[];
 }
 
-const MISSING = '–';
+export const RATIO_TITLE = 'Conclave is';
+export const MISSING = '–';
 const GAP = 2;
 /** Labels are wrapped down to this width before a table is split into several. */
 const LABEL_WIDTH_MIN = 28;
 
 const keyOf = ({ cell, unit }: ReportedRow): string => [cell?.group, cell?.column, unit].join('\n');
 
+type RowFormat = (row: ReportedRow) => string;
+
+const plainFormat: RowFormat = ({ median, unit }) =>
+  formatNumber(median) + (unit === '×' ? '×' : '');
+
 /** Returns the report's tables. Cases that start with the same statistic share a table. */
-export function tablesOf({ rows, runs }: Pick<BenchmarkReport, 'rows' | 'runs'>): Table[] {
+export function tablesOf(
+  { rows, runs }: Pick<BenchmarkReport, 'rows' | 'runs'>,
+  format = plainFormat,
+): Table[] {
   const cases = groupBy(
     rows.filter(({ cell }) => cell !== undefined),
     ({ cell }) => cell?.case ?? '',
   );
   const tables = groupBy(cases, ([first]) => keyOf(first as ReportedRow));
-  return tables.map((table) => tableOf(table, runs > 1));
+  return tables.map((table) => tableOf(table, runs > 1, format));
 }
 
 function groupBy<T>(items: readonly T[], key: (item: T) => string): T[][] {
@@ -38,7 +47,11 @@ function groupBy<T>(items: readonly T[], key: (item: T) => string): T[][] {
   return [...groups.values()];
 }
 
-function tableOf(cases: readonly (readonly ReportedRow[])[], hasSpread: boolean): Table {
+function tableOf(
+  cases: readonly (readonly ReportedRow[])[],
+  hasSpread: boolean,
+  format: RowFormat,
+): Table {
   // One row stands for each column. The most complete cases decide the order.
   const heads: ReportedRow[] = [];
   for (const rows of [...cases].sort((a, b) => b.length - a.length)) {
@@ -49,10 +62,17 @@ function tableOf(cases: readonly (readonly ReportedRow[])[], hasSpread: boolean)
       next = (index < 0 ? next : index) + 1;
     }
   }
+  // A ratio is about Conclave, so it must not stand among the columns of another system.
+  heads.sort((a, b) => Number(a.cell?.ratio !== undefined) - Number(b.cell?.ratio !== undefined));
   const columns = heads.map((head) => columnOf(head, heads));
   const lines = cases.map((rows) => {
-    const cells = heads.map((head) => formatCell(rows.find((row) => keyOf(row) === keyOf(head))));
-    const spread = hasSpread ? [spreadOf(rows)] : [];
+    const cells = heads.map((head) =>
+      formatCell(
+        rows.find((row) => keyOf(row) === keyOf(head)),
+        format,
+      ),
+    );
+    const spread = hasSpread ? [`±${Math.max(...rows.map(spreadPercent))}%`] : [];
     return { label: rows[0]?.cell?.case ?? '', cells: [...cells, ...spread] };
   });
   return { columns: hasSpread ? [...columns, { group: '', title: 'spread' }] : columns, lines };
@@ -60,6 +80,7 @@ function tableOf(cases: readonly (readonly ReportedRow[])[], hasSpread: boolean)
 
 /** Puts the unit in the group's header if the whole group has that unit, else in the column's. */
 function columnOf({ cell, unit }: ReportedRow, heads: readonly ReportedRow[]): Column {
+  if (cell?.ratio !== undefined) return { group: '', title: RATIO_TITLE };
   const { group = '', column = '' } = cell ?? {};
   const isShared = heads.every((head) => head.cell?.group !== group || head.unit === unit);
   if (group !== '' && column !== '' && unit !== '×' && isShared) {
@@ -70,15 +91,9 @@ function columnOf({ cell, unit }: ReportedRow, heads: readonly ReportedRow[]): C
   return { group, title: unit === '×' ? column : `${column} (${unit})` };
 }
 
-function formatCell(row: ReportedRow | undefined): string {
+function formatCell(row: ReportedRow | undefined, format: RowFormat): string {
   if (row === undefined) return MISSING;
-  return formatNumber(row.median) + (row.unit === '×' ? '×' : '');
-}
-
-/** Returns half the range of the runs relative to their median, for the case's noisiest value. */
-function spreadOf(rows: readonly ReportedRow[]): string {
-  const shares = rows.map(({ min, max, median }) => (median > 0 ? (max - min) / 2 / median : 0));
-  return `±${Math.round(100 * Math.max(...shares))}%`;
+  return row.cell?.ratio ? formatRatio(row, row.cell.ratio, row.cell.column) : format(row);
 }
 
 /** Returns the runs of neighbouring columns that have the same group. */
@@ -103,7 +118,9 @@ export function renderTable(table: Table, width: number): string[] {
   }
   const slice = (from: number, to: number): Table => ({
     columns: table.columns.slice(from, to),
-    lines: table.lines.map(({ label, cells }) => ({ label, cells: cells.slice(from, to) })),
+    lines: table.lines
+      .map(({ label, cells }) => ({ label, cells: cells.slice(from, to) }))
+      .filter(({ cells }) => cells.some((cell) => cell !== MISSING)),
   });
   let cut = count - 1;
   while (cut > 1 && available(slice(0, cut)) < labelWidthMin) cut--;

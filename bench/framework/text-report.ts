@@ -1,5 +1,6 @@
 /** Renders a report for a terminal. */
 import { hanging } from '../../src/tools/cli/hanging.js';
+import { headlinesOf, headlineTable, weaknessOf } from './headlines.js';
 import type { BenchmarkReport, ReportedComparison, ReportedRow } from './runner.js';
 import { counted, formatNumber, type Summary } from './statistics.js';
 import { plainTable, renderTable, type Table, tablesOf } from './table.js';
@@ -20,12 +21,10 @@ const BINS_MAX = 60;
 const SKIPPED = 'Skipped, because a program that it needs is missing. --verbose names the program.';
 
 /** Lists the settings with which the benchmark ran. */
-export function factsOf({ runs, seed, quick, configuration }: BenchmarkReport): readonly string[] {
-  const settings = Object.entries(configuration).map(([key, value]) => {
-    // Omit the key if the value already ends with it, as in `70000 events`.
-    return `${value}`.endsWith(key) ? `${value}` : `${key} ${value}`;
-  });
-  return [counted(runs, 'run'), `seed ${seed}`, ...(quick ? ['--quick'] : []), ...settings];
+export function factsOf({ runs, seed, quick, settings }: BenchmarkReport): string {
+  return [counted(runs, 'run'), `seed: ${seed}`, ...(quick ? ['--quick'] : []), ...settings].join(
+    '; ',
+  );
 }
 
 function rangeOf({ median, min, max }: Summary): string[] {
@@ -101,7 +100,7 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
   const drawn = isBrief ? [] : report.rows.filter(({ hasHistogram }) => hasHistogram);
   const blocks = [
     [wrap(`${report.name}: ${report.title}${runs}`)],
-    verbose ? [wrap(factsOf(report).join(', '))] : [],
+    verbose ? [wrap(factsOf(report))] : [],
     ...tables.map((table) => renderTable(table, columns)),
     histogramLines(drawn, columns),
     report.rows.length === 0 ? [wrap(SKIPPED)] : report.notes.map(wrap),
@@ -111,4 +110,13 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
     .filter((lines) => lines.length > 0)
     .map((lines) => lines.join('\n'))
     .join(isBrief ? '\n' : '\n\n');
+}
+
+/** Renders the headline figures, and the sentence on where Conclave loses. */
+export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
+  const weakness = weaknessOf(reports);
+  return [
+    ...renderTable(headlineTable(headlinesOf(reports)), columns),
+    ...(weakness === undefined ? [] : [hanging('', weakness, columns)]),
+  ].join('\n');
 }

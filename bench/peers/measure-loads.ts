@@ -97,7 +97,8 @@ export const CLIENTS_OPTION: BenchmarkOption = {
   unit: '(0: all)',
   value: 0,
   range: [1, 4000],
-  description: `only this many clients, instead of ${LOADS.map(([clients]) => clients).join(', ')}`,
+  automatic: LOADS.map(([clients]) => clients).join(', '),
+  description: 'concurrent clients',
 };
 
 export const REPLICAS_OPTION: BenchmarkOption = {
@@ -113,7 +114,7 @@ export const FSYNC_OPTION: BenchmarkOption = {
   name: 'fsync',
   unit: '(1: yes)',
   value: 1,
-  description: '0 disables fsync',
+  description: 'sync the log before every reply',
 };
 
 /** A log-log plot over the number of clients. */

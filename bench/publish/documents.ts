@@ -4,11 +4,11 @@
  */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from '../framework/document.js';
+import { headlinesOf, headlineTable, weaknessOf } from '../framework/headlines.js';
 import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
-import { formatNumber } from '../framework/statistics.js';
-import { plainTable, type Table, tablesOf } from '../framework/table.js';
-import { relativeTo } from './relative.js';
+import { type Table, tablesOf } from '../framework/table.js';
+import { formatPublished, publishable } from './publishable.js';
 import { STEPS } from './steps.js';
 
 /** The results of one step. */
@@ -22,16 +22,13 @@ export interface StepResult extends BenchmarkDocument {
 
 export type Results = ReadonlyMap<string, StepResult>;
 
+const NO_RESULTS = 'Run `npm run bench:publish` to add results to this page.';
+
 const wrap = (text: string): string => hanging('', text, 100);
 
 function reportOf(results: Results, step: string): BenchmarkReport | undefined {
   const report = results.get(step)?.benchmarks[0];
-  // The step `server` has the rate of the default configuration, after a full warm-up.
-  return report && step === 'scaling' ? relativeTo(report, '3 replicas') : report;
-}
-
-function valueIn(results: Results, step: string, row: string): number | undefined {
-  return reportOf(results, step)?.rows.find(({ name }) => name === row)?.median;
+  return report && publishable(report, STEPS.find(({ name }) => name === step)?.omitted);
 }
 
 /** Renders a table with the padding that the formatter would give it. */
@@ -59,13 +56,8 @@ export function chartsOf(results: Results): Map<string, ReportedPlot> {
   return new Map(names);
 }
 
-/** A plot whose series have a single point adds nothing to the table. */
-function isPublished({ isDetail, series }: ReportedPlot): boolean {
-  return isDetail !== true && series.some(({ points }) => points.length > 1);
-}
-
 function chartsOfStep(results: Results, step: string): [string, ReportedPlot][] {
-  const plots = reportOf(results, step)?.plots.filter(isPublished) ?? [];
+  const plots = reportOf(results, step)?.plots ?? [];
   return plots.map((plot) => [`${step}-${plot.name.toLowerCase().replaceAll(' ', '-')}.svg`, plot]);
 }
 
@@ -89,7 +81,8 @@ function stepPassage(results: Results, step: string): string {
   const captions = new Set(charts.flatMap(([, { caption }]) => caption ?? []));
   return [
     line,
-    ...tablesOf(report).map(markdownTable),
+    // Each cell has its own spread, so the tables need no column for it.
+    ...tablesOf({ ...report, runs: 1 }, formatPublished).map(markdownTable),
     wrap(`${warningOf(results, [step])}${report.notes.join(' ')}`.trim()),
     charts.map(([file, { title }]) => `![${title}](../benchmarks/${file})`).join('\n'),
     wrap([...captions].join(' ')),
@@ -102,42 +95,28 @@ function stepPassage(results: Results, step: string): string {
 function provenance(results: Results): string {
   const all = [...results.values()];
   const [first] = all;
-  if (first === undefined) return 'Run `npm run bench:publish` to add results to this page.';
+  if (first === undefined) return NO_RESULTS;
   const commits = [...new Set(all.map(({ commit }) => commit ?? 'unknown'))];
   const at = `${commits.length === 1 ? 'commit' : 'commits'} ${commits.join(' and ')}`;
+  const days = [...new Set(all.flatMap(({ date }) => date?.slice(0, 10) ?? []))].join(' and ');
   const percent = Math.max(...all.map(({ load }) => load?.cpuPercent ?? 0));
   return wrap(
-    `Measured at ${at} on ${machineLine(first.machine)}, with Node.js ` +
+    `Measured on ${days} at ${at} on ${machineLine(first.machine)}, with Node.js ` +
       `${first.versions['node']}. Other programs used at most ${percent}% of the CPU when a ` +
       'benchmark started.',
   );
 }
 
-/** Returns the README's table. */
+/** Returns the headline figures, and the sentence on where Conclave loses. */
 function summary(results: Results): string {
-  const line = (label: string, step: string, row: string, unit: string): string[] => [
-    label,
-    ...['conclave', 'etcd'].map((system) => {
-      const value = valueIn(results, step, `${system}: ${row}`);
-      return value === undefined ? '–' : `${formatNumber(value)}${unit}`;
-    }),
-  ];
-  const lines = [
-    line('writes/s, 50 clients', 'cluster', 'SET, 50 clients, pipeline 1', ''),
-    line('reads/s, 50 clients', 'cluster', 'GET, 50 clients, pipeline 1', ''),
-    line('median write latency, 1 client', 'cluster', 'SET, 1 client, pipeline 1, p50', ' ms'),
-    line('writes/s, 1 client, cold start', 'cluster', 'SET, cold start', ''),
-    line('median failover after `kill -9`', 'failover', 'SIGKILL, median', ' ms'),
-    line('idle CPU, share of one core', 'cluster', 'idle, CPU', '%'),
-    line('idle memory', 'cluster', 'idle, memory', ' MB'),
-  ].filter(([, ours]) => ours !== '–');
-  // The heading of etcd's columns has the version that was measured.
-  const row = reportOf(results, 'cluster')?.rows.find(({ name }) => name.startsWith('etcd: '));
-  const titles = ['Conclave, 3 servers', `${row?.cell?.group ?? 'etcd'}, 3 members`];
-  const table = markdownTable(plainTable(titles, lines));
-  const warning = warningOf(results, ['cluster', 'failover']);
+  const steps = ['cluster', 'failover'];
+  const reports = steps.flatMap((step) => reportOf(results, step) ?? []);
+  const headlines = headlinesOf(reports);
+  if (headlines.length === 0) return NO_RESULTS;
   const cores = results.get('cluster')?.machine.cores ?? 'the same';
-  return [table, wrap(`${warning}Clients and servers shared ${cores} cores.`)].join('\n\n');
+  const setup = `Each system has three servers, which share ${cores} cores with the clients.`;
+  const text = `${warningOf(results, steps)}${setup} ${weaknessOf(reports) ?? ''}`;
+  return [markdownTable(headlineTable(headlines)), wrap(text.trim())].join('\n\n');
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {

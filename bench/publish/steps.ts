@@ -9,42 +9,63 @@ export interface Step {
   readonly quick: string;
   /** The step is stopped after this time, so that it cannot use up the time of later steps. */
   readonly secondsMax: number;
+  /** Matches the names of the rows and plots that the documentation leaves out. */
+  readonly omitted?: RegExp;
 }
 
-/** The limit of the whole run. */
-export const SECONDS_MAX = 1_320;
-/** A step with a `--duration` may overrun it by this much. */
+/** Every step has this many runs, and a figure with fewer is not published. */
+export const RUNS = 3;
+/** The limit of all steps together. */
+export const SECONDS_MAX = 1_800;
+/** A run with a `--duration` may overrun it by this much. */
 const OVERRUN_SECONDS = 25;
 
+/** A step whose runs each last `full` seconds, or `quick` seconds. */
 function timed(name: string, words: string, full: number, quick: number): Step {
-  const secondsMax = full + OVERRUN_SECONDS;
   return {
     name,
-    full: `${words} --duration ${full}s`,
-    quick: `${words} --duration ${quick}s`,
-    secondsMax,
+    full: `${words} --duration ${full}s --runs ${RUNS}`,
+    quick: `${words} --duration ${quick}s --runs ${RUNS}`,
+    secondsMax: RUNS * (full + OVERRUN_SECONDS),
   };
 }
 
 function sized(name: string, secondsMax: number, full: string, quick = full): Step {
-  return { name, full: `${name} ${full}`, quick: `${name} ${quick}`, secondsMax };
+  const command = (words: string): string => `${name} ${words} --runs ${RUNS}`;
+  return { name, full: command(full), quick: command(quick), secondsMax };
 }
 
+const THROUGHPUT = 'throughput --option details=0 --option sweep=0';
+
 /**
- * The most important steps come first. The limits of those up to `scaling` add up to less than
- * `SECONDS_MAX`. All steps together take about 17 minutes on two idle cores.
+ * The most important steps come first. The limits of those up to `mapreduce` add up to less than
+ * `SECONDS_MAX`.
  */
 export const STEPS: readonly Step[] = [
-  timed('cluster', 'throughput --against etcd --option servers=3 --option details=0', 180, 20),
-  timed('election', 'election', 150, 24),
-  timed('failover', 'failover', 100, 24),
-  sized('mailbox', 80, '--quick', '--quick --runs 1'),
-  sized('mapreduce', 120, '--size 50 --runs 1', '--size 5 --runs 1'),
-  timed('scaling', 'scaling', 45, 10),
-  timed('server', 'throughput --against redis', 120, 20),
-  sized('durable', 240, '--runs 1 --option idle=250000', '--quick'),
-  sized('step', 30, '--quick'),
-  sized('restart', 50, '--quick --runs 2', '--quick'),
-  sized('backup', 150, '--runs 1', '--quick'),
-  sized('memory', 100, '--option keys=100000', '--option keys=20000'),
+  {
+    ...timed('cluster', `${THROUGHPUT} --option servers=3 --against etcd`, 65, 14),
+    omitted: /^write latency$/,
+  },
+  // A timeline shows one trial, and the maximum of a few trials is mostly noise.
+  { ...timed('failover', 'failover', 50, 12), omitted: /^SIG|, max$/ },
+  { ...timed('election', 'election', 52, 24), omitted: /, (max|p99)$/ },
+  {
+    ...timed('server', `${THROUGHPUT} --against redis`, 30, 12),
+    omitted: /^(writes|reads|write latency)$/,
+  },
+  { ...sized('mailbox', 120, '--quick'), omitted: /^one pair$/ },
+  sized('mapreduce', 200, '--size 50', '--size 1'),
+  // The CPU use of idle instances is too small to tell from noise.
+  {
+    ...sized(
+      'durable',
+      240,
+      '--duration 15s --option idle=50000',
+      '--duration 1s --option idle=1000',
+    ),
+    omitted: /, CPU$/,
+  },
+  sized('memory', 180, '--option keys=100000', '--option keys=5000'),
+  sized('restart', 150, '--quick', '--option keys=5000'),
+  sized('amplification', 120, '--option megabytes=100', '--quick'),
 ];

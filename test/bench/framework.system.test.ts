@@ -5,7 +5,7 @@ import type { Benchmark } from '../../bench/framework/benchmark.js';
 import { htmlReport } from '../../bench/framework/html-report.js';
 import { runBenchmark } from '../../bench/framework/runner.js';
 import { formatNumber, percentile, summarise } from '../../bench/framework/statistics.js';
-import { linePlot } from '../../bench/framework/svg-plot.js';
+import { svgPlot } from '../../bench/framework/svg-plot.js';
 import { textReport } from '../../bench/framework/text-report.js';
 import { type BenchRequest, bench } from '../../bench/main.js';
 
@@ -91,7 +91,7 @@ test('bench: the HTML report has every row and plot, and makes no requests', asy
   const page = htmlReport({ machine, versions: { node: '20' }, benchmarks: [report] });
   t.equal(page.match(/<svg/g)?.length, 1);
   t.ok(page.indexOf('<svg') < page.indexOf('<table'), 'the charts come first');
-  t.notMatch(page, '<details open', 'the tables are collapsed');
+  t.notMatch(page, '<details open', 'the details are collapsed');
   t.match(page, 'a &lt;cpu&gt;');
   t.match(page, 'a &amp; b');
   t.notMatch(page, /https?:|<script|<link|<img|@import|url\(/);
@@ -110,7 +110,7 @@ test('bench: the HTML report has every row and plot, and makes no requests', asy
     series: [{ name: 's', points }],
   };
   // Estimate each label's extent from its position, its anchor and about 7 pixels per letter.
-  const texts = linePlot(plot).matchAll(
+  const texts = svgPlot(plot).matchAll(
     /<text x="([\d.]+)" y="[\d.]+" text-anchor="(\w+)">([^<]*)/g,
   );
   for (const [, at, anchor, words = ''] of texts) {

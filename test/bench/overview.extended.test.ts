@@ -26,24 +26,31 @@ test('bench --overview: prints three results on one screen, and writes a report'
   t.match(stdout, /Conclave .* etcd .* Redis/);
   for (const load of ['write', 'read']) {
     for (const clients of [1, 50, 256]) {
-      t.match(stdout, new RegExp(`^${load}, ${clients} client.*×.*×$`, 'm'));
+      t.match(stdout, new RegExp(`^${load}, ${clients} client.*× etcd .*× Redis$`, 'm'));
     }
   }
   t.match(stdout, /etcd \d+\.\d+\.\d+ .* Redis \d+\.\d+\.\d+/, 'the versions are named');
-  t.match(stdout, /^write, first \d.*×.*×$/m);
+  t.match(stdout, /^write, first \d.*× etcd .*× Redis$/m);
   t.match(stdout, /^idle, all processes( +\d[\d.,]*){6}$/m);
   t.match(stdout, /^serve, leader killed +\d/m);
   t.match(stdout, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603$/m);
-  t.match(stdout, /^process killed \(SIGKILL\) +\d.*×$/m);
+  for (const fault of ['kill', 'freeze']) {
+    t.match(
+      stdout,
+      new RegExp(`^Failover after a ${fault}.* ms .* ms .*(faster|slower|equal)$`, 'm'),
+    );
+  }
+  t.match(stdout, /^Conclave loses to /m);
   t.notMatch(stdout, /MISSED|NaN|undefined/);
   t.match(stdout, /bench-report\.html\n$/);
   const report = readFileSync(join(directory, 'bench-report.html'), 'utf8');
   for (const title of [
     'Election time',
     'leader is killed',
-    'by replicas',
-    'by groups',
-    'by value',
+    'leader freezes',
+    'Write throughput',
+    'Read throughput',
+    'Failover after a freeze',
   ]) {
     t.match(report.slice(0, report.indexOf('<table')), title);
   }

@@ -1,30 +1,21 @@
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { statisticsOf } from '../../bench/election.js';
-import { longestGap } from '../../bench/failover.js';
+import { gapOverTime, longestGap } from '../../bench/failover.js';
 import type { Benchmark, Row, RunContext } from '../../bench/framework/benchmark.js';
 import { changesOf } from '../../bench/framework/compare.js';
 import { type Flags, optionsFor } from '../../bench/framework/flags.js';
-import { runBenchmark } from '../../bench/framework/runner.js';
+import { svgPlot } from '../../bench/framework/svg-plot.js';
 import { textReport } from '../../bench/framework/text-report.js';
 import type { Connection } from '../../bench/load/connection.js';
 import { LoadGenerator } from '../../bench/load/generator.js';
 import { interleave } from '../../bench/load/interleave.js';
 import { type BenchRequest, bench } from '../../bench/main.js';
-import { withResults } from '../../bench/publish/documents.js';
-import { generatedFiles, loadResults, ROOT } from '../../bench/publish/files.js';
-import { SECONDS_MAX, STEPS } from '../../bench/publish/steps.js';
+import { loadResults } from '../../bench/publish/files.js';
 import { BENCHMARKS } from '../../bench/registry.js';
+import { reportOf, reportOfRuns } from './reports.js';
 
 const { signal } = new AbortController();
-
-function reportOf(rows: readonly Row[]) {
-  const runs = { full: 1, quick: 1 };
-  const fixed: Benchmark = { name: 'fixed', description: 'd', options: [], runs, run: () => rows };
-  const settings = { quick: false, seed: 1, against: [], options: {}, progress: () => {}, signal };
-  return runBenchmark(fixed, settings);
-}
 
 test('bench table: a row per case, a column per statistic, three significant digits', async (t) => {
   const row = (name: string, column: string, unit: string, value: number): Row => {
@@ -47,7 +38,8 @@ test('bench table: a row per case, a column per statistic, three significant dig
 });
 
 test('bench table: real results fit any terminal and keep every value', async (t) => {
-  const numbers = (text: string) => (text.match(/(?<= {2})[\d,.]+×?(?= {2}|$)/gm) ?? []).length;
+  const numbers = (text: string) =>
+    (text.match(/(?<= {2})(?:[\d,.]+(?:×(?: \w+)?)?|about equal)(?= {2}|$)/gm) ?? []).length;
   for (const report of [...loadResults().values()].flatMap(({ benchmarks }) => benchmarks)) {
     const values = report.rows.filter(({ cell }) => cell !== undefined).length;
     for (const columns of [100, 80, 60, 40]) {
@@ -138,26 +130,6 @@ test('bench: bad input is refused before anything runs', async (t) => {
   }
 });
 
-test('bench: the documents show the saved results of every published step', async (t) => {
-  const results = loadResults();
-  const page = readFileSync(join(ROOT, 'docs/start/benchmarks.md'), 'utf8');
-  for (const { name } of STEPS) t.match(page, `<!-- results: ${name} -->`);
-  for (const [path, text] of generatedFiles(results)) {
-    const message = `${path} is current (npm run bench:publish -- --render)`;
-    t.equal(readFileSync(join(ROOT, path), 'utf8'), text, message);
-  }
-});
-
-test('bench:publish: every step has a command, and the main steps always get their time', async (t) => {
-  for (const { name, full } of STEPS) {
-    const passage = withResults(`<!-- results: ${name} -->\n<!-- end -->`, new Map());
-    t.match(passage, `npm start -- bench ${full}\n`);
-  }
-  const main = ['cluster', 'election', 'failover', 'mailbox', 'mapreduce', 'scaling'];
-  const first = STEPS.slice(0, 1 + STEPS.findLastIndex(({ name }) => main.includes(name)));
-  t.ok(first.reduce((sum, { secondsMax }) => sum + secondsMax, 0) < SECONDS_MAX);
-});
-
 test('bench: if time is up, every case gets one round and no more', async (t) => {
   const open = (): Connection => ({
     send: (_key, _value, done) => void setImmediate(done),
@@ -188,4 +160,53 @@ test('bench election: says when a case has too few trials for a conclusion', asy
   };
   t.match(notesWith(7), 'Too few trials for a conclusion in 3 of 6 cases (as few as 7)');
   t.notMatch(notesWith(100), 'Too few');
+});
+
+test('bench failover: the timeline shows no gap before the fault', async (t) => {
+  const writes = [-20, -10, 0, 35, 40].map((doneMs) => ({ sentMs: doneMs, doneMs }));
+  const points = gapOverTime(writes).map(({ ms, gapMs }) => `${ms}: ${gapMs}`);
+  t.same(points.slice(-6), ['-10: 0', '0: 0', '10: 10', '20: 20', '30: 30', '40: 0']);
+});
+
+test('bench plot: a CDF of runs with different ranges never falls', async (t) => {
+  const cdf = (fromMs: number): Row[] =>
+    [0, 100].map((value, at) => {
+      return { name: `${at}`, unit: '%', value, plot: { plot: 'p', series: 's', x: fromMs + at } };
+    });
+  const spec = { name: 'p', title: '', xLabel: '', yLabel: '', kind: 'cdf' } as const;
+  const { plots } = await reportOfRuns([...[10, 20, 30].map(cdf), []], { plots: [spec] });
+  t.same(
+    plots[0]?.series[0]?.points.map(({ median }) => median),
+    [0, 0, 0, 100, 100, 100],
+  );
+});
+
+test('bench plot: ticks have one notation, and bars are proportional', async (t) => {
+  const points = [5000, 20_000].map((y, x) => ({ x, values: [y], median: y, min: y, max: y }));
+  const plot = { name: '', title: '', xLabel: '', yLabel: '', series: [{ name: 's', points }] };
+  t.match(svgPlot(plot), />5,000<.*>10,000<.*>15,000</);
+  const bars = svgPlot({ ...plot, kind: 'bars' }).matchAll(/class="bar".*?height="([\d.]+)"/g);
+  const [low = 0, high = 0] = [...bars].map(([, height]) => Number(height));
+  t.equal((high / low).toFixed(1), '4.0');
+});
+
+test('bench --list: the main benchmarks come first, and defaults are in words', async (t) => {
+  let text = '';
+  const write = (part: string): void => {
+    text += part;
+  };
+  await bench({ names: [], list: true }, { write, progress: t.fail, signal, columns: 80 });
+  const names = [...(text.match(/^[a-z-]+(?= {2})/gm) ?? [])];
+  t.same(names.slice(0, 3), ['throughput', 'election', 'failover']);
+  t.same(names.sort(), BENCHMARKS.map(({ name }) => name).sort());
+  t.match(text.replace(/\s+/g, ' '), /warm-up=N [^(]*\(default: by time\)/);
+  t.notMatch(text, /[ =]-1\b|\([01]: |^.{81}/m);
+});
+
+test('bench throughput: the settings name the servers that the overview started', async (t) => {
+  const throughput = BENCHMARKS.find(({ name }) => name === 'throughput') as Benchmark;
+  const overview = { isOverview: true, against: ['etcd'] };
+  const { title, settings } = await reportOfRuns([[]], throughput, overview);
+  t.match(title, 'in 3 processes');
+  t.match(settings.join('; '), /servers: 3 processes; fsync: on; keys: 100,000;.*warm-up: by time/);
 });

@@ -1,0 +1,67 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'tap';
+import type { Row } from '../../bench/framework/benchmark.js';
+import { headlinesOf } from '../../bench/framework/headlines.js';
+import { formatMedian, summarise } from '../../bench/framework/statistics.js';
+import { withResults } from '../../bench/publish/documents.js';
+import { generatedFiles, loadResults, ROOT } from '../../bench/publish/files.js';
+import { SECONDS_MAX, STEPS } from '../../bench/publish/steps.js';
+import { MACHINE, reportOfRuns } from './reports.js';
+
+test('bench: the documents show the saved results of every published step', async (t) => {
+  const results = loadResults();
+  const page = readFileSync(join(ROOT, 'docs/start/benchmarks.md'), 'utf8');
+  for (const { name } of STEPS) t.match(page, `<!-- results: ${name} -->`);
+  for (const [path, text] of generatedFiles(results)) {
+    const message = `${path} is current (npm run bench:publish -- --render)`;
+    t.equal(readFileSync(join(ROOT, path), 'utf8'), text, message);
+  }
+});
+
+test('bench:publish: every step has a command, and the main steps always get their time', async (t) => {
+  for (const { name, full } of STEPS) {
+    const passage = withResults(`<!-- results: ${name} -->\n<!-- end -->`, new Map());
+    t.match(passage, `npm start -- bench ${full}\n`);
+  }
+  const main = ['cluster', 'election', 'failover', 'mailbox', 'mapreduce'];
+  const first = STEPS.slice(0, 1 + STEPS.findLastIndex(({ name }) => main.includes(name)));
+  t.ok(first.reduce((sum, { secondsMax }) => sum + secondsMax, 0) < SECONDS_MAX);
+});
+
+test('bench:publish: the saved results have all four headline figures', async (t) => {
+  const results = loadResults();
+  const reports = ['cluster', 'failover'].flatMap((step) => results.get(step)?.benchmarks ?? []);
+  t.match(headlinesOf(reports), Array(4).fill({ etcd: { ratio: /×|equal/ } }));
+});
+
+test('bench:publish: a figure or a chart with fewer than three runs is left out', async (t) => {
+  for (const { full, quick } of STEPS) t.match([full, quick], [/--runs 3$/, /--runs 3$/]);
+  const row = (name: string, value: number, x: number): Row => {
+    return { name, unit: 'ms', value, plot: { plot: 'p', series: 's', x } };
+  };
+  const passageOf = async (lastRun: Row[]): Promise<string> => {
+    const runs = [[row('a', 111, 1), row('b', 5, 2)], [row('a', 123, 1), row('b', 5, 2)], lastRun];
+    const plots = [{ name: 'p', title: 'chart', xLabel: '', yLabel: '' }];
+    const benchmarks = [await reportOfRuns(runs, { plots })];
+    const result = { step: 's', command: 'c', isQuick: false, machine: MACHINE, versions: {} };
+    return withResults(
+      '<!-- results: s -->\n<!-- end -->',
+      new Map([['s', { ...result, benchmarks }]]),
+    );
+  };
+  t.match(await passageOf([row('a', 135, 1), row('b', 5, 2)]), /\| b +\| +5 \|.*!\[chart\]/s);
+  const partial = await passageOf([row('a', 135, 1)]);
+  t.match(partial, /\| a +\| 120 ±10% \|/);
+  t.notMatch(partial, /\| b |chart/);
+});
+
+test('bench:publish: a wider spread leaves fewer digits', async (t) => {
+  const format = (median: number, error: number) =>
+    formatMedian(summarise([median - error, median, median + error]));
+  t.same(
+    [0, 100, 500, 9000, 12_000].map((error) => format(23_456, error)),
+    ['23,500', '23,500', '23,000', '23,000', '20,000'],
+  );
+  t.same([format(0.855, 0.02), format(0.855, 0.2), format(0, 0)], ['0.86', '0.9', '0']);
+});
