@@ -40,8 +40,8 @@ import type { ClusterMember } from './cluster-member.js';
 import { clusterMetrics } from './cluster-telemetry.js';
 import { ConfigurationCache } from './configuration-cache.js';
 import { ConnectionLog } from './connection-log.js';
-import { type AskedStore, type GroupHealth, healthOf, leaderlessGroups } from './group-health.js';
-import { mayTakeOver, nextTakeover } from './leader-rule.js';
+import { type AskedStore, healthOf, leaderlessGroups } from './group-health.js';
+import { LeaderBalancer } from './leader-balancer.js';
 import { catchUpAfterMove } from './moved-replicas.js';
 import {
   type Availability,
@@ -57,6 +57,8 @@ import type { ShardedLayout } from './sharded-layout.js';
 const NO_ADDRESS = 'the servers in --join have not confirmed its address: start it, or list it';
 /** The type of the question for the groups whose leader a server cannot reach. */
 const LEADERLESS = 'leaderless';
+/** The type of the question for a server's `TakeoverLimits`. */
+const TAKEOVER_LIMITS = 'takeoverLimits';
 const SPREAD_LEADERS_MS = 1_000;
 const PROBE_MS = 100;
 /** Members at known addresses usually connect within this time, and then need not be asked. */
@@ -110,7 +112,16 @@ export class Peers {
     new OnDemandCheck(SPREAD_LEADERS_MS, () => this.#spreadLeaders()),
     new OnDemandCheck(CHECK_MS, () => this.#checkPartition()),
   ];
-  #health: readonly GroupHealth[] = [];
+  readonly #balancer = new LeaderBalancer({
+    isDead: (node) => this.#store.replicas.isDead(node),
+    unreachable: () => this.#unreachable,
+    askPeers: () => this.#askConnected(TAKEOVER_LIMITS),
+    transfer: async (from, to) => {
+      if (this.#lifecycle.isStopping) return;
+      this.#takingOver = this.#store.replicas.stepDown(from, [to]).catch(() => {});
+      await this.#takingOver;
+    },
+  });
   #takingOver: Promise<unknown> | undefined;
   readonly #lifecycle: Lifecycle;
 
@@ -125,7 +136,7 @@ export class Peers {
     this.#configurations = new ConfigurationCache(this.#controller);
     this.#expectDisks();
     this.#partition = new PartitionWatch({
-      servers: () => ({ count: this.#servers.length, awayCount: this.#awayCount }),
+      servers: () => ({ count: this.#servers.length, awayCount: this.#unreachable.length }),
       dataGroups: () => store.groups.map(({ gid }) => gid),
       findLeaderless: () => this.#findLeaderless(),
       askPeers: () => this.#askForLeaderless(),
@@ -299,6 +310,11 @@ export class Peers {
     return this.isReachable(server) || this.#watch.answers(server);
   }
 
+  /** Excludes a group's leader from balancing for the rest of its term. */
+  pinLeader(gid: GroupId, node: string, term: number): void {
+    this.#balancer.pin(gid, { node, term });
+  }
+
   /** Asks every other server for its layout. */
   askPeers(): void {
     if (this.#lifecycle.conflict !== undefined) return;
@@ -437,20 +453,22 @@ export class Peers {
     }
   }
 
-  get #awayCount(): number {
-    return this.#servers.filter(({ name }) => !this.isReachable(name)).length;
+  get #unreachable(): readonly string[] {
+    return this.#servers.map(({ name }) => name).filter((name) => !this.isReachable(name));
   }
 
   #findLeaderless(): Promise<readonly GroupId[]> {
     return leaderlessGroups({ groups: allGroups(this.#layout), replicas: this.#store.replicas });
   }
 
-  async #askForLeaderless(): Promise<readonly (readonly GroupId[])[]> {
+  #askConnected(type: string): readonly ReturnType<typeof askPeer>[] {
     const { cluster, certificates } = this.#member;
-    const question = { type: LEADERLESS, cluster };
     const addresses = [...this.#connected].flatMap((name) => this.#dialled.get(name) ?? []);
-    const asked = addresses.map((address) => askPeer(certificates, address, question));
-    return (await Promise.allSettled(asked)).flatMap((it) => {
+    return addresses.map((address) => askPeer(certificates, address, { type, cluster }));
+  }
+
+  async #askForLeaderless(): Promise<readonly (readonly GroupId[])[]> {
+    return (await Promise.allSettled(this.#askConnected(LEADERLESS))).flatMap((it) => {
       if (it.status === 'rejected') return [];
       // Release 0.3.0 does not know the question. Such a server may serve every group.
       const gids = it.value[LEADERLESS];
@@ -471,7 +489,7 @@ export class Peers {
 
   async #checkPartition(): Promise<boolean> {
     if (this.#lifecycle.isStopping) return false;
-    const wasAnyAway = this.#awayCount > 0;
+    const wasAnyAway = this.#unreachable.length > 0;
     await this.#partition.check(performance.now());
     return wasAnyAway;
   }
@@ -530,6 +548,9 @@ export class Peers {
     if (question['type'] === LEADERLESS && question['cluster'] === cluster) {
       return { [LEADERLESS]: await this.#findLeaderless() };
     }
+    if (question['type'] === TAKEOVER_LIMITS && question['cluster'] === cluster) {
+      return this.#balancer.limits;
+    }
     if (question['type'] === LOCATE) return this.#watch.answer(question);
     if (question['type'] === 'replica') return this.#perform(question);
     const { clusterVersion } = this.#store.replicas.system;
@@ -579,17 +600,12 @@ export class Peers {
     const { name: server } = this.#member;
     const { groups, replicas } = this.#store;
     const layout = this.#layout;
-    const isStaying = stayingServers(layout).includes(server) && !this.#lifecycle.isStopping;
+    const staying = stayingServers(layout);
+    const isStaying = staying.includes(server) && !this.#lifecycle.isStopping;
     if (groups.length < 2 || layout.moving !== undefined || !isStaying) return false;
-    const [before, now] = [this.#health, await healthOf(this.#store)];
-    this.#health = now;
-    const view = { server, before, now, serverOf: (node: string) => serverOf(layout, node) };
-    const next = nextTakeover(view);
-    if (next !== undefined && !this.#lifecycle.isStopping) {
-      this.#takingOver = replicas.stepDown(next.from, [next.to]).catch(() => {});
-      await this.#takingOver;
-    }
-    return mustPoll(replicas.system.clusterVersion) || mayTakeOver(view, replicas.isDead);
+    const now = await healthOf(this.#store);
+    const view = { server, staying, now, serverOf: (node: string) => serverOf(layout, node) ?? '' };
+    return (await this.#balancer.check(view)) || mustPoll(replicas.system.clusterVersion);
   }
 }
 

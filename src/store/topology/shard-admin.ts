@@ -154,6 +154,8 @@ export interface AdminStore {
   servers(): Promise<readonly MeasuredServer[]> | undefined;
   /** Undefined on a single server. */
   readonly upgrade: ClusterUpgrade | undefined;
+  /** Excludes a group's leader from balancing for the rest of its term. */
+  pinLeader?(gid: GroupId, node: string, term: number): void;
   /** Why a replica on this server last failed to boot. */
   lastFailure(): unknown;
   /** Resolves when the replicas that this server is stopping have ended. */
@@ -264,16 +266,22 @@ export class ShardAdmin {
   }
 
   /**
-   * Makes a replica the leader of its group. Rejects with `USAGE`, with `TIMEOUT` if the replica
-   * does not take over, and with `BUSY` during another transfer.
+   * Makes a replica the leader of its group. Leader balancing respects this choice until the
+   * group's next election or this server's restart. Rejects with `USAGE`, with `TIMEOUT` if the
+   * replica does not take over, and with `BUSY` during another transfer.
    */
   transfer(gid: GroupId, name: string, options?: Abortable): Promise<void> {
-    return this.#call('transfer', options, () => this.#transfer(gid, name));
+    return this.#call('transfer', options, async () => {
+      const node = this.#replica(gid, name);
+      await this.#transfer(gid, node);
+      // The replica may still be counting votes, but it already has its new term.
+      const status = await this.#store.replicas.status(node).catch(() => undefined);
+      if (status !== undefined) this.#store.pinLeader?.(gid, node, status.currentTerm);
+    });
   }
 
-  async #transfer(gid: GroupId, name: string): Promise<void> {
+  async #transfer(gid: GroupId, node: string): Promise<void> {
     const { nodes } = this.#group(gid);
-    const node = this.#replica(gid, name);
     const { replicas } = this.#store;
     const deadline = new Deadline(this.#timeoutMs ?? TRANSFER_MS);
     const isDone = async () => (await replicas.leader(nodes, deadline.remainingMs)) === node;

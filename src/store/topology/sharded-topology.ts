@@ -212,6 +212,7 @@ export class ShardedTopology implements Topology {
       content: this.#content,
       cluster: this.member?.cluster,
       servers: () => this.peers?.measure(),
+      pinLeader: (gid, node, term) => this.peers?.pinLeader(gid, node, term),
       lastFailure: () => this.#lastFailure,
     };
     return new ShardAdmin(store, options);

@@ -4,6 +4,7 @@ import type { GroupHealth } from '../../../src/store/topology/group-health.js';
 import { mayTakeOver, nextTakeover } from '../../../src/store/topology/leader-rule.js';
 
 const nodes = ['a', 'b', 'c'];
+const VIEW = { server: 'c', serverOf: String, staying: nodes, down: [], pinned: [] };
 
 /** A group for each letter, which says where its leader is. */
 function led(leaders: string, { commitIndex = 5, currentTerm = 1, away = '' } = {}): GroupHealth[] {
@@ -16,7 +17,7 @@ function led(leaders: string, { commitIndex = 5, currentTerm = 1, away = '' } = 
 }
 
 function ofC(now: GroupHealth[], before = now) {
-  return nextTakeover({ server: 'c', serverOf: (node) => node, now, before });
+  return nextTakeover({ ...VIEW, now, before });
 }
 
 test('leaders: a server takes over a group from a server that leads two more groups', async (t) => {
@@ -32,7 +33,7 @@ test('leaders: leadership is not transferred if that would delay clients', async
 
 test('leaders: the checks stop once only an election or a restart can change the result', async (t) => {
   const isPending = (now: GroupHealth[], dead = '') => {
-    const view = { server: 'c', serverOf: (node: string) => node, now, before: [] };
+    const view = { ...VIEW, now, before: [] };
     return mayTakeOver(view, (node) => node === dead);
   };
   t.equal(isPending(led('abc')), false, 'the leaders are spread');
