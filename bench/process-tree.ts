@@ -64,6 +64,11 @@ export function usageOf(pids: readonly number[]): { residentMB: number; cpuMs: n
   return { residentMB: (sampleOf(pids).residentKB * 1024) / 1e6, cpuMs: cpuNs / 1e6 };
 }
 
+/** Returns the CPU time of a process in steps of 10 ms, including that of its exited threads. */
+export function processCpuMs(pid: number): number {
+  return (1000 * sampleOf([pid]).ticks) / TICKS_PER_SECOND;
+}
+
 /** Returns the ids of a process and all its descendants. */
 function findTree(root: number): readonly number[] {
   const children = new Map<number, number[]>();

@@ -2,6 +2,7 @@
 import { amplification } from './amplification.js';
 import { backupBenchmark } from './backup.js';
 import { callsBenchmark } from './calls.js';
+import { capacity } from './capacity.js';
 import { checkerBenchmark } from './checker.js';
 import { diskLog } from './disk-log.js';
 import { durableBenchmark } from './durable.js';
@@ -36,6 +37,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   pipeline,
   throughput,
   scaling,
+  capacity,
   callsBenchmark,
   scriptsBenchmark,
   reads,

@@ -54,11 +54,17 @@ export class Measurement {
   }
 }
 
+export function numberedKey(index: number): string {
+  return `key:${String(index).padStart(12, '0')}`;
+}
+
 export interface GeneratorSettings {
   /** The name of the system, for error messages. */
   readonly name: string;
   readonly open: () => Connection;
   readonly keys: number;
+  /** Maps an index below `keys` to its key. Default: `numberedKey`. */
+  readonly keyOf?: (index: number) => string;
   readonly sizeBytes: number;
   readonly seed: number;
 }
@@ -141,12 +147,12 @@ export class LoadGenerator {
   }
 
   #send(client: number, { isWrite, isOneKey }: Load, done: (error?: Error) => void): void {
-    const { keys } = this.#settings;
+    const { keys, keyOf = numberedKey } = this.#settings;
     let index = 0;
     if (isOneKey !== true) {
       index = isWrite ? this.#writes++ % keys : this.#random.below(Math.min(this.#writes, keys));
     }
-    const key = `key:${String((index * KEY_STRIDE) % keys).padStart(12, '0')}`;
+    const key = keyOf((index * KEY_STRIDE) % keys);
     this.#connections[client]?.send(key, isWrite ? this.#value : undefined, done);
   }
 

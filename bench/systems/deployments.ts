@@ -14,8 +14,10 @@ const MAIN = program('../../src/cli/main.js');
 const STATUS_MS = 5000;
 
 export interface DeploymentSettings {
-  /** The number of copies of the data. A cluster has one process per copy. */
+  /** The number of copies of the data. */
   readonly replicas: number;
+  /** The number of processes of a Conclave cluster. Default: one per copy. */
+  readonly processes?: number;
   /** Default 1. */
   readonly groups?: number;
   /** Default: that of `serve`. */
@@ -99,12 +101,10 @@ export async function startControlled(
   return deploy(sandbox, { name: 'Conclave', ports: [port], commands, hasChannel: true });
 }
 
-/** Starts one `conclave serve --join` process per replica. */
+/** Starts one `conclave serve --join` process per server. */
 export async function startCluster(sandbox: Sandbox, settings: DeploymentSettings) {
-  const [ports, peerPorts] = [
-    await freePorts(settings.replicas),
-    await freePorts(settings.replicas),
-  ];
+  const { processes = settings.replicas } = settings;
+  const [ports, peerPorts] = [await freePorts(processes), await freePorts(processes)];
   const members = peerPorts.map((port) => `127.0.0.1:${port}`).join();
   const commands = ports.map((port, index) => [
     ...serveCommand(sandbox, port, settings),
