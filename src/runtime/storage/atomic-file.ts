@@ -49,13 +49,35 @@ function hasNoSync(error: unknown): boolean {
   return HAS_NO_SYNC.includes(codeOf(error) ?? '');
 }
 
-/** Makes changes to a directory's entries durable, if the file system supports that. */
-export function syncDirectory(path: string): void {
-  if (!SYNCS_DIRECTORIES) return;
+/**
+ * Opens a directory for a sync, if the system can sync one, and then calls `change`. The order
+ * matters: Linux does not report a write error to a descriptor that is opened after a concurrent
+ * sync has received that error.
+ */
+function openAndChange(path: string, change?: () => void): number | undefined {
+  const fd = SYNCS_DIRECTORIES ? openSync(path, 'r') : undefined;
   try {
-    syncFile(path);
+    change?.();
+  } catch (error) {
+    if (fd !== undefined) closeSync(fd);
+    throw error;
+  }
+  return fd;
+}
+
+/**
+ * Makes changes to a directory's entries durable, if the file system supports that. If another sync
+ * of the directory may be in flight, make the change in the callback `change`.
+ */
+export function syncDirectory(path: string, change?: () => void): void {
+  const fd = openAndChange(path, change);
+  if (fd === undefined) return;
+  try {
+    fsyncSync(fd);
   } catch (error) {
     if (!hasNoSync(error)) throw error;
+  } finally {
+    closeSync(fd);
   }
 }
 
@@ -70,16 +92,20 @@ export function syncFile(path: string): void {
 }
 
 /** Like `syncDirectory`, but in the background. Calls `done` once, asynchronously. */
-export function syncDirectorySoon(path: string, done: (error: Error | null) => void): void {
-  if (!SYNCS_DIRECTORIES) {
-    queueMicrotask(() => done(null));
-    return;
-  }
-  let fd: number;
+export function syncDirectorySoon(
+  path: string,
+  done: (error: Error | null) => void,
+  change?: () => void,
+): void {
+  let fd: number | undefined;
   try {
-    fd = openSync(path, 'r');
+    fd = openAndChange(path, change);
   } catch (error) {
     queueMicrotask(() => done(error as Error));
+    return;
+  }
+  if (fd === undefined) {
+    queueMicrotask(() => done(null));
     return;
   }
   ioThreads.urgent(['fsync', fd], (error) => {

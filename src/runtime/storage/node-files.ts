@@ -238,35 +238,27 @@ export class NodeFiles implements LogFiles {
   }
 
   publish(file: SegmentFile, name: string): void {
-    this.#rename(file, name);
-    this.syncDirectory();
+    syncDirectory(this.path, () => this.#rename(file, name));
   }
 
   publishSoon(file: SegmentFile, name: string, done: (error: Error | null) => void): void {
-    try {
-      this.#rename(file, name);
-    } catch (error) {
-      done(error as Error);
-      return;
-    }
-    syncDirectorySoon(this.path, done);
+    syncDirectorySoon(this.path, done, () => this.#rename(file, name));
   }
 
   remove(name: string): void {
     // Freeing the blocks of a large file is slow, so rename it now and delete it in the background.
     const unnamed = this.#unnamedPath();
-    renameFile(join(this.path, name), unnamed);
-    this.syncDirectory();
+    syncDirectory(this.path, () => renameFile(join(this.path, name), unnamed));
     this.#unlinkSoon(unnamed);
   }
 
   removeThen(name: string, done: (error: Error | null) => void): void {
     const unnamed = this.#unnamedPath();
-    renameFile(join(this.path, name), unnamed);
-    syncDirectorySoon(this.path, (error) => {
+    const synced = (error: Error | null): void => {
       if (error === null) this.#unlinkSoon(unnamed);
       done(error);
-    });
+    };
+    syncDirectorySoon(this.path, synced, () => renameFile(join(this.path, name), unnamed));
   }
 
   removeSoon(name: string): void {

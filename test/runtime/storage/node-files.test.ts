@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { test } from 'tap';
+import { SYNCS_DIRECTORIES } from '../../../src/runtime/platform/system.js';
 import { openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
 import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
 import { FaultyFs, failEachCall } from './faulty-fs.js';
@@ -107,4 +108,24 @@ test('node files: segments sort by number, and only published files count as mis
   t.match(files.asMissing(absent('00000001.log')), missing);
   t.equal(files.asMissing(absent('segment-00.tmp')), undefined);
   t.match(new NodeFiles(join(root, 'gone')).asMissing(absent('segment-00.tmp')), missing);
+});
+
+test('node files: a directory is opened for its sync before it is changed', async (t) => {
+  const disk = new FaultyFs(t.testdir());
+  const files = new NodeFiles(disk.root);
+  t.teardown(() => files.close());
+  const first = files.create(10);
+  const second = files.create(10);
+  const calls: string[] = [];
+  disk.fault = (name) => void calls.push(name);
+  for (const change of [
+    () => files.publish(first, '1.log'),
+    () => disk.complete((done) => files.publishSoon(second, '2.log', done)),
+    () => files.remove('1.log'),
+    () => disk.complete((done) => files.removeThen('2.log', done)),
+  ]) {
+    await change();
+    const expected = SYNCS_DIRECTORIES ? ['openSync', 'renameSync', 'fsyncSync'] : ['renameSync'];
+    t.same(calls.splice(0), expected);
+  }
 });
