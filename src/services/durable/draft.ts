@@ -163,7 +163,9 @@ export class Draft {
         what === CREATION
           ? `${key} was not created, because its machine failed to start with this input`
           : `${key} failed to handle ${what}, and is unchanged`;
-      const error = instanceError(key, code, `${message}: ${messageOf(cause)}`, { cause });
+      // A machine may store the cause, and a user cannot list a private class in `constants`.
+      const options = { cause: cause instanceof TooLarge ? new RangeError(cause.message) : cause };
+      const error = instanceError(key, code, `${message}: ${messageOf(cause)}`, options);
       return { error, isUnstorable, isBackpressure, ranActions: hasActions && this.mode === 'run' };
     } finally {
       tree.recorder = undefined;

@@ -95,6 +95,8 @@ export class Instance implements Tenant {
   #settledMicros = 0;
   /** The newest version that arrived without its notice, whose events are still to come; or 0. */
   #unnoticedVersion = 0;
+  /** The newest version that was reported as unloadable. A view may arrive more than once. */
+  #reportedVersion = 0;
   /** The encoded events for jobs that this host cannot run, until it hands those jobs over. */
   #unsentEvents: readonly string[] = NONE;
   #calls: Call[] = [];
@@ -640,7 +642,10 @@ export class Instance implements Tenant {
       if (isOutdated(this.#standing)) {
         if (this.#jobs?.isOwner) this.#unsentEvents = [...this.#unsentEvents, ...encodedEvents];
         if (this.#jobs?.isActive) this.#wake();
-      } else if (this.#jobs?.isOwner) this.#host.ports.onError(loadFailure(this.key, error));
+      } else if (this.#jobs?.isOwner && this.#reportedVersion < this.#view.version) {
+        this.#reportedVersion = this.#view.version;
+        this.#host.ports.onError(loadFailure(this.key, error));
+      }
       return;
     }
     const tree = this.#tree;

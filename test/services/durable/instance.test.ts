@@ -748,6 +748,7 @@ test('a commit that cannot be loaded fails subscribers, and the owner reports it
   await cluster.advance();
   t.equal(await result, 'INCOMPATIBLE');
   t.match(cluster.errors[0], { code: 'INCOMPATIBLE', message: /constant 'fail'/ });
+  t.same(errorCodes(cluster), ['INCOMPATIBLE']);
 });
 
 test('a listener may precede a queued creation, reject, or unsubscribe another', async (t) => {

@@ -310,3 +310,25 @@ for (const [rule, scripts] of Object.entries({
     for (const [script, log] of Object.entries(scripts)) t.equal(await logOf(script), log, script);
   });
 }
+
+test("a callback's cleanup aborts its own controller with its own reason", async (t) => {
+  const controller = new AbortController();
+  const src = fromCallback(() => () => controller.abort('own'));
+  const process = new TestCluster().start(createMachine({ invoke: { src } }));
+  await process.create('1');
+  await process.close();
+  t.equal(controller.signal.reason, 'own');
+});
+
+test('an oversized result fails its job with a RangeError, and causes no warning', async (t) => {
+  const warnings = t.capture(process, 'emitWarning');
+  const cluster = new TestCluster();
+  const jobs = new Jobs();
+  const keep = { actions: assign({ event: ({ event }: Untyped) => event }) };
+  const machine = createMachine({ invoke: { src: jobs.promise, onDone: keep, onError: keep } });
+  const ref = await cluster.start(machine, { maxRecordBytes: 5_000 }).create('1');
+  jobs.resolve('x'.repeat(5_000));
+  await cluster.advance();
+  t.equal((await ref.getSnapshot()).context.event.error.constructor, RangeError);
+  t.same([errorCodes(cluster), warnings()], [['LIMIT'], []]);
+});
