@@ -415,3 +415,14 @@ test('rsm client: a reply postpones the probes by one interval', async (t) => {
     t.equal(table.sent.length, probes);
   }
 });
+
+test("rsm client: one caller's timeout does not discard the reply for the others", async (t) => {
+  const table = new Table();
+  const abandoned = table.ask('read', 'x');
+  table.ask('read', 'y');
+  table.client.flush();
+  table.client.giveUp(abandoned);
+  table.answer(ok('rx', 'ry'));
+  t.match(table.outcomes[1], ['y', { ok: true }]);
+  t.same(table.sent, []);
+});

@@ -91,6 +91,8 @@ class Replica {
       this.#world.log.push(it);
       answer = this.#apply(it);
     }
+    if (first !== undefined) this.#keeper.admitted(this.state.lastApplied - 1);
+    this.#keeper.settle();
     return answer;
   }
 
@@ -300,4 +302,32 @@ test('time: at cluster version 1 a leader records a clock change in the old form
   t.not(leader.state.lagMicros, undefined, 'the first write after the upgrade records the lag');
   t.equal(leader.state.offsetMicros, HOUR);
   t.end();
+});
+
+test('time: with a steady clock, only the first write needs an extra entry', async (t) => {
+  const world = new World();
+  const leader = world.start().lead();
+  for (let writes = 1; writes <= 3; writes++) {
+    leader.write();
+    t.equal(world.log.length, writes + 1);
+    world.pass(SECOND);
+  }
+});
+
+test('time: a replica counts downtime again once its clock step is recorded', async (t) => {
+  const world = new World();
+  const replica = world.start().lead();
+  replica.write();
+  replica.clock.aheadMicros = HOUR;
+  replica.write();
+  replica.write();
+  replica.loseProposals(0);
+  t.ok(
+    world
+      .start(HOUR)
+      .lead()
+      .lock(10 * SECOND),
+  );
+  world.pass(60 * SECOND);
+  t.ok(replica.lead().lock(SECOND), "the other leader's lock has expired");
 });

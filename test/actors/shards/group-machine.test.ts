@@ -1,10 +1,12 @@
 import { test } from 'tap';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
+import { encodeCommand } from '../../../actors/rsm/wire.js';
 import {
   decodeStepResult,
   encodeConfigure,
   encodeDelete,
   encodeFreeze,
+  encodeOperate,
 } from '../../../actors/shards/group-commands.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
 
@@ -34,4 +36,17 @@ test('shards: a group that rejoins starts from the current configuration', (t) =
   t.ok(machine.isOutside);
   t.equal(configure(9, 2), 'done', 'those between may be forgotten by now');
   t.end();
+});
+
+test("shards: a group skips a malformed entry, but not its state machine's failure", async (t) => {
+  const fail = (): never => {
+    throw new RangeError('allocation failed');
+  };
+  const create = () => ({ ...nothing, apply: fail });
+  const machine = new GroupMachine({ gid: 1, shards: 1, sessionTtlMicros: 1, create });
+  const apply = (command: Uint8Array) => machine.apply(command, { index: 1, timeMicros: 1 });
+  const groups = [{ gid: 1, servers: ['g1'], weight: 1 }];
+  apply(encodeConfigure({ number: 1, owners: [1], groups }));
+  t.doesNotThrow(() => apply(Uint8Array.of(255)));
+  t.throws(() => apply(encodeOperate(0, encodeCommand([Uint8Array.of(1)]))), /allocation failed/);
 });

@@ -6,6 +6,7 @@ import type { RaftEvent } from '../../../machines/raft/messages.js';
 import { leaseEnd } from '../../../machines/raft/reads.js';
 import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { createStepper } from '../../../machines/step.js';
+import { follower } from './harness.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -169,4 +170,11 @@ test('raft: a slow disk neither deposes a leader nor extends its lease', async (
   t.ok(deliver({ type: 'heartbeatTimer', now: 2 * SECOND }).context.leader, 'four syncs');
   t.notOk(deliver({ type: 'heartbeatTimer', now: 5 * SECOND }).context.leader, 'and no more');
   t.notOk(leader(MILLI)({ type: 'heartbeatTimer', now: 2 * SECOND }).context.leader);
+});
+
+test('raft: a voter with a slow disk reports its sync latency to the candidate', async (t) => {
+  const a = follower();
+  a.handle({ type: 'persisted', upTo: 0, syncMicros: SECOND });
+  t.hasStrict(a.from('b').preVote({ term: 3 }), { syncMicros: SECOND });
+  t.hasStrict(a.from('b').requestVote({ term: 3 }), { syncMicros: SECOND });
 });

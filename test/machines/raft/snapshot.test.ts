@@ -66,6 +66,17 @@ test('InstallSnapshot 5: a follower syncs the snapshot before it replies', async
   t.equal(a.commitIndex, 5);
 });
 
+test('InstallSnapshot 5: a snapshot is durable only with its last record', async (t) => {
+  const a = follower();
+  a.pauseDisk();
+  a.from('b').installSnapshot(snapshot);
+  const lastToken = a.context.writtenToken;
+  a.handle({ type: 'persisted', upTo: lastToken - 1 });
+  t.equal(a.context.durableIndex, 0);
+  a.handle({ type: 'persisted', upTo: lastToken });
+  t.equal(a.context.durableIndex, 5);
+});
+
 test('InstallSnapshot 5: older snapshots are deleted only after that sync', async (t) => {
   const a = follower();
   a.pauseDisk();

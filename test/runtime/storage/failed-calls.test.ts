@@ -20,6 +20,7 @@ import { repairIfInDoubt } from '../../../src/runtime/storage/disk-repair.js';
 import type { SegmentedLog } from '../../../src/runtime/storage/segmented-log.js';
 import { isInDoubt, syncMarkOf } from '../../../src/runtime/storage/sync-mark.js';
 import { codeOf } from '../../../src/runtime/support/errors.js';
+import { withLimitValues } from '../../limit-values.js';
 import { FaultyFs, failEachCall } from './faulty-fs.js';
 
 /** A segment holds two records. */
@@ -83,6 +84,22 @@ for (const mode of ['blocking', 'background', 'no'] as const) {
       };
     }));
 }
+
+test('slow calls: batches that fill up during a background sync keep their order', async (t) => {
+  const disk = new FaultyFs(t.testdir());
+  const log = openDiskLog({ directory: disk.root, segmentSizes });
+  log.append(recordOf(1), 1);
+  log.flush();
+  await disk.complete((done) => {
+    log.settleSoon(done);
+    withLimitValues({ 'log.batchBytes': 256 }, () => {
+      for (const it of [2, 3, 4]) t.equal(log.append(recordOf(it), it), it);
+    });
+  });
+  t.equal(log.sync(), 4);
+  log.close();
+  t.equal(lastRecordIn(disk.root), 4);
+});
 
 test('failed calls: an interrupted repair resumes, and keeps the valid prefix', (t) =>
   failEachCall(t, ({ root }) => {

@@ -320,3 +320,13 @@ test('at cluster version 2, a failed instance drops its messages and has no head
   it.run(REJECTION).mail('a').run(WAKE);
   t.same([it.view.inbox, it.view.record.startsWith(HEADER), it.outcome.snapshots], [[], false, 0]);
 });
+
+test('a send that backpressure refuses leaves no trace in the history', async (t) => {
+  const { batch, outcome } = new Stored().run(send('mail'), send('next'));
+  const steps = batch.draft.recorder?.steps.map((it) => JSON.parse(Buffer.from(it).toString()));
+  t.equal(outcome.results, 'LIMIT,ok');
+  t.same(
+    steps?.map(([, event]) => event.type),
+    ['next'],
+  );
+});

@@ -22,6 +22,7 @@ import {
 import { idempotencyKeyOf, instanceRef, startDurable } from '../../../src/entry/durable.js';
 import { COMMANDS } from '../../../src/services/durable/definition.js';
 import { call } from '../../../src/services/durable/durable-ref.js';
+import { collect } from '../../garbage.js';
 import {
   deploy,
   errorCodes,
@@ -347,9 +348,9 @@ test('bad input is refused with advice', async (t) => {
 });
 
 /** Stores an instance with a callback and a timer, which the machine `next` must migrate. */
-async function beforeTakeover(settings: Partial<TestCluster> = {}) {
+async function beforeTakeover(settings: Partial<TestCluster> = {}, timerMs = 500) {
   const [cluster, jobs] = [Object.assign(new TestCluster(), settings), new Jobs()];
-  const config = { invoke: { src: jobs.callback }, after: { 500: {} } };
+  const config = { invoke: { src: jobs.callback }, after: { [timerMs]: {} } };
   const old = cluster.start(createMachine({ ...config, version: '1' }));
   await old.create('1');
   await old.close();
@@ -388,6 +389,28 @@ test('takeover: it continues after an outage, and uses the capacity of one insta
   lost.clear();
   await cluster.advance(2 * LEASE_MS);
   t.same([jobs.runs.length, process.backend.host.freeCapacity], [2, 2]);
+});
+
+test('takeover: the retries during an outage do not accumulate timers', async (t) => {
+  const { cluster, next } = await beforeTakeover({}, 100 * LEASE_MS);
+  const process = cluster.start(next, KEEP);
+  const { loop } = process.backend.host.ports;
+  const { after } = loop;
+  const timers: WeakRef<object>[] = [];
+  loop.after = (delayMs, run) => {
+    const timer = after(delayMs, run);
+    timers.push(new WeakRef(timer));
+    return timer;
+  };
+  loseRequests(process, 'request', (code) => code === TRACKED_COMMIT.code || code === READ.code);
+  const retainedAfterOutage = async (): Promise<number> => {
+    await cluster.advance(5 * LEASE_MS);
+    await collect();
+    return timers.filter((it) => it.deref()).length;
+  };
+  const retained = await retainedAfterOutage();
+  t.ok(retained > 0);
+  t.equal(await retainedAfterOutage(), retained);
 });
 
 test('takeover: a failed migration is reported', async (t) => {

@@ -111,3 +111,12 @@ test("endpoint: a request's option replaces the timeout, and a slow disk extends
     [5000, 20_000, 60_000],
   );
 });
+
+test('endpoint: a timer that an earlier deadline replaces does not outlive close()', async (t) => {
+  const { client, loop } = clientOf('silent');
+  const pending = [900, 50].map((timeoutMs) => client.result('read', BYTES, String, timeoutMs));
+  client.close();
+  loop.advance();
+  t.equal(loop.timers.length, 0);
+  await Promise.allSettled(pending);
+});

@@ -120,6 +120,7 @@ test('remote store: it closes only if another cluster has replaced its own', asy
     ['a b c', { a: other }, 'waits'],
     ['a b', { a: other }, 'waits'],
     ['a b c', { a: other, b: other }, 'closes'],
+    ['a b c', { b: other, c: other }, 'closes'],
     ['a b c', { c: restored }, 'closes'],
     ['a b c', { a: restored, c: welcome() }, 'connects'],
     ['a forbidden', { forbidden: welcome() }, 'waits'],
@@ -138,6 +139,7 @@ test('remote store: it closes only if another cluster has replaced its own', asy
       expected,
       `${hosts}: ${Object.keys(later)}`,
     );
+    if (expected === 'closes') t.equal(servers.store.closeReason?.code, 'REFUSED');
   }
 });
 

@@ -1,4 +1,6 @@
 /** Servers without sockets or replicas. A test decides what each one sends to its client. */
+
+import { FrameReader } from '../../../src/runtime/gateway/frames.js';
 import type {
   Connection,
   ConnectionHandler,
@@ -6,8 +8,11 @@ import type {
 } from '../../../src/runtime/gateway/transport.js';
 import {
   clientFrame,
+  messageIn,
+  type RelayedCall,
   type ServerStatus,
   TO_CLIENT,
+  TO_SERVER,
   type ToClient,
   type Welcome,
 } from '../../../src/store/remote/client-protocol.js';
@@ -53,6 +58,7 @@ export class ScriptedServers {
   readonly loop = new ManualLoop();
   readonly warnings: string[] = [];
   readonly connections = new Set<ConnectionHandler>();
+  readonly calls: RelayedCall[] = [];
   readonly store: RemoteStore;
   /** By host name. The client is given the hosts that are listed at first. */
   greetings: Record<string, Greeting>;
@@ -80,7 +86,14 @@ export class ScriptedServers {
     const destroy = (): void => {
       if (this.connections.delete(client)) this.loop.soon(() => client.closed(undefined));
     };
-    return { write: () => {}, waitingBytes: 0, end: destroy, destroy };
+    const reader = new FrameReader((body) => {
+      const message = messageIn(TO_SERVER, body);
+      if (message.type === 'call') this.calls.push(message);
+    });
+    const write = (parts: readonly Uint8Array[]): void => {
+      for (const part of parts) reader.tryRead(Buffer.from(part));
+    };
+    return { write, waitingBytes: 0, end: destroy, destroy };
   }
 
   connect(): ReturnType<RemoteStore['connect']> {

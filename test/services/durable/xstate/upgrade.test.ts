@@ -300,6 +300,7 @@ test('a migration continues, starts and stops the invoked jobs', async (t) => {
       ['y old true', 'z new false'],
     ],
     ['removed child machine', invoking('parent'), {}, []],
+    ['inserted before', inOrder('p'), inOrder('q', 'p'), ['1.m p true', '0.m q false']],
     ['positional id', inOrder('p'), inOrder('q'), ['0.m p true']],
     [
       'id before logic',
