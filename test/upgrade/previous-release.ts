@@ -18,6 +18,8 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 /** It is inside the project, so that the release finds our `node_modules`. */
 const RELEASES = join(ROOT, 'dist', 'releases');
 const SOURCES = ['machines', 'actors', 'src', 'build', 'tsconfig.json', 'package*.json'];
+/** A release bundles this development dependency. */
+const LUA = 'wasmoon-lua5.1';
 /** The steps after the compiler, in order. An older release lacks some of them. */
 const BUILD_SCRIPTS = ['msgpackr.mjs', 'thread-modules.mjs', 'lua.mjs', 'bundles.mjs'];
 
@@ -57,11 +59,12 @@ function build(folder: string, commit: string): void {
   }
 }
 
-/** Whether we still use every package that the release runs with, in the same version. */
+/** Whether we still install every package that the release runs with, in the same version. */
 function hasSameDependencies(folder: string): boolean {
   const [theirs, ours] = [folder, ROOT].map((it) => {
-    const manifest = JSON.parse(readFileSync(join(it, 'package.json'), 'utf8'));
-    return { ...manifest.dependencies, lua: manifest.devDependencies['wasmoon-lua5.1'] };
+    return JSON.parse(readFileSync(join(it, 'package.json'), 'utf8'));
   });
-  return Object.keys(theirs).every((name) => theirs[name] === ours[name]);
+  const needed = { ...theirs.dependencies, [LUA]: theirs.devDependencies[LUA] };
+  const installed = { ...ours.dependencies, ...ours.devDependencies };
+  return Object.keys(needed).every((name) => needed[name] === installed[name]);
 }
