@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
+import { firstOrAll } from '../../repeats.js';
 import { conclave } from './child.js';
 import { type Files, moduleWith, projectWith, runAll, TYPESCRIPT } from './user-project.js';
 
-const WORKING: Readonly<Record<string, Files>> = {
+const TYPESCRIPT_FORMS: Readonly<Record<string, Files>> = {
   'TypeScript in an ESM project': { ...TYPESCRIPT, 'package.json': '{ "type": "module" }' },
   'TypeScript in a CommonJS project': { ...TYPESCRIPT, 'package.json': '{ "type": "commonjs" }' },
   'TypeScript with require': {
@@ -15,6 +16,9 @@ const WORKING: Readonly<Record<string, Files>> = {
     'app.mjs': moduleWith("import { Word } from './words.ts';", 'Word.Paid'),
     'words.ts': "export enum Word { Paid = 'paid' }",
   },
+};
+const WORKING: Readonly<Record<string, Files>> = {
+  ...Object.fromEntries(firstOrAll(Object.entries(TYPESCRIPT_FORMS))),
   'a module that logs and leaves a timer open': {
     'app.mjs': moduleWith("console.log('logged'); setInterval(() => {}, 1000);"),
   },

@@ -3,10 +3,12 @@
  * runs with its seed in `bug-seeds.json`. `UPDATE=1` rewrites that file after a scenario changes.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
+import { crc32 } from 'node:zlib';
 import { t as file, test } from 'tap';
 import { BUG_SEEDS, isExpected } from '../../../src/tools/cli/sim-bugs.js';
-import runSeed from '../../../src/tools/cli/sim-worker.js';
-import { LABS, SCENARIOS } from '../../../src/tools/sim/index.js';
+import runSeed, { type SeedTask } from '../../../src/tools/cli/sim-worker.js';
+import { LABS, SCENARIOS, simulate, usualNodes } from '../../../src/tools/sim/index.js';
+import { HAS_REPEATS } from '../../repeats.js';
 
 file.setTimeout(0);
 
@@ -17,6 +19,13 @@ const known: Record<string, number | undefined> = JSON.parse(readFileSync(FILE, 
 const found: Record<string, number> = {};
 const inherited = new Set(SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs)));
 
+/** The command runs each failing seed twice, to check that the failure is deterministic. */
+function failureOf(task: SeedTask) {
+  if (HAS_REPEATS) return runSeed(task).result.failure;
+  return simulate({ ...task, nodes: usualNodes(task.scenario, task.seed), crc: crc32 })
+    .violations[0];
+}
+
 for (const scenario of [...SCENARIOS, ...LABS]) {
   const { name, bugs, caughtBy } = scenario;
   for (const bug of Object.keys(bugs)) {
@@ -25,7 +34,7 @@ for (const scenario of [...SCENARIOS, ...LABS]) {
       const id = `${name} ${bug}`;
       const seed = [...new Set([known[id] ?? 1, ...SEEDS])].find((seed) => {
         const task = { scenario: name, bug, seed, nodes: undefined, durationMicros: 30_000_000 };
-        const { failure } = runSeed(task).result;
+        const failure = failureOf(task);
         return failure !== undefined && isExpected(failure.invariant, caughtBy?.[bug] ?? []);
       });
       t.ok(seed, `within ${SEEDS.length} seeds`);

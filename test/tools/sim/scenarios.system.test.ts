@@ -4,6 +4,7 @@
  */
 import { t as file, test } from 'tap';
 import { SCENARIOS, simulate } from '../../../src/tools/sim/index.js';
+import { HAS_REPEATS } from '../../repeats.js';
 
 file.setTimeout(0);
 
@@ -33,6 +34,8 @@ for (const scenario of SCENARIOS) {
     t.end();
   });
 
+  // `all-bugs.system.test.ts` catches the same bugs in longer runs.
+  if (!HAS_REPEATS) continue;
   test(`${scenario.name}: an injected bug is caught (${bug})`, (t) => {
     let seed = 1;
     while (run(seed, { bug }).violations.length === 0 && seed < 20) seed++;

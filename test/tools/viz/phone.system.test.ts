@@ -2,6 +2,7 @@
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { STORIES } from '../../../src/tools/viz/stories/index.js';
+import { firstOrAll } from '../../repeats.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 
 const PORTRAIT = { width: 375, height: 667 };
@@ -34,10 +35,10 @@ function obscured(page: Page, selector: string): Promise<string[]> {
 
 for (const size of [PORTRAIT, LANDSCAPE]) {
   const name = `phone, ${size.width}×${size.height}`;
-  test(`${name}: every part of every story fits with its cluster`, inChromium, async (t) => {
+  test(`${name}: every part of a story fits with its cluster`, inChromium, async (t) => {
     const page = await open(t, '', size);
     t.same(await obscured(page, `${CONTROLS}, .jump button`), [], 'without a story');
-    for (const { id, title, parts } of STORIES) {
+    for (const { id, title, parts } of size === PORTRAIT ? STORIES : firstOrAll(STORIES)) {
       await page.goto(`${PAGE}#story=${id}`);
       for (let part = 1; part <= parts.length; part++) {
         if (part > 1) await page.dispatchEvent('#story-next', 'click');
