@@ -5,7 +5,6 @@
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { bundle } from '../../runtime/platform/bundle.js';
-import { optimizeEarly } from '../../runtime/platform/warm-up.js';
 
 type Run = typeof import('./run.js');
 
@@ -16,7 +15,6 @@ export async function enter(words: readonly string[]): Promise<never> {
   const file = isBundled ? bundle('serve') : undefined;
   const { runToExit } =
     file === undefined ? await import('./run.js') : (load(fileURLToPath(file)) as Run);
-  if (command === 'serve') optimizeEarly();
   return await runToExit(words);
 }
 

@@ -5,6 +5,7 @@ import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { slashed } from '../../runtime/platform/system.js';
+import { optimizeEarly } from '../../runtime/platform/warm-up.js';
 import { aborted, untilAborted } from '../../runtime/support/aborted.js';
 import { hostAndPort } from '../../runtime/support/addresses.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
@@ -67,6 +68,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       ...(page !== undefined && { http: page.address }),
       ...(telemetry.address !== undefined && { health: telemetry.address }),
     };
+    optimizeEarly();
     output.write(readyLine(addresses, output.settings.json));
     const failures = [server.lost, aborted(frontEnd.signal)];
     await Promise.race([untilAborted(signal), server.stopped, ...failures]);
@@ -93,6 +95,7 @@ async function runDurableServer(invocation: ServeInvocation, values: Values): Pr
     const server = await startDurableServer(options);
     store = server.store;
     const addresses = { ...server.addresses, ...defined({ health: telemetry.address }) };
+    optimizeEarly();
     output.write(readyLine(addresses, output.settings.json));
     await Promise.race([untilAborted(signal), store.stopped, store.replicas.lost]);
     return 0;
