@@ -21,16 +21,30 @@ const THREADS_MAX = 256;
  * off the heap. V8's default would cost 48 MB per thread for little gain.
  */
 const LIMITS = { maxYoungGenerationSizeMb: 12 } as const;
+/**
+ * The young generation of a thread that also serves sockets. Each request in flight holds about
+ * 3 KB. With hundreds of connections, a small young generation fills before their replies are sent,
+ * so V8 copies and promotes nearly every request. V8 grows it to this size only under load.
+ */
+const SOCKET_LIMITS = { maxYoungGenerationSizeMb: 48 } as const;
+
+interface ReplicaThreadsOptions {
+  readonly threads?: number | undefined;
+  /** Set on a cluster's server. */
+  readonly member?: object | undefined;
+}
 
 export class ReplicaThreads {
   readonly count: number;
+  /** The thread for the sockets of a cluster's server, if they join its replicas. */
+  readonly forSockets: SharedThreadOptions | undefined;
   /** A user's state machine may leak, block or exit, so each of its replicas has a thread. */
   readonly #isShared: boolean;
-  readonly #limits = sharedLimits();
+  readonly #limits: SharedThreadOptions['limits'];
   readonly #placed = new Map<string, { readonly gid: GroupId; readonly index: number }>();
 
   /** Throws `USAGE`. */
-  constructor(content: Content, threads: number | undefined) {
+  constructor(content: Content, { threads, member }: ReplicaThreadsOptions) {
     const isValid = (it: number) => Number.isInteger(it) && it >= 1 && it <= THREADS_MAX;
     if (threads !== undefined && !isValid(threads)) {
       throw usage(`threads must be an integer from 1 to ${THREADS_MAX}, not ${threads}`);
@@ -38,11 +52,9 @@ export class ReplicaThreads {
     const byCores = Math.max(1, Math.floor(availableParallelism() / CORES_PER_THREAD));
     this.count = threads ?? Math.min(byCores, DEFAULT_THREADS_MAX);
     this.#isShared = content.isIndivisible !== true && isBuiltIn(content.module);
-  }
-
-  /** The thread for the sockets of a cluster's server, if they join its replicas. */
-  get forSockets(): SharedThreadOptions | undefined {
-    return this.#isShared && this.count === 1 ? { index: 0, limits: this.#limits } : undefined;
+    const hasSockets = member !== undefined && this.#isShared && this.count === 1;
+    this.#limits = { ...sharedLimits(), ...(hasSockets && SOCKET_LIMITS) };
+    this.forSockets = hasSockets ? { index: 0, limits: this.#limits } : undefined;
   }
 
   /**

@@ -143,7 +143,7 @@ export class ShardedTopology implements Topology {
     const { dataDir, balanceMs, member } = given;
     sizeOf(given);
     if (!(balanceMs === undefined || balanceMs > 0)) throw usage('balanceMs must be above 0');
-    const threads = new ReplicaThreads(content, given.threads);
+    const threads = new ReplicaThreads(content, given);
     const gatewayThread = threads.forSockets;
     let peers: Peers | undefined;
     // The gateway runs before the peers exist, so buffer its events.
@@ -181,7 +181,7 @@ export class ShardedTopology implements Topology {
   ) {
     const { member } = given;
     this.#threads = threads;
-    this.socketThread = member && threads.forSockets;
+    this.socketThread = threads.forSockets;
     this.replicas = replicas;
     this.member = member;
     this.code = member && content.code;
