@@ -37,7 +37,7 @@ import { Reads, type ReadWaiter } from './reads.js';
 import type { Replicated } from './replicated.js';
 import { limitReply } from './reply-limit.js';
 import { type Shortage, ShortageReports } from './shortage.js';
-import { SnapshotRule } from './snapshot-rule.js';
+import { type ReplayBudget, SnapshotRule } from './snapshot-rule.js';
 import { type ClockReading, TimeKeeper } from './time-keeper.js';
 import { Waiters } from './waiters.js';
 import { type BatchStatus, checkEntry, decodeQueries, encodeRefused, encodeTime } from './wire.js';
@@ -128,8 +128,8 @@ export interface RsmHost {
    * `complete('service', …)`. Returns false, without calling `take`, if a snapshot is in progress.
    */
   snapshot(index: number, take: () => Uint8Array | Iterable<Uint8Array>): boolean;
-  /** The size of the last snapshot. See `SnapshotRule`. */
-  readonly snapshotBytes?: () => number;
+  /** Triggers snapshots before the log reaches `maxRaftState`, to keep restarts short. */
+  readonly replay?: ReplayBudget;
   /**
    * Reads the wall clock, once per turn. The host can call `complete('clock', …)` to make an idle
    * replica read the clock.
@@ -201,7 +201,7 @@ export class Rsm implements RaftService {
   constructor(replicated: Replicated, options: RsmOptions, host: RsmHost, parts: RsmParts = {}) {
     this.replicated = replicated;
     this.#options = options;
-    this.#rule = new SnapshotRule(options.maxRaftState);
+    this.#rule = new SnapshotRule(options.maxRaftState, host.replay);
     this.#host = host;
     this.#waiters = parts.waiters ?? new Waiters();
     this.#backups = new BackupSource(replicated);
@@ -601,10 +601,8 @@ export class Rsm implements RaftService {
   /** Takes a snapshot if the log is large enough, or to free disk space after the state shrank. */
   #snapshotIfDue(): void {
     if (this.#options.maxRaftState < 0) return;
-    const { log, snapshotBytes } = this.#host;
     const hasShrunk = this.replicated.machine.hasShrunk?.() === true;
-    const sizes = () => ({ logBytes: log.sizeBytes, snapshotBytes: snapshotBytes?.() });
-    if (hasShrunk || this.#rule.isDue(sizes)) this.takeSnapshot();
+    if (hasShrunk || this.#rule.isDue(this.#host.log.sizeBytes)) this.takeSnapshot();
   }
 
   #refuse(

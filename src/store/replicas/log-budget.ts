@@ -8,10 +8,20 @@ import type { DiskSpace } from './shortage.js';
 
 /** Lack of disk space never triggers a snapshot for a log that is smaller than this. */
 const COMPACTED_BYTES_MIN = 64 * 1024 * 1024;
+/**
+ * The log that a server's replicas may accumulate together, however small their snapshots are. It
+ * keeps a small store from writing snapshots continuously under load. A restart after a crash
+ * replays it.
+ */
+const ALLOWANCE_BYTES = 32 * 1024 * 1024;
+/** The allowance takes at most this fraction of the free space beyond the reserve. */
+const ALLOWANCE_DISK_SHARE = 1 / 8;
 
 /** The message that reports a replica's share of the data disk on the replica's channel. */
 export interface DiskShare extends DiskSpace {
   readonly type: 'diskShare';
+  /** The log size below which the replica needs no snapshot. */
+  readonly allowanceBytes: number;
 }
 
 /**
@@ -23,10 +33,13 @@ export function defaultMaxRaftState(dataDir: string | undefined, logMemoryBytes:
   return Math.min(DEFAULT_RSM_OPTIONS.maxRaftState, logMemoryBytes);
 }
 
-/** Divides the free space and the reserve equally among a server's replicas. */
+/** Divides the free space, the reserve and the allowance equally among a server's replicas. */
 export function diskShareOf(space: DiskSpace, replicaCount: number): DiskShare {
   const freeBytes = space.freeBytes / replicaCount;
-  return { type: 'diskShare', freeBytes, reserveBytes: space.reserveBytes / replicaCount };
+  const reserveBytes = space.reserveBytes / replicaCount;
+  const spareBytes = ALLOWANCE_DISK_SHARE * Math.max(0, freeBytes - reserveBytes);
+  const allowanceBytes = Math.min(ALLOWANCE_BYTES / replicaCount, spareBytes);
+  return { type: 'diskShare', freeBytes, reserveBytes, allowanceBytes };
 }
 
 /**

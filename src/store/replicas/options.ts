@@ -64,8 +64,8 @@ export interface ReplicaGroupOptions {
   readonly signal?: AbortSignal;
   /**
    * The log size in bytes that forces a snapshot; default: automatic. By default a log on disk
-   * grows to the size of the last snapshot. A log in memory grows to at most 64 MiB, and all such
-   * logs together to a quarter of `maxMemory`. -1 disables snapshots.
+   * grows to about 32 MiB or the size of the last snapshot. A log in memory grows to at most
+   * 64 MiB, and all such logs together to a quarter of `maxMemory`. -1 disables snapshots.
    */
   readonly maxRaftState?: number;
   /**

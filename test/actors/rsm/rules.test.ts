@@ -270,7 +270,7 @@ test('replica: a smaller state or a large log causes a snapshot, unless that is 
   const rule = new SnapshotRule(100);
   rule.applied(60);
   t.strictSame(
-    [100, 101, 120, 121].map((logBytes) => rule.isDue(() => ({ logBytes, snapshotBytes: 0 }))),
+    [100, 101, 120, 121].map((logBytes) => rule.isDue(logBytes)),
     [false, true, true, false],
   );
 });

@@ -16,7 +16,7 @@ test('log budget: a log grows beyond 64 MiB with the state, unless the disk is s
     const { groups } = await store.admin().status();
     return groups[0]?.replicas[0]?.status ?? { snapshotIndex: 0, commitIndex: 0 };
   };
-  await write(80);
+  await write(96);
   await store.admin().snapshot(1);
   const first = await status();
   await write(70);

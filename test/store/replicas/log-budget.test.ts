@@ -33,3 +33,12 @@ test('log budget: a leader retains no log for followers once the disk is nearly 
   t.equal(retainedBytesMaxOn({ freeBytes: 300 * MB, reserveBytes: 100 * MB }), 200 * MB);
   t.equal(retainedBytesMaxOn({ freeBytes: 99 * MB, reserveBytes: 100 * MB }), 0);
 });
+
+test('log budget: replicas share one allowance, which shrinks on a small disk', async (t) => {
+  const allowanceOf = (freeBytes: number, replicas: number): number =>
+    diskShareOf({ freeBytes, reserveBytes: 64 * MB }, replicas).allowanceBytes;
+  t.equal(allowanceOf(10_000 * MB, 1), 32 * MB);
+  t.equal(allowanceOf(10_000 * MB, 4), 8 * MB);
+  t.equal(allowanceOf(80 * MB, 1), 2 * MB);
+  t.equal(allowanceOf(10 * MB, 1), 0);
+});

@@ -14,7 +14,7 @@ import {
 const NOTHING = new Uint8Array(0);
 
 /** A follower whose self-check returns the number of commands that it has applied. */
-function follower() {
+function follower(rsm = DEFAULT_RSM_OPTIONS) {
   const cleanups: (() => unknown)[] = [];
   const channels: ((port: unknown) => void)[] = [];
   const ignore = (): void => {};
@@ -35,7 +35,7 @@ function follower() {
     snapshot: () => NOTHING,
     restore: ignore,
   };
-  const binding = workingReplicaBinding({ rsm: DEFAULT_RSM_OPTIONS, beginTogether: true }, () => {
+  const binding = workingReplicaBinding({ rsm, beginTogether: true }, () => {
     return { machine, selfCheck: () => appliedCount };
   });
   const { log, service } = (binding.ports?.(context) ?? {}) as unknown as RsmPorts;
@@ -94,4 +94,26 @@ test('replica: its share of the disk limits the log that it retains for follower
   channels[0]?.({ on: (_: string, listener: (message: unknown) => void) => listener(share) });
   t.equal(log.retainedBytesMax, 200);
   for (const cleanup of cleanups) await cleanup();
+});
+
+test('replica: ample disk space delays snapshots, unless maxRaftState is set', async (t) => {
+  const entry = encodeCommand([new Uint8Array(2 ** 20)]);
+  for (const [maxRaftState, freeBytes, expectedMib] of [
+    [Infinity, 2 ** 40, 32],
+    [Infinity, 0, 4],
+    [2 ** 30, 2 ** 40, 4],
+  ] as const) {
+    const rsm = { ...DEFAULT_RSM_OPTIONS, maxRaftState };
+    const { service, timers, cleanups, channels } = follower(rsm);
+    const share = diskShareOf({ freeBytes, reserveBytes: 0 }, 1);
+    channels[0]?.({ on: (_: string, listener: (message: unknown) => void) => listener(share) });
+    const snapshots = t.capture(service, 'takeSnapshot');
+    let mib = 0;
+    while (snapshots.calls.length === 0 && mib < 100) {
+      service.apply(++mib, 1, entry);
+      service.settle(timers);
+    }
+    t.ok(Math.abs(mib - expectedMib) <= expectedMib / 4, `${mib} MiB is near ${expectedMib}`);
+    for (const cleanup of cleanups) await cleanup();
+  }
 });

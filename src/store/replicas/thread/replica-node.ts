@@ -11,6 +11,7 @@ import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.j
 import { Sessions } from '../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
 import type { ActorBinding, PortContext } from '../../../runtime/host/binding.js';
+import { THREAD_LOOP } from '../../../runtime/support/event-loop.js';
 import { type ProbedReplica, type RaftState, ReplicaProbe } from '../../telemetry/replica-probe.js';
 import { ReplicaStats } from '../../telemetry/replica-stats.js';
 import { type DiskShare, logBytesMaxOn, retainedBytesMaxOn } from '../log-budget.js';
@@ -63,6 +64,7 @@ export function workingReplicaBinding(
       context.thread?.onShow(() => machine.show?.());
       const replicated: Replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
       const clockWatch = watchClocks(context);
+      let allowanceBytes = 0;
       const host = {
         log,
         complete: (port: string, event: unknown) => context.complete(port, event),
@@ -71,7 +73,7 @@ export function workingReplicaBinding(
           probe?.snapshotStarted(index, context.thread?.now() ?? 0);
           return taker.take(index, take());
         },
-        snapshotBytes,
+        replay: { snapshotBytes, allowanceBytes: () => allowanceBytes, random: THREAD_LOOP.random },
         ...(clockWatch && { readClock: (now: number) => clockWatch.read(now) }),
         clusterVersion: context.thread?.clusterVersion,
         ...work,
@@ -96,6 +98,7 @@ export function workingReplicaBinding(
         if (archive === undefined) return;
         log.retainedBytesMax = retainedBytesMaxOn(share);
         if (rsm.maxRaftState !== Infinity) return;
+        allowanceBytes = share.allowanceBytes;
         const logBytes = log.bytesAfter(snapshots.latest?.metadata.index ?? 0);
         if (logBytes > logBytesMaxOn(share)) service.whenCurrent(() => service.takeSnapshot());
       };

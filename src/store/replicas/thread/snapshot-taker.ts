@@ -32,7 +32,7 @@ const WANTED_SHARE = 0.5;
 const SAMPLE_MS = 50;
 /**
  * After each slice, a busy node pauses for this multiple of the slice's duration, including its
- * write. The pause matters because all replicas of a group take snapshots at about the same time.
+ * write. The pause matters because the snapshots of a group's replicas can overlap.
  * After `LATE_AFTER_MS` the pauses get shorter, so that the snapshot finishes before the log grows
  * too large.
  */

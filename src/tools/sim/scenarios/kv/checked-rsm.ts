@@ -9,7 +9,11 @@ import type { LogCache } from '../../../../../actors/log-cache.js';
 import type { Input } from '../../../../../actors/ports.js';
 import type { RestoreSink } from '../../../../../actors/raft/backlog.js';
 import type { SnapshotTaken } from '../../../../../actors/raft/inbox.js';
-import { memorySource, type SnapshotSource } from '../../../../../actors/raft/snapshot-store.js';
+import {
+  memorySource,
+  type SnapshotSource,
+  type SnapshotStore,
+} from '../../../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../../../actors/rsm/replicated.js';
 import {
   Rsm,
@@ -18,6 +22,7 @@ import {
   type RsmParts,
 } from '../../../../../actors/rsm/rsm.js';
 import type { Sessions } from '../../../../../actors/rsm/sessions.js';
+import type { ReplayBudget } from '../../../../../actors/rsm/snapshot-rule.js';
 import type { StateMachine } from '../../../../../actors/rsm/state-machine.js';
 import type { SimPortContext } from '../../sim-ports.js';
 import type { RaftChecker } from '../raft/checker.js';
@@ -215,6 +220,17 @@ export function completionsOf(context: SimPortContext): RsmHost['complete'] {
   return (port, event) => {
     if (port === 'slice') context.after(SLICE_MICROS, () => context.complete(port, event));
     else context.complete(port, event);
+  };
+}
+
+/** Triggers snapshots as in production, in the runs where `rsm.replayedBytes` is small. */
+export function replayBudgetOf(context: SimPortContext, snapshots: SnapshotStore): ReplayBudget {
+  const random = context.stream('replay');
+  const allowanceBytes = random.pick([0, 2000] as const);
+  return {
+    snapshotBytes: () => snapshots.latest?.source.sizeBytes ?? 0,
+    allowanceBytes: () => allowanceBytes,
+    random: () => random.uint32(),
   };
 }
 

@@ -14,7 +14,13 @@ import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import type { RaftChecker } from '../raft/checker.js';
 import type { RestoreChecker } from '../restore/checker.js';
 import { smallLog } from '../small-log.js';
-import { CheckedRsm, completionsOf, ObservedReplicated, snapshotsOf } from './checked-rsm.js';
+import {
+  CheckedRsm,
+  completionsOf,
+  ObservedReplicated,
+  replayBudgetOf,
+  snapshotsOf,
+} from './checked-rsm.js';
 import type { KvChecker } from './checker.js';
 import type { WallClocks } from './wall-clocks.js';
 
@@ -200,15 +206,17 @@ export function replicaPorts(
     const log = smallLog(context.archive);
     const clock = () => options.epochMicros + clockOf(name);
     const checkState = (index: number, whole: Uint8Array) => service.checkSnapshot(index, whole);
+    const snapshots = new SnapshotStore();
     const host: RsmHost = {
       log,
       complete: completionsOf(context),
       snapshot: snapshotsOf(context, 1, () => service, checkState),
+      replay: replayBudgetOf(context, snapshots),
     };
     const replica = { name, checkers, clock, wallClocks };
     const service: WatchedRsm = new parts.service(options, host, parts, context, replica);
     checkers.restores?.watch(service.replicated);
     context.onStop(() => service.shutDown());
-    return { log, snapshots: new SnapshotStore(), service };
+    return { log, snapshots, service };
   };
 }

@@ -32,7 +32,13 @@ import {
 } from '../../../../../machines/shards/shard.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import type { Simulation } from '../../simulation.js';
-import { CheckedRsm, completionsOf, ObservedReplicated, snapshotsOf } from '../kv/checked-rsm.js';
+import {
+  CheckedRsm,
+  completionsOf,
+  ObservedReplicated,
+  replayBudgetOf,
+  snapshotsOf,
+} from '../kv/checked-rsm.js';
 import { foldResult, NO_EFFECTS } from '../kv/effects.js';
 import type { WallClocks } from '../kv/wall-clocks.js';
 import type { RaftChecker } from '../raft/checker.js';
@@ -271,10 +277,12 @@ export function replicaPorts(cluster: Cluster, restores?: RestoreChecker): SimPo
     const log = smallLog(context.archive);
     const machine = machineOf(cluster, context.name);
     const checkState = (index: number, whole: Uint8Array) => service.checkState(whole, index);
+    const snapshots = new SnapshotStore();
     const host: RsmHost = {
       log,
       complete: completionsOf(context),
       snapshot: snapshotsOf(context, CHUNKS_AT_ONCE, () => service, checkState),
+      replay: replayBudgetOf(context, snapshots),
       ...(machine instanceof GroupMachine && {
         work: new cluster.parts.mover(machine, cluster.mover),
       }),
@@ -283,7 +291,7 @@ export function replicaPorts(cluster: Cluster, restores?: RestoreChecker): SimPo
     const service: ShardsRsm = new ShardsRsm(machine, cluster, host, context);
     restores?.watch(service.replicated);
     context.onStop(() => service.shutDown());
-    return { log, snapshots: new SnapshotStore(), service };
+    return { log, snapshots, service };
   };
 }
 
