@@ -70,6 +70,7 @@ const PARALLEL_MS_MIN = 100;
 /** A trial that is in flight at the end of its time budget gets this many timeouts to finish. */
 const GRACE_TIMEOUTS = 4;
 const GRACE_MS_MIN = 1000;
+const WARM_UP_MS_MAX = 8000;
 /** Without a time budget, a trial is given up after this long. The paper's longest took 528 s. */
 const TRIAL_MS_MAX = 900_000;
 
@@ -181,10 +182,7 @@ interface Stage {
 function stagesOf(experiments: readonly Experiment[], context: RunContext): Stage[] {
   const systems = context.option('systems');
   // Starting a cluster takes CPU time, so a short run uses fewer clusters.
-  const clustersMax = Math.min(
-    systems,
-    Math.ceil(secondsOf(context) / (context.isOverview ? 3 : 5)),
-  );
+  const clustersMax = Math.min(systems, Math.ceil(secondsOf(context) / 5));
   const isAlone = ({ minMs, kills }: Experiment): boolean => kills || minMs < PARALLEL_MS_MIN;
   const stages: Stage[] = experiments.filter(isAlone).map((it) => {
     const clusters = it.kills && it.minMs >= PARALLEL_MS_MIN ? Math.min(3, clustersMax) : 1;
@@ -230,6 +228,7 @@ async function runStage(stage: Stage, ms: number, context: RunContext): Promise<
   let outcomes: Outcome[] = [];
   context.progress(`starting ${setups.length} clusters`);
   await withClusters(setups, context, async (all) => {
+    await Promise.all(all.map((cluster) => cluster.warmUp(Math.min(WARM_UP_MS_MAX, ms / 3))));
     const trialTime = new Budget(Math.max(budget.remainingMs, ms / 3) / 1000);
     const running = experiments.map((experiment, at) => {
       const clusters = all.slice(at * count, (at + 1) * count);

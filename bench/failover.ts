@@ -191,21 +191,28 @@ async function runTrials(
   context: RunContext,
 ): Promise<void> {
   const trials = context.option('trials');
-  // The length of each subject's last trial, including the restart.
   const lastTrialMs = new Map<Subject, number>();
-  const isDue = (subject: Subject): boolean =>
-    (subject.gapsMs.length === 0 && MAIN_FAULTS.includes(subject.fault)) ||
-    (subject.gapsMs.length < trials && (lastTrialMs.get(subject) ?? 0) < budget.remainingMs);
-  while (subjects.some(isDue)) {
+  const lastRecoveryMs = new Map<Subject, number>();
+  const finished = new Set<Deployment>();
+  const isDue = (subject: Subject, delayMs = 0): boolean => {
+    const { deployment, gapsMs, fault } = subject;
+    if (finished.has(deployment) || gapsMs.length >= trials) return false;
+    if (gapsMs.length === 0 && MAIN_FAULTS.includes(fault)) return true;
+    return delayMs + (lastTrialMs.get(subject) ?? 0) < budget.remainingMs;
+  };
+  while (subjects.some((subject) => isDue(subject))) {
     for (const subject of subjects) {
       if (!isDue(subject)) continue;
       context.progress(`${subject.system}, ${subject.fault}, trial ${subject.gapsMs.length + 1}`);
       const startMs = performance.now();
-      const restart = await runTrial(subject, context);
-      lastTrialMs.set(subject, performance.now() - startMs);
-      if (!subjects.some((it) => it.deployment === subject.deployment && isDue(it))) continue;
-      await restart();
-      lastTrialMs.set(subject, performance.now() - startMs);
+      const recover = await runTrial(subject, context);
+      const endMs = performance.now();
+      lastTrialMs.set(subject, endMs - startMs);
+      // A restart takes longer than a trial, so it is skipped if no trial would fit after it.
+      const sharing = subjects.filter(({ deployment }) => deployment === subject.deployment);
+      if (sharing.some((it) => isDue(it, lastRecoveryMs.get(subject)))) await recover();
+      else finished.add(subject.deployment);
+      lastRecoveryMs.set(subject, performance.now() - endMs);
     }
   }
 }
@@ -215,8 +222,9 @@ async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
   context.progress('starting the servers');
   const subjects = await startSubjects(sandbox, context);
   // A trial is mostly idle waiting, so the overview saves time by running both systems at once.
+  // Its rounds end with the kill, which saves the last restart.
   const lanes = context.isOverview
-    ? ['Conclave', 'etcd'].map((name) => subjects.filter(({ system }) => system === name))
+    ? ['Conclave', 'etcd'].map((name) => subjects.filter(({ system }) => system === name).reverse())
     : [subjects];
   await Promise.all(lanes.map((lane) => runTrials(lane, budget, context)));
   return subjects.flatMap((subject) => [...gapRows(subject, subjects), ...timelineRows(subject)]);
@@ -284,7 +292,7 @@ function timelinePlot(name: Fault, event: string): PlotSpec {
     xLabel: `ms since ${name}`,
     yLabel: 'ms since the last acknowledged write',
     marker: { x: 0, label: event },
-    caption: 'The median trial, with a write every 5 ms. A smaller peak is better.',
+    caption: 'The median trial. A smaller peak is better.',
   };
 }
 

@@ -34,9 +34,9 @@ import { installedPeers, PEERS } from './systems/installed.js';
 
 /** The benchmarks of the overview, each with its share of the time. Unused time is passed on. */
 const OVERVIEW: Readonly<Record<string, number>> = {
-  throughput: 37,
+  throughput: 36,
   election: 18,
-  failover: 28,
+  failover: 29,
 };
 /**
  * The overview plans to end `seconds` after the process started, which includes any build. It stops

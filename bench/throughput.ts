@@ -358,7 +358,7 @@ function barPlots(context: RunContext): PlotSpec[] {
       name: 'write latency',
       title: 'Median write latency',
       yLabel: 'ms',
-      caption: 'Each client waits for a reply before its next write. Lower is better.',
+      caption: 'Each client waits for its reply. Lower is better.',
     },
   ];
   return plots.map((plot) => ({ ...plot, kind: 'bars', xLabel: 'clients' }));

@@ -29,6 +29,8 @@ type Rows = ReadonlyMap<string, ReportedRow>;
 const HEADLINE_CLIENTS = 50;
 /** Conclave loses if it is behind by more than this factor. A smaller difference is noise. */
 const LOSS_FACTOR = 1.1;
+/** With more losses, the sentence only names them, so that it stays readable. */
+const LOSSES_WITH_FIGURES_MAX = 4;
 const FAULTS = { SIGKILL: 'a kill', SIGSTOP: 'a freeze', SIGTERM: 'a planned stop' };
 
 const listOf = (phrases: readonly string[]): string => new Intl.ListFormat('en-GB').format(phrases);
@@ -126,13 +128,15 @@ function lossesToEtcd(rows: Rows): string[] {
     ['idle, CPU', 'idle CPU'],
     ['idle, memory', 'idle memory'],
   ];
-  return subjects.flatMap(([name = '', subject]) => {
+  const losses = subjects.flatMap(([name = '', subject = '']) => {
     const { ours, etcd } = figuresOf(rows, name) ?? {};
     if (ours === undefined || etcd === undefined) return [];
     const behind = ours.text.endsWith('/s') ? etcd.value / ours.value : ours.value / etcd.value;
     const isLoss = behind > LOSS_FACTOR && ours.text !== etcd.text;
-    return isLoss ? [`${subject} (${ours.text} against ${etcd.text})`] : [];
+    return isLoss ? [{ subject, figures: `${ours.text} against ${etcd.text}` }] : [];
   });
+  const hasFigures = losses.length <= LOSSES_WITH_FIGURES_MAX;
+  return losses.map(({ subject, figures }) => (hasFigures ? `${subject} (${figures})` : subject));
 }
 
 /** Returns one sentence on where Conclave loses. Without another system, it names the costs. */

@@ -51,6 +51,8 @@ export interface Trial {
 
 const NODES = 5;
 const COMMAND = 'x';
+/** Several times the number of syncs from which a node estimates its disk's latency. */
+const WARM_UP_COMMITS = 40;
 /** How often a wait checks for an abort or a time limit. */
 const POLL_MS = 100;
 
@@ -95,6 +97,23 @@ export class ElectionTrials {
 
   close(): Promise<void> {
     return this.#raft.close();
+  }
+
+  /**
+   * Commits entries for at most `ms`. Syncs are slow while many threads start, and a node lengthens
+   * its election timeout until its latest syncs have all been fast.
+   */
+  async warmUp(ms: number): Promise<void> {
+    const endMs = performance.now() + ms;
+    try {
+      for (let count = 0; count < WARM_UP_COMMITS; count++) {
+        const timeoutMs = Math.ceil(endMs - performance.now());
+        if (timeoutMs <= 0) return;
+        await this.#raft.submit(COMMAND, { timeoutMs, signal: this.#setup.signal });
+      }
+    } catch (error) {
+      if (codeOf(error) !== 'TIMEOUT') throw error;
+    }
   }
 
   /** Runs one trial, and brings the crashed leader back. */
