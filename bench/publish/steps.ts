@@ -16,7 +16,7 @@ export interface Step {
 /** Every step has this many runs, and a figure with fewer is not published. */
 export const RUNS = 3;
 /** The limit of all steps together. */
-export const SECONDS_MAX = 1_800;
+export const SECONDS_MAX = 2_400;
 /** A run with a `--duration` may overrun it by this much. */
 const OVERRUN_SECONDS = 25;
 
@@ -55,6 +55,7 @@ export const STEPS: readonly Step[] = [
   },
   { ...sized('mailbox', 120, '--quick'), omitted: /^one pair$/ },
   sized('mapreduce', 200, '--size 50', '--size 1'),
+  sized('capacity', 720, '--option servers=9', '--quick'),
   // The CPU use of idle instances is too small to tell from noise.
   {
     ...sized(
