@@ -23,65 +23,47 @@ const SIZES: readonly ClusterSize[] = [
   { servers: 9, groups: 9 },
 ];
 const CLIENTS_PER_GROUP = 64;
-/** The clusters take turns, so that drift in the machine's speed affects them all. */
-const ROUNDS = 3;
-/** The unmeasured writes per group before a turn. They wake the groups and their I/O threads. */
-const WAKE_UP_WRITES = 500;
-
-const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 
 /** Returns the writes per second of the busiest server's CPU time, and of the elapsed time. */
-export function ratesOf(rounds: readonly LoadCost[]): { estimated: number; measured: number } {
-  const writes = sum(rounds.map((it) => it.writes));
-  const servers = [...(rounds[0]?.cpuMs.keys() ?? [])];
-  const cpuMs = servers.map((server) => sum(rounds.map((it) => it.cpuMs[server] as number)));
-  return {
-    estimated: (1000 * writes) / Math.max(...cpuMs),
-    measured: (1000 * writes) / sum(rounds.map((it) => it.elapsedMs)),
-  };
+export function ratesOf({ writes, cpuMs, elapsedMs }: LoadCost) {
+  return { estimated: (1000 * writes) / Math.max(...cpuMs), measured: (1000 * writes) / elapsedMs };
 }
 
-function rowsOf(costs: ReadonlyMap<ShardedCluster, readonly LoadCost[]>): Row[] {
-  const [baseline = []] = costs.values();
-  return [...costs].flatMap(([{ size, elections }, rounds]) => {
+async function measureCluster(sandbox: Sandbox, size: ClusterSize, { option }: RunContext) {
+  const cluster = await ShardedCluster.start(sandbox, size);
+  await cluster.connect();
+  await cluster.write(CLIENTS_PER_GROUP, option('warm-up'));
+  // Each further `connect` counts the elections during a load, and follows the new leaders.
+  await cluster.connect();
+  const cost = await cluster.write(CLIENTS_PER_GROUP, option('writes'));
+  await cluster.connect();
+  return { ...ratesOf(cost), elections: cluster.elections };
+}
+
+/** Runs one cluster at a time, because the idle servers of the others would use the cores too. */
+async function measure(context: RunContext): Promise<Row[]> {
+  if (!HAS_PROC) throw usage('the capacity benchmark reads /proc: run it on Linux');
+  const rows: Row[] = [];
+  let baseline: number | undefined;
+  for (const size of SIZES.filter(({ servers }) => servers <= context.option('servers'))) {
     const name = nameOf(size);
-    const { estimated, measured } = ratesOf(rounds);
+    context.progress(name);
+    const { estimated, measured, elections } = await Sandbox.run(context.signal, (sandbox) => {
+      return measureCluster(sandbox, size, context);
+    });
+    baseline ??= estimated;
     const plotted = (series: string, value: number): Row => ({
       ...cellRow(name, series, 'writes/s', value),
       plot: { plot: 'groups', series, x: size.groups },
     });
-    return [
+    rows.push(
       plotted('estimate', estimated),
-      cellRow(name, 'gain', '×', estimated / ratesOf(baseline).estimated),
+      cellRow(name, 'gain', '×', estimated / baseline),
       plotted('on shared cores', measured),
       { name: `${name}, elections`, unit: 'elections', value: elections, isDetail: true },
-    ];
-  });
-}
-
-async function measure(sandbox: Sandbox, { option, progress }: RunContext): Promise<Row[]> {
-  if (!HAS_PROC) throw usage('the capacity benchmark reads /proc: run it on Linux');
-  const costs = new Map<ShardedCluster, LoadCost[]>();
-  for (const size of SIZES.filter(({ servers }) => servers <= option('servers'))) {
-    progress(`starting ${nameOf(size)}`);
-    costs.set(await ShardedCluster.start(sandbox, size), []);
+    );
   }
-  for (const cluster of costs.keys()) {
-    progress(`warming up ${nameOf(cluster.size)}`);
-    await cluster.connect();
-    await cluster.write(CLIENTS_PER_GROUP, option('warm-up'));
-  }
-  for (let round = 0; round < ROUNDS; round++) {
-    for (const [cluster, rounds] of costs) {
-      progress(nameOf(cluster.size));
-      await cluster.connect();
-      await cluster.write(CLIENTS_PER_GROUP, WAKE_UP_WRITES);
-      rounds.push(await cluster.write(CLIENTS_PER_GROUP, Math.ceil(option('writes') / ROUNDS)));
-    }
-  }
-  // This counts the elections of the last round.
-  for (const cluster of costs.keys()) await cluster.connect();
-  return rowsOf(costs);
+  return rows;
 }
 
 export const capacity: Benchmark = {
@@ -103,7 +85,6 @@ export const capacity: Benchmark = {
       range: [0, 10_000_000],
       description: 'unmeasured writes per group',
     },
-    // A replica takes one snapshot in about this many writes.
     {
       name: 'writes',
       unit: 'writes',
@@ -128,5 +109,5 @@ export const capacity: Benchmark = {
     `Each group has 3 replicas, and ${CLIENTS_PER_GROUP} clients that write ${VALUE_BYTES}-byte ` +
       'values to its leader.',
   ],
-  run: (context) => Sandbox.run(context.signal, (sandbox) => measure(sandbox, context)),
+  run: measure,
 };
