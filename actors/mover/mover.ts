@@ -59,6 +59,13 @@ export const DEFAULT_MOVER: Omit<MoverOptions, 'controllers'> = {
   idleRate: 100,
 };
 
+/**
+ * A new leader without moves waits this long before it contacts the controller. Those requests
+ * would otherwise compete for the CPU and the disk with the clients that have waited for the
+ * election.
+ */
+const START_DELAY_MICROS = 50_000;
+
 const CONTROLLER = 0;
 const CONTROLLER_NAME = 'controller';
 
@@ -82,6 +89,8 @@ export class Mover implements LeaderWork {
   #reported = -1;
   /** The time before which `separateClocks` is not proposed again. */
   #separateAt: Micros = 0;
+  /** When a new leader contacts the controller. Null until its first turn. */
+  #startAt: Micros | null = null;
   #entries: Uint8Array[] = [];
   #now: Micros = 0;
 
@@ -111,6 +120,7 @@ export class Mover implements LeaderWork {
     this.#send({ type: 'elected' });
     this.#reported = -1;
     this.#separateAt = 0;
+    this.#startAt = null;
   }
 
   resigned(): void {
@@ -139,6 +149,11 @@ export class Mover implements LeaderWork {
     if (this.#machine.needsSeparateClocks && now >= this.#separateAt) {
       this.#separateAt = now + this.#options.retryMicros;
       this.#entries.unshift(encodeCommand([encodeSeparateClocks()]));
+    }
+    this.#startAt ??= isSettled && current > 0 ? now + START_DELAY_MICROS : now;
+    if (now < this.#startAt) {
+      timers.set(MAIN_TIMER, this.#startAt - now);
+      return this.#entries.splice(0);
     }
     // The group handles one configuration at a time (J4).
     if (isSettled) this.#send({ type: 'groupSettled', now, current });

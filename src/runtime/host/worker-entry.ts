@@ -30,6 +30,7 @@ import {
 import { describeFailure, type Failure } from './failure.js';
 import { Hosted } from './hosted.js';
 import type { LocalActor, ThreadParts } from './local-actor.js';
+import type { Notice } from './notices.js';
 import { ThreadHost } from './thread-host.js';
 import { ThreadObserver } from './thread-observer.js';
 
@@ -106,7 +107,11 @@ class ThreadMain {
       host: this.#host,
       router: this.#router,
       observer: this.#observer,
-      publish: (notice, isLocal) => this.#post({ type: 'notice', notice, isLocal }),
+      publish: (notice, isLocal) => {
+        // The main thread forwards the notice to the other threads. This one need not wait for it.
+        this.#deliverNotice(notice, isLocal);
+        this.#post({ type: 'notice', notice, isLocal });
+      },
       onLog: (line) => this.#log(line),
       onFinished: () => this.#finish(),
     };
@@ -147,13 +152,7 @@ class ThreadMain {
         break;
       }
       case 'notice':
-        // Receive pending messages first. A follower takes a message that follows a failure hint
-        // as a sign that its leader is alive.
-        setImmediate(() => {
-          for (const { notices } of this.#hosted.values()) {
-            notices.deliver(message.notice, message.isLocal);
-          }
-        });
+        this.#deliverNotice(message.notice, message.isLocal);
         break;
       case 'observe':
         this.#observe(message.interest);
@@ -306,6 +305,16 @@ class ThreadMain {
         fields: { dropped: `fields are not plain data: ${messageOf(error)}` },
       });
     }
+  }
+
+  /**
+   * Pending messages are received first, because a follower takes a message that follows a failure
+   * hint as a sign that its leader is alive.
+   */
+  #deliverNotice(notice: Notice, isLocal: boolean): void {
+    setImmediate(() => {
+      for (const { notices } of this.#hosted.values()) notices.deliver(notice, isLocal);
+    });
   }
 
   #post(message: FromThread): void {

@@ -490,7 +490,7 @@ export class ActorSystem {
       thread,
       onLog: (line) => this.#emit(line),
       onEvents: this.#observation.take,
-      onNotice: this.#notices.publish,
+      onNotice: (notice, isLocal) => this.#broadcast(notice, isLocal, thread),
     });
     this.#router.connect(thread, actorThread.open(MAIN_THREAD));
     for (const [it, other] of this.#threads) other.connect({ thread, port: actorThread.open(it) });
@@ -515,9 +515,11 @@ export class ActorSystem {
     }
   }
 
-  #broadcast(notice: Notice, isLocal: boolean): void {
+  /** A worker thread that publishes a notice has already delivered it to its own actors. */
+  #broadcast(notice: Notice, isLocal: boolean, publisher: number = MAIN_THREAD): void {
     if (this.#closing !== undefined) return;
-    for (const thread of this.#threads.values()) {
+    for (const [id, thread] of this.#threads) {
+      if (id === publisher) continue;
       // A suspicion repeats while its cause lasts, and would pile up in a paused thread's port.
       if (notice.type !== 'suspect' || !thread.isPaused) thread.notify(notice, isLocal);
     }

@@ -327,8 +327,13 @@ export class Peers {
     await this.#takingOver;
     const { replicas } = this.#store;
     const { isHere } = replicas.layout;
+    // The server that has been connected the longest is the least likely to have just restarted. A
+    // restarted server may still be replaying its log, and runs unoptimized code.
+    const connected = [...this.#connected];
+    const seniority = (node: string) => connected.indexOf(serverOf(this.#layout, node) ?? '');
     const stepDown = async (nodes: readonly string[]): Promise<boolean> => {
       const others = nodes.filter((node) => !isHere(node) && !replicas.isDead(node));
+      others.sort((a, b) => seniority(a) - seniority(b));
       let hasMoved = false;
       for (const node of nodes.filter(isHere)) hasMoved ||= await replicas.stepDown(node, others);
       return hasMoved;
