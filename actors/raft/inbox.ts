@@ -91,6 +91,7 @@ class Inbox {
       return retainedBytesMax === undefined ? { type, now } : { type, now, retainedBytesMax };
     }
     if (timer === 'reserve') return { type: 'reserveTimer', now };
+    if (timer === 'silence') return { type: 'silenceTimer', now };
     return { type: 'electionTimer', now, draw: this.#turn.draw() };
   }
 

@@ -195,7 +195,7 @@ export type RaftEffect =
   | { readonly type: 'answerAdmin'; readonly waiter: Waiter; readonly outcome: AdminOutcome }
   | {
       readonly type: 'setTimer';
-      readonly timer: 'election' | 'heartbeat' | 'reserve';
+      readonly timer: 'election' | 'heartbeat' | 'reserve' | 'silence';
       readonly delayMicros: Micros;
     }
   | { readonly type: 'cancelTimer'; readonly timer: 'election' | 'heartbeat' | 'reserve' };

@@ -3,7 +3,8 @@
  *
  * A failure hint (`leaderDown`) reports that the leader of a term has failed. A certain hint comes
  * from the supervisor, which has seen the leader's thread exit. An uncertain hint comes from the
- * network and may be wrong, so it leads only to a pre-vote and never shortens a lease.
+ * network or from the leader's silence (`silence.ts`). It may be wrong, so it leads only to a
+ * pre-vote and never shortens a lease.
  *
  * The followers campaign one after another, in the order of `successionRank`. A follower cannot
  * know whose log is the most up to date. It learns that from the first pre-vote, and campaigns
@@ -50,7 +51,7 @@ export function replaceLeader(context: RaftContext, { now }: { readonly now: Mic
  * With lease reads, the leader may be alive and serving reads. The follower then keeps refusing
  * votes, and campaigns only when the lease has expired.
  */
-export function suspectLeader(context: RaftContext, { now }: EventOf<'leaderDown'>): Result {
+export function suspectLeader(context: RaftContext, { now }: { readonly now: Micros }): Result {
   const { options, contactAt } = context;
   // The follower has already acted on an earlier hint.
   if (contactAt === null) return [context, []];

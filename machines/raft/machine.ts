@@ -1,7 +1,7 @@
 /**
- * The statechart of a Raft node. It has four parallel regions: the node's role, the state of a
- * membership change, whether a snapshot is being received, and whether the node sleeps. The second
- * and third are derived from the context and apply in every role.
+ * The statechart of a Raft node. It has five parallel regions: the node's role, the state of a
+ * membership change, whether a snapshot is being received, whether the node sleeps, and whether its
+ * leader is silent. The second and third are derived from the context and apply in every role.
  */
 import { setup } from 'xstate';
 import { BOUNDED, reducerFor } from '../reducer.js';
@@ -20,6 +20,14 @@ import { lacksQuorum } from './leadership.js';
 import { isCatchingUp, isRemoved } from './membership.js';
 import type { EventOf, RaftEvent } from './messages.js';
 import { RAFT_REDUCERS, type RaftReducers } from './reducers.js';
+import {
+  detectsSilence,
+  isLeaderLate,
+  isLeaderQuiet,
+  isProbeAnswer,
+  isWatching,
+  wasPaused,
+} from './silence.js';
 import { hasBeenIdle, isInSync } from './sleep.js';
 import { configurationOf, initialContext, type RaftContext, type RaftInput } from './state.js';
 import { isTransferOver, mayTransfer } from './transfer.js';
@@ -115,6 +123,17 @@ const GUARDS = {
   isInSync: ({ context, event }: Guarded) => isInSync(context, event as EventOf<'sleep'>),
   /** The replies to a leader's last heartbeat arrive after the leader has fallen asleep. */
   isRejection: ({ event }: Guarded) => !(event as EventOf<'appendResult'>).isSuccess,
+  isLeaderMessage: ({ context, event }: Guarded) => {
+    return detectsSilence(context) && termOf(event) >= context.currentTerm;
+  },
+  isProbeAnswer: ({ context, event }: Guarded) => {
+    return isProbeAnswer(context, event as EventOf<'preVoteResult'>);
+  },
+  isLeaderLate: ({ context, event }: Guarded) => isLeaderLate(context, event.now),
+  isLeaderQuiet: ({ context, event }: Guarded) => isLeaderQuiet(context, event.now),
+  wasPaused: ({ context, event }: Guarded) => wasPaused(context, event.now),
+  isWatching: ({ context, event }: Guarded) => isWatching(context, event.now),
+  knowsNoLeader: ({ context }: Guarded) => context.leaderId === null,
 };
 
 function actionsOf(r: RaftReducers) {
@@ -152,7 +171,7 @@ function actionsOf(r: RaftReducers) {
     rejectStaleSnapshot: on('installSnapshot', r.rejectStaleSnapshot),
     replaceLeader: on('leaderDown', r.replaceLeader),
     resolveSplitVote: on('requestVote', r.resolveSplitVote),
-    suspectLeader: on('leaderDown', r.suspectLeader),
+    suspectLeader: on(['leaderDown', 'silenceTimer'], r.suspectLeader),
     trustLeader: on('preVoteResult', r.trustLeader),
     withdraw: on('preVote', r.withdraw),
     requestChange: on('changeRequested', r.requestChange),
@@ -164,6 +183,10 @@ function actionsOf(r: RaftReducers) {
     resetIdleTime: on('wake', r.resetIdleTime),
     trackIdleTime: on('heartbeatTimer', r.trackIdleTime),
     wakeUp: on('*', r.wakeUp),
+    noteLeaderMessage: on(['appendEntries', 'installSnapshot'], r.noteLeaderMessage),
+    probeLateLeader: on('*', r.probeLateLeader),
+    learnDelay: on('preVoteResult', r.learnDelay),
+    rearmSilence: on('silenceTimer', r.rearmSilence),
   };
 }
 
@@ -212,6 +235,20 @@ const nextCampaign = [
 const onRequest = { description: 'request', target: 'awake' } as const;
 const onMessage = { description: 'message from a peer', target: 'awake' } as const;
 const onSuspicion = { description: 'failure suspected', target: 'awake' } as const;
+
+const leaderMessage = { guard: 'isLeaderMessage', actions: 'noteLeaderMessage' } as const;
+const probeAnswer = { guard: 'isProbeAnswer', actions: 'learnDelay' } as const;
+const leaderWanted = {
+  description: 'leader is wanted',
+  guard: 'isLeaderQuiet',
+  target: 'probing',
+} as const;
+const leaderResponds = { description: 'leader responds', target: 'trusting' } as const;
+const onResponse = {
+  appendEntries: { ...leaderMessage, ...leaderResponds },
+  installSnapshot: { ...leaderMessage, ...leaderResponds },
+  preVoteResult: { ...probeAnswer, ...leaderResponds },
+} as const;
 
 export const raftMachine = setup({
   types: {} as RaftTypes,
@@ -502,6 +539,59 @@ export const raftMachine = setup({
             leaderDown: onSuspicion,
             wake: onSuspicion,
           },
+        },
+      },
+    },
+    detector: {
+      description: 'Whether this node finds its leader silent, before the election timeout.',
+      meta: { collapsed: true },
+      initial: 'trusting',
+      on: { silenceTimer: { actions: 'rearmSilence' } },
+      states: {
+        trusting: {
+          description: 'No message is late. A follower learns how quickly its leader answers.',
+          on: {
+            appendEntries: leaderMessage,
+            installSnapshot: leaderMessage,
+            preVoteResult: probeAnswer,
+            silenceTimer: {
+              description: 'heartbeat is late',
+              guard: 'isLeaderLate',
+              target: 'probing',
+            },
+            propose: leaderWanted,
+            readsRequested: leaderWanted,
+            preVote: leaderWanted,
+            wake: leaderWanted,
+          },
+        },
+        probing: {
+          description: 'Has probed the leader, and waits for a multiple of its recent delays.',
+          meta: { timers: { silence: 'learned' } },
+          entry: 'probeLateLeader',
+          on: {
+            ...onResponse,
+            silenceTimer: [
+              { description: 'was paused', guard: 'wasPaused', actions: 'probeLateLeader' },
+              {
+                description: 'no answer',
+                guard: 'isWatching',
+                target: 'suspecting',
+                actions: ['suspectLeader', 'rearmSilence'],
+              },
+              {
+                description: 'answer not needed',
+                meta: secondary,
+                target: 'trusting',
+                actions: 'rearmSilence',
+              },
+            ],
+          },
+        },
+        suspecting: {
+          description: 'The leader is silent. This node grants votes, and campaigns in its turn.',
+          always: { description: 'election begins', guard: 'knowsNoLeader', target: 'trusting' },
+          on: onResponse,
         },
       },
     },

@@ -168,6 +168,7 @@ export type RaftInternal =
   /** `retainedBytesMax` is the host's limit on log retention, if it has one. */
   | (LocalEvent & { readonly type: 'heartbeatTimer'; readonly retainedBytesMax?: number })
   | (LocalEvent & { readonly type: 'reserveTimer' })
+  | (LocalEvent & { readonly type: 'silenceTimer' })
   /**
    * All local writes with a token up to `upTo` are on disk. `syncMicros` is the disk's estimated
    * sync latency, if known.

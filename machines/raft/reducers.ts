@@ -31,6 +31,7 @@ import type { EventOf } from './messages.js';
 import { noteDurable } from './persistence.js';
 import { askReads } from './reads.js';
 import { propose, refuse } from './replication.js';
+import { learnDelay, noteLeaderMessage, probeLateLeader, rearmSilence } from './silence.js';
 import { fallAsleep, resetIdleTime, trackIdleTime, wakeUp } from './sleep.js';
 import {
   acceptSnapshot,
@@ -107,6 +108,10 @@ export const RAFT_REDUCERS = {
   resetIdleTime,
   trackIdleTime,
   wakeUp,
+  noteLeaderMessage,
+  probeLateLeader,
+  learnDelay,
+  rearmSilence,
 };
 
 export type RaftReducers = typeof RAFT_REDUCERS;

@@ -30,6 +30,13 @@ export interface RaftOptions {
    */
   readonly failureHints: boolean;
   /**
+   * The shortest silence after which a follower suspects its leader. The follower waits longer if
+   * the leader's answers have been slow, up to the election timeout. 0 turns it off, and so does
+   * `leaseReads`. Needs `failureHints`, `preVote` and `checkQuorum`. `join` turns it on, unless the
+   * election timeout is set.
+   */
+  readonly silenceMicros?: Micros;
+  /**
    * Followers time out one after another in a fixed order, and the best candidate retries a split
    * vote early. If false, every timeout is uniformly random, as in the Raft paper.
    */
@@ -76,7 +83,7 @@ export interface RaftOptions {
 }
 
 /** The default value of each Raft option. */
-export const DEFAULT_OPTIONS: RaftOptions = {
+export const DEFAULT_OPTIONS: Required<RaftOptions> = {
   electionMinMicros: 150_000,
   electionMaxMicros: 300_000,
   heartbeatMicros: 50_000,
@@ -84,6 +91,7 @@ export const DEFAULT_OPTIONS: RaftOptions = {
   preVote: true,
   checkQuorum: true,
   failureHints: true,
+  silenceMicros: 0,
   staggeredElections: true,
   leaseReads: false,
   sleepMicros: 0,
@@ -262,6 +270,24 @@ export interface SlowDisk {
   readonly until: Micros;
 }
 
+/** What a follower has observed of its leaders' timing (`silence.ts`). */
+export interface SilenceDetector {
+  /** When the last message or answer from a leader arrived. */
+  readonly messageAt: Micros;
+  /** How many messages in a row have arrived in quick succession. */
+  readonly streak: number;
+  /** The node whose answer to a probe is pending, if any. */
+  readonly probed: NodeId | null;
+  /** When the pending or the last probe was sent. */
+  readonly probedAt: Micros | null;
+  /** The longest recent delay of an answer. */
+  readonly delayMicros: Micros;
+  /** The number of delays measured. The follower suspects no leader before the first. */
+  readonly samples: number;
+  /** When the silence timer fires; null if it is not set. */
+  readonly timerAt: Micros | null;
+}
+
 /** Entry `from` and all later entries are in records with this token or a later one. */
 export type PlacedEntries = readonly [from: Index, token: number];
 
@@ -294,6 +320,7 @@ export interface RaftContext {
   readonly electionDeadline: Micros;
   /** When the election timer fires; null if it is not set. It may fire before the deadline. */
   readonly electionTimerAt: Micros | null;
+  readonly silence: SilenceDetector;
   /** The node has no timers, and relies on its host to detect failures (`sleep.ts`). */
   readonly isAsleep: boolean;
   /** The token of the latest write. Tokens increase within an incarnation. */
@@ -370,6 +397,15 @@ export function initialContext(input: RaftInput): RaftContext {
     electionMicros,
     electionDeadline: now + electionMicros,
     electionTimerAt: null,
+    silence: {
+      messageAt: now,
+      streak: 0,
+      probed: null,
+      probedAt: null,
+      delayMicros: 0,
+      samples: 0,
+      timerAt: null,
+    },
     isAsleep: false,
     writtenToken: 0,
     unsynced: [],
@@ -470,6 +506,7 @@ export function draftOf(context: RaftContext): Draft<RaftContext> {
     electionMicros: context.electionMicros,
     electionDeadline: context.electionDeadline,
     electionTimerAt: context.electionTimerAt,
+    silence: context.silence,
     isAsleep: context.isAsleep,
     writtenToken: context.writtenToken,
     unsynced: context.unsynced,

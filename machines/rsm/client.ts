@@ -5,7 +5,8 @@
  * The client sends to the presumed leader. After a failure it follows the replica's hint or tries
  * the next replica, and it backs off once every replica has failed. A frozen leader causes no
  * failure until a long timeout. A client that gets no replies therefore probes the other replicas,
- * and resends its requests as soon as one of them proves to be the leader.
+ * and resends its requests as soon as one of them proves to be the leader. A probe also makes a
+ * follower check its leader, even in a sleeping group.
  */
 import { setup } from 'xstate';
 import { limit } from '../limits.js';
@@ -230,7 +231,11 @@ export const rsmClientMachine = setup({
         batchReady: { actions: 'send' },
         failed,
         progressed: { actions: 'watchProgress' },
-        stalled: { target: 'searching', description: 'replies have stopped' },
+        stalled: {
+          target: 'searching',
+          actions: 'probeOthers',
+          description: 'replies have stopped',
+        },
         drained: { target: 'idle', description: 'no requests left' },
       },
     },

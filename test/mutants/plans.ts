@@ -8,6 +8,7 @@ const RAFT = [
   'kv',
   'raft',
   'raft-failover',
+  'raft-silence',
   'raft-old-disk',
   'raft-slow-disks',
 ];

@@ -40,7 +40,8 @@ export interface ReplicaGroupOptions {
   readonly fsync?: boolean;
   /**
    * The range of the election timeout, in milliseconds. Default: 150 to 300, but 300 to 600 in
-   * `startServer` or a sharded store, and 600 to 1,200 with `join`.
+   * `startServer` or a sharded store, and 600 to 1,200 with `join`. With `join`, followers replace
+   * a silent leader sooner if the network allows it, unless this option is set.
    */
   readonly electionMs?: readonly [min: number, max: number];
   /**
@@ -115,6 +116,8 @@ export const ELECTION_MS = [300, 600] as const;
 /** For clusters, where latency varies more. Two rounds after a split vote still fit in 3 s. */
 export const ELECTION_BETWEEN_MS = [600, 1_200] as const;
 const HEARTBEAT_BETWEEN_MICROS = 100_000;
+/** Half of this must exceed `DEFERRAL_MICROS`, or a deferred follower's entries would be late. */
+const SILENCE_MICROS = 90_000;
 /**
  * How long a leader delays sending entries to a deferred follower. Under load a commit takes
  * several milliseconds. With a shorter delay, the follower would receive each entry separately
@@ -154,7 +157,9 @@ export function raftOptions(given: TimingOptions, deployment: Deployment): RaftO
   // Replicas in one process share a monotonic clock, so a lease needs no assumption about drift.
   const leaseReads = given.options?.leaseReads ?? deployment !== 'cluster';
   const timings = { electionMinMicros: min, electionMaxMicros: max, heartbeatMicros };
-  const timed = { ...options, ...timings, leaseReads };
+  const isAdaptive = usesDefaults && deployment === 'cluster' && given.electionMs === undefined;
+  const silenceMicros = given.options?.silenceMicros ?? (isAdaptive ? SILENCE_MICROS : 0);
+  const timed = { ...options, ...timings, leaseReads, silenceMicros };
   if (deployment === 'group') return timed;
   const reserveMicros = Math.min(
     DEFERRAL_MICROS,

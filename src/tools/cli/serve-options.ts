@@ -156,7 +156,7 @@ export const serveOptions = {
     text: 'election timeout; followers wait between this value and twice it',
     min: 50,
     max: 60_000,
-    shown: '300, or 600 with --join',
+    shown: '300; with --join, adaptive up to 600',
   }),
   heartbeat: integer('--heartbeat <ms>', {
     text: 'the interval between heartbeats from a leader',

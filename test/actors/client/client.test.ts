@@ -410,7 +410,7 @@ test('rsm client: a reply postpones the probes by one interval', async (t) => {
   table.client.flush();
   table.answer(ok('rx'));
   table.take();
-  for (const probes of [0, 0, 2]) {
+  for (const probes of [0, 2]) {
     for (const fire of [...table.timers.keys()]) if (table.timers.delete(fire)) fire();
     t.equal(table.sent.length, probes);
   }

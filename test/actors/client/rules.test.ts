@@ -67,7 +67,7 @@ const SEARCHES: Record<string, readonly [expected: string, ...RsmClientEvent[]]>
   'probes slow down': ['a; probe b,c; progress 20', ...Array(3).fill(STALLED)],
   'the probe interval is limited': ['a; probe b,c; progress 25', ...Array(5).fill(STALLED)],
   'a reply resets the probe interval': [
-    'a; progress 10',
+    'a; probe b,c; progress 10',
     ...Array(5).fill(STALLED),
     answered('a'),
     STALLED,

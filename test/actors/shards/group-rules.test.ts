@@ -260,7 +260,8 @@ test('mover: an idle group keeps a timer only to poll or to measure load', async
     const group = groupAfter(1, ['1'], version);
     if (group.needsSeparateClocks) step(group, encodeSeparateClocks());
     const { drive, queriesTo } = moverOf(group, { loadMicros });
-    drive();
+    t.strictSame([drive().delay, queriesTo('c')], [50_000, []], 'clients go first');
+    drive(50_001);
     queriesTo('c', found(1));
     t.strictSame([drive(100_000), queriesTo('c')], [{ entries: 0, delay }, []]);
     drive(100_001);
@@ -271,6 +272,7 @@ test('mover: an idle group keeps a timer only to poll or to measure load', async
 test('mover: an upgrade entry is retried, and each new term reports again', async (t) => {
   const { mover, drive, queriesTo, sent } = moverOf(groupAfter(1, ['1']));
   t.equal(drive().entries, 1);
+  drive(50_001);
   queriesTo('c', found(1));
   t.strictSame(
     [SECOND, SECOND + 1].map(drive),
@@ -281,6 +283,7 @@ test('mover: an upgrade entry is retried, and each new term reports again', asyn
   mover.elected();
   t.ok(mover.needsDrive());
   t.equal(drive(SECOND + 2).entries, 1);
+  drive(SECOND + 50_002);
   t.equal(sent.filter(({ kind }) => kind === 'rsmSubmit').length, 2);
 });
 

@@ -187,11 +187,16 @@ export class TestNode {
       if (next === undefined || next[1] > end) break;
       const [timer, at] = next;
       this.#timers.delete(timer);
-      this.#now = at;
+      this.#now = Math.max(this.#now, at);
       sent.push(...this.handle({ type: `${timer}Timer`, draw: this.random }));
     }
     this.#now = end;
     return sent;
+  }
+
+  /** Advances the clock without running the node. The next `advance` fires the late timers. */
+  pause(millis: number): void {
+    this.#now += millis * MILLI;
   }
 
   /** Advances the clock to just after the minimum election timeout. */

@@ -1,4 +1,4 @@
-/** Failure hints and lease reads on worker threads. */
+/** Failure hints, silent leaders and lease reads on worker threads. */
 import { t as file, test } from 'tap';
 import { startStore } from '../../../src/services/kv/start-store.js';
 import { RaftCluster } from '../../../src/services/raft/index.js';
@@ -14,24 +14,34 @@ for (const [kind, layout] of [
   ['a group', {}],
   ['a sharded store', { groups: 1 }],
 ] as const) {
-  test(`failover: ${kind} replaces a dead leader without waiting for its lease`, async (t) => {
-    const store = await startStore({ ...layout, electionMs, options });
-    t.teardown(() => store.close());
-    const clerk = store.clerk({ timeoutMs });
-    await clerk.put('k', 'before');
-    // A follower ignores a hint about a leader that it did not know yet, and a write needs only
-    // one follower. Make each follower acknowledge a write.
-    const leader = await store.leader();
-    for (const node of [1, 2, 3].map((number) => leader.slice(0, -1) + number)) {
-      if (node === leader) continue;
-      store.network.cut(leader, node);
+  for (const [fault, outcome, more] of [
+    ['kill', 'a dead leader without waiting for its lease', {}],
+    [
+      'disconnect',
+      'a silent leader before the timeout',
+      { leaseReads: false, silenceMicros: 1_000_000 },
+    ],
+  ] as const) {
+    test(`failover: ${kind} replaces ${outcome}`, async (t) => {
+      const store = await startStore({ ...layout, electionMs, options: { ...options, ...more } });
+      t.teardown(() => store.close());
+      const clerk = store.clerk({ timeoutMs });
       await clerk.put('k', 'before');
-      store.network.heal();
-    }
-    await store.kill(leader);
-    t.equal(await clerk.fetchAppend('k', '!'), 'before');
-    t.equal(await clerk.get('k'), 'before!');
-  });
+      // A follower ignores a hint about a leader that it did not know yet, and a write needs only
+      // one follower. Make each follower acknowledge a write.
+      const leader = await store.leader();
+      for (const node of [1, 2, 3].map((number) => leader.slice(0, -1) + number)) {
+        if (node === leader) continue;
+        store.network.cut(leader, node);
+        await clerk.put('k', 'before');
+        store.network.heal();
+      }
+      if (fault === 'kill') await store.kill(leader);
+      else store.network.disconnect(leader);
+      t.equal(await clerk.fetchAppend('k', '!'), 'before');
+      t.equal(await clerk.get('k'), 'before!');
+    });
+  }
 }
 
 test('leases: by default a read needs no message to the followers', async (t) => {

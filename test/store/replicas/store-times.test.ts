@@ -15,6 +15,17 @@ test('store times: a deferred follower waits a fifth of a heartbeat, at most 20 
   t.end();
 });
 
+test('store times: a cluster detects silence, unless its election timeout is set', (t) => {
+  const detects = (...given: Parameters<typeof raftOptions>) =>
+    raftOptions(...given).silenceMicros !== 0;
+  t.ok(detects({}, 'cluster'));
+  t.notOk(detects({ electionMs: [600, 1200] }, 'cluster'));
+  t.notOk(detects({ options: { electionMinMicros: 200_000 } }, 'cluster'));
+  t.notOk(detects({ options: { silenceMicros: 0 } }, 'cluster'));
+  t.ok(detects({ electionMs: [600, 1200], options: { silenceMicros: 1000 } }, 'cluster'));
+  t.end();
+});
+
 test('store options: lease reads are the default only where the replicas share a clock', (t) => {
   const defaults = (['group', 'sharded', 'cluster'] as const).map((it) => raftOptions({}, it));
   t.same(

@@ -12,6 +12,12 @@ test('raft: true hints replace a dead leader, and false ones leave a healthy lea
   t.end();
 });
 
+test('raft: a silent leader is replaced quickly, and a slow one is kept', (t) => {
+  const run = (seed: number) => simulate({ scenario: 'raft-silence', seed, durationMicros });
+  checkSeeds(t, { seeds: 4, run, reached: ['raft: silent leader replaced while sleeping'] });
+  t.end();
+});
+
 for (const [bug, invariants] of Object.entries(scenario.caughtBy ?? {})) {
   test(`raft: the injected bug ${bug} is caught`, (t) => {
     let caught: string | undefined;

@@ -11,6 +11,7 @@ import { raftFailover } from './raft/failover.js';
 import { raftLab } from './raft/lab.js';
 import { raftWithOldDisk } from './raft/old-disk.js';
 import { raftScenario } from './raft/raft.js';
+import { raftSilence } from './raft/silence.js';
 import { redisScenario } from './redis/redis.js';
 import { remoteScenario } from './remote/remote.js';
 import { RETIRED_SCENARIOS } from './retired.js';
@@ -42,6 +43,7 @@ export const LABS: readonly Scenario[] = [
   kvOnSlowDisks,
   raftWithOldDisk,
   raftFailover,
+  raftSilence,
   identityScenario,
 ];
 

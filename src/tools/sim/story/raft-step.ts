@@ -73,6 +73,7 @@ const INPUTS: {
   electionTimer: () => 'times out',
   heartbeatTimer: () => 'reaches its heartbeat interval',
   reserveTimer: () => 'updates its deferred followers',
+  silenceTimer: () => 'checks whether its leader is silent',
   persisted: () => 'finishes a disk sync',
 };
 

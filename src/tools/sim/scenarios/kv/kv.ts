@@ -15,6 +15,7 @@ import { RaftOperator } from '../raft/clients.js';
 import { isFaultFreeSeed, NO_FAULTS, withoutFaults } from '../raft/fault-free.js';
 import { HintSource } from '../raft/hints.js';
 import { stateIn } from '../raft/service.js';
+import { withSilenceDetector } from '../raft/silence.js';
 import { WakeSource, withSleepingStore } from '../raft/sleep.js';
 import { TargetedFaults } from '../raft/targeted-faults.js';
 import { RestoreChecker } from '../restore/checker.js';
@@ -37,10 +38,11 @@ const RECOVERY_TIMEOUTS = 60;
 type PlanOf = (world: World, needs: string | undefined) => KvPlan;
 
 export const kvScenario = kvScenarioWith((world, needs) => {
-  const plan = drawPlan(world, needs);
-  const hasBug = Object.keys(KV_BUGS).some((it) => world.hasBug(it));
-  if (!hasBug && isFaultFreeSeed(world)) return withSleepingStore(withoutFaults(plan), world);
-  return withSchedule(hasBug ? plan : withSleepingStore(plan, world), world, needs);
+  const drawn = drawPlan(world, needs);
+  if (Object.keys(KV_BUGS).some((it) => world.hasBug(it))) return withSchedule(drawn, world, needs);
+  const plan = withSilenceDetector(drawn, world);
+  if (isFaultFreeSeed(world)) return withSleepingStore(withoutFaults(plan), world);
+  return withSchedule(withSleepingStore(plan, world), world, needs);
 });
 
 export function kvScenarioWith(planOf: PlanOf): Scenario {

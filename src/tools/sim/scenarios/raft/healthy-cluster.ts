@@ -18,6 +18,7 @@ import { decodeReadResult, encodeAdminRequest } from '../../../../../actors/raft
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
 import type { Endpoint } from '../../simulation.js';
 import type { RaftChecker } from './checker.js';
+import { runSteps, type Steps } from './steps.js';
 import { millis } from './watched.js';
 
 const CLIENT = 'client-3';
@@ -27,9 +28,6 @@ const NETWORK_MICROS = 10_000;
 const SYNCS = 4;
 /** Earlier disk stalls can lengthen election timeouts for up to a minute. */
 const SLOW_FAILOVER_MICROS = 80_000_000;
-
-/** Each `yield` waits for a number of microseconds. */
-type Steps = Generator<number, void>;
 
 export class HealthyCluster {
   isDone = false;
@@ -48,13 +46,11 @@ export class HealthyCluster {
       if (input.type !== 'message' || input.envelope.kind !== 'raftReadResult') return;
       if (decodeReadResult(input.envelope.payload).ok) this.#readsDone++;
     });
-    const steps = this.#run(leader);
-    const next = (): void => {
-      const step = steps.next();
-      if (step.done === true) this.isDone = true;
-      else sim.after(step.value, next);
-    };
-    sim.after(0, next);
+    sim.after(0, () =>
+      runSteps(sim, this.#run(leader), () => {
+        this.isDone = true;
+      }),
+    );
   }
 
   *#run(leader: RaftContext | undefined): Steps {

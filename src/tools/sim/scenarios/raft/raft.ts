@@ -27,6 +27,7 @@ import { RARE_STATES } from './rare-states.js';
 import { Recovery } from './recovery.js';
 import { slowSomeDisks, withReserve } from './reserve.js';
 import { hashService, wholeStateIn } from './service.js';
+import { withSilenceDetector } from './silence.js';
 import { SLEEP_STATES, WakeSource, withSleep } from './sleep.js';
 import { StaleMessages } from './stale-messages.js';
 import { type Step, TargetedFaults } from './targeted-faults.js';
@@ -42,7 +43,8 @@ export const raftScenario: Scenario = raftScenarioWith((world) => {
       : withFailover(withConditions(drawn, world), world),
     world,
   );
-  return { ...plan, options: { ...plan.options, ...under }, checksTiming: true };
+  const { options } = caughtBy === undefined ? withSilenceDetector(plan, world) : plan;
+  return { ...plan, options: { ...options, ...under }, checksTiming: true };
 });
 
 /** Half of the seeds get failure hints, and a quarter use uniformly random timeouts. */

@@ -29,6 +29,7 @@ import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { isFaultFreeSeed, NO_FAULTS, withoutFaults } from '../raft/fault-free.js';
 import { stateIn } from '../raft/service.js';
+import { withSilenceDetector } from '../raft/silence.js';
 import { WakeSource, withSleepingStore } from '../raft/sleep.js';
 import { DurableShardWorkload } from '../restore/durable-shard.js';
 import type { MakeClient } from '../sim-client.js';
@@ -57,8 +58,8 @@ const LEAVER_PAUSE_MICROS = 2 * SECOND;
 
 export const shardsScenario: Scenario = shardsScenarioWith((world) => {
   const hasBug = Object.keys(SHARDS_BUGS).some((it) => world.hasBug(it));
-  const plan = drawPlan(world);
-  if (hasBug) return plan;
+  if (hasBug) return drawPlan(world);
+  const plan = withSilenceDetector(drawPlan(world), world);
   return withSleepingStore(isFaultFreeSeed(world) ? withoutFaults(plan) : plan, world);
 });
 
