@@ -42,6 +42,11 @@ const BEFORE_MS = 400;
 const BEFORE_FREEZE_MS = 1200;
 /** A trial continues for this long after writes resume, in case they stop again. */
 const AFTER_MS = 200;
+/**
+ * A leader stays frozen for this long after its trial, so that the freeze outlasts an election
+ * timeout. Followers take a shorter freeze for a pause, and wait longer the next time.
+ */
+const FROZEN_MS = 400;
 /** A thawed leader gets this long to step down, because it would drop a write until then. */
 const THAW_MS = 100;
 /** The fault comes up to this much later, so that it has a random phase to the heartbeats. */
@@ -157,6 +162,7 @@ async function runTrial(subject: Subject, context: RunContext): Promise<() => Pr
   return async () => {
     if (fault === 'thread') return command(child, 'restart', signal);
     if (fault === 'SIGSTOP') {
+      await sleep(FROZEN_MS, undefined, { signal });
       child.kill('SIGCONT');
       await sleep(THAW_MS, undefined, { signal });
     } else {

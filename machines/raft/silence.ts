@@ -31,6 +31,8 @@ const BUSY_STREAK = 3;
  */
 const DECAY = 4;
 const STEADY_SAMPLES = 400;
+/** A new follower takes this many samples even in an idle group. */
+const FIRST_SAMPLES = 3;
 
 interface Timed {
   readonly now: Micros;
@@ -72,9 +74,14 @@ function expectsQuickAnswer(context: RaftContext, now: Micros): boolean {
   return waitMicros < options.electionMinMicros;
 }
 
-/** Whether this node expects messages from its leader. A sleeping leader sends none. */
+/**
+ * Whether this node expects messages from its leader. A sleeping leader sends none. The expectation
+ * ends with the election timeout, or a removed learner would probe forever.
+ */
 export function isWatching(context: RaftContext, now: Micros): boolean {
-  return !context.isAsleep && expectsQuickAnswer(context, now);
+  const { isAsleep, contactAt, options } = context;
+  const hasTimedOut = now >= (contactAt ?? 0) + options.electionMinMicros;
+  return !isAsleep && !hasTimedOut && expectsQuickAnswer(context, now);
 }
 
 export function isLeaderLate(context: RaftContext, now: Micros): boolean {
@@ -106,15 +113,22 @@ export function isProbeAnswer({ silence }: RaftContext, event: EventOf<'preVoteR
 
 /**
  * Records a message from the leader. Once per election timeout it also sends a probe, so that the
- * follower knows the round-trip time before any message is late.
+ * follower knows the round-trip time before any message is late. After the first samples, a mere
+ * heartbeat causes no probe, because the leader may have just fallen asleep and would wake again.
  */
-export function noteLeaderMessage(context: RaftContext, { now }: Timed): Result {
+export function noteLeaderMessage(
+  context: RaftContext,
+  event: EventOf<'appendEntries' | 'installSnapshot'>,
+): Result {
+  const { now } = event;
   const { silence, leaderId } = context;
   if (leaderId === null) return [context, []];
   const isQuick = now - silence.messageAt < toleranceMicros(context);
   const streak = isQuick ? Math.min(silence.streak + 1, BUSY_STREAK) : 0;
   const noted = withDetector(context, { messageAt: now, streak });
-  if (hasRecentProbe(noted, now)) return awaitMessage(noted, now);
+  const hasEntries = event.type === 'appendEntries' && event.count > 0;
+  const maySample = hasEntries || silence.samples < FIRST_SAMPLES;
+  if (!maySample || hasRecentProbe(noted, now)) return awaitMessage(noted, now);
   return chain(sendProbe(noted, now), (next) => awaitMessage(next, now));
 }
 

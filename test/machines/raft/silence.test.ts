@@ -44,12 +44,12 @@ function millisUntilCampaign(a: TestNode, onProbe = () => {}): number {
 }
 
 /** Runs a healthy leader that answers each probe at once. Returns the number of probes. */
-function runHealthy(a: TestNode, seconds: number): number {
+function runHealthy(a: TestNode, seconds: number, entries = '2'): number {
   let probes = 0;
   for (let count = 0; count < 10 * seconds; count++) {
     a.effects = [];
     a.advance(100);
-    a.from('c').appendEntries();
+    a.from('c').appendEntries({ entries });
     if (!a.effectsOf('send').some(({ message }) => message.type === 'preVote')) continue;
     probes++;
     answer(a);
@@ -75,6 +75,18 @@ test('silence: an idle leader is late only after its heartbeat was due', async (
 
 test('silence: a healthy leader gets one probe per election timeout', async (t) => {
   t.equal(runHealthy(idleFollower(), 6), 10);
+  t.equal(runHealthy(idleFollower(), 6, ''), 2, 'further probes would keep an idle leader awake');
+});
+
+test('silence: a removed learner stops probing', async (t) => {
+  const a = follower({ options: OPTIONS, voters: ['b', 'c'], learners: ['a'] });
+  runHealthy(a, 1);
+  let probes = 0;
+  millisUntilCampaign(a, () => {
+    probes++;
+    answer(a);
+  });
+  t.equal(probes, 4);
 });
 
 test('silence: any message from the leader ends the suspicion', async (t) => {
