@@ -128,7 +128,10 @@ export function noteLeaderMessage(
   const noted = withDetector(context, { messageAt: now, streak });
   const hasEntries = event.type === 'appendEntries' && event.count > 0;
   const maySample = hasEntries || silence.samples < FIRST_SAMPLES;
-  if (!maySample || hasRecentProbe(noted, now)) return awaitMessage(noted, now);
+  // The detector does nothing without a sample, so the first probe is repeated until it is
+  // answered.
+  const isDue = silence.samples === 0 || (maySample && !hasRecentProbe(noted, now));
+  if (!isDue) return awaitMessage(noted, now);
   return chain(sendProbe(noted, now), (next) => awaitMessage(next, now));
 }
 
