@@ -1,5 +1,6 @@
 import { test } from 'tap';
-import { raftOptions, sharedSettings } from '../../../src/store/replicas/options.js';
+import { raftOptions, SLEEP_MICROS, sharedSettings } from '../../../src/store/replicas/options.js';
+import { CLUSTER_OPTIONS } from '../../../src/tools/sim/scenarios/raft/silence.js';
 
 function millisOf(...given: Parameters<typeof raftOptions>): number[] {
   const { electionMinMicros, heartbeatMicros, reserveMicros } = raftOptions(...given);
@@ -24,6 +25,10 @@ test('store times: a cluster detects silence, unless its election timeout is set
   t.notOk(detects({ options: { silenceMicros: 0 } }, 'cluster'));
   t.ok(detects({ electionMs: [600, 1200], options: { silenceMicros: 1000 } }, 'cluster'));
   t.end();
+});
+
+test("store times: the simulation of silent leaders has a cluster's defaults", async (t) => {
+  t.strictSame(CLUSTER_OPTIONS, raftOptions({ options: { sleepMicros: SLEEP_MICROS } }, 'cluster'));
 });
 
 test('store options: lease reads are the default only where the replicas share a clock', (t) => {

@@ -23,7 +23,7 @@ import { HintSource, type Tenure } from './hints.js';
 
 const MILLI = 1000;
 /** The default timings of a store on several servers. */
-const TIMINGS = {
+export const TIMINGS = {
   electionMinMicros: 600 * MILLI,
   electionMaxMicros: 1200 * MILLI,
   heartbeatMicros: 100 * MILLI,

@@ -14,25 +14,36 @@ import { defineRaftActor, raftPorts } from '../../../../../actors/raft/raft-acto
 import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import { createRaftMachine } from '../../../../../machines/raft/machine.js';
-import { changeContext, type RaftOptions } from '../../../../../machines/raft/state.js';
+import {
+  changeContext,
+  DEFAULT_OPTIONS,
+  type RaftOptions,
+} from '../../../../../machines/raft/state.js';
 import { PLAIN_LINK } from '../../../../runtime/router/link-settings.js';
-import { raftOptions, SLEEP_MICROS } from '../../../../store/replicas/options.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { Endpoint } from '../../simulation.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { type RaftBugs, right } from './bugs/raft-bug.js';
+import { TIMINGS } from './failover.js';
 import { runSteps, type Steps } from './steps.js';
 import { millis } from './watched.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
-const OPTIONS = raftOptions({ options: { sleepMicros: SLEEP_MICROS } }, 'cluster');
+/** The defaults of a store on several servers. A test compares the two. */
+export const CLUSTER_OPTIONS: RaftOptions = {
+  ...DEFAULT_OPTIONS,
+  ...TIMINGS,
+  reserveMicros: 20 * MILLI,
+  silenceMicros: 90 * MILLI,
+  sleepMicros: SECOND,
+};
 const WRITE_INTERVAL_MICROS = 10 * MILLI;
 /** For each state of the group: how long it has had no request, and how soon it must fail over. */
 const ACTIVITIES = [
   { name: 'busy', idleMicros: 0, failoverMicros: 150 * MILLI },
-  { name: 'idle', idleMicros: SLEEP_MICROS / 2, failoverMicros: 250 * MILLI },
-  { name: 'sleeping', idleMicros: 2 * SLEEP_MICROS, failoverMicros: 150 * MILLI },
+  { name: 'idle', idleMicros: CLUSTER_OPTIONS.sleepMicros / 2, failoverMicros: 250 * MILLI },
+  { name: 'sleeping', idleMicros: 2 * CLUSTER_OPTIONS.sleepMicros, failoverMicros: 150 * MILLI },
 ] as const;
 /** Without learning, the followers would replace the leader during the third pause. */
 const PAUSES_MILLIS = [70, 90, 120, 160, 220, 300];
@@ -93,7 +104,7 @@ class SilenceRun {
     const bug = Object.entries(BUGS).find(([name]) => world.hasBug(name))?.[1];
     const definition = defineRaftActor(createRaftMachine({ ...right, ...bug?.reducers }));
     const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
-    const input = { options: OPTIONS, configuration, beginTogether: true };
+    const input = { options: CLUSTER_OPTIONS, configuration, beginTogether: true };
     const ports = () => raftPorts({ apply: () => {}, restore: () => {} });
     const observe = ({ after }: { after: unknown }): void => {
       const { leader, id: name, currentTerm: term } = (after as RaftSnapshot).context;
@@ -131,7 +142,7 @@ class SilenceRun {
       for (const activity of ACTIVITIES) yield* this.#failOverQuickly(activity);
       yield* this.#warmUp();
       yield* random.bernoulli(1, 2) ? this.#pauseLeader() : this.#slowNetwork();
-      yield* this.#silenceLeader('L1', 3 * OPTIONS.electionMaxMicros);
+      yield* this.#silenceLeader('L1', 3 * CLUSTER_OPTIONS.electionMaxMicros);
     }
     this.#isDone = true;
   }
@@ -167,7 +178,7 @@ class SilenceRun {
       sim.violate(`raft.${invariant}`, detail);
     }
     // The followers would learn from a leader that returned sooner.
-    yield OPTIONS.electionMaxMicros;
+    yield CLUSTER_OPTIONS.electionMaxMicros;
     if (fault === 'freezes') sim.resume(name);
     else sim.network.connect(name);
   }
