@@ -18,9 +18,9 @@ import { checkDrawable } from './limits.js';
 import type { ChartLayout, Placed, PlacedState } from './placed.js';
 
 /** ELK's running time and recursion depth grow quickly with the size of a chart. */
-const ELK_MAX = { states: 20, edges: 36 };
+const ELK_MAX = { states: 22, edges: 36 };
 /** ELK does not wrap a chain, so it can produce a strip. */
-const HEIGHT_PER_WIDTH_MAX = 3;
+const HEIGHT_PER_WIDTH_MAX = 3.2;
 const LATE_COST = 250;
 /** The penalty, in pixels, for a root whose initial state is not at the top. */
 const LATE_FIRST_COST = 900;
