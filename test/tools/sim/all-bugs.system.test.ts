@@ -22,8 +22,13 @@ const inherited = new Set(SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs)));
 /** The command runs each failing seed twice, to check that the failure is deterministic. */
 function failureOf(task: SeedTask) {
   if (HAS_REPEATS) return runSeed(task).result.failure;
-  return simulate({ ...task, nodes: usualNodes(task.scenario, task.seed), crc: crc32 })
-    .violations[0];
+  try {
+    const nodes = usualNodes(task.scenario, task.seed);
+    return simulate({ ...task, nodes, crc: crc32 }).violations[0];
+  } catch {
+    // An injected bug can make a run throw. The command reports that as a failure of its own kind.
+    return runSeed(task).result.failure;
+  }
 }
 
 for (const scenario of [...SCENARIOS, ...LABS]) {
