@@ -128,12 +128,12 @@ function partsOf(overview: Overview): Record<'drawn' | 'chips', readonly Overvie
 function placeChips(chips: readonly OverviewState[], above: Rect): PlacedNode[] {
   let [x, y] = [above.x, above.y + above.height + CHIP_GAP];
   return chips.map((state) => {
-    const width = phraseOf(headingOf(state), Infinity).width + 14;
+    const width = phraseOf(headingOf(state), Infinity).width + 8;
     if (x > above.x && x + width > above.x + Math.max(above.width, PANE.width / 2)) {
       [x, y] = [above.x, y + CHIP_HEIGHT + CHIP_GAP];
     }
     const chip = { path: state.path, isFrame: false, x, y, width, height: CHIP_HEIGHT };
-    x += width + CHIP_GAP;
+    x += width + CHIP_GAP / 2;
     return chip;
   });
 }
