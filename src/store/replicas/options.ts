@@ -65,8 +65,9 @@ export interface ReplicaGroupOptions {
   readonly signal?: AbortSignal;
   /**
    * The log size in bytes that forces a snapshot; default: automatic. By default a log on disk
-   * grows to about 32 MiB or the size of the last snapshot. A log in memory grows to at most
-   * 64 MiB, and all such logs together to a quarter of `maxMemory`. -1 disables snapshots.
+   * grows to about the size of the last snapshot, or its share of 32 MiB per server. A log in
+   * memory grows to at most 64 MiB, and all such logs together to a quarter of `maxMemory`. -1
+   * disables snapshots.
    */
   readonly maxRaftState?: number;
   /**

@@ -8,7 +8,7 @@ import { served } from '../../tools/cli/served.js';
 
 file.setTimeout(0);
 
-async function storeIn(t: Test, options: { readonly replicas: number; readonly fsync?: boolean }) {
+async function storeIn(t: Test, options: Parameters<typeof startStore>[0]) {
   const dataDir = join(t.testdir(), 'parent', 'data');
   const events: SystemEvent[] = [];
   const store = await startStore({ dataDir, ...options, onEvent: (it) => events.push(it) });
@@ -47,7 +47,10 @@ for (const [at, [name, mistake]] of Object.entries(MISTAKES).entries()) {
 }
 
 test('missing files: a replica without its snapshot stops, and the others serve', async (t) => {
-  const { dataDir, store, clerk, events } = await storeIn(t, { replicas: 3 });
+  const { dataDir, store, clerk, events } = await storeIn(t, {
+    replicas: 3,
+    maxRaftState: 2 ** 22,
+  });
   const folder = join(dataDir, 'actors/n2/snapshots');
   const snapshots = () => readdirSync(folder).filter((name) => name.endsWith('.snapshot'));
   for (let at = 0; at < 6; at++) await clerk.put(`large${at}`, 'v'.repeat(1_000_000));
