@@ -29,43 +29,44 @@ export function rejectStaleAppend(context: RaftContext, event: Append): Result {
 /** Handles entries, or a heartbeat, from the leader of the current or a newer term. */
 export function acceptAppend(context: RaftContext, event: Append): Result {
   if (awaitsSurvey(context)) return [context, []];
-  const led = saveHardState(context, follows(context, event));
-  return joined(led, take(withVoteFloor(led[0], event), event));
+  const follower = saveHardState(context, recognizeLeader(context, event));
+  return joined(follower, appendIfLogsMatch(withVoteFloor(follower[0], event), event));
 }
 
 /** Records the sender as the leader, adopts its term and restarts the election timeout. */
-export function follows(
+export function recognizeLeader(
   context: RaftContext,
   event: { readonly from: string; readonly now: number; readonly term: number },
 ): Result {
   const { from, now } = event;
-  const led = draftOf(adopt(context, event.term));
-  led.leaderId = from;
-  led.votersSyncMicros = 0;
+  const follower = draftOf(adopt(context, event.term));
+  follower.leaderId = from;
+  follower.votersSyncMicros = 0;
   // The leader sent this message before it died, so the message must not delay the election.
-  if (event.term === context.deadTerm) return replaceLeader(led, event);
-  led.contactAt = now;
-  return armElection(postponeIn(led, now), now);
+  if (event.term === context.deadTerm) return replaceLeader(follower, event);
+  follower.contactAt = now;
+  return armElection(postponeIn(follower, now), now);
 }
 
 /** The suspected leader has answered, so the failure hint was wrong. */
 export function trustLeader(context: RaftContext, event: EventOf<'preVoteResult'>): Result {
-  return follows(context, event);
+  return recognizeLeader(context, event);
 }
 
-function take(context: RaftContext, event: Append): Result {
+/** Checks that the logs match at `prevIndex`, and then stores, acknowledges and commits. */
+function appendIfLogsMatch(context: RaftContext, event: Append): Result {
   const { prevIndex, prevTerm, count } = event;
   const { log, commitIndex } = context;
   // A committed entry is in every leader's log, so it matches even if this node has compacted it
   // (Raft §5.4; B8).
-  if (prevIndex < commitIndex) return [context, accept(context, event, commitIndex)];
+  if (prevIndex < commitIndex) return [context, acknowledge(context, event, commitIndex)];
   if (termAt(log, prevIndex) !== prevTerm) {
     return [context, [reject(context, event, prevIndex)]];
   }
   const matchIndex = prevIndex + count;
-  const stored = store(context, event);
+  const stored = storeNewEntries(context, event);
   const next = stored[0];
-  const answered = joined(stored, [next, accept(next, event, matchIndex)]);
+  const answered = joined(stored, [next, acknowledge(next, event, matchIndex)]);
   // Commit only entries that this message has verified to match the leader's log (Raft Figure 2,
   // receiver rule 5; B3).
   return joined(answered, commitTo(next, Math.min(event.commitIndex, matchIndex)));
@@ -75,7 +76,7 @@ function take(context: RaftContext, event: Append): Result {
  * Appends the new entries. The log is truncated only at a real conflict, because a delayed message
  * must not remove entries that were acknowledged (Raft Figure 2, receiver rules 3 and 4; B2).
  */
-function store(context: RaftContext, event: Append): Result {
+function storeNewEntries(context: RaftContext, event: Append): Result {
   const { prevIndex, count, entries, configurations, now } = event;
   const conflict = firstConflict(context.log, prevIndex + 1, event.runs);
   const first = conflict ?? context.log.lastIndex + 1;
@@ -113,7 +114,7 @@ export function commitTo(context: RaftContext, index: Index): Result {
  * follower first acknowledges the part that is already durable, so that the leader does not mistake
  * a slow disk for a dead follower.
  */
-function accept(context: RaftContext, event: Append, matchIndex: Index): RaftEffect[] {
+function acknowledge(context: RaftContext, event: Append, matchIndex: Index): RaftEffect[] {
   const { durableIndex } = context;
   const isWritten = matchIndex <= durableIndex;
   const after = replyTiming(context, event.now);

@@ -1,254 +1,33 @@
 /**
- * The statechart of a Raft node. It has five parallel regions: the node's role, the state of a
- * membership change, whether a snapshot is being received, whether the node sleeps, and whether its
- * leader is silent. The second and third are derived from the context and apply in every role.
+ * The statechart of a Raft node. `machines/raft/README.md` explains how to read it.
+ *
+ * The first of its five parallel regions, `role`, is Figure 4 of the paper. The others track a
+ * membership change, an incoming snapshot, sleep, and the leader's silence. The `description` of a
+ * transition is the phrase on its arrow in the overview.
  */
 import { setup } from 'xstate';
-import { BOUNDED, reducerFor } from '../reducer.js';
-import { isJoint } from './configuration.js';
+import { BOUNDED } from '../reducer.js';
+import { actionsOf } from './actions.js';
 import type { RaftEffect } from './effects.js';
-import {
-  canCampaign,
-  hasLiveLeader,
-  hasVotes,
-  isBetterCandidate,
-  isRival,
-  shouldWithdraw,
-} from './election.js';
-import { isLeaderAnswer, isUsableHint } from './failover.js';
-import { lacksQuorum } from './leadership.js';
-import { isCatchingUp, isRemoved } from './membership.js';
-import type { EventOf, RaftEvent } from './messages.js';
+import { GUARDS } from './guards.js';
+import type { RaftEvent } from './messages.js';
 import { RAFT_REDUCERS, type RaftReducers } from './reducers.js';
+import { initialContext, type RaftContext, type RaftInput } from './state.js';
 import {
-  detectsSilence,
-  isLeaderLate,
-  isLeaderQuiet,
-  isProbeAnswer,
-  isWatching,
-  wasPaused,
-} from './silence.js';
-import { hasBeenIdle, isInSync } from './sleep.js';
-import { configurationOf, initialContext, type RaftContext, type RaftInput } from './state.js';
-import { isTransferOver, mayTransfer } from './transfer.js';
-
-interface RaftTypes {
-  context: RaftContext;
-  events: RaftEvent;
-  emitted: RaftEffect;
-  input: RaftInput;
-  tags: 'leads' | 'acceptsProposals';
-}
-
-interface Guarded {
-  readonly context: RaftContext;
-  readonly event: RaftEvent;
-}
-
-const on = reducerFor<RaftContext, RaftEvent, RaftEffect>();
-
-function termOf(event: RaftEvent): number {
-  return (event as { term: number }).term;
-}
-
-function isNewer({ context, event }: Guarded): boolean {
-  return termOf(event) > context.currentTerm;
-}
-
-/**
- * Whether the election timeout has expired and the node may campaign. The node does not start an
- * election until its current term is on disk, because the next term would wait for the same disk.
- */
-function isDue({ context, event }: Guarded): boolean {
-  const { now } = event as EventOf<'electionTimer'>;
-  const isOver = context.electionMicros !== null && now >= context.electionDeadline;
-  return isOver && context.termToken === null && canCampaign(context);
-}
-
-const GUARDS = {
-  isNewerTerm: isNewer,
-  isStaleTerm: ({ context, event }: Guarded) => termOf(event) < context.currentTerm,
-  /** A granted pre-vote echoes the proposed term. Only a rejection carries the voter's term. */
-  isNewerRefusal: (it: Guarded) => {
-    return !(it.event as EventOf<'preVoteResult'>).isGranted && isNewer(it);
-  },
-  hasLiveLeader: ({ context, event }: Guarded) => {
-    const { isTransfer, now } = event as EventOf<'requestVote'>;
-    return !isTransfer && hasLiveLeader(context, now);
-  },
-  isElectionDue: isDue,
-  isPreVoteDue: (it: Guarded) => isDue(it) && it.context.options.preVote,
-  mayTakeOver: ({ context, event }: Guarded) => {
-    return termOf(event) === context.currentTerm && canCampaign(context);
-  },
-  isLeaderDead: ({ context, event }: Guarded) => {
-    const hint = event as EventOf<'leaderDown'>;
-    return hint.isCertain && isUsableHint(context, hint);
-  },
-  isLeaderSuspect: ({ context, event }: Guarded) => {
-    return isUsableHint(context, event as EventOf<'leaderDown'>);
-  },
-  isLeaderAnswer: ({ context, event }: Guarded) => {
-    return isLeaderAnswer(context, event as EventOf<'preVoteResult'>);
-  },
-  isBetterCandidate: ({ context, event }: Guarded) => {
-    return isBetterCandidate(context, event as EventOf<'preVote'>);
-  },
-  /** A follower that knows no leader may have just voted, and must let that election finish. */
-  isBetterSuccessor: ({ context, event }: Guarded) => {
-    return context.leaderId !== null && isBetterCandidate(context, event as EventOf<'preVote'>);
-  },
-  shouldWithdraw: ({ context, event }: Guarded) => {
-    return shouldWithdraw(context, event as EventOf<'preVote'>);
-  },
-  isRival: ({ context, event }: Guarded) => isRival(context, event as EventOf<'requestVote'>),
-  hasVotes: ({ context }: Guarded) => hasVotes(context),
-  lacksQuorum: ({ context, event }: Guarded) => {
-    return lacksQuorum(context, (event as EventOf<'heartbeatTimer'>).now);
-  },
-  isRemoved: ({ context }: Guarded) => isRemoved(context),
-  mayTransfer: ({ context, event }: Guarded) => {
-    return mayTransfer(context, event as EventOf<'transferRequested'>);
-  },
-  isTransferOver: ({ context }: Guarded) => isTransferOver(context),
-  isJoint: ({ context }: Guarded) => isJoint(configurationOf(context)),
-  isSimple: ({ context }: Guarded) => !isJoint(configurationOf(context)),
-  isCatchingUp: ({ context }: Guarded) => isCatchingUp(context),
-  hasCaughtUp: ({ context }: Guarded) => !isCatchingUp(context),
-  isReceiving: ({ context }: Guarded) => context.incoming !== null,
-  isNotReceiving: ({ context }: Guarded) => context.incoming === null,
-  hasBeenIdle: ({ context, event }: Guarded) => {
-    return hasBeenIdle(context, (event as EventOf<'heartbeatTimer'>).now);
-  },
-  isInSync: ({ context, event }: Guarded) => isInSync(context, event as EventOf<'sleep'>),
-  /** The replies to a leader's last heartbeat arrive after the leader has fallen asleep. */
-  isRejection: ({ event }: Guarded) => !(event as EventOf<'appendResult'>).isSuccess,
-  isLeaderMessage: ({ context, event }: Guarded) => {
-    return detectsSilence(context) && termOf(event) >= context.currentTerm;
-  },
-  isProbeAnswer: ({ context, event }: Guarded) => {
-    return isProbeAnswer(context, event as EventOf<'preVoteResult'>);
-  },
-  isLeaderLate: ({ context, event }: Guarded) => isLeaderLate(context, event.now),
-  isLeaderQuiet: ({ context, event }: Guarded) => isLeaderQuiet(context, event.now),
-  wasPaused: ({ context, event }: Guarded) => wasPaused(context, event.now),
-  isWatching: ({ context, event }: Guarded) => isWatching(context, event.now),
-  knowsNoLeader: ({ context }: Guarded) => context.leaderId === null,
-};
-
-function actionsOf(r: RaftReducers) {
-  return {
-    acceptAppend: on('appendEntries', r.acceptAppend),
-    acceptSnapshot: on('installSnapshot', r.acceptSnapshot),
-    adoptSurvey: on('votersSurveyed', r.adoptSurvey),
-    adoptTerm: on(['voteResult', 'preVoteResult', 'appendResult', 'snapshotResult'], r.adoptTerm),
-    answerPreVote: on('preVote', r.answerPreVote),
-    answerVote: on('requestVote', r.answerVote),
-    askPreVotes: on('*', r.askPreVotes),
-    askReads: on('readsRequested', r.askReads),
-    sendHeartbeats: on('heartbeatTimer', r.sendHeartbeats),
-    beginTransfer: on('transferRequested', r.beginTransfer),
-    campaign: on('*', r.campaign),
-    campaignNow: on('preVote', r.campaignNow),
-    catchUpDeferred: on('reserveTimer', r.catchUpDeferred),
-    countAppendResult: on('appendResult', r.countAppendResult),
-    countOwnDisk: on('persisted', r.countOwnDisk),
-    countPreVote: on('preVoteResult', r.countPreVote),
-    countSnapshotResult: on('snapshotResult', r.countSnapshotResult),
-    countVote: on('voteResult', r.countVote),
-    dropElectionTimer: on('electionTimer', r.dropElectionTimer),
-    failOnSecondLeader: on(['appendEntries', 'installSnapshot'], r.failOnSecondLeader),
-    follow: on('*', r.follow),
-    noteDurable: on('persisted', r.noteDurable),
-    propose: on('propose', r.propose),
-    rearmElection: on('electionTimer', r.rearmElection),
-    resetElectionTimeout: on('electionTimer', r.resetElectionTimeout),
-    refuse: on(['propose', 'readsRequested'], r.refuse),
-    refuseAdmin: on(['transferRequested', 'changeRequested'], r.refuseAdmin),
-    refuseTransfer: on('transferRequested', r.refuseTransfer),
-    refuseVote: on('requestVote', r.refuseVote),
-    rejectStaleAppend: on('appendEntries', r.rejectStaleAppend),
-    rejectStaleSnapshot: on('installSnapshot', r.rejectStaleSnapshot),
-    replaceLeader: on('leaderDown', r.replaceLeader),
-    resolveSplitVote: on('requestVote', r.resolveSplitVote),
-    suspectLeader: on(['leaderDown', 'silenceTimer'], r.suspectLeader),
-    trustLeader: on('preVoteResult', r.trustLeader),
-    withdraw: on('preVote', r.withdraw),
-    requestChange: on('changeRequested', r.requestChange),
-    stepDown: on('*', r.stepDown),
-    becomeLeader: on('*', r.becomeLeader),
-    takeSnapshot: on('snapshotTaken', r.takeSnapshot),
-    reportStatus: on('statusRequested', r.reportStatus),
-    fallAsleep: on(['heartbeatTimer', 'sleep'], r.fallAsleep),
-    resetIdleTime: on('wake', r.resetIdleTime),
-    trackIdleTime: on('heartbeatTimer', r.trackIdleTime),
-    wakeUp: on('*', r.wakeUp),
-    noteLeaderMessage: on(['appendEntries', 'installSnapshot'], r.noteLeaderMessage),
-    probeLateLeader: on('*', r.probeLateLeader),
-    learnDelay: on('preVoteResult', r.learnDelay),
-    rearmSilence: on('silenceTimer', r.rearmSilence),
-  };
-}
-
-/** Each `description` of a transition is the phrase on its arrow in the overview. */
-const HIGHER_TERM = 'sees higher term';
-const NEW_LEADER = 'finds leader or higher term';
-/** The overview lists a secondary transition under another arrow between the same states. */
-const secondary = { secondary: true };
-const stepsDown = { description: HIGHER_TERM, meta: secondary, target: '.follower' } as const;
-const deposed = { description: HIGHER_TERM, guard: 'isNewerTerm', target: 'follower' } as const;
-const takesOver = {
-  description: 'leader hands over',
-  meta: secondary,
-  guard: 'mayTakeOver',
-  target: 'candidate',
-} as const;
-
-const leads = [
-  { guard: 'isStaleTerm', actions: 'rejectStaleAppend' },
-  { description: NEW_LEADER, target: 'follower', actions: 'acceptAppend' },
-] as const;
-const sends = [
-  { guard: 'isStaleTerm', actions: 'rejectStaleSnapshot' },
-  { description: NEW_LEADER, target: 'follower', actions: 'acceptSnapshot' },
-] as const;
-const nextCampaign = [
-  {
-    description: 'election timeout',
-    guard: 'isPreVoteDue',
-    target: '.preCandidate',
-    reenter: true,
-    actions: 'resetElectionTimeout',
-  },
-  {
-    description: 'election timeout, pre-vote off',
-    // A node becomes a pre-candidate only if pre-vote is on.
-    meta: { from: ['follower', 'candidate'] },
-    guard: 'isElectionDue',
-    target: '.candidate',
-    reenter: true,
-    actions: 'resetElectionTimeout',
-  },
-  { actions: 'rearmElection' },
-] as const;
-
-const onRequest = { description: 'request', target: 'awake' } as const;
-const onMessage = { description: 'message from a peer', target: 'awake' } as const;
-const onSuspicion = { description: 'failure suspected', target: 'awake' } as const;
-
-const leaderMessage = { guard: 'isLeaderMessage', actions: 'noteLeaderMessage' } as const;
-const probeAnswer = { guard: 'isProbeAnswer', actions: 'learnDelay' } as const;
-const leaderWanted = {
-  description: 'leader is wanted',
-  guard: 'isLeaderQuiet',
-  target: 'probing',
-} as const;
-const leaderResponds = { description: 'leader responds', target: 'trusting' } as const;
-const onResponse = {
-  appendEntries: { ...leaderMessage, ...leaderResponds },
-  installSnapshot: { ...leaderMessage, ...leaderResponds },
-  preVoteResult: { ...probeAnswer, ...leaderResponds },
-} as const;
+  leaderMessage,
+  leaderWanted,
+  probeAnswer,
+  secondary,
+  takeOver,
+  toFollower,
+  trustOnResponse,
+  wakeOnMessage,
+  wakeOnRequest,
+  wakeOnSuspicion,
+  yieldToAppend,
+  yieldToNewerTerm,
+  yieldToSnapshot,
+} from './transitions.js';
 
 export const raftMachine = setup({
   types: {} as RaftTypes,
@@ -268,13 +47,13 @@ export const raftMachine = setup({
         preVote: { actions: 'answerPreVote' },
         requestVote: [
           { guard: 'hasLiveLeader', actions: 'refuseVote' },
-          { ...stepsDown, guard: 'isNewerTerm', actions: 'answerVote' },
+          { ...toFollower, guard: 'isNewerTerm', actions: 'answerVote' },
           { actions: 'answerVote' },
         ],
-        preVoteResult: { ...stepsDown, guard: 'isNewerRefusal', actions: 'adoptTerm' },
-        voteResult: { ...stepsDown, guard: 'isNewerTerm', actions: 'adoptTerm' },
-        appendResult: { ...stepsDown, guard: 'isNewerTerm', actions: 'adoptTerm' },
-        snapshotResult: { ...stepsDown, guard: 'isNewerTerm', actions: 'adoptTerm' },
+        preVoteResult: { ...toFollower, guard: 'isNewerRefusal', actions: 'adoptTerm' },
+        voteResult: { ...toFollower, guard: 'isNewerTerm', actions: 'adoptTerm' },
+        appendResult: { ...toFollower, guard: 'isNewerTerm', actions: 'adoptTerm' },
+        snapshotResult: { ...toFollower, guard: 'isNewerTerm', actions: 'adoptTerm' },
         persisted: { actions: 'noteDurable' },
         snapshotTaken: { actions: 'takeSnapshot' },
         statusRequested: { actions: 'reportStatus' },
@@ -283,7 +62,25 @@ export const raftMachine = setup({
         readsRequested: { actions: 'refuse' },
         transferRequested: { actions: 'refuseAdmin' },
         changeRequested: { actions: 'refuseAdmin' },
-        electionTimer: nextCampaign,
+        electionTimer: [
+          {
+            description: 'election timeout',
+            guard: 'isPreVoteDue',
+            target: '.preCandidate',
+            reenter: true,
+            actions: 'resetElectionTimeout',
+          },
+          {
+            description: 'election timeout, pre-vote off',
+            // A node becomes a pre-candidate only if pre-vote is on.
+            meta: { from: ['follower', 'candidate'] },
+            guard: 'isElectionDue',
+            target: '.candidate',
+            reenter: true,
+            actions: 'resetElectionTimeout',
+          },
+          { actions: 'rearmElection' },
+        ],
       },
       states: {
         follower: {
@@ -299,7 +96,7 @@ export const raftMachine = setup({
               { guard: 'isStaleTerm', actions: 'rejectStaleSnapshot' },
               { actions: 'acceptSnapshot' },
             ],
-            timeoutNow: takesOver,
+            timeoutNow: takeOver,
             leaderDown: [
               { guard: 'isLeaderDead', actions: 'replaceLeader', description: 'leader known dead' },
               {
@@ -330,11 +127,16 @@ export const raftMachine = setup({
             target: 'candidate',
           },
           on: {
-            appendEntries: leads,
-            installSnapshot: sends,
-            timeoutNow: takesOver,
+            appendEntries: yieldToAppend,
+            installSnapshot: yieldToSnapshot,
+            timeoutNow: takeOver,
             preVoteResult: [
-              { ...deposed, meta: secondary, guard: 'isNewerRefusal', actions: 'adoptTerm' },
+              {
+                ...yieldToNewerTerm,
+                meta: secondary,
+                guard: 'isNewerRefusal',
+                actions: 'adoptTerm',
+              },
               { actions: 'countPreVote' },
             ],
             preVote: [
@@ -359,10 +161,10 @@ export const raftMachine = setup({
           entry: 'campaign',
           always: { description: 'wins majority', guard: 'hasVotes', target: 'leader' },
           on: {
-            appendEntries: leads,
-            installSnapshot: sends,
+            appendEntries: yieldToAppend,
+            installSnapshot: yieldToSnapshot,
             voteResult: [
-              { ...deposed, meta: secondary, actions: 'adoptTerm' },
+              { ...yieldToNewerTerm, meta: secondary, actions: 'adoptTerm' },
               { actions: 'countVote' },
             ],
             requestVote: {
@@ -392,17 +194,20 @@ export const raftMachine = setup({
           on: {
             appendEntries: [
               { guard: 'isStaleTerm', actions: 'rejectStaleAppend' },
-              { ...deposed, actions: 'acceptAppend' },
+              { ...yieldToNewerTerm, actions: 'acceptAppend' },
               { actions: 'failOnSecondLeader' },
             ],
             installSnapshot: [
               { guard: 'isStaleTerm', actions: 'rejectStaleSnapshot' },
-              { ...deposed, actions: 'acceptSnapshot' },
+              { ...yieldToNewerTerm, actions: 'acceptSnapshot' },
               { actions: 'failOnSecondLeader' },
             ],
-            appendResult: [{ ...deposed, actions: 'adoptTerm' }, { actions: 'countAppendResult' }],
+            appendResult: [
+              { ...yieldToNewerTerm, actions: 'adoptTerm' },
+              { actions: 'countAppendResult' },
+            ],
             snapshotResult: [
-              { ...deposed, actions: 'adoptTerm' },
+              { ...yieldToNewerTerm, actions: 'adoptTerm' },
               { actions: 'countSnapshotResult' },
             ],
             persisted: { actions: ['noteDurable', 'countOwnDisk'] },
@@ -446,6 +251,7 @@ export const raftMachine = setup({
         },
       },
     },
+    // This region and the next are derived from the context, and apply in every role.
     membership: {
       description: 'The state of a membership change.',
       meta: { collapsed: true },
@@ -519,25 +325,25 @@ export const raftMachine = setup({
           entry: 'fallAsleep',
           exit: 'wakeUp',
           on: {
-            propose: onRequest,
-            readsRequested: onRequest,
-            transferRequested: onRequest,
-            changeRequested: onRequest,
-            votersSurveyed: onRequest,
-            appendEntries: onMessage,
+            propose: wakeOnRequest,
+            readsRequested: wakeOnRequest,
+            transferRequested: wakeOnRequest,
+            changeRequested: wakeOnRequest,
+            votersSurveyed: wakeOnRequest,
+            appendEntries: wakeOnMessage,
             appendResult: [
-              { ...onMessage, guard: 'isRejection' },
-              { ...onMessage, guard: 'isNewerTerm' },
+              { ...wakeOnMessage, guard: 'isRejection' },
+              { ...wakeOnMessage, guard: 'isNewerTerm' },
             ],
-            installSnapshot: onMessage,
-            snapshotResult: onMessage,
-            preVote: onMessage,
-            preVoteResult: onMessage,
-            requestVote: onMessage,
-            voteResult: onMessage,
-            timeoutNow: onMessage,
-            leaderDown: onSuspicion,
-            wake: onSuspicion,
+            installSnapshot: wakeOnMessage,
+            snapshotResult: wakeOnMessage,
+            preVote: wakeOnMessage,
+            preVoteResult: wakeOnMessage,
+            requestVote: wakeOnMessage,
+            voteResult: wakeOnMessage,
+            timeoutNow: wakeOnMessage,
+            leaderDown: wakeOnSuspicion,
+            wake: wakeOnSuspicion,
           },
         },
       },
@@ -570,7 +376,7 @@ export const raftMachine = setup({
           meta: { timers: { silence: 'learned' } },
           entry: 'probeLateLeader',
           on: {
-            ...onResponse,
+            ...trustOnResponse,
             silenceTimer: [
               { description: 'was paused', guard: 'wasPaused', actions: 'probeLateLeader' },
               {
@@ -591,12 +397,20 @@ export const raftMachine = setup({
         suspecting: {
           description: 'The leader is silent. This node grants votes, and campaigns in its turn.',
           always: { description: 'election begins', guard: 'knowsNoLeader', target: 'trusting' },
-          on: onResponse,
+          on: trustOnResponse,
         },
       },
     },
   },
 });
+
+interface RaftTypes {
+  context: RaftContext;
+  events: RaftEvent;
+  emitted: RaftEffect;
+  input: RaftInput;
+  tags: 'leads' | 'acceptsProposals';
+}
 
 /** Builds the statechart with other reducers. The simulator uses this to inject bugs. */
 export function createRaftMachine(reducers: RaftReducers): typeof raftMachine {

@@ -3,7 +3,7 @@
  * that the leader sends in chunks. A snapshot replaces the log only up to its index. Later entries
  * are kept if the log matches the snapshot (Raft Figure 13, receiver rule 6; F1).
  */
-import { answeredRound, follows } from './append.js';
+import { answeredRound, recognizeLeader } from './append.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
 import { afterReply, probeFrom, raiseMatch, recordReply } from './leadership.js';
 import {
@@ -149,7 +149,7 @@ export function rejectStaleSnapshot(
 
 export function acceptSnapshot(context: RaftContext, event: EventOf<'installSnapshot'>): Result {
   if (awaitsSurvey(context)) return [context, []];
-  const led = saveHardState(context, follows(context, event));
+  const led = saveHardState(context, recognizeLeader(context, event));
   return chain(led, (next) => receive(next, event));
 }
 

@@ -1,12 +1,12 @@
 /**
  * The state of a Raft node. It is plain data that survives `structuredClone`, and its size does not
- * depend on the number of entries. Persistent fields are written to disk before any message that
- * depends on them is sent (Raft Figure 2).
+ * depend on the number of entries. The paper's variables are in `figure-2.ts`.
  */
 import type { Reduced } from '../reducer.js';
 import type { Configuration, Membership, NodeId } from './configuration.js';
 import type { RaftEffect } from './effects.js';
-import { effectiveConfiguration, type Index, type LogMetadata, type Term } from './log-metadata.js';
+import type { FollowerIndexes, PersistentState, VolatileState } from './figure-2.js';
+import { effectiveConfiguration, type Index, type Term } from './log-metadata.js';
 import type { Micros, RaftEvent, Waiter } from './messages.js';
 
 /** Tuning options of the Raft protocol. Times are in microseconds. */
@@ -106,10 +106,8 @@ export const DEFAULT_OPTIONS: Required<RaftOptions> = {
   catchUpMicros: 10_000_000,
 };
 
-/** The leader's view of one follower. Invariant: `matchIndex < nextIndex`. */
-export interface Progress {
-  /** The highest entry known to match the leader's log and to be on the follower's disk. */
-  readonly matchIndex: Index;
+/** The leader's view of one follower. */
+export interface Progress extends FollowerIndexes {
   /**
    * The leader's round when `matchIndex` last grew. Messages of later rounds were sent after the
    * follower had those entries, so a follower that rejects one has lost them.
@@ -117,8 +115,6 @@ export interface Progress {
   readonly matchRound: number;
   /** Set once the follower is known to have lost entries that it acknowledged in this term. */
   readonly loss: DetectedLoss | null;
-  /** The next entry to send. In `replicate` mode it advances without waiting for replies. */
-  readonly nextIndex: Index;
   /**
    * `probe`: the leader looks for where the logs match, one message at a time. `replicate`: the
    * leader pipelines appends. `snapshot`: the follower needs compacted entries and is being sent a
@@ -291,26 +287,24 @@ export interface SilenceDetector {
 /** Entry `from` and all later entries are in records with this token or a later one. */
 export type PlacedEntries = readonly [from: Index, token: number];
 
-export interface RaftContext {
+export interface RaftContext extends PersistentState, VolatileState {
   readonly id: NodeId;
   readonly options: RaftOptions;
-  // Persistent on all nodes (Raft Figure 2).
-  readonly currentTerm: Term;
-  readonly votedFor: NodeId | null;
-  readonly log: LogMetadata;
-  // Volatile on all nodes.
-  readonly commitIndex: Index;
+
+  // Elections (`election.ts`).
   /** The leader of the current term, if known. */
   readonly leaderId: NodeId | null;
+  /** The nodes that granted the current vote or pre-vote. */
+  readonly votes: readonly NodeId[];
+  /** Set exactly while this node is the leader. */
+  readonly leader: LeaderState | null;
   /**
    * When the last message from a leader arrived. It is null if none has in this incarnation, or if
    * a failure hint has ended leader stickiness since then (`failover.ts`).
    */
   readonly contactAt: Micros | null;
-  /** The latest term whose leader is known to be dead; 0 if there is none. */
-  readonly deadTerm: Term;
-  /** The latest term for which this node has yielded to a better candidate, or 0. */
-  readonly outrankedTerm: Term;
+
+  // The election timeout (`timing.ts`).
   /** The randomized election timeout; null until the minimum timeout has passed (`timing.ts`). */
   readonly electionMicros: Micros | null;
   /**
@@ -320,9 +314,14 @@ export interface RaftContext {
   readonly electionDeadline: Micros;
   /** When the election timer fires; null if it is not set. It may fire before the deadline. */
   readonly electionTimerAt: Micros | null;
-  readonly silence: SilenceDetector;
-  /** The node has no timers, and relies on its host to detect failures (`sleep.ts`). */
-  readonly isAsleep: boolean;
+  /** Set while the local disk is slow enough to lengthen the election timeout (`timing.ts`). */
+  readonly slowDisk: SlowDisk | null;
+  /** The highest sync latency that voters reported in this election; 0 if none is slow. */
+  readonly votersSyncMicros: Micros;
+
+  // Writes in flight (`persistence.ts`).
+  /** The last entry that is on the local disk. */
+  readonly durableIndex: Index;
   /** The token of the latest write. Tokens increase within an incarnation. */
   readonly writtenToken: number;
   /** Log writes that are not yet durable, oldest first. */
@@ -331,23 +330,10 @@ export interface RaftContext {
   readonly placed: readonly PlacedEntries[];
   /** The token of the write that holds the current term and vote; null once it is durable. */
   readonly termToken: number | null;
-  /** Set while the local disk is slow enough to lengthen the election timeout (`timing.ts`). */
-  readonly slowDisk: SlowDisk | null;
-  /** The highest sync latency that voters reported in this election; 0 if none is slow. */
-  readonly votersSyncMicros: Micros;
-  /** The last entry that is on the local disk. */
-  readonly durableIndex: Index;
-  /**
-   * Set when this node has lost entries, or may have. The node votes only for a candidate whose log
-   * reaches this point, and campaigns only after its own log has reached it (`lost-entries.ts`).
-   */
-  readonly voteFloor: LogEnd | null;
-  /** The nodes that granted the current vote or pre-vote. */
-  readonly votes: readonly NodeId[];
   /** The token of the write that holds this node's vote for itself, until it is durable (A5). */
   readonly ballotToken: number | null;
-  /** Set exactly while this node is the leader. */
-  readonly leader: LeaderState | null;
+
+  // Snapshots (`snapshot.ts`, `retention.ts`).
   readonly incoming: Incoming | null;
   /**
    * The snapshots that are not yet durable, oldest first. After a crash, recovery may find any of
@@ -356,15 +342,26 @@ export interface RaftContext {
   readonly unsyncedSnapshots: readonly SnapshotWrite[];
   /** Set while a leader's log has entries only because a lagging follower needs them. */
   readonly retention: Retention | null;
+
+  // Failure detection and repair, which the paper does not have.
+  /** The latest term whose leader is known to be dead; 0 if there is none. */
+  readonly deadTerm: Term;
+  /** The latest term for which this node has yielded to a better candidate, or 0. */
+  readonly outrankedTerm: Term;
+  readonly silence: SilenceDetector;
+  /** The node has no timers, and relies on its host to detect failures (`sleep.ts`). */
+  readonly isAsleep: boolean;
+  /**
+   * Set when this node has lost entries, or may have. The node votes only for a candidate whose log
+   * reaches this point, and campaigns only after its own log has reached it (`lost-entries.ts`).
+   */
+  readonly voteFloor: LogEnd | null;
 }
 
 /** The state that a node starts with, recovered from its disk. */
-export interface RaftInput {
+export interface RaftInput extends PersistentState {
   readonly id: NodeId;
   readonly options: RaftOptions;
-  readonly currentTerm: Term;
-  readonly votedFor: NodeId | null;
-  readonly log: LogMetadata;
   readonly now: Micros;
   /** An unsigned 32-bit random number. */
   readonly draw: number;

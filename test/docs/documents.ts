@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 const PARTS = ['start', 'guides', 'operating', 'reference', 'inside'];
-const FOLDERS = ['.', 'examples', 'docs', ...PARTS.map((part) => `docs/${part}`)];
+const FOLDERS = ['.', 'examples', 'machines/raft', 'docs', ...PARTS.map((part) => `docs/${part}`)];
 
 /** Paths from the root, with `/`. */
 export const DOCUMENTS: readonly string[] = FOLDERS.flatMap((folder) => {
