@@ -9,8 +9,8 @@ import { join } from 'node:path';
 
 const ROOT = join(import.meta.dirname, '..');
 const EXAMPLES = join(ROOT, 'examples');
-/** Every build rewrites this file. */
-const BUILT = join(ROOT, 'dist/playground/index.html');
+/** Every build changes this folder. */
+const BUILT = join(ROOT, 'dist/stamps');
 
 function fail(message) {
   console.error(message);
@@ -20,7 +20,6 @@ function fail(message) {
 const names = readdirSync(EXAMPLES).filter((it) => existsSync(join(EXAMPLES, it, 'package.json')));
 const [name, ...rest] = process.argv.slice(2);
 if (!names.includes(name) || rest.length > 0) fail(`usage: npm run example ${names.join(' | ')}`);
-if (!existsSync(BUILT)) fail("Conclave is not built: run 'npm ci' first.");
 const project = join(EXAMPLES, name);
 
 /** Exits if the command fails. It runs in a shell, because npm is a script on Windows. */

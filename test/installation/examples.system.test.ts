@@ -1,21 +1,13 @@
 /** Runs each project of `examples/` with its documented command, in a copy of the working tree. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { freePorts, until } from '../store/bootstrap/fleet.js';
 import { inChromium, openBrowser } from '../tools/viz/chromium.js';
-import { commitWorkingTree, copyBuild, ROOT, run } from './forms.js';
+import { commitWorkingTree, copyInstallation, run } from './forms.js';
 
 file.setTimeout(0);
 
@@ -23,9 +15,8 @@ const folder = mkdtempSync(join(tmpdir(), 'conclave-examples-'));
 const clone = join(folder, 'clone');
 file.teardown(() => rmSync(folder, { recursive: true }));
 await commitWorkingTree(clone);
-// These two steps replace `npm ci`, which `smoke.system.test.ts` covers.
-copyBuild(clone);
-symlinkSync(join(ROOT, 'node_modules'), join(clone, 'node_modules'));
+// This replaces `npm ci`, which `smoke.system.test.ts` covers.
+copyInstallation(clone);
 // An earlier run has left these files.
 mkdirSync(join(clone, 'examples/mapreduce/out'));
 for (const name of ['out/mr-out-0', 'conclave.tgz']) {

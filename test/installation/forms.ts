@@ -1,6 +1,6 @@
 /** Installs the working tree in the three forms that users get, with the commands that they run. */
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
@@ -21,13 +21,26 @@ export async function run(cwd: string, program: string, ...words: string[]): Pro
   return (await promisify(execFile)(program, words, options)).stdout;
 }
 
-/** Commits the working tree, with its uncommitted changes, to a new repository. */
-export async function commitWorkingTree(repository: string): Promise<void> {
+export async function copyWorkingTree(folder: string): Promise<void> {
   const listed = await run(ROOT, 'git', 'ls-files', '-z', '-co', '--exclude-standard');
   for (const file of listed.split('\0')) {
     if (file === '' || !existsSync(join(ROOT, file))) continue;
-    cpSync(join(ROOT, file), join(repository, file));
+    cpSync(join(ROOT, file), join(folder, file));
   }
+}
+
+/** Gives a copy of the working tree the packages and the build that `npm ci` would. */
+export function copyInstallation(folder: string): void {
+  copyBuild(folder);
+  for (const name of ['test', 'drawings', 'stamps', 'tsconfig.tsbuildinfo']) {
+    cpSync(join(ROOT, 'dist', name), join(folder, 'dist', name), { recursive: true });
+  }
+  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+}
+
+/** Commits the working tree, with its uncommitted changes, to a new repository. */
+export async function commitWorkingTree(repository: string): Promise<void> {
+  await copyWorkingTree(repository);
   const author = ['-c', 'user.name=Test', '-c', 'user.email=test@example.com'];
   await run(repository, 'git', 'init');
   await run(repository, 'git', 'add', '.');

@@ -1,0 +1,143 @@
+/** Runs the real npm scripts and compiler on a tiny project, whose other build steps are fakes. */
+import { exec } from 'node:child_process';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { t as file, test } from 'tap';
+import { ROOT } from '../installation/forms.js';
+import { firstOrAll, HAS_REPEATS } from '../repeats.js';
+
+file.setTimeout(0);
+const UNTIMED = { timeout: 0 };
+
+const cwd = fs.mkdtempSync(join(tmpdir(), 'conclave-build-'));
+file.teardown(() => fs.rmSync(cwd, { recursive: true }));
+const at = (path: string): string => join(cwd, path);
+const jsonOf = (path: string) => JSON.parse(fs.readFileSync(join(ROOT, path), 'utf8'));
+const { scripts } = jsonOf('package.json');
+
+function write(path: string, text: string): void {
+  fs.mkdirSync(dirname(at(path)), { recursive: true });
+  fs.writeFileSync(at(path), text);
+}
+
+const OUTPUTS = {
+  msgpackr: 'dist/actors/codec/msgpackr.cjs',
+  'thread-modules': 'dist/thread-modules',
+  page: 'dist/playground/index.html',
+  bundles: 'dist/bundles/serve.cjs',
+  lua: 'dist/lua/lua5.1.wasm',
+  tap: 'dist/test/node_modules/tap/package.json',
+};
+for (const path of ['build', 'package.json']) {
+  fs.cpSync(join(ROOT, path), at(path), { recursive: true });
+}
+fs.symlinkSync(join(ROOT, 'node_modules'), at('node_modules'));
+for (const [name, output] of Object.entries(OUTPUTS)) {
+  const script = `import fs from 'node:fs';
+    console.log('step ${name}');
+    fs.cpSync('dist/machines/value.js', '${output}');
+    if (process.env.KILL_IN === '${name}') process.kill(process.ppid, 'SIGKILL');
+    if (process.env.FAIL_IN === '${name}') process.exit(1);`;
+  write(`build/${name}.mjs`, script);
+}
+const tsconfig = jsonOf('tsconfig.json');
+Object.assign(tsconfig.compilerOptions, { types: [], lib: ['ES5'] });
+write('tsconfig.json', JSON.stringify(tsconfig));
+write(
+  'src/cli/start.ts',
+  `import { value } from '../../machines/value.js';
+  declare const console: { log(it: unknown): void };
+  console.log(value);`,
+);
+
+/** Every version of the file has the same old time. */
+function save(value: string, more = ''): void {
+  write('machines/value.ts', `export const value: number = ${value};${more}`);
+  fs.utimesSync(at('machines/value.ts'), 1, 1);
+}
+
+function shell(command: string, env = {}) {
+  return promisify(exec)(command, { cwd, env: { ...process.env, NODE_OPTIONS: '', ...env } });
+}
+const start = (env = {}) => shell(scripts.start, env);
+
+test('a script builds after an edit and only then, with a clean stdout', UNTIMED, async (t) => {
+  for (const value of ['1', '2']) {
+    save(value);
+    t.equal((await start()).stdout, `${value}\n`);
+  }
+  fs.utimesSync(at('machines/value.ts'), new Date(), new Date());
+  for (const name of ['.#value.ts', 'value.ts~']) write(`machines/${name}`, 'a backup');
+  t.same(await start(), { stdout: '2\n', stderr: '' });
+});
+
+test('every script that needs the build stops at a compile error', UNTIMED, async (t) => {
+  save('"text"');
+  const stderr = /^machines\/value\.ts\(1,14\): error TS2322.*\nThe build failed\.\n$/m;
+  const names = Object.keys(scripts).filter((it) => !['clean', 'fix'].includes(it));
+  for (const name of names) t.match(scripts[name], /^node build\/if-stale\.mjs( |$)/, name);
+  for (const name of HAS_REPEATS ? names : ['start']) {
+    await t.rejects(shell(scripts[name]), { code: 1, stdout: /^$/, stderr }, name);
+  }
+  save('2');
+  t.equal((await start()).stdout, '2\n', 'the output of the failed build is replaced');
+});
+
+test('the build follows added, renamed and deleted files', UNTIMED, async (t) => {
+  const built = async (): Promise<string[]> => {
+    t.notMatch((await start()).stderr, /step (page|bundles)/, 'a test needs only the compiler');
+    return fs.readdirSync(at('dist/test')).filter((name) => name.endsWith('.js'));
+  };
+  write('test/a.ts', 'export {};');
+  t.same(await built(), ['a.js']);
+  fs.renameSync(at('test/a.ts'), at('test/b.ts'));
+  t.same(await built(), ['b.js']);
+  fs.rmSync(at('dist/test/b.js'));
+  t.same(await built(), ['b.js']);
+  fs.rmSync(at('test/b.ts'));
+  t.same(await built(), []);
+});
+
+test('undoing an edit after a failed or killed build restores the output', UNTIMED, async (t) => {
+  for (const env of firstOrAll([{ KILL_IN: 'bundles' }, { FAIL_IN: 'bundles' }])) {
+    save('3');
+    await t.rejects(start(env));
+    save('2');
+    t.equal((await start()).stdout, '2\n');
+    t.match(fs.readFileSync(at(OUTPUTS.bundles), 'utf8'), 'value = 2');
+  }
+});
+
+test('undoing an edit after a killed compiler restores the output', UNTIMED, async (t) => {
+  fs.renameSync(at('node_modules'), at('packages'));
+  const killed = `require('fs').writeFileSync('dist/machines/value.js', 'export const val');
+    process.kill(process.pid, 'SIGKILL');`;
+  write('node_modules/typescript-7/bin/tsc', killed);
+  save('3');
+  await t.rejects(start(), { code: 1, stderr: /The compiler did not finish/ });
+  fs.rmSync(at('node_modules'), { recursive: true });
+  fs.renameSync(at('packages'), at('node_modules'));
+  save('2');
+  t.equal((await start()).stdout, '2\n');
+});
+
+test('two scripts at once share one build', UNTIMED, async (t) => {
+  save('4');
+  const [first, second] = await Promise.all([start(), start()]);
+  t.equal(first.stdout + second.stdout, '4\n4\n');
+  t.same((first.stderr + second.stderr).match(/step page/g), ['step page']);
+});
+
+test('unused code fails the check, but not the build', UNTIMED, async (t) => {
+  const unused = `import { value as a, value as b } from './value.js';
+    const c = (d: number) => 1; type E = 1; const { f, g } = { f: 1, g: 1 };`;
+  save('5', unused);
+  t.equal((await start()).stdout, '5\n');
+  t.match(await shell(scripts.check).catch(({ stdout }) => stdout), /'c' is declared but/);
+  save('6');
+  await shell('node node_modules/typescript-7/bin/tsc');
+  save('5', unused);
+  t.equal((await start()).stdout, '5\n', 'a run of the compiler alone is noticed');
+});
