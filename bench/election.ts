@@ -460,7 +460,7 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name' | 'samples
     ...(option('staggered') === 0 ? [] : ['staggered timeouts']),
   ];
   const variant = extras.length === 0 ? 'plain Raft' : extras.join(', ');
-  const serve = `serve: as shipped (${SERVE.nodes} nodes, pre-vote, ${rangeName(SERVE)} timeouts).`;
+  const serve = `serve: one process, ${SERVE.nodes} nodes, pre-vote, ${rangeName(SERVE)} timeouts.`;
   return [
     `${serve} A killed thread is detected at once.`,
     `paper setup: ${PAPER_NODES} nodes, ${variant}, on threads. The paper's broadcasts took 15 ms.`,

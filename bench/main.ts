@@ -284,11 +284,17 @@ async function runUntilDeadline(job: Job, output: BenchOutput) {
   const { benchmark, settings, deadline } = job;
   if (deadline === undefined) return runWithProgress(job, output);
   const signal = AbortSignal.any([settings.signal, deadline]);
+  let step = benchmark.name;
+  const progress = (message: string): void => {
+    step = message;
+    output.progress(message);
+  };
   try {
-    return await runWithProgress({ ...job, settings: { ...settings, signal } }, output);
+    const limited = { ...job, settings: { ...settings, signal } };
+    return await runWithProgress(limited, { ...output, progress });
   } catch (error) {
     if (settings.signal.aborted || !deadline.aborted) throw error;
-    output.warn?.(`no time was left for ${benchmark.name}; run 'bench ${benchmark.name}' alone`);
+    output.warn?.(`time ran out during '${step}'; run 'bench ${benchmark.name}' alone`);
     return undefined;
   }
 }

@@ -195,7 +195,7 @@ async function measureIdle(targets: readonly Target[], ms: number, context: RunC
 
 /**
  * Measures the first writes after the start. If the first system cannot finish them within `ms`,
- * the others run only as many as it did, and the table shows that number.
+ * the others run only as many as it did.
  */
 async function measureCold(targets: readonly Target[], ms: number, context: RunContext) {
   const results = new Map<TargetCase, Measurement>();
@@ -206,7 +206,7 @@ async function measureCold(targets: readonly Target[], ms: number, context: RunC
     context.progress(name);
     await target.generator.run(load, limit, result);
     limit = { ms: Infinity, operations: result.count };
-    const label = `write, first ${result.count.toLocaleString('en-US')}`;
+    const label = `write, first ≤${COLD_WRITES.toLocaleString('en-US')}`;
     results.set({ ...caseFor(target, load, context), name, label }, result);
   }
   return results;

@@ -46,13 +46,18 @@ function quantity(label: string, summary: Summary, unit: string): Quantity {
   return { label, value: summary.median, text: number + suffix };
 }
 
+/** Conclave's speed relative to etcd, as the median of the ratios within each run. */
+function ratioRow(rows: Rows, name: string): ReportedRow | undefined {
+  return rows.get(`etcd: ${name.replace(/, median$/, '')}, ratio`);
+}
+
 /** Returns both systems' figures for a row. `name` lacks the prefix of the system. */
 function figuresOf(rows: Rows, name: string): Pick<Headline, 'ours' | 'etcd'> | undefined {
   const [own, other] = [rows.get(`conclave: ${name}`), rows.get(`etcd: ${name}`)];
   if (own === undefined) return undefined;
   const ours = quantity('Conclave', own, own.unit);
   if (other === undefined) return { ours };
-  const row = rows.get(`etcd: ${name.replace(/, median$/, '')}, ratio`);
+  const row = ratioRow(rows, name);
   const ratio = row?.cell?.ratio ? formatRatio(row, row.cell.ratio, 'etcd') : MISSING;
   const etcd = quantity(other.cell?.group ?? 'etcd', other, other.unit);
   return { ours, etcd: { ...etcd, ratio, isFaster: (row?.median ?? 1) < 1 } };
@@ -120,6 +125,8 @@ function lossesToEtcd(rows: Rows): string[] {
       [loadName('SET', clients), `writes with ${counted(clients, 'client')}`],
       [loadName('GET', clients), `reads with ${counted(clients, 'client')}`],
     ]),
+    [`${loadName('SET', HEADLINE_CLIENTS)}, p99`, 'p99 write latency'],
+    [`${loadName('GET', HEADLINE_CLIENTS)}, p99`, 'p99 read latency'],
     ['SET, cold start', 'the first writes after a start'],
     ...Object.entries(FAULTS).map(([fault, event]) => [
       `${fault}, median`,
@@ -131,12 +138,13 @@ function lossesToEtcd(rows: Rows): string[] {
   const losses = subjects.flatMap(([name = '', subject = '']) => {
     const { ours, etcd } = figuresOf(rows, name) ?? {};
     if (ours === undefined || etcd === undefined) return [];
-    const behind = ours.text.endsWith('/s') ? etcd.value / ours.value : ours.value / etcd.value;
-    const isLoss = behind > LOSS_FACTOR && ours.text !== etcd.text;
-    return isLoss ? [{ subject, figures: `${ours.text} against ${etcd.text}` }] : [];
+    // The rows without a ratio are costs, where less is better.
+    const speed = ratioRow(rows, name)?.median ?? etcd.value / ours.value;
+    const figures = ours.text === etcd.text ? '' : ` (${ours.text} against ${etcd.text})`;
+    return speed < 1 / LOSS_FACTOR ? [{ subject, figures }] : [];
   });
   const hasFigures = losses.length <= LOSSES_WITH_FIGURES_MAX;
-  return losses.map(({ subject, figures }) => (hasFigures ? `${subject} (${figures})` : subject));
+  return losses.map(({ subject, figures }) => (hasFigures ? subject + figures : subject));
 }
 
 /** Returns one sentence on where Conclave loses. Without another system, it names the costs. */

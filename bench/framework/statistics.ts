@@ -75,13 +75,15 @@ export function formatNumber(value: number): string {
 
 /**
  * Formats a median with no more digits than the runs support. The last digit is no finer than the
- * first digit of half their range, and a third digit needs runs that agree within 1%.
+ * first digit of half their range, and a third digit needs runs that agree within 1%. A single
+ * digit is used only if the result lies within the range.
  */
 export function formatMedian({ median, min, max }: Summary, digitsMax = 3): string {
   if (median === 0) return '0';
   const error = (max - min) / 2;
   const magnitude = (value: number): number => Math.floor(Math.log10(Math.abs(value)));
-  const coarse = magnitude(median) > magnitude(error) ? 2 : 1;
+  const rounded = Number(median.toPrecision(1));
+  const coarse = magnitude(median) > magnitude(error) || rounded < min || rounded > max ? 2 : 1;
   const digits = Math.min(digitsMax, error < 0.01 * Math.abs(median) ? 3 : coarse);
   return median.toLocaleString('en-US', {
     minimumSignificantDigits: Number.isInteger(median) ? 1 : digits,

@@ -80,3 +80,16 @@ test('bench report: without etcd it has four full cards, and compares with nothi
   t.match(page, '2026-01-02 03:04 UTC');
   t.notMatch(page, /etcd|undefined|NaN/);
 });
+
+test('bench summary: the sentence agrees with the ratio when the speed drifts', async (t) => {
+  const run = (ours: number, theirs: number) => compared('SIGKILL', 'times', ours, theirs);
+  const report = await reportOfRuns([run(120, 100), run(200, 250), run(360, 300)], {
+    name: 'failover',
+  });
+  t.match(summaryText([report], 100), /loses to etcd in failover after a kill/);
+});
+
+test('bench summary: a rounded figure lies within the range of its runs', async (t) => {
+  const runs = [130, 149, 700].map((ms) => compared('SIGKILL', 'times', ms, 1000));
+  t.match(summaryText([await reportOfRuns(runs, { name: 'failover' })], 100), ' 150 ms ');
+});

@@ -30,7 +30,7 @@ test('bench --overview: prints three results on one screen, and writes a report'
     }
   }
   t.match(stdout, /etcd \d+\.\d+\.\d+ .* Redis \d+\.\d+\.\d+/, 'the versions are named');
-  t.match(stdout, /^write, first \d.*× etcd .*× Redis$/m);
+  t.match(stdout, /^write, first ≤\d.*× etcd .*× Redis$/m);
   t.match(stdout, /^idle, all processes( +\d[\d.,]*){6}$/m);
   t.match(stdout, /^serve, leader killed +\d/m);
   t.match(stdout, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603$/m);
