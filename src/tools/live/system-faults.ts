@@ -50,6 +50,8 @@ export async function applyAction(
       network.heal();
       return network.setAll(PLAIN_LINK);
     case 'jump':
+    case 'dropMessage':
+    case 'delayMessage':
     case 'ask':
       throw new RangeError(`'${action.type}' works only in simulated runs`);
   }

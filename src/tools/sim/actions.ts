@@ -29,6 +29,10 @@ export type SimAction =
   | { readonly type: 'mend'; readonly from: Address; readonly to: Address }
   | { readonly type: 'slow'; readonly from: Address; readonly to: Address; readonly micros: Micros }
   | { readonly type: 'lose'; readonly from: Address; readonly to: Address; readonly ppm: number }
+  /** Loses one message, unless it has already arrived. `message` is its id in the trace. */
+  | { readonly type: 'dropMessage'; readonly message: number }
+  /** Postpones one message, unless it has already arrived. Later messages overtake it. */
+  | { readonly type: 'delayMessage'; readonly message: number; readonly micros: Micros }
   /** Cuts all links between different groups, and restores the links within each group. */
   | { readonly type: 'partition'; readonly groups: readonly (readonly Address[])[] }
   /** Restores all links to their initial, fault-free settings. */
@@ -70,7 +74,7 @@ export interface DrivenRun {
  */
 export const EVERYBODY = '*';
 
-/** Applies an action now. Throws a RangeError if the action names an unknown actor. */
+/** Applies an action now. Throws a RangeError if it names an unknown actor or message. */
 export function perform(sim: Simulation, run: ScenarioRun, action: SimAction): void {
   check(sim, action);
   note(sim, action);
@@ -116,6 +120,8 @@ const PERFORM: Rows = {
     choices.filter = filter && ((choice) => choice.source === 'loss' || filter(choice));
     forLinks(sim, action, (from, to) => sim.network.setLink(from, to, { dropPpm }));
   },
+  dropMessage: ({ message }, sim) => sim.dropMessage(message),
+  delayMessage: ({ message, micros }, sim) => sim.delayMessage(message, micros),
   ask: ({ request }, _, run) => {
     if (run.ask === undefined) throw new RangeError('this scenario takes no requests');
     run.ask(request);
@@ -129,6 +135,12 @@ const PERFORM: Rows = {
 function check(sim: Simulation, action: SimAction): void {
   if ('actor' in action) sim.actor(action.actor);
   if ('from' in action) linksOf(sim, action);
+  if ('message' in action && !(isCount(action.message) && action.message < sim.messageCount)) {
+    throw new RangeError(`message ${action.message} has not been sent`);
+  }
+  if (action.type === 'delayMessage' && !isMicros(action.micros)) {
+    throw new RangeError(`a delay must be a whole number from 0 to ${MICROS_MAX} µs`);
+  }
   if (action.type !== 'partition') return;
   const names = action.groups.flat();
   const all = sim.names();
@@ -189,6 +201,8 @@ const FIELDS: Readonly<Record<SimAction['type'], Readonly<Record<string, Check>>
   mend: { from: isName, to: isName },
   slow: { from: isName, to: isName, micros: isMicros },
   lose: { from: isName, to: isName, ppm: isPpm },
+  dropMessage: { message: isCount },
+  delayMessage: { message: isCount, micros: isMicros },
   partition: { groups: (it) => Array.isArray(it) && it.length <= NAME_CHARS && it.every(isNames) },
   heal: {},
   ask: { request: (it) => isObject(it) && typeof (it as { type?: unknown }).type === 'string' },

@@ -197,6 +197,21 @@ export class Simulation {
     this.#wire.repeat(flight, delayMicros);
   }
 
+  /** Loses the message with this id in the trace, unless it has already arrived. */
+  dropMessage(message: number): void {
+    this.#wire.drop(message);
+  }
+
+  /** Postpones the message with this id in the trace, unless it has already arrived. */
+  delayMessage(message: number, micros: Micros): void {
+    this.#wire.delay(message, micros);
+  }
+
+  /** The number of messages sent so far. Their ids count from 0. */
+  get messageCount(): number {
+    return this.#wire.messageCount;
+  }
+
   /** The time by which all messages now in flight will have arrived. */
   get lastArrivalAt(): Micros {
     return Math.max(this.now, this.#wire.lastArrivalAt);

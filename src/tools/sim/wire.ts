@@ -72,6 +72,10 @@ export class Wire implements Directory {
   readonly #clogs = new Map<number, Micros>();
   /** Links that are cut permanently. */
   readonly #severed = new Set<number>();
+  /** The ids of the messages that `drop` has chosen. */
+  readonly #dropped = new Set<number>();
+  /** The total time that `delay` has added to a message, by its id. */
+  readonly #delays = new Map<number, Micros>();
   readonly #watchers: ((envelope: Envelope) => void)[] = [];
   readonly #arrivalWatchers: ((envelope: Envelope) => void)[] = [];
   readonly #flightWatchers: ((flight: Flight) => void)[] = [];
@@ -164,6 +168,21 @@ export class Wire implements Directory {
     this.#kernel.sometimes('net: old message again');
     const { from, to } = envelope;
     this.#carry(delayMicros, this.idOf(from), this.idOf(to), message, envelope, undefined);
+  }
+
+  /** Loses every copy of the message that is still in flight, at the time of its arrival. */
+  drop(message: number): void {
+    this.#dropped.add(message);
+  }
+
+  /** Postpones every copy of the message that is still in flight. Later messages overtake it. */
+  delay(message: number, micros: Micros): void {
+    this.#delays.set(message, (this.#delays.get(message) ?? 0) + micros);
+  }
+
+  /** The number of messages sent so far, which is also the id of the next message. */
+  get messageCount(): number {
+    return this.#messageCount;
   }
 
   /** The latest arrival time scheduled so far. */
@@ -280,8 +299,17 @@ export class Wire implements Directory {
     return tie;
   }
 
-  #arrive(fromId: number, toId: number, id: number, envelope: Envelope): void {
-    const reason = this.#admit(fromId, toId, envelope);
+  /** `waited` is the part of the message's added delay that has already passed. */
+  #arrive(fromId: number, toId: number, id: number, envelope: Envelope, waited: Micros = 0): void {
+    const delay = this.#delays.size === 0 ? 0 : (this.#delays.get(id) ?? 0);
+    if (delay > waited) {
+      const at = this.#kernel.now + delay - waited;
+      this.#lastArrivalAt = Math.max(this.#lastArrivalAt, at);
+      this.#kernel.at(at, () => this.#arrive(fromId, toId, id, envelope, delay));
+      return;
+    }
+    const isDropped = this.#dropped.size > 0 && this.#dropped.has(id);
+    const reason = isDropped ? 'loss' : this.#admit(fromId, toId, envelope);
     const { hash } = this.#kernel;
     hash.fold(reason === undefined ? 1 : 2);
     hash.foldInteger(this.#kernel.now);
