@@ -42,10 +42,10 @@ test('newcomer: steps back through Figure 8, by keyboard', inChromium, async (t)
   await page.keyboard.press('Enter');
   const next = page.locator('#story-next:focus');
   const story = page.locator('.story');
-  while ((await next.textContent()) !== 'Restart story') {
+  while ((await next.textContent()) !== 'Next story') {
     const shown = await story.innerHTML();
     await page.keyboard.press('Enter');
-    // Wait for the update. Another key press before it would skip ahead or restart the story.
+    // Wait for the update. Another key press before it would skip ahead or leave the story.
     while ((await story.innerHTML()) === shown) await page.waitForTimeout(20);
   }
   await page

@@ -107,7 +107,7 @@ test("page: the playground's views and actions work from a file", inChromium, as
   await page.locator('#tab-figures').click();
   await page.locator('.inspector th', { hasText: 'messages sent' }).waitFor();
 
-  t.same(await page.evaluate(`localStorage.length`), 0);
+  t.same(await page.evaluate('Object.keys(localStorage)'), ['conclave-visited']);
   await page.locator('#theme').click();
   t.equal(await page.locator('html').getAttribute('data-theme'), 'light');
   await page.locator('#help').click();

@@ -6,6 +6,7 @@ interface Detail {
   readonly from?: Address;
   readonly to?: Address;
   readonly micros?: Micros;
+  readonly message?: number;
   readonly ppm?: number;
   readonly crash?: string;
   readonly groups?: readonly (readonly Address[])[];
@@ -33,6 +34,10 @@ const TEXTS: Readonly<Record<string, Text>> = {
   cut: (detail) => `${linkText(detail)} ${be(detail)} cut`,
   mend: (detail) => `${linkText(detail)} ${be(detail)} up again`,
   mended: (detail) => `${linkText(detail)} ${be(detail)} up again`,
+  dropMessage: ({ message }) => `message ${message} is dropped`,
+  delayMessage: ({ message, micros = 0 }) => {
+    return `message ${message} is delayed by ${durationText(micros)}`;
+  },
   partition: apart,
   heal: () => 'all links are restored to their initial settings',
   healed: () => 'all links are up again',

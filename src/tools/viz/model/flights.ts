@@ -31,6 +31,15 @@ export interface Flight {
   payload: Uint8Array | undefined;
 }
 
+/** A drop or a delay that the user has applied to one message. */
+interface MessageFault {
+  readonly flight: Flight;
+  /** The position just after the fault event. */
+  readonly position: number;
+  /** The added delay, or undefined for a drop. */
+  readonly micros: Micros | undefined;
+}
+
 type MessageEvent = Extract<TraceEvent, { type: 'send' | 'deliver' | 'drop' }>;
 
 /** How long a message that is dropped at its sender stays visible. */
@@ -51,6 +60,7 @@ export class Flights {
   readonly #open = new Map<number, Flight[]>();
   /** Deliver and drop events that arrived before their send event, by message number. */
   readonly #early = new Map<number, Exclude<MessageEvent, { type: 'send' }>>();
+  #faults: MessageFault[] = [];
   #longestMicros = LOSS_SHOWN_MICROS;
 
   get all(): readonly Flight[] {
@@ -111,6 +121,24 @@ export class Flights {
     copies.push(copy);
   }
 
+  /** Records a fault event if it drops or delays one message. */
+  noteFault({ fault, detail }: Extract<TraceEvent, { type: 'fault' }>, position: number): void {
+    if (fault !== 'dropMessage' && fault !== 'delayMessage') return;
+    const { message, micros } = detail as { message: number; micros?: Micros };
+    for (const flight of this.#open.get(message) ?? []) {
+      this.#faults.push({ flight, position, micros });
+      this.#moveArrival(flight, micros ?? 0);
+    }
+  }
+
+  /** Whether the message has arrived or is lost. The user's drop precedes its drop event. */
+  hasEnded(flight: Flight, position: number): boolean {
+    if (flight.endPosition <= position) return true;
+    return this.#faults.some((it) => {
+      return it.flight === flight && it.micros === undefined && it.position <= position;
+    });
+  }
+
   /** Returns the messages in flight at the position and those just lost, newest first. */
   inFlightAt(position: number, time: Micros, limit: number): Flight[] {
     const found: Flight[] = [];
@@ -118,7 +146,7 @@ export class Flights {
       if (found.length >= limit || flight.sentAt < time - this.#longestMicros) break;
       const isLost = flight.end === 'loss' || flight.end === 'cut';
       const isShown = isLost && isLostAtOnce(flight) && time < flight.sentAt + LOSS_SHOWN_MICROS;
-      if (flight.endPosition > position || isShown) found.push(flight);
+      if (!this.hasEnded(flight, position) || isShown) found.push(flight);
     }
     return found;
   }
@@ -151,6 +179,10 @@ export class Flights {
   }
 
   truncate(length: number): void {
+    for (const { flight, position, micros = 0 } of this.#faults) {
+      if (position > length) this.#moveArrival(flight, -micros);
+    }
+    this.#faults = this.#faults.filter(({ position }) => position <= length);
     this.#all = this.#all.filter(({ sentPosition }) => sentPosition <= length);
     this.#open.clear();
     this.#early.clear();
@@ -160,6 +192,12 @@ export class Flights {
       flight.end = undefined;
       getOrAdd(this.#open, flight.message, () => []).push(flight);
     }
+  }
+
+  #moveArrival(flight: Flight, micros: Micros): void {
+    if (flight.arrivesAt === undefined) return;
+    flight.arrivesAt += micros;
+    this.#longestMicros = Math.max(this.#longestMicros, flight.arrivesAt - flight.sentAt);
   }
 
   #close(

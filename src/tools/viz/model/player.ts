@@ -141,7 +141,9 @@ export class Player extends Playback {
       this.#session.act(placed.action);
     }
     this.#session.goTo(step, this.#session.now);
-    recording.truncate(recording.endOfStep(step));
+    // The events of a discarded action count toward the simulator step before that action.
+    const discardedFrom = this.#actionPositions[actions.length] ?? recording.length;
+    recording.truncate(Math.min(recording.endOfStep(step), discardedFrom));
     this.#actionPositions = positions;
     recording.isMuted = false;
     // Run the simulator steps up to the time shown. They record no trace events.

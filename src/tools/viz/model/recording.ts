@@ -258,6 +258,7 @@ export class Recording implements Recorder {
         this.#mark('violation', event, position, violationText(event));
         break;
       case 'fault':
+        if (this.#sim !== undefined) this.flights.noteFault(event, position);
         this.#mark('fault', event, position, `${event.fault} ${actor}`.trim());
         if (this.#sim === undefined && this.#faultLinks.note(event.fault, actor, event.detail)) {
           this.#links.set(position, this.#faultLinks.views([...this.actors, ...this.endpoints]));

@@ -34,8 +34,7 @@ export function toHash({ setup, driven }: SharedRun): string {
  * anything malformed throws a `ConclaveError`.
  */
 export function fromHash(text: string): SharedRun | undefined {
-  if (text.length > HASH_CHARS) throw new ConclaveError('INPUT', 'the link is too long');
-  const parts = new URLSearchParams(text);
+  const parts = partsOf(text);
   const name = parts.get('scenario');
   if (name === null) return undefined;
   const { name: scenario } = findScenario(name);
@@ -51,7 +50,6 @@ export function fromHash(text: string): SharedRun | undefined {
   }
   const bug = parts.get('bug');
   const settings = parts.get('settings');
-  const run = parts.get('run');
   const keep = parts.get('keep');
   const variant = parts.get('variant');
   const duration = parts.get('duration');
@@ -67,8 +65,19 @@ export function fromHash(text: string): SharedRun | undefined {
       ...(duration !== null && { durationMicros: Number(duration) }),
       ...(settings !== null && { settings: parse(settings) as Record<string, number | boolean> }),
     },
-    driven: run === null ? undefined : readDriven(parse(run)),
+    driven: drivenFrom(text),
   };
+}
+
+/** Returns the user's actions in a fragment. Throws a `ConclaveError` if they are malformed. */
+export function drivenFrom(text: string): DrivenRun | undefined {
+  const run = partsOf(text).get('run');
+  return run === null ? undefined : readDriven(parse(run));
+}
+
+function partsOf(text: string): URLSearchParams {
+  if (text.length > HASH_CHARS) throw new ConclaveError('INPUT', 'the link is too long');
+  return new URLSearchParams(text);
 }
 
 function parse(text: string): unknown {

@@ -13,6 +13,7 @@ import { h, set } from './dom.js';
 import { focusedGroup, isAboutJob } from './focus.js';
 import { isJobRunning, jobActions } from './job-actions.js';
 import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
+import { messageActions, nextMessageButton } from './message-actions.js';
 import {
   ask,
   gidOf,
@@ -119,7 +120,7 @@ function keyOf(app: App): string {
       ? [recording.stateOf(selection.actor, position).status, isVoter(app, selection.actor)]
       : '';
   const { type, ...rest } = selection;
-  const named = type === 'message' ? '' : JSON.stringify(rest);
+  const named = type === 'message' ? selection.flight.message : JSON.stringify(rest);
   return [
     type,
     named,
@@ -140,6 +141,7 @@ function contentOf(app: App): (HTMLElement | string)[] {
   if (selection.type === 'actor') return actorActions(app, selection.actor);
   if (selection.type === 'shard' && canAsk(app)) return shardActions(app, selection.shard);
   if (selection.type === 'link') return linkActions(app, selection);
+  if (selection.type === 'message' && app.simulated) return messageActions(app, selection.flight);
   return systemActions(app);
 }
 
@@ -185,8 +187,9 @@ function systemActions(app: App): (HTMLElement | string)[] {
   const isJob = isAboutJob(app) && isJobRunning(app);
   const isStore = shards !== undefined && canAsk(app) && !isJob;
   const canMove = isStore && shards.groups.length > 1;
+  const target = isStore ? ', a shard' : app.simulated ? ', a message' : '';
   return [
-    h('span', { class: 'hint' }, `Click a node${isStore ? ', a shard' : ''} or a link, or`),
+    h('span', { class: 'hint' }, `Click a node${target} or a link, or`),
     ...(isAboutJob(app) ? jobActions(app) : []),
     ...(canMove ? [moveButton(app)] : []),
     ...(hasRaftNodes(app) ? [killLeader(app)] : []),
@@ -196,6 +199,7 @@ function systemActions(app: App): (HTMLElement | string)[] {
     ...(canPropose(app) ? [actionButton('propose', 'C', () => propose(app))] : []),
     ...(canRunJob(app) ? [actionButton('run a MapReduce job', undefined, () => runJob(app))] : []),
     actionButton('heal all', 'H', () => healAll(app)),
+    ...(app.level === undefined ? [] : [nextMessageButton(app)]),
   ];
 }
 

@@ -12,8 +12,9 @@ import { Player, type Setup } from '../model/player.js';
 import type { Chosen } from '../model/shared-moment.js';
 import { checkHistories, type Verdict } from '../model/verdict.js';
 import { type Broken, brokenAt } from '../model/violation.js';
+import { type Level, LevelPlayer } from '../stories/level.js';
 import type { Going, StoryRun } from '../stories/story-run.js';
-import { button } from './dom.js';
+import { button, byId } from './dom.js';
 
 export type Selection =
   | Exclude<Chosen, { type: 'message' }>
@@ -77,11 +78,21 @@ export class App {
   constructor(player: Playback, status: HTMLElement) {
     this.player = player;
     this.#status = status;
+    // Messages go above the playback controls, whose height depends on the window's width.
+    const transport = byId('transport');
+    new ResizeObserver(() => {
+      status.style.marginBottom = `${transport.offsetHeight}px`;
+    }).observe(transport);
   }
 
   /** The player, if the run is simulated. */
   get simulated(): Player | undefined {
     return this.player instanceof Player ? this.player : undefined;
+  }
+
+  /** The open "find the bug" level, if any. */
+  get level(): Level | undefined {
+    return this.player instanceof LevelPlayer ? this.player.level : undefined;
   }
 
   /** The latest invariant violation up to the moment shown. */
@@ -199,7 +210,8 @@ export class App {
       this.notify('There is nothing to undo.');
       return;
     }
-    this.open(before.setup, before.driven);
+    if (this.level === undefined) this.open(before.setup, before.driven);
+    else this.show(new LevelPlayer(this.level, before.driven));
     this.player.seekMoment(before.position, before.time);
     this.notify('The previous run is restored.');
   }
@@ -236,9 +248,6 @@ export class App {
   /** Shows a message in the status line for a few seconds. Screen readers announce it. */
   notify(text: string, { offer, isPersistent = false }: NoticeOptions = {}): void {
     this.#status.replaceChildren(text, offer ?? '');
-    // The message goes above the playback controls, whose height depends on the window's width.
-    const top = document.getElementById('transport')?.getBoundingClientRect().top ?? innerHeight;
-    this.#status.style.marginBottom = `${Math.max(0, innerHeight - top)}px`;
     this.#status.classList.add('shown');
     window.clearTimeout(this.#statusTimer);
     if (isPersistent) return;

@@ -14,6 +14,7 @@ import {
 } from './actions-bar.js';
 import type { App } from './app.js';
 import { actBothWays } from './link-actions.js';
+import { delayMessage, dropMessage, selectNextMessage } from './message-actions.js';
 import { share } from './moment.js';
 import { readShard } from './shard-actions.js';
 
@@ -51,6 +52,9 @@ const KEYS: Readonly<Record<string, Key>> = {
     else onActor(read)(app);
   },
   c: (app) => propose(app, app.selection.type === 'actor' ? app.selection.actor : undefined),
+  n: selectNextMessage,
+  d: dropMessage,
+  w: delayMessage,
   h: healAll,
   u: (app) => app.undo(),
   s: (app) => void share(app),
@@ -81,6 +85,8 @@ export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['C, R', 'propose a command; read (on a shard: write; read)'],
   ['A, L', 'add or remove the node as a member; make it the leader'],
   ['X', 'cut the selected link'],
+  ['N', 'pause at the next message and select it'],
+  ['D, W', 'drop the selected message; delay it'],
   ['H', 'heal all: restore links, resume and restart nodes'],
   ['U', 'undo the last action taken in the past'],
   ['S', 'copy a link to this moment'],

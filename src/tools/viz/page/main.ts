@@ -14,6 +14,7 @@ import { EventsView } from './events-view.js';
 import { GanttView } from './gantt-view.js';
 import { Inspector } from './inspector.js';
 import { KEY_HELP, listen } from './keyboard.js';
+import { LevelView } from './level-view.js';
 import { LiveSource } from './live-source.js';
 import { LogsView } from './logs-view.js';
 import { showMoment } from './moment.js';
@@ -76,6 +77,7 @@ function start(): void {
   const setup = new SetupView(app, byId('run'));
   app.add(
     stories,
+    new LevelView(byId('story')),
     new TopicsView(app, byId('topics')),
     setup,
     new BrokenView(byId('broken')),
@@ -118,6 +120,7 @@ function start(): void {
   else if (token !== undefined) void loadServedTrace(app, token);
   else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
     app.play(!isMotionReduced && !location.hash.includes('run='));
+    if (location.hash === '') stories.offerFirst(app);
   }
   // Expose the app for the browser console and for tests.
   Object.assign(window, { conclave: app });

@@ -7,6 +7,7 @@ import {
   reachText,
   type SharedMoment,
 } from '../model/shared-moment.js';
+import { levelHash } from '../stories/levels.js';
 import type { App, Selection } from './app.js';
 import { byId } from './dom.js';
 
@@ -26,14 +27,15 @@ export async function share(app: App): Promise<void> {
 
 /** Returns undefined for live systems and thread traces, which a link cannot reproduce. */
 function hashOf(app: App): string | undefined {
-  const { simulated, story } = app;
+  const { simulated, story, level } = app;
   if (simulated === undefined) return undefined;
   const { setup, session } = simulated;
+  const { driven } = session;
   // If the user has acted during a story, share the resulting run instead of the story.
   const parts =
     story?.isUnmodified === true
       ? new URLSearchParams({ story: story.story.id, part: String(story.at) })
-      : new URLSearchParams(toHash({ setup, driven: session.driven }));
+      : new URLSearchParams(level ? levelHash(level, driven) : toHash({ setup, driven }));
   const tab = document.querySelector('[role="tab"][aria-selected="true"]');
   addMoment(parts, {
     position: simulated.position,

@@ -58,7 +58,9 @@ export class SetupView implements View {
 
   /** Opens the dialog for a new run. */
   open(app: App): void {
-    this.#fill(app, app.simulated?.setup ?? DEFAULT_SETUP);
+    // The setup of a level would name its bug.
+    const current = app.level === undefined ? app.simulated?.setup : undefined;
+    this.#fill(app, current ?? DEFAULT_SETUP);
     this.#dialog.showModal();
   }
 

@@ -1,13 +1,18 @@
 /** The story pane: a story's text next to its simulation, with the claims checked live. */
 import { momentFrom, storyFrom } from '../model/shared-moment.js';
+import { basics } from '../stories/basics.js';
 import { STORIES } from '../stories/index.js';
+import { LEVELS } from '../stories/levels.js';
 import type { Story } from '../stories/story.js';
 import { StoryRun } from '../stories/story-run.js';
 import type { App, View } from './app.js';
 import { button, dialogButtons, h } from './dom.js';
+import { openLevel, openLinkedLevel } from './level-view.js';
 import { showMoment } from './moment.js';
+import { remember, remembered } from './preferences.js';
 
 const DEFAULT_SPEED = 0.1;
+const VISITED = 'conclave-visited';
 const DIVERGED = 'Your actions changed the run, so it no longer matches the story.';
 
 export class StoryView implements View {
@@ -21,24 +26,57 @@ export class StoryView implements View {
   constructor(app: App, pane: HTMLElement, opener: HTMLElement) {
     this.#pane = pane;
     opener.addEventListener('click', () => this.#list.showModal());
-    const items = STORIES.map((story) => {
-      const { title, about, source } = story;
-      const choice = button('', () => this.open(app, story), { class: 'story-choice' });
-      choice.append(h('b', {}, title), h('span', {}, about), h('small', {}, source));
-      return h('li', {}, choice);
-    });
+    const items = STORIES.map((story) =>
+      menuItem(story, story.source, () => this.open(app, story)),
+    );
+    const levels = LEVELS.map((level, at) =>
+      menuItem(level, `Level ${at + 1}`, () => {
+        this.#list.close();
+        openLevel(app, level);
+      }),
+    );
+    const levelsHeading = h('h2', { class: 'levels-heading', tabindex: -1 }, 'Find the bug');
+    const showLevels = (): void => {
+      levelsHeading.focus();
+      levelsHeading.scrollIntoView();
+    };
     this.#list.append(
       h('h2', {}, 'Stories'),
       h('p', { class: 'about' }, 'Each story runs the real code and checks its own claims.'),
       h('ul', {}, ...items),
-      dialogButtons(button('Close', () => this.#list.close())),
+      levelsHeading,
+      h(
+        'p',
+        { class: 'about' },
+        'Each level has one bug in Raft. Cause the faults that expose it.',
+      ),
+      h('ul', {}, ...levels),
+      dialogButtons(
+        button('Find the bug ↓', showLevels),
+        button('Close', () => this.#list.close()),
+      ),
     );
     document.body.append(this.#list);
     new ResizeObserver(() => this.#reveal()).observe(pane);
   }
 
-  /** Opens the story in a URL fragment. Returns false if the fragment names none. */
+  /** Offers the first story to a new visitor, until the first click anywhere on the page. */
+  offerFirst(app: App): void {
+    if (remembered(VISITED) !== null) return;
+    const offer = button('Take the first lesson', () => this.open(app, basics));
+    app.notify('New to Raft?', { offer, isPersistent: true });
+    const dismiss = (): void => {
+      remember(VISITED, 'true');
+      // The button has no parent if another notice has replaced the offer.
+      offer.parentElement?.classList.remove('shown');
+    };
+    document.addEventListener('click', dismiss, { once: true, capture: true });
+    window.addEventListener('hashchange', dismiss, { once: true });
+  }
+
+  /** Opens the story or the level in a URL fragment. Returns false if the fragment names none. */
   openNamed(app: App, hash: string): boolean {
+    if (openLinkedLevel(app, hash.slice(1))) return true;
     const named = storyFrom(hash.slice(1));
     const story = STORIES.find((it) => it.id === named?.story);
     if (story === undefined) return false;
@@ -56,7 +94,7 @@ export class StoryView implements View {
 
   open(app: App, story: Story): void {
     // After a mouse click, do not focus the button, so that the playback shortcuts keep working.
-    this.#takesFocus = document.activeElement?.matches('.story-choice:focus-visible') === true;
+    this.#takesFocus = document.activeElement?.matches('button:focus-visible') === true;
     this.#list.close();
     app.attempt(() => {
       app.openStory(new StoryRun(story));
@@ -67,7 +105,7 @@ export class StoryView implements View {
 
   reset(app: App): void {
     this.#drawn = '';
-    const isTelling = app.story !== undefined;
+    const isTelling = app.story !== undefined || app.level !== undefined;
     this.#pane.hidden = !isTelling;
     document.body.classList.toggle('telling', isTelling);
   }
@@ -122,15 +160,23 @@ export class StoryView implements View {
       h('p', { class: 'source' }, `${story.source} · part ${run.at + 1} of ${story.parts.length}`),
       h('ol', { class: 'beats', 'aria-live': 'polite' }, ...parts),
       ...(run.hasDiverged ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
-      h('div', { class: 'story-buttons' }, back, this.#forwardButton(app, run)),
+      h('div', { class: 'story-buttons' }, back, ...this.#forwardButtons(app, run)),
     ];
   }
 
-  #forwardButton(app: App, run: StoryRun): HTMLElement {
+  #forwardButtons(app: App, run: StoryRun): HTMLElement[] {
     const attributes = { class: 'primary', id: 'story-next' };
-    if (run.isGoing) return button('Skip ahead', () => this.#skip(app), attributes);
-    if (run.hasNext && !run.hasDiverged) return button('Next', () => this.#next(app), attributes);
-    return button('Restart story', () => this.open(app, run.story), attributes);
+    const restart = () => this.open(app, run.story);
+    if (run.isGoing) return [button('Skip ahead', () => this.#skip(app), attributes)];
+    if (run.hasDiverged) return [button('Restart story', restart, attributes)];
+    if (run.hasNext) return [button('Next', () => this.#next(app), attributes)];
+    const next = STORIES[STORIES.indexOf(run.story) + 1];
+    return [
+      button('Restart', restart),
+      next === undefined
+        ? button('Find the bug', () => openLevel(app, LEVELS[0]), attributes)
+        : button('Next story', () => this.open(app, next), { ...attributes, title: next.title }),
+    ];
   }
 
   #next(app: App): void {
@@ -156,6 +202,16 @@ export class StoryView implements View {
     app.attempt(() => app.story?.back());
     app.changed();
   }
+}
+
+function menuItem(
+  { title, about }: Pick<Story, 'title' | 'about'>,
+  note: string,
+  open: () => void,
+): HTMLElement {
+  const choice = button('', open, { class: 'story-choice' });
+  choice.append(h('b', {}, title), h('span', {}, about), h('small', {}, note));
+  return h('li', {}, choice);
 }
 
 function claimList(claims: ReturnType<StoryRun['claims']>): HTMLElement {

@@ -42,6 +42,10 @@ export function follows(node: string, leader: string): Claim {
   return aboutNode(node, `${node} follows ${leader}`, (it) => it.leaderId === leader);
 }
 
+export function up(node: string): Claim {
+  return aboutNode(node, `${node} is running`, () => true);
+}
+
 export function down(node: string): Claim {
   const text = `${node} is down`;
   return { text, holds: (at) => at.recording.stateOf(node, at.position).status === 'down' };

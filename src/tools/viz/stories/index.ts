@@ -1,4 +1,5 @@
 /** All stories, in menu order. */
+import { basics } from './basics.js';
 import {
   disruptive,
   election,
@@ -14,6 +15,7 @@ import { movingShard } from './shards.js';
 import type { Story } from './story.js';
 
 export const STORIES: readonly Story[] = [
+  basics,
   election,
   splitVote,
   figure7,

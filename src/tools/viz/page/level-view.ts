@@ -1,0 +1,126 @@
+/** Shows a "find the bug" level in the story pane: its hint, and after a violation its answer. */
+import { DEFAULT_SETUP } from '../model/player.js';
+import { type Answer, type Level, LevelPlayer } from '../stories/level.js';
+import { LEVELS, levelFromHash, levelHash } from '../stories/levels.js';
+import type { App, View } from './app.js';
+import { button, h } from './dom.js';
+import { showMoment } from './moment.js';
+
+const GOAL =
+  'These nodes have one bug. Cause faults until they violate an invariant: a rule that Raft must ' +
+  'never break. You can also act while the run is paused.';
+const AFTER_LAST =
+  'That was the last level. To write a bug of your own, run “npm run playground” in a clone of ' +
+  'Conclave, and edit a file in machines/raft.';
+
+export function openLevel(app: App, level: Level): void {
+  app.attempt(() => {
+    app.show(new LevelPlayer(level));
+    history.replaceState(null, '', `#${levelHash(level)}`);
+    // On a phone, the user has scrolled past the hint to reach the toolbar.
+    scrollTo(0, 0);
+    autoplay(app);
+  });
+}
+
+/** Opens the level in a URL fragment. Returns false if the fragment has no valid level. */
+export function openLinkedLevel(app: App, hash: string): boolean {
+  let isOpen = false;
+  app.attempt(() => {
+    const player = levelFromHash(hash);
+    if (player === undefined) return;
+    app.show(player);
+    if (!showMoment(app, hash)) autoplay(app);
+    isOpen = true;
+  });
+  return isOpen;
+}
+
+function autoplay(app: App): void {
+  app.play(!matchMedia('(prefers-reduced-motion: reduce)').matches);
+}
+
+function closeLevel(app: App): void {
+  history.replaceState(null, '', '#');
+  app.open(DEFAULT_SETUP);
+}
+
+export class LevelView implements View {
+  readonly #pane: HTMLElement;
+  #drawn: 'nothing' | 'hint' | 'answer' = 'nothing';
+
+  constructor(pane: HTMLElement) {
+    this.#pane = pane;
+  }
+
+  reset(app: App): void {
+    this.#drawn = 'nothing';
+    document.body.classList.toggle('in-level', app.level !== undefined);
+  }
+
+  draw(app: App): void {
+    const { level, simulated } = app;
+    if (level === undefined || simulated === undefined) return;
+    // The answer stays while the user steps back to see how the violation came about.
+    const shown = simulated.session.violations.length > 0 ? 'answer' : 'hint';
+    if (shown === this.#drawn) return;
+    this.#drawn = shown;
+    const number = LEVELS.indexOf(level) + 1;
+    const next = LEVELS[number];
+    const body = shown === 'answer' ? answerOf(level.answer) : hintOf(level);
+    if (shown === 'answer' && next === undefined) body.push(h('p', {}, AFTER_LAST));
+    const attributes = { class: shown === 'answer' && 'primary' };
+    const forward =
+      next === undefined
+        ? button('Finish', () => closeLevel(app), attributes)
+        : button('Next level', () => openLevel(app, next), attributes);
+    const hadFocus = this.#pane.contains(document.activeElement);
+    this.#pane.replaceChildren(
+      h(
+        'div',
+        { class: 'pane-head' },
+        h('h2', {}, level.title),
+        button('×', () => closeLevel(app), { class: 'close', 'aria-label': 'Close the level' }),
+      ),
+      h('p', { class: 'source' }, `Find the bug · level ${number} of ${LEVELS.length}`),
+      h('div', { class: 'level', tabindex: 0 }, ...body),
+      h(
+        'div',
+        { class: 'story-buttons' },
+        button('Start over', () => openLevel(app, level)),
+        forward,
+      ),
+    );
+    if (hadFocus) this.#pane.querySelector<HTMLElement>('.level')?.focus();
+  }
+}
+
+function hintOf({ about, hint, steps }: Level): HTMLElement[] {
+  const items = steps.map((step) => h('li', {}, step));
+  return [
+    h('p', { class: 'level-note' }, GOAL),
+    h('p', {}, h('b', {}, 'Symptom. '), about),
+    h('p', {}, h('b', {}, 'Hint. '), hint),
+    h('details', {}, h('summary', {}, 'Stuck? Show the steps'), h('ol', {}, ...items)),
+  ];
+}
+
+function answerOf({ file, right, wrong, why }: Answer): HTMLElement[] {
+  return [
+    h('h3', {}, '✓ You found the bug'),
+    h('p', { class: 'level-line wrong' }, h('b', {}, 'Wrong'), marked(wrong, right)),
+    h('p', { class: 'level-line right' }, h('b', {}, `Right, in ${file}`), marked(right, wrong)),
+    h('p', {}, why),
+  ];
+}
+
+/** Renders a line of code, and highlights the tokens in which it differs from `other`. */
+function marked(line: string, other: string): HTMLElement {
+  const tokensOf = (text: string): readonly string[] => text.match(/\w+|\W/g) ?? [];
+  const own = tokensOf(line);
+  const theirs = tokensOf(other);
+  const start = own.findIndex((token, at) => token !== theirs[at]);
+  const end = own.findLastIndex((token, at) => token !== theirs.at(at - own.length)) + 1;
+  const text = (from: number, to?: number): string => own.slice(from, to).join('');
+  return h('code', {}, text(0, start), h('mark', {}, text(start, end)), text(Math.max(start, end)));
+}
