@@ -102,6 +102,11 @@ export class KvMachine implements StateMachine {
     return this.#items.size;
   }
 
+  /** Yields each key with its value. A value is valid only until the next command. */
+  *entries(): Generator<readonly [key: string, value: Uint8Array]> {
+    for (const [key, item] of this.#items.freeze()) yield [key, contentOf(item)];
+  }
+
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
     this.#locks.sweep(context.timeMicros);
     try {

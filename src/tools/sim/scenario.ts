@@ -120,6 +120,19 @@ export interface ScenarioRequest {
   readonly [field: string]: unknown;
 }
 
+/** The keys and values that one replica holds, or that one task has written. */
+export interface DataRow {
+  /** The replica or task. */
+  readonly name: string;
+  /** Where the values come from: a replica's last applied index, or a task's input. */
+  readonly source: string;
+  readonly cells: readonly {
+    readonly key: string;
+    readonly value: string;
+    readonly shard?: number;
+  }[];
+}
+
 /**
  * A started scenario: its fault targets, its liveness goal and its final checks.
  *
@@ -154,6 +167,8 @@ export interface ScenarioRun {
   ask?(request: ScenarioRequest): void;
   /** Returns the shard placement of a sharded store. It returns a new object after each change. */
   shards?(): ShardsOverview;
+  /** Returns the data that the visualizer shows. An unchanged row must be the same object. */
+  data?(): readonly DataRow[];
   /** Returns statistics of the run, such as the number of completed operations. */
   counters?(): Readonly<Record<string, number>>;
 }

@@ -38,6 +38,7 @@ import { startOutages } from './mapreduce-outages.js';
 import { checkJobRestores, REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
 import { checkJob } from './mapreduce-verdict.js';
+import { JobWords } from './mapreduce-words.js';
 import { WATCHABLE } from './watchable.js';
 
 const COORDINATOR = 'coordinator';
@@ -179,6 +180,7 @@ class MapReduceRun {
       this.#poll();
       this.#watchWorkers(POLL_MICROS);
     } else this.#startWithRandomEvents();
+    const words = new JobWords(this.#job, this.#files);
     return {
       faults: {
         actors: [...workers, ...this.#replicas],
@@ -197,6 +199,7 @@ class MapReduceRun {
       isDone: () => this.#isDone(),
       describe: () => this.#describe(),
       check: () => this.#check(),
+      data: () => words.rowsOf(this.#last?.context),
       counters: () => ({ 'mapreduce.attempts': this.#last?.context.tally.attempts ?? 0 }),
     };
   }

@@ -27,6 +27,7 @@ import { lagging, unanswered } from './liveness.js';
 import { ManualKvClient } from './manual-client.js';
 import { beginsTogether, drawPlan, type KvPlan, withSchedule } from './plan.js';
 import { replicaPorts, type WatchedRsm } from './replica.js';
+import { replicaData } from './replica-data.js';
 import { Schedules } from './schedules.js';
 import { randomClockFaults, WallClocks } from './wall-clocks.js';
 
@@ -89,7 +90,8 @@ class KvRun {
     this.#plan = planOf(world, needs);
     const isIdle = this.#plan.schedule === 'idleClocks';
     const { options, rsm, load, isFaultFree } = this.#plan;
-    const usualFaults = isFaultFree ? 'none' : randomClockFaults(world.sim, bug);
+    const isLab = this.#plan.clients !== undefined;
+    const usualFaults = isFaultFree || isLab ? 'none' : randomClockFaults(world.sim, bug);
     const clockFaults = needs === 'clocks' ? 'wrong' : usualFaults;
     this.#wallClocks = new WallClocks(world.sim, this.#names, isIdle ? 'scripted' : clockFaults);
     const initial = simpleConfiguration({ voters: this.#names, learners: [] });
@@ -107,7 +109,6 @@ class KvRun {
     if (needs === 'lateAnswers') this.#targetedFaults = this.#createTargetedFaults();
     this.#hints = new HintSource(world.sim);
     const hasHints = world.sim.stream('plan.failover').bernoulli(1, 2) && !isFaultFree;
-    const isLab = this.#plan.clients !== undefined;
     if (hasHints && !isLab && !isIdle && world.isCalm !== true)
       this.#hints.sendDuringFaults(world, options);
     this.#wakes = new WakeSource(world.sim, options);
@@ -156,6 +157,7 @@ class KvRun {
       check: () => this.#finalCheck(),
       counters: () => this.#counters(),
       histories: () => this.#histories(),
+      data: () => replicaData(this.#services),
       ask: (request) => this.#manualClient.ask(request),
     };
   }

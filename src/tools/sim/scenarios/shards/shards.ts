@@ -25,6 +25,7 @@ import { injectedBugs } from '../injected-bugs.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
 import { lagging, unanswered } from '../kv/liveness.js';
+import { replicaData } from '../kv/replica-data.js';
 import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { isFaultFreeSeed, NO_FAULTS, withoutFaults } from '../raft/fault-free.js';
@@ -174,6 +175,7 @@ class ShardsRun {
       check: () => this.#finalCheck(),
       counters: () => this.#counters(),
       histories: () => this.#histories(),
+      data: () => replicaData(this.#services),
       shards: () => this.#overview.view,
       ...(manualClient !== undefined && { ask: (request) => manualClient.ask(request) }),
     };
