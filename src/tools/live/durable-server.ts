@@ -8,7 +8,7 @@ import { WebSocketServer } from 'ws';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { type BrowserRequest, LIVE_PATH } from '../viz/live/protocol.js';
 import { Browser, SOCKET_OPTIONS } from './browser.js';
-import { readPage } from './page-file.js';
+import { readServerPage } from './page-file.js';
 import { PageServer, type TakeSocket } from './page-server.js';
 
 /** Answers a query of `src/tools/viz/live/durable-protocol.ts`. The query is not validated yet. */
@@ -39,7 +39,7 @@ export async function serveDurable(
   };
   const server = await PageServer.listen({
     port,
-    contents: new Map([['/', readPage()]]),
+    contents: new Map([['/', readServerPage()]]),
     sockets: new Map([[LIVE_PATH, take]]),
   }).catch((cause) => {
     const problem = `the visualizer's port ${port} cannot be opened: ${messageOf(cause)}`;

@@ -12,11 +12,12 @@ import { bundle } from '../../runtime/platform/bundle.js';
 import { HAS_SOCKET_FILES } from '../../runtime/platform/system.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { assertFree } from '../../runtime/support/listening.js';
-import { setTimeout } from '../../runtime/support/timers.js';
+import { clearInterval, setInterval, setTimeout } from '../../runtime/support/timers.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import { threadsHeader } from '../../runtime/system/trace-writer.js';
-import { firstMessageOf, renumberMessages } from '../../runtime/trace/event-ring.js';
+import { batchOf, firstMessageOf, renumberMessages } from '../../runtime/trace/event-ring.js';
 import type { SimAction } from '../sim/actions.js';
+import { HEARTBEAT_MS } from '../viz/live/protocol.js';
 import { type AllServers, LATE_MICROS } from './all-servers.js';
 import { interestIn } from './interest.js';
 import type { CommandPort, FromLive, LiveBoot, ToLive } from './live-protocol.js';
@@ -82,6 +83,7 @@ export class LivePage {
   #isWatched = false;
   #outbox = new Outbox();
   #passing: NodeJS.Timeout | undefined;
+  #heartbeat: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
 
   /** Starts the visualizer. Rejects with `LISTEN` if the port cannot be opened. */
@@ -238,6 +240,11 @@ export class LivePage {
       return;
     }
     this.#isWatched = true;
+    // The heartbeat takes the same path as the events, so it stops if either thread stalls.
+    this.#heartbeat ??= setInterval(() => {
+      this.#outbox.add(batchOf([]));
+      this.#passSoon();
+    }, HEARTBEAT_MS).unref();
     const systems = [...this.#systems];
     for (const watched of systems) this.#watch(watched);
     const actors = systems.flatMap(({ lives }) => lives.nodes);
@@ -257,6 +264,8 @@ export class LivePage {
 
   async #stopObserving(): Promise<void> {
     this.#isWatched = false;
+    clearInterval(this.#heartbeat);
+    this.#heartbeat = undefined;
     const stops = [...this.#systems].map((watched) => {
       const { stop } = watched;
       watched.stop = undefined;

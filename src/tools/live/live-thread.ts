@@ -10,6 +10,7 @@ import { joinProcessClock, SystemClock } from '../../runtime/host/clock.js';
 import { EventHub } from '../../runtime/host/event-hub.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { setTimeout } from '../../runtime/support/timers.js';
+import { countEvents, type EventBatch } from '../../runtime/trace/event-ring.js';
 import type { TraceEvent } from '../../runtime/trace/record.js';
 import type { HistoryOperation } from '../sim/history.js';
 import { OperationLog } from '../viz/live/operation-log.js';
@@ -17,7 +18,7 @@ import { type BrowserRequest, LIVE_PATH, type ToPage } from '../viz/live/protoco
 import { Browser, SOCKET_OPTIONS } from './browser.js';
 import { CommandClient } from './command-client.js';
 import type { Exhibit, FromLive, LiveBoot, ToLive } from './live-protocol.js';
-import { readPage } from './page-file.js';
+import { readServerPage } from './page-file.js';
 import { PageServer, type TakeSocket } from './page-server.js';
 import { commandFor } from './requests.js';
 import { Roster } from './roster.js';
@@ -85,7 +86,7 @@ class LiveThread {
       this.#server = await PageServer.listen({
         port: this.#boot.port,
         socket: this.#boot.socket,
-        contents: new Map([['/', readPage()]]),
+        contents: new Map([['/', readServerPage()]]),
         sockets: new Map([[LIVE_PATH, take]]),
       });
       this.#send({ type: 'listening', port: this.#server.port });
@@ -101,7 +102,7 @@ class LiveThread {
         this.#open(message.exhibit);
         break;
       case 'events':
-        for (const batch of message.batches) this.#events?.take(batch);
+        for (const batch of message.batches) this.#take(batch);
         this.#send({ type: 'taken' });
         break;
       case 'welcome':
@@ -137,6 +138,12 @@ class LiveThread {
       exhibit.lateMicros,
     );
     if (commands !== undefined) this.#commands = new CommandClient(commands);
+  }
+
+  /** An empty batch is the owner's heartbeat, which the browsers receive at once. */
+  #take(batch: EventBatch): void {
+    if (countEvents(batch) > 0) this.#events?.take(batch);
+    else if (this.#clock !== undefined) this.#show(this.#clock.now(), []);
   }
 
   #show(now: Micros, events: readonly TraceEvent[]): void {

@@ -14,6 +14,12 @@ export function readPage(): Content {
   }
 }
 
+/** Returns the visualizer for the address of a running system, where it needs a token to start. */
+export function readServerPage(): Content {
+  const page = readPage();
+  return { ...page, body: Buffer.from(page.body.toString().replace('<body', '<body data-server')) };
+}
+
 /** Returns a copy of the visualizer that opens at the end of this trace. */
 export function pageWithTrace(trace: string): string {
   const page = readPage().body.toString();

@@ -9,8 +9,7 @@ export function exhibitOf(server: RedisServer, password: string | undefined): Sh
   const own = ['0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host;
   const { peers } = RedisServer.storeOf(server).topology;
   const servers = peers && new AllServers(system, peers);
-  const from = peers === undefined ? `port ${port}` : `from ${system.servers.address.slice(1)}`;
-  const title = `live · ${from}`;
+  const title = peers === undefined ? `port ${port}` : `from ${system.servers.address.slice(1)}`;
   return {
     title,
     system,

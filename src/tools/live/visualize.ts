@@ -61,7 +61,7 @@ export async function visualize(
     kill: (name) => system.kill(name),
     restart: (name) => system.restart(name),
   };
-  page.show({ title: 'live', system, lives });
+  page.show({ title: 'actor system', system, lives });
   const close = (): Promise<void> => page.close();
   return { address: page.address, close, [Symbol.asyncDispose]: close };
 }

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import type { EventGroup } from '../../../src/tools/viz/model/describe.js';
+import { type EventGroup, eventText } from '../../../src/tools/viz/model/describe.js';
 import { rowsAround } from '../../../src/tools/viz/model/event-rows.js';
 import { faultText } from '../../../src/tools/viz/model/fault-text.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
@@ -60,4 +60,16 @@ test('events: faults have readable descriptions', (t) => {
   );
   t.equal(faultText('torn write', { bytes: 7 }), 'torn write: bytes 7');
   t.end();
+});
+
+test('events: a step lists the outermost change of each region that changed', async (t) => {
+  const texts = rowsAround(elected(), ALL, LIMITS).map(({ text }) => text);
+  t.match(
+    texts.find((text) => text.includes('→ leader')),
+    /^voteResult: role candidate → leader/,
+  );
+  const step = { at: 0, seq: 0, actor: 'a', type: 'transition', event: 'go' } as const;
+  const from = { door: { open: 'idle' }, lamp: 'on', fan: 'on' };
+  const to = { door: { shut: 'idle' }, lamp: 'on', fan: 'off' };
+  t.equal(eventText({ ...step, from, to }), 'go: door open → shut, fan on → off');
 });

@@ -6,6 +6,7 @@ import { Attempts } from '../../../src/tools/viz/model/attempts.js';
 import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { raftNodeOf } from '../../../src/tools/viz/model/raft-node.js';
+import { trafficAt } from '../../../src/tools/viz/model/traffic.js';
 import { lab, PLAIN, propose, timeOut } from '../../../src/tools/viz/stories/phrases.js';
 
 const HEADER: TraceHeader = {
@@ -101,4 +102,32 @@ test('live player: a follower never shows more as committed than its leader', (t
   sample('n3');
   t.same(committed(), [2, 3]);
   t.end();
+});
+
+test('live player: under load, the rates come from the logs and not from sampled messages', async (t) => {
+  const run = new Player(lab(3, PLAIN));
+  run.act(timeOut('n1'));
+  const player = new LivePlayer({ title: 'a store', header: HEADER, now: () => 0 });
+  const sampleAfterSecond = (): void => {
+    run.advance(1_000_000);
+    for (const actor of run.recording.actors) {
+      const { value, context } = run.session.sim.state(actor) as { value: never; context: unknown };
+      player.recording.record(run.time, actor, {
+        type: 'state',
+        incarnation: 1,
+        machine: 'raft',
+        value,
+        context,
+      });
+    }
+    player.toEnd();
+  };
+  sampleAfterSecond();
+  t.equal(trafficAt(player, 1), undefined);
+  run.act({ type: 'cut', from: 'n1', to: 'n3' });
+  for (let count = 0; count < 40; count++) run.act(propose('n1', `x=${count}`));
+  player.recording.record(run.time + 1, '', { type: 'gap', events: 5_000 });
+  sampleAfterSecond();
+  t.same(trafficAt(player, 1), { commits: 40, links: [{ from: 'n1', to: 'n2', entries: 40 }] });
+  t.equal(trafficAt(player, 0.01), undefined, 'slow motion shows single messages');
 });

@@ -233,6 +233,9 @@ test('page: a group joins, and shards move to it', inChromium, async (t) => {
   await page.locator('#tab-events').click();
   await page.locator('.filter input[type="search"]').fill('you append done');
   await page.locator('.events li').first().waitFor();
+  await page.locator('.data [data-name="g3n2"] td', { hasText: 'you.1;' }).waitFor();
+  await page.locator('#data-toggle').click();
+  await page.locator('canvas.space-time').waitFor();
   await page.locator('#tab-shards').click();
   // All six are where they belong.
   await page.locator('.shards .shard-state.serving').nth(5).waitFor();

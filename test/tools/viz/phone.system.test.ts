@@ -43,7 +43,8 @@ for (const size of [PORTRAIT, LANDSCAPE]) {
       for (let part = 1; part <= parts.length; part++) {
         if (part > 1) await page.dispatchEvent('#story-next', 'click');
         await page.locator('.story', { hasText: title }).getByText(`part ${part} of`).waitFor();
-        const shown = `${CONTROLS}, .beat.now p, .story button`;
+        const logs = id.startsWith('figure-8') ? ', .log-scroller' : '';
+        const shown = `${CONTROLS}, .beat.now p, .story button${logs}`;
         t.same(await obscured(page, shown), [], `${id}, part ${part}`);
       }
       t.equal(await page.evaluate('document.documentElement.scrollWidth'), size.width);

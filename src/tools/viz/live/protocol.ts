@@ -9,6 +9,8 @@ import { isAction, type SimAction } from '../../sim/actions.js';
 import type { HistoryOperation } from '../../sim/history.js';
 
 export const LIVE_PATH = '/live';
+/** The system sends an empty list of events at this interval, to show that it is running. */
+export const HEARTBEAT_MS = 500;
 /** Maximum size of a message from the browser. */
 export const MESSAGE_BYTES_MAX = 64 * 1024;
 const DEPTH_MAX = 8;

@@ -12,6 +12,8 @@ export interface ActorState {
   readonly value: StateValue | null;
   /** The machine's snapshot (on threads, its latest sample). Undefined while the actor is down. */
   readonly snapshot: unknown;
+  /** On threads, the time of that sample. */
+  readonly sampledAt?: Micros;
   /** The last snapshot of the previous incarnation, used to show what is still on its disk. */
   readonly remains: unknown;
   /** How far the actor's clock is ahead of the system clock. */

@@ -30,6 +30,7 @@ export function messageOf({ kind, from, payload }: Flight): RaftMessage | undefi
 export function refusersOf(moment: Moment, candidate: Address): readonly Flight[] {
   const refusals = new Map<Address, Flight>();
   for (const flight of moment.recording.flights.sentBefore(moment.position, SEARCH_MAX)) {
+    if (flight.isProbe === true) continue;
     const isOwn = flight.from === candidate && /^raft(Pre)?Vote$/.test(flight.kind);
     // Stop at the candidate's latest request: all requests of one round are sent together.
     if (isOwn) break;
@@ -43,6 +44,7 @@ export function refusersOf(moment: Moment, candidate: Address): readonly Flight[
 /** Returns the node's most recent vote reply if that reply was a refusal. */
 export function lastRefusal(moment: Moment, voter: Address): Flight | undefined {
   for (const flight of moment.recording.flights.sentBefore(moment.position, SEARCH_MAX)) {
+    if (flight.isProbe === true) continue;
     if (flight.from === voter && /^raft(Pre)?VoteResult$/.test(flight.kind)) {
       return isRefusal(flight) ? flight : undefined;
     }

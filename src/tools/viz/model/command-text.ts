@@ -38,8 +38,23 @@ const OPERATIONS: ReadonlyMap<number, string> = new Map([
   [kv.HOLDER, 'holder of'],
 ]);
 
+/** How much of a key/value command is shown. Only simulations show the values. */
+export type CommandDetail = 'keys' | 'values';
+
+/** The sign between the key and the value, for each operation that writes a value. */
+const ASSIGNMENTS: ReadonlyMap<number, string> = new Map([
+  [kv.PUT, '='],
+  [kv.PUT_IF, '='],
+  [kv.APPEND, '+='],
+  [kv.FETCH_APPEND, '+='],
+]);
+
 /** Describes a log entry or a submitted batch. Throws if the bytes are neither. */
-export function batchText(entry: Uint8Array, executor: Executor): string {
+export function batchText(
+  entry: Uint8Array,
+  executor: Executor,
+  detail: CommandDetail = 'keys',
+): string {
   const words: string[] = [];
   readEntry(entry, {
     shortage: () => {},
@@ -47,7 +62,7 @@ export function batchText(entry: Uint8Array, executor: Executor): string {
     clock: () => words.push('clock'),
     open: () => words.push('new session'),
     batch: () => true,
-    command: (_, command) => words.push(commandOf(command, executor)),
+    command: (_, command) => words.push(commandOf(command, executor, detail)),
   });
   return words.length === 0 ? 'time' : words.join(', ');
 }
@@ -63,8 +78,8 @@ export function answerText(payload: Uint8Array): string {
   return answer.status === 'done' ? 'done' : `refused: ${answer.status}`;
 }
 
-function commandOf(bytes: Uint8Array, executor: Executor): string {
-  if (executor === 'store') return operationOf(bytes);
+function commandOf(bytes: Uint8Array, executor: Executor, detail: CommandDetail): string {
+  if (executor === 'store') return operationOf(bytes, detail);
   if (executor === 'controller') {
     const command = decodeControllerCommand(bytes);
     if (command.type === 'settled') return `group ${command.gid} reached ${command.number}`;
@@ -75,7 +90,7 @@ function commandOf(bytes: Uint8Array, executor: Executor): string {
   const command = decodeGroupCommand(bytes);
   switch (command.type) {
     case 'operate':
-      return batchText(command.entry, 'store');
+      return batchText(command.entry, 'store', detail);
     case 'configure':
       return `configuration ${command.configuration.number}`;
     case 'reset':
@@ -92,7 +107,7 @@ function commandOf(bytes: Uint8Array, executor: Executor): string {
 }
 
 function queryOf(bytes: Uint8Array, executor: Executor): string {
-  if (executor === 'store') return operationOf(bytes);
+  if (executor === 'store') return operationOf(bytes, 'keys');
   if (executor === 'controller') {
     const query = decodeControllerQuery(bytes);
     if (query.type === 'progress') return 'progress?';
@@ -128,22 +143,30 @@ function redisText(bytes: Uint8Array): string | undefined {
 }
 
 function argvText(argv: Argv): string {
-  const all = argv.map((word) => {
-    const text = String.fromCharCode(...word.subarray(0, SHOWN.chars));
-    return word.length > SHOWN.chars ? `${text}…` : text;
-  });
+  const all = argv.map(wordText);
   const isNumbered = all[0]?.toUpperCase() === 'CONCLAVE.SESSION';
   const words = isNumbered ? all.slice(SESSION_WORDS) : all;
   return `${words.slice(0, SHOWN.words).join(' ')}${words.length > SHOWN.words ? ' …' : ''}`;
 }
 
-function operationOf(bytes: Uint8Array): string {
+function operationOf(bytes: Uint8Array, detail: CommandDetail): string {
   const redis = redisText(bytes);
   if (redis !== undefined) return redis;
   const reader = new ByteReader(bytes);
-  const operation = OPERATIONS.get(reader.u8());
+  const code = reader.u8();
+  const operation = OPERATIONS.get(code);
   if (operation === undefined) throw new RangeError('unknown store operation');
-  return `${operation} ${reader.text()}`;
+  const text = `${operation} ${reader.text()}`;
+  const sign = ASSIGNMENTS.get(code);
+  if (detail === 'keys' || sign === undefined) return text;
+  // Skip the expected version.
+  if (code === kv.PUT_IF) reader.count();
+  return text + sign + wordText(reader.rest());
+}
+
+function wordText(word: Uint8Array): string {
+  const text = String.fromCharCode(...word.subarray(0, SHOWN.chars));
+  return word.length > SHOWN.chars ? `${text}…` : text;
 }
 
 /** A word cut to fewer letters than this is unrecognizable. */
@@ -156,8 +179,10 @@ const FIRST_WORD_MIN = 4;
  */
 export function shortened(text: string, letters: number): string {
   if (text.length <= letters) return text;
-  const [first = '', second = ''] = text.split(' ');
+  const [first = '', second = ''] = text.split(/,? /);
   if (second === '') return `${text.slice(0, letters - 1)}…`;
+  // An assignment such as `k0=a` is clear without its verb.
+  if (second.includes('=')) return shortened(second, letters);
   const room = letters - second.length - 2;
   if (first.length <= room + 1) return `${first} ${second}`;
   const number = /\D(\d+)$/.exec(first)?.[1];

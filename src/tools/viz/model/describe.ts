@@ -45,7 +45,7 @@ export function groupOf(event: TraceEvent): EventGroup {
   const isSmall =
     event.type === 'transition' &&
     event.from !== null &&
-    stateText(event.from) === stateText(event.to);
+    changesOf(event.from, event.to).length === 0;
   return isSmall ? 'every step' : GROUPS[event.type];
 }
 
@@ -103,13 +103,26 @@ export function violationText(event: Extract<TraceEvent, { type: 'violation' }>)
 }
 
 function stepText(event: string, from: StateValue | null, to: StateValue): string {
-  const before = from === null ? '' : stateText(from);
-  const after = stateText(to);
-  return before === after ? event : `${event}: ${before === '' ? '' : `${before} → `}${after}`;
+  const changes = from === null ? stateText(to) : changesOf(from, to).join(', ');
+  return changes === '' ? event : `${event}: ${changes}`;
+}
+
+/**
+ * Lists the outermost state that changed in each region, after the name of its parent, as in
+ * `role candidate → leader`. Regions that did not change are omitted.
+ */
+function changesOf(from: StateValue, to: StateValue, parent = ''): string[] {
+  if (from === to) return [];
+  const [before, after] = [from, to].map((it) =>
+    typeof it === 'string' ? it : Object.keys(it).join(' · '),
+  );
+  if (before !== after) return [`${parent} ${before} → ${after}`.trimStart()];
+  if (typeof from === 'string' || typeof to === 'string') return [];
+  return Object.entries(from).flatMap(([key, child]) => changesOf(child, to[key] ?? child, key));
 }
 
 /** Idle states, which are omitted for every parallel region but the first. */
-const IDLE_STATES: ReadonlySet<string> = new Set(['settled', 'none']);
+const IDLE_STATES: ReadonlySet<string> = new Set(['settled', 'none', 'awake', 'trusting']);
 
 /** Describes the active state of the first region, and of the other regions that are not idle. */
 export function stateText(value: StateValue): string {
@@ -124,7 +137,10 @@ export function stateText(value: StateValue): string {
   return [main, ...more].join(' · ');
 }
 
+/** Returns the path of each active leaf state, such as `leader.serving`. */
 function leavesOf(value: StateValue): string[] {
   if (typeof value === 'string') return [value];
-  return Object.values(value).flatMap(leavesOf);
+  return Object.entries(value).flatMap(([key, child]) =>
+    leavesOf(child).map((leaf) => `${key}.${leaf}`),
+  );
 }

@@ -7,6 +7,7 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { forEachPacked } from '../../../../actors/log-cache.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import { decodeMessage } from '../../../../actors/raft/wire.js';
+import type { CommandDetail } from './command-text.js';
 import { groupPrefix } from './groups.js';
 import { commandText, entryText } from './message-text.js';
 
@@ -19,7 +20,10 @@ export class Entries {
   readonly #proposals = new Map<Address, string[]>();
 
   /** Records the entries in an AppendEntries message. */
-  learn({ kind, from, payload }: Pick<Envelope, 'kind' | 'from' | 'payload'>): void {
+  learn(
+    { kind, from, payload }: Pick<Envelope, 'kind' | 'from' | 'payload'>,
+    detail: CommandDetail,
+  ): void {
     if (kind !== 'raftAppend') return;
     const message = decodeMessage({ kind, from, payload }, 0);
     if (message?.type !== 'appendEntries' || message.count === 0) return;
@@ -27,7 +31,7 @@ export class Entries {
     const terms = runs.flatMap(([term, count]) => new Array<number>(count).fill(term));
     forEachPacked(message.entries, (entry, offset) => {
       const key = keyOf(from, prevIndex + 1 + offset, terms[offset] ?? 0);
-      this.#texts.set(key, entryText(entry, from));
+      this.#texts.set(key, entryText(entry, from, detail));
     });
     for (const key of this.#texts.keys()) {
       if (this.#texts.size <= TEXTS_MAX) break;

@@ -29,6 +29,8 @@ export interface Flight {
   end: 'delivered' | DropReason | 'not seen' | undefined;
   /** The message's bytes, or undefined if they were not recorded. */
   payload: Uint8Array | undefined;
+  /** True for a follower's probe of its leader, and for the answer; see `probes.ts`. */
+  isProbe?: boolean;
 }
 
 /** A drop or a delay that the user has applied to one message. */
@@ -258,6 +260,11 @@ export class Flights {
 /** Decodes base64. */
 function bytesOf(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+/** True for the messages of elections and snapshots, which are drawn even under load. */
+export function isRare({ kind, isProbe }: Flight): boolean {
+  return isProbe !== true && /Vote|TimeoutNow|Snapshot/.test(kind);
 }
 
 /** True if the message was dropped. */

@@ -7,8 +7,8 @@ import type { Address, Micros } from '../../../../actors/ports.js';
 import type { TraceEvent, TraceHeader } from '../../../runtime/trace/record.js';
 import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
 import { OperationLog } from '../live/operation-log.js';
-import { REAL_LINKS } from '../live/protocol.js';
-import { type Flight, isLostAtOnce } from './flights.js';
+import { HEARTBEAT_MS, REAL_LINKS } from '../live/protocol.js';
+import { type Flight, isLostAtOnce, isRare } from './flights.js';
 import { type ActionType, Playback } from './playback.js';
 import { countText } from './words.js';
 
@@ -20,12 +20,13 @@ const LATE_MICROS = 450_000;
 const SHOWN_MS = 350;
 /** The checked clients count as stopped after this long without an operation. */
 const USED_MS = 1_500;
-/** These messages are rare and important, so sampling never hides them. */
-const ALWAYS_SHOWN = /Vote|TimeoutNow|Snapshot/;
 const LINK_ACTIONS: readonly ActionType[] = ['cut', 'mend', 'slow', 'lose', 'partition', 'heal'];
+
+export type ConnectionState = 'live' | 'not responding' | 'disconnected';
 
 /** The connection through which the visualizer acts on a running system. */
 export interface LiveConnection {
+  readonly state: ConnectionState;
   /** The reason why actions are disabled, or undefined if they are allowed. */
   readonly refusal: string | undefined;
   /** True if the user can start a demo MapReduce job. */
@@ -55,6 +56,8 @@ export class LivePlayer extends Playback {
   readonly #options: LiveOptions;
   /** The estimated offset of the system's clock from the browser's clock. */
   #aheadMicros = 0;
+  /** The system's time in its latest message. */
+  #reportedAt: Micros = 0;
   #isFollowing: boolean;
   readonly #operations = new OperationLog();
   #histories: Histories | undefined;
@@ -71,6 +74,7 @@ export class LivePlayer extends Playback {
   addEvents(events: readonly TraceEvent[], now: Micros): void {
     const isFirst = this.recording.length === 0;
     for (const event of events) this.recording.add(event);
+    this.#reportedAt = now;
     const ahead = now - this.#options.now() * 1000;
     // The fastest delivery gives the best estimate. A large jump (a clock change or a reconnect)
     // resets the estimate.
@@ -108,9 +112,10 @@ export class LivePlayer extends Playback {
 
   /** For a sharded store, the title includes the number of groups at the moment shown. */
   override get title(): string {
-    const { title } = this.#options;
+    const { title, line } = this.#options;
     const members = this.recording.shardsAt(this.position)?.groups.filter((it) => it.isMember);
-    return members === undefined ? title : `${title} · ${countText(members.length, 'group')}`;
+    const groups = members && countText(members.length, 'group');
+    return [line?.state, title, groups].filter(Boolean).join(' · ');
   }
 
   override get header(): TraceHeader {
@@ -129,7 +134,9 @@ export class LivePlayer extends Playback {
     const { endAt } = this.recording;
     if (this.#options.line === undefined) return endAt;
     const now = Math.round(this.#options.now() * 1000 + this.#aheadMicros);
-    return Math.max(this.startTime, now - LATE_MICROS);
+    // The clock stops when the system's next heartbeat is overdue.
+    const latest = this.#reportedAt + 2 * HEARTBEAT_MS * 1000;
+    return Math.max(this.startTime, Math.min(now - LATE_MICROS, latest));
   }
 
   /** For a live system, true while the view follows the present. */
@@ -175,9 +182,7 @@ export class LivePlayer extends Playback {
     // Sample by message number, so that the same messages stay visible from frame to frame.
     let share = 1;
     while (all.length / share > limit) share *= 2;
-    const isChosen = ({ message, kind }: Flight) => {
-      return message % share === 0 || ALWAYS_SHOWN.test(kind);
-    };
+    const isChosen = (flight: Flight) => flight.message % share === 0 || isRare(flight);
     return all.filter(isChosen).slice(-limit).reverse();
   }
 
@@ -204,4 +209,17 @@ export class LivePlayer extends Playback {
     this.show(Math.max(0, position - count), Math.max(time, this.startTime));
     this.#isFollowing = wasFollowing;
   }
+}
+
+/** Returns a playback without actors, to show until a live system or a trace has loaded. */
+export function emptyPlayer(): LivePlayer {
+  const header: TraceHeader = {
+    trace: 'conclave',
+    version: 1,
+    host: 'threads',
+    seed: null,
+    scenario: null,
+    options: {},
+  };
+  return new LivePlayer({ title: '', header, now: () => 0 });
 }

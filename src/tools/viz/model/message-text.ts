@@ -9,7 +9,13 @@ import {
 } from '../../../../actors/raft/clients.js';
 import { decodeMessage } from '../../../../actors/raft/wire.js';
 import type { RaftMessage } from '../../../../machines/raft/messages.js';
-import { batchText, executorOf, queriesText, answerText as resultText } from './command-text.js';
+import {
+  batchText,
+  type CommandDetail,
+  executorOf,
+  queriesText,
+  answerText as resultText,
+} from './command-text.js';
 import type { Flight } from './flights.js';
 import { isReplicaOfStore } from './groups.js';
 
@@ -21,6 +27,8 @@ export type Family =
   | 'append'
   | 'heartbeat'
   | 'ack'
+  /** A follower's check that its leader is alive, or the answer. */
+  | 'probe'
   | 'snapshot'
   | 'client'
   /** Shard migration traffic between the groups of a sharded store. */
@@ -47,7 +55,11 @@ const KNOWN = new WeakMap<Uint8Array, MessageText>();
 
 /** Describes a message. If its payload was not recorded, the title is the message kind. */
 export function textOf(flight: Flight): MessageText {
-  const { payload } = flight;
+  const { payload, isProbe, kind } = flight;
+  if (isProbe === true) {
+    const title = kind === 'raftPreVote' ? 'probe' : 'answer to a probe';
+    return { family: 'probe', title, fields: [] };
+  }
   return payload === undefined ? read(flight) : getOrAdd(KNOWN, payload, () => read(flight));
 }
 
@@ -160,11 +172,11 @@ function entriesText(packed: Uint8Array, leader: string): string {
 }
 
 /** Returns a short description of an entry in the node's log. */
-export function entryText(entry: Uint8Array, node = ''): string {
+export function entryText(entry: Uint8Array, node = '', detail?: CommandDetail): string {
   const [kind] = entry;
   if (kind === 1) return 'no-op';
   if (kind === 2) return 'config';
-  return commandText(entry.subarray(1), node);
+  return commandText(entry.subarray(1), node, detail);
 }
 
 const ID_BYTES = 8;
@@ -174,10 +186,10 @@ const ID_BYTES = 8;
  * decoded. A command from a scenario's client starts with a number that encodes the client's id and
  * a sequence number, and is shown as `client-1 #2`. Anything else is shown as its size.
  */
-export function commandText(command: Uint8Array, node: string): string {
+export function commandText(command: Uint8Array, node: string, detail?: CommandDetail): string {
   const isText = command.length > 0 && command.every((byte) => byte >= 0x20 && byte < 0x7f);
   if (isText) return String.fromCharCode(...command.subarray(0, 40));
-  const words = batchWords(command, node);
+  const words = batchWords(command, node, detail);
   if (words !== undefined) return words;
   if (command.length < ID_BYTES) return `${command.length} B`;
   const id = new DataView(command.buffer, command.byteOffset, ID_BYTES).getFloat64(0);
@@ -186,11 +198,11 @@ export function commandText(command: Uint8Array, node: string): string {
 }
 
 /** Returns undefined if the command is not a batch for one of our replicated state machines. */
-function batchWords(command: Uint8Array, node: string): string | undefined {
+function batchWords(command: Uint8Array, node: string, detail?: CommandDetail): string | undefined {
   // Length and first byte rule out most other commands without the cost of an exception.
   if (command.length <= ID_BYTES || (command[0] ?? 0) > 2) return undefined;
   try {
-    return batchText(command, executorOf(node));
+    return batchText(command, executorOf(node), detail);
   } catch {
     return undefined;
   }

@@ -187,9 +187,10 @@ export class Player extends Playback {
     return goesOn;
   }
 
-  /** Records the state that changes without a trace event: link faults and shard placement. */
+  /** Records the state that changes without a trace event: link faults, data and shards. */
   #recordLinksAndShards(session = this.#session): void {
     this.recording.recordLinks();
+    this.recording.noteData(session.run.data?.());
     const shards = session.run.shards?.();
     if (shards !== undefined) this.recording.noteShards(shards);
   }

@@ -10,15 +10,17 @@ import type { Address, Micros } from '../../../../actors/ports.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
 import type { Simulation } from '../../sim/index.js';
+import type { DataRow } from '../../sim/scenario.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
 import { violationText } from './describe.js';
 import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
-import { Flights } from './flights.js';
+import { type Flight, Flights } from './flights.js';
 import { groupPrefix } from './groups.js';
 import { type LinkView, simulatedLinkFaults } from './links.js';
 import { type MarkKind, Marks } from './marks.js';
 import { Moves } from './moves.js';
+import { isProbeTraffic } from './probes.js';
 import { raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
 import { countWhile } from './search.js';
@@ -42,6 +44,7 @@ export class Recording implements Recorder {
   /** The network's change count when its links were last recorded. */
   #linkChanges = -1;
   readonly #shards = new Track<ShardsOverview>();
+  readonly #data = new Track<readonly DataRow[]>();
   #tracks = new Map<Address, Track<ActorState>>();
   /** The names of all actors and clients seen so far, sorted. */
   #names: Address[] = [];
@@ -65,7 +68,7 @@ export class Recording implements Recorder {
     // Capture the payload before the send event: a message dropped at once never becomes a flight.
     sim.watchSends((envelope) => {
       if (this.isMuted) return;
-      this.entries.learn(envelope);
+      this.entries.learn(envelope, 'values');
       this.#leaving = envelope.payload;
     });
     sim.watchArrivals((envelope) => {
@@ -112,8 +115,7 @@ export class Recording implements Recorder {
     if (event.type === 'send' || event.type === 'deliver' || event.type === 'drop') {
       for (const name of [event.from, event.to]) this.#addName(name);
       const flight = this.flights.event(event, position);
-      if (flight !== undefined && this.#sim !== undefined) flight.payload = this.#leaving;
-      else if (flight?.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
+      if (flight !== undefined) this.#sent(flight);
     } else this.#happened(event, position);
   }
 
@@ -133,6 +135,19 @@ export class Recording implements Recorder {
   /** Returns the shard placement at the position, or undefined in a run without shards. */
   shardsAt(position: number): ShardsOverview | undefined {
     return this.#shards.at(position);
+  }
+
+  /** Records the application's data, effective from the current position. */
+  noteData(rows: readonly DataRow[] | undefined): void {
+    if (this.isMuted || rows === undefined) return;
+    const { last } = this.#data;
+    const isSame = last?.length === rows.length && rows.every((row, at) => row === last[at]);
+    if (!isSame) this.#data.set(this.length, rows);
+  }
+
+  /** Returns the data at the position. Undefined unless the run is a simulation that has data. */
+  dataAt(position: number): readonly DataRow[] | undefined {
+    return this.#data.last && (this.#data.at(position) ?? []);
   }
 
   /** Returns the chart that the actor has reported. Actors with equal charts share the object. */
@@ -201,13 +216,20 @@ export class Recording implements Recorder {
   /** The data that is indexed by position. */
   get #histories(): readonly Pick<Track<unknown>, 'drop' | 'truncate'>[] {
     const { flights, marks, moves } = this;
-    return [flights, marks, moves, this.#links, this.#shards, ...this.#tracks.values()];
+    return [flights, marks, moves, this.#links, this.#shards, this.#data, ...this.#tracks.values()];
+  }
+
+  #sent(flight: Flight): void {
+    if (this.#sim !== undefined) flight.payload = this.#leaving;
+    else if (flight.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
+    const nodeOf = (name: Address) => raftNodeOf(this.#tracks.get(name)?.last?.snapshot);
+    if (isProbeTraffic(flight, this.flights, nodeOf)) flight.isProbe = true;
   }
 
   /** Extracts log entries from a payload that a live system recorded. */
   #learn(kind: MessageKind, from: Address, payload: Uint8Array): void {
     try {
-      this.entries.learn({ kind, from, payload });
+      this.entries.learn({ kind, from, payload }, 'keys');
     } catch {
       // The payload comes from outside and may be malformed. Ignore it.
     }
@@ -335,7 +357,13 @@ export class Recording implements Recorder {
     this.moves.noteSnapshot(actor, position, snapshot);
     const status = before.status === 'down' ? 'up' : before.status;
     const lifecycle = { status, hasStopped: false, incarnation };
-    this.#set(actor, position, { ...lifecycle, value, snapshot, clockAheadMicros });
+    this.#set(actor, position, {
+      ...lifecycle,
+      value,
+      snapshot,
+      sampledAt: event.at,
+      clockAheadMicros,
+    });
     this.#markElectionOrCommit(event, position, before.value, snapshot);
     const shards = this.#threadShards.note(actor, shown, roleOf(value) === 'leader');
     if (shards !== undefined) this.#setShards(position, shards);

@@ -10,6 +10,7 @@ export function whyMessage(moment: Moment, flight: Flight): string {
   const { from, to, end } = flight;
   const message = messageOf(flight);
   const lost = end === 'cut' || end === 'loss' || end === 'gone' ? ` ${LOST[end]}` : '';
+  if (flight.isProbe === true) return sentence(probeText(flight)) + lost;
   if (message === undefined) return sentence(`${from} to ${to}: “${textOf(flight).title}”`) + lost;
   return sentence(`${from} ${says(moment, flight, message)}`) + lost;
 }
@@ -19,6 +20,12 @@ const LOST = {
   loss: 'The network dropped the message.',
   gone: 'The message was lost: the receiver is down.',
 } as const;
+
+function probeText({ kind, from, to }: Flight): string {
+  return kind === 'raftPreVote'
+    ? `${from} probes its leader ${to}, to check that it is alive and to measure its delay`
+    : `${from} answers the probe from ${to}, which shows that ${from} is alive`;
+}
 
 function says(moment: Moment, flight: Flight, message: RaftMessage): string {
   const { to } = flight;

@@ -134,6 +134,10 @@ function followerText(moment: Moment, { context, leaderId, term }: RaftNode): st
   if (leader?.role !== 'leader') {
     return `${leaderId} is no longer the leader: ${id} will campaign when its timer expires`;
   }
+  // A trace from an earlier release has no silence detector.
+  if (context.silence?.probed === leaderId) {
+    return `${id} follows ${leaderId}, has probed it, and waits for the answer`;
+  }
   return `${id} follows ${leaderId}: each heartbeat resets its election timer (the ring)`;
 }
 

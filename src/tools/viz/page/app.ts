@@ -110,11 +110,6 @@ export class App {
     this.attempt(() => this.show(new Player(setup, driven)));
   }
 
-  /** Hides the default run until the next `show`, so that users do not mistake it for theirs. */
-  showPlaceholder(text: string): void {
-    document.body.dataset['placeholder'] = text;
-  }
-
   /** Shows an existing playback, such as a live system, a trace or the run of a story. */
   show(player: Playback, story?: StoryRun): void {
     delete document.body.dataset['placeholder'];

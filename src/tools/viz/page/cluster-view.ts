@@ -1,29 +1,36 @@
 /** Draws the cluster: nodes and their roles, links and their faults, and messages in flight. */
 import type { Flight } from '../model/flights.js';
-import { isLostAtOnce } from '../model/flights.js';
+import { isLostAtOnce, isRare } from '../model/flights.js';
 import { isJobActor, shortName } from '../model/groups.js';
 import type { LinkView } from '../model/links.js';
 import { familyOf, textOf } from '../model/message-text.js';
+import type { Traffic } from '../model/traffic.js';
 import type { App, View } from './app.js';
 import { layoutCluster, type Place } from './cluster-layout.js';
-import { FAMILIES, familyColour, HOLLOW, SHAPES } from './colours.js';
+import { FAMILIES, familyColour, HOLLOW, LOST_SHAPE, SHAPES } from './colours.js';
 import { h, s, set, setText } from './dom.js';
 import { Islands } from './islands.js';
 import { NodeFigure } from './node-figure.js';
 import { ServerBands } from './server-bands.js';
 import { layoutServers } from './server-layout.js';
+import { bandOf, inflowOf, trafficShown } from './traffic-layer.js';
 
 const NOWHERE: Place = { x: 0, y: 0, radius: 0, lines: 1 };
 /** Maximum number of messages drawn. More would be unreadable. */
 const MESSAGES_MAX = 250;
 /** The sideways offset that keeps the two directions of a link apart. */
 const LANE = 6;
+/** The summary of the traffic is renewed at this interval. */
+const TRAFFIC_MICROS = 250_000;
 
 export class ClusterView implements View {
   readonly #root: SVGSVGElement;
   readonly #links = s('g', { class: 'links' });
   readonly #nodes = s('g');
   readonly #messages = s('g', { class: 'messages' });
+  readonly #trafficLayer = s('g', { class: 'traffic' });
+  /** Set while the system is too busy to draw each message. */
+  #traffic: Traffic | undefined;
   readonly #islands = new Islands();
   readonly #bands = new ServerBands();
   readonly #clients = new Map<string, SVGGElement>();
@@ -33,6 +40,7 @@ export class ClusterView implements View {
   readonly #lines = new Map<string, SVGGElement>();
   #pool: SVGGElement[] = [];
   #flights: readonly Flight[] = [];
+  #trafficKey = '';
   #names = '';
   /** The cached size of the drawing. Reading it from the DOM would force a layout. */
   #size = { width: 600, height: 400 };
@@ -49,6 +57,7 @@ export class ClusterView implements View {
       this.#islands.element,
       this.#bands.element,
       this.#links,
+      this.#trafficLayer,
       // Messages go below the nodes, so that labels stay readable.
       this.#messages,
       this.#nodes,
@@ -86,11 +95,21 @@ export class ClusterView implements View {
       set(figure, 'display', isAway ? 'none' : 'inline');
     }
     this.#drawLinks(app, links);
+    this.#drawTraffic(app);
     for (const [actor, figure] of this.#figures)
-      figure.draw(app, recording.stateOf(actor, position));
+      figure.draw(app, recording.stateOf(actor, position), inflowOf(this.#traffic, actor));
     this.#drawMessages(app);
     // The drawing was rebuilt for a new actor. Restore the keyboard focus.
     if (focused !== undefined) this.#root.querySelector<SVGElement>(focused)?.focus();
+  }
+
+  #drawTraffic(app: App): void {
+    const key = `${Math.floor(app.player.time / TRAFFIC_MICROS)} ${app.isPlaying}`;
+    if (key === this.#trafficKey) return;
+    this.#trafficKey = key;
+    this.#traffic = trafficShown(app);
+    const links = this.#traffic?.links ?? [];
+    this.#trafficLayer.replaceChildren(...links.flatMap((link) => bandOf(link, this.#places)));
   }
 
   #arrange(app: App): void {
@@ -100,6 +119,7 @@ export class ClusterView implements View {
         ? layoutServers({ actors, endpoints }, servers, this.#size)
         : layoutCluster(actors, endpoints, this.#size);
     this.#places = layout.places;
+    this.#trafficKey = '';
     set(this.#root, 'viewBox', `0 0 ${layout.width} ${layout.height}`);
     this.#islands.arrange(layout);
     this.#bands.arrange(layout);
@@ -159,7 +179,7 @@ export class ClusterView implements View {
       const kind = cuts === 2 ? 'cut' : cuts === 1 ? 'half' : there || back ? 'poor' : 'fine';
       set(line, 'class', `link ${kind}${isSelected ? ' selected' : ''}`);
       const arrow = kind === 'half' ? this.#arrow(back?.isCut ? [a, b] : [b, a]) : '';
-      set(line.lastElementChild as SVGPathElement, 'd', kind === 'cut' ? SHAPES.no : arrow);
+      set(line.lastElementChild as SVGPathElement, 'd', kind === 'cut' ? LOST_SHAPE : arrow);
     }
   }
 
@@ -176,7 +196,8 @@ export class ClusterView implements View {
 
   #drawMessages(app: App): void {
     const { player } = app;
-    this.#flights = player.flightsShown(MESSAGES_MAX);
+    const flights = player.flightsShown(MESSAGES_MAX);
+    this.#flights = this.#traffic === undefined ? flights : flights.filter(isRare);
     const selected = app.selection.type === 'message' ? app.selection.flight : undefined;
     for (const [at, flight] of this.#flights.entries()) {
       const figure = this.#pool[at] ?? this.#newFigure(app, at);
@@ -188,7 +209,7 @@ export class ClusterView implements View {
       const mood = `${isLost ? ' lost' : ''}${flight === selected ? ' selected' : ''}`;
       set(figure, 'class', `message ${HOLLOW.has(family) ? 'hollow' : ''}${mood}`);
       const shape = figure.firstElementChild as SVGPathElement;
-      set(shape, 'd', isLost ? SHAPES.no : SHAPES[family]);
+      set(shape, 'd', isLost ? LOST_SHAPE : SHAPES[family]);
       set(shape, 'style', `--c: ${isLost ? 'var(--bad)' : familyColour(family)}`);
       const words = `${flight.from} to ${flight.to}: ${textOf(flight).title}`;
       set(figure, 'aria-label', words);
@@ -265,5 +286,7 @@ function legend(): HTMLElement {
     const message = s('g', { class: `message ${HOLLOW.has(family) ? 'hollow' : ''}` }, shape);
     return h('span', { class: 'item', 'data-family': family }, s('svg', box, message), words);
   });
-  return h('p', { class: 'legend', 'aria-label': 'Kinds of messages' }, ...items);
+  const cross = s('g', { class: 'message lost' }, s('path', { d: LOST_SHAPE }));
+  const lost = h('span', { class: 'item', 'data-family': 'lost' }, s('svg', box, cross), 'lost');
+  return h('p', { class: 'legend', 'aria-label': 'Kinds of messages' }, ...items, lost);
 }

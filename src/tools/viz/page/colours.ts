@@ -19,6 +19,7 @@ export const FAMILIES: readonly (readonly [Family, string])[] = [
   ['append', 'entries'],
   ['heartbeat', 'heartbeat'],
   ['ack', 'ack'],
+  ['probe', 'probe'],
   ['snapshot', 'snapshot'],
   ['client', 'client'],
   ['move', 'between groups'],
@@ -27,16 +28,20 @@ export const FAMILIES: readonly (readonly [Family, string])[] = [
 /** An SVG path per family, centred on (0, 0), so that colour is not the only distinction. */
 export const SHAPES: Readonly<Record<Family, string>> = {
   vote: 'M0 -7L7 0L0 7L-7 0z',
-  yes: 'M-6 0A6 6 0 1 1 6 0A6 6 0 1 1 -6 0z',
-  no: 'M-6 -6L6 6M6 -6L-6 6',
+  yes: 'M-8 1L-5 -2L-2 1L5 -7L8 -4L-2 7z',
+  no: 'M-6 0A6 6 0 1 1 6 0A6 6 0 1 1 -6 0zM-4 4L4 -4',
   append: 'M-7 -5H7V5H-7z',
   heartbeat: 'M-3.5 0A3.5 3.5 0 1 1 3.5 0A3.5 3.5 0 1 1 -3.5 0z',
   ack: 'M-4.5 0A4.5 4.5 0 1 1 4.5 0A4.5 4.5 0 1 1 -4.5 0z',
+  probe: 'M0 -5L5 0L0 5L-5 0z',
   snapshot: 'M-7 -7H7V7H-7z',
   client: 'M0 -7L7 6H-7z',
   move: 'M-7 -5H3L8 0L3 5H-7z',
   other: 'M-4 -4H4V4H-4z',
 };
 
+/** The cross that marks a lost message or a cut link. */
+export const LOST_SHAPE = 'M-6 -6L6 6M6 -6L-6 6';
+
 /** The families that are drawn as outlines. */
-export const HOLLOW: ReadonlySet<Family> = new Set<Family>(['ack', 'no', 'yes']);
+export const HOLLOW: ReadonlySet<Family> = new Set<Family>(['ack', 'no', 'probe']);

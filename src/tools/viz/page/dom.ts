@@ -92,3 +92,9 @@ export function asButton(run: () => void): Attributes {
 export function checkbox(checked: boolean): HTMLInputElement {
   return h('input', { type: 'checkbox', checked });
 }
+
+/** Shows a text instead of the views, until `App.show` opens a run. */
+export function showPlaceholder(text: string): void {
+  document.body.dataset['placeholder'] = text;
+  setText(byId('placeholder'), text);
+}

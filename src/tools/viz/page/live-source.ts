@@ -3,14 +3,23 @@ import type { SimAction } from '../../sim/index.js';
 import {
   type BrowserRequest,
   type FromPage,
+  HEARTBEAT_MS,
   type Hello,
   LIVE_PATH,
   type ToPage,
 } from '../live/protocol.js';
-import { type CommandReply, type LiveConnection, LivePlayer } from '../model/live-player.js';
+import {
+  type CommandReply,
+  type ConnectionState,
+  type LiveConnection,
+  LivePlayer,
+} from '../model/live-player.js';
 import type { App } from './app.js';
+import { showPlaceholder } from './dom.js';
 
 const RECONNECT_MS = 1_000;
+/** A system that has sent nothing for this long is not responding. */
+const SILENCE_MS = 5 * HEARTBEAT_MS;
 /** The close code for a wrong token; see `CLOSED_FOR`. */
 const WRONG_TOKEN = 4401;
 const STALE_URL =
@@ -20,6 +29,7 @@ const STALE_URL =
 export class LiveSource implements LiveConnection {
   refusal: string | undefined = 'Not connected to the system.';
   hasJob = false;
+  state: ConnectionState = 'disconnected';
   readonly #app: App;
   readonly #token: string;
   readonly #waiting = new Map<number, (answer: CommandReply) => void>();
@@ -27,12 +37,13 @@ export class LiveSource implements LiveConnection {
   #player: LivePlayer | undefined;
   #isShown = false;
   #count = 0;
+  #silenceTimer = 0;
 
   /** `token` is the part of the URL after `#t=`. */
   constructor(app: App, token: string) {
     this.#app = app;
     this.#token = token;
-    app.showPlaceholder('Connecting to the system …');
+    showPlaceholder('Connecting to the system …');
     this.#connect();
   }
 
@@ -64,8 +75,8 @@ export class LiveSource implements LiveConnection {
         break;
       case 'events':
         this.#player?.addEvents(message.events, message.now);
+        this.#setState('live');
         this.#show();
-        this.#app.changed();
         break;
       case 'operations':
         this.#player?.addOperations(message.operations);
@@ -104,7 +115,17 @@ export class LiveSource implements LiveConnection {
     this.#app.play(true);
   }
 
+  #setState(state: ConnectionState): void {
+    this.state = state;
+    window.clearTimeout(this.#silenceTimer);
+    if (state === 'live') {
+      this.#silenceTimer = window.setTimeout(() => this.#setState('not responding'), SILENCE_MS);
+    }
+    this.#app.changed();
+  }
+
   #closed(code: number): void {
+    this.#setState('disconnected');
     this.refusal = 'Not connected to the system.';
     for (const answer of this.#waiting.values()) {
       answer({ isError: true, text: 'Connection lost. The outcome is unknown.' });
@@ -112,11 +133,11 @@ export class LiveSource implements LiveConnection {
     this.#waiting.clear();
     if (code === WRONG_TOKEN) {
       this.refusal = STALE_URL;
-      this.#app.notify(STALE_URL, { isPersistent: true });
-      this.#app.changed();
+      if (this.#isShown) this.#app.notify(STALE_URL, { isPersistent: true });
+      else showPlaceholder(STALE_URL);
       return;
     }
-    this.#app.notify('Not connected to the system. Retrying.');
+    if (!this.#isShown) showPlaceholder('Not connected to the system. Retrying …');
     setTimeout(() => this.#connect(), RECONNECT_MS);
   }
 

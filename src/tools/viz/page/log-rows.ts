@@ -13,13 +13,17 @@ export const LAYERS = 3;
 const [GROUND, ENTRIES, SIGNS] = [0, 1, 2];
 export const HEAD = 20;
 const CELL = { min: 56, max: 104 };
-/** The cell width when cells show only the term. */
+/** The cell width in low rows, where a cell shows only the term unless its command fits too. */
 const NARROW = { min: 26, max: 104 };
+/** The cell width for a store, whose commands matter more than the number of visible entries. */
+const WIDE = { min: 96, max: 104 };
 const ROW = { min: 21, max: 34 };
 /** Rows at least this high show two lines of text. */
 const TWO_LINES = 27;
 /** The maximum width of one character of a command, in pixels. */
 const LETTER = 5.9;
+/** In a low row, a command is not cut to fewer letters than this. */
+const LETTERS_MIN = 5;
 
 export interface LogRow {
   readonly actor: string;
@@ -37,11 +41,15 @@ export interface Grid {
   readonly to: number;
 }
 
-export function sizesFor(room: { width: number; height: number }, rows: number, entries: number) {
+export function sizesFor(
+  room: { width: number; height: number },
+  { rows, entries, isStore }: { rows: number; entries: number; isStore: boolean },
+) {
   const within = ({ min, max }: typeof CELL, size: number) =>
     Math.round(Math.min(max, Math.max(min, size)));
   const row = within(ROW, (room.height - HEAD) / Math.max(1, rows));
-  const cell = within(row >= TWO_LINES ? CELL : NARROW, (room.width - 8) / (entries + 1));
+  const usual = row >= TWO_LINES ? CELL : NARROW;
+  const cell = within(isStore ? WIDE : usual, (room.width - 8) / (entries + 1));
   return { cell, row };
 }
 
@@ -127,14 +135,17 @@ function entryPart(
   ].filter((kind) => kind !== false);
   const title = escapeXml(`index ${index}, term ${term}${text === '' ? '' : `: ${text}`}`);
   const middle = x(index, cell) + cell / 2;
-  const label = escapeXml(shortened(text, Math.floor((cell - 6) / LETTER)));
   // In a trace file, the term can be any JSON value.
   const number = escapeXml(String(term));
   const isHigh = row >= TWO_LINES;
+  const letters = Math.floor((cell - 6) / LETTER) - (isHigh ? 0 : number.length + 1);
+  const fits = letters >= Math.min(text.length, LETTERS_MIN);
+  const label = fits ? escapeXml(shortened(text, letters)) : '';
+  const inline = label === '' ? '' : `<tspan class="what" dx="4">${label}</tspan>`;
   const words = isHigh
     ? `<text class="of" x="${middle}" y="${y + row / 2 - 2}">${number}</text>` +
       `<text class="what" x="${middle}" y="${y + row / 2 + 8}">${label}</text>`
-    : `<text class="of" x="${middle}" y="${y + row / 2 + 4}">${number}</text>`;
+    : `<text class="of" x="${middle}" y="${y + row / 2 + 4}">${number}${inline}</text>`;
   return (
     `<g class="${kinds.join(' ')}" style="--c: ${termColour(term)}" ` +
     `data-actor="${escapeXml(actor)}" data-index="${index}"><title>${title}</title>` +

@@ -63,8 +63,9 @@ export class LogsView implements View {
     }).observe(logs);
   }
 
-  reset(): void {
+  reset(app: App): void {
     this.#follows = true;
+    this.drawThrottled(app);
   }
 
   drawThrottled(app: App): void {
@@ -79,10 +80,14 @@ export class LogsView implements View {
     });
     const hasLogs = rows.some(({ node }) => node !== undefined);
     this.#empty.hidden = hasLogs;
-    (this.#scroller.parentElement as HTMLElement).hidden = !hasLogs;
+    const logs = this.#scroller.parentElement as HTMLElement;
+    logs.hidden = !hasLogs;
+    // On a phone, a story gives the logs only the height that their rows need.
+    set(logs, 'style', `--rows: ${rows.length}`);
     if (!hasLogs) return;
     const end = Math.max(1, ...rows.map(({ node }) => node?.lastIndex ?? 0));
-    this.#sizes = sizesFor(this.#size, rows.length, end);
+    const isStore = recording.dataAt(position) !== undefined;
+    this.#sizes = sizesFor(this.#size, { rows: rows.length, entries: end, isStore });
     const { cell, row } = this.#sizes;
     const width = (end + 1) * cell + 8;
     const height = HEAD + rows.length * row;

@@ -1,5 +1,6 @@
 /** The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. */
 import { messageOf } from '../../../runtime/support/errors.js';
+import { emptyPlayer } from '../model/live-player.js';
 import { DEFAULT_SETUP, Player } from '../model/player.js';
 import { fromHash } from '../model/share.js';
 import { ActionsBar } from './actions-bar.js';
@@ -8,7 +9,8 @@ import { App } from './app.js';
 import { ChartView } from './chart-view.js';
 import { ClusterView } from './cluster-view.js';
 import { CommandLine } from './command-line.js';
-import { button, byId, dialogButtons, h } from './dom.js';
+import { DataTableView } from './data-view.js';
+import { button, byId, dialogButtons, h, showPlaceholder } from './dom.js';
 import { DurableView } from './durable-view.js';
 import { EventsView } from './events-view.js';
 import { GanttView } from './gantt-view.js';
@@ -18,6 +20,7 @@ import { LevelView } from './level-view.js';
 import { LiveSource } from './live-source.js';
 import { LogsView } from './logs-view.js';
 import { showMoment } from './moment.js';
+import { nowView } from './now-view.js';
 import { installEnlarging } from './panes.js';
 import { installPointerFocus } from './pointer-focus.js';
 import { runEndView } from './run-end-view.js';
@@ -35,6 +38,12 @@ import { whyView } from './why-view.js';
 
 /** Matches a URL whose fragment has the token of a server. */
 const WITH_TOKEN = /#(t|trace|durable)=/;
+
+/** Matches the fragment of a live system or a served trace, whose events arrive later. */
+const LOADS_EVENTS = /^#(t|trace)=[0-9a-f]{32}$/;
+const NO_TOKEN =
+  'This is the address of a running system, but its token is missing or incomplete. Open the ' +
+  'whole URL that the server printed when it started, including the part after the #.';
 
 function openRun(status: HTMLElement): Player {
   try {
@@ -68,7 +77,7 @@ function installHelp(): () => void {
 
 function start(): void {
   const status = byId('status');
-  const app = new App(openRun(status), status);
+  const app = new App(LOADS_EVENTS.test(location.hash) ? emptyPlayer() : openRun(status), status);
   const showHelp = installHelp();
   byId('help').addEventListener('click', showHelp);
   installTheme(byId('theme'), () => app.changed());
@@ -83,6 +92,7 @@ function start(): void {
     new BrokenView(byId('broken')),
     new ClusterView(app, byId('cluster')),
     whyView(byId('cluster'), byId('logs')),
+    nowView(byId('cluster')),
     new ActionsBar(byId('cluster')),
     new CommandLine(app, byId('cluster')),
     new LogsView(app, byId('logs')),
@@ -93,6 +103,7 @@ function start(): void {
     new StatsView(app, byId('panel-figures')),
     new ShardsView(byId('panel-shards'), byId('tab-shards')),
     new SpaceTimeView(app, byId('space-time')),
+    new DataTableView(app, byId('space-time')),
     new Transport(app, byId('transport')),
     runEndView(byId('transport'), () => setup.open(app)),
     new Answers(),
@@ -134,7 +145,9 @@ window.addEventListener('hashchange', (event) => {
   location.reload();
 });
 const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
-if (durableToken === undefined) start();
-else new DurableView(durableToken);
+const isServer = 'server' in document.body.dataset;
+if (durableToken !== undefined) new DurableView(durableToken);
+else if (isServer && !LOADS_EVENTS.test(location.hash)) showPlaceholder(NO_TOKEN);
+else start();
 document.documentElement.dataset['ready'] = 'true';
 performance.mark('ready');

@@ -3,6 +3,7 @@
 import type { ActorState } from '../model/actor-state.js';
 import { stateText } from '../model/describe.js';
 import { shortName } from '../model/groups.js';
+import { ledgerLabel } from '../model/ledger-text.js';
 import { isRaftValue, type RaftNode, type Role, raftNodeOf, roleOf } from '../model/raft-node.js';
 import { configurationAround, type Moment } from '../model/reach.js';
 import { isWorker } from '../model/tasks.js';
@@ -61,7 +62,8 @@ export class NodeFigure {
     );
   }
 
-  draw(app: App, state: ActorState): void {
+  /** `inflow` replaces the log's summary, which changes too quickly to read under load. */
+  draw(app: App, state: ActorState, inflow?: string): void {
     const { selection, player } = app;
     const node = raftNodeOf(state.snapshot);
     const role = node?.role ?? (isRaftValue(state.value) ? roleOf(state.value) : undefined);
@@ -70,7 +72,14 @@ export class NodeFigure {
     const isBroken = app.broken?.nodes.includes(this.#actor) === true;
     const kind = state.status === 'up' ? (role ?? 'plain') : state.status;
     const mood = state.status === 'paused' && role === 'leader' ? 'paused leader' : kind;
-    const classes = [mood, isSelected && 'selected', isSmall && 'small', isBroken && 'broken'];
+    const isAsleep = state.status === 'up' && node?.context.isAsleep === true;
+    const classes = [
+      mood,
+      isAsleep && 'asleep',
+      isSelected && 'selected',
+      isSmall && 'small',
+      isBroken && 'broken',
+    ];
     set(this.element, 'class', ['node', ...classes.filter(Boolean)].join(' '));
     set(this.element, 'aria-pressed', String(isSelected));
     set(this.element, 'style', `--c: ${termColour(node?.term ?? 0)}`);
@@ -80,9 +89,10 @@ export class NodeFigure {
     setText(this.#role, roleText);
     setText(this.#term, term);
     const hasTerm = this.#place.radius >= TERM_RADIUS;
-    setText(this.#log, isSmall ? shortLog(node, roleText, hasTerm) : log);
+    setText(this.#log, inflow ?? (isSmall ? shortLog(node, roleText, hasTerm) : log));
     const isLost = state.status === 'down' && !state.hasStopped;
-    setText(this.#badge, state.status === 'paused' ? '❚❚' : isLost ? '✕' : '');
+    const fault = state.status === 'paused' ? '❚❚' : isLost ? '✕' : '';
+    setText(this.#badge, isAsleep ? 'zZ' : fault);
     set(this.element, 'aria-label', `${this.#actor}: ${roleText}, ${term} ${log}`);
     const now = player.time + state.clockAheadMicros;
     const isRunning = node !== undefined && state.status === 'up';
@@ -94,7 +104,7 @@ export class NodeFigure {
     if (role === undefined) {
       // The actor's last state, such as `running`, would contradict the pause.
       if (state.status === 'paused') return isWorker(this.#actor) ? 'stalled' : 'paused';
-      return stateText(state.value ?? '').slice(0, 26);
+      return ledgerLabel(state.snapshot) ?? stateText(state.value ?? '').slice(0, 26);
     }
     const paused = state.status === 'paused' ? 'paused ' : '';
     const name = role === 'preCandidate' ? 'pre-vote' : role;
@@ -102,6 +112,9 @@ export class NodeFigure {
     const group = configurationAround(moment, this.#actor) ?? node.configuration;
     const isVoter = group.voters.includes(this.#actor) || group.outgoing.includes(this.#actor);
     const label = isVoter ? name : group.learners.includes(this.#actor) ? 'learner' : 'non-member';
+    if (node.context.isAsleep && paused === '') {
+      return label === 'follower' ? 'asleep' : `${label}, asleep`;
+    }
     const isCampaigning = role === 'candidate' || role === 'preCandidate';
     return `${paused}${label}${isCampaigning ? `: ${countText(node.votes.length, 'vote')}` : ''}`;
   }

@@ -9,7 +9,7 @@ import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../s
 import { LivePlayer } from '../model/live-player.js';
 import { DEFAULT_SETUP, Player, type Setup } from '../model/player.js';
 import type { App, View } from './app.js';
-import { button, byId, checkbox, dialogButtons, h, setText } from './dom.js';
+import { button, byId, checkbox, dialogButtons, h, setText, showPlaceholder } from './dom.js';
 import { readFileText } from './file-text.js';
 import { share } from './moment.js';
 import { wordsOf } from './setting-labels.js';
@@ -190,13 +190,13 @@ export function showEmbeddedTrace(app: App, text: string): void {
 
 /** Loads the trace that `conclave viz --replay` serves along with the visualizer. */
 export async function loadServedTrace(app: App, token: string): Promise<void> {
-  app.showPlaceholder('Loading the trace …');
+  showPlaceholder('Loading the trace …');
   try {
     const response = await fetch(`trace-${token}.jsonl`).catch(() => undefined);
     if (!response?.ok) throw new Error('run conclave viz again, and open the URL that it prints');
     openTrace(app, await response.text());
   } catch (error) {
-    app.showPlaceholder(`Cannot load the trace: ${messageOf(error)}`);
+    showPlaceholder(`Cannot load the trace: ${messageOf(error)}`);
   }
 }
 

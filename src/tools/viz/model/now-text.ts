@@ -1,0 +1,153 @@
+/** Says in one sentence what is happening at a moment of a run. A problem takes precedence. */
+import type { Address } from '../../../../actors/ports.js';
+import { groupsOf, groupTitle, shortName } from './groups.js';
+import { addedBy, totalOf } from './ledger-text.js';
+import type { RaftNode } from './raft-node.js';
+import {
+  countVoters,
+  latestLeader,
+  logAt,
+  type Moment,
+  nodeAt,
+  obstaclesText,
+  quorumText,
+} from './reach.js';
+import { isCoordinator, tasksOf } from './tasks.js';
+import { brokenAt } from './violation.js';
+import { countText, listText, sentence } from './words.js';
+
+/** More actors than this are counted instead of named. */
+const NAMES_MAX = 2;
+
+/** `workload` describes the activity of a healthy system, if the caller knows more about it. */
+export function nowText(moment: Moment, workload?: string): string {
+  const broken = brokenAt(moment);
+  if (broken !== undefined) return `An invariant is violated: ${broken.name}.`;
+  const groups = [...groupsOf(moment.recording.actors)].filter(([, names]) => {
+    return names.some((name) => logAt(moment, name) !== undefined && !hasStopped(moment, name));
+  });
+  for (const [prefix, names] of groups) {
+    const problem = problemOf(moment, names);
+    if (problem === undefined) continue;
+    return sentence(groups.length > 1 ? `${groupTitle(prefix)}: ${problem}` : problem);
+  }
+  const leaders = groups.flatMap(([, names]) => latestLeader(moment, names) ?? []);
+  const activity =
+    migrationText(moment) ??
+    jobText(moment) ??
+    workload ??
+    replicationText(moment, leaders) ??
+    actorsText(moment);
+  return sentence([activity, ...faultsOf(moment)].join('; '));
+}
+
+/** Explains why the group cannot commit. Returns undefined if it can. */
+function problemOf(moment: Moment, names: readonly Address[]): string | undefined {
+  const { recording, position } = moment;
+  const isUp = (name: Address) => recording.stateOf(name, position).status === 'up';
+  // A server that the library started does not report its replicas.
+  const isUnseen = (name: Address) => !names.includes(name);
+  const nodes = names.filter(isUp).flatMap((name) => nodeAt(moment, name) ?? []);
+  const [newest] = nodes.sort((a, b) => b.term - a.term || b.votes.length - a.votes.length);
+  const leader = latestLeader(moment, names.filter(isUp));
+  if (leader !== undefined) {
+    const { context, configuration, term } = leader;
+    const canFollow = (name: Address) =>
+      obstaclesText(moment, context.id, [name]) === '' && (nodeAt(moment, name)?.term ?? 0) <= term;
+    if (countVoters(configuration, (it) => isUnseen(it) || canFollow(it)).isEnough)
+      return undefined;
+  }
+  if (newest?.leaderId && isUnseen(newest.leaderId)) return undefined;
+  const configuration = (leader ?? newest)?.configuration;
+  if (configuration?.voters.length === 0) return 'the nodes wait to be added to the group';
+  if (!configuration || !countVoters(configuration, (it) => isUnseen(it) || isUp(it)).isEnough) {
+    return 'a majority of the nodes is unavailable, so no entry can commit here';
+  }
+  const candidate = nodes.find(({ role }) => role === 'candidate' || role === 'preCandidate');
+  if (candidate !== undefined) return campaignText(candidate);
+  if (leader === undefined)
+    return 'no leader is running, so the nodes wait for an election timeout';
+  return `the leader ${shortName(leader.context.id)} has lost its majority, and cannot commit`;
+}
+
+function campaignText({ context, role, term, votes, configuration }: RaftNode): string {
+  const asks =
+    role === 'candidate'
+      ? `asks for votes in term ${term}`
+      : `asks for pre-votes for term ${term + 1}`;
+  const tally = `it has ${votes.length} and needs ${quorumText(configuration)}`;
+  return `${shortName(context.id)} ${asks}: ${tally}`;
+}
+
+function migrationText({ recording, position }: Moment): string | undefined {
+  const moves = (recording.shardsAt(position)?.shards ?? []).flatMap(({ shard, holders }) => {
+    const to = holders.find(({ value }) => ['pulling', 'installing', 'claiming'].includes(value));
+    return to === undefined ? [] : [`shard ${shard} is moving to group ${to.gid}`];
+  });
+  return moves.length > 1 ? `${moves.length} shards are moving between groups` : moves[0];
+}
+
+function jobText({ recording, position }: Moment): string | undefined {
+  const state = recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
+  const tasks = tasksOf(state.snapshot);
+  if (state.status === 'down' || tasks.length === 0) return undefined;
+  const ended = (state.snapshot as { context?: { ended?: string | null } }).context?.ended;
+  if (ended) return `the job ${ended === 'cancelled' ? 'was' : 'has'} ${ended}`;
+  for (const kind of ['map', 'reduce']) {
+    const all = tasks.filter(({ name }) => name.startsWith(kind));
+    const done = all.filter(({ value }) => value === 'done').length;
+    if (done < all.length)
+      return `the workers have finished ${done} of ${countText(all.length, `${kind} task`)}`;
+  }
+  return 'all tasks are done, and the job commits its output';
+}
+
+function replicationText({ recording }: Moment, leaders: readonly RaftNode[]): string | undefined {
+  const [first] = leaders;
+  if (first === undefined) return undefined;
+  if (leaders.every(({ context }) => context.isAsleep)) {
+    return 'the replicas are idle and asleep until the next request';
+  }
+  const busy = leaders.find(({ lastIndex, commitIndex }) => lastIndex > commitIndex);
+  if (busy === undefined && leaders.length > 1)
+    return 'each group has a leader, which has committed all its entries';
+  const { context, term, lastIndex, lastTerm } = busy ?? first;
+  const leads = `${shortName(context.id)} leads term ${term}`;
+  if (busy === undefined) return `${leads}, and has committed all its entries`;
+  const command = recording.entries.textOf(context.id, lastIndex, lastTerm);
+  return `${leads}, and is replicating entry ${lastIndex}${command && ` (${command})`}`;
+}
+
+/** Describes a system without Raft. */
+function actorsText({ recording, position }: Moment): string {
+  const states = recording.actors.map((name) => recording.stateOf(name, position));
+  const total = states.map(({ snapshot }) => totalOf(snapshot)).find((it) => it !== undefined);
+  if (total !== undefined) {
+    const added = states.reduce((sum, it) => sum + (addedBy(it.snapshot ?? it.remains) ?? 0), 0);
+    return `the server’s total is ${total}, and the acknowledged additions sum to ${added}`;
+  }
+  const running = states.filter(({ status }) => status === 'up').length;
+  return `${countText(running, 'actor is', 'actors are')} running`;
+}
+
+function faultsOf({ recording, position }: Moment): string[] {
+  const { actors, servers } = recording;
+  const faultOf = (name: Address): string => {
+    if (servers.isUnreachable(servers.serverOf(name), position)) return 'unreachable';
+    const { status, hasStopped, remains } = recording.stateOf(name, position);
+    const hasCrashed = !hasStopped && remains !== undefined;
+    return status === 'down' && !hasCrashed ? 'absent' : status;
+  };
+  const faults = ['down', 'paused', 'unreachable'].flatMap((fault) => {
+    const names = actors.filter((name) => faultOf(name) === fault).map(shortName);
+    if (names.length === 0) return [];
+    const subject = names.length > NAMES_MAX ? `${names.length} nodes` : listText(names);
+    return `${subject} ${names.length === 1 ? 'is' : 'are'} ${fault}`;
+  });
+  const hasCuts = recording.linksAt(position).some(({ isCut }) => isCut);
+  return hasCuts ? [...faults, 'some links are cut'] : faults;
+}
+
+function hasStopped({ recording, position }: Moment, name: Address): boolean {
+  return recording.stateOf(name, position).hasStopped;
+}

@@ -1,0 +1,27 @@
+/** Shows the sentence below the cluster that says what is happening, or that a server is gone. */
+import { type ConnectionState, LivePlayer } from '../model/live-player.js';
+import { nowText } from '../model/now-text.js';
+import { loadText } from '../model/traffic.js';
+import type { App, View } from './app.js';
+import { h, setText } from './dom.js';
+import { trafficShown } from './traffic-layer.js';
+
+const OUTAGES: Readonly<Partial<Record<ConnectionState, string>>> = {
+  disconnected: 'The connection to the server is lost. This view shows the past.',
+  'not responding': 'The server is not responding. This view shows the past.',
+};
+
+export function nowView(cluster: HTMLElement): View {
+  const paragraph = h('p', { id: 'now' });
+  cluster.querySelector('.legend')?.before(paragraph);
+  return {
+    drawThrottled(app: App): void {
+      const { player } = app;
+      const line = player instanceof LivePlayer ? player.line : undefined;
+      const outage = line && OUTAGES[line.state];
+      const traffic = trafficShown(app);
+      document.body.classList.toggle('outage', outage !== undefined);
+      setText(paragraph, outage ?? nowText(player, traffic && loadText(traffic)));
+    },
+  };
+}

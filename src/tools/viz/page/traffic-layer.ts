@@ -1,0 +1,28 @@
+/** Draws the traffic of a busy system as one band per link, instead of single messages. */
+import { type LinkTraffic, rateText, type Traffic, trafficAt } from '../model/traffic.js';
+import type { App } from './app.js';
+import type { Place } from './cluster-layout.js';
+import { s } from './dom.js';
+
+/** Returns undefined if single messages are drawn, as they always are during a pause. */
+export function trafficShown({ player, simulated, isPlaying, speed }: App): Traffic | undefined {
+  return simulated === undefined && isPlaying ? trafficAt(player, speed) : undefined;
+}
+
+/** A band's width grows with the logarithm of its rate. */
+export function bandOf(
+  { from, to, entries }: LinkTraffic,
+  places: ReadonlyMap<string, Place>,
+): SVGElement[] {
+  const [a, b] = [from, to].map((name) => places.get(name));
+  if (a === undefined || b === undefined) return [];
+  const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
+  const width = 3 + 2 * Math.log10(1 + entries);
+  return [s('line', { ...ends, class: entries > 0 && 'entries', 'stroke-width': width })];
+}
+
+/** Returns the rate at which a follower receives entries, as the label below that follower. */
+export function inflowOf(traffic: Traffic | undefined, actor: string): string | undefined {
+  const link = traffic?.links.find(({ to, entries }) => to === actor && entries > 0);
+  return link && `+${rateText(link.entries)}/s`;
+}
