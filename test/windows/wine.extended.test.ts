@@ -58,7 +58,8 @@ test("windows: the README's programs print the documented output", options, asyn
   const cwd = t.testdir(Object.fromEntries(files));
   t.ok(outputs.size > 0);
   for (const [name, output] of outputs) t.same(await wine.node([name], cwd), { code: 0, output });
-  succeeds(t, await wine.node(['build/playground.mjs']), /open file:\/\/\/Z:\/.*index\.html$/m);
+  const exported = await wine.node([CLI, 'viz', '--export', 'index.html'], cwd);
+  succeeds(t, exported, /^file:\/\/\/Z:\/.*index\.html$/m);
 });
 
 test('windows: a seed gives the same run as on the host OS', options, async (t) => {

@@ -132,7 +132,7 @@ export function overviewOf({ name, root }: ChartModel, options: OverviewOptions 
         details: [
           ...ownLines(state),
           ...tree.inheritedLines(state),
-          ...hidden.flatMap((it) => ownLines(it).map((line) => `in ${it.key}: ${line}`)),
+          ...hidden.flatMap((it) => ownLines(it).map((line) => hiddenLine(it, line))),
         ],
       };
     }),
@@ -140,8 +140,18 @@ export function overviewOf({ name, root }: ChartModel, options: OverviewOptions 
   };
 }
 
-function ownLines(state: StateModel): string[] {
+export function ownLines(state: StateModel): string[] {
   return [...behaviourLines(state), ...state.transitions.map(transitionLine)];
+}
+
+/** Formats one of the owner's lines for a collapsed ancestor. */
+export function hiddenLine(owner: StateModel, line: string): string {
+  return `in ${owner.key}: ${line}`;
+}
+
+/** Formats one of the owner's lines for a descendant. */
+export function inheritedLine(owner: StateModel, line: string): string {
+  return `${line} (from ${owner.key})`;
 }
 
 function transitionLine(transition: TransitionModel): string {
@@ -222,7 +232,7 @@ class VisibleTree {
     if (!this.isOpen(shown)) return;
     for (const transition of state.transitions) {
       const coverage = coverageOf(state, transition);
-      const line = `${transitionLine(transition)} (from ${state.key})`;
+      const line = inheritedLine(state, transitionLine(transition));
       this.#coverages.set(transition, coverage);
       for (const it of coverage.keys())
         if (it !== state) this.#places.get(it)?.inherited.push(line);

@@ -12,6 +12,7 @@ import { check } from './commands/check.js';
 import { demo } from './commands/demo.js';
 import { instances } from './commands/instances.js';
 import { type MapReduceInvocation, mapreduce } from './commands/mapreduce.js';
+import { playground } from './commands/playground.js';
 import { proof } from './commands/proof.js';
 import { recover } from './commands/recover.js';
 import { replay } from './commands/replay.js';
@@ -51,6 +52,10 @@ export const COMMANDS: readonly CommandSpec[] = [
     run: async (it) => (await import('./proof/run-proof.js')).runProof(it),
   }),
   defineCommand({ ...replay, run: async (it) => (await import('./replay-run.js')).runReplay(it) }),
+  defineCommand({
+    ...playground,
+    run: async (it) => (await import('./viz/run-playground.js')).runPlayground(it),
+  }),
   defineCommand({ ...viz, run: async (it) => (await import('./viz/run-viz.js')).runViz(it) }),
   defineCommand({ ...check, run: async (it) => (await import('./check-run.js')).runCheck(it) }),
   defineCommand({ ...charts, run: async (it) => (await import('./draw-charts.js')).runCharts(it) }),

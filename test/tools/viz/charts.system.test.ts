@@ -98,6 +98,10 @@ test('a click shows transitions, opens a region, or shows the full view', inChro
     lines.join(),
   );
   t.same(await covered(page, '.chart-details', '.chart .state, .chart .badge'), []);
+  await page.locator('.chart-details li', { hasText: 'acceptAppend' }).getByRole('button').click();
+  const code = await page.locator('.chart-code').textContent();
+  t.match(code, /machines\/raft\/append\.ts:\d+.*function acceptAppend\(/s);
+  await click(page, 'Close the code');
   await click(page, 'Close the transitions');
   await page.evaluate("conclave.notify('There is nothing to undo.')");
   t.same(await covered(page, '#status', 'button, select'), []);

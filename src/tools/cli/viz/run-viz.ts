@@ -72,8 +72,10 @@ async function openLive(address: string, { values, output }: Asked): Promise<Exi
   return 0;
 }
 
+type RunChoice = Pick<VizInvocation['values'], 'scenario' | 'seed' | 'replay'>;
+
 /** Returns the URL fragment that selects the run. Throws `USAGE` for an unknown scenario. */
-function hashOf({ scenario, seed, replay }: VizInvocation['values']): string {
+export function hashOf({ scenario, seed, replay }: RunChoice): string {
   if (scenario === undefined && seed === undefined) return '';
   if (replay !== undefined) {
     throw usage('--replay cannot be combined with --scenario or --seed; remove them');

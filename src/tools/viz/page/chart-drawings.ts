@@ -1,6 +1,7 @@
 /**
  * Provides the drawings of statecharts. The build lays out the built-in charts (`build/page.mjs`).
- * The browser lays out a user's charts, and any chart in which the user opens a collapsed state.
+ * The browser lays out a user's charts, a chart that was just edited, and any chart in which the
+ * user opens a collapsed state.
  */
 
 import type { ChartModel } from '../../../runtime/chart-model/model.js';
@@ -10,6 +11,7 @@ import { type Overview, overviewOf } from '../../charts/overview.js';
 import { layoutOverview } from '../../charts/overview-layout.js';
 import { overviewSvg } from '../../charts/overview-svg.js';
 import { toSvg } from '../../charts/svg.js';
+import { CodeIndex } from '../model/chart-code.js';
 import type { ChartSource } from '../model/recording.js';
 import { layoutOptionsOf } from './badge-layout.js';
 
@@ -20,6 +22,7 @@ export interface Drawing {
   readonly svg: SVGSVGElement;
   /** The states and arrows. For the full view, all states are open. */
   readonly overview: Overview;
+  readonly code: CodeIndex;
 }
 
 /** Rejects if the chart is too large, or malformed, which is possible in a trace file. */
@@ -34,12 +37,13 @@ export async function drawingOf(
   });
   const model = JSON.parse(source.text ?? built?.dataset['model'] ?? '') as ChartModel;
   checkDrawable(model);
+  const code = new CodeIndex(model, built && JSON.parse(built.dataset['code'] ?? ''));
   const isFull = detail === 'full';
   const overview = overviewOf(model, { expand: isFull || detail });
   const [full, wide, narrow] = built?.content.children ?? [];
   const prebuilt = isNarrow ? narrow : wide;
   const ready = isFull ? full : detail.length === 0 ? prebuilt : undefined;
-  if (ready !== undefined) return { svg: ready.cloneNode(true) as SVGSVGElement, overview };
+  if (ready !== undefined) return { svg: ready.cloneNode(true) as SVGSVGElement, overview, code };
   // A layout blocks the thread, so let the browser paint first.
   await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
   const options = layoutOptionsOf(source.id, isNarrow);
@@ -50,5 +54,5 @@ export async function drawingOf(
   holder.innerHTML = text;
   const svg = holder.content.firstElementChild as SVGSVGElement;
   for (const unused of svg.querySelectorAll(':scope > :is(style, title, desc)')) unused.remove();
-  return { svg, overview };
+  return { svg, overview, code };
 }

@@ -200,9 +200,10 @@ export class ChartSheet {
   /** Selects a clicked badge, or shows the details of a clicked arrow or state. */
   #inspect(target: Element): void {
     this.#card.hide();
-    const overview = this.#drawing?.overview;
+    const drawing = this.#drawing;
     const element = target.closest<SVGElement>('.badge, [data-from], [data-state]');
-    if (overview === undefined || element === null) return;
+    if (drawing === undefined || element === null) return;
+    const { overview } = drawing;
     const { name, state } = element.dataset;
     if (name !== undefined) {
       if (this.#subject?.type === 'task') this.#app.select({ type: 'task', task: name });
@@ -211,7 +212,7 @@ export class ChartSheet {
     }
     const arrows = overview.arrows.filter(isDrawnBy(element));
     const details =
-      state === undefined ? detailsOfArrows(overview, arrows) : detailsOfState(overview, state);
+      state === undefined ? detailsOfArrows(drawing, arrows) : detailsOfState(drawing, state);
     if (details === undefined) return;
     this.#card.show(details, element, this.#toggleOf(overview, state));
     this.#fit();

@@ -23,6 +23,7 @@ import { showMoment } from './moment.js';
 import { nowView } from './now-view.js';
 import { installEnlarging } from './panes.js';
 import { installPointerFocus } from './pointer-focus.js';
+import { resume, savedRun, saveRunBeforeReload } from './resume.js';
 import { runEndView } from './run-end-view.js';
 import { loadServedTrace, SetupView, showEmbeddedTrace } from './setup-view.js';
 import { ShardsView } from './shards-view.js';
@@ -77,7 +78,9 @@ function installHelp(): () => void {
 
 function start(): void {
   const status = byId('status');
-  const app = new App(LOADS_EVENTS.test(location.hash) ? emptyPlayer() : openRun(status), status);
+  const saved = savedRun();
+  const opensLater = saved !== undefined || LOADS_EVENTS.test(location.hash);
+  const app = new App(opensLater ? emptyPlayer() : openRun(status), status);
   const showHelp = installHelp();
   byId('help').addEventListener('click', showHelp);
   installTheme(byId('theme'), () => app.changed());
@@ -126,13 +129,15 @@ function start(): void {
   const token = /^#trace=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   const liveToken = /^#t=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   const embedded = document.querySelector('script#trace')?.textContent;
-  if (embedded && location.hash === '') app.attempt(() => showEmbeddedTrace(app, embedded));
+  if (saved !== undefined) resume(app, saved);
+  else if (embedded && location.hash === '') app.attempt(() => showEmbeddedTrace(app, embedded));
   else if (liveToken !== undefined) new LiveSource(app, liveToken);
   else if (token !== undefined) void loadServedTrace(app, token);
   else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
     app.play(!isMotionReduced && !location.hash.includes('run='));
     if (location.hash === '') stories.offerFirst(app);
   }
+  saveRunBeforeReload(app);
   // Expose the app for the browser console and for tests.
   Object.assign(window, { conclave: app });
 }

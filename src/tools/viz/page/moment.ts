@@ -36,14 +36,18 @@ function hashOf(app: App): string | undefined {
     story?.isUnmodified === true
       ? new URLSearchParams({ story: story.story.id, part: String(story.at) })
       : new URLSearchParams(level ? levelHash(level, driven) : toHash({ setup, driven }));
+  addMoment(parts, momentOf(app));
+  return parts.toString();
+}
+
+export function momentOf(app: App): SharedMoment {
   const tab = document.querySelector('[role="tab"][aria-selected="true"]');
-  addMoment(parts, {
-    position: simulated.position,
-    time: simulated.time,
+  return {
+    position: app.player.position,
+    time: app.player.time,
     chosen: chosenOf(app.selection),
     tab: tab?.id.replace(/^tab-/, '') ?? '',
-  });
-  return parts.toString();
+  };
 }
 
 function chosenOf(selection: Selection): Chosen {
@@ -61,14 +65,17 @@ export function showMoment(app: App, hash: string): boolean {
     return true;
   }
   const moment = momentFrom(hash);
-  if (moment === undefined) return false;
+  if (moment !== undefined) restoreMoment(app, moment);
+  return moment !== undefined;
+}
+
+export function restoreMoment(app: App, moment: SharedMoment): void {
   app.isPlaying = false;
   app.player.seekMoment(moment.position, moment.time);
   app.select(selectionOf(app, moment));
   const tabs = byId('tabs').querySelectorAll<HTMLElement>('[role="tab"]:not([hidden])');
   [...tabs].find(({ id }) => id === `tab-${moment.tab}`)?.click();
   app.changed();
-  return true;
 }
 
 function selectionOf({ player }: App, { chosen, position }: SharedMoment): Selection {

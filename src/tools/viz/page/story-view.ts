@@ -13,7 +13,7 @@ import { remember, remembered } from './preferences.js';
 
 const DEFAULT_SPEED = 0.1;
 const VISITED = 'conclave-visited';
-const DIVERGED = 'Your actions changed the run, so it no longer matches the story.';
+const DIVERGED = 'Your actions or edits changed the run, so it no longer matches the story.';
 
 export class StoryView implements View {
   readonly #pane: HTMLElement;

@@ -1,0 +1,13 @@
+/** The protocol between `conclave playground`, the page's reloader and the visualizer. */
+
+/** The document that the reloader polls. */
+export interface BuildStatus {
+  /** Identifies the sources of the page that is served. */
+  readonly version: string;
+  readonly error?: { readonly title: string; readonly text: string };
+}
+
+export const STATUS_PATH = '/build-status';
+
+/** The reloader dispatches this event on the window, so that the visualizer saves its run. */
+export const BEFORE_RELOAD = 'conclave-reload';
