@@ -20,6 +20,7 @@ export function actionsOf(r: RaftReducers) {
     answerVote: on('requestVote', r.answerVote),
     askPreVotes: on('*', r.askPreVotes),
     askReads: on('readsRequested', r.askReads),
+    avoidFollower: on('wake', r.avoidFollower),
     sendHeartbeats: on('heartbeatTimer', r.sendHeartbeats),
     beginTransfer: on('transferRequested', r.beginTransfer),
     campaign: on('*', r.campaign),

@@ -62,6 +62,7 @@ export function becomeLeader(context: RaftContext, event: RaftEvent): Result {
     change: null,
     deferred: [],
     selection: null,
+    avoided: [],
     awaited: null,
     idle: null,
   };
@@ -130,7 +131,7 @@ export function sendHeartbeats(context: RaftContext, event: EventOf<'heartbeatTi
     (next) => reviewChange(next, now),
     (next) => renewTransfers(next, now),
     (next) => trimRetained(next, event),
-    (next) => startRound(beginQuorumSelection(next), now, 'heartbeat'),
+    (next) => startRound(beginQuorumSelection(next, now), now, 'heartbeat'),
     (next) => [next, [heartbeatTimer(next)]],
     confirmRounds,
   );

@@ -216,6 +216,7 @@ export const raftMachine = setup({
               { actions: 'sendHeartbeats' },
             ],
             reserveTimer: { actions: 'catchUpDeferred' },
+            wake: { actions: 'avoidFollower' },
             readsRequested: { actions: 'askReads' },
             changeRequested: { actions: 'requestChange' },
             electionTimer: { actions: 'dropElectionTimer' },

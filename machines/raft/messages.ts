@@ -152,8 +152,8 @@ export type RaftInternal =
    */
   | (LocalEvent & { readonly type: 'leaderDown'; readonly term: Term; readonly isCertain: boolean })
   /**
-   * The host suspects that the member `node` is dead, stalled or unreachable, and has had no sign
-   * of life from it for `silentMicros`. The suspicion may be wrong.
+   * The host suspects that the member `node` is dead, stopping, stalled or unreachable, and has had
+   * no sign of life from it for `silentMicros`. The suspicion may be wrong.
    */
   | (LocalEvent & { readonly type: 'wake'; readonly node: NodeId; readonly silentMicros: Micros })
   /** The highest term and the most up-to-date log among all voters; see `lost-entries.ts`. */

@@ -40,7 +40,7 @@ import {
   takeSnapshot,
 } from './snapshot.js';
 import { configurationOf, type RaftContext, type Result } from './state.js';
-import { catchUpDeferred } from './thrifty.js';
+import { avoidFollower, catchUpDeferred } from './thrifty.js';
 import { dropElectionTimer, follow, rearmElection, resetElectionTimeout } from './timing.js';
 import { beginTransfer, refuseAdmin, refuseTransfer } from './transfer.js';
 
@@ -71,6 +71,7 @@ export const RAFT_REDUCERS = {
   answerVote,
   askPreVotes,
   askReads,
+  avoidFollower,
   sendHeartbeats,
   beginTransfer,
   campaign,

@@ -199,6 +199,8 @@ export interface LeaderState {
    * index or a later round than these.
    */
   readonly selection: Reached | null;
+  /** Followers that may be failing or stopping. Quorum selection avoids each until its time. */
+  readonly avoided: readonly { readonly node: NodeId; readonly until: Micros }[];
   /** The last index and round when the deferred followers' timer was set; null if it is not set. */
   readonly awaited: Reached | null;
   /** The first heartbeat at which the leader was idle with this log, or null (`sleep.ts`). */
@@ -536,6 +538,7 @@ export function draftOfLeader(before: LeaderState): Draft<LeaderState> {
     change: before.change,
     deferred: before.deferred,
     selection: before.selection,
+    avoided: before.avoided,
     awaited: before.awaited,
     idle: before.idle,
   };

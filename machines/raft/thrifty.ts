@@ -11,7 +11,7 @@
  * Parliaments", SOSP 2013.
  */
 import { isQuorum, isVoter, type NodeId } from './configuration.js';
-import type { EventOf } from './messages.js';
+import type { EventOf, Micros } from './messages.js';
 import { confirmedRound } from './reads.js';
 import { armDeferredTimer, progressOf, replicateAll } from './replication.js';
 import {
@@ -25,11 +25,32 @@ import {
 } from './state.js';
 
 /** Starts quorum selection at a heartbeat. No follower is deferred until the selection ends. */
-export function beginQuorumSelection(context: RaftContext): RaftContext {
+export function beginQuorumSelection(context: RaftContext, now: Micros): RaftContext {
   if (context.options.reserveMicros === 0) return context;
+  const { round, avoided } = leaderOf(context);
   // Skip the heartbeat's own round: it involves no disk write, so it would favor idle followers.
-  const selection = { lastIndex: context.log.lastIndex, round: leaderOf(context).round + 1 };
-  return withLeader(context, { deferred: [], selection });
+  const selection = { lastIndex: context.log.lastIndex, round: round + 1 };
+  const remaining = avoided.filter(({ until }) => now < until);
+  return withLeader(context, { deferred: [], selection, avoided: remaining });
+}
+
+/**
+ * Stops relying on a follower that the host suspects, for example because its server is about to
+ * stop. Commits would otherwise pause until the deferred followers' timer notices its silence.
+ */
+export function avoidFollower(context: RaftContext, { node, now }: EventOf<'wake'>): Result {
+  if (node === context.id || context.options.reserveMicros === 0) return [context, []];
+  const { deferred, avoided } = leaderOf(context);
+  const others = avoided.filter((it) => it.node !== node);
+  const until = now + context.options.electionMaxMicros;
+  const next = withLeader(context, { avoided: [...others, { node, until }] });
+  return deferred.length === 0 || deferred.includes(node) ? [next, []] : reselectQuorum(next);
+}
+
+/** Sends to all followers, and selects those that reply first. */
+function reselectQuorum(context: RaftContext): Result {
+  const selection = { lastIndex: context.commitIndex, round: confirmedRound(context) };
+  return replicateAll(withLeader(context, { deferred: [], selection }), 'round');
 }
 
 /**
@@ -38,7 +59,7 @@ export function beginQuorumSelection(context: RaftContext): RaftContext {
  * transfer, so that new voters and the transfer target are not delayed.
  */
 export function endQuorumSelection(context: RaftContext): Result {
-  const { selection, progress, change, transfer } = leaderOf(context);
+  const { selection, progress, change, transfer, avoided } = leaderOf(context);
   if (selection === null || change !== null || transfer !== null) return [context, []];
   const reached = { lastIndex: context.commitIndex, round: confirmedRound(context) };
   const isOver = reached.lastIndex > selection.lastIndex || reached.round > selection.round;
@@ -46,7 +67,10 @@ export function endQuorumSelection(context: RaftContext): Result {
   // The followers formed a quorum before the leader's own write was durable. Defer none of them.
   if (!has(context, context.id, reached)) return [withLeader(context, { selection: null }), []];
   const configuration = configurationOf(context);
-  const isAble = (id: NodeId) => isVoter(configuration, id) && has(context, id, reached);
+  const isAble = (id: NodeId) => {
+    if (avoided.some(({ node }) => node === id)) return false;
+    return isVoter(configuration, id) && has(context, id, reached);
+  };
   if (!isQuorum(configuration, isAble)) return [context, []];
   const deferred = progress.map((entry) => entry[0]).filter((id) => !isAble(id));
   return [withLeader(context, { deferred, selection: null }), []];
@@ -75,10 +99,7 @@ export function catchUpDeferred(context: RaftContext, _event: EventOf<'reserveTi
   const isDone = isQuorum(configurationOf(context), (id) => {
     return !deferred.includes(id) && has(context, id, awaited);
   });
-  if (!isDone) {
-    const selection = { lastIndex: context.commitIndex, round: confirmedRound(context) };
-    return replicateAll(withLeader(fired, { deferred: [], selection }), 'round');
-  }
+  if (!isDone) return reselectQuorum(fired);
   const isIdle = reads.length === 0 && context.commitIndex === context.log.lastIndex;
   return isIdle ? sendToDeferred(fired) : chain(sendToDeferred(fired), armDeferredTimer);
 }

@@ -342,6 +342,8 @@ export class Peers {
     const [controller = [], ...data] = allGroups(this.#layout).map(({ nodes }) => nodes);
     const results = await Promise.all(data.map((nodes) => stepDown(nodes).catch(() => false)));
     if (results.includes(true)) await sleep(HANDOVER_GRACE_MS);
+    // Each leader then selects a quorum without this server, before its replicas stop.
+    for (const node of data.flat().filter(isHere)) replicas.system.suspect(node, 0);
     await stepDown(controller).catch(() => {});
   }
 

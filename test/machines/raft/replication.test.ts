@@ -139,6 +139,25 @@ test('thrifty: the fastest voter serves writes and reads until it stops replying
   }
 });
 
+test('thrifty: a suspected follower is left out of the quorum for a while', async (t) => {
+  const a = thriftyLeader();
+  const suspect = (node: string) => receiversOf(a.handle({ type: 'wake', node, silentMicros: 0 }));
+  const selectedAfter = (heartbeats: number): string => {
+    for (let count = 0; count < heartbeats; count++) {
+      a.advance(HEARTBEAT_MS);
+      exchange(a, 'propose', 'cbd');
+    }
+    return exchange(a, 'propose');
+  };
+  t.equal(selectedAfter(1), 'c');
+  t.equal(suspect('d') + suspect('a'), '');
+  t.equal(suspect('c'), 'bcd', 'the entry in flight does not wait for the timer');
+  t.equal(selectedAfter(1), 'b', 'although c replies first');
+  suspect('b');
+  t.equal(selectedAfter(1), 'bcd', 'no quorum is left without the suspects');
+  t.equal(selectedAfter(20), 'c');
+});
+
 test('thrifty: a leader with a stalled disk defers no follower', async (t) => {
   const a = thriftyLeader();
   exchange(a, 'propose', 'bcd');

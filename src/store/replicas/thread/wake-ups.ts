@@ -22,26 +22,30 @@ export interface WakeContext extends Omit<PortContext, 'thread'> {
   readonly thread?: Pick<ThreadContext, 'notices' | 'clusterVersion' | 'onTurn' | 'onBlocked'>;
 }
 
-/** Wakes the node when a notice says that a member of its group may have failed. */
+/**
+ * Tells the node when a member of its group may have failed. A sleeping node then wakes, and a
+ * leader stops relying on that member for its quorum.
+ */
 export function connectWakeUps({ input, complete, onStop, thread }: WakeContext): void {
   if (thread === undefined) return;
   const ticks = (input as MonitoredInput | undefined)?.ticks;
   if (ticks !== undefined) onStop(periodically(THREAD_TICK_MS, () => Atomics.add(ticks, 0, 1)));
-  /** Set while the node is asleep or may soon fall asleep, and has no `wake` in its mailbox. */
-  let sleeper: RaftContext | undefined;
+  /** Set while the node is asleep or the leader, and has no `wake` in its mailbox. */
+  let listener: RaftContext | undefined;
   const wake = (node: Address, silentMicros: Micros): void => {
-    sleeper = undefined;
+    listener = undefined;
     complete('hints', { type: 'wake', node, silentMicros } satisfies Wake);
   };
   thread.onTurn((state) => {
     const { context } = state as { context: RaftContext };
-    sleeper = context.isAsleep || context.leader?.idle != null ? context : undefined;
+    listener = context.isAsleep || context.leader !== null ? context : undefined;
+    const maySleep = context.isAsleep || context.leader?.idle != null;
     // An earlier release would ignore `sleep`. The event restarts the leader's idle time.
-    if (sleeper !== undefined && thread.clusterVersion() <= CLUSTER_VERSION_2) wake(context.id, 0);
+    if (maySleep && thread.clusterVersion() <= CLUSTER_VERSION_2) wake(context.id, 0);
   });
   thread.notices.subscribe((notice) => {
-    if (sleeper === undefined || notice.type === 'elected') return;
-    const node = watchedBy(sleeper).find((it) => {
+    if (listener === undefined || notice.type === 'elected') return;
+    const node = watchedBy(listener).find((it) => {
       return it === notice.node || splitAddress(it)?.server === notice.node;
     });
     if (node !== undefined) wake(node, notice.type === 'suspect' ? notice.silentMicros : 0);
