@@ -1,5 +1,5 @@
 /**
- * All commands, in the order in which `--help` lists them. An implementation is imported only when
+ * All commands; `overview.ts` groups them for `--help`. An implementation is imported only when
  * its command runs, so that `--help` starts quickly.
  */
 import { ConclaveError } from '../../runtime/support/errors.js';

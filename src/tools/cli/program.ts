@@ -11,6 +11,7 @@ import type { CommandSpec } from './command.js';
 import { hanging } from './hanging.js';
 import { longFlag } from './options.js';
 import type { OutputSettings } from './output.js';
+import { COMMAND_GROUPS, mainUses } from './overview.js';
 
 /** A parsed command line. */
 export type Request =
@@ -51,7 +52,8 @@ export function parseCommandLine(words: readonly string[], options: ProgramOptio
   const program = baseProgram(options, (more) => {
     text += more;
   });
-  for (const spec of specs) {
+  const order = Object.values(COMMAND_GROUPS).flat();
+  for (const spec of specs.toSorted((a, b) => order.indexOf(a.name) - order.indexOf(b.name))) {
     const command = addCommand(program, spec);
     command.action(() => {
       request = requestOf(spec, command);
@@ -82,7 +84,8 @@ export function asksForJson(words: readonly string[]): boolean {
 function baseProgram(options: ProgramOptions, write: (text: string) => void): Command {
   const program = new Command('conclave')
     .description(
-      'Raft, a sharded key/value store and MapReduce, built from actors and statecharts.',
+      'Raft, a sharded key/value store and MapReduce, built from actors and statecharts.\n\n' +
+        `${options.colours.bold('Start here:')}\n${mainUses()}`,
     )
     .usage('[command] [options]')
     .version(options.version, '-v, --version', 'print the version')
@@ -110,6 +113,7 @@ function baseProgram(options: ProgramOptions, write: (text: string) => void): Co
 function addHelpCommand(program: Command): void {
   program
     .command('help')
+    .helpGroup('Help:')
     .description('print the help of a command')
     .argument('[command]', 'the command (default: list all commands)')
     .action((name: string | undefined) => {
@@ -126,6 +130,9 @@ function addCommand(program: Command, spec: CommandSpec): Command {
     .description([sentence(spec.summary), spec.first ?? []].flat().join(' '))
     .summary(spec.summary)
     .usage(spec.usage);
+  for (const [heading, names] of Object.entries(COMMAND_GROUPS)) {
+    if (names.includes(spec.name)) command.helpGroup(heading);
+  }
   for (const [form, text] of Object.entries(spec.operands)) command.argument(form, text);
   for (const { flags, text, shown, parse } of Object.values(spec.options)) {
     const [flag = '', opposite] = flags;

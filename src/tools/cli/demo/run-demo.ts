@@ -1,6 +1,6 @@
 /** Runs the stages of the demo in order and prints the results. */
 
-import { mkdtempSync } from 'node:fs';
+import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeTree } from '../../../runtime/storage/held-files.js';
@@ -13,6 +13,7 @@ import type { ExitCode, Invocation } from '../command.js';
 import type { demo } from '../commands/demo.js';
 import type { ValuesOf } from '../options.js';
 import type { Output } from '../output.js';
+import { nextSteps } from '../overview.js';
 import { formatDuration, plural } from '../quantities.js';
 import { type Columns, renderTable } from '../table.js';
 import { type DemoStore, STORE_TITLE, startStage } from './demo-store.js';
@@ -65,6 +66,7 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
     const addresses = page === undefined ? {} : { resp: `${host}:${port}`, http: page.address };
     conclude({ raft, store: started.report, ...reports, workflow }, addresses, context);
     if (page !== undefined) await stayUp(port, page.address, context);
+    else suggestNextSteps(output);
     return 0;
   } finally {
     output.close();
@@ -72,6 +74,12 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
     await store?.server.close();
     removeTree(scratch);
   }
+}
+
+function suggestNextSteps(output: Output): void {
+  // The package does not contain the built tests.
+  const from = existsSync(new URL('../../../../test/', import.meta.url)) ? 'clone' : 'package';
+  output.narrate(`\n${output.colours.bold('Try next:')}\n${nextSteps(from)}`);
 }
 
 /** Starts the live visualizer. */

@@ -1,0 +1,41 @@
+/** What `conclave --help` and the demo suggest to a new user, and the groups of the commands. */
+
+const USES = {
+  demo: 'run a cluster that survives failures',
+  playground: 'see the statecharts, live in a browser',
+  'bench --overview': 'benchmark throughput and election time',
+};
+
+export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
+  'Explore:': ['demo', 'playground', 'viz', 'charts'],
+  'Run and operate:': ['serve', 'mapreduce', 'admin', 'instances', 'restore', 'recover', 'cert'],
+  'Test and measure:': ['sim', 'replay', 'check', 'proof', 'bench'],
+};
+
+/** Returns the three main uses, one per line. */
+export function mainUses(): string {
+  return commandList(Object.entries(USES).map(([words, does]) => [`conclave ${words}`, does]));
+}
+
+/** Returns what to try after the demo. Only a clone has the npm scripts and the lab tests. */
+export function nextSteps(from: 'clone' | 'package'): string {
+  const serve = 'run a Redis-compatible server';
+  if (from === 'package') {
+    return commandList([
+      ['conclave playground', USES.playground],
+      ['conclave bench --overview', USES['bench --overview']],
+      ['conclave serve', serve],
+    ]);
+  }
+  return commandList([
+    ['npm run playground', 'watch Raft in a browser; edit it, and see it break'],
+    ['npm run lab 3A', "run the course's tests of leader election"],
+    ['npm run bench', USES['bench --overview']],
+    ['npm start -- serve', serve],
+  ]);
+}
+
+function commandList(rows: readonly (readonly [command: string, does: string])[]): string {
+  const width = Math.max(...rows.map(([command]) => command.length));
+  return rows.map(([command, does]) => `  ${command.padEnd(width)}  ${does}`).join('\n');
+}
