@@ -61,7 +61,7 @@ const LABEL = {
 } as const;
 export const GAP = 8;
 export const ISLAND = { widthMax: 400, heightMax: 250, head: 22, foot: 33 } as const;
-const CLIENTS = { width: 74, radius: 14 } as const;
+const CLIENTS = { width: 74, radius: 14, spacingMin: 18 } as const;
 
 /** Returns the bounding box of a node and its label. */
 export function boxOf({ x, y, radius, lines }: Place): Rect {
@@ -90,8 +90,10 @@ export function layoutCluster(
     const found = arrange(ring, ring.names.length, style);
     for (const [at, name] of ring.names.entries()) places.set(name, found[at] as Place);
   }
+  // Clients that would hide each other's names share one place.
+  const isCrowded = size.height / (clients.length + 1) < CLIENTS.spacingMin;
   for (const [at, name] of clients.entries()) {
-    const y = (size.height * (at + 1)) / (clients.length + 1);
+    const y = isCrowded ? size.height / 2 : (size.height * (at + 1)) / (clients.length + 1);
     places.set(name, { x: CLIENTS.width / 2, y, radius: CLIENTS.radius, lines: 1 });
   }
   return { width: size.width, height: size.height, places, islands };

@@ -133,7 +133,14 @@ export class ClusterView implements View {
       this.#nodes.append(figure.element);
     }
     this.#clients.clear();
-    for (const name of endpoints) this.#clients.set(name, clientFigure(name, this.#place(name)));
+    for (const name of endpoints) {
+      const place = this.#place(name);
+      const here = endpoints.filter(
+        (it) => this.#place(it).x === place.x && this.#place(it).y === place.y,
+      );
+      const label = here.length > 1 ? `${here.length} clients` : name;
+      if (name === here[0]) this.#clients.set(name, clientFigure(label, place));
+    }
     this.#nodes.append(...this.#clients.values());
     const islandOf = (name: string) =>
       layout.islands.findIndex(({ names }) => names.includes(name));

@@ -16,6 +16,8 @@ import { asButton, s, set, setText } from './dom.js';
 const CORNER = 40;
 /** An island narrower than this shows only the configuration number. */
 const ISLAND_FOR_WORDS = 190;
+/** In a narrower island, a group's note would cover its title and those of its neighbours. */
+const ISLAND_FOR_NOTE = 120;
 
 interface Frame {
   readonly frame: SVGGElement;
@@ -99,10 +101,11 @@ export class Islands {
     if (note !== undefined) setText(note, `configuration ${newest}${more}`);
   }
 
-  #drawFrame({ prefix }: Island, group: GroupOverview, { newest }: ShardsOverview): void {
+  #drawFrame({ prefix, width }: Island, group: GroupOverview, { newest }: ShardsOverview): void {
     const { frame, note } = this.#frames.get(prefix) as Frame;
     const isBehind = group.configuration < newest;
     set(frame, 'class', `island ${group.isMember ? 'member' : 'outside'}`);
+    if (width < ISLAND_FOR_NOTE) return;
     const words = isBehind ? `configuration ${group.configuration} of ${newest}` : '';
     setText(note, group.isMember || group.configuration > 0 ? words : 'not joined');
   }
