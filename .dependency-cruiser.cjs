@@ -14,7 +14,7 @@ const PURE = [
   '^src/store/(bootstrap/introduction|identity/(rules|peer-watch)|replicas/lifecycle)[.]',
   '^src/store/backup/(consistent-cut|restored-group)[.]',
   '^src/services/redis/(store|lua)/',
-  '^src/tools/(sim|checker|viz)/',
+  '^src/tools/(sim|labs|checker|viz)/',
 ].join('|');
 const NOT_PURE = [
   '^src/tools/checker/public[.]',

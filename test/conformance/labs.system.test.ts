@@ -10,4 +10,4 @@ test('labs: a seed gives the same trace hash in the first run and a later one', 
   t.end();
 });
 
-runOneSeed(({ lab }) => lab === 'raft');
+runOneSeed(({ lab }) => lab === 'raft' || lab === 'mr');

@@ -1,27 +1,18 @@
-/** The list of all lab tests. Add a new lab's tests here. */
-import { KVRAFT } from './kv/kvraft.js';
-import { KVSRV } from './kv/kvsrv.js';
+/** All lab tests: the simulated ones with their variants on threads, and the memory tests. */
+import { RAFT_TESTS, SIMULATED_TESTS } from '../../src/tools/labs/catalog.js';
+import { type LabTest, pathOf } from '../../src/tools/labs/lab-test.js';
 import { MEMORY } from './kv/memory.js';
-import { RSM } from './kv/rsm-labs.js';
-import { PART_A } from './raft/part-a.js';
-import { PART_B } from './raft/part-b.js';
-import { PART_C } from './raft/part-c.js';
-import { PART_D } from './raft/part-d.js';
-import { CONTROLLER } from './shards/controller-labs.js';
-import { SHARDKV_2024 } from './shards/shardkv-2024.js';
-import { SHARDKV_2025 } from './shards/shardkv-2025.js';
-import type { LabTest } from './suite.js';
+import { SPEED_ON_THREADS } from './kv/thread-speed.js';
+import { runOnThreads } from './raft/thread-bed.js';
+import { type RunnableTest, runnable } from './suite.js';
 
-export const LAB_TESTS: readonly LabTest[] = [
-  ...PART_A,
-  ...PART_B,
-  ...PART_C,
-  ...PART_D,
-  ...KVSRV,
+export const LAB_TESTS: readonly RunnableTest[] = [
+  ...SIMULATED_TESTS.map((test) => ({ ...runnable(test), runOnThreads: onThreads(test) })),
   ...MEMORY,
-  ...RSM,
-  ...KVRAFT,
-  ...CONTROLLER,
-  ...SHARDKV_2024,
-  ...SHARDKV_2025,
 ];
+
+function onThreads(test: LabTest): RunnableTest['runOnThreads'] {
+  const raft = RAFT_TESTS.find((it) => it === test);
+  if (raft?.plan.onThreads) return (seed) => runOnThreads(raft.plan, raft.script, seed);
+  return SPEED_ON_THREADS[pathOf(test)];
+}

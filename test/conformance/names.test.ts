@@ -16,8 +16,17 @@ const SNAPSHOTS = [
   'SnapshotUnreliableRecoverConcurrentPartitionLinearizable',
 ];
 
-/** The tests of the labs of 2020 to 2025, but those of MapReduce and of shards, by their names. */
+/** The tests of the labs of 2020 to 2025, but those of shards, by their names. */
 const NAMES: Readonly<Record<string, readonly string[]>> = {
+  'mr/all': [
+    'WordCount',
+    'Indexer',
+    'MapParallelism',
+    'ReduceParallelism',
+    'JobCount',
+    'EarlyExit',
+    'Crash',
+  ],
   'raft/A': ['InitialElection', 'ReElection', 'ManyElections'],
   'raft/B': [
     ...['BasicAgree', 'RPCBytes', 'FollowerFailure', 'LeaderFailure', 'FailAgree', 'FailNoAgree'],

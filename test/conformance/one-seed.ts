@@ -1,16 +1,18 @@
 /** Runs each test of a lab once; `npm run conformance` runs many seeds of each. */
 import { test } from 'tap';
 import { LAB_TESTS } from './labs.js';
-import type { LabTest } from './suite.js';
+import type { RunnableTest } from './suite.js';
 
 const SEED = 1;
 
 /** In a file for each group, because a file has two minutes, on slow machines too. */
-export function runOneSeed(isMeant: (test: LabTest) => boolean): void {
+export function runOneSeed(isMeant: (test: RunnableTest) => boolean): void {
   for (const { lab, part, name, run } of LAB_TESTS.filter(isMeant)) {
     test(`labs: ${lab} ${part}, ${name}`, (t) => {
-      const { failure } = run({ seed: SEED });
-      t.equal(failure, undefined, `npm run conformance -- ${lab}/${part}/${name} --seed ${SEED}`);
+      const { failure, link } = run({ seed: SEED });
+      t.equal(failure, undefined, `npm run conformance -- ${lab}/${part}/${name} --seed ${SEED}`, {
+        link,
+      });
       t.end();
     });
   }

@@ -1,5 +1,4 @@
 import { test } from 'tap';
-import { messageOf } from '../../src/runtime/support/errors.js';
 import { LAB_TESTS } from './labs.js';
 
 /**
@@ -21,11 +20,7 @@ const CATCHES = [
 /** Runs a lab test with an injected bug, and returns its failure. */
 function failureOf(path: string, bug: string): string | undefined {
   const run = LAB_TESTS.find((it) => `${it.lab}/${it.part}/${it.name}` === path)?.run;
-  try {
-    return run?.({ seed: 1, bug, checksInvariants: false }).failure;
-  } catch (error) {
-    return messageOf(error);
-  }
+  return run?.({ seed: 1, bug, checksInvariants: false }).failure;
 }
 
 test("labs: the store's own checks catch injected bugs without the invariants", (t) => {

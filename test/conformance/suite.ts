@@ -1,22 +1,22 @@
 /**
- * The definition of a lab test: a name, its lab and part, and a function that builds a fixture from
- * a seed and runs the script. `labs.ts` lists the tests. `npm run test:system` runs one seed of
- * each, and `npm run conformance` runs many.
+ * A lab test as the runners see it. Most are scenarios from `src/tools/labs/`. The system tests run
+ * one seed of each, and `npm run conformance` runs many.
  */
-import type { Crc32 } from '../../src/runtime/storage/crc32.js';
-import type { Recorder } from '../../src/runtime/trace/record.js';
-
-/** The labs' limit for each test. */
-export const LIMIT_MILLIS = 120_000;
+import { crc32 } from 'node:zlib';
+import { formatTrace } from '../../src/runtime/trace/trace-file.js';
+import type { LabTest, TestName } from '../../src/tools/labs/lab-test.js';
+import { LAB_CHECK } from '../../src/tools/labs/lab-world.js';
+import { PAGE } from '../../src/tools/live/page-file.js';
+import { type Scenario, simulate, type Violation } from '../../src/tools/sim/index.js';
+import { toHash } from '../../src/tools/viz/model/share.js';
 
 export interface RunOptions {
   readonly seed: number;
-  /** An injected bug that the test should catch. */
+  /** An injected bug that the test should catch. A test that does not have it runs without it. */
   readonly bug?: string | undefined;
-  /** If false, invariants are off and only the lab's own checks run. Default true. */
+  /** If false, the Raft invariants are off and only the lab's own checks run. Default true. */
   readonly checksInvariants?: boolean;
-  readonly recorder?: Recorder | undefined;
-  readonly crc?: Crc32 | undefined;
+  readonly isTraced?: boolean;
 }
 
 /** The results that the labs print for a test. */
@@ -30,18 +30,56 @@ export interface Outcome {
   /** Commands, or whatever the lab counts. */
   readonly operations: number;
   readonly traceHash: string | undefined;
+  /** Opens a simulated run in the playground: at its failure, or else at its start. */
+  readonly link?: string;
+  /** The text of the trace file. */
+  readonly trace?: string;
 }
 
-export interface LabTest {
-  /** The lab, such as `raft`. */
-  readonly lab: string;
-  /** The part of it, `A` … */
-  readonly part: string;
-  /** As the labs name it, without the number of the lab, which changes from year to year. */
-  readonly name: string;
+export interface RunnableTest extends TestName {
   readonly servers: number;
-  /** In virtual time. */
+  /** The memory tests have no scenario, because they measure the real heap. */
+  readonly scenario?: Scenario;
   run(options: RunOptions): Outcome;
   /** The same on worker threads, in real time, where that makes sense. */
-  runOnThreads?(seed: number): Promise<Outcome>;
+  readonly runOnThreads?: ((seed: number) => Promise<Outcome>) | undefined;
+}
+
+export function runnable(test: LabTest): RunnableTest {
+  const { scenario } = test;
+  return { ...test, servers: scenario.defaultNodes, run: (options) => run(scenario, options) };
+}
+
+function run(scenario: Scenario, options: RunOptions): Outcome {
+  const { seed, bug = '', checksInvariants = true, isTraced = false } = options;
+  const setup = {
+    scenario: scenario.name,
+    seed,
+    isCalm: true,
+    ...(Object.hasOwn(scenario.bugs, bug) && { bug }),
+    ...(!checksInvariants && { settings: { invariants: false } }),
+  };
+  const result = simulate({ ...setup, scenario, isTraced, crc: crc32 });
+  const { counters, trace } = result;
+  const failure = failureOf(result.violations);
+  // The link names no event, so that it stays valid after the next edit of the source.
+  const start = `${PAGE}#${toHash({ setup, driven: undefined })}`;
+  return {
+    failure,
+    millis: result.simMicros / 1000,
+    calls: counters['lab.calls'],
+    bytes: counters['lab.bytes'],
+    operations: counters['lab.operations'] ?? 0,
+    traceHash: result.traceHash,
+    link: failure === undefined ? start : `${start}&show=violation`,
+    ...(trace && { trace: [...formatTrace(trace.header, trace.events)].join('') }),
+  };
+}
+
+/** One event can fail both a check of the test and an invariant. */
+function failureOf(violations: readonly Violation[]): string | undefined {
+  const own = violations.find(({ invariant }) => invariant === LAB_CHECK);
+  const other = violations.find((it) => it !== own);
+  if (other === undefined) return own?.detail;
+  return `${own === undefined ? '' : `${own.detail}; `}${other.invariant}: ${other.detail}`;
 }

@@ -2,14 +2,15 @@
 
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { readTrace, type Trace } from '../../runtime/trace/trace-file.js';
-import { replayTrace, type TraceReplay } from '../sim/index.js';
+import { findLabTest } from '../labs/catalog.js';
+import { replayWith, type TraceReplay } from '../sim/replay-trace.js';
 import type { ExitCode, Invocation } from './command.js';
 import { readInputText } from './input-text.js';
 import { plural } from './quantities.js';
 
 export function runReplay({ operands, output }: Invocation<unknown>): ExitCode {
   const { trace } = readTraceFile(operands[0] as string);
-  const replayed = replayTrace(trace);
+  const replayed = replayWith(trace, findLabTest(trace.header.scenario)?.scenario);
   const { scenario, seed, traceHash, violations } = replayed.result;
   const [violation] = violations;
   const events = trace.events.length;

@@ -76,6 +76,15 @@ export interface PrepareOptions extends RunOptions {
   readonly watch?: ((sim: Simulation) => void) | undefined;
 }
 
+/** These options replace the caller's in a scripted scenario. */
+const SCRIPTED = {
+  nodes: undefined,
+  durationMicros: 0,
+  order: 'random',
+  isCalm: true,
+  isOpen: false,
+} as const;
+
 export class PreparedRun {
   readonly scenario: Scenario;
   readonly seed: bigint;
@@ -87,9 +96,11 @@ export class PreparedRun {
   readonly #options: PrepareOptions;
 
   /** Throws a RangeError on invalid options. */
-  constructor(options: PrepareOptions) {
-    const seed = parseSeed(options.seed);
-    const scenario = chooseScenario(options.scenario ?? 'swarm', seed);
+  constructor(given: PrepareOptions) {
+    const seed = parseSeed(given.seed);
+    const scenario = chooseScenario(given.scenario ?? 'swarm', seed);
+    const { isScripted = false } = scenario;
+    const options = isScripted ? { ...given, ...SCRIPTED } : given;
     this.#options = options;
     this.seed = seed;
     this.scenario = scenario;
@@ -118,6 +129,7 @@ export class PreparedRun {
       isCalm,
       isOpen,
       variant,
+      catchesExceptions: isScripted,
     });
   }
 
@@ -146,7 +158,9 @@ export class PreparedRun {
   goTo(step: number, at: Micros): void {
     const { kernel } = this.sim;
     while (kernel.steps < step) {
-      if (!this.phases.advance()) throw new RangeError(`the run ends before event ${step}`);
+      // A run may end with the requested event, if that event violates an invariant.
+      const isOver = !this.phases.advance();
+      if (isOver && kernel.steps < step) throw new RangeError(`the run ends before event ${step}`);
     }
     // Only a phase change can still be due before `at`.
     while ((this.phases.nextAt() ?? at) < at && kernel.steps === step) this.phases.advance();

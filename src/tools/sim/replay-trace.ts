@@ -2,6 +2,7 @@
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { isSameEvent, type TraceEvent } from '../../runtime/trace/record.js';
 import type { Trace } from '../../runtime/trace/trace-file.js';
+import type { Scenario } from './scenario.js';
 import { type SimulationResult, simulate } from './simulate.js';
 
 /**
@@ -33,11 +34,16 @@ export type TraceReplay =
  * console.log(replayTrace(trace!).type); // same
  */
 export function replayTrace({ header, events }: Trace): TraceReplay {
+  return replayWith({ header, events }, undefined);
+}
+
+/** Like `replayTrace`. `unlisted` is the trace's scenario, if `findScenario` does not know it. */
+export function replayWith({ header, events }: Trace, unlisted: Scenario | undefined): TraceReplay {
   const { host, seed, scenario } = header;
   if (host !== 'sim' || seed === null || scenario === null) {
     throw new ConclaveError('INPUT', 'only traces recorded by the simulator can be replayed');
   }
-  const result = rerun(seed, scenario, header.options);
+  const result = rerun(seed, unlisted ?? scenario, header.options);
   const replayed = result.trace?.events ?? [];
   const length = Math.max(events.length, replayed.length);
   for (let i = 0; i < length; i++) {
@@ -50,7 +56,7 @@ export function replayTrace({ header, events }: Trace): TraceReplay {
 
 function rerun(
   seed: string,
-  scenario: string,
+  scenario: string | Scenario,
   options: Readonly<Record<string, unknown>>,
 ): SimulationResult {
   try {

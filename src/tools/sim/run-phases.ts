@@ -4,6 +4,7 @@
  * liveness goal within its time limit.
  */
 import type { Micros } from '../../../actors/ports.js';
+import { messageOf } from '../../runtime/support/errors.js';
 import { Chaos } from './chaos.js';
 import type { FaultClass, ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
@@ -18,6 +19,8 @@ export interface PhaseOptions {
   readonly isOpen: boolean;
   /** See `RunOptions.variant`. */
   readonly variant: number;
+  /** Reports an exception as a violation instead of throwing it. */
+  readonly catchesExceptions: boolean;
 }
 
 export class RunPhases {
@@ -48,10 +51,15 @@ export class RunPhases {
 
   /** Handles one event or moves to the next phase. Returns false when the run is over. */
   advance(): boolean {
-    this.#sim.kernel.enter(() => {
-      if (this.#phase === 'faults') this.#advanceFaults();
-      else if (this.#phase === 'recovery') this.#advanceRecovery();
-    });
+    try {
+      this.#sim.kernel.enter(() => {
+        if (this.#phase === 'faults') this.#advanceFaults();
+        else if (this.#phase === 'recovery') this.#advanceRecovery();
+      });
+    } catch (error) {
+      if (!this.#options.catchesExceptions) throw error;
+      this.#sim.violate('exception', messageOf(error));
+    }
     if (this.#sim.violations.length > 0) this.#phase = 'over';
     return this.#phase !== 'over';
   }

@@ -221,5 +221,10 @@ export interface Scenario {
    * that `swarm` picks.
    */
   readonly hasSmallLimits?: boolean;
+  /**
+   * The scenario causes its own faults on `defaultNodes` nodes. Its runs have no random faults, end
+   * as soon as `isDone` returns true, and report an exception as a violation.
+   */
+  readonly isScripted?: boolean;
   start(world: World): ScenarioRun;
 }

@@ -22,7 +22,7 @@ import {
   encodeCommands,
   encodeOpenSession,
 } from '../../../actors/rsm/wire.js';
-import type { LabTest, Outcome } from '../suite.js';
+import type { Outcome, RunnableTest } from '../suite.js';
 
 const MIB = 1024 * 1024;
 const LARGE = 10 * MIB;
@@ -136,7 +136,7 @@ function putManyVersions(server: Server): undefined {
   for (let clerk = 0; clerk < CLERKS; clerk++) server.do(0, 0, encodePutIf('k', value, clerk));
 }
 
-function memory(part: string, name: string, use: Use, bytesMax: number): LabTest {
+function memory(part: string, name: string, use: Use, bytesMax: number): RunnableTest {
   const run = (): Outcome => {
     const server = new Server();
     // Measured when the frame that made the values is gone, and they with it.
@@ -150,7 +150,7 @@ function memory(part: string, name: string, use: Use, bytesMax: number): LabTest
   return { lab: 'kvsrv', part, name, servers: 1, run };
 }
 
-export const MEMORY: readonly LabTest[] = [
+export const MEMORY: readonly RunnableTest[] = [
   memory('2024', 'MemGet', get, SLACK),
   memory('2024', 'MemPut', put, SLACK),
   memory('2024', 'MemAppend', append, 3 * LARGE + SLACK),

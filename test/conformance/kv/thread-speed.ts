@@ -7,6 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../../src/runtime/support/errors.js';
 import { type Clerk, startStore } from '../../../src/services/kv/index.js';
+import { element } from '../../../src/tools/labs/kv/generic-2024.js';
+import { NEVER, SNAPSHOTS } from '../../../src/tools/labs/kv/kvraft.js';
 import type { Outcome } from '../suite.js';
 
 /** Writes number `at`, and says what is wrong. */
@@ -15,7 +17,24 @@ type Write = (clerk: Clerk, at: number) => Promise<string | undefined>;
 const OPERATIONS = 1000;
 const OPERATION_MILLIS_MAX = 33.33;
 
-export async function speedOnThreads(maxRaftState: number, write: Write): Promise<Outcome> {
+/** The tests by their paths. */
+export const SPEED_ON_THREADS: Readonly<Record<string, () => Promise<Outcome>>> = {
+  'kvraft/2024-A/Speed': () => speedOnThreads(NEVER, append),
+  'kvraft/2024-B/SnapshotSpeed': () => speedOnThreads(SNAPSHOTS, append),
+  'kvraft/2025-B/Speed': () => speedOnThreads(NEVER, put),
+  'kvraft/2025-C/SnapshotSpeed': () => speedOnThreads(SNAPSHOTS, put),
+};
+
+async function append(clerk: Clerk, at: number): Promise<undefined> {
+  await clerk.append('x', element(0, at));
+}
+
+async function put(clerk: Clerk, at: number): Promise<string | undefined> {
+  const result = await clerk.putIf('k', String(at), at);
+  return result.ok ? undefined : `put ${at} was answered '${result.error}'`;
+}
+
+async function speedOnThreads(maxRaftState: number, write: Write): Promise<Outcome> {
   const dataDir = await mkdtemp(join(tmpdir(), 'conclave-labs-'));
   const store = await startStore({ replicas: 3, dataDir, maxRaftState });
   let failure: string | undefined;

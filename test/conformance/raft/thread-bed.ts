@@ -3,16 +3,17 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RaftCluster } from '../../../src/services/raft/index.js';
-import { LabNetwork } from '../lab-network.js';
-import { LIMIT_MILLIS, type Outcome } from '../suite.js';
-import { RaftLab } from './raft-lab.js';
+import { LabNetwork } from '../../../src/tools/labs/lab-network.js';
+import { LIMIT_MILLIS } from '../../../src/tools/labs/lab-test.js';
+import { RaftLab } from '../../../src/tools/labs/raft/raft-lab.js';
 import {
   LAB_OPTIONS,
   networkOf,
   type RaftLabPlan,
   type RaftScript,
   serverNames,
-} from './raft-plan.js';
+} from '../../../src/tools/labs/raft/raft-plan.js';
+import type { Outcome } from '../suite.js';
 import { ThreadWorld } from './thread-world.js';
 
 export async function runOnThreads(

@@ -2,15 +2,18 @@
  * The lab host for real time: a `RaftCluster` on worker threads, with logs on disk. The test
  * scripts run on the calling thread.
  */
-import { decode } from '../../../actors/codec/positional.js';
 import type { Address } from '../../../actors/ports.js';
 import type { ProposeResult, Status } from '../../../actors/raft/clients.js';
 import { type Prng, type Seed, stream } from '../../../src/runtime/random/prng.js';
 import type { Network } from '../../../src/runtime/router/network.js';
 import type { Applied, ApplyStream, RaftCluster } from '../../../src/services/raft/index.js';
-import { LabFailure, type LabWorld } from '../lab-world.js';
-import { Pending, play, type Script } from '../script.js';
-import { type Command, type Report, readSnapshot } from './lab-service.js';
+import { LabFailure, type LabWorld } from '../../../src/tools/labs/lab-world.js';
+import {
+  decodeCommand,
+  type Report,
+  readSnapshot,
+} from '../../../src/tools/labs/raft/lab-service.js';
+import { Pending, play, type Script } from '../../../src/tools/labs/script.js';
 
 export class ThreadWorld implements LabWorld {
   readonly random: Prng;
@@ -129,6 +132,6 @@ function reportOf(item: Applied): Report {
   const { index: at, term } = item;
   if (item.type === 'snapshot') return { type: 'restored', at, ...readSnapshot(item.bytes) };
   const { command: bytes } = item;
-  const command = bytes === null ? undefined : (decode(bytes) as Command);
+  const command = bytes === null ? undefined : decodeCommand(bytes);
   return { type: 'applied', at, term, bytes, command };
 }

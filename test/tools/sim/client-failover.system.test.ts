@@ -3,10 +3,11 @@ import { test } from 'tap';
 import type { Client } from '../../../actors/client/client.js';
 import { encodePut } from '../../../actors/kv/commands.js';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
+import { kvTest } from '../../../src/tools/labs/kv/kv-bed.js';
+import type { KvLab } from '../../../src/tools/labs/kv/kv-lab.js';
+import { awaited, Pending, type Script } from '../../../src/tools/labs/script.js';
 import { connectClient } from '../../../src/tools/sim/scenarios/sim-client.js';
-import { kvTest } from '../../conformance/kv/kv-bed.js';
-import type { KvLab } from '../../conformance/kv/kv-lab.js';
-import { awaited, Pending, type Script } from '../../conformance/script.js';
+import { runnable } from '../../conformance/suite.js';
 
 const PROBE_MICROS = 5_000;
 /** Both are far longer than the delay that the test allows. */
@@ -65,8 +66,10 @@ for (const fault of ['pause', 'kill'] as const) {
   for (const isNotified of [false, true]) {
     const name = `${fault} the leader, ${isNotified ? 'with' : 'without'} an election notice`;
     test(`client: a write completes soon after the new leader's first commit: ${name}`, async (t) => {
-      const { run } = kvTest({ lab: 'kvraft', part: 'failover', name }, { servers: 3 }, (lab) =>
-        failOver(lab, fault, isNotified),
+      const { run } = runnable(
+        kvTest({ lab: 'kvraft', part: 'failover', name }, { servers: 3 }, (lab) =>
+          failOver(lab, fault, isNotified),
+        ),
       );
       for (const seed of [1, 2, 3])
         t.equal((await run({ seed })).failure, undefined, `seed ${seed}`);

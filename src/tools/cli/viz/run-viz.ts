@@ -5,9 +5,10 @@ import { pathToFileURL } from 'node:url';
 import { hasDisplay } from '../../../runtime/platform/system.js';
 import { untilAborted } from '../../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
+import { scenarioNamed } from '../../labs/catalog.js';
 import { readPage } from '../../live/page-file.js';
 import type { Content } from '../../live/page-server.js';
-import { findScenario, LABS, usualNodes } from '../../sim/index.js';
+import { LABS, usualNodes } from '../../sim/index.js';
 import type { ExitCode } from '../command.js';
 import type { VizInvocation } from '../commands/viz.js';
 import { readTraceFile } from '../replay-run.js';
@@ -80,10 +81,10 @@ export function hashOf({ scenario, seed, replay }: RunChoice): string {
   if (replay !== undefined) {
     throw usage('--replay cannot be combined with --scenario or --seed; remove them');
   }
-  const { name } = findScenario(scenario ?? 'raft-lab');
+  const { name, isScripted } = scenarioNamed(scenario ?? 'raft-lab');
   const parts = new URLSearchParams({ scenario: name, seed: String(seed ?? 7) });
-  // These scenarios keep their default size and run without faults.
-  if (LABS.some((lab) => lab.name === name)) return `#${parts}`;
+  // These scenarios keep their default size and run without random faults.
+  if (isScripted || LABS.some((lab) => lab.name === name)) return `#${parts}`;
   parts.set('faults', 'on');
   // Use the same number of nodes as `conclave sim`, so that the seed gives the same run.
   const nodes = usualNodes(name, seed ?? 7);

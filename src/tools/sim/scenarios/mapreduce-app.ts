@@ -9,6 +9,8 @@ import type { Prng } from '../../../runtime/random/prng.js';
 /** How a seed's job differs from a plain word count. */
 type Variant =
   | 'none'
+  /** The output also lists the inputs in which each word occurs. */
+  | 'indexer'
   /** Some lines fail every attempt that reads them, and the job must skip them. */
   | 'badRecords'
   /** Like `badRecords`, but skipping is disabled, so the job must fail. */
@@ -106,8 +108,14 @@ export function linesOf(contents: string, start: number, end: number): readonly 
 export type Pair = readonly [key: string, value: string];
 
 /** A nondeterministic map also emits `tag`, which identifies its attempt. */
-export function mapLine(text: string, index: number, tag: string | undefined): readonly Pair[] {
+export function mapLine(
+  { variant }: SimJob,
+  text: string,
+  index: number,
+  tag: string | undefined,
+): readonly Pair[] {
   const pairs: Pair[] = text.split(' ').map((word) => [word, '1'] as const);
+  if (variant === 'indexer') for (const word of text.split(' ')) pairs.push([word, `in-${index}`]);
   if (tag !== undefined) for (const word of WORDS) pairs.push([word, `${index}=${tag}`]);
   return pairs;
 }
@@ -131,7 +139,7 @@ export function sequentialRun(job: SimJob): readonly string[] {
   for (const [index, contents] of job.inputs.entries()) {
     for (const line of linesOf(contents, 0, contents.length)) {
       if (line.isBad) continue;
-      for (const [key, value] of mapLine(line.text, index, undefined)) {
+      for (const [key, value] of mapLine(job, line.text, index, undefined)) {
         const group = groups[partitionOf(key, job.reduces)] as Map<string, string[]>;
         group.set(key, [...(group.get(key) ?? []), value]);
       }

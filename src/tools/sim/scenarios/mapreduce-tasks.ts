@@ -253,7 +253,7 @@ class Run {
             job.variant === 'poison' && this.#late.bernoulli(1, 4) ? 'badInput' : 'exception';
           return { type: 'failed', failure: { kind, message: 'bad line', record } };
         }
-        for (const [key, value] of mapLine(line.text, attempt.task.index, tag)) {
+        for (const [key, value] of mapLine(job, line.text, attempt.task.index, tag)) {
           parts[partitionOf(key, job.reduces)]?.push(`${key}\t${value}\n`);
         }
       }

@@ -63,6 +63,21 @@ export const replicatedMapReduceScenario: Scenario = {
   start: (world) => new MapReduceRun(world, 'replicated').run(),
 };
 
+/** A job in which the scenario itself causes no failures and adds no workers. */
+export interface CalmJob {
+  readonly maps: number;
+  readonly reduces: number;
+  readonly meanMicros: number;
+  readonly timeoutMicros: number;
+  readonly variant?: 'indexer';
+  /** Replaces the workers' port, so that a test can observe or disturb attempts. */
+  readonly tasks?: typeof simTasks;
+}
+
+export function startCalmJob(world: World, job: CalmJob): ScenarioRun {
+  return new MapReduceRun(world, job).run();
+}
+
 /** The job of `mapreduce-lab`. Its tasks last seconds, so that a user can interrupt one. */
 const LAB = { maps: 8, reduces: 2, meanMicros: 3 * SECOND, timeoutMicros: 4 * SECOND } as const;
 
@@ -72,7 +87,7 @@ export const mapReduceLab: Scenario = {
   description: 'A MapReduce job without faults, slow enough to kill or stall a worker by hand.',
   defaultNodes: 4,
   network: WATCHABLE,
-  start: (world) => new MapReduceRun(world, 'lab').run(),
+  start: (world) => startCalmJob(world, LAB),
 };
 
 /** The rare state that each counter of the coordinator stands for. */
@@ -117,16 +132,18 @@ class MapReduceRun {
   #lost: ReadonlySet<string> = new Set();
   /** The names of the coordinator's replicas, if it is replicated. */
   readonly #replicas: readonly string[];
-  /** In the lab, the scenario itself causes no failures and adds no workers. */
-  readonly #isLab: boolean;
+  readonly #calm: CalmJob | undefined;
 
-  constructor(world: World, variant: 'single' | 'replicated' | 'lab') {
+  constructor(world: World, variant: 'single' | 'replicated' | CalmJob) {
     this.#world = world;
     this.#replicas = variant === 'replicated' ? REPLICAS : [];
-    this.#isLab = variant === 'lab';
+    const calm = typeof variant === 'string' ? undefined : variant;
+    this.#calm = calm;
     this.#random = world.random;
     const { random } = world;
-    this.#job = this.#isLab ? plainJob(random, LAB.maps, LAB.reduces) : drawJob(random);
+    this.#job = calm
+      ? { ...plainJob(random, calm.maps, calm.reduces), variant: calm.variant ?? 'none' }
+      : drawJob(random);
     this.#spec = this.#drawSpec();
     this.#tasks = {
       job: this.#job,
@@ -144,9 +161,9 @@ class MapReduceRun {
       written: new Set(),
       violate: (invariant, detail) => world.sim.violate(invariant, detail),
       sometimes: (what) => world.sim.sometimes(what),
-      ...(this.#isLab && {
+      ...(calm && {
         faultRates: { failPpm: 0, hangPpm: 0, slowPpm: 0 },
-        meanMicros: LAB.meanMicros,
+        meanMicros: calm.meanMicros,
       }),
     };
     this.#client = world.sim.endpoint(CLIENT, (input) => this.#receive(input));
@@ -167,16 +184,16 @@ class MapReduceRun {
         this.#checkStep(observation.before, observation.after);
       };
       sim.spawn(COORDINATOR, { definition: coordinatorIn(this.#world) }, { input, observe });
-      if (!this.#isLab) checkJobRestores(sim, COORDINATOR, input);
+      if (!this.#calm) checkJobRestores(sim, COORDINATOR, input);
     }
     const workers = Array.from({ length: Math.max(2, nodes - 1) }, (_, i) => `mr-worker-${i + 1}`);
-    const endOutages = this.#isLab ? undefined : startOutages(this.#world, COORDINATOR, workers);
+    const endOutages = this.#calm ? undefined : startOutages(this.#world, COORDINATOR, workers);
     for (const name of workers) this.#spawnWorker(name);
     const size = `maps: ${input.plan.length}, reduces: ${input.spec.reduces}`;
     const timeout = `task timeout: ${millis(input.spec.taskTimeoutMicros)}`;
     sim.kernel.choices.require('operation', CLIENT, `submits a job (${size}, ${timeout})`);
     sim.invariant('mapreduce.early-exit', () => this.#checkExits());
-    if (this.#isLab) {
+    if (this.#calm) {
       this.#poll();
       this.#watchWorkers(POLL_MICROS);
     } else this.#startWithRandomEvents();
@@ -241,9 +258,7 @@ class MapReduceRun {
       splittable: true,
       skipBadRecords: variant === 'badRecords',
       maxAttempts: variant === 'poison' ? this.#random.uniform(1, 10) : MAX_ATTEMPTS,
-      taskTimeoutMicros: this.#isLab
-        ? LAB.timeoutMicros
-        : this.#random.uniform(SECOND, 10 * SECOND),
+      taskTimeoutMicros: this.#calm?.timeoutMicros ?? this.#random.uniform(SECOND, 10 * SECOND),
       memoryBytes: 1 << 20,
       directory: 'job',
     };
@@ -256,7 +271,7 @@ class MapReduceRun {
       { definition: workerIn(this.#world) },
       {
         input: { coordinator: COORDINATOR },
-        ports: (context) => ({ tasks: simTasks(context, this.#tasks) }),
+        ports: (context) => ({ tasks: (this.#calm?.tasks ?? simTasks)(context, this.#tasks) }),
       },
     );
   }

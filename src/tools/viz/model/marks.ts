@@ -1,5 +1,6 @@
 /** Marks are notable positions in a run that the user can jump to. */
 import type { Address, Micros } from '../../../../actors/ports.js';
+import { countWhile } from './search.js';
 
 export type MarkKind = 'election' | 'commit' | 'violation' | 'fault' | 'answer';
 
@@ -28,7 +29,11 @@ export class Marks {
 
   /** Returns the first mark of this kind after the position. */
   after(position: number, kind: MarkKind): Mark | undefined {
-    return this.#all.find((it) => it.kind === kind && it.position > position);
+    const first = countWhile(
+      this.#all.length,
+      (at) => (this.#all[at] as Mark).position <= position,
+    );
+    return this.#all.slice(first).find((it) => it.kind === kind);
   }
 
   /** Returns the last mark of this kind before the position. */

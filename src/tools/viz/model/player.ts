@@ -5,6 +5,9 @@
  */
 import type { Micros } from '../../../../actors/ports.js';
 import type { TraceHeader } from '../../../runtime/trace/record.js';
+import { findLabTest } from '../../labs/catalog.js';
+import { labOf } from '../../labs/course.js';
+import type { LabTest } from '../../labs/lab-test.js';
 import {
   type DrivenRun,
   type Histories,
@@ -33,6 +36,8 @@ const JUMP_MICROS = 120_000_000;
 
 export class Player extends Playback {
   readonly setup: Setup;
+  /** The lab test that this run executes, if any. */
+  readonly test: LabTest | undefined;
   #session: SimulationSession;
   /** The position at which each action was applied. */
   #actionPositions: number[] = [];
@@ -44,6 +49,7 @@ export class Player extends Playback {
   constructor(setup: Setup, driven?: DrivenRun) {
     super();
     this.setup = setup;
+    this.test = findLabTest(setup.scenario);
     this.#session = this.#open();
     if (driven !== undefined) this.#drive(driven);
     this.toEnd();
@@ -64,7 +70,10 @@ export class Player extends Playback {
   /** Explains why the run cannot continue. Undefined if it can. */
   get endReason(): string | undefined {
     if (!this.isOver) return undefined;
-    if (this.#session.phase === 'over') return 'The run is over: its scenario has finished.';
+    if (this.#session.phase === 'over') {
+      const hasPassed = this.test !== undefined && this.#session.violations.length === 0;
+      return hasPassed ? 'The test passed.' : 'The run is over: its scenario has finished.';
+    }
     const limit = EVENTS_MAX.toLocaleString('en-US');
     return `The run stopped at the limit of ${limit} events, to bound the browser’s memory use.`;
   }
@@ -73,6 +82,7 @@ export class Player extends Playback {
     const { scenario, seed, isCalm, bug, keep } = this.setup;
     const faults = isCalm === true ? '' : ` · ${keep === undefined ? 'faults on' : 'shrunk'}`;
     const extra = bug === undefined ? '' : ` · bug ${bug}`;
+    if (this.test) return `Lab ${labOf(this.test).id} · ${this.test.name} · seed ${seed}${extra}`;
     return `${scenario} · seed ${seed} · ${this.#session.nodes} nodes${faults}${extra}`;
   }
 
@@ -85,6 +95,7 @@ export class Player extends Playback {
   }
 
   override refusalOf(action: ActionType): string | undefined {
+    if (this.test) return 'The test’s script controls this run.';
     const isRefused = action === 'ask' && this.#session.run.ask === undefined;
     return isRefused ? 'This scenario does not accept requests.' : undefined;
   }
@@ -113,7 +124,9 @@ export class Player extends Playback {
   override jumpForward(kind: MarkKind): Mark | undefined {
     const limit = this.#session.now + JUMP_MICROS;
     const { marks } = this.recording;
-    while (marks.after(this.position, kind) === undefined && this.#session.now < limit) {
+    let searched = this.position;
+    while (marks.after(searched, kind) === undefined && this.#session.now < limit) {
+      searched = this.recording.length;
       if (this.isOver || !this.#step()) break;
     }
     return super.jumpForward(kind);
@@ -156,7 +169,8 @@ export class Player extends Playback {
   #open(): SimulationSession {
     const { recording } = this;
     const watch: SessionOptions['watch'] = (sim) => recording.watch(sim);
-    const session = new SimulationSession({ ...this.setup, recorder: recording, watch });
+    const scenario = this.test?.scenario ?? this.setup.scenario;
+    const session = new SimulationSession({ ...this.setup, scenario, recorder: recording, watch });
     this.#recordLinksAndShards(session);
     return session;
   }

@@ -1,7 +1,8 @@
 /** Encodes a run in a URL fragment: scenario, seed, settings and the user's actions. */
 
 import { ConclaveError } from '../../../runtime/support/errors.js';
-import { type DrivenRun, findScenario, readDriven } from '../../sim/index.js';
+import { scenarioNamed } from '../../labs/catalog.js';
+import { type DrivenRun, readDriven } from '../../sim/index.js';
 import type { Setup } from './player.js';
 
 export interface SharedRun {
@@ -26,7 +27,7 @@ export function toHash({ setup, driven }: SharedRun): string {
   if (setup.variant) parts.set('variant', String(setup.variant));
   if (setup.durationMicros !== undefined) parts.set('duration', String(setup.durationMicros));
   if (driven !== undefined) parts.set('run', JSON.stringify(driven));
-  return parts.toString();
+  return parts.toString().replaceAll('%2F', '/');
 }
 
 /**
@@ -37,7 +38,7 @@ export function fromHash(text: string): SharedRun | undefined {
   const parts = partsOf(text);
   const name = parts.get('scenario');
   if (name === null) return undefined;
-  const { name: scenario } = findScenario(name);
+  const { name: scenario } = scenarioNamed(name);
   const seed = parts.get('seed') ?? '1';
   if (!SEED.test(seed))
     throw new ConclaveError('INPUT', `the link's seed must be a whole number: ${seed}`);

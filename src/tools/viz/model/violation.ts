@@ -7,6 +7,7 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import { isUpToDate, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
+import { LAB_CHECK } from '../../labs/lab-world.js';
 import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
 import type { RaftNode } from './raft-node.js';
 import { logAt, type Moment, nodeAt, peersOf } from './reach.js';
@@ -22,6 +23,8 @@ export interface Broken {
   readonly position: number;
   /** The invariant's name, such as `leader completeness`. */
   readonly name: string;
+  /** True if a check of a lab test failed, and not an invariant. */
+  readonly isLabCheck: boolean;
   /** The rule that the invariant states. */
   readonly rule: string;
   /** A sentence that describes the violation. */
@@ -57,6 +60,7 @@ function read(event: Violation, moment: Moment): Broken {
   return {
     position,
     name: known?.name ?? event.invariant,
+    isLabCheck: event.invariant === LAB_CHECK,
     rule: known?.says ?? '',
     happened: clash?.text ?? sentence(event.detail),
     nodes: [...new Set([...entries.map(({ actor }) => actor), ...named])],

@@ -137,6 +137,8 @@ function keyOf(app: App): string {
 }
 
 function contentOf(app: App): (HTMLElement | string)[] {
+  // A lab test refuses all actions, so the bar has only the reason.
+  if (app.simulated?.test !== undefined) return [];
   const { selection } = app;
   if (selection.type === 'actor') return actorActions(app, selection.actor);
   if (selection.type === 'shard' && canAsk(app)) return shardActions(app, selection.shard);

@@ -60,7 +60,7 @@ export function showMoment(app: App, hash: string): boolean {
   if (new URLSearchParams(hash).get('show') === 'violation') {
     // A final check or a liveness check fails after the last event, where the link's run ends.
     app.isPlaying = false;
-    app.player.jumpForward('violation');
+    if (app.player.jumpForward('violation') === undefined) app.player.toEnd();
     app.changed();
     return true;
   }

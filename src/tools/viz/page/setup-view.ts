@@ -5,12 +5,14 @@
 import { messageOf } from '../../../runtime/support/errors.js';
 import { isSameEvent } from '../../../runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
-import { findScenario, LABS, readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
+import { scenarioNamed } from '../../labs/catalog.js';
+import { LABS, readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
 import { LivePlayer } from '../model/live-player.js';
 import { DEFAULT_SETUP, Player, type Setup } from '../model/player.js';
 import type { App, View } from './app.js';
 import { button, byId, checkbox, dialogButtons, h, setText, showPlaceholder } from './dom.js';
 import { readFileText } from './file-text.js';
+import { labOptions, testSelect } from './lab-choices.js';
 import { share } from './moment.js';
 import { wordsOf } from './setting-labels.js';
 
@@ -65,7 +67,7 @@ export class SetupView implements View {
   }
 
   #fill(app: App, setup: Setup): void {
-    const { name, description } = findScenario(setup.scenario);
+    const { name, description } = scenarioNamed(setup.scenario);
     const named = (it: { readonly name: string }) => choice(it.name, it.name, it.name === name);
     const scenario = h(
       'select',
@@ -77,6 +79,7 @@ export class SetupView implements View {
       },
       h('optgroup', { label: 'no faults, for exploring' }, ...LABS.map(named)),
       h('optgroup', { label: 'with faults, for finding bugs' }, ...SCENARIOS.map(named)),
+      labOptions(name),
     );
     const { rows, read } = formOf(setup);
     const onsubmit = () => {
@@ -102,7 +105,7 @@ export class SetupView implements View {
 
 /** Creates the rows of the form, and a function that reads the setup that the user has entered. */
 function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: () => Setup } {
-  const { name, bugs, settings = {}, defaultNodes } = findScenario(setup.scenario);
+  const { name, bugs, settings = {}, defaultNodes } = scenarioNamed(setup.scenario);
   const digits = { inputmode: 'numeric', pattern: '[0-9]{1,19}', required: true };
   const whole = { type: 'number', min: 1, max: NODES_MAX, required: true };
   const known = Object.entries(bugs).map(([key, what]) => {
@@ -112,6 +115,14 @@ function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: ()
   const nodes = h('input', { value: setup.nodes ?? defaultNodes, ...whole });
   const faults = checkbox(!setup.isCalm);
   const bug = h('select', {}, choice('', 'none', false), ...known);
+  const common = () => ({ seed: seed.value.trim(), ...(bug.value !== '' && { bug: bug.value }) });
+  const test = testSelect(name);
+  if (test !== undefined) {
+    return {
+      rows: [row('test', test), row('seed', seed), row('injected bug', bug)],
+      read: () => ({ ...common(), scenario: test.value, isCalm: true }),
+    };
+  }
   const own = Object.entries(settings).map(([key, usual]) => {
     return { key, usual, input: settingInput(setup.settings?.[key] ?? usual), ...wordsOf(key) };
   });
@@ -129,10 +140,9 @@ function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: ()
     });
     return {
       scenario: name,
-      seed: seed.value.trim(),
+      ...common(),
       nodes: Number(nodes.value),
       isCalm: !faults.checked,
-      ...(bug.value !== '' && { bug: bug.value }),
       ...(changed.length > 0 && { settings: Object.fromEntries(changed) }),
     };
   };

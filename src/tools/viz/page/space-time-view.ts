@@ -12,7 +12,7 @@ import { whyMessage } from '../model/why-message.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { areAlike, distanceTo, type Ends, Pen } from './canvas.js';
-import { button, h } from './dom.js';
+import { button, h, setText } from './dom.js';
 import { OperationsLayer, operationText } from './operations-layer.js';
 import { GUTTER, lostAfter, niceStep, TimeAxis } from './time-axis.js';
 
@@ -21,6 +21,9 @@ const AXIS = 20;
 const ARROWS_MAX = 2500;
 const NEAR = 7;
 const CLIENTS = 'clients';
+
+/** Some lab tests create a clerk for each key. So many rows would leave no room for the servers. */
+const LAB_CLIENTS_MAX = 12;
 
 export class SpaceTimeView implements View {
   readonly #canvas: HTMLCanvasElement;
@@ -85,12 +88,14 @@ export class SpaceTimeView implements View {
   }
 
   /** Returns the names to show: one group, the clients, or everything. */
-  #rowsOf({ player }: App): string[] {
+  #rowsOf({ player, simulated }: App): string[] {
     const { clients, recording } = player;
     const prefix = this.#actorFilter.value;
     if (prefix === CLIENTS) return [...clients];
     if (prefix !== '') return recording.actors.filter((name) => groupPrefix(name) === prefix);
-    return [...recording.actors, ...clients];
+    const isCrowded = simulated?.test !== undefined && clients.length > LAB_CLIENTS_MAX;
+    setText(this.#actorFilter.options[0] as HTMLElement, isCrowded ? 'servers' : 'all');
+    return [...recording.actors, ...(isCrowded ? [] : clients)];
   }
 
   draw(app: App): void {

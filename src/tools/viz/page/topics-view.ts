@@ -76,7 +76,9 @@ export class TopicsView implements View {
 
   /** Sets the speed that suits the scenario, however the run was opened. */
   reset(app: App): void {
-    const topic = TOPICS.find(({ setup }) => setup.scenario === app.simulated?.setup.scenario);
+    const isJob = app.simulated?.test?.lab === 'mr';
+    const scenario = isJob ? 'mapreduce-lab' : app.simulated?.setup.scenario;
+    const topic = TOPICS.find(({ setup }) => setup.scenario === scenario);
     if (topic !== undefined && app.story === undefined) app.setSpeed(topic.speed);
   }
 

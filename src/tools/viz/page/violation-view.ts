@@ -19,7 +19,7 @@ export class BrokenView implements View {
     if (broken === undefined) return;
     const { name, rule, happened } = broken;
     this.#element.replaceChildren(
-      h('b', {}, `Invariant violated: ${name}.`),
+      h('b', {}, broken.isLabCheck ? 'The test failed.' : `Invariant violated: ${name}.`),
       h('span', {}, rule),
       h('span', { class: 'happened' }, happened),
     );

@@ -9,7 +9,7 @@ import type { ShardHolder, ShardsOverview } from '../../../../../machines/shards
 import type { ShardState } from '../../../../../machines/shards/shard.js';
 
 export class Overview {
-  readonly #groups: readonly Pick<GroupSpec, 'gid' | 'servers'>[];
+  readonly #groups: Pick<GroupSpec, 'gid' | 'servers'>[];
   readonly #configurations = new Map<GroupId, number>();
   readonly #holders = new Map<Shard, Map<GroupId, ShardState>>();
   readonly #writes = new Map<Shard, number>();
@@ -18,8 +18,13 @@ export class Overview {
   #view: ShardsOverview | undefined;
 
   constructor(groups: readonly Pick<GroupSpec, 'gid' | 'servers'>[], first: ShardConfiguration) {
-    this.#groups = groups;
+    this.#groups = [...groups];
     this.#newest = first;
+  }
+
+  addGroup(group: Pick<GroupSpec, 'gid' | 'servers'>): void {
+    this.#groups.push(group);
+    this.#view = undefined;
   }
 
   controlled(newest: ShardConfiguration, complete: number): void {

@@ -1,0 +1,40 @@
+/**
+ * All simulated lab tests. The simulator's own registry does not list them, so that programs that
+ * import Conclave do not load them.
+ */
+import { findScenario, type Scenario } from '../sim/index.js';
+import { KVRAFT } from './kv/kvraft.js';
+import { KVSRV } from './kv/kvsrv.js';
+import { RSM } from './kv/rsm-labs.js';
+import type { LabTest } from './lab-test.js';
+import { MAPREDUCE } from './mapreduce.js';
+import { PART_A } from './raft/part-a.js';
+import { PART_B } from './raft/part-b.js';
+import { PART_C } from './raft/part-c.js';
+import { PART_D } from './raft/part-d.js';
+import type { RaftTest } from './raft/sim-bed.js';
+import { CONTROLLER } from './shards/controller-labs.js';
+import { SHARDKV_2024 } from './shards/shardkv-2024.js';
+import { SHARDKV_2025 } from './shards/shardkv-2025.js';
+
+export const RAFT_TESTS: readonly RaftTest[] = [...PART_A, ...PART_B, ...PART_C, ...PART_D];
+
+export const SIMULATED_TESTS: readonly LabTest[] = [
+  ...MAPREDUCE,
+  ...RAFT_TESTS,
+  ...KVSRV,
+  ...RSM,
+  ...KVRAFT,
+  ...CONTROLLER,
+  ...SHARDKV_2024,
+  ...SHARDKV_2025,
+];
+
+export function findLabTest(scenario: string | null | undefined): LabTest | undefined {
+  return SIMULATED_TESTS.find((test) => test.scenario.name === scenario);
+}
+
+/** Like `findScenario`, but also finds the lab tests. */
+export function scenarioNamed(name: string): Scenario {
+  return findLabTest(name)?.scenario ?? findScenario(name);
+}
