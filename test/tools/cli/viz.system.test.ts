@@ -128,10 +128,9 @@ test('viz: no other run is shown while a trace loads, or if it fails', inChromiu
   const held = new Promise<Route>((resolve) => void page.route('**/*.jsonl', resolve));
   await page.goto(`${address.href}#trace=${'0'.repeat(32)}`);
   const request = await held;
-  const shown = "getComputedStyle(document.body, '::before').content";
   const run = page.locator('main:visible, .run-title:visible');
   t.equal(await run.count(), 0);
-  t.match(await page.evaluate(shown), 'Loading the trace');
+  t.match(await page.innerText('#placeholder:visible'), 'Loading the trace');
   await request.continue();
   await page.locator('body[data-placeholder*="run conclave viz again"]').waitFor();
   t.equal(await run.count(), 0);
