@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { t as file, test } from 'tap';
+import { RAFT_TESTS } from '../../src/tools/labs/catalog.js';
 import { commandLinesOf } from '../docs/examples.js';
 import { copyInstallation, copyWorkingTree, ROOT, run } from '../installation/forms.js';
 import { HAS_REPEATS } from '../repeats.js';
@@ -109,6 +110,15 @@ if (HAS_REPEATS) {
       t.equal(await currentRun(), before);
     });
   }
+
+  test('a failed lab test runs to its end when the fix is saved', options, async (t) => {
+    await reloadWith(edited);
+    await page.goto(`${address}#scenario=${RAFT_TESTS[0]?.scenario.name}&show=violation`);
+    await shown('.run-title', 'Lab 3A');
+    await shown('#broken', 'election safety');
+    await reloadWith(original);
+    await t.resolves(shown('.run-end', 'The test passed.'));
+  });
 
   // This compiles the whole copy, because its packages have other paths.
   test("the README's simulator command fails after the edit", options, async (t) => {

@@ -19,7 +19,7 @@ interface SavedRun {
   readonly story: { id: string; part: number; isUnmodified: boolean } | undefined;
   readonly level: string | undefined;
   readonly moment: SharedMoment;
-  /** True if the page showed the outcome of a run that ends by itself, such as a lab test. */
+  /** True if a lab test or a run with random faults had ended. The reload shows its new outcome. */
   readonly isFinished: boolean;
   readonly isPlaying: boolean;
   readonly speed: number;
@@ -42,7 +42,7 @@ export function saveRunBeforeReload(app: App): void {
       story: story && { id: story.story.id, part: story.at, isUnmodified: story.isUnmodified },
       level: app.level?.id,
       moment: momentOf(app),
-      isFinished: player.isOver && player.isAtEnd && setup.isCalm !== true,
+      isFinished: player.isOver && (player.test !== undefined || setup.isCalm !== true),
       isPlaying,
       speed,
     };
