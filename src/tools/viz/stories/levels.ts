@@ -102,10 +102,10 @@ export const LEVELS: readonly [Level, ...Level[]] = [
     opening: [kill('n3'), kill('n4'), kill('n5')],
     hint:
       'Leave the three nodes down, so that new entries stay uncommitted. Can one write overtake ' +
-      'another on its way to n2? To catch a message, pause before you propose, and press “next ' +
-      'message”.',
+      'another on its way to n2? To catch a message, pause the run before you propose, and ' +
+      'press “next message”.',
     steps: [
-      'Pause, and press “propose”.',
+      'Pause the run, and press “propose”.',
       'Press “next message” until n1 sends the entry to n2.',
       'Press “delay 1 s”, and then “propose” again.',
       'Play until the delayed message arrives.',
@@ -130,7 +130,7 @@ export const LEVELS: readonly [Level, ...Level[]] = [
       'worst moment for a “read”? The arrows next to “election” pause at the moment a node wins.',
     steps: [
       'Kill all three nodes, and play until no message is in flight.',
-      'Pause, and restart the nodes.',
+      'Pause the run, and restart the nodes.',
       'Press › next to “election”.',
       'Click the new leader, press “read”, and play.',
     ],
