@@ -29,7 +29,7 @@ export interface BedOptions {
   readonly checksInvariants: boolean;
 }
 
-interface StartedTest extends Pick<ScenarioRun, 'histories' | 'shards'> {
+interface StartedTest extends Pick<ScenarioRun, 'histories' | 'shards' | 'data'> {
   readonly script: Script;
   /** Returns the number of commands, client operations or task attempts so far. */
   operations(): number;

@@ -48,7 +48,11 @@ function mapReduceTest(name: string, plan: Plan): LabTest {
         const failure = job.check?.() ?? plan.check?.(attempts);
         if (failure !== undefined) world.fail(failure);
       }
-      return { script: script(), operations: () => attempts.length };
+      return {
+        script: script(),
+        operations: () => attempts.length,
+        data: () => job.data?.() ?? [],
+      };
     },
   });
 }

@@ -20,6 +20,7 @@ import type { SimPorts } from '../../sim/index.js';
 import { KV_BUGS, partsOf } from '../../sim/scenarios/kv/bugs.js';
 import { KvChecker } from '../../sim/scenarios/kv/checker.js';
 import { type Checkers, replicaPorts } from '../../sim/scenarios/kv/replica.js';
+import { replicaData } from '../../sim/scenarios/kv/replica-data.js';
 import { inMemorySnapshots } from '../../sim/scenarios/memory-snapshots.js';
 import { RaftChecker } from '../../sim/scenarios/raft/checker.js';
 import { stateIn } from '../../sim/scenarios/raft/service.js';
@@ -56,11 +57,14 @@ export function kvTest(name: TestName, plan: KvLabPlan, script: KvScript): LabTe
     bugs: KV_BUGS,
     namesMax: plan.capacity ?? 128,
     start: (world, options) => {
-      const { lab } = new KvBed(world, plan, options);
+      const { lab, services } = new KvBed(world, plan, options);
       return {
         script: script(lab),
         operations: () => lab.operations,
-        ...(plan.machine === undefined && { histories: () => ({ ...lab.histories }) }),
+        ...(plan.machine === undefined && {
+          histories: () => ({ ...lab.histories }),
+          data: () => replicaData(services),
+        }),
       };
     },
   });
@@ -68,6 +72,8 @@ export function kvTest(name: TestName, plan: KvLabPlan, script: KvScript): LabTe
 
 class KvBed {
   readonly lab: KvLab;
+  /** The state of each server's latest incarnation. */
+  readonly services = new Map<string, { readonly replicated: Replicated }>();
   readonly #world: SimWorld;
   readonly #plan: KvLabPlan;
   readonly #rsm: RsmOptions;
@@ -99,7 +105,11 @@ class KvBed {
 
   #spawnSingle(): void {
     const [name = ''] = this.lab.names;
-    const ports: SimPorts = () => singlePorts(new KvMachine(), this.#rsm);
+    const ports: SimPorts = () => {
+      const made = singlePorts(new KvMachine(), this.#rsm);
+      this.services.set(name, { replicated: made.state });
+      return made;
+    };
     this.#world.sim.spawn(name, { definition: singleActor }, { ports });
   }
 
@@ -116,6 +126,7 @@ class KvBed {
       const ports: SimPorts = (context) => {
         const made = make(context);
         this.#ports.set(name, made as unknown as RsmPorts);
+        this.services.set(name, (made as unknown as RsmPorts).service);
         return made;
       };
       const observe = checkers?.raft.observerOf(name);

@@ -22,6 +22,7 @@ const NAMES_MAX = 2;
 /** `workload` describes the activity of a healthy system, if the caller knows more about it. */
 export function nowText(moment: Moment, workload?: string): string {
   const broken = brokenAt(moment);
+  if (broken?.isLabCheck) return 'A check of the test has failed.';
   if (broken !== undefined) return `An invariant is violated: ${broken.name}.`;
   const groups = [...groupsOf(moment.recording.actors)].filter(([, names]) => {
     return names.some((name) => logAt(moment, name) !== undefined && !hasStopped(moment, name));
