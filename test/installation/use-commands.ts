@@ -48,9 +48,12 @@ export async function useCommands(t: Test, entry: string, cwd: string): Promise<
   const list = `instances list order --servers 127.0.0.1:${peerPort}`;
   await whileRunning(durable, { entry, cwd }, () => command(list));
   for (const line of OFFLINE) await command(line);
-  await whileRunning('viz --port 0 --no-open', { entry, cwd }, async (line) => {
-    t.match(await textAt(/http:\S+/.exec(line)?.[0] as string), /<html/, 'the port of viz');
-  });
+  for (const name of ['viz', 'playground']) {
+    await whileRunning(`${name} --port 0 --no-open`, { entry, cwd }, async (line) => {
+      t.match(await textAt(/http:\S+/.exec(line)?.[0] as string), /<html/, `the port of ${name}`);
+      unused.delete(name);
+    });
+  }
   // The whole demo takes 15 s, so only the test of the tarball lets it finish.
   await whileRunning('demo', { entry, cwd }, async () => void unused.delete('demo'));
   t.same([...unused], [], 'every command has run');
