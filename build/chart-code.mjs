@@ -15,6 +15,14 @@ function named(calls, implementations) {
   });
 }
 
+/** Returns a state's tag, cut off where its children start. They have excerpts of their own. */
+function withoutChildren(config) {
+  const own = tagOf(config);
+  const children = tagOf(config, 'states');
+  const endsWithChildren = own && children?.file === own.file && children.last === own.last - 1;
+  return endsWithChildren ? { ...own, last: Math.max(own.first, children.first - 1) } : own;
+}
+
 /** `model` is the chart model of `machine`. */
 export function chartCode(machine, model) {
   const { guards, actions } = machine.implementations;
@@ -27,7 +35,7 @@ export function chartCode(machine, model) {
   const states = {};
   const visit = (node, state) => {
     const { config } = node;
-    const own = tagOf(config);
+    const own = withoutChildren(config);
     const callsIn = (key) => listOf([...definitionOf(config, key), ...named(config[key], actions)]);
     // The model lists the transitions in the same order.
     const transitions = [...(node.always ?? []), ...[...node.transitions.values()].flat()];

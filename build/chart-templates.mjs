@@ -18,13 +18,12 @@ const TOOLS = `
   export { layoutOverview } from './src/tools/charts/overview-layout.js';
   export { overviewSvg } from './src/tools/charts/overview-svg.js';
   export { toSvg } from './src/tools/charts/svg.js';
-  export { escapeXml } from './src/tools/charts/xml.js';
   export { layoutOptionsOf } from './src/tools/viz/page/badge-layout.js';
 `;
 
 /** Bundles and runs the current sources. Unlike an import, this sees edits and needs no `dist/`. */
 async function load(contents, plugins) {
-  const text = await bundleText(contents, {
+  const text = await bundleText({
     stdin: { contents, resolveDir: ROOT },
     platform: 'node',
     packages: 'external',
@@ -50,6 +49,12 @@ async function draw(tools, model) {
   return full + overviews.join('');
 }
 
+/** Single quotes keep the attribute small, because JSON has many double quotes. */
+function attribute(name, value) {
+  const text = JSON.stringify(value).replace(/[&'<]/g, (it) => `&#${it.charCodeAt(0)};`);
+  return `data-${name}='${text}'`;
+}
+
 /** With `isDraft`, an edited chart gets no drawings: the browser lays out the one that it shows. */
 export async function chartTemplates({ isDraft }) {
   const [tools, { CHARTS }] = await Promise.all([
@@ -58,7 +63,6 @@ export async function chartTemplates({ isDraft }) {
   ]);
   const version = [tools.hash, hashOf(contentOf('package-lock.json')), MAIN_CHARTS, draw].join();
   const unused = new Set(filesIn(DRAWINGS));
-  const attribute = (name, value) => `data-${name}="${tools.escapeXml(JSON.stringify(value))}"`;
   const templates = [];
   for (const { machine } of CHARTS) {
     const model = tools.chartModel(machine);

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
-import { bundleText, closeBundler } from './bundler.mjs';
+import { bundleText } from './bundler.mjs';
 import { chartTemplates } from './chart-templates.mjs';
 
 const ROOT = new URL('../', import.meta.url);
@@ -51,7 +51,7 @@ function policy(scripts) {
 }
 
 async function bundle(entry) {
-  const code = await bundleText(entry, {
+  const code = await bundleText({
     entryPoints: [fileURLToPath(new URL(entry, PAGE))],
     minify: true,
     format: 'esm',
@@ -100,5 +100,4 @@ export async function makePage(version) {
 if (import.meta.url === pathToFileURL(process.argv[1]).href) {
   mkdirSync(OUT, { recursive: true });
   writeFileSync(new URL('index.html', OUT), await makePage());
-  await closeBundler();
 }

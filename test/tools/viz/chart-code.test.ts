@@ -9,11 +9,10 @@ import { type ChartCode, CodeIndex } from '../../../src/tools/viz/model/chart-co
 import { ROOT } from '../../docs/documents.js';
 
 const page = readPage().body.toString();
-const ENTITIES: Record<string, string> = { quot: '"', apos: "'", lt: '<', gt: '>', amp: '&' };
 
 function attributeOf(chart: string, name: string): string {
-  const [, text = ''] = new RegExp(`data-chart="${chart}"[^>]* ${name}="(.*?)"`).exec(page) ?? [];
-  return text.replace(/&(\w+);/g, (_, entity) => ENTITIES[entity] ?? '');
+  const [, text = ''] = new RegExp(`data-chart="${chart}".*? ${name}='(.*?)'`).exec(page) ?? [];
+  return text.replace(/&#(\d+);/g, (_, code) => String.fromCharCode(code));
 }
 
 for (const { machine } of CHARTS) {
