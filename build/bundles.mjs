@@ -1,17 +1,15 @@
 /**
  * Builds the bundles: one for a server's main thread, one for each built-in actor that has its own
- * thread, one for shared threads, and one for the live visualizer. `bundle.ts` explains when they are used.
- * `npm run build` runs this script after the compiler.
+ * thread, one for shared threads, and one for the live visualizer. `bundle.ts` explains when they
+ * are used. `npm run build` runs this script after the compiler.
  */
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build, transform } from 'esbuild';
+import { build } from 'esbuild';
 
 const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
 const OUT = join(DIST, 'bundles');
-const SHAPE = { platform: 'node', format: 'cjs', target: 'node20' };
 
 /** Modules that export an actor and never load user code. */
 const ACTORS = [
@@ -60,30 +58,28 @@ const externalLazyImports = (inside) => ({
   },
 });
 
+/** Returns the files of a bundle and its source map. */
 async function make(name, contents, plugins = []) {
-  const file = join(OUT, `${name}.cjs`);
-  const shared = { ...SHAPE, sourcesContent: false, legalComments: 'inline' };
   const { outputFiles } = await build({
-    ...shared,
+    platform: 'node',
+    format: 'cjs',
+    target: 'node20',
     stdin: { contents, resolveDir: join(DIST, 'src') },
-    outfile: file,
+    outfile: join(OUT, `${name}.cjs`),
     bundle: true,
     write: false,
     // This also removes comments, which take time to parse.
     minifyWhitespace: true,
-    sourcemap: 'inline',
+    // Node.js prints the whole line of an uncaught exception.
+    lineLimit: 80,
+    legalComments: 'inline',
+    sourcemap: 'linked',
+    sourcesContent: false,
     // Piscina starts its threads from a file in its own package. The other is never loaded.
     external: ['piscina', './thread-modules.js'],
     plugins: [...plugins, importMetaUrl],
   });
-  // Restore the line breaks, so that stack traces are readable.
-  const { code, map } = await transform(outputFiles[0].text, {
-    ...shared,
-    sourcefile: file,
-    sourcemap: 'external',
-  });
-  await writeFile(file, `${code}//# sourceMappingURL=${name}.cjs.map\n`);
-  await writeFile(`${file}.map`, map);
+  return outputFiles;
 }
 
 const actors = ACTORS.map((module) => {
@@ -105,9 +101,7 @@ const shared = `
   export default (boot) => runThread(boot, async (url) => UserModule.of(await load(url)));
 `;
 
-rmSync(OUT, { recursive: true, force: true });
-mkdirSync(OUT, { recursive: true });
-await Promise.all([
+const bundles = await Promise.all([
   ...actors,
   make('shared', shared),
   make('serve', "export * from './tools/cli/run.js';", [
@@ -115,3 +109,13 @@ await Promise.all([
   ]),
   make('live', "import './tools/live/live-entry.cjs';"),
 ]);
+
+mkdirSync(OUT, { recursive: true });
+const obsolete = new Set(readdirSync(OUT));
+for (const { path, contents } of bundles.flat()) {
+  // A running server may start a thread at any time, and must not load a partial file.
+  writeFileSync(`${path}.tmp`, contents);
+  renameSync(`${path}.tmp`, path);
+  obsolete.delete(basename(path));
+}
+for (const name of obsolete) rmSync(join(OUT, name), { force: true });
