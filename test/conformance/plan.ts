@@ -82,6 +82,17 @@ export function readPlan(script: NpmScript, args: readonly string[]): Plan | str
   return { script, tests, seeds, notes, jobs, onThreads, bug, checksInvariants, trace };
 }
 
+/**
+ * Throws if npm has consumed an option because no `--` came before it. The tests would otherwise
+ * pass without the requested seeds or bug. npm passes such options on as environment variables.
+ */
+export function refuseNpmOptions(env: NodeJS.ProcessEnv): void {
+  for (const name of ['seeds', 'seed', 'threads', 'bug', 'zoo', 'no-oracle', 'trace', 'list']) {
+    if (env[`npm_config_${name.replace('no-', '')}`] === undefined) continue;
+    throw usage(`npm has taken --${name} as one of its own options`);
+  }
+}
+
 /** Translates the names of 2020 whose labs have another name here. */
 function currentName(name: string): string {
   return name

@@ -73,8 +73,8 @@ export class Report {
 }
 
 function optionsOf({ onThreads, bug, checksInvariants }: Plan): string {
-  const zoo = bug === undefined ? '' : ` --bug ${bug}`;
-  return `${onThreads ? ' --threads' : ''}${zoo}${checksInvariants ? '' : ' --no-oracle'}`;
+  const injected = bug === undefined ? '' : ` --bug ${bug}`;
+  return `${onThreads ? ' --threads' : ''}${injected}${checksInvariants ? '' : ' --no-oracle'}`;
 }
 
 /** The means of what the labs print: seconds, servers, calls, bytes, commands. */

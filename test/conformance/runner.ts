@@ -4,7 +4,7 @@ import { messageOf } from '../../src/runtime/support/errors.js';
 import { Output } from '../../src/tools/cli/output.js';
 import { COURSE, labOf } from '../../src/tools/labs/course.js';
 import { pathOf } from '../../src/tools/labs/lab-test.js';
-import { type NpmScript, type Plan, readPlan } from './plan.js';
+import { type NpmScript, type Plan, readPlan, refuseNpmOptions } from './plan.js';
 import { Report } from './report.js';
 import type { SeedTask } from './run-seed.js';
 import type { Outcome, RunnableTest } from './suite.js';
@@ -20,6 +20,7 @@ export async function main(script: NpmScript): Promise<void> {
   });
   const output = new Output(process, { json: false, quiet: false, verbose: false, plain: false });
   try {
+    refuseNpmOptions(process.env);
     const plan = readPlan(script, process.argv.slice(2));
     if (typeof plan === 'string') output.print(plan);
     else process.exitCode = (await runAll(plan, output)) > 0 ? 1 : 0;

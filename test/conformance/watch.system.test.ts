@@ -9,6 +9,12 @@ function run(program: string, ...args: string[]) {
   return spawnSync(process.execPath, [join(ROOT, 'dist', program), ...args], { encoding: 'utf8' });
 }
 
+test('a lab does not pass without an option that npm has consumed', async (t) => {
+  const words = ['run', 'lab', '3A/ReElection', '--bug=elected-by-itself'];
+  const ended = spawnSync('npm', words, { cwd: ROOT, encoding: 'utf8' });
+  t.match(ended, { status: 2, stderr: /npm has taken --bug .*\nOptions follow '--'/ });
+});
+
 test('replay accepts the trace of a lab test', async (t) => {
   const trace = join(t.testdir(), 'lab.jsonl');
   const tested = run('test/conformance/run.js', 'ReElection', '--seed', '1', '--trace', trace);
