@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { ROOT } from './sources.mjs';
 
-const TSC = 'node_modules/typescript-7/bin/tsc';
+export const TSC = 'node_modules/typescript-7/bin/tsc';
 /** The diagnostics of `noUnusedLocals` and `noUnusedParameters`. */
 const UNUSED = /^.*: error TS(6133|6138|6192|6196|6198|6199|6205):/;
 

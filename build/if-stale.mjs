@@ -10,13 +10,16 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-// The package has no sources, and only this file of `build/`.
-if (existsSync(new URL('steps.mjs', import.meta.url))) {
+// The package has no sources and only this file of `build/`. A deployed clone may lack them too.
+if (existsSync(new URL('../src/', import.meta.url))) {
+  const shell = process.ppid;
   const { buildIfStale } = await import('./steps.mjs');
   await buildIfStale().catch((error) => {
     console.error(`${error.message}\nThe build failed.`);
     process.exit(1);
   });
+  // npm forwards SIGTERM only to its shell. A server that started now would be an orphan.
+  if (process.env.npm_lifecycle_script !== undefined && process.ppid !== shell) process.exit(1);
 }
 if (process.argv.length > 2) {
   const program = new URL(`../${process.argv[2]}`, import.meta.url);

@@ -3,24 +3,15 @@
  * in memory, so other commands can use `dist/` meanwhile. The slower type check of `machines/` and
  * `actors/` follows the page, and does not hold back the reload.
  */
-import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { compile } from './compiler.mjs';
 import { makePage } from './page.mjs';
-import { hashOf, PRODUCT, ROOT, sourcesIn } from './sources.mjs';
+import { PRODUCT, versionOf } from './sources.mjs';
 
 /** Polling also sees a save by rename, and works on network disks and in containers. */
 const POLL_MS = 200;
 /** The type check leaves the CPU to the reloading browser for this long. */
 const CHECK_DELAY_MS = 1000;
-
-function currentVersion() {
-  const stamps = sourcesIn(PRODUCT).map((path) => {
-    const { ino, size, mtimeMs, ctimeMs } = statSync(ROOT + path, { throwIfNoEntry: false }) ?? {};
-    return [path, ino, size, mtimeMs, ctimeMs];
-  });
-  return hashOf(stamps.join());
-}
 
 /** Describes an error of esbuild, or one that a chart has thrown while loading. */
 function describe(error) {
@@ -40,14 +31,14 @@ export async function watchSources(publish, signal) {
     await sleep(CHECK_DELAY_MS);
     if (version !== seen) return;
     const text = await compile('build/tsconfig.json').catch(String);
-    if (text === '' || version !== currentVersion() || signal.aborted) return;
+    if (text === '' || version !== versionOf(PRODUCT) || signal.aborted) return;
     publish({
       version,
       error: { title: 'The page runs your edit, but it has type errors.', text },
     });
   };
   for (; !signal.aborted; await sleep(POLL_MS)) {
-    const version = currentVersion();
+    const version = versionOf(PRODUCT);
     if (version === seen) continue;
     seen = version;
     try {

@@ -1,6 +1,6 @@
 /** Lists the files that the build reads, and hashes their contents. */
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /** The project's folder, with a trailing separator. */
@@ -36,6 +36,15 @@ export function sourcesIn(folders) {
 /** Returns the bytes of a file. A missing file is empty. */
 export function contentOf(path) {
   return unlessMissing(() => readFileSync(ROOT + path), Buffer.alloc(0));
+}
+
+/** Returns a hash that changes with every save, even with one that restores earlier content. */
+export function versionOf(folders) {
+  const stats = sourcesIn(folders).map((path) => {
+    const { ino, size, mtimeMs, ctimeMs } = statSync(ROOT + path, { throwIfNoEntry: false }) ?? {};
+    return [path, ino, size, mtimeMs, ctimeMs];
+  });
+  return hashOf(stats.join());
 }
 
 export function hashOf(content) {

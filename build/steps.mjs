@@ -1,14 +1,14 @@
 /**
  * The steps of the build. When a step succeeds, it stores a hash of its inputs in `dist/stamps/`.
- * It runs again if that hash differs or an output is missing. File times play no part, so a
- * restored or copied file cannot hide a change. All messages go to standard error.
+ * It runs again if that hash differs or an output is missing. The hash covers contents and not file
+ * times, so a restored or copied file cannot hide a change. All messages go to standard error.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { compile } from './compiler.mjs';
+import { compile, TSC } from './compiler.mjs';
 import { withLock } from './lock.mjs';
-import { COMPILED, contentOf, hashOf, ROOT, sourcesIn } from './sources.mjs';
+import { COMPILED, contentOf, hashOf, ROOT, sourcesIn, versionOf } from './sources.mjs';
 import { outputsOf, removeOrphans } from './tidy.mjs';
 
 const STAMPS = 'dist/stamps/';
@@ -17,6 +17,12 @@ const INCREMENTAL_STATE = 'dist/tsconfig.tsbuildinfo';
 const COMPILING = `${ROOT}${STAMPS}compiling`;
 /** Every step depends on these files and on `build/`. */
 const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json'];
+/** npm's list of the installed packages. After a pull, it is older than `package-lock.json`. */
+const INSTALLED = 'node_modules/.package-lock.json';
+const FOLDERS = ['build', ...COMPILED];
+const NO_COMPILER =
+  "The build is out of date, and the compiler is not installed. Run 'npm ci --include=dev'.\n" +
+  "To use an existing build as it is, run 'node dist/src/cli/main.js'.";
 
 const COMPILER = { name: 'compiler', inputs: /ts$/, output: 'dist/actors/codec/msgpackr.cjs' };
 /** These scripts of `build/` run in parallel, after the compiler. */
@@ -36,8 +42,10 @@ const remove = (path) => rmSync(ROOT + path, { force: true });
 
 /** The contents of all sources at one moment. */
 class Snapshot {
-  paths = [...SETTINGS, ...sourcesIn(['build', ...COMPILED])];
+  paths = [...SETTINGS, ...sourcesIn(FOLDERS)];
   #lines = this.paths.map((path) => `${path} ${hashOf(contentOf(path))}`);
+  /** Ends each stamp. It is empty after `npm prune --omit=dev`, which keeps a build valid. */
+  #packages = exists(TSC) ? hashOf(contentOf(INSTALLED)) : '';
 
   get isCompiled() {
     return outputsOf(this.paths).every(exists);
@@ -48,13 +56,13 @@ class Snapshot {
     const lines = this.#lines.filter((_, at) => isInput(this.paths[at]));
     // The compiler may have run alone, on sources that have since been restored.
     if (step === COMPILER) lines.push(hashOf(contentOf(INCREMENTAL_STATE)));
-    return hashOf(lines.join());
+    return `${hashOf(lines.join())} ${this.#packages}`;
   }
 
   staleSteps() {
     return [COMPILER, ...SCRIPTS].filter((step) => {
       if (!exists(step.output) || (step === COMPILER && !this.isCompiled)) return true;
-      return String(contentOf(STAMPS + step.name)) !== this.stampOf(step);
+      return !String(contentOf(STAMPS + step.name)).startsWith(this.stampOf(step));
     });
   }
 }
@@ -78,6 +86,7 @@ async function runCompiler() {
 }
 
 async function runStaleSteps() {
+  const version = versionOf(FOLDERS);
   const before = new Snapshot();
   const steps = before.staleSteps();
   for (const { name } of steps) remove(STAMPS + name);
@@ -91,17 +100,15 @@ async function runStaleSteps() {
     await runScripts(['msgpackr', 'thread-modules']);
   }
   await runScripts(steps.filter((it) => it !== COMPILER).map(({ name }) => name));
-  const after = new Snapshot();
-  for (const step of steps) {
-    const stamp = before.stampOf(step);
-    // After a save during the build, it is unknown which version the step has read.
-    if (stamp === after.stampOf(step)) writeFileSync(ROOT + STAMPS + step.name, stamp);
-  }
+  // After a save during the build, it is unknown which version each step has read.
+  if (versionOf(FOLDERS) !== version) return;
+  for (const step of steps) writeFileSync(ROOT + STAMPS + step.name, before.stampOf(step));
 }
 
 /** Brings `dist/` up to date. Rejects with a message for the user. */
 export async function buildIfStale() {
   if (new Snapshot().staleSteps().length === 0) return;
+  if (!exists(TSC)) throw new Error(NO_COMPILER);
   console.error('Building…');
   mkdirSync(ROOT + STAMPS, { recursive: true });
   await withLock(`${STAMPS}lock`, runStaleSteps);

@@ -33,13 +33,14 @@ const OUTPUTS = {
 for (const path of ['build', 'package.json']) {
   fs.cpSync(join(ROOT, path), at(path), { recursive: true });
 }
-fs.symlinkSync(join(ROOT, 'node_modules'), at('node_modules'));
+fs.mkdirSync(at('node_modules'));
+fs.symlinkSync(join(ROOT, 'node_modules/typescript-7'), at('node_modules/typescript-7'));
+// A test can run code inside a step, with an environment variable such as `IN_page`.
 for (const [name, output] of Object.entries(OUTPUTS)) {
   const script = `import fs from 'node:fs';
     console.log('step ${name}');
     fs.cpSync('dist/machines/value.js', '${output}');
-    if (process.env.KILL_IN === '${name}') process.kill(process.ppid, 'SIGKILL');
-    if (process.env.FAIL_IN === '${name}') process.exit(1);`;
+    eval(process.env['IN_${name}']);`;
   write(`build/${name}.mjs`, script);
 }
 const tsconfig = jsonOf('tsconfig.json');
@@ -101,9 +102,9 @@ test('the build follows added, renamed and deleted files', UNTIMED, async (t) =>
 });
 
 test('undoing an edit after a failed or killed build restores the output', UNTIMED, async (t) => {
-  for (const env of firstOrAll([{ KILL_IN: 'bundles' }, { FAIL_IN: 'bundles' }])) {
+  for (const end of firstOrAll(["process.kill(process.ppid, 'SIGKILL')", 'process.exit(1)'])) {
     save('3');
-    await t.rejects(start(env));
+    await t.rejects(start({ IN_bundles: end }));
     save('2');
     t.equal((await start()).stdout, '2\n');
     t.match(fs.readFileSync(at(OUTPUTS.bundles), 'utf8'), 'value = 2');
@@ -121,6 +122,48 @@ test('undoing an edit after a killed compiler restores the output', UNTIMED, asy
   fs.renameSync(at('packages'), at('node_modules'));
   save('2');
   t.equal((await start()).stdout, '2\n');
+});
+
+test('installing other packages makes the bundles out of date', UNTIMED, async (t) => {
+  write('node_modules/.package-lock.json', 'newer versions');
+  t.match((await start()).stderr, 'step bundles');
+});
+
+test('a deployment without the compiler or the sources keeps its build', UNTIMED, async (t) => {
+  const hide = (path: string): void => {
+    fs.renameSync(at(path), at(`.${path}`));
+    t.teardown(() => fs.renameSync(at(`.${path}`), at(path)));
+  };
+  hide('node_modules');
+  t.same(await start(), { stdout: '2\n', stderr: '' });
+  hide('machines');
+  await t.rejects(start(), { code: 1, stderr: /the compiler is not installed/ });
+  hide('src');
+  t.same(await start(), { stdout: '2\n', stderr: '' });
+});
+
+test('an edit that is made and undone during a build does not stay in it', UNTIMED, async (t) => {
+  fs.rmSync(at(OUTPUTS.page));
+  await start({
+    IN_page: `const path = 'machines/value.ts';
+      const original = fs.readFileSync(path);
+      fs.writeFileSync(path, 'edited');
+      fs.cpSync(path, '${OUTPUTS.page}');
+      fs.writeFileSync(path, original);`,
+  });
+  await start();
+  t.match(fs.readFileSync(at(OUTPUTS.page), 'utf8'), 'value = 2');
+});
+
+test("the program does not start if npm's shell ends during the build", UNTIMED, async (t) => {
+  fs.rmSync(at(OUTPUTS.page));
+  const env = {
+    npm_lifecycle_script: scripts.start,
+    // The step ends only when the shell is gone.
+    IN_page: 'try { for (;;) process.kill(Number(process.env.SHELL_PID)); } catch {}',
+  };
+  const ended = shell(`SHELL_PID=$$ ${scripts.start}; exit`, env);
+  t.match(await ended.catch((error) => error), { signal: 'SIGTERM', stdout: /^$/ });
 });
 
 test('two scripts at once share one build', UNTIMED, async (t) => {

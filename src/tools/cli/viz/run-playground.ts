@@ -1,6 +1,5 @@
 /** Runs `conclave playground`. In a clone, `build/playground.mjs` supplies a page per save. */
 
-import { existsSync } from 'node:fs';
 import { untilAborted } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { readPage } from '../../live/page-file.js';
@@ -24,14 +23,26 @@ interface Watcher {
 export async function runPlayground(invocation: PlaygroundInvocation): Promise<ExitCode> {
   const { values, output, signal } = invocation;
   const path = hashOf({ ...values, replay: undefined });
-  const watcher = new URL(WATCHER, import.meta.url);
-  const contents = existsSync(watcher)
-    ? await watchedContents(await import(watcher.href), invocation)
-    : new Map([['/', readPage()]]);
+  const watcher = await loadWatcher();
+  if (watcher === undefined) output.note('Without the build tools, the page does not reload.');
+  const contents =
+    watcher === undefined
+      ? new Map([['/', readPage()]])
+      : await watchedContents(watcher, invocation);
   const server = await servePage({ port: values.port, open: values.open, contents, path }, output);
   await untilAborted(signal);
   await server.close();
   return 0;
+}
+
+/** Resolves with undefined in the package, and in a clone without development dependencies. */
+async function loadWatcher(): Promise<Watcher | undefined> {
+  try {
+    return await import(new URL(WATCHER, import.meta.url).href);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ERR_MODULE_NOT_FOUND') return undefined;
+    throw error;
+  }
 }
 
 /** Resolves when the first page is built. The map then changes with each save. */
