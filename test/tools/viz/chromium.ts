@@ -43,7 +43,7 @@ export async function openPage(t: Test, browser: Browser, address = PAGE): Promi
     // All files have the origin null: of them the page itself is the only one.
     const isSame = request.url().split('#')[0] === address.split('#')[0];
     const isOwn = isSame || (protocol === 'http:' && origin === new URL(address).origin);
-    t.ok(isOwn || ['data:', 'blob:'].includes(protocol), `asks for ${request.url()}`);
+    if (!isOwn && !['data:', 'blob:'].includes(protocol)) t.fail(`asks for ${request.url()}`);
   });
   await page.goto(address);
   await page.waitForSelector('html[data-ready=true]', { state: 'attached' });
