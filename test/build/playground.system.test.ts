@@ -106,6 +106,7 @@ if (HAS_REPEATS) {
       const before = await currentRun();
       await reloadWith(edited);
       await shown('#broken', 'election safety');
+      t.notMatch(await page.textContent('.story'), 'You found the bug');
       await reloadWith(original);
       t.equal(await currentRun(), before);
     });

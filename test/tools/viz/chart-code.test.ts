@@ -36,8 +36,11 @@ for (const { machine } of CHARTS) {
       });
       t.same(missing, [], path);
     }
-    for (const transition of arrows.flatMap((it) => it.transitions)) {
-      const [place, ...definitions] = index.ofTransition(transition);
+    const transitions = arrows.flatMap((it) => it.transitions);
+    for (const transition of transitions) {
+      const [place, ...definitions] = index.ofTransitions([transition]);
+      const merged = index.ofTransitions(transitions.filter((it) => it.line === transition.line));
+      t.equal(merged.filter((it) => it === place).length, 1, 'a merged arrow shows each source');
       const names = [transition.guard ?? [], transition.actions].flat();
       const all = definitions.map(({ code }) => code).join('\n');
       for (const [, reducer] of all.matchAll(/: on\([^()]*, (?:\w+\.)?(\w+)\),$/gm)) {

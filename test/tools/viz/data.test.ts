@@ -37,7 +37,11 @@ test('data: each replica shows its own values, also in the past and after a fork
   player.seek(early - 1);
   t.same(values(), [first, first]);
   player.act(kill('n1'));
+  const { position: killed, recording } = player;
   player.act(restart('n1'));
+  for (let at = killed; at < player.position; at++) {
+    t.same(recording.dataAt(at)?.[0]?.cells, [], 'no event of the restart shows the old values');
+  }
   t.same(values(), [undefined, first], 'a restarted replica has applied nothing yet');
   player.advance(9 * SECOND);
   t.same(values(), [first, first]);

@@ -4,6 +4,7 @@ import tap, { type Test, test } from 'tap';
 import { basics } from '../../../src/tools/viz/stories/basics.js';
 import { STORIES } from '../../../src/tools/viz/stories/index.js';
 import { LEVELS } from '../../../src/tools/viz/stories/levels.js';
+import { firstOrAll, HAS_REPEATS } from '../../repeats.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 import { advance, click } from './controls.js';
 
@@ -48,7 +49,7 @@ test('a first visit offers the first story, which leads to the next', inChromium
 test('the last story leads to the levels, and clicks solve each', inChromium, async (t) => {
   const page = await open(t, `#story=${STORIES.at(-1)?.id}&part=99`);
   await click(page, 'Find the bug');
-  for (const { id, title, setup, answer } of LEVELS) {
+  for (const { id, title, setup, answer } of firstOrAll(LEVELS)) {
     await page.locator('.story h2', { hasText: title }).waitFor();
     const text = (await page.locator('header, main').allTextContents()).join();
     t.notOk(text.includes(`${setup.bug}`) || text.includes(answer.wrong), `${id} hides its bug`);
@@ -58,7 +59,7 @@ test('the last story leads to the levels, and clicks solve each', inChromium, as
     t.same(await page.locator('.level code').allTextContents(), [answer.wrong, answer.right]);
     await page.click('.story .primary');
   }
-  await page.locator('.story').waitFor({ state: 'hidden' });
+  if (HAS_REPEATS) await page.locator('.story').waitFor({ state: 'hidden' });
 });
 
 test('a level keeps its message faults through a link and an undo', inChromium, async (t) => {

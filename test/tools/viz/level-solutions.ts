@@ -1,6 +1,6 @@
 /** A solution to each "find the bug" level, in the actions that the toolbar's buttons apply. */
 import assert from 'node:assert/strict';
-import type { DrivenRun, SimAction } from '../../../src/tools/sim/index.js';
+import type { SimAction } from '../../../src/tools/sim/index.js';
 import { nextMessage } from '../../../src/tools/viz/model/message-choice.js';
 import { familyOf } from '../../../src/tools/viz/model/message-text.js';
 import type { Player } from '../../../src/tools/viz/model/player.js';
@@ -72,14 +72,4 @@ export function solve(level: Level, seconds: number): LevelPlayer {
   }
   player.advance(20 * USER_SECOND);
   return player;
-}
-
-/** Applies a run's actions at the same times to another player, and returns its violations. */
-export function violationsAfter(player: Player, { actions }: DrivenRun): readonly string[] {
-  for (const { at, action } of actions) {
-    player.advance(at - player.time);
-    player.act(action);
-  }
-  player.advance(20 * USER_SECOND);
-  return player.session.violations.map(({ invariant }) => invariant);
 }

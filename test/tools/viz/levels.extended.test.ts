@@ -36,7 +36,9 @@ for (const level of LEVELS) {
     });
     const edited: { solve: typeof solve } = await import(pathToFileURL(outfile).href);
     const { bug: _, ...setup } = level.setup;
-    const { violations } = edited.solve({ ...level, setup }, 2).session;
+    const player = edited.solve({ ...level, setup }, 2);
+    const { violations } = player.session;
+    t.notOk(player.isSolved(), 'a violation that an edit causes does not solve the level');
     t.equal(violations.length, 1);
     t.strictSame(violations, solve(level, 2).session.violations);
   });

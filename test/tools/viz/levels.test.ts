@@ -2,10 +2,11 @@ import { readFileSync } from 'node:fs';
 import { test } from 'tap';
 import { RAFT_BUGS } from '../../../src/tools/sim/scenarios/raft/bugs/index.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
+import { repeatableRun, rerun } from '../../../src/tools/viz/model/rerun.js';
 import { LevelPlayer } from '../../../src/tools/viz/stories/level.js';
 import { LEVELS, levelFromHash, levelHash } from '../../../src/tools/viz/stories/levels.js';
 import { propose, read } from '../../../src/tools/viz/stories/phrases.js';
-import { solve, USER_SECOND, violationsAfter } from './level-solutions.js';
+import { solve, USER_SECOND } from './level-solutions.js';
 
 for (const level of LEVELS) {
   const { bug = '', ...correct } = level.setup;
@@ -21,12 +22,16 @@ for (const level of LEVELS) {
 
   test(`level ${level.id}: its solution works fast or slowly, and only with the bug`, async (t) => {
     for (const seconds of [1, 3.3, 12]) {
-      const { violations, driven } = solve(level, seconds).session;
+      const player = solve(level, seconds);
+      const { violations } = player.session;
       const isCaught = RAFT_BUGS[bug]?.caughtBy.some(
         (id) => violations[0]?.invariant === `raft.${id}`,
       );
-      t.ok(isCaught, `${seconds} s for each move`, { violations });
-      t.same(violationsAfter(new Player(correct), driven), []);
+      t.ok(isCaught && player.isSolved(), `${seconds} s for each move`, { violations });
+      const control = new Player(correct);
+      t.equal(rerun(control, repeatableRun(player)), 0);
+      control.advance(20 * USER_SECOND);
+      t.same(control.session.violations, []);
     }
   });
 

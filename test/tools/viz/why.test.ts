@@ -57,7 +57,7 @@ test('explanations: an entry at an isolated leader is on one disk, and needs thr
   player.advance(ROUND);
   t.equal(
     entryOf(player, 'n1', 2),
-    'Entry 2 (x=1) on n1 will be overwritten: n2 has committed a different entry 2, of term 2 (Raft §5.3).',
+    'Entry 2 (x=1) on n1 should be overwritten: n2 has committed a different entry 2, of term 2 (Raft §5.3).',
   );
   player.act(HEAL);
   player.advance(ROUND);
@@ -169,4 +169,13 @@ test('violation: the report names the invariant and the two conflicting entries'
   player.seekPosition((broken?.position ?? 0) - 1);
   t.equal(brokenAt(player), undefined, 'not before it happens');
   t.end();
+});
+
+test('why: a leader with a bug is not promised to step down', async (t) => {
+  const player = new Player({ ...lab(5), bug: 'C8-silence-is-assent' });
+  for (const action of [timeOut('n1'), alone(['n1'], 5)]) {
+    player.act(action);
+    player.advance(ROUND);
+  }
+  t.match(whyNode(player, 'n1', player.time), /should step down soon\.$/);
 });

@@ -49,10 +49,14 @@ export class CodeIndex {
     return this.#excerpts(this.#code?.states[path]?.definition);
   }
 
-  ofTransition({ source, line }: OverviewTransition): Excerpt[] {
-    const { transitions = [] } = this.#states.find(({ path }) => path === source) ?? {};
-    const at = transitions.map(transitionLabel).indexOf(line);
-    return this.#excerpts(this.#code?.states[source]?.transitions[at]);
+  /** One arrow can stand for equal transitions of several states, each with its own source. */
+  ofTransitions(merged: readonly OverviewTransition[]): Excerpt[] {
+    const indexes = merged.flatMap(({ source, line }) => {
+      const { transitions = [] } = this.#states.find(({ path }) => path === source) ?? {};
+      const at = transitions.map(transitionLabel).indexOf(line);
+      return this.#code?.states[source]?.transitions[at] ?? [];
+    });
+    return this.#excerpts([...new Set(indexes)]);
   }
 
   /** `detail` is a line of the overview's `details` for the state at `path`. */

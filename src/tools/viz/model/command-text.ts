@@ -38,7 +38,7 @@ const OPERATIONS: ReadonlyMap<number, string> = new Map([
   [kv.HOLDER, 'holder of'],
 ]);
 
-/** How much of a key/value command is shown. Only simulations show the values. */
+/** How much of a key/value command is shown. A Redis command always shows its first words. */
 export type CommandDetail = 'keys' | 'values';
 
 /** The sign between the key and the value, for each operation that writes a value. */

@@ -31,6 +31,8 @@ export interface Flight {
   payload: Uint8Array | undefined;
   /** True for a follower's probe of its leader, and for the answer; see `probes.ts`. */
   isProbe?: boolean;
+  /** True for a message of the `exactly-once` scenario, whose kind is only `custom`. */
+  isLedger?: boolean;
 }
 
 /** A drop or a delay that the user has applied to one message. */

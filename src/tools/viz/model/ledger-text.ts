@@ -1,4 +1,5 @@
-/** Reads the server's total and each client's sum in the `exactly-once` scenario. */
+/** Describes the totals and the messages of the `exactly-once` scenario. */
+import { decode } from '../../../../actors/codec/positional.js';
 import {
   amountOf,
   type ClientContext,
@@ -6,6 +7,7 @@ import {
   type ServerContext,
   serverBinding,
 } from '../../sim/scenarios/ledger.js';
+import type { Flight } from './flights.js';
 
 interface Snapshot {
   readonly machine?: unknown;
@@ -35,4 +37,10 @@ export function ledgerLabel(snapshot: unknown): string | undefined {
   if (total !== undefined) return `total ${total}`;
   const added = addedBy(snapshot);
   return added === undefined ? undefined : `added ${added}`;
+}
+
+/** The title includes the addition's sequence number, which a retry repeats. */
+export function ledgerTitle({ rpc }: Flight, payload: Uint8Array): string {
+  const [seq, number] = decode(payload) as [number, number];
+  return rpc === 'request' ? `#${seq}: add ${number}` : `#${seq}: the total is ${number}`;
 }

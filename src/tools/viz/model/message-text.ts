@@ -18,6 +18,7 @@ import {
 } from './command-text.js';
 import type { Flight } from './flights.js';
 import { isReplicaOfStore } from './groups.js';
+import { ledgerTitle } from './ledger-text.js';
 
 /** The category of a message, which selects its shape and colour. */
 export type Family =
@@ -68,6 +69,7 @@ function read(flight: Flight): MessageText {
   const plain = { family: plainFamily(flight), title: kind, fields: [] };
   if (payload === undefined) return plain;
   try {
+    if (flight.isLedger) return { ...plain, family: 'client', title: ledgerTitle(flight, payload) };
     const message = decodeMessage({ kind, from, payload }, 0);
     if (message !== undefined) return raftText(message, plain.family);
     return { ...plain, ...answerText(flight, payload) };
@@ -80,8 +82,9 @@ const RAFT_FAMILIES: Readonly<Partial<Record<Flight['kind'], Family>>> = {
   raftVote: 'vote',
   raftPreVote: 'vote',
   raftTimeoutNow: 'vote',
-  raftVoteResult: 'yes',
-  raftPreVoteResult: 'yes',
+  // Only the payload shows whether a vote was granted.
+  raftVoteResult: 'other',
+  raftPreVoteResult: 'other',
   raftSleep: 'heartbeat',
   raftAppendResult: 'ack',
   raftSnapshotResult: 'ack',
@@ -124,7 +127,8 @@ function raftText(message: RaftMessage, usual: Family): MessageText {
 function raftFamily(message: RaftMessage): Family | undefined {
   if (message.type === 'appendEntries') return message.count > 0 ? 'append' : 'heartbeat';
   if (message.type === 'appendResult' && !message.isSuccess) return 'no';
-  return 'isGranted' in message && !message.isGranted ? 'no' : undefined;
+  if ('isGranted' in message) return message.isGranted ? 'yes' : 'no';
+  return undefined;
 }
 
 function titleOf(message: RaftMessage): string {
@@ -232,7 +236,8 @@ function answerText({ kind, to }: Flight, payload: Uint8Array): Partial<MessageT
 }
 
 function outcome(result: Readonly<Record<string, unknown>>): Partial<MessageText> {
-  const isGood = result['ok'] === true || result['isLeader'] === true;
   const fields = Object.entries(result).map(([name, value]) => [name, String(value)] as const);
-  return { title: isGood ? 'done' : 'refused', fields };
+  // A leader replies to a proposal before the entry is committed.
+  if (result['isLeader'] === true) return { title: `accepted as entry ${result['index']}`, fields };
+  return { title: result['ok'] === true ? 'done' : 'refused', fields };
 }

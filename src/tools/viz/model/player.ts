@@ -162,7 +162,7 @@ export class Player extends Playback {
     // Run the simulator steps up to the time shown. They record no trace events.
     if (time > this.#session.now) this.#session.runUntil(time - 1);
     if (time > this.#session.now) this.#session.goTo(this.#session.steps, time);
-    this.#recordLinksAndShards();
+    this.#recordUntraced();
     this.toEnd();
   }
 
@@ -171,7 +171,7 @@ export class Player extends Playback {
     const watch: SessionOptions['watch'] = (sim) => recording.watch(sim);
     const scenario = this.test?.scenario ?? this.setup.scenario;
     const session = new SimulationSession({ ...this.setup, scenario, recorder: recording, watch });
-    this.#recordLinksAndShards(session);
+    this.#recordUntraced(session);
     return session;
   }
 
@@ -192,17 +192,17 @@ export class Player extends Playback {
     const before = this.recording.length;
     this.#session.act(action);
     this.#actionPositions.push(before);
-    this.#recordLinksAndShards();
+    this.#recordUntraced();
   }
 
   #step(): boolean {
     const goesOn = this.#session.step();
-    this.#recordLinksAndShards();
+    this.#recordUntraced();
     return goesOn;
   }
 
   /** Records the state that changes without a trace event: link faults, data and shards. */
-  #recordLinksAndShards(session = this.#session): void {
+  #recordUntraced(session = this.#session): void {
     this.recording.recordLinks();
     this.recording.noteData(session.run.data?.());
     const shards = session.run.shards?.();

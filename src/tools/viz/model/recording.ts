@@ -17,6 +17,7 @@ import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
 import { type Flight, Flights } from './flights.js';
 import { groupPrefix } from './groups.js';
+import { ledgerLabel } from './ledger-text.js';
 import { type LinkView, simulatedLinkFaults } from './links.js';
 import { type MarkKind, Marks } from './marks.js';
 import { Moves } from './moves.js';
@@ -44,7 +45,7 @@ export class Recording implements Recorder {
   /** The network's change count when its links were last recorded. */
   #linkChanges = -1;
   readonly #shards = new Track<ShardsOverview>();
-  readonly #data = new Track<readonly DataRow[]>();
+  readonly #data = new Track<{ readonly rows: readonly DataRow[]; readonly readAt: number }>();
   #tracks = new Map<Address, Track<ActorState>>();
   /** The names of all actors and clients seen so far, sorted. */
   #names: Address[] = [];
@@ -140,14 +141,23 @@ export class Recording implements Recorder {
   /** Records the application's data, effective from the current position. */
   noteData(rows: readonly DataRow[] | undefined): void {
     if (this.isMuted || rows === undefined) return;
-    const { last } = this.#data;
+    const last = this.#data.last?.rows;
     const isSame = last?.length === rows.length && rows.every((row, at) => row === last[at]);
-    if (!isSame) this.#data.set(this.length, rows);
+    if (!isSame) this.#data.set(this.length, { rows, readAt: this.length });
   }
 
   /** Returns the data at the position. Undefined unless the run is a simulation that has data. */
   dataAt(position: number): readonly DataRow[] | undefined {
-    return this.#data.last && (this.#data.at(position) ?? []);
+    if (this.#data.last === undefined) return undefined;
+    const { rows = [], readAt = 0 } = this.#data.at(position) ?? {};
+    return rows.map((row) => {
+      if (!this.#tracks.has(row.name)) return row;
+      // A crash loses the state machine. The replica rebuilds it from its snapshot and its log.
+      const { status, incarnation } = this.stateOf(row.name, position);
+      if (status === 'down') return { ...row, source: 'down', cells: [] };
+      const hasRestarted = incarnation !== this.stateOf(row.name, readAt).incarnation;
+      return hasRestarted ? { ...row, source: '0', cells: [] } : row;
+    });
   }
 
   /** Returns the chart that the actor has reported. Actors with equal charts share the object. */
@@ -222,7 +232,11 @@ export class Recording implements Recorder {
   #sent(flight: Flight): void {
     if (this.#sim !== undefined) flight.payload = this.#leaving;
     else if (flight.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
-    const nodeOf = (name: Address) => raftNodeOf(this.#tracks.get(name)?.last?.snapshot);
+    const snapshotOf = (name: Address) => this.#tracks.get(name)?.last?.snapshot;
+    if (flight.kind === 'custom') {
+      flight.isLedger = [flight.from, flight.to].some((name) => ledgerLabel(snapshotOf(name)));
+    }
+    const nodeOf = (name: Address) => raftNodeOf(snapshotOf(name));
     if (isProbeTraffic(flight, this.flights, nodeOf)) flight.isProbe = true;
   }
 

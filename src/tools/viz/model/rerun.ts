@@ -3,17 +3,33 @@
  * placed by its time. Its step only orders it among simultaneous events, which makes the repetition
  * exact if the behavior is unchanged.
  */
-import type { DrivenRun } from '../../sim/index.js';
+import type { DrivenRun, SimAction } from '../../sim/index.js';
+import type { Flight } from './flights.js';
+import { textOf } from './message-text.js';
 import type { Player } from './player.js';
 
+export interface RepeatableRun extends DrivenRun {
+  /** Describes each dropped or delayed message, by its number. An edit changes those numbers. */
+  readonly messages: Readonly<Record<number, string>>;
+}
+
+export function repeatableRun({ session, recording }: Player): RepeatableRun {
+  const chosen = session.actions.flatMap(({ action }) =>
+    'message' in action ? action.message : [],
+  );
+  const flights = recording.flights.all.filter(({ message }) => chosen.includes(message));
+  const messages = Object.fromEntries(flights.map((it) => [it.message, describe(it)]));
+  return { ...session.driven, messages };
+}
+
 /** Stops early at a violation. Returns the number of actions that the new run has refused. */
-export function rerun(player: Player, { actions, end }: DrivenRun): number {
+export function rerun(player: Player, { actions, end, messages }: RepeatableRun): number {
   let refused = 0;
   for (const placed of actions) {
     runTo(player, placed);
     if (player.isOver) return refused;
     try {
-      player.act(placed.action);
+      player.act(renumbered(player, placed.action, messages));
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       refused++;
@@ -21,6 +37,25 @@ export function rerun(player: Player, { actions, end }: DrivenRun): number {
   }
   runTo(player, end);
   return refused;
+}
+
+/** Aims a drop or a delay at the same message in the new run. Throws if that is not in flight. */
+function renumbered(
+  { recording: { flights }, position }: Player,
+  action: SimAction,
+  messages: RepeatableRun['messages'],
+): SimAction {
+  if (!('message' in action)) return action;
+  const alike = flights.all.filter((it) => {
+    return !flights.hasEnded(it, position) && describe(it) === messages[action.message];
+  });
+  const found = alike.find(({ message }) => message === action.message) ?? alike.at(-1);
+  if (found === undefined) throw new RangeError('the message is not in flight');
+  return { ...action, message: found.message };
+}
+
+function describe(flight: Flight): string {
+  return `${flight.from} to ${flight.to}: ${textOf(flight).title}`;
 }
 
 function runTo(player: Player, { step, at }: DrivenRun['end']): void {

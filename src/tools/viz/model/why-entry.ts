@@ -68,7 +68,7 @@ function fate(moment: Moment, { owner, index, term, name }: Entry): string[] | u
     const theirs = termAt(other.node.context.log, index);
     const text = `${other.peer} has committed a different entry ${index}, of term ${theirs}`;
     if (own !== undefined) return [`${owner} has committed ${name} of term ${term}, but ${text}`];
-    return [`${name} on ${owner} will be overwritten: ${text} (Raft §5.3)`];
+    return [`${name} on ${owner} should be overwritten: ${text} (Raft §5.3)`];
   }
   const { configuration } = (own ?? first).node;
   const { yes } = countVoters(configuration, (peer) => hasOnDisk(logAt(moment, peer), index, term));
@@ -79,7 +79,7 @@ function fate(moment: Moment, { owner, index, term, name }: Entry): string[] | u
   const news = `${owner} does not know this yet`;
   return [
     committed,
-    obstacle === '' ? `${news}: the next heartbeat will tell it (leaderCommit)` : news,
+    obstacle === '' ? `${news}: the next heartbeat should tell it (leaderCommit)` : news,
   ];
 }
 
@@ -100,7 +100,7 @@ function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
   const id = leader.context.id;
   if (!hasEntry(leader, index, term)) {
     return [
-      `${name} on ${owner} will be overwritten: ${id}, the leader of term ${leader.term}, ` +
+      `${name} on ${owner} should be overwritten: ${id}, the leader of term ${leader.term}, ` +
         'does not have it (Raft §5.3)',
     ];
   }
@@ -111,7 +111,7 @@ function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
         '(Raft §5.4.2)',
     ];
   }
-  if (isEnough) return [`${name} is ${has}: ${id} will commit it when their replies arrive`];
+  if (isEnough) return [`${name} is ${has}: ${id} should commit it when their replies arrive`];
   const obstacles = obstaclesText(moment, id, no);
   const rest = obstacles === '' ? `it is on its way to ${listText(no)}` : obstacles;
   const lines = [`${name} is not committed: it is ${has} and needs ${needs}; ${rest}`];

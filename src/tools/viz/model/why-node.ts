@@ -1,6 +1,7 @@
 /**
  * Explains a node's state: which nodes elected it, why it stepped down, which votes it still needs,
- * why it does not campaign, or why it refused a vote.
+ * why it does not campaign, or why it refused a vote. Predictions say "should", because the code
+ * may have an injected bug or a user's edit.
  */
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { canCampaign } from '../../../../machines/raft/election.js';
@@ -78,7 +79,7 @@ function leaderText(moment: Moment, node: RaftNode): string {
     return name === id || obstaclesText(moment, id, [name]) === '';
   });
   if (!lost.isEnough) {
-    const end = node.context.options.checkQuorum ? ' and will step down soon' : '';
+    const end = node.context.options.checkQuorum ? ' and should step down soon' : '';
     const consequence = `it cannot commit anything${end}`;
     const but = obstacles.replace(`${id} cannot`, 'cannot');
     return sentence(`${id} leads term ${term}, but ${but}: ${consequence}`);
@@ -126,13 +127,13 @@ function followerText(moment: Moment, { context, leaderId, term }: RaftNode): st
   const { id } = context;
   if (!canCampaign(context)) return `${id} does not campaign: it is not a voter`;
   if (leaderId === null) {
-    return `${id} knows of no leader in term ${term} and will campaign when its timer expires`;
+    return `${id} knows of no leader in term ${term} and should campaign when its timer expires`;
   }
   const obstacle = obstaclesText(moment, id, [leaderId]);
   const leader = nodeAt(moment, leaderId);
-  if (obstacle !== '') return `${obstacle}: ${id} will campaign when its timer expires`;
+  if (obstacle !== '') return `${obstacle}: ${id} should campaign when its timer expires`;
   if (leader?.role !== 'leader') {
-    return `${leaderId} is no longer the leader: ${id} will campaign when its timer expires`;
+    return `${leaderId} is no longer the leader: ${id} should campaign when its timer expires`;
   }
   // A trace from an earlier release has no silence detector.
   if (context.silence?.probed === leaderId) {

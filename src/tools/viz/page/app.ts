@@ -113,6 +113,8 @@ export class App {
   /** Shows an existing playback, such as a live system, a trace or the run of a story. */
   show(player: Playback, story?: StoryRun): void {
     delete document.body.dataset['placeholder'];
+    // A notice is about the previous run.
+    this.#status.classList.remove('shown');
     this.player = player;
     this.story = story;
     this.#before = undefined;

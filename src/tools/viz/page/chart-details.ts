@@ -44,7 +44,7 @@ export function detailsOfArrows(
   const lines = [...byLine].map(([text, transition]) => ({
     text,
     note: transition.phrase === text ? '' : transition.phrase,
-    source: code.ofTransition(transition),
+    source: code.ofTransitions(all.filter(({ line }) => line === text)),
   }));
   const sources = new Set(arrows.map(({ from }) => from)).size;
   const from = sources === 1 ? keyOf(first.from) : `${sources} states`;

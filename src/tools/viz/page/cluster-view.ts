@@ -124,7 +124,8 @@ export class ClusterView implements View {
     this.#islands.arrange(layout);
     this.#bands.arrange(layout);
     this.#legend.classList.toggle('plain', layout.islands.length === 0);
-    this.#legend.classList.toggle('raftless', actors.every(isJobActor));
+    const isLedger = app.player.header.scenario === 'exactly-once';
+    this.#legend.classList.toggle('raftless', isLedger || actors.every(isJobActor));
     this.#figures.clear();
     this.#nodes.replaceChildren();
     for (const [at, name] of actors.entries()) {

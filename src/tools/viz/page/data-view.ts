@@ -75,11 +75,7 @@ function tableOf(app: App): DataTable {
   const isJob = recording.actors.some(isWorker);
   if (isJob) return { title: 'Words counted by each task', source: 'input', rows: all };
   const isUp = ({ name }: DataRow) => recording.stateOf(name, position).status !== 'down';
-  // A crash loses the state machine. The replica rebuilds it from its snapshot and its log.
-  const rowsOf = (names: readonly string[]): DataRow[] =>
-    all
-      .filter(({ name }) => names.includes(name))
-      .map((row) => (isUp(row) ? row : { ...row, source: 'down', cells: [] }));
+  const rowsOf = (names: readonly string[]) => all.filter(({ name }) => names.includes(name));
   if (selection.type === 'shard') {
     const { shard } = selection;
     const { shards = [], groups = [] } = recording.shardsAt(position) ?? {};

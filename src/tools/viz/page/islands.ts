@@ -16,8 +16,8 @@ import { asButton, s, set, setText } from './dom.js';
 const CORNER = 40;
 /** An island narrower than this shows only the configuration number. */
 const ISLAND_FOR_WORDS = 190;
-/** In a narrower island, a group's note would cover its title and those of its neighbours. */
-const ISLAND_FOR_NOTE = 120;
+/** The widths of a group's title with its margins, and of one letter of the note next to it. */
+const WIDTHS = { title: 80, letter: 6 } as const;
 
 interface Frame {
   readonly frame: SVGGElement;
@@ -105,9 +105,9 @@ export class Islands {
     const { frame, note } = this.#frames.get(prefix) as Frame;
     const isBehind = group.configuration < newest;
     set(frame, 'class', `island ${group.isMember ? 'member' : 'outside'}`);
-    if (width < ISLAND_FOR_NOTE) return;
     const words = isBehind ? `configuration ${group.configuration} of ${newest}` : '';
-    setText(note, group.isMember || group.configuration > 0 ? words : 'not joined');
+    const text = group.isMember || group.configuration > 0 ? words : 'not joined';
+    setText(note, WIDTHS.title + text.length * WIDTHS.letter <= width ? text : '');
   }
 
   #drawChips(

@@ -9,6 +9,9 @@ import { showMoment } from './moment.js';
 const GOAL =
   'These nodes have one bug. Cause faults until they violate an invariant: a rule that Raft must ' +
   'never break. You can also act while the run is paused.';
+const OTHER_CAUSE =
+  'Your actions violate an invariant even without this level’s bug. If you have edited the code, ' +
+  'undo the edit.';
 const AFTER_LAST =
   'That was the last level. To write a bug of your own, run “npm run playground” in a clone of ' +
   'Conclave, and edit a file in machines/raft.';
@@ -47,7 +50,7 @@ function closeLevel(app: App): void {
 
 export class LevelView implements View {
   readonly #pane: HTMLElement;
-  #drawn: 'nothing' | 'hint' | 'answer' = 'nothing';
+  #drawn: 'nothing' | 'running' | 'violated' = 'nothing';
 
   constructor(pane: HTMLElement) {
     this.#pane = pane;
@@ -59,17 +62,20 @@ export class LevelView implements View {
   }
 
   draw(app: App): void {
-    const { level, simulated } = app;
-    if (level === undefined || simulated === undefined) return;
+    const { player } = app;
+    if (!(player instanceof LevelPlayer)) return;
+    const { level, session } = player;
     // The answer stays while the user steps back to see how the violation came about.
-    const shown = simulated.session.violations.length > 0 ? 'answer' : 'hint';
+    const shown = session.violations.length > 0 ? 'violated' : 'running';
     if (shown === this.#drawn) return;
     this.#drawn = shown;
     const number = LEVELS.indexOf(level) + 1;
     const next = LEVELS[number];
-    const body = shown === 'answer' ? answerOf(level.answer) : hintOf(level);
-    if (shown === 'answer' && next === undefined) body.push(h('p', {}, AFTER_LAST));
-    const attributes = { class: shown === 'answer' && 'primary' };
+    const isSolved = player.isSolved();
+    const body = isSolved ? answerOf(level.answer) : hintOf(level);
+    if (isSolved && next === undefined) body.push(h('p', {}, AFTER_LAST));
+    if (shown === 'violated' && !isSolved) body.unshift(h('p', { class: 'diverged' }, OTHER_CAUSE));
+    const attributes = { class: isSolved && 'primary' };
     const forward =
       next === undefined
         ? button('Finish', () => closeLevel(app), attributes)

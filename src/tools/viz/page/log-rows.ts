@@ -82,6 +82,12 @@ export function partsOf(shown: Shown, row: LogRow, at: number, grid: Grid): SvgP
   if (node.snapshotIndex > 0 && node.firstIndex > from) {
     add(ENTRIES, 'snapshot', snapshotPart(row, y, grid));
   }
+  // A log that ends left of the visible entries would look empty.
+  if (from > 1 && node.lastIndex > 0 && node.lastIndex <= from) {
+    const place = `x="${x(from + 2, cell)}" y="${y + grid.row / 2 + 4}"`;
+    const words = escapeXml(`← ends at entry ${node.lastIndex}`);
+    add(SIGNS, 'behind', `<text class="behind" ${place}>${words}</text>`);
+  }
   const terms = termsIn(node, from, Math.min(to, node.lastIndex));
   for (const [offset, term] of terms.entries()) {
     const index = from + offset;

@@ -53,7 +53,9 @@ export function delayMessage(app: App): void {
 function actOnSelected(app: App, verb: string, actionOn: (message: number) => SimAction): void {
   const { simulated, selection } = app;
   const flight = selection.type === 'message' ? selection.flight : undefined;
+  const refusal = simulated?.refusalOf('dropMessage');
   if (simulated === undefined) app.notify(NOT_SIMULATED);
+  else if (refusal !== undefined) app.notify(refusal);
   else if (flight === undefined || !simulated.recording.flights.all.includes(flight)) {
     // An action in the past may have discarded the selected message.
     app.notify('Select a message first: click it, or press N.');

@@ -1,8 +1,7 @@
 /** Carries the open run across a reload of the playground, and repeats it on the edited code. */
-import type { DrivenRun } from '../../sim/index.js';
 import { BEFORE_RELOAD } from '../model/build-status.js';
 import { Player, type Setup } from '../model/player.js';
-import { rerun } from '../model/rerun.js';
+import { type RepeatableRun, repeatableRun, rerun } from '../model/rerun.js';
 import type { SharedMoment } from '../model/shared-moment.js';
 import { STORIES } from '../stories/index.js';
 import { LevelPlayer } from '../stories/level.js';
@@ -15,7 +14,7 @@ const KEY = 'conclave-run';
 
 interface SavedRun {
   readonly setup: Setup;
-  readonly driven: DrivenRun;
+  readonly driven: RepeatableRun;
   readonly story: { id: string; part: number; isUnmodified: boolean } | undefined;
   readonly level: string | undefined;
   readonly moment: SharedMoment;
@@ -38,7 +37,7 @@ export function saveRunBeforeReload(app: App): void {
     const { setup, session } = player;
     const current: SavedRun = {
       setup,
-      driven: session.driven,
+      driven: repeatableRun(player),
       story: story && { id: story.story.id, part: story.at, isUnmodified: story.isUnmodified },
       level: app.level?.id,
       moment: momentOf(app),
@@ -85,7 +84,7 @@ interface Reopened {
   readonly player: Player;
   readonly story?: StoryRun;
   /** The actions that the player has yet to repeat. */
-  readonly remaining?: DrivenRun;
+  readonly remaining?: RepeatableRun;
 }
 
 function reopenRun(saved: SavedRun): Reopened {
@@ -113,7 +112,7 @@ function reopenStory({ story: saved, driven }: SavedRun): Reopened | undefined {
     return JSON.stringify(action) === JSON.stringify(driven.actions[at]?.action);
   });
   if (!isScriptFirst || actions.some(({ at }) => at < player.time)) return undefined;
-  return { player, story, remaining: { actions, end: driven.end } };
+  return { player, story, remaining: { ...driven, actions } };
 }
 
 /** An edit can change how many events come before a moment. */

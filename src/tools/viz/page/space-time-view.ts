@@ -27,6 +27,7 @@ const LAB_CLIENTS_MAX = 12;
 
 export class SpaceTimeView implements View {
   readonly #canvas: HTMLCanvasElement;
+  readonly #follow: HTMLElement;
   readonly #tip = h('div', { class: 'tip', role: 'status' });
   readonly #heartbeats: HTMLInputElement;
   readonly #actorFilter = h('select', { 'aria-label': 'Actors to show' });
@@ -39,6 +40,10 @@ export class SpaceTimeView implements View {
   #drag: { readonly x: number; readonly from: number; hasMoved: boolean } | undefined;
 
   constructor(app: App, parent: HTMLElement) {
+    this.#follow = button('follow', () => {
+      this.#axis.follow();
+      app.changed();
+    });
     this.#canvas = h('canvas', {
       class: 'space-time',
       tabindex: 0,
@@ -62,10 +67,7 @@ export class SpaceTimeView implements View {
       h('label', {}, this.#heartbeats, 'heartbeats'),
       button('−', () => this.#zoom(app, 1.6), { 'aria-label': 'Zoom out' }),
       button('+', () => this.#zoom(app, 1 / 1.6), { 'aria-label': 'Zoom in' }),
-      button('follow', () => {
-        this.#axis.follow();
-        app.changed();
-      }),
+      this.#follow,
     );
     parent.querySelector('.pane-head')?.append(bar);
     parent.append(h('div', { class: 'canvas-box' }, this.#canvas, this.#tip));
@@ -103,6 +105,7 @@ export class SpaceTimeView implements View {
     if (pen === undefined) return;
     const { recording, position, time } = app.player;
     this.#rows = this.#rowsOf(app);
+    this.#follow.hidden = this.#axis.isFollowing;
     this.#axis.set(time, this.#size.width);
     this.#drawAxis(pen);
     this.#drawLabels(pen, app);

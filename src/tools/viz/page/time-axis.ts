@@ -42,6 +42,10 @@ export class TimeAxis {
     return this.left + ((x - GUTTER) / this.#width) * this.#windowMicros;
   }
 
+  get isFollowing(): boolean {
+    return this.#from === undefined;
+  }
+
   follow(): void {
     this.#from = undefined;
   }

@@ -88,7 +88,7 @@ export class TopicsView implements View {
     for (const [topic, element] of this.#buttons) {
       const isShown =
         scenario === undefined ? subject.type === topic.subject : scenario === topic.setup.scenario;
-      set(element, 'aria-pressed', String(isShown && app.story === undefined));
+      set(element, 'aria-pressed', String(isShown && (app.story ?? app.level) === undefined));
       element.hidden = scenario === undefined && topic.find(app) === undefined;
     }
   }

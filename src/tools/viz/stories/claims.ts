@@ -1,7 +1,5 @@
 /** The claims that a story can make about its run. Each has a text and a check. */
-import type { MessageKind } from '../../../../actors/message-kinds.js';
 import { invariantIdOf, invariantName } from '../../sim/invariants.js';
-import type { Flight } from '../model/flights.js';
 import type { Mark, MarkKind } from '../model/marks.js';
 import { type RaftNode, type Role, termsIn } from '../model/raft-node.js';
 import { latestLeader, type Moment, nodeAt } from '../model/reach.js';
@@ -94,8 +92,23 @@ export function answered(text: string): Claim {
   };
 }
 
+const MESSAGE_NAMES = {
+  raftPreVote: 'a pre-vote request',
+  raftVote: 'a vote request',
+  raftVoteResult: 'a vote reply',
+  raftTimeoutNow: 'TimeoutNow',
+  raftAppendResult: 'an append reply',
+  raftSnapshot: 'a snapshot',
+  custom: 'a message',
+} as const;
+
 /** A matching message was sent in this part of the story. `end` is its required outcome. */
-export function sent(kind: MessageKind, from: string, to: string, end?: Flight['end']): Claim {
+export function sent(
+  kind: keyof typeof MESSAGE_NAMES,
+  from: string,
+  to: string,
+  end?: 'cut',
+): Claim {
   const holds: Claim['holds'] = ({ recording, position }, since) => {
     for (const flight of recording.flights.sentBefore(position, Infinity)) {
       if (flight.sentPosition <= since) break;
@@ -104,7 +117,8 @@ export function sent(kind: MessageKind, from: string, to: string, end?: Flight['
     }
     return false;
   };
-  return { text: `${from} has sent ${kind} to ${to}${end ? ` (${end})` : ''}`, holds };
+  const outcome = end === 'cut' ? ', but the link is cut' : '';
+  return { text: `${from} has sent ${MESSAGE_NAMES[kind]} to ${to}${outcome}`, holds };
 }
 
 export function violation(invariant: string): Claim {

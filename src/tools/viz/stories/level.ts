@@ -1,9 +1,10 @@
 /**
  * A "find the bug" level is a run with one injected bug, which stays harmless until the user causes
- * the right faults. The level is solved when an invariant is violated.
+ * the right faults. The level is solved when that bug violates an invariant.
  */
 import type { DrivenRun, SimAction } from '../../sim/index.js';
 import { Player, type Setup } from '../model/player.js';
+import { repeatableRun, rerun } from '../model/rerun.js';
 import { MILLI, timeOut } from './phrases.js';
 
 export interface Level {
@@ -47,6 +48,20 @@ export class LevelPlayer extends Player {
       for (const action of actions) this.act(action);
       this.advance(SETTLE_MICROS);
     }
+  }
+
+  /**
+   * True if the run has a violation that the same actions do not cause without the level's bug. A
+   * user's edit can cause a violation too. The check repeats the whole run.
+   */
+  isSolved(): boolean {
+    if (this.session.violations.length === 0) return false;
+    const { bug: _, ...setup } = this.setup;
+    const control = new Player(setup);
+    rerun(control, repeatableRun(this));
+    // The bug can shift the timing slightly, so the other cause may take effect a little later.
+    control.advance(SETTLE_MICROS);
+    return control.session.violations.length === 0;
   }
 
   /** The usual title would name the bug. */
