@@ -15,6 +15,8 @@ const BUILDERS = [
   /^raft\/failover\.ts$/,
   /^(kv|shards)\/(replica|checked-rsm|operations|schedules|move-replayer|members|operator)\.ts$/,
   /^(journal|remote|topology)\//,
+  // It recognizes the system's state machines with `instanceof`, so it needs the same classes.
+  /^kv\/replica-data\.ts$/,
   // This checker compares the system with a restored copy of the same system.
   /^restore\//,
   /^raft\/shell\/(checked-pace|replies)\.ts$/,
