@@ -130,7 +130,7 @@ test('viz: no other run is shown while a trace loads, or if it fails', inChromiu
   const request = await held;
   const run = page.locator('main:visible, .run-title:visible');
   t.equal(await run.count(), 0);
-  t.match(await page.innerText('#placeholder:visible'), 'Loading the trace');
+  t.match(await page.textContent('#placeholder:visible'), 'Loading the trace');
   await request.continue();
   await page.locator('body[data-placeholder*="run conclave viz again"]').waitFor();
   t.equal(await run.count(), 0);
