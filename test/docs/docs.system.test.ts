@@ -17,8 +17,9 @@ function run(args: readonly string[], cwd: string): string {
 }
 
 test('documents: each example runs and prints what it says', async (t) => {
-  // Inside the package, so that `import 'conclave'` finds it.
-  const folder = join(ROOT, 'dist/test/docs/examples-run');
+  // Inside the package, so that `import 'conclave'` finds it, but outside the folders of the build,
+  // which other tests copy.
+  const folder = join(ROOT, 'dist/manual-examples');
   rmSync(folder, { recursive: true, force: true });
   for (const document of [...DOCUMENTS, RELEASED]) {
     const { files, outputs } = examplesOf(read(document));
