@@ -6,6 +6,9 @@
  *
  * The program runs in this process, so it receives signals directly and its uptime includes the
  * build. The build writes to standard error, which keeps the program's output clean.
+ *
+ * `npm start` runs this file only if it exists, because a deployment may consist of just `dist/`,
+ * `node_modules/` and `package.json`.
  */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

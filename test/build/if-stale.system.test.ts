@@ -74,11 +74,18 @@ test('a script builds after an edit and only then, with a clean stdout', UNTIMED
   t.same(await start(), { stdout: '2\n', stderr: '' });
 });
 
+test('npm start works in a deployment without sources or build scripts', UNTIMED, async (t) => {
+  for (const path of ['dist', 'package.json']) {
+    fs.cpSync(at(path), at(`deployed/${path}`), { recursive: true });
+  }
+  t.same(await shell(`cd deployed && ${scripts.start}`), { stdout: '2\n', stderr: '' });
+});
+
 test('every script that needs the build stops at a compile error', UNTIMED, async (t) => {
   save('"text"');
   const stderr = /^machines\/value\.ts\(1,14\): error TS2322.*\nThe build failed\.\n$/m;
   const names = Object.keys(scripts).filter((it) => !['clean', 'fix'].includes(it));
-  for (const name of names) t.match(scripts[name], /^node build\/if-stale\.mjs( |$)/, name);
+  for (const name of names) t.match(scripts[name], /^node (-e \S*)?build\/if-stale\.mjs/, name);
   for (const name of HAS_REPEATS ? names : ['start']) {
     await t.rejects(shell(scripts[name]), { code: 1, stdout: /^$/, stderr }, name);
   }
@@ -157,12 +164,13 @@ test('an edit that is made and undone during a build does not stay in it', UNTIM
 
 test("the program does not start if npm's shell ends during the build", UNTIMED, async (t) => {
   fs.rmSync(at(OUTPUTS.page));
+  const script = 'node build/if-stale.mjs dist/src/cli/start.js';
   const env = {
-    npm_lifecycle_script: scripts.start,
+    npm_lifecycle_script: script,
     // The step ends only when the shell is gone.
     IN_page: 'try { for (;;) process.kill(Number(process.env.SHELL_PID)); } catch {}',
   };
-  const ended = shell(`SHELL_PID=$$ ${scripts.start}; exit`, env);
+  const ended = shell(`SHELL_PID=$$ ${script}; exit`, env);
   t.match(await ended.catch((error) => error), { signal: 'SIGTERM', stdout: /^$/ });
 });
 
