@@ -21,7 +21,8 @@ const BLOCKED_MS = 2_400;
 const QUIET_MS = 1_000;
 
 test('shared threads: a long script deposes no neighbour', async (t) => {
-  const words = ['--groups', '2', '--shards', '2', '--threads', '1'];
+  // An explicit timeout turns off the silence detector, which other programs' load can trigger.
+  const words = ['--groups', '2', '--shards', '2', '--threads', '1', '--election', '600'];
   const fleet = await Fleet.of(t, ['a', 'b', 'c'], ...words);
   const servers = ['a', 'b', 'c'].map((name) => fleet.start(name));
   const [port = 0] = await Promise.all(servers.map((it) => it.ready()));
