@@ -12,7 +12,7 @@ import { ConclaveError, usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import { durationOption, TIMEOUT_OPTIONS } from './framework/options.js';
-import { percentile, summarise } from './framework/statistics.js';
+import { summarise } from './framework/statistics.js';
 import type { Connection } from './load/connection.js';
 import {
   type Deployment,
@@ -280,10 +280,7 @@ export function gapOverTime(writes: readonly Acknowledged[]): { ms: number; gapM
 /** Plots the trial with the median gap. */
 function timelineRows({ system, fault, gapsMs, timelines }: Subject): Row[] {
   if (!MAIN_FAULTS.includes(fault)) return [];
-  const medianMs = percentile(
-    [...gapsMs].sort((a, b) => a - b),
-    0.5,
-  );
+  const medianMs = [...gapsMs].sort((a, b) => a - b)[Math.floor(gapsMs.length / 2)] as number;
   return gapOverTime(timelines[gapsMs.indexOf(medianMs)] ?? []).map(({ ms, gapMs }) => {
     const plot = { plot: fault, series: titleOf(system), x: ms };
     const name = `${nameOf(system, fault)}, ${ms} ms`;
@@ -298,7 +295,7 @@ function timelinePlot(name: Fault, event: string): PlotSpec {
     xLabel: `ms since ${name}`,
     yLabel: 'ms since the last acknowledged write',
     marker: { x: 0, label: event },
-    caption: 'The median trial. A smaller peak is better.',
+    caption: 'The middle trial, or the slower of the middle two. A smaller peak is better.',
   };
 }
 

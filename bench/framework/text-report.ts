@@ -115,8 +115,12 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
 /** Renders the headline figures, and the sentence on where Conclave loses. */
 export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
   const weakness = weaknessOf(reports);
+  const definition =
+    'Failover is election time as a client sees it: the longest gap in its writes.';
+  const hasFailover = reports.some(({ name }) => name === 'failover');
   return [
     ...renderTable(headlineTable(headlinesOf(reports)), columns),
+    ...(hasFailover ? [hanging('', definition, columns)] : []),
     ...(weakness === undefined ? [] : [hanging('', weakness, columns)]),
   ].join('\n');
 }
