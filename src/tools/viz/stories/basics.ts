@@ -63,8 +63,8 @@ export const basics: Story = {
     {
       say:
         'You ask the leader to set x=1. It appends the command to its log, a numbered list on ' +
-        'its disk. Under Logs, entry 1 lists the nodes, and entry 2 is yours. Its outline is ' +
-        'dashed, because one copy is not yet safe.',
+        'its disk. Under Logs, entry 1 lists the nodes, and entry 2 is yours. The bold 1 is ' +
+        'its term. Its outline is dashed, because one copy is not yet safe.',
       speed: SLOW,
       act: [propose('n1', 'x=1')],
       until: [hasEntries('n1', 2)],
@@ -108,6 +108,7 @@ export const basics: Story = {
       speed: 2 * SLOW,
       act: [restart('n1')],
       until: [follows('n1', 'n2'), committed('n1', 4)],
+      forMicros: 20 * MILLI,
     },
   ],
 };
